@@ -1,3 +1,6 @@
+/* edge.c - opens the relay's HTTP server, budgets its file descriptors, and
+ * dispatches its events to the other files of the edge. edge.h tells the
+ * story. */
 #include "relay/edge/edge.h"
 
 #include <stdio.h>
@@ -13,22 +16,23 @@
 #include "transport/http/http_guard.h"
 
 /* descriptors for refused connections, pages and other requests */
-#define MORE_FDS 1024
+#define REQUEST_FDS 1024
 /* descriptors for the rest of the process */
 #define OTHER_FDS 256
 /* unfinished requests of one address, if rate limits are on */
-#define ADDRESS_REQUESTS_MAX (MORE_FDS / 2)
-/* A slice is a part of the sockets' time, averaged over some turns, so that a
- * short burst doesn't lengthen it. */
-#define SLICE_MIN_US 500
-#define SLICE_TURNS  16
-#define SLICE_PARTS  8
+#define ADDRESS_REQUESTS_MAX (REQUEST_FDS / 2)
+/* The slice of edge_wait() is the time spent on sockets, divided by
+ * SLICE_DIVISOR. It is averaged over about SLICE_TURNS turns, so that a short
+ * burst doesn't lengthen it. */
+#define SLICE_MIN_US  500
+#define SLICE_TURNS   16
+#define SLICE_DIVISOR 8
 
 /* --- open ----------------------------------------------------------------- */
 
 uint64_t edge_descriptors(uint32_t connections_max)
 {
-    return (uint64_t)connections_max + MORE_FDS + OTHER_FDS;
+    return (uint64_t)connections_max + REQUEST_FDS + OTHER_FDS;
 }
 
 /* Returns how many descriptors the server may use. */
@@ -37,18 +41,21 @@ static uint32_t own_descriptors(const struct edge_options *o)
     const uint64_t others = OTHER_FDS + (uint64_t)o->spare_descriptors;
     struct rlimit limit = {0};
     (void)getrlimit(RLIMIT_NOFILE, &limit);
-    return (uint32_t)min_u64((uint64_t)o->connections_max + MORE_FDS,
+    return (uint32_t)min_u64((uint64_t)o->connections_max + REQUEST_FDS,
                              limit.rlim_cur - min_u64(limit.rlim_cur, others));
 }
 
-/* If descriptors are scarce, the reserve gets a quarter of MORE_FDS. */
+/* Sets up the namespaces' shares of connections and descriptors
+ * (relay/common/resource.h). The reserve for further namespaces needs
+ * descriptors beyond connections_max. If those are scarce, the reserve gets a
+ * quarter of them, and the rest stays for HTTP requests. */
 static void divide_connections(struct edge *e, uint32_t descriptors)
 {
     const uint64_t spare =
         descriptors - min_u64(descriptors, e->connections_max);
     struct share_limits limits = share_among_namespaces(e->connections_max);
     limits.reserve =
-        min_u64(limits.reserve, spare - min_u64(spare, MORE_FDS) * 3 / 4);
+        min_u64(limits.reserve, spare - min_u64(spare, REQUEST_FDS) * 3 / 4);
     ASSERT(share_capacity(limits) <= e->o.connections_max);
     resource_init(&e->shares.connections, limits);
     limits.limit = descriptors - limits.reserve;
@@ -59,9 +66,9 @@ static void divide_connections(struct edge *e, uint32_t descriptors)
  * because the relay is full. */
 static void limit_connections(struct edge *e, uint32_t descriptors)
 {
-    const uint64_t room = descriptors - min_u64(MORE_FDS, descriptors / 2);
+    const uint64_t usable = descriptors - min_u64(REQUEST_FDS, descriptors / 2);
     e->connections_max =
-        (uint32_t)min_u64(max_u64(room, 1), e->o.connections_limit);
+        (uint32_t)min_u64(max_u64(usable, 1), e->o.connections_limit);
     divide_connections(e, descriptors);
     if (e->connections_max < e->o.connections_wanted) {
         log_write(LOG_WARN,
@@ -75,7 +82,8 @@ static void limit_connections(struct edge *e, uint32_t descriptors)
 
 static bool open_server(struct edge *e, char *error, size_t error_bytes)
 {
-    /* Proxies carry many users. */
+    /* A proxy's address carries many users, so behind a proxy the server must
+     * not limit requests by address. */
     const bool limits_addresses =
         e->o.forwarded == 0 && e->o.connects_per_second > 0;
     const struct httpd_options o = {
@@ -96,10 +104,11 @@ static bool open_server(struct edge *e, char *error, size_t error_bytes)
 struct edge *edge_open(const struct edge_options *options, char *error,
                        size_t error_bytes)
 {
-    /* The map may gain clusters. Unused places take no memory. */
-    const size_t places_n =
+    /* The cluster map may gain clusters, so the table of sockets is sized for
+     * the most clusters. Its untouched pages take no memory. */
+    const size_t entries_n =
         ((size_t)options->connections_max + 1) * CLUSTER_MAP_CLUSTERS_MAX;
-    struct edge *e = calloc(1, sizeof *e + places_n * sizeof *e->sockets);
+    struct edge *e = calloc(1, sizeof *e + entries_n * sizeof *e->sockets);
     if (e == NULL) {
         (void)snprintf(error, error_bytes, "out of memory");
         return NULL;
@@ -107,7 +116,7 @@ struct edge *edge_open(const struct edge_options *options, char *error,
     e->o = *options;
     e->slice.us = SLICE_MIN_US;
     list_init(&e->waiting_calls);
-    list_init(&e->held);
+    list_init(&e->token_waits);
     list_init(&e->late_calls);
     list_init(&e->links.closing);
     list_init(&e->links.closed);
@@ -128,7 +137,9 @@ struct edge *edge_open(const struct edge_options *options, char *error,
 
 /* --- the loop ------------------------------------------------------------- */
 
-static void take_event(struct edge *e, const struct http_event *event)
+/* A new request is routed by its path. Every later event has the struct that
+ * the request's handler attached to the connection (enum edge_user). */
+static void dispatch_event(struct edge *e, const struct http_event *event)
 {
     if (event->type == HTTP_ASKED) {
         edge_http_request(e, event);
@@ -149,13 +160,13 @@ struct slice edge_wait(struct edge *e, uint64_t timeout_ms)
     httpd_wait(e->server, e->backlogs.members.n > 0 ? 0 : timeout_ms);
     e->input_us = host_now_us();
     while (httpd_next(e->server, &event)) {
-        take_event(e, &event);
+        dispatch_event(e, &event);
     }
     const uint64_t read_us = host_now_us() - e->input_us;
-    const uint64_t part_us = (read_us + e->flush_us) / SLICE_PARTS;
+    const uint64_t sample_us = (read_us + e->flush_us) / SLICE_DIVISOR;
     e->slice.us =
         max_u64(SLICE_MIN_US,
-                (e->slice.us * (SLICE_TURNS - 1) + part_us) / SLICE_TURNS);
+                (e->slice.us * (SLICE_TURNS - 1) + sample_us) / SLICE_TURNS);
     edge_link_turn(e);
     edge_backlog_turn(e);
     e->slice.now_ms = client_now_ms();

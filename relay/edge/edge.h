@@ -1,20 +1,44 @@
-/* edge.h - the browser side of a relay: WebSocket frames to and from the hub,
- * and pages over HTTP. Its server (httpd.h) is the relay's loop.
+/* edge.h - the side of a relay that clients connect to. The edge owns the HTTP
+ * server (transport/http/httpd.h), checks tokens and limits, and passes each
+ * input to the module that acts on it:
  *
- *   browser --TLS, HTTP, 101--> admitted? --frames--> hub_frame()
- *           <------ one write for all waiting frames -- hub_next_frame()
+ *   a page's WebSocket or HTTP link  <-->  a hub (relay/hub/hub.h)
+ *   a backend's POST to /v1/...      <-->  the API (relay/api/backend.h)
+ *   a backend's GET /v1/watch        <---  a change stream (relay/api/watch/)
+ *   any other GET                    <---  files, metrics and health probes
  *
- * A connection is admitted if its page's Origin is allowed, it speaks baton.v1
- * or baton.v1.json, and its address doesn't connect too often. The first frame
- * has the token. A connection begins at the default cluster's hub, and moves to
- * that of its token's namespace with its hello (uplinks.h).
+ * A page's connection takes these steps:
+ *
+ *   1. edge_http.c routes the request.
+ *   2. edge_socket.c accepts the WebSocket, if edge_admit.c allows its Origin
+ *      and address. The connection starts in the default cluster's hub.
+ *   3. edge_backlog.c passes each message on, or queues it if the relay is
+ *      busy.
+ *   4. edge_message.c decodes the message and calls hub_frame(). The first
+ *      message is the hello, which has the token. The connection then moves to
+ *      the hub that serves the token's namespace (relay/cluster/uplinks.h).
+ *   5. edge_socket.c writes the hub's frames, as fast as edge_pace.c allows.
+ *
+ * The other files:
+ *
+ *   edge.c          opens the server and dispatches its events
+ *   edge_inner.h    the state that the edge's files share
+ *   edge_link*.c    HTTP links: POSTs that replace a blocked WebSocket
+ *   edge_goodbye.c  the POST by which a closing page ends its session
+ *   edge_api.c      the backend's POSTs
+ *   edge_stream.c   the server-sent events of /v1/watch
+ *   edge_revoke.c   refuses revoked tokens
+ *   edge_queue.h, window.h, forwarded.h, json_in.h: stand-alone utilities
+ *
+ * The relay's loop sleeps in the edge. One pass of that loop is a turn:
  *
  *   for (;;) {
- *       edge_wait(e, ms);     passes input to the hub
+ *       edge_wait(e, ms);     passes input to the hubs
  *       ... the cluster, other relays, hub_tick() ...
- *       edge_flush(e);        starts to write all output of the hub
+ *       edge_flush(e);        starts to write all output of the hubs
  *   }
- */
+ *
+ * All functions run on the loop's thread. */
 #ifndef RELAY_EDGE_EDGE_H
 #define RELAY_EDGE_EDGE_H
 
@@ -44,10 +68,15 @@ struct edge_options {
     const char *demo; /* directory served as / and /demo/; NULL: none */
     /* number of our proxies that add an address to X-Forwarded-For */
     uint32_t forwarded;
-    uint32_t connections_limit; /* of one namespace */
-    uint32_t connections_max;   /* with the reserve (relay/common/resource.h) */
+    /* The most connections that one namespace may have. */
+    uint32_t connections_limit;
+    /* The most connections in all: that limit, plus a reserve for other
+     * namespaces (relay/common/resource.h). */
+    uint32_t connections_max;
     uint32_t connections_wanted; /* the edge warns if fewer are possible */
-    uint32_t spare_descriptors;  /* for others, beyond edge_descriptors() */
+    /* Descriptors that the edge must leave to the relay's backend calls, in
+     * addition to those in edge_descriptors(). */
+    uint32_t spare_descriptors;
     /* Rate limits; 0: unlimited. */
     uint32_t connects_per_second; /* per address */
     uint32_t user_connects_per_second;
@@ -69,14 +98,15 @@ struct edge_options {
 
 /* Returns how many descriptors the process needs for so many connections. */
 uint64_t edge_descriptors(uint32_t connections_max);
-/* It lasts as long as the process. NULL on failure, with a sentence in `error`.
- */
+/* Starts to listen. The edge lasts as long as the process. Returns NULL on
+ * failure, with a sentence in `error`. */
 struct edge *edge_open(const struct edge_options *options, char *error,
                        size_t error_bytes);
 
-/* For its port, and to wake edge_wait() or let it watch a descriptor. */
+/* Returns the HTTP server, so that the caller can read its port, wake
+ * edge_wait(), or add a descriptor for it to watch. */
 struct httpd *edge_server(const struct edge *e);
-/* connections_limit, or less if there are too few descriptors. */
+/* Returns connections_limit, or less if the process has too few descriptors. */
 uint32_t edge_connections_max(const struct edge *e);
 
 /* Sets the keys that verify tokens; they stay the caller's until replaced.
@@ -98,10 +128,12 @@ MUST_USE bool edge_reload_tls(struct edge *e, char *error, size_t error_bytes);
 /* When the certificate expires, in Unix seconds; 0: no TLS. */
 uint64_t edge_certificate_ends_s(const struct edge *e);
 
-/* Handles input; waits for it at most timeout_ms. Returns this turn's slice.
- * Reading and writing the sockets has no such limit. So the slice grows
- * with their time, and busy sockets starve nothing. */
+/* Waits at most timeout_ms for input, and handles it. Returns the time slice
+ * that each other kind of work may use in this turn. Reading and writing the
+ * sockets has no time limit. The slice therefore grows with the time that the
+ * sockets take, so that busy sockets don't starve the other work. */
 struct slice edge_wait(struct edge *e, uint64_t timeout_ms);
+/* Starts to write the hubs' frames and the API's answers. */
 void edge_flush(struct edge *e);
 
 /* Answers new connections with 503 from now on. */
@@ -117,12 +149,12 @@ bool edge_is_empty(const struct edge *e);
 struct edge_counts {
     uint64_t accepted, refused_origin, refused_rate, refused_busy;
     uint64_t refused_token, malformed, pages;
-    uint64_t revoked; /* connections and requests with such a token */
+    uint64_t revoked; /* connections and requests with a revoked token */
     uint64_t delayed; /* messages that went to the backlog */
     uint64_t requests, requests_failed; /* of the backend's API */
-    uint64_t streams;                   /* now, of /v1/watch */
+    uint64_t streams;                   /* open streams of /v1/watch */
     uint64_t stream_events;
-    uint64_t links;           /* now, by HTTP */
+    uint64_t links;           /* open HTTP links */
     uint64_t links_elsewhere; /* requests for another relay's link */
     struct httpd_counts server;
 };

@@ -1,3 +1,6 @@
+/* edge_admit.c - decides whether a client may proceed, by its page's Origin and
+ * by the rate limits of its address and user. It also logs refusals, at a
+ * limited rate, because any stranger can cause them. edge.h tells the story. */
 #include <ctype.h>
 #include <stdio.h>
 #include <stdlib.h>
@@ -14,17 +17,17 @@
 
 /* --- Origin --------------------------------------------------------------- */
 
-static bool origin_may(const struct edge *e, const struct http_request *r,
-                       const char *origin)
+static bool origin_is_allowed(const struct edge *e,
+                              const struct http_request *r, const char *origin)
 {
     return e->o.origins[0] != 0 ? origin_is_listed(e->o.origins, origin)
                                 : origin_is_at(origin, r->headers[HEADER_HOST]);
 }
 
 /* The log names the refused Origin, so that the operator can add it. */
-static void tell_refused(struct edge *e, char *origin)
+static void log_refused_origin(struct edge *e, char *origin)
 {
-    if (!log_is_due(&e->origin_told_ms, client_now_ms())) {
+    if (!log_is_due(&e->origin_log_ms, client_now_ms())) {
         return;
     }
     for (char *c = origin; *c != 0; c++) {
@@ -38,35 +41,35 @@ static void tell_refused(struct edge *e, char *origin)
 
 void edge_log_refused_token(struct edge *e, const struct token_refusal *why)
 {
-    if (!log_is_due(&e->token_told_ms, client_now_ms())) {
+    if (!log_is_due(&e->token_log_ms, client_now_ms())) {
         return;
     }
     char text[TOKEN_WHY_BYTES];
-    struct token_refusal told = *why;
-    if (told.personal) {
-        (void)snprintf(told.found, sizeof told.found, "no such name");
+    struct token_refusal logged = *why;
+    if (logged.personal) {
+        (void)snprintf(logged.found, sizeof logged.found, "no such name");
     }
-    token_refusal_text(&told, text, sizeof text);
+    token_refusal_text(&logged, text, sizeof text);
     for (char *c = text; *c != 0; c++) {
         *c = *c == '"' ? '\'' : *c;
     }
     log_write(LOG_WARN,
               "token_refused claim=%s why=\"%s\" action=\"baton-token check "
               "explains a refused token\"",
-              told.claim[0] != 0 ? told.claim : "none", text);
+              logged.claim[0] != 0 ? logged.claim : "none", text);
 }
 
 void edge_log_large_headers(struct edge *e)
 {
     const uint64_t refused_n = httpd_count(e->server).refused_large;
-    if (refused_n > e->large_told_n &&
-        log_is_due(&e->large_told_ms, e->slice.now_ms)) {
+    if (refused_n > e->large_refused_n &&
+        log_is_due(&e->large_log_ms, e->slice.now_ms)) {
         log_write(LOG_WARN,
                   "headers_refused why=\"%s\" action=\"see which cookies this "
                   "host has: each request brings all of them\"",
                   HTTP_HEAD_TOO_LONG);
     }
-    e->large_told_n = refused_n;
+    e->large_refused_n = refused_n;
 }
 
 bool edge_admit_origin(struct edge *e, const struct http_request *r,
@@ -79,77 +82,83 @@ bool edge_admit_origin(struct edge *e, const struct http_request *r,
     }
     (void)snprintf(origin, sizeof origin, "%s",
                    strlen(header) < sizeof origin ? header : "null");
-    if (origin_may(e, r, origin)) {
+    if (origin_is_allowed(e, r, origin)) {
         *out_origin = strdup(origin);
         return *out_origin != NULL;
     }
     e->counts.refused_origin++;
-    tell_refused(e, origin);
+    log_refused_origin(e, origin);
     return false;
 }
 
 /* --- rate limits ---------------------------------------------------------- */
 
-uint32_t edge_address(const struct edge *e, const struct http_event *asked)
+uint32_t edge_address(const struct edge *e, const struct http_event *incoming)
 {
-    const char *const *headers = asked->request->headers;
+    const char *const *headers = incoming->request->headers;
     const char *list = headers[HEADER_X_FORWARDED_FOR][0] != 0
                            ? headers[HEADER_X_FORWARDED_FOR]
                            : headers[HEADER_FORWARDED];
     if (e->o.forwarded == 0 || list[0] == 0) {
-        return http_peer(asked->conn);
+        return http_peer(incoming->conn);
     }
     return http_address_text_hash(
         forwarded_client(codec_text(list), e->o.forwarded), e->o.seed);
 }
 
-static bool take(struct edge *e, uint32_t hash, uint32_t per_second)
+/* Charges one action to the rate limit of the address or user with this hash.
+ * Returns false if the limit is exceeded.
+ *
+ * The table has a fixed size, so that clients can't make it grow. An owner's
+ * bucket is among the BUCKETS_NEAR entries from its hash on. */
+static bool charge(struct edge *e, uint32_t hash, uint32_t per_second)
 {
-    const uint32_t whose = hash == 0 ? 1 : hash;
+    const uint32_t owner_hash = hash == 0 ? 1 : hash;
     struct bucket *chosen = NULL;
     if (per_second == 0) {
         return true;
     }
     for (uint32_t i = 0; i < BUCKETS_NEAR; i++) {
-        struct bucket *b = &e->buckets[(whose + i) % BUCKETS_N];
-        if (b->whose == whose) {
+        struct bucket *b = &e->buckets[(owner_hash + i) % BUCKETS_N];
+        if (b->owner_hash == owner_hash) {
             chosen = b;
             break;
         }
-        /* Replace the entry that has used least of its limit: it loses
-         * least. */
+        /* A new owner evicts the bucket that has used the least of its limit,
+         * because forgetting that bucket gives away the least. */
         if (chosen == NULL || b->mark < chosen->mark) {
             chosen = b;
         }
     }
-    if (chosen->whose != whose) {
-        *chosen = (struct bucket){.whose = whose};
+    if (chosen->owner_hash != owner_hash) {
+        *chosen = (struct bucket){.owner_hash = owner_hash};
     }
     return rate_pay(&chosen->mark, client_now_ms(), per_second);
 }
 
 bool edge_admit_address(struct edge *e, uint32_t address)
 {
-    return take(e, address, e->o.connects_per_second);
+    return charge(e, address, e->o.connects_per_second);
 }
 
 bool edge_admit_message(struct edge *e, uint32_t address)
 {
-    return take(e, ~address, e->o.address_messages_per_second);
+    /* An address has three limits. Each one alters the hash differently, and so
+     * gets a bucket of its own. */
+    return charge(e, ~address, e->o.address_messages_per_second);
 }
 
 bool edge_admit_request(struct edge *e, uint32_t address)
 {
-    /* another entry than those of its connections and messages */
-    return take(e, address ^ 0x55555555u, e->o.backend_requests_per_second);
+    return charge(e, address ^ 0x55555555u, e->o.backend_requests_per_second);
 }
 
 bool edge_admit_user(struct edge *e, const struct token_grant *grant)
 {
-    uint64_t space = XXH3_64bits_withSeed(
+    uint64_t namespace_hash = XXH3_64bits_withSeed(
         grant->namespace_name, strlen(grant->namespace_name), e->o.seed);
-    return take(
-        e,
-        (uint32_t)XXH3_64bits_withSeed(grant->user, strlen(grant->user), space),
-        e->o.user_connects_per_second);
+    return charge(e,
+                  (uint32_t)XXH3_64bits_withSeed(
+                      grant->user, strlen(grant->user), namespace_hash),
+                  e->o.user_connects_per_second);
 }

@@ -1,9 +1,15 @@
-/* Carries a POST of the app's backend:
+/* edge_api.c - carries a POST of the app's backend from the HTTP server to the
+ * API (relay/api/backend.h), and the answer back. edge.h tells the story.
  *
- *   head --> token checked --> body --> backend_start() ... answer
+ *   head --> token verified --> body --> revocations --> backend_start()
+ *                                          checked            |
+ *   answer <-- edge_api_flush() <-- backend_next_answer() <---'
  *
- * A page's goodbye has its token in the body, and is answered at once. Until
- * its body is complete, a request holds nothing that others need. */
+ * Until its body is complete, a request holds nothing that others need.
+ *
+ * Two other requests pass through here. GET /v1/watch gets the same checks of
+ * its head, and then belongs to edge_stream.c. A closing page's goodbye has its
+ * token in the body, which edge_goodbye.c answers at once. */
 #include <netinet/in.h>
 #include <netinet/tcp.h>
 #include <stdio.h>
@@ -17,31 +23,41 @@
 
 /* A request needs a majority anyway, so it never starts with an outdated list
  * of revocations. It waits for the list about as long as a call would wait. */
-#define LIST_PATIENCE_MS 6000
-/* how long a caller that has closed its side may wait for a page */
+#define REVOCATIONS_WAIT_MS 6000
+/* A caller that has closed its sending side may wait this long for a page to
+ * answer its /v1/send. */
 #define HALF_CLOSED_MS 1000
-/* A half-close follows its request within this time, even if it is resent. */
+/* Some callers close their sending side right after the request, and still read
+ * the answer. Such a FIN arrives within this time, even if TCP resends it. A
+ * later FIN means that the caller has given up. */
 #define HALF_CLOSE_LAG_MS 250
-/* between two looks at the calls that wait; there may be thousands */
-#define WAITING_LOOK_MS 250
+/* The time between two checks of the waiting calls. There may be thousands,
+ * which are too many for each turn. */
+#define WAITING_CHECK_MS 250
 /* The HTTP server's own timeout is a 503, which asks for a retry although the
  * work may have been done. So a wait ends before that. */
 #define WAIT_MAX_MS (EDGE_ANSWER_MS - 2000)
 
+/* One request, from its head until its answer. */
 struct edge_call {
     enum edge_user kind;
-    struct http_conn *link;
+    struct http_conn *conn;
     enum request_path path; /* PATH_NONE: a goodbye */
     char *origin;           /* of a goodbye's page */
-    char encoding[64];      /* a longer one is unknown anyway */
+    /* The header Content-Encoding. It may be cut off, since no known encoding
+     * is that long. */
+    char encoding[64];
     struct token_grant grant;
-    struct backend_job *job;
+    struct backend_job *job; /* NULL until the API has the request */
     struct share_hold descriptor;
-    struct list_node in_waiting;
-    uint64_t judged_n; /* the revocations that its token has passed */
-    /* While it waits for the revocations of its token's cluster. */
+    struct list_node in_waiting; /* in e->waiting_calls */
+    /* The revocations' read_n when the token was last checked. */
+    uint64_t judged_n;
+    /* A request is late if the relay's copy of the revocations was too old when
+     * its body arrived, at complete_ms. It then waits in e->late_calls, with a
+     * copy of its body. */
     struct list_node in_late;
-    struct share_hold late_place;
+    struct share_hold late_share;
     uint64_t complete_ms;
     uint8_t *body;
     size_t body_n;
@@ -52,7 +68,7 @@ struct edge_call {
 static void end_call(struct edge *e, struct edge_call *call)
 {
     resource_release(&call->descriptor);
-    resource_release(&call->late_place);
+    resource_release(&call->late_share);
     list_remove(&call->in_late);
     list_remove(&call->in_waiting);
     if (call->job != NULL) {
@@ -71,7 +87,7 @@ static void answer(struct edge *e, struct edge_call *call, uint32_t status,
     const size_t n = strlen(json);
     json[n] = '\n';
     e->counts.requests_failed += status != 200 && call->path != PATH_NONE;
-    http_answer(call->link,
+    http_answer(call->conn,
                 &(struct http_answer){.status = status,
                                       .type = "application/json",
                                       .body = {(uint8_t *)json, n + 1}});
@@ -110,11 +126,13 @@ static bool refuse_token(struct edge *e, struct edge_call *call,
     return refuse(e, call, VERDICT(code, BATON_NOT_ALLOWED, text));
 }
 
+/* Verifies that the token is a backend's, and sets call->grant. Returns false
+ * if the call was refused and freed. */
 static bool check_token(struct edge *e, struct edge_call *call,
                         const char *token)
 {
     _Static_assert(HTTP_HEAD_MAX > TOKEN_BYTES_MAX + 4096,
-                   "room for other headers");
+                   "space for other headers");
     struct token_refusal why;
     if (token == NULL) {
         return refuse(
@@ -144,90 +162,91 @@ static bool check_token(struct edge *e, struct edge_call *call,
 
 /* Runs the cheap checks first. */
 static bool admit(struct edge *e, struct edge_call *call,
-                  const struct http_event *asked)
+                  const struct http_event *incoming)
 {
     if (e->draining) {
         return refuse(e, call,
                       VERDICT(503, BATON_UNAVAILABLE,
                               "this relay is stopping: try another one"));
     }
-    if (!edge_admit_request(e, edge_address(e, asked))) {
+    if (!edge_admit_request(e, edge_address(e, incoming))) {
         return refuse(
             e, call,
             VERDICT(429, BATON_BUSY,
                     "this address exceeds backend-requests-per-second: try "
                     "again later"));
     }
-    return check_token(e, call, http_bearer(asked->request));
+    return check_token(e, call, http_bearer(incoming->request));
 }
 
 /* A goodbye counts as a new connection. */
 static bool admit_goodbye(struct edge *e, struct edge_call *call,
-                          const struct http_event *asked)
+                          const struct http_event *incoming)
 {
-    if (!edge_admit_address(e, edge_address(e, asked))) {
+    if (!edge_admit_address(e, edge_address(e, incoming))) {
         e->counts.refused_rate++;
         return refuse(
             e, call,
             VERDICT(429, BATON_BUSY, "too many connections from this address"));
     }
-    return edge_admit_origin(e, asked->request, &call->origin) ||
+    return edge_admit_origin(e, incoming->request, &call->origin) ||
            refuse(e, call,
                   VERDICT(403, BATON_NOT_ALLOWED,
                           "this Origin isn't in the relay's setting origin"));
 }
 
-void edge_api_request(struct edge *e, const struct http_event *asked,
+void edge_api_request(struct edge *e, const struct http_event *incoming,
                       enum request_path path)
 {
-    const char *encoding = asked->request->headers[HEADER_CONTENT_ENCODING];
+    const char *encoding = incoming->request->headers[HEADER_CONTENT_ENCODING];
     struct edge_call *call = malloc(sizeof *call);
     ASSERT(call != NULL);
     *call = (struct edge_call){
-        .kind = EDGE_CALL, .link = asked->conn, .path = path};
+        .kind = EDGE_CALL, .conn = incoming->conn, .path = path};
     memcpy(call->encoding, encoding,
            strnlen(encoding, sizeof call->encoding - 1));
-    http_set_user(call->link, call);
+    http_set_user(call->conn, call);
     if (path == PATH_NONE) {
-        if (admit_goodbye(e, call, asked)) {
-            http_read_body(call->link, EDGE_FRAME_MAX + TOKEN_BYTES_MAX);
+        if (admit_goodbye(e, call, incoming)) {
+            http_read_body(call->conn, EDGE_FRAME_MAX + TOKEN_BYTES_MAX);
         }
         return;
     }
     e->counts.requests++;
     e->calls_n++;
-    if (admit(e, call, asked)) {
-        http_trust(call->link);
-        http_read_body(call->link, REQUEST_BYTES_MAX);
+    if (admit(e, call, incoming)) {
+        http_trust(call->conn);
+        http_read_body(call->conn, REQUEST_BYTES_MAX);
     }
 }
 
-void edge_api_watch(struct edge *e, const struct http_event *asked)
+void edge_api_watch(struct edge *e, const struct http_event *incoming)
 {
     struct edge_call *call = malloc(sizeof *call);
     ASSERT(call != NULL);
     /* It counts as a request of the backend until its stream takes over. */
     *call = (struct edge_call){
-        .kind = EDGE_CALL, .link = asked->conn, .path = PATH_END};
+        .kind = EDGE_CALL, .conn = incoming->conn, .path = PATH_END};
     e->counts.requests++;
     e->calls_n++;
-    if (admit(e, call, asked)) {
-        http_trust(call->link);
-        edge_stream_open(e, asked, &call->grant);
+    if (admit(e, call, incoming)) {
+        http_trust(call->conn);
+        edge_stream_open(e, incoming, &call->grant);
         end_call(e, call);
     }
 }
 
 /* --- the body ------------------------------------------------------------- */
 
-/* Only the kernel knows how long a request has waited for a paused relay, and
- * whether its caller has left meanwhile. */
-static struct caller_state look_at(void *caller)
+/* Tells the API whether the caller still waits, and for how long. Only the
+ * kernel knows how long a request has waited for a paused relay, and whether
+ * its caller has left meanwhile. */
+static struct caller_state caller_state_of(void *caller)
 {
     const struct edge_call *call = caller;
     struct tcp_info info;
     socklen_t n = sizeof info;
-    if (getsockopt(http_socket(call->link), IPPROTO_TCP, TCP_INFO, &info, &n) !=
+    if (getsockopt(http_socket(call->conn), IPPROTO_TCP, TCP_INFO, &info, &n) !=
         0) {
         return (struct caller_state){.closed = false};
     }
@@ -242,7 +261,8 @@ static struct caller_state look_at(void *caller)
                                             info.tcpi_state == TCP_CLOSE};
 }
 
-/* The token is judged only now, since a body can take long. */
+/* Passes the request to the API. The token is compared with the revocations
+ * only now, since it may have been revoked while a slow body arrived. */
 static void start(struct edge *e, struct edge_call *call, struct bytes body)
 {
     struct token_refusal why;
@@ -254,7 +274,7 @@ static void start(struct edge *e, struct edge_call *call, struct bytes body)
                                       .grant = &call->grant,
                                       .body = body,
                                       .caller = call,
-                                      .look = look_at,
+                                      .look = caller_state_of,
                                       .encoding = call->encoding};
     call->job = backend_start(e->o.backend, &q);
     if (backend_job_waits(call->job)) {
@@ -263,11 +283,13 @@ static void start(struct edge *e, struct edge_call *call, struct bytes body)
     }
 }
 
+/* True if the relay's copy of the revocations is recent enough for this
+ * call. */
 static bool may_start(const struct edge *e, const struct edge_call *call)
 {
     const struct revocations *list = edge_revoke_list(e, &call->grant);
-    /* These only read, and have answers without a majority. So their tokens are
-     * judged as those of pages are. */
+    /* These routes only read, and answer even without a majority. So they
+     * accept an old copy of the revocations, as a page's hello does. */
     const bool may_be_stale =
         call->path == PATH_LEADER || call->path == PATH_PRESENCE;
     return revocations_cover(list, call->complete_ms) ||
@@ -291,7 +313,7 @@ static void take_request(struct edge *e, struct edge_call *call,
         start(e, call, body);
         return;
     }
-    if (!resource_take(&e->shares.late_calls, owner, 1, &call->late_place)) {
+    if (!resource_take(&e->shares.late_calls, owner, 1, &call->late_share)) {
         (void)refuse(e, call, VERDICT(503, BATON_BUSY, BACKEND_REQUESTS_TEXT));
         return;
     }
@@ -335,29 +357,30 @@ void edge_api_event(struct edge *e, const struct http_event *event)
 /* A caller may close its side at once, and still read a prompt answer. */
 static bool has_given_up(struct edge_call *call)
 {
-    const struct caller_state caller = look_at(call);
+    const struct caller_state caller = caller_state_of(call);
     return caller.closed && caller.waited_ms > HALF_CLOSED_MS;
 }
 
 /* Ends the calls whose token or time has lapsed while they waited, and renewals
  * and requests to pages whose caller has hung up. */
-static void judge_waiting(struct edge *e, uint64_t now_ms)
+static void check_waiting_calls(struct edge *e, uint64_t now_ms)
 {
-    if (now_ms < e->waiting_look_ms) {
+    if (now_ms < e->waiting_check_ms) {
         return;
     }
-    e->waiting_look_ms = now_ms + WAITING_LOOK_MS;
+    e->waiting_check_ms = now_ms + WAITING_CHECK_MS;
     struct list_node *next = NULL;
     for (struct list_node *node = list_first(&e->waiting_calls); node != NULL;
          node = next) {
         struct edge_call *call = LIST_OWNER(node, struct edge_call, in_waiting);
-        char room[TOKEN_WHY_BYTES];
+        char buffer[TOKEN_WHY_BYTES];
         next = list_after(&e->waiting_calls, node);
-        const char *fault =
-            edge_token_recheck(e, &call->grant, &call->judged_n, room);
-        if (fault != NULL) {
-            (void)refuse(e, call, VERDICT(401, BATON_NOT_ALLOWED, fault));
-        } else if (call->path == PATH_SESSIONS && look_at(call).closed) {
+        const char *error =
+            edge_token_recheck(e, &call->grant, &call->judged_n, buffer);
+        if (error != NULL) {
+            (void)refuse(e, call, VERDICT(401, BATON_NOT_ALLOWED, error));
+        } else if (call->path == PATH_SESSIONS &&
+                   caller_state_of(call).closed) {
             (void)refuse(
                 e, call,
                 VERDICT(503, BATON_UNAVAILABLE,
@@ -380,16 +403,16 @@ static void judge_waiting(struct edge *e, uint64_t now_ms)
 void edge_api_resume(struct edge *e, uint64_t now_ms)
 {
     struct list_node *next = NULL;
-    judge_waiting(e, now_ms);
+    check_waiting_calls(e, now_ms);
     for (struct list_node *node = list_first(&e->late_calls); node != NULL;
          node = next) {
         struct edge_call *call = LIST_OWNER(node, struct edge_call, in_late);
         next = list_after(&e->late_calls, node);
         if (may_start(e, call)) {
             list_remove(node);
-            resource_release(&call->late_place);
+            resource_release(&call->late_share);
             start(e, call, (struct bytes){call->body, call->body_n});
-        } else if (now_ms >= call->complete_ms + LIST_PATIENCE_MS) {
+        } else if (now_ms >= call->complete_ms + REVOCATIONS_WAIT_MS) {
             (void)refuse(
                 e, call,
                 VERDICT(

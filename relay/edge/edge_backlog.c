@@ -1,41 +1,48 @@
-/* Keeps a turn short when many messages arrive together. After the turn's slice
- * for input, further messages wait here, and later turns take them. The
- * connections take turns by bytes (relay/common/fair.h), so a short request
- * passes thousands of hellos. A connection's messages stay in order.
+/* edge_backlog.c - keeps a turn of the loop short when many messages arrive
+ * together. Once input has used up its time slice, further messages wait here
+ * for later turns. edge.h tells the story.
+ *
+ * The connections are served fairly by bytes (relay/common/fair.h), so a short
+ * request overtakes thousands of hellos. The messages of one connection stay in
+ * order.
  *
  * The relay doesn't read from a connection with a long backlog, so that TCP
- * slows its client. A backlog outlives its socket, since the last message may
- * be a tab's goodbye. */
+ * slows its client. A backlog outlives its network connection, since the last
+ * message may be a tab's goodbye. */
 #include <stdlib.h>
 
 #include "host/clock.h"
 #include "relay/edge/edge_inner.h"
 
 #define BACKLOG_BYTES_MAX (16u << 20) /* of all connections */
-#define SLOWED_MESSAGES   8
-#define BACKLOG_AT(at)    LIST_OWNER(at, struct edge_backlog, place)
+/* The relay stops reading from a connection with this many queued messages. */
+#define PAUSE_MESSAGES 8
+#define BACKLOG_AT(at) LIST_OWNER(at, struct edge_backlog, heap_index)
 
+/* The queued messages of one connection. It exists only while it has some. */
 struct edge_backlog {
     struct socket *socket;
     struct edge_queue queue;
-    uint32_t place; /* in e->backlogs */
+    uint32_t heap_index; /* in e->backlogs */
 };
 
+/* Schedules the backlog by the size of its first message. `after` and the
+ * result are on the fair queue's clock. */
 static uint64_t schedule(struct edge *e, struct edge_backlog *b, uint64_t after)
 {
     const struct edge_waiting *m = b->queue.first;
-    return fair_put(&e->backlogs, &b->place, sizeof *m + m->n, after);
+    return fair_put(&e->backlogs, &b->heap_index, sizeof *m + m->n, after);
 }
 
-static void set_slowed(const struct socket *s, bool slowed)
+static void set_paused(const struct socket *s, bool paused)
 {
-    if (s->link != NULL) {
-        edge_socket_pause(s, slowed);
+    if (s->transport != NULL) {
+        edge_socket_pause(s, paused);
     }
 }
 
 /* Handles the connection's first message. */
-static void take_first(struct edge *e, struct socket *s)
+static void handle_first(struct edge *e, struct socket *s)
 {
     struct edge_backlog *b = s->backlog;
     struct edge_waiting *m = edge_queue_take(&b->queue);
@@ -43,8 +50,8 @@ static void take_first(struct edge *e, struct socket *s)
     if (b->queue.first != NULL) {
         (void)schedule(e, b, 0);
     } else {
-        set_slowed(s, false);
-        heap_drop(&e->backlogs.members, &b->place);
+        set_paused(s, false);
+        heap_drop(&e->backlogs.members, &b->heap_index);
         free(b);
         s->backlog = NULL;
     }
@@ -55,7 +62,7 @@ static void take_first(struct edge *e, struct socket *s)
 void edge_backlog_finish(struct edge *e, struct socket *s)
 {
     while (s->backlog != NULL) {
-        take_first(e, s);
+        handle_first(e, s);
     }
 }
 
@@ -72,7 +79,7 @@ static struct edge_backlog *backlog_of(struct socket *s)
 void edge_backlog_put(struct edge *e, struct socket *s, struct bytes in,
                       Pb__CloseCode refusal)
 {
-    const struct edge_arrival arrival = {.mark =
+    const struct edge_arrival arrival = {.key_fetches =
                                              token_source_fetches(e->o.source),
                                          .refusal = (uint16_t)refusal};
     const bool waits =
@@ -83,14 +90,16 @@ void edge_backlog_put(struct edge *e, struct socket *s, struct bytes in,
         edge_queue_put(&b->queue, in, arrival);
         e->backlog_bytes += in.n;
         e->counts.delayed++;
-        if (b->queue.n >= SLOWED_MESSAGES) {
-            set_slowed(s, true);
+        if (b->queue.n >= PAUSE_MESSAGES) {
+            set_paused(s, true);
         }
-        if (b->place == 0) {
+        if (b->heap_index == 0) {
             (void)schedule(e, b, 0);
         }
         return;
     }
+    /* A full backlog drops nothing: the turn just takes longer. The
+     * connection's older messages go first. */
     edge_backlog_finish(e, s);
     edge_message(e, s, in, arrival);
 }
@@ -112,12 +121,13 @@ uint64_t edge_backlog_put_first(struct edge *e, struct socket *s,
 void edge_backlog_turn(struct edge *e)
 {
     const uint64_t until_us = host_now_us() + e->slice.us;
-    for (uint32_t *place = fair_first(&e->backlogs); place != NULL;
-         place = host_now_us() < until_us ? fair_first(&e->backlogs) : NULL) {
-        struct socket *s = BACKLOG_AT(place)->socket;
+    for (uint32_t *heap_index = fair_first(&e->backlogs); heap_index != NULL;
+         heap_index = host_now_us() < until_us ? fair_first(&e->backlogs)
+                                               : NULL) {
+        struct socket *s = BACKLOG_AT(heap_index)->socket;
         fair_take(&e->backlogs);
-        take_first(e, s);
-        if (s->link == NULL && s->backlog == NULL) {
+        handle_first(e, s);
+        if (s->transport == NULL && s->backlog == NULL) {
             edge_socket_end(e, s);
         }
     }

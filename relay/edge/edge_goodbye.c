@@ -1,8 +1,12 @@
-/* Takes a closing page's goodbye by POST, because its WebSocket may end before
- * it. The body is a hello with that one tab, its leave, and for a bound token a
- * proof. To the hub, it's a connection that sends the first two frames and
- * ends. So any relay can take it, and it can do nothing that a WebSocket with
- * the same token can't. */
+/* edge_goodbye.c - handles the POST by which a closing page ends its tab's
+ * session. The page can't rely on its WebSocket for this goodbye, because the
+ * browser may close that first. edge_api.c reads the body; edge.h tells the
+ * story.
+ *
+ * The body has a hello with that one tab, the tab's leave, and a proof if the
+ * token is bound to a device's key. The hub sees a connection that sends the
+ * first two frames and ends. So any relay can handle a goodbye, and a goodbye
+ * can do nothing that a WebSocket with the same token can't. */
 #include <stdlib.h>
 #include <string.h>
 #include <time.h>
@@ -31,8 +35,9 @@ bool edge_is_goodbye(const char *target)
     return false;
 }
 
-/* Takes a TabFrame that has only its operation. NULL: it isn't that one, and
- * `r` can't be used any more. */
+/* Decodes the next TabFrame of the body. Each frame has exactly one protobuf
+ * field, its operation, so that field's length delimits the frame. Returns NULL
+ * if the operation isn't `op`; `r` is then unusable. */
 static const Pb__TabFrame *next_frame(struct edge *e, struct reader *r,
                                       Pb__TabFrame__OpCase op)
 {
@@ -86,8 +91,9 @@ static bool read_goodbye(struct edge *e, struct bytes body, struct goodbye *out)
            hello->tabs[0]->tab == out->leave->leave->tab;
 }
 
-static struct edge_verdict tell_hub(struct edge *e, const struct goodbye *g,
-                                    const struct token_grant *grant)
+/* Passes the goodbye to the hub over a temporary connection. */
+static struct edge_verdict pass_to_hub(struct edge *e, const struct goodbye *g,
+                                       const struct token_grant *grant)
 {
     const uint64_t now_ms = client_now_ms();
     struct hub *h =
@@ -110,7 +116,8 @@ static struct edge_verdict tell_hub(struct edge *e, const struct goodbye *g,
                                          "with this hello"};
 }
 
-/* Sets *out or *why. */
+/* Checks the hello's token, its proof and the revocations. Returns true with
+ * *out, or false with *why. */
 static bool check_token(struct edge *e, const struct goodbye *g,
                         const char *origin, struct token_grant *out,
                         struct token_refusal *why)
@@ -157,5 +164,5 @@ struct edge_verdict edge_goodbye(struct edge *e, const char *origin,
         return (struct edge_verdict){429, BATON_BUSY,
                                      "this user connects too often"};
     }
-    return tell_hub(e, &g, &grant);
+    return pass_to_hub(e, &g, &grant);
 }

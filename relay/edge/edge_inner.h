@@ -1,19 +1,8 @@
-/* edge_inner.h - state and functions that the edge's files share.
+/* edge_inner.h - the state and functions that the edge's files share. edge.h
+ * tells the story and lists the files.
  *
- *   edge.c          the server and its events
- *   edge_admit.c    Origin, subprotocol, rate limits
- *   edge_socket.c   WebSockets: their places in the hubs, and output
- *   edge_link.c     HTTP links, which replace a WebSocket
- *   edge_link_call.c  their requests
- *   edge_pace.c     marks, and output that waits for a slow link
- *   edge_backlog.c  messages that wait for a later turn
- *   edge_message.c  decoding and admission of messages
- *   edge_revoke.c   revoked tokens
- *   edge_http.c     pages
- *   edge_api.c      POSTs: requests of the app's backend, and goodbyes
- *   edge_stream.c   the streams of /v1/watch
- *   edge_goodbye.c  a closing page's goodbye
- */
+ * The edge has three kinds of clients. A socket is a page's lasting connection,
+ * a call is a POST that gets one answer, and a stream is a GET of /v1/watch. */
 #ifndef RELAY_EDGE_EDGE_INNER_H
 #define RELAY_EDGE_EDGE_INNER_H
 
@@ -31,11 +20,13 @@
 #include "transport/http/websocket.h"
 
 struct edge_backlog;
-struct held_part;
+struct token_wait;
 struct http_link;
 struct send_window;
 
-/* The first member of a connection's user says which struct that is. */
+/* The HTTP server keeps one pointer for each connection (http_set_user()). Each
+ * struct that the edge puts there begins with this tag, by which edge.c
+ * dispatches the connection's events. */
 enum edge_user {
     EDGE_SOCKET,
     EDGE_CALL,
@@ -43,39 +34,54 @@ enum edge_user {
     EDGE_LINK_CALL,
 };
 
-/* A WebSocket or an HTTP link. Kept small, since most are idle. */
+/* A page's connection, over a WebSocket or an HTTP link (edge_link.h). The
+ * struct is kept small, since a relay has many and most are idle. */
 struct socket {
     enum edge_user kind;
-    hub_conn conn;
+    hub_conn conn; /* its number in the hub */
+    /* The WebSocket, or with by_http the HTTP link. For both kinds, `transport`
+     * is NULL once the client is gone; the socket then lasts until its backlog
+     * is empty. */
     union {
-        struct http_conn *link; /* NULL: it has ended, but its backlog hasn't */
-        struct http_link *http; /* the same, with by_http */
+        struct http_conn *transport;
+        struct http_link *http;
     };
-    uint8_t uplink; /* index of the one whose hub has `conn` */
+    uint8_t uplink; /* the index of the uplink whose hub has `conn` */
     bool json : 1, by_http : 1;
-    bool marks : 1;    /* its client sends marks back */
-    uint16_t unmarked; /* bytes since its last echo, while it has no window */
-    uint32_t token_s;  /* when it sent its last token, in seconds */
-    uint32_t address;  /* a hash */
-    /* when a doubtful token ends, in seconds; 0: it isn't doubtful */
-    uint32_t doubt_s;
+    /* For edge_pace.c: whether the client answers marks, and the bytes sent to
+     * it since its last echo, counted while it has no window. */
+    bool marks : 1;
+    uint16_t unmarked;
+    /* When the client's last token was checked, in seconds of the loop's clock.
+     * It is 0 until the hello's token has been checked. */
+    uint32_t token_s;
+    uint32_t address; /* from edge_address() */
+    /* When edge_revoke.c closes the connection because its token is suspect, on
+     * the same clock. It is 0 while the token isn't suspect. */
+    uint32_t suspect_until_s;
+    /* The facts about the token that later revocations are compared with. */
     struct token_stamp stamp;
-    struct share_hold place; /* in shares.connections, from its hello on */
+    /* From its hello on, the socket counts against its namespace's shares. */
+    struct share_hold connection_share;
     struct share_hold descriptor;
-    char *origin; /* of its page, for each token; NULL: a program */
+    /* The page's Origin, against which each of its tokens is checked. It is
+     * NULL for a client that isn't a browser. */
+    char *origin;
     struct edge_backlog *backlog; /* messages that wait for a later turn */
-    struct held_part *held;       /* messages that wait for a key or a proof */
-    struct send_window *window;   /* NULL: it gets little */
+    /* Messages that wait until a token can be checked (edge_message.c). */
+    struct token_wait *token_wait;
+    struct send_window *window; /* NULL while the client gets little output */
 };
 
-/* for all of a request's calls to the cluster */
+/* The HTTP server's time limit for an answer. It covers all calls that one
+ * request makes to the cluster. */
 #define EDGE_ANSWER_MS 60000
 #define EDGE_FULL_TEXT "this relay is full"
 
 /* The rate limit of one address or user. */
 struct bucket {
     rate_mark mark;
-    uint32_t whose; /* hash of the address or user; 0: free */
+    uint32_t owner_hash; /* hash of the address or user; 0: free */
 };
 #define BUCKETS_N    16384
 #define BUCKETS_NEAR 8
@@ -92,34 +98,42 @@ struct edge {
     uint32_t connections;     /* connections known to the hubs */
     uint32_t silent;          /* connections without a hello so far */
     uint32_t connections_max; /* limited by the available descriptors */
-    uint64_t origin_told_ms;  /* earliest time to log a refused Origin */
-    uint64_t token_told_ms;   /* earliest time to log a refused token */
-    bool fallback_told;       /* a token has lacked namespace-claim */
-    /* connections whose messages wait for a key, oldest first */
-    struct list held;
-    uint64_t held_bytes;
+    uint64_t origin_log_ms;   /* earliest time to log a refused Origin */
+    uint64_t token_log_ms;    /* earliest time to log a refused token */
+    bool fallback_logged;     /* a token without namespace-claim was logged */
+    /* The connections whose token waits for a key or for the revocations,
+     * oldest first (edge_message.c). The sum of bytes also includes messages
+     * that wait for a proof. */
+    struct list token_waits;
+    uint64_t token_wait_bytes;
     struct list late_calls;    /* POSTs that wait for the revocations */
     struct list waiting_calls; /* POSTs whose job may wait for long */
-    uint64_t waiting_look_ms;
+    uint64_t waiting_check_ms; /* when waiting_calls is next checked */
+    /* The state of edge_revoke.c. */
     struct {
-        /* by uplink: its read_n when the connections were last judged */
+        /* For each uplink, the read_n of its revocations when the open
+         * connections were last checked against them. */
         uint64_t judged_n[CLUSTER_MAP_CLUSTERS_MAX];
-        uint32_t waiting;  /* bits of the uplinks for which tokens wait */
-        uint32_t doubt_s;  /* the earliest of all connections; 0: none */
-        uint64_t short_ms; /* earliest time to log a short revocation */
+        uint32_t waiting; /* bits of the uplinks for which tokens wait */
+        uint32_t suspect_until_s; /* the earliest of all sockets; 0: none */
+        /* The earliest time to log that a revocation ends before its token. */
+        uint64_t short_log_ms;
     } revoke;
+    /* The state of edge_stream.c. */
     struct {
         struct list all;
         struct list ready; /* they may have something to write */
         uint64_t woken_ms; /* when all were last made ready */
-        uint64_t news;     /* the feeds' count at that time */
+        uint64_t news; /* the change streams' count of changes at that time */
     } streams;
+    /* The state of edge_link.c. */
     struct {
         struct map all;      /* by id */
         struct list closing; /* closed, but still with their socket */
         struct list closed;  /* oldest first; their clients may not know yet */
         uint32_t closed_n;
     } links;
+    /* The limits that namespaces share (relay/common/resource.h). */
     struct {
         struct resource connections;
         /* Sockets, streams and requests that wait for their answer. The server
@@ -128,13 +142,13 @@ struct edge {
         struct resource streams;
         struct resource late_calls;
     } shares;
-    struct fair backlogs;
+    struct fair backlogs; /* the sockets with a backlog (edge_backlog.c) */
     uint64_t backlog_bytes;
-    uint32_t calls_n;       /* the backend's requests that are under way */
-    uint64_t large_told_ms; /* earliest time to log too large headers */
-    uint64_t large_told_n;  /* how many were refused until the last look */
-    struct arena arena;
-    char *json; /* for one message */
+    uint32_t calls_n;         /* the backend's requests that are under way */
+    uint64_t large_log_ms;    /* earliest time to log too large headers */
+    uint64_t large_refused_n; /* such refusals up to the previous turn */
+    struct arena arena; /* holds the decoded form of the current message */
+    char *json;         /* a buffer for one outgoing message in JSON */
     size_t json_bytes;
     struct token_rooms rooms; /* of the token in the current message */
     struct edge_counts counts;
@@ -148,7 +162,8 @@ static inline struct hub *edge_hub(const struct edge *e, const struct socket *s)
     return e->o.uplinks->all[s->uplink].hub;
 }
 
-/* For a resource that only namespaces divide. */
+/* Returns the owner for a resource that is divided among namespaces, but not
+ * among their users. */
 static inline struct share_owner
 edge_namespace_owner(const struct token_grant *grant)
 {
@@ -165,13 +180,15 @@ static inline struct socket **edge_socket_entry(struct edge *e, size_t uplink,
 }
 
 /* --- edge_admit.c --------------------------------------------------------- */
-/* Checks the page's Origin. Programs without a browser send none and could send
- * any. The caller frees *out_origin, which a program leaves untouched. */
+/* Returns true if the page's Origin may connect, and sets *out_origin to a copy
+ * that the caller frees. A request without an Origin passes, and leaves
+ * *out_origin untouched: its client is no browser, and could send any
+ * Origin. */
 MUST_USE bool edge_admit_origin(struct edge *e, const struct http_request *r,
                                 char **out_origin);
 /* Hash of the client's address: its own, or the one that our proxy passes
  * on. */
-uint32_t edge_address(const struct edge *e, const struct http_event *asked);
+uint32_t edge_address(const struct edge *e, const struct http_event *incoming);
 /* Logs now and then that the server has refused too long headers. */
 void edge_log_large_headers(struct edge *e);
 /* Logs now and then why a token was refused, without names of users. */
@@ -183,36 +200,42 @@ MUST_USE bool edge_admit_message(struct edge *e, uint32_t address);
 MUST_USE bool edge_admit_request(struct edge *e, uint32_t address);
 
 /* --- edge_socket.c -------------------------------------------------------- */
-void edge_socket_open(struct edge *e, const struct http_event *asked);
+/* Upgrades the request to a WebSocket, or refuses it. */
+void edge_socket_open(struct edge *e, const struct http_event *incoming);
 struct edge_close {
     Pb__CloseCode code;
     const char *why;
 };
-/* Returns a socket without a link, which has its place in a hub. NULL: the
- * client is refused, and *out is set. */
-struct socket *edge_socket_admit(struct edge *e, const struct http_event *asked,
+/* Checks a new client's Origin and the limits, and connects it to the default
+ * hub. The caller sets the socket's transport. Returns NULL, and sets *out, if
+ * the client is refused. */
+struct socket *edge_socket_admit(struct edge *e,
+                                 const struct http_event *incoming,
                                  struct edge_close *out);
-/* Counts the socket for its namespace. False: that has no room, and the
- * connection is being closed. */
+/* Counts the socket against its namespace's shares. Returns false, and starts
+ * to close the connection, if a share is used up. */
 MUST_USE bool edge_socket_take_share(struct edge *e, struct socket *s,
                                      const struct token_grant *grant);
 void edge_socket_event(struct edge *e, const struct http_event *event);
-/* These three work for both kinds of link. */
+/* These three act on a WebSocket or an HTTP link. Pausing stops the input.
+ * Trust marks a client with a valid token, as http_trust() does. */
 void edge_socket_send(const struct socket *s, struct bytes message);
 void edge_socket_pause(const struct socket *s, bool pause);
 void edge_socket_trust(const struct socket *s);
-/* Takes its link away, which may free it. */
+/* Reports that the client is gone. Frees the socket, unless it has a
+ * backlog. */
 void edge_socket_disconnected(struct edge *e, struct socket *s);
 /* Moves a connection to another uplink's hub, before its hello. */
 void edge_socket_move(struct edge *e, struct socket *s, uint32_t uplink);
 /* Writes the hub's waiting frames, and closes the connection if the hub says
  * so. */
 void edge_socket_flush(struct edge *e, struct socket *s);
-/* Frees a socket that has neither a link nor a backlog. */
+/* Frees a socket that has neither a transport nor a backlog. */
 void edge_socket_end(struct edge *e, struct socket *s);
 
 /* --- edge_pace.c ---------------------------------------------------------- */
-/* Sees each decoded frame of a client. True: it was a mark, and is done. */
+/* Must see each decoded frame of a client. Returns true if the frame was the
+ * answer to a mark, which the hub doesn't get. */
 bool edge_pace_takes(struct edge *e, struct socket *s,
                      const Pb__TabFrame *frame);
 /* False: the hub's next frame waits for the client to read. */
@@ -225,9 +248,10 @@ void edge_pace_send(struct edge *e, struct socket *s, struct bytes message);
  * later turn. */
 void edge_backlog_put(struct edge *e, struct socket *s, struct bytes in,
                       Pb__CloseCode refusal);
-/* Takes over at least one message that came before those in the backlog. They
- * are due no earlier than `after`. Returns when, so that the caller can keep
- * connections in order. */
+/* Puts the messages of `older`, which isn't empty, at the front of the socket's
+ * backlog. They are due no earlier than `after`, on the fair queue's clock.
+ * Returns when they are due, so that the caller can keep several connections in
+ * order. */
 uint64_t edge_backlog_put_first(struct edge *e, struct socket *s,
                                 struct edge_queue older, uint64_t after);
 /* Passes on all of a connection's messages now. */
@@ -236,44 +260,49 @@ void edge_backlog_finish(struct edge *e, struct socket *s);
 void edge_backlog_turn(struct edge *e);
 
 /* --- edge_message.c ------------------------------------------------------- */
+/* Decodes and checks one message, and passes it to the hub. */
 void edge_message(struct edge *e, struct socket *s, struct bytes in,
                   struct edge_arrival arrival);
-/* Drops the connection's messages that wait for a key. */
+/* Drops the connection's messages that wait for the check of a token. */
 void edge_message_drop(struct edge *e, struct socket *s);
-/* Says why the connection's held messages wait. */
+/* Returns a sentence for the client about why those messages wait. */
 const char *edge_message_wait_reason(const struct socket *s);
 
 /* --- edge_revoke.c -------------------------------------------------------- */
-/* Returns why a backend's token is no longer good, or NULL. *judged_n: the
- * revocations that it has passed, by their read_n. */
+/* Checks whether a backend's token has expired, lost its key or been revoked
+ * since it was verified. Returns NULL, or the reason, which may be in `buffer`.
+ * *judged_n remembers the revocations' read_n, so that an unchanged list isn't
+ * searched again. */
 const char *edge_token_recheck(struct edge *e, const struct token_grant *grant,
-                               uint64_t *judged_n, char room[TOKEN_WHY_BYTES]);
+                               uint64_t *judged_n,
+                               char buffer[TOKEN_WHY_BYTES]);
 /* True if a page's token should wait for its cluster's revocations. Then
  * edge_revoke_turn() calls edge_retry_tokens() later. */
 bool edge_revoke_waits(struct edge *e, const struct token_grant *grant);
+/* Returns the revocations of the cluster that serves the token's namespace. */
 const struct revocations *edge_revoke_list(const struct edge *e,
                                            const struct token_grant *grant);
-/* Judges a verified token for a device's name as given; empty: none. False:
- * it's refused, and *why is set. */
+/* Returns false, and sets *why, if a verified token is revoked. `device` is the
+ * name as the client spells it, or empty. */
 MUST_USE bool edge_revoke_admits(struct edge *e,
                                  const struct token_grant *grant,
                                  const char *device, struct token_refusal *why);
-/* The same for a token of a connection, which remembers it. `device` NULL: as
- * in the connection's hello. */
+/* The same for a connection's token, whose stamp the socket keeps for later
+ * revocations. A NULL `device` means the device of the connection's hello. */
 MUST_USE bool edge_revoke_admits_on(struct edge *e, struct socket *s,
                                     const struct token_grant *grant,
                                     const char *device,
                                     struct token_refusal *why);
 
 /* --- edge_http.c ---------------------------------------------------------- */
-void edge_http_request(struct edge *e, const struct http_event *asked);
+void edge_http_request(struct edge *e, const struct http_event *incoming);
 
 /* --- edge_api.c ----------------------------------------------------------- */
-/* PATH_NONE: it's a goodbye. */
-void edge_api_request(struct edge *e, const struct http_event *asked,
+/* Handles the head of a POST. The path is PATH_NONE for a page's goodbye. */
+void edge_api_request(struct edge *e, const struct http_event *incoming,
                       enum request_path path);
 /* Takes a GET of EDGE_WATCH_PATH. */
-void edge_api_watch(struct edge *e, const struct http_event *asked);
+void edge_api_watch(struct edge *e, const struct http_event *incoming);
 void edge_api_event(struct edge *e, const struct http_event *event);
 /* Starts the requests that waited for the revocations, or gives them up. */
 void edge_api_resume(struct edge *e, uint64_t now_ms);
@@ -284,11 +313,12 @@ void edge_api_flush(struct edge *e);
 #define EDGE_WATCH_PATH  "/v1/watch"
 #define EDGE_STREAMS_MAX 512
 /* Takes over a request whose token is a backend's. */
-void edge_stream_open(struct edge *e, const struct http_event *asked,
+void edge_stream_open(struct edge *e, const struct http_event *incoming,
                       const struct token_grant *grant);
 void edge_stream_event(struct edge *e, const struct http_event *event);
 
 /* --- edge_goodbye.c ------------------------------------------------------- */
+/* The outcome of a request, from which its JSON answer is made. */
 struct edge_verdict {
     uint32_t code; /* HTTP status */
     enum baton_status status;
@@ -296,7 +326,8 @@ struct edge_verdict {
 };
 /* True if the query has the word `leave`. */
 bool edge_is_goodbye(const char *target);
-/* `origin`: of its page, already admitted; NULL: a program. */
+/* Acts on a goodbye's body. `origin` has passed edge_admit_origin(), and is
+ * NULL if the client is no browser. */
 struct edge_verdict edge_goodbye(struct edge *e, const char *origin,
                                  struct bytes body);
 

@@ -1,3 +1,6 @@
+/* edge_link.c - opens and ends HTTP links, and streams their output to the
+ * client's reads. edge_link.h explains the links; edge_link_call.c handles
+ * their input. */
 #include "relay/edge/edge_link.h"
 
 #include <inttypes.h>
@@ -16,12 +19,13 @@
 
 /* An answer ends after so many bytes, which limits what a link keeps. */
 #define ANSWER_BYTES (128u << 10)
-/* It also ends with its first records after this time. Pings follow within
- * 10 s, and some balancers cut an answer off after 30 s. */
+/* An answer also ends with its first records after this time. A ping provides a
+ * record within 10 s more, which is before some load balancers cut the answer
+ * off at 30 s. */
 #define ANSWER_MS 15000
-/* for the client to read the close */
-#define LINGER_MS 5000
-#define ROOM_MIN  256
+/* A closed link stays this long, so that its client can read the close code. */
+#define LINGER_MS     5000
+#define OUT_BYTES_MIN 256
 
 #define TYPE          "application/x-baton"
 #define HEADERS_BYTES (ORIGIN_BYTES + 160)
@@ -30,8 +34,9 @@
 
 /* --- answers -------------------------------------------------------------- */
 
-/* Each page may read its answers, since it must learn why it is refused. No
- * answer depends on cookies, but a balancer's choice of the relay may. */
+/* The CORS headers allow any origin, since even a refused page must learn the
+ * reason. They allow cookies because a load balancer may choose the relay by
+ * one; no answer depends on cookies. */
 static void write_headers(const struct link_call *call, char out[HEADERS_BYTES])
 {
     (void)snprintf(out, HEADERS_BYTES,
@@ -68,7 +73,7 @@ static void end_reader(struct http_link *l)
 void edge_link_pause(struct http_link *l, bool pause)
 {
     if (!l->paused) {
-        l->taken_unpaused = l->taken;
+        l->received_at_pause = l->received;
     }
     l->paused = pause;
     if (!pause && l->writer != NULL) {
@@ -98,19 +103,21 @@ static struct bytes close_record(struct edge_close how,
     return (struct bytes){out, LINK_HEAD_BYTES + n};
 }
 
-/* Returns the place for so many more bytes of output. */
+/* Appends n bytes to the link's output, and returns them for the caller to
+ * fill. */
 static uint8_t *extend(struct http_link *l, size_t n)
 {
-    if (l->out_n + n > l->out_room) {
-        l->out_room = max_u64(ROOM_MIN, max_u64(l->out_n + n, 2 * l->out_n));
-        l->out = realloc(l->out, l->out_room);
+    if (l->out_n + n > l->out_capacity) {
+        l->out_capacity =
+            max_u64(OUT_BYTES_MIN, max_u64(l->out_n + n, 2 * l->out_n));
+        l->out = realloc(l->out, l->out_capacity);
         ASSERT(l->out != NULL);
     }
     l->out_n += n;
     return l->out + l->out_n - n;
 }
 
-static void pass_on(const struct http_link *l, struct bytes records)
+static void write_to_reader(const struct http_link *l, struct bytes records)
 {
     if (l->reader != NULL) {
         http_answer_more(l->reader->conn, records);
@@ -130,7 +137,7 @@ void edge_link_send(struct http_link *l, struct bytes message)
         uint8_t *record = extend(l, LINK_HEAD_BYTES + message.n);
         write_head(record, (uint32_t)message.n);
         memcpy(record + LINK_HEAD_BYTES, message.data, message.n);
-        pass_on(l, (struct bytes){record, LINK_HEAD_BYTES + message.n});
+        write_to_reader(l, (struct bytes){record, LINK_HEAD_BYTES + message.n});
     }
 }
 
@@ -152,7 +159,8 @@ void edge_link_flush(struct http_link *l, bool more)
     }
 }
 
-/* Drops the output before that byte. An idle link has no buffer. */
+/* Drops the output before the byte `from`, which the client has received. An
+ * empty buffer is freed, so that idle links stay small. */
 static void confirm(struct http_link *l, uint64_t from)
 {
     const size_t n = from - l->confirmed;
@@ -164,12 +172,13 @@ static void confirm(struct http_link *l, uint64_t from)
     }
     free(l->out);
     l->out = NULL;
-    l->out_room = 0;
+    l->out_capacity = 0;
 }
 
 void edge_link_read(struct edge *e, struct http_link *l, struct link_call *call)
 {
-    /* It shows the client at once whether a proxy holds the answer back. */
+    /* Each answer begins with an empty record, which shows the client at once
+     * whether a proxy buffers the answer. */
     static const uint8_t empty[LINK_HEAD_BYTES];
     char headers[HEADERS_BYTES];
     if (call->from < l->confirmed || call->from - l->confirmed > l->out_n) {
@@ -177,6 +186,8 @@ void edge_link_read(struct edge *e, struct http_link *l, struct link_call *call)
                          codec_text("the link has no such place any more\n"));
         return;
     }
+    /* The client has abandoned the previous read, so its unsent bytes would
+     * never drain. */
     if (l->reader != NULL && http_is_blocked(l->reader->conn)) {
         (void)shutdown(http_socket(l->reader->conn), SHUT_RDWR);
     }
@@ -191,7 +202,7 @@ void edge_link_read(struct edge *e, struct http_link *l, struct link_call *call)
                                             .type = TYPE,
                                             .headers = headers,
                                             .body = {empty, sizeof empty}});
-    pass_on(l, (struct bytes){l->out, l->out_n});
+    write_to_reader(l, (struct bytes){l->out, l->out_n});
     if (l->socket != NULL) {
         hub_wake(edge_hub(e, l->socket), l->socket->conn);
     } else {
@@ -201,15 +212,16 @@ void edge_link_read(struct edge *e, struct http_link *l, struct link_call *call)
 
 /* --- open and end --------------------------------------------------------- */
 
-/* Clients must not learn the seed itself. */
-static uint64_t own_mark(const struct edge *e)
+/* Returns the upper half of this process' link ids. It is a hash, because
+ * clients must not learn the seed itself. */
+static uint64_t id_prefix(const struct edge *e)
 {
     return XXH3_64bits(&e->o.seed, sizeof e->o.seed) >> 32;
 }
 
 bool edge_link_is_ours(const struct edge *e, uint64_t id)
 {
-    return id >> 32 == own_mark(e);
+    return id >> 32 == id_prefix(e);
 }
 
 static struct http_link *make_link(struct edge *e, struct socket *s)
@@ -223,7 +235,7 @@ static struct http_link *make_link(struct edge *e, struct socket *s)
         } drawn;
         const bool good = client_fill_random(&drawn, sizeof drawn);
         ASSERT(good);
-        l->id = own_mark(e) << 32 | drawn.id;
+        l->id = id_prefix(e) << 32 | drawn.id;
         hex_write(l->secret, drawn.secret, sizeof drawn.secret);
     } while (map_get(&e->links.all, l->id) != NULL);
     map_put(&e->links.all, l->id, l);
@@ -233,13 +245,13 @@ static struct http_link *make_link(struct edge *e, struct socket *s)
     return l;
 }
 
-void edge_link_open(struct edge *e, const struct http_event *asked,
+void edge_link_open(struct edge *e, const struct http_event *incoming,
                     struct link_call *call)
 {
     const uint32_t n = LINK_ID_DIGITS + LINK_SECRET_DIGITS;
     uint8_t out[LINK_CLOSE_BYTES];
     struct edge_close refusal;
-    struct socket *s = edge_socket_admit(e, asked, &refusal);
+    struct socket *s = edge_socket_admit(e, incoming, &refusal);
     if (s == NULL) {
         edge_link_answer(call, 200, close_record(refusal, out));
         return;
@@ -253,11 +265,11 @@ void edge_link_open(struct edge *e, const struct http_event *asked,
 
 void edge_link_close(struct edge *e, struct http_link *l, struct edge_close how)
 {
-    uint8_t room[LINK_CLOSE_BYTES];
+    uint8_t buffer[LINK_CLOSE_BYTES];
     if (!list_is_in(&l->in_closed)) {
-        const struct bytes record = close_record(how, room);
+        const struct bytes record = close_record(how, buffer);
         memcpy(extend(l, record.n), record.data, record.n);
-        pass_on(l, record);
+        write_to_reader(l, record);
         /* The caller still uses the socket, so the next turn ends it. */
         list_append(&e->links.closing, &l->in_closed);
         httpd_wake(e->server);

@@ -1,10 +1,12 @@
-/* Reads and checks the requests of HTTP links, and passes their frames on:
+/* edge_link_call.c - reads and checks the requests of HTTP links, and passes
+ * their frames to the link's socket. edge_link.h explains the links.
  *
  *   POST PATH?link=ANY&step=open
  *   POST PATH?link=ANY&step=STEP.ID.FROM      body: the secret, then records
  *
- * `link` is only for balancers. Each request is a POST without headers of its
- * own, so no cache answers it, and no browser asks before it sends one. */
+ * The relay ignores `link`, by which load balancers keep a link at one relay.
+ * Each request is a POST without custom headers, so no cache answers it, and
+ * browsers send no CORS preflight. */
 #include <openssl/crypto.h>
 #include <stdlib.h>
 #include <string.h>
@@ -14,7 +16,7 @@
 #include "relay/common/origin.h"
 #include "relay/edge/edge_link.h"
 
-/* of one write */
+/* The limits of one write. */
 #define BODY_BYTES_MAX (128u << 10)
 #define FRAMES_MAX     256
 
@@ -45,12 +47,13 @@ static struct bytes step_of(const char *target)
     return found;
 }
 
-bool edge_link_is_asked(const struct http_request *r)
+bool edge_is_link_request(const struct http_request *r)
 {
     return strcmp(r->method, "POST") == 0 && step_of(r->target).n > 0;
 }
 
-/* False: it is malformed. */
+/* Parses "open" or STEP.ID.FROM into a new call. Returns false if the text is
+ * malformed. */
 static bool read_step(struct bytes text, struct link_call *out)
 {
     const struct bytes name = http_take_item(&text, '.');
@@ -73,19 +76,19 @@ static bool read_step(struct bytes text, struct link_call *out)
     return decimal_read_bytes(text, INT64_MAX, &out->from);
 }
 
-static struct link_call *make_call(const struct http_event *asked)
+static struct link_call *make_call(const struct http_event *incoming)
 {
-    const char *origin = asked->request->headers[HEADER_ORIGIN];
+    const char *origin = incoming->request->headers[HEADER_ORIGIN];
     origin = strlen(origin) < ORIGIN_BYTES ? origin : "null";
     struct link_call *call = calloc(1, sizeof *call + strlen(origin) + 1);
     ASSERT(call != NULL);
     call->kind = EDGE_LINK_CALL;
-    call->conn = asked->conn;
+    call->conn = incoming->conn;
     memcpy(call->origin, origin, strlen(origin) + 1);
     return call;
 }
 
-/* NULL: the call is refused. */
+/* Returns the call's link. If there is none, refuses and frees the call. */
 static struct http_link *find(struct edge *e, struct link_call *call)
 {
     struct http_link *l = map_get(&e->links.all, call->id);
@@ -98,10 +101,10 @@ static struct http_link *find(struct edge *e, struct link_call *call)
     return l;
 }
 
-void edge_link_request(struct edge *e, const struct http_event *asked)
+void edge_link_request(struct edge *e, const struct http_event *incoming)
 {
-    struct link_call *call = make_call(asked);
-    if (!read_step(step_of(asked->request->target), call)) {
+    struct link_call *call = make_call(incoming);
+    if (!read_step(step_of(incoming->request->target), call)) {
         e->counts.malformed++;
         refuse(call, 400, "expected step=open, or step=STEP.ID.FROM\n");
     } else if (call->step == LINK_OPEN && e->draining) {
@@ -109,7 +112,7 @@ void edge_link_request(struct edge *e, const struct http_event *asked)
          * and pass the link's later requests to this one. */
         refuse(call, 409, "this relay is stopping: try another link\n");
     } else if (call->step == LINK_OPEN) {
-        edge_link_open(e, asked, call);
+        edge_link_open(e, incoming, call);
     } else {
         const struct http_link *l = find(e, call);
         if (l == NULL) {
@@ -152,14 +155,15 @@ static bool are_records(struct bytes rest)
     return rest.n == 0;
 }
 
-/* Skips the frames that an earlier request has brought. */
+/* Passes a write's frames, numbered from `from`, to the socket. The write may
+ * be a retry, so frames that have already arrived are skipped. */
 static void take_frames(struct edge *e, struct http_link *l, uint64_t from,
                         struct bytes rest)
 {
     struct http_event event = {.user = l->socket};
     for (uint64_t number = from; take_record(&rest, &event.data); number++) {
-        if (number == l->taken) {
-            l->taken++;
+        if (number == l->received) {
+            l->received++;
             event.type =
                 event.data.n > EDGE_FRAME_MAX ? HTTP_TOO_LONG : HTTP_MESSAGE;
             edge_socket_event(e, &event);
@@ -172,14 +176,15 @@ static void take_write(struct edge *e, struct http_link *l,
 {
     _Static_assert(FRAMES_MAX == 256, "as in the sentence");
     const bool open = l->socket != NULL;
-    if (!are_records(records) || (open && call->from > l->taken)) {
+    if (!are_records(records) || (open && call->from > l->received)) {
         e->counts.malformed++;
         refuse(call, 400,
                "expected at most 256 whole records, without a gap\n");
         return;
     }
-    /* A client has one write under way, and at most its close beside it. */
-    if (l->paused && l->taken > l->taken_unpaused + FRAMES_MAX) {
+    /* A correct client has one write under way, and at most its close beside
+     * it. A client that sends more ignores the pause. */
+    if (l->paused && l->received > l->received_at_pause + FRAMES_MAX) {
         refuse(call, 429, "wait for the answer to the previous write\n");
         return;
     }

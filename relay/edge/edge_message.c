@@ -1,13 +1,21 @@
-/* Handles one complete message of a browser:
+/* edge_message.c - decodes and checks one complete message of a page, and
+ * passes it to the hub. edge.h tells the story.
  *
- *   message --> decoded --> admitted --> hub_frame()
- *                              |
- *                              '--> waits, if the key of its token is unknown
+ *   message --> decoded --> token and rate checked --> hub_frame()
+ *      ^                       |
+ *      '---- backlog <---- token wait
  *
- * A waiting message starts again after the next fetch of keys from the login
- * service. A hello also waits while the relay's list of revocations is late.
- * A bound token waits for the proof of its key (token_proof.h). Messages after
- * a waiting hello wait behind it. */
+ * Two kinds of messages have a token: the hello, and a later renewal. Such a
+ * message waits in three cases, and then starts again from the backlog:
+ *
+ *   - The token's key is unknown: until the next fetch of keys from the login
+ *     service has ended (token_source.h).
+ *   - The relay's copy of the revocations is late: until it is up to date, or
+ *     the cluster has failed to answer. Only a hello waits for this.
+ *   - The token is bound to a device's key: until the client has answered a
+ *     challenge (token_proof.h).
+ *
+ * Messages that follow a waiting hello wait behind it. */
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
@@ -20,18 +28,21 @@
 #include "relay/edge/json_in.h"
 #include "relay/token/token_proof.h"
 
-/* one new token per this many seconds: verifying costs more than sending */
+/* A connection may send one token in this many seconds, because verifying a
+ * token costs more than sending it. */
 #define TOKEN_SECONDS 2
-/* for all waiting messages together */
-#define HELD_BYTES_MAX (16u << 20)
-/* Each hello with a bound token waits. So one of a usual size always has room,
- * and an unproven connection gets only a share of the rest. */
+/* The limit for the waiting messages of all connections together. */
+#define WAIT_BYTES_MAX (16u << 20)
+/* The limits for one connection that owes a proof. Every hello with a bound
+ * token must wait, so PROOF_BYTES_MIN are allowed even when the common limit is
+ * reached. PROOF_BYTES_MAX keeps one such connection from using up that
+ * limit. */
 #define PROOF_BYTES_MIN 4096
 #define PROOF_BYTES_MAX (2 * EDGE_JSON_FRAME_MAX)
 
 /* The waiting messages of one connection. */
-struct held_part {
-    struct list_node node; /* in e->held, unless it's challenged */
+struct token_wait {
+    struct list_node node; /* in e->token_waits, unless `challenged` */
     struct socket *socket;
     struct edge_queue queue;
     uint64_t bytes;
@@ -41,7 +52,7 @@ struct held_part {
 };
 
 /* The message being handled. */
-struct taken_frame {
+struct current_message {
     struct bytes raw;
     struct edge_arrival arrival;
     const Pb__TabFrame *frame;
@@ -69,58 +80,62 @@ static bool is_open(const struct edge *e, const struct socket *s)
 
 static bool is_challenged(const struct socket *s)
 {
-    return s->held != NULL && s->held->challenged;
+    return s->token_wait != NULL && s->token_wait->challenged;
 }
 
-static void begin_holding(struct socket *s)
+static void begin_wait(struct socket *s)
 {
-    s->held = calloc(1, sizeof *s->held);
-    ASSERT(s->held != NULL);
-    s->held->socket = s;
+    s->token_wait = calloc(1, sizeof *s->token_wait);
+    ASSERT(s->token_wait != NULL);
+    s->token_wait->socket = s;
 }
 
-static bool has_room(const struct edge *e, const struct socket *s, size_t n)
+static bool has_space(const struct edge *e, const struct socket *s, size_t n)
 {
-    const bool shared = e->held_bytes + n <= HELD_BYTES_MAX;
-    return is_challenged(s) ? s->held->bytes + n <=
+    const bool shared = e->token_wait_bytes + n <= WAIT_BYTES_MAX;
+    return is_challenged(s) ? s->token_wait->bytes + n <=
                                   (shared ? PROOF_BYTES_MAX : PROOF_BYTES_MIN)
                             : shared;
 }
 
-/* False: no room. */
-static bool hold(struct edge *e, struct socket *s, const struct taken_frame *t)
+/* Queues a copy of the message in the socket's token wait. Returns false if
+ * there is no space. */
+static bool queue_message(struct edge *e, struct socket *s,
+                          const struct current_message *message)
 {
-    const size_t n = sizeof(struct edge_waiting) + t->raw.n;
-    if (!has_room(e, s, n)) {
+    const size_t n = sizeof(struct edge_waiting) + message->raw.n;
+    if (!has_space(e, s, n)) {
         return false;
     }
-    if (s->held == NULL) {
-        begin_holding(s);
-        list_append(&e->held, &s->held->node);
+    if (s->token_wait == NULL) {
+        begin_wait(s);
+        list_append(&e->token_waits, &s->token_wait->node);
     }
     edge_queue_put(
-        &s->held->queue, t->raw,
-        (struct edge_arrival){.mark = t->arrival.mark, .again = true});
-    s->held->bytes += n;
-    e->held_bytes += n;
+        &s->token_wait->queue, message->raw,
+        (struct edge_arrival){.key_fetches = message->arrival.key_fetches,
+                              .has_waited = true});
+    s->token_wait->bytes += n;
+    e->token_wait_bytes += n;
     return true;
 }
 
-/* The caller gets the messages. */
-static struct edge_queue release(struct edge *e, struct socket *s)
+/* Ends the socket's token wait, and returns its messages, which the caller then
+ * owns. */
+static struct edge_queue end_wait(struct edge *e, struct socket *s)
 {
-    const struct edge_queue queue = s->held->queue;
-    e->held_bytes -= s->held->bytes;
-    list_remove(&s->held->node);
-    free(s->held);
-    s->held = NULL;
+    const struct edge_queue queue = s->token_wait->queue;
+    e->token_wait_bytes -= s->token_wait->bytes;
+    list_remove(&s->token_wait->node);
+    free(s->token_wait);
+    s->token_wait = NULL;
     return queue;
 }
 
 void edge_message_drop(struct edge *e, struct socket *s)
 {
     struct edge_queue queue =
-        s->held == NULL ? (struct edge_queue){0} : release(e, s);
+        s->token_wait == NULL ? (struct edge_queue){0} : end_wait(e, s);
     while (queue.first != NULL) {
         free(edge_queue_take(&queue));
     }
@@ -135,11 +150,13 @@ const char *edge_message_wait_reason(const struct socket *s)
 
 void edge_retry_tokens(struct edge *e)
 {
-    uint64_t due = 0; /* the first hello gets the older session */
-    for (struct list_node *node = list_first(&e->held); node != NULL;
-         node = list_first(&e->held)) {
-        struct socket *s = LIST_OWNER(node, struct held_part, node)->socket;
-        due = edge_backlog_put_first(e, s, release(e, s), due);
+    /* The connections keep their order, so that the earlier hello gets the
+     * older session. */
+    uint64_t due = 0;
+    for (struct list_node *node = list_first(&e->token_waits); node != NULL;
+         node = list_first(&e->token_waits)) {
+        struct socket *s = LIST_OWNER(node, struct token_wait, node)->socket;
+        due = edge_backlog_put_first(e, s, end_wait(e, s), due);
     }
 }
 
@@ -168,13 +185,14 @@ static void refuse_token(struct edge *e, const struct socket *s,
 /* Handles a token that failed. True: its key may still come, so the message
  * waits. */
 static bool waits_for_key(struct edge *e, struct socket *s,
-                          const struct taken_frame *t,
+                          const struct current_message *message,
                           const struct token_refusal *why)
 {
     const enum token_ask ask =
-        why->newer_key ? token_source_ask(e->o.source, t->arrival.mark)
-                       : TOKEN_ASK_NONE;
-    if (ask == TOKEN_ASK_WAIT && hold(e, s, t)) {
+        why->newer_key
+            ? token_source_ask(e->o.source, message->arrival.key_fetches)
+            : TOKEN_ASK_NONE;
+    if (ask == TOKEN_ASK_WAIT && queue_message(e, s, message)) {
         return true;
     }
     if (ask == TOKEN_ASK_NONE) {
@@ -191,25 +209,25 @@ static bool waits_for_key(struct edge *e, struct socket *s,
     return false;
 }
 
-/* Makes the message wait for a proof, and asks for that. False: no room, and
- * the connection is being closed. */
+/* Sends the client a challenge, and makes the message wait for the proof.
+ * Returns false, and starts to close the connection, if it can't wait. */
 static bool waits_for_proof(struct edge *e, struct socket *s,
-                            const struct taken_frame *t, struct bytes token,
-                            const struct token_grant *grant)
+                            const struct current_message *message,
+                            struct bytes token, const struct token_grant *grant)
 {
     edge_message_drop(e, s); /* earlier renewals */
-    begin_holding(s);
-    s->held->challenged = true;
-    if (!token_proof_challenge(token, grant, &s->held->challenge) ||
-        !hold(e, s, t)) {
+    begin_wait(s);
+    s->token_wait->challenged = true;
+    if (!token_proof_challenge(token, grant, &s->token_wait->challenge) ||
+        !queue_message(e, s, message)) {
         edge_message_drop(e, s);
         refuse(e, s, PB__CLOSE_CODE__CLOSE_BUSY,
                "too many clients wait for their proofs: try again later");
         return false;
     }
     Pb__Challenge challenge = PB__CHALLENGE__INIT;
-    challenge.nonce = s->held->challenge.nonce;
-    challenge.token_hash = s->held->challenge.token_hash;
+    challenge.nonce = s->token_wait->challenge.nonce;
+    challenge.token_hash = s->token_wait->challenge.token_hash;
     hub_challenge(edge_hub(e, s), s->conn, &challenge);
     return true;
 }
@@ -224,8 +242,8 @@ static void take_proof(struct edge *e, struct socket *s,
     if (!is_challenged(s)) {
         refuse(e, s, PB__CLOSE_CODE__CLOSE_TOKEN,
                "the proof answers no challenge");
-    } else if (token_proof_answers(&s->held->challenge, given, &why)) {
-        const struct edge_queue queue = release(e, s);
+    } else if (token_proof_answers(&s->token_wait->challenge, given, &why)) {
+        const struct edge_queue queue = end_wait(e, s);
         queue.first->arrival.proven = true;
         (void)edge_backlog_put_first(e, s, queue, 0);
     } else {
@@ -233,44 +251,47 @@ static void take_proof(struct edge *e, struct socket *s,
     }
 }
 
-/* Verifies the token. False: the connection is being closed, or *out_held says
- * that the message waits. */
+/* Returns true, with *out, if the token is valid and nothing remains to wait
+ * for. Otherwise *out_waits says whether the message waits; if not, the
+ * connection is being closed. */
 static bool verify(struct edge *e, struct socket *s,
-                   const struct taken_frame *t, struct token_grant *out,
-                   bool *out_held)
+                   const struct current_message *message,
+                   struct token_grant *out, bool *out_waits)
 {
-    const bool hello = t->frame->op_case == PB__TAB_FRAME__OP_HELLO;
+    const bool hello = message->frame->op_case == PB__TAB_FRAME__OP_HELLO;
     struct token_question question = {.keys = e->keys,
                                       .rules = &e->o.rules,
                                       .now_s = wall_s(),
                                       .origin = s->origin};
     struct token_refusal why;
-    token_proof_unwrap(hello ? t->frame->hello->token : t->frame->token->token,
+    token_proof_unwrap(hello ? message->frame->hello->token
+                             : message->frame->token->token,
                        &question);
     if (is_challenged(s)) {
-        edge_message_drop(e, s); /* this renewal replaces that one */
+        edge_message_drop(e, s); /* this renewal replaces the unproven one */
     }
     if (token_verify_rooms(&question, &e->rooms, out, &why) != TOKEN_OK) {
-        *out_held = waits_for_key(e, s, t, &why);
+        *out_waits = waits_for_key(e, s, message, &why);
         return false;
     }
     /* A hello waits only once, so that long turns can't starve it. */
-    *out_held = hello && !t->arrival.again && edge_revoke_waits(e, out) &&
-                hold(e, s, t);
-    if (!*out_held && question.proves && !t->arrival.proven) {
-        *out_held = waits_for_proof(e, s, t, question.token, out);
+    *out_waits = hello && !message->arrival.has_waited &&
+                 edge_revoke_waits(e, out) && queue_message(e, s, message);
+    if (!*out_waits && question.proves && !message->arrival.proven) {
+        *out_waits = waits_for_proof(e, s, message, question.token, out);
         return false;
     }
-    return !*out_held;
+    return !*out_waits;
 }
 
-/* A mistyped claim would otherwise merge all tenants without a sign. */
-static void tell_fallback(struct edge *e, const struct token_grant *grant)
+/* Warns once that a token got the default namespace. A mistyped namespace-claim
+ * would otherwise merge all tenants without a sign. */
+static void log_fallback(struct edge *e, const struct token_grant *grant)
 {
     const char *claim = e->o.rules.namespace_claim;
-    if (grant->by_default_namespace && !e->fallback_told && claim != NULL &&
+    if (grant->by_default_namespace && !e->fallback_logged && claim != NULL &&
         claim[0] != '\0') {
-        e->fallback_told = true;
+        e->fallback_logged = true;
         log_write(LOG_WARN,
                   "namespace_fallback why=\"a token lacks the claim of "
                   "namespace-claim, so its user is in the default namespace\" "
@@ -282,31 +303,34 @@ static void tell_fallback(struct edge *e, const struct token_grant *grant)
 /* Verifies the token of a hello or a later TabToken. False: the connection is
  * being closed, or the message waits. */
 static bool check_token(struct edge *e, struct socket *s,
-                        const struct taken_frame *t, struct token_grant *out)
+                        const struct current_message *message,
+                        struct token_grant *out)
 {
-    const bool hello = t->frame->op_case == PB__TAB_FRAME__OP_HELLO;
+    const bool hello = message->frame->op_case == PB__TAB_FRAME__OP_HELLO;
     const uint32_t now_s = (uint32_t)(client_now_ms() / 1000);
     if (hello && s->token_s != 0) {
         refuse(e, s, PB__CLOSE_CODE__CLOSE_PROTOCOL,
                "a connection has one hello");
         return false;
     }
-    if (s->token_s != 0 && !t->arrival.again &&
+    if (s->token_s != 0 && !message->arrival.has_waited &&
         now_s - s->token_s < TOKEN_SECONDS) {
         refuse(e, s, PB__CLOSE_CODE__CLOSE_RATE, "too many tokens at once");
         return false;
     }
     struct token_refusal why;
-    bool held = false;
-    const bool good = verify(e, s, t, out, &held);
+    bool waits = false;
+    const bool good = verify(e, s, message, out, &waits);
     /* While its hello waits, a connection still counts as silent. */
-    if (!held || s->token_s != 0) {
+    if (!waits || s->token_s != 0) {
         e->silent -= s->token_s == 0;
         s->token_s = now_s == 0 ? 1 : now_s;
     }
-    /* Before the user's limit, which a thief could use up. */
-    if (good && !edge_revoke_admits_on(
-                    e, s, out, hello ? t->frame->hello->device : NULL, &why)) {
+    /* Revocations come before the user's rate limit, which a thief could
+     * otherwise use up with a revoked token. */
+    if (good &&
+        !edge_revoke_admits_on(
+            e, s, out, hello ? message->frame->hello->device : NULL, &why)) {
         refuse_token(e, s, &why);
         return false;
     }
@@ -320,9 +344,9 @@ static bool check_token(struct edge *e, struct socket *s,
         return false;
     }
     if (good) {
-        tell_fallback(e, out);
+        log_fallback(e, out);
     }
-    if (good && s->link != NULL) {
+    if (good && s->transport != NULL) {
         edge_socket_trust(s);
     }
     return good;
@@ -345,9 +369,10 @@ static Pb__TabFrame *decode(struct edge *e, const struct socket *s,
     return (Pb__TabFrame *)m;
 }
 
-/* Charges each costly message to the address, also those inside a hello. */
-static bool address_pays(struct edge *e, const struct socket *s,
-                         const Pb__TabFrame *frame)
+/* Charges each costly message to the rate limit of the client's address,
+ * including the messages inside a hello. Returns false if that is exceeded. */
+static bool charge_address(struct edge *e, const struct socket *s,
+                           const Pb__TabFrame *frame)
 {
     const bool in_room = frame->op_case == PB__TAB_FRAME__OP_ROOM;
     frame = in_room && frame->room->frame != NULL ? frame->room->frame : frame;
@@ -367,22 +392,23 @@ static bool address_pays(struct edge *e, const struct socket *s,
 
 /* Runs the cheap checks first. False: the connection is being closed, or the
  * message waits. */
-static bool admit(struct edge *e, struct socket *s, const struct taken_frame *t,
+static bool admit(struct edge *e, struct socket *s,
+                  const struct current_message *message,
                   struct token_grant *out)
 {
     const char *why = "";
     const Pb__CloseCode code =
-        t->frame->op_case == PB__TAB_FRAME__OP_HELLO
-            ? hub_hello_error(edge_hub(e, s), t->frame->hello, &why)
+        message->frame->op_case == PB__TAB_FRAME__OP_HELLO
+            ? hub_hello_error(edge_hub(e, s), message->frame->hello, &why)
             : PB__CLOSE_CODE__CLOSE_NONE;
     if (code != PB__CLOSE_CODE__CLOSE_NONE) {
         refuse(e, s, code, why);
         return false;
     }
-    if (has_token(t->frame) && !check_token(e, s, t, out)) {
+    if (has_token(message->frame) && !check_token(e, s, message, out)) {
         return false;
     }
-    if (!address_pays(e, s, t->frame)) {
+    if (!charge_address(e, s, message->frame)) {
         e->counts.refused_rate++;
         refuse(e, s, PB__CLOSE_CODE__CLOSE_RATE,
                "too many messages from this address at once");
@@ -391,33 +417,39 @@ static bool admit(struct edge *e, struct socket *s, const struct taken_frame *t,
     return true;
 }
 
-static void take(struct edge *e, struct socket *s, struct taken_frame *t)
+/* Behind a waiting hello, only a proof is handled; other messages are queued.
+ * So they need decoding only if the client owes a proof. */
+static void handle(struct edge *e, struct socket *s,
+                   struct current_message *message)
 {
     char error[128];
     struct token_grant grant;
-    const bool hello_waits = s->held != NULL && s->token_s == 0;
-    t->frame = hello_waits && !is_challenged(s)
-                   ? NULL
-                   : decode(e, s, t->raw, error, sizeof error);
-    if (t->frame != NULL && t->frame->op_case == PB__TAB_FRAME__OP_PROOF) {
-        take_proof(e, s, t->frame->proof);
+    const bool hello_waits = s->token_wait != NULL && s->token_s == 0;
+    message->frame = hello_waits && !is_challenged(s)
+                         ? NULL
+                         : decode(e, s, message->raw, error, sizeof error);
+    if (message->frame != NULL &&
+        message->frame->op_case == PB__TAB_FRAME__OP_PROOF) {
+        take_proof(e, s, message->frame->proof);
     } else if (hello_waits) {
-        if (!hold(e, s, t)) {
+        if (!queue_message(e, s, message)) {
             refuse(e, s, PB__CLOSE_CODE__CLOSE_BUSY,
                    "too many messages wait behind the hello: try again later");
         }
-    } else if (t->frame == NULL) {
+    } else if (message->frame == NULL) {
         e->counts.malformed++;
         refuse(e, s, PB__CLOSE_CODE__CLOSE_PROTOCOL, error);
-    } else if (!edge_pace_takes(e, s, t->frame) && admit(e, s, t, &grant)) {
-        if (t->frame->op_case == PB__TAB_FRAME__OP_HELLO) {
+    } else if (!edge_pace_takes(e, s, message->frame) &&
+               admit(e, s, message, &grant)) {
+        if (message->frame->op_case == PB__TAB_FRAME__OP_HELLO) {
             edge_socket_move(e, s,
                              uplinks_find(e->o.uplinks, grant.namespace_name));
         }
-        hub_frame(edge_hub(e, s), s->conn, t->frame,
-                  has_token(t->frame) ? &grant : NULL, client_now_ms());
-        if (t->frame->op_case == PB__TAB_FRAME__OP_HELLO && is_open(e, s)) {
-            backend_seen(e->o.backend, &grant, t->frame->hello->device);
+        hub_frame(edge_hub(e, s), s->conn, message->frame,
+                  has_token(message->frame) ? &grant : NULL, client_now_ms());
+        if (message->frame->op_case == PB__TAB_FRAME__OP_HELLO &&
+            is_open(e, s)) {
+            backend_seen(e->o.backend, &grant, message->frame->hello->device);
         }
     }
 }
@@ -425,10 +457,10 @@ static void take(struct edge *e, struct socket *s, struct taken_frame *t)
 void edge_message(struct edge *e, struct socket *s, struct bytes in,
                   struct edge_arrival arrival)
 {
-    struct taken_frame t = {.raw = in, .arrival = arrival};
+    struct current_message message = {.raw = in, .arrival = arrival};
     if (arrival.refusal != 0) {
         refuse(e, s, (Pb__CloseCode)arrival.refusal, (const char *)in.data);
     } else if (is_open(e, s)) {
-        take(e, s, &t);
+        handle(e, s, &message);
     }
 }

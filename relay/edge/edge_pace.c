@@ -1,7 +1,11 @@
-/* Sends a client only as much as its link carries (window.h). The rest waits in
- * the hub, where urgent frames overtake it.
+/* edge_pace.c - sends a client only as much as its network carries. The rest
+ * waits in the hub, where urgent frames can overtake it. edge.h tells the
+ * story.
  *
- * Most connections get little. They have no window, and get no marks. */
+ * The relay puts marks between its frames: small frames that the client answers
+ * as soon as it reads them. window.h turns the answers into a limit for the
+ * bytes in flight. Most connections get so little output that they need neither
+ * a window nor marks. */
 #include <stdlib.h>
 
 #include "client/system.h"
@@ -10,8 +14,9 @@
 #include "relay/edge/edge_inner.h"
 #include "relay/edge/window.h"
 
-/* A connection gets a window with so many bytes between two echoes. */
-#define LITTLE_BYTES 4096
+/* A connection gets a window once it is sent this many bytes between two
+ * echoes, which are the client's answers to pings. */
+#define UNPACED_BYTES_MAX 4096
 
 bool edge_pace_takes(struct edge *e, struct socket *s,
                      const Pb__TabFrame *frame)
@@ -43,7 +48,8 @@ static uint32_t waiting_bytes(const struct edge *e, const struct socket *s)
     return hub_waiting_bytes(edge_hub(e, s), s->conn);
 }
 
-/* Leaves the hub's current frame intact. */
+/* Sends a mark, which also says how many bytes wait in the hub. The mark has
+ * its own buffer, because the caller may still hold a frame of the hub. */
 static void send_mark(const struct edge *e, const struct socket *s)
 {
     char out[64];
@@ -58,7 +64,7 @@ static void send_mark(const struct edge *e, const struct socket *s)
     ASSERT(n > 0);
     edge_socket_send(s, (struct bytes){(const uint8_t *)out, n});
     window_mark(s->window, client_now_ms());
-    s->window->told = mark.waiting_bytes;
+    s->window->reported_waiting = mark.waiting_bytes;
 }
 
 bool edge_pace_admits(struct edge *e, struct socket *s)
@@ -67,9 +73,11 @@ bool edge_pace_admits(struct edge *e, struct socket *s)
     if (w == NULL) {
         return true;
     }
-    /* The client also learns when its backlog has ended. */
+    /* If the last mark reported waiting bytes, another one reports when none
+     * are left. */
     if (window_wants_mark(w) ||
-        (w->told > 0 && window_can_mark(w) && waiting_bytes(e, s) == 0)) {
+        (w->reported_waiting > 0 && window_can_mark(w) &&
+         waiting_bytes(e, s) == 0)) {
         send_mark(e, s);
     }
     return !window_is_full(w) || hub_hold_back(edge_hub(e, s), s->conn);
@@ -78,7 +86,7 @@ bool edge_pace_admits(struct edge *e, struct socket *s)
 void edge_pace_send(struct edge *e, struct socket *s, struct bytes message)
 {
     if (s->marks && s->window == NULL) {
-        if (s->unmarked + message.n < LITTLE_BYTES) {
+        if (s->unmarked + message.n < UNPACED_BYTES_MAX) {
             s->unmarked = (uint16_t)(s->unmarked + message.n);
         } else {
             s->window = calloc(1, sizeof *s->window);

@@ -1,5 +1,6 @@
-/* edge_queue.h - copies of a connection's messages that wait, oldest first. A
- * zeroed queue is empty. */
+/* edge_queue.h - a queue with copies of one connection's incoming messages,
+ * oldest first. Messages wait in it for a later turn (edge_backlog.c), or until
+ * their token can be checked (edge_message.c). A zeroed queue is empty. */
 #ifndef RELAY_EDGE_EDGE_QUEUE_H
 #define RELAY_EDGE_EDGE_QUEUE_H
 
@@ -8,13 +9,17 @@
 
 #include "proto/base.h"
 
+/* The facts that accompany a message to edge_message(). */
 struct edge_arrival {
-    uint64_t mark; /* token_source_fetches() at that time */
-    /* Not 0: no message, but a Pb__CloseCode. The data is the reason, with its
-     * NUL. */
+    /* The value of token_source_fetches() when the message arrived. Only a
+     * fetch that began later proves that its token's key doesn't exist. */
+    uint64_t key_fetches;
+    /* If this isn't 0, the entry is no message. It closes the connection with
+     * this Pb__CloseCode, after the messages before it. Its data is the reason,
+     * with a NUL. */
     uint16_t refusal;
-    bool again;  /* the message has waited for its key before */
-    bool proven; /* its client has answered the challenge for its token */
+    bool has_waited; /* the message has already been in a token wait */
+    bool proven;     /* its client has answered the challenge for its token */
 };
 
 struct edge_waiting {

@@ -1,9 +1,9 @@
-/* Applies the revocations (relay/cluster/revocations.h) to new tokens and to
- * open connections.
+/* edge_revoke.c - applies the revocations (relay/cluster/revocations.h) to new
+ * tokens and to open connections. edge.h tells the story.
  *
- * A closed connection's tabs wait for their client, as after any other close.
- * So a device that gets a new token in time keeps its roles, and no successor
- * starts while the page still has a right to lead. */
+ * When a revocation closes a connection, its tabs wait for their client, as
+ * after any other close. So a device that gets a new token in time keeps its
+ * roles, and no successor starts while the page still has a right to lead. */
 #include <string.h>
 #include <time.h>
 
@@ -12,9 +12,10 @@
 #include "proto/text/canon.h"
 #include "relay/edge/edge_inner.h"
 
-/* A doubtful token most likely belongs to another device of the user. Its
- * connection stays for this long, and may renew it meanwhile. */
-#define DOUBT_S 10
+/* A token is suspect if it names no device, and another device of its user was
+ * revoked (token_revoked.h). Its client is most likely innocent, so an open
+ * connection gets this long to send a new token. */
+#define SUSPECT_GRACE_S 10
 
 _Static_assert(CLUSTER_MAP_CLUSTERS_MAX <= 32, "a bit for each uplink");
 
@@ -30,13 +31,15 @@ static const struct revocations *list_of(const struct edge *e, uint32_t uplink)
     return &e->o.uplinks->all[uplink].revocations;
 }
 
+/* Sets *why and counts the refusal. Warns if the token outlasts its revocation,
+ * because it would then become valid again. */
 static void refuse(struct edge *e, const struct token_stamp *stamp,
                    struct token_judgement judgement, struct token_refusal *why)
 {
     token_revoked_refusal(stamp, judgement, why);
     e->counts.revoked++;
     if (stamp->ends_s > judgement.until_ms / 1000 &&
-        log_is_due(&e->revoke.short_ms, client_now_ms())) {
+        log_is_due(&e->revoke.short_log_ms, client_now_ms())) {
         log_write(
             LOG_WARN,
             "revocation_short user=%016llx why=\"a revoked token lasts "
@@ -64,17 +67,21 @@ const struct revocations *edge_revoke_list(const struct edge *e,
     return list_of(e, uplinks_find(e->o.uplinks, grant->namespace_name));
 }
 
-static struct token_stamp
-stamp_of(const struct edge *e, const struct token_grant *grant, const char *as)
+/* Revocations refer to canonical names, so the device's name is converted
+ * first. An invalid name counts as none. */
+static struct token_stamp stamp_of(const struct edge *e,
+                                   const struct token_grant *grant,
+                                   const char *given)
 {
     char device[NAME_BYTES_MAX + 1] = "";
-    struct canon_fault fault;
-    const struct canon_room room = {(uint8_t *)device, sizeof device};
-    const struct bytes form = canon_name(codec_text(as), room, &fault);
-    if (form.data != NULL) {
-        memmove(device, form.data, form.n);
+    struct canon_fault error;
+    const struct canon_room buffer = {(uint8_t *)device, sizeof device};
+    const struct bytes canonical =
+        canon_name(codec_text(given), buffer, &error);
+    if (canonical.data != NULL) {
+        memmove(device, canonical.data, canonical.n);
     }
-    device[form.data != NULL ? form.n : 0] = '\0';
+    device[canonical.data != NULL ? canonical.n : 0] = '\0';
     return token_stamp_of(grant, device, e->o.rules.leeway_s);
 }
 
@@ -104,7 +111,7 @@ bool edge_revoke_admits_on(struct edge *e, struct socket *s,
     struct token_stamp stamp = stamp_of(e, grant, device != NULL ? device : "");
     stamp.device = device != NULL ? stamp.device : s->stamp.device;
     s->stamp = stamp;
-    s->doubt_s = 0;
+    s->suspect_until_s = 0;
     return admits(e, grant, &stamp, why);
 }
 
@@ -119,7 +126,7 @@ static bool has_key(const struct edge *e, uint64_t key)
 }
 
 const char *edge_token_recheck(struct edge *e, const struct token_grant *grant,
-                               uint64_t *judged_n, char room[TOKEN_WHY_BYTES])
+                               uint64_t *judged_n, char buffer[TOKEN_WHY_BYTES])
 {
     struct token_refusal why;
     const uint64_t read_n = edge_revoke_list(e, grant)->read_n;
@@ -130,8 +137,8 @@ const char *edge_token_recheck(struct edge *e, const struct token_grant *grant,
         return "this relay no longer has the key that signed the token";
     }
     if (*judged_n != read_n && !edge_revoke_admits(e, grant, "", &why)) {
-        token_refusal_text(&why, room, TOKEN_WHY_BYTES);
-        return room;
+        token_refusal_text(&why, buffer, TOKEN_WHY_BYTES);
+        return buffer;
     }
     *judged_n = read_n;
     return NULL;
@@ -139,12 +146,15 @@ const char *edge_token_recheck(struct edge *e, const struct token_grant *grant,
 
 /* --- open connections ----------------------------------------------------- */
 
+/* One pass over the connections of an uplink. */
 struct sweep {
     uint64_t wall_ms;
     uint32_t now_s;
     uint32_t closed_n;
 };
 
+/* Closes the connection if its token is revoked, or has been suspect for
+ * SUSPECT_GRACE_S. */
 static void judge_socket(struct edge *e, struct socket *s, struct sweep *sweep)
 {
     const char *closing = NULL;
@@ -153,13 +163,17 @@ static void judge_socket(struct edge *e, struct socket *s, struct sweep *sweep)
     if (judgement.status == TOKEN_STATUS_GOOD ||
         hub_closing(edge_hub(e, s), s->conn, &closing) !=
             PB__CLOSE_CODE__CLOSE_NONE) {
-        s->doubt_s = 0; /* the revocation may have been lifted */
+        s->suspect_until_s = 0; /* the revocation may have been lifted */
         return;
     }
-    s->doubt_s = s->doubt_s != 0 ? s->doubt_s : sweep->now_s + DOUBT_S;
-    if (judgement.status == TOKEN_STATUS_SUSPECT && sweep->now_s < s->doubt_s) {
-        if (e->revoke.doubt_s == 0 || s->doubt_s < e->revoke.doubt_s) {
-            e->revoke.doubt_s = s->doubt_s;
+    s->suspect_until_s = s->suspect_until_s != 0
+                             ? s->suspect_until_s
+                             : sweep->now_s + SUSPECT_GRACE_S;
+    if (judgement.status == TOKEN_STATUS_SUSPECT &&
+        sweep->now_s < s->suspect_until_s) {
+        if (e->revoke.suspect_until_s == 0 ||
+            s->suspect_until_s < e->revoke.suspect_until_s) {
+            e->revoke.suspect_until_s = s->suspect_until_s;
         }
         return;
     }
@@ -188,14 +202,15 @@ static void judge_sockets(struct edge *e, uint32_t uplink, uint32_t now_s)
 void edge_revoke_turn(struct edge *e, uint64_t now_ms)
 {
     const uint32_t now_s = (uint32_t)(now_ms / 1000);
-    const bool doubts = e->revoke.doubt_s != 0 && now_s >= e->revoke.doubt_s;
+    const bool grace_ended =
+        e->revoke.suspect_until_s != 0 && now_s >= e->revoke.suspect_until_s;
     bool resumes = false;
-    e->revoke.doubt_s = doubts ? 0 : e->revoke.doubt_s;
+    e->revoke.suspect_until_s = grace_ended ? 0 : e->revoke.suspect_until_s;
     for (uint32_t i = 0; i < e->o.uplinks->n; i++) {
-        if (doubts || e->revoke.judged_n[i] != list_of(e, i)->read_n) {
+        if (grace_ended || e->revoke.judged_n[i] != list_of(e, i)->read_n) {
             e->revoke.judged_n[i] = list_of(e, i)->read_n;
             judge_sockets(e, i, now_s);
-            e->waiting_look_ms = now_ms;
+            e->waiting_check_ms = now_ms;
         }
         resumes = resumes || ((e->revoke.waiting >> i & 1) != 0 &&
                               !revocations_are_late(list_of(e, i), now_ms));

@@ -1,4 +1,6 @@
-/* Connects WebSockets and HTTP links with the hubs. */
+/* edge_socket.c - connects a page's WebSocket or HTTP link (struct socket) to a
+ * hub. It admits and frees the socket, passes its messages to the backlog, and
+ * writes the hub's frames. edge.h tells the story. */
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
@@ -9,9 +11,11 @@
 #include "relay/edge/edge_inner.h"
 #include "relay/edge/edge_link.h"
 
-/* A connection gets about this much in one turn. */
+/* A connection gets about this much output in one turn, so that it doesn't
+ * delay the others. */
 #define BATCH_BYTES 32768
-/* connections without a hello: this many, plus half of all */
+/* A connection is silent until its hello. The edge allows this many silent
+ * connections, plus half of connections_max. */
 #define SILENT_MIN 16
 
 #define PROTOCOL_BINARY "baton.v1"
@@ -25,8 +29,8 @@ static uint32_t message_max(bool json)
 }
 
 /* Takes the client's first subprotocol that is ours. False: there is none. */
-static bool choose_terms(const struct http_request *r,
-                         struct websocket_terms *out)
+static bool choose_subprotocol(const struct http_request *r,
+                               struct websocket_terms *out)
 {
     struct bytes offers = codec_text(r->headers[HEADER_WEBSOCKET_PROTOCOL]);
     while (offers.n > 0) {
@@ -42,8 +46,9 @@ static bool choose_terms(const struct http_request *r,
     return false;
 }
 
-/* Runs after the upgrade, because browsers hide HTTP errors from the page.
- * Returns the reason if the socket gets no place in the hub. */
+/* Connects the socket to the hub, or returns the code to close it with. This
+ * runs after the WebSocket's upgrade, because browsers hide HTTP errors from
+ * the page. */
 static Pb__CloseCode admit(struct edge *e, struct socket *s,
                            const struct http_request *r, const char **out_why)
 {
@@ -57,11 +62,11 @@ static Pb__CloseCode admit(struct edge *e, struct socket *s,
                    "relay's setting origin";
         return PB__CLOSE_CODE__CLOSE_FORBIDDEN;
     }
-    /* Silent connections must not take the place of clients with a token. */
-    const bool room =
+    /* Silent connections must not crowd out clients with a token. */
+    const bool has_capacity =
         e->connections < share_capacity(e->shares.connections.limits) &&
         e->silent < e->connections_max / 2 + SILENT_MIN;
-    s->conn = room ? hub_connect(edge_hub(e, s), client_now_ms()) : 0;
+    s->conn = has_capacity ? hub_connect(edge_hub(e, s), client_now_ms()) : 0;
     if (s->conn == 0) {
         e->counts.refused_busy++;
         *out_why = EDGE_FULL_TEXT;
@@ -70,15 +75,16 @@ static Pb__CloseCode admit(struct edge *e, struct socket *s,
     return PB__CLOSE_CODE__CLOSE_NONE;
 }
 
-struct socket *edge_socket_admit(struct edge *e, const struct http_event *asked,
+struct socket *edge_socket_admit(struct edge *e,
+                                 const struct http_event *incoming,
                                  struct edge_close *out)
 {
     struct socket *s = malloc(sizeof *s);
     ASSERT(s != NULL);
     *s = (struct socket){.kind = EDGE_SOCKET,
                          .uplink = CLUSTER_MAP_DEFAULT,
-                         .address = edge_address(e, asked)};
-    out->code = admit(e, s, asked->request, &out->why);
+                         .address = edge_address(e, incoming)};
+    out->code = admit(e, s, incoming->request, &out->why);
     e->counts.accepted++;
     if (out->code != PB__CLOSE_CODE__CLOSE_NONE) {
         free(s->origin);
@@ -92,30 +98,31 @@ struct socket *edge_socket_admit(struct edge *e, const struct http_event *asked,
     return s;
 }
 
-static void seat(struct edge *e, const struct http_event *asked, bool json)
+static void attach_websocket(struct edge *e, const struct http_event *incoming,
+                             bool json)
 {
     struct edge_close refusal;
-    struct socket *s = edge_socket_admit(e, asked, &refusal);
+    struct socket *s = edge_socket_admit(e, incoming, &refusal);
     if (s == NULL) {
-        websocket_close(asked->conn, (uint16_t)refusal.code, refusal.why);
+        websocket_close(incoming->conn, (uint16_t)refusal.code, refusal.why);
         return;
     }
-    s->link = asked->conn;
+    s->transport = incoming->conn;
     s->json = json;
-    http_set_user(s->link, s);
+    http_set_user(s->transport, s);
 }
 
-void edge_socket_open(struct edge *e, const struct http_event *asked)
+void edge_socket_open(struct edge *e, const struct http_event *incoming)
 {
     struct websocket_terms terms;
     if (e->draining) {
-        http_refuse(asked->conn, 503,
+        http_refuse(incoming->conn, 503,
                     "this relay is stopping: try another one");
-    } else if (!choose_terms(asked->request, &terms)) {
-        http_refuse(asked->conn, 400,
+    } else if (!choose_subprotocol(incoming->request, &terms)) {
+        http_refuse(incoming->conn, 400,
                     "expected the subprotocol baton.v1 or baton.v1.json");
-    } else if (websocket_accept(asked->conn, asked->request, &terms)) {
-        seat(e, asked, terms.text);
+    } else if (websocket_accept(incoming->conn, incoming->request, &terms)) {
+        attach_websocket(e, incoming, terms.text);
     }
 }
 
@@ -124,7 +131,7 @@ bool edge_socket_take_share(struct edge *e, struct socket *s,
 {
     const struct share_owner owner = edge_namespace_owner(grant);
     if (resource_allows(&e->shares.descriptors, owner, 1) &&
-        resource_take(&e->shares.connections, owner, 1, &s->place)) {
+        resource_take(&e->shares.connections, owner, 1, &s->connection_share)) {
         resource_hold(&e->shares.descriptors, owner, 1, &s->descriptor);
         return true;
     }
@@ -144,19 +151,19 @@ void edge_socket_move(struct edge *e, struct socket *s, uint32_t uplink)
     hub_disconnect(edge_hub(e, s), s->conn, now_ms);
     s->uplink = (uint8_t)uplink;
     s->conn = hub_connect(edge_hub(e, s), now_ms);
-    ASSERT(s->conn != 0); /* each hub has room for all connections */
+    ASSERT(s->conn != 0); /* each hub has capacity for all connections */
     ASSERT(*edge_socket_entry(e, uplink, s->conn) == NULL);
     *edge_socket_entry(e, uplink, s->conn) = s;
 }
 
 void edge_socket_end(struct edge *e, struct socket *s)
 {
-    ASSERT(s->link == NULL);
+    ASSERT(s->transport == NULL);
     ASSERT(s->backlog == NULL);
     edge_message_drop(e, s);
     *edge_socket_entry(e, s->uplink, s->conn) = NULL;
     e->connections--;
-    resource_release(&s->place);
+    resource_release(&s->connection_share);
     resource_release(&s->descriptor);
     e->silent -= s->token_s == 0;
     hub_disconnect(edge_hub(e, s), s->conn, client_now_ms());
@@ -167,8 +174,9 @@ void edge_socket_end(struct edge *e, struct socket *s)
 
 void edge_socket_disconnected(struct edge *e, struct socket *s)
 {
-    s->link = NULL;
-    /* A late hello could take its tabs from the device's next connection. */
+    s->transport = NULL;
+    /* A queued hello is handled now. Later, it could take the tabs away from
+     * the device's next connection. */
     if (s->token_s == 0) {
         edge_backlog_finish(e, s);
     }
@@ -185,7 +193,7 @@ void edge_socket_pause(const struct socket *s, bool pause)
     if (s->by_http) {
         edge_link_pause(s->http, pause);
     } else {
-        http_pause(s->link, pause);
+        http_pause(s->transport, pause);
     }
 }
 
@@ -194,11 +202,12 @@ void edge_socket_trust(const struct socket *s)
     if (s->by_http) {
         s->http->trusted = true;
     } else {
-        http_trust(s->link);
+        http_trust(s->transport);
     }
 }
 
-/* The messages before the refused one count. */
+/* Closes the connection by way of its backlog, so that the messages before the
+ * refused one still take effect. */
 static void refuse(struct edge *e, struct socket *s, Pb__CloseCode code,
                    const char *why)
 {
@@ -253,23 +262,25 @@ void edge_socket_event(struct edge *e, const struct http_event *event)
 
 /* --- output --------------------------------------------------------------- */
 
+/* Encodes a frame as JSON. The result is valid until the next call. */
 static struct bytes json_of(struct edge *e, const ProtobufCMessage *m)
 {
-    for (size_t room = 1024 + codec_size(m) * 4;; room *= 2) {
-        if (e->json_bytes < room) {
+    for (size_t bytes = 1024 + codec_size(m) * 4;; bytes *= 2) {
+        if (e->json_bytes < bytes) {
             free(e->json);
-            e->json = malloc(room);
+            e->json = malloc(bytes);
             ASSERT(e->json != NULL);
-            e->json_bytes = room;
+            e->json_bytes = bytes;
         }
-        const size_t n = json_write(m, JSON_SKIP_DEFAULTS, e->json, room);
+        const size_t n = json_write(m, JSON_SKIP_DEFAULTS, e->json, bytes);
         if (n > 0) {
             return (struct bytes){(const uint8_t *)e->json, n};
         }
     }
 }
 
-/* False: the hub has no more. */
+/* Takes the hub's next frame, in the socket's encoding. Returns false if the
+ * hub has none. */
 static bool take_message(struct edge *e, const struct socket *s,
                          struct bytes *out)
 {
@@ -289,7 +300,7 @@ void edge_socket_send(const struct socket *s, struct bytes message)
     if (s->by_http) {
         edge_link_send(s->http, message);
     } else {
-        websocket_send(s->link, message);
+        websocket_send(s->transport, message);
     }
 }
 
@@ -298,11 +309,12 @@ static bool send_messages(struct edge *e, struct socket *s)
 {
     struct bytes message;
     /* A slow reader's messages wait in the hub, which limits them. */
-    if (!s->by_http && http_is_blocked(s->link)) {
+    if (!s->by_http && http_is_blocked(s->transport)) {
         return true;
     }
     if (s->by_http && edge_link_is_blocked(s->http)) {
-        /* Between two answers, no kernel takes them. */
+        /* Between two reads, a link has no socket buffer to take its frames, so
+         * the hub must allow them more space. */
         (void)hub_hold_back(edge_hub(e, s), s->conn);
         return true;
     }
@@ -315,11 +327,14 @@ static bool send_messages(struct edge *e, struct socket *s)
     return true;
 }
 
-static void close_link(struct edge *e, const struct socket *s,
-                       struct edge_close how)
+/* Sends the hub's remaining frames, and then the close code. */
+static void close_transport(struct edge *e, const struct socket *s,
+                            struct edge_close how)
 {
     struct bytes message;
-    if (how.code == PB__CLOSE_CODE__CLOSE_NO_HELLO && s->held != NULL) {
+    /* The hub never saw a hello that waits here, so its reason would
+     * mislead. */
+    if (how.code == PB__CLOSE_CODE__CLOSE_NO_HELLO && s->token_wait != NULL) {
         how.why = edge_message_wait_reason(s);
     }
     while (take_message(e, s, &message)) {
@@ -328,26 +343,26 @@ static void close_link(struct edge *e, const struct socket *s,
     if (s->by_http) {
         edge_link_close(e, s->http, how);
     } else {
-        websocket_close(s->link, (uint16_t)how.code, how.why);
+        websocket_close(s->transport, (uint16_t)how.code, how.why);
     }
 }
 
 void edge_socket_flush(struct edge *e, struct socket *s)
 {
     struct edge_close how;
-    if (s->link == NULL) {
+    if (s->transport == NULL) {
         return;
     }
     const bool more = send_messages(e, s);
     how.code = hub_closing(edge_hub(e, s), s->conn, &how.why);
     if (how.code != PB__CLOSE_CODE__CLOSE_NONE) {
-        close_link(e, s, how);
+        close_transport(e, s, how);
     } else if (s->by_http) {
         edge_link_flush(s->http, more);
     } else {
-        http_flush(s->link);
+        http_flush(s->transport);
         if (more) {
-            http_want_room(s->link);
+            http_want_room(s->transport);
         }
     }
 }

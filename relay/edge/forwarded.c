@@ -1,3 +1,5 @@
+/* forwarded.c - finds the client's address in X-Forwarded-For or Forwarded, for
+ * the edge's rate limits. forwarded.h says which entry can be trusted. */
 #include "relay/edge/forwarded.h"
 
 #include <string.h>

@@ -1,3 +1,9 @@
+/* json_in.c - decodes the frames of clients that speak baton.v1.json. jansson
+ * parses the text; this file then fills a protobuf-c struct by its descriptor,
+ * so new fields of relay.proto need no code here. json_in.h has the rules.
+ *
+ * Each read_ function stores a field's value at `at`, or writes the error and
+ * returns false. */
 #include "relay/edge/json_in.h"
 
 #include <jansson.h>
@@ -29,7 +35,7 @@ static bool refuse(const struct json_reader *r, const char *name,
     return false;
 }
 
-static void *take(const struct json_reader *r, size_t n)
+static void *allocate(const struct json_reader *r, size_t n)
 {
     void *at = arena_alloc(r->a, n);
     if (at == NULL) {
@@ -139,7 +145,7 @@ static bool read_hex(const struct json_reader *r,
     if (text == NULL || n % 2 != 0) {
         return refuse(r, f->name, "expected bytes in hex, two digits each");
     }
-    uint8_t *data = take(r, n / 2);
+    uint8_t *data = allocate(r, n / 2);
     if (data == NULL) {
         return false;
     }
@@ -230,7 +236,7 @@ static bool read_array(const struct json_reader *r,
     }
     const size_t n = json_array_size(array);
     const size_t each = json_element_bytes(f->type);
-    uint8_t *elements = take(r, n * each);
+    uint8_t *elements = allocate(r, n * each);
     if (elements == NULL) {
         return false;
     }
@@ -251,6 +257,8 @@ static bool read_field(const struct json_reader *r,
     if (f->label == PROTOBUF_C_LABEL_REPEATED) {
         return read_array(r, f, value, message);
     }
+    /* For a oneof, protobuf-c keeps the id of the chosen field at
+     * quantifier_offset. */
     if ((f->flags & PROTOBUF_C_FIELD_FLAG_ONEOF) != 0) {
         uint32_t set = 0;
         memcpy(&set, message + f->quantifier_offset, sizeof set);
@@ -271,7 +279,7 @@ static ProtobufCMessage *read_message(const struct json_reader *r,
         (void)refuse(r, name, "expected an object");
         return NULL;
     }
-    ProtobufCMessage *m = take(r, type->sizeof_message);
+    ProtobufCMessage *m = allocate(r, type->sizeof_message);
     if (m == NULL) {
         return NULL;
     }

@@ -1,11 +1,15 @@
+/* window.c - the arithmetic of a client's send window: it adapts the limit for
+ * bytes in flight to how fast the client answers marks. window.h explains marks
+ * and rounds. */
 #include "relay/edge/window.h"
 
 #include <string.h>
 
-/* After such a pause, the link may be slower than it was. */
+/* After this long without an answer, a new round starts from the initial size,
+ * because the network may have become slower. */
 #define PAUSE_MS 1000
 /* Several marks in a window keep the link busy while one is answered. */
-#define MARKS_A_WINDOW 4
+#define MARKS_PER_WINDOW 4
 
 bool window_is_idle(const struct send_window *w, uint64_t now_ms)
 {
@@ -17,7 +21,7 @@ void window_begin(struct send_window *w, uint64_t now_ms)
     ASSERT(window_is_idle(w, now_ms));
     if (w->size == 0 || now_ms > w->answered_ms + PAUSE_MS) {
         w->size = WINDOW_BYTES_FIRST;
-        w->flying = w->unmarked = 0;
+        w->in_flight = w->unmarked = 0;
     }
     w->round_until_ms = now_ms + WINDOW_ROUND_MS;
     w->base_ms = UINT32_MAX;
@@ -26,12 +30,12 @@ void window_begin(struct send_window *w, uint64_t now_ms)
 bool window_is_full(const struct send_window *w)
 {
     /* Without a mark under way, no answer would open it again. */
-    return w->marks_n > 0 && (w->drains || w->flying >= w->size);
+    return w->marks_n > 0 && (w->draining || w->in_flight >= w->size);
 }
 
 void window_sent(struct send_window *w, size_t bytes)
 {
-    w->flying += bytes;
+    w->in_flight += bytes;
     w->unmarked += bytes;
 }
 
@@ -43,20 +47,22 @@ bool window_can_mark(const struct send_window *w)
 bool window_wants_mark(const struct send_window *w)
 {
     return window_can_mark(w) && w->unmarked > 0 &&
-           w->unmarked >= w->size / MARKS_A_WINDOW;
+           w->unmarked >= w->size / MARKS_PER_WINDOW;
 }
 
 void window_mark(struct send_window *w, uint64_t now_ms)
 {
     ASSERT(window_can_mark(w));
-    ASSERT(w->unmarked <= w->flying);
+    ASSERT(w->unmarked <= w->in_flight);
     w->marks[w->marks_n++] =
-        (struct window_mark){now_ms, w->unmarked, w->flying};
+        (struct window_mark){now_ms, w->unmarked, w->in_flight};
     w->unmarked = 0;
 }
 
-/* Like TCP's, the window at most doubles in a round trip, and grows only while
- * it is in use. */
+/* Returns the size after the mark `m` was answered in took_ms. The target is
+ * the number of bytes that the network, at this speed, carries within goal_ms.
+ * One answer at most halves the window. Like TCP's, the window at most doubles
+ * in a round trip, and grows only while it is in use. */
 static uint32_t next_size(const struct send_window *w,
                           const struct window_mark *m, uint64_t took_ms)
 {
@@ -65,7 +71,7 @@ static uint32_t next_size(const struct send_window *w,
     uint64_t size = w->size;
     if (took_ms > goal_ms) {
         size = min_u64(size, max_u64(fits, size / 2));
-    } else if (w->flying >= size / 2) {
+    } else if (w->in_flight >= size / 2) {
         size = max_u64(size, min_u64(fits, size + m->bytes));
     }
     return (uint32_t)min_u64(max_u64(size, WINDOW_BYTES_MIN), WINDOW_BYTES_MAX);
@@ -78,15 +84,15 @@ bool window_answered(struct send_window *w, uint64_t now_ms)
     }
     const struct window_mark m = w->marks[0];
     const uint64_t took_ms = max_u64(now_ms - m.sent_ms, 1);
-    ASSERT(m.bytes <= w->flying);
+    ASSERT(m.bytes <= w->in_flight);
     w->marks_n--;
     memmove(w->marks, w->marks + 1, w->marks_n * sizeof *w->marks);
     w->base_ms = (uint32_t)min_u64(w->base_ms, took_ms);
-    w->drains =
-        w->marks_n > 0 &&
-        (w->drains || (now_ms >= w->round_until_ms && w->flying >= w->size));
+    w->draining = w->marks_n > 0 &&
+                  (w->draining ||
+                   (now_ms >= w->round_until_ms && w->in_flight >= w->size));
     w->size = next_size(w, &m, took_ms);
-    w->flying -= m.bytes;
+    w->in_flight -= m.bytes;
     w->answered_ms = now_ms;
     return true;
 }

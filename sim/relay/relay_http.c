@@ -88,11 +88,11 @@ int http_socket(const struct http_conn *c)
 
 /* Simulated tokens neither expire nor are revoked. */
 const char *edge_token_recheck(struct edge *e, const struct token_grant *grant,
-                               uint64_t *judged_n, char room[TOKEN_WHY_BYTES])
+                               uint64_t *judged_n, char buffer[TOKEN_WHY_BYTES])
 {
     (void)grant;
     *judged_n = e->o.uplinks->all[0].revocations.read_n;
-    room[0] = 0;
+    buffer[0] = 0;
     return NULL;
 }
 
