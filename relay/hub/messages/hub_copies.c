@@ -1,33 +1,39 @@
-/* Gives early copies of kept messages to the connections that may have them
- * (docs/internals/adr/0035-early-copies.md).
+/* Delivers early copies of kept messages, so that connected devices still hear
+ * each other while the cluster is unreachable or full. hub_messages.h tells the
+ * story, and state/hub_writer.c makes the copies.
+ *
+ * A copy must not overtake an earlier message of its sender. So the copies form
+ * a chain, through two fields of MailCopy:
  *
  *   sender's messages:   kept ... kept | 1 <-- 2 <-- 3     unconfirmed
  *                             `after` -'   `previous`
  *
  * A connection takes the first copy if it has all kept messages up to `after`,
  * and each later copy if it has taken the previous one. It also takes copies
- * for other devices, without a frame, because they are links of that chain. */
+ * for other devices, without a frame, because they are links of that chain. See
+ * docs/internals/adr/0035-early-copies.md. */
 #include <stdlib.h>
 
 #include "relay/hub/hub_inner.h"
 
+/* A connection's ring of ids doubles from IDS_FIRST to IDS_MAX. The largest
+ * ring holds one sender's whole chain (COPIES_MAX in hub_writer.c). */
 #define IDS_FIRST 8
-/* more than one sender's copies (COPIES_MAX); a power of two times IDS_FIRST */
-#define IDS_MAX 1024
+#define IDS_MAX   1024
 
-/* The ids of the newest copies that a connection has taken. */
+/* A ring with the ids of the newest copies that a connection has taken. */
 struct copies {
-    uint64_t n; /* all so far; ids[n % size] is the next place */
+    uint64_t n; /* all ids so far; the next goes to ids[n % size] */
     uint32_t size;
     uint64_t ids[];
 };
 
 bool hub_copies_has(const struct browser_conn *c, uint64_t id)
 {
-    const struct copies *taken = c->kept.copies;
-    const uint64_t n = taken == NULL ? 0 : min_u64(taken->n, taken->size);
+    const struct copies *copies = c->kept.copies;
+    const uint64_t n = copies == NULL ? 0 : min_u64(copies->n, copies->size);
     for (uint64_t i = 0; i < n; i++) {
-        if (taken->ids[i] == id) {
+        if (copies->ids[i] == id) {
             return true;
         }
     }
@@ -36,18 +42,19 @@ bool hub_copies_has(const struct browser_conn *c, uint64_t id)
 
 static void remember(struct browser_conn *c, uint64_t id)
 {
-    struct copies *taken = c->kept.copies;
-    if (taken == NULL || (taken->n == taken->size && taken->size < IDS_MAX)) {
-        const uint32_t n = taken == NULL ? 0 : taken->size;
+    struct copies *copies = c->kept.copies;
+    if (copies == NULL ||
+        (copies->n == copies->size && copies->size < IDS_MAX)) {
+        const uint32_t n = copies == NULL ? 0 : copies->size;
         const uint32_t size = n == 0 ? IDS_FIRST : 2 * n;
-        taken = realloc(taken, sizeof *taken + size * sizeof *taken->ids);
-        ASSERT(taken != NULL);
-        taken->n = n;
-        taken->size = size;
-        c->kept.copies = taken;
+        copies = realloc(copies, sizeof *copies + size * sizeof *copies->ids);
+        ASSERT(copies != NULL);
+        copies->n = n;
+        copies->size = size;
+        c->kept.copies = copies;
     }
-    taken->ids[taken->n % taken->size] = id;
-    taken->n++;
+    copies->ids[copies->n % copies->size] = id;
+    copies->n++;
 }
 
 void hub_copies_forget(struct browser_conn *c)
@@ -56,21 +63,24 @@ void hub_copies_forget(struct browser_conn *c)
     c->kept.copies = NULL;
 }
 
-/* The connection has all kept messages up to the result, or has them in its
- * queue. Its cursor moves only with reads, but the watch reports each message
- * that would need one. */
-static uint64_t complete_to(const struct browser_conn *c)
+/* Returns the revision up to which the connection has all kept messages, sent
+ * or queued. The cursor moves only with reads, so it may be old in a quiet
+ * group. But the watch reports each kept message: if no read is needed, the
+ * connection is as current as the group cache. */
+static uint64_t complete_up_to(const struct browser_conn *c)
 {
-    const struct catchup_cursor *p = &c->kept.at;
+    const struct catchup_cursor *cursor = &c->kept.at;
     const struct hub_group *g = c->group;
     const bool current =
-        (!p->behind && !p->in_read) || p->revision >= g->kept_at;
+        (!cursor->behind && !cursor->in_read) || cursor->revision >= g->kept_at;
     return c->kept.started && c->has_view && group_ready(g->cached) && current
-               ? max_u64(p->revision, group_revision(g->cached))
-               : p->revision;
+               ? max_u64(cursor->revision, group_revision(g->cached))
+               : cursor->revision;
 }
 
-/* A relay that has the cluster would have given the client a later cursor. */
+/* The client may have used another relay between its two connections here. If
+ * that relay reached the cluster, it gave the client a cursor beyond any
+ * revision that this relay knows, and may have confirmed messages. */
 void hub_copies_tab_reconnected(const struct browser_conn *c, struct tab *t)
 {
     const struct hub_group *g = c->group;
@@ -81,24 +91,29 @@ void hub_copies_tab_reconnected(const struct browser_conn *c, struct tab *t)
         stayed ? max_u64(t->attachment.here_since, t->attachment.since) : 0;
 }
 
-static bool is_next(const struct browser_conn *c, const Pb__MailCopy *copy)
+static bool is_next_in_chain(const struct browser_conn *c,
+                             const Pb__MailCopy *copy)
 {
     if (hub_copies_has(c, copy->message->delivery->id)) {
         return false;
     }
     return copy->previous != 0 ? hub_copies_has(c, copy->previous)
-                               : complete_to(c) >= copy->after;
+                               : complete_up_to(c) >= copy->after;
 }
 
-/* True if the client drops the message after a later one of its sender. */
-static bool sees_order(const struct browser_conn *c, const Pb__Delivery *d)
+/* True if the client itself drops this message when it already has a later
+ * message of the same sender. */
+static bool client_checks_order(const struct browser_conn *c,
+                                const Pb__Delivery *d)
 {
     return d->writer != 0 && (c->features & PB__FEATURE__FEATURE_WRITERS) != 0;
 }
 
-/* `doubtful`: later messages of the sender may have arrived already. */
-static void deliver(struct hub *h, const struct hub_group *g,
-                    const Pb__MailCopy *copy, bool doubtful)
+/* Offers a copy to the group's connections at this relay, except those that
+ * have only contenders for slots. With `maybe_overtaken`, later messages of the
+ * sender may have arrived already. */
+static void offer_here(struct hub *h, const struct hub_group *g,
+                       const Pb__MailCopy *copy, bool maybe_overtaken)
 {
     const Pb__KeptMessage *m = copy->message;
     Pb__Delivery d = *m->delivery;
@@ -108,7 +123,8 @@ static void deliver(struct hub *h, const struct hub_group *g,
     d.to_tab = m->to_tab;
     for (struct browser_conn *c = g->conns; c != NULL; c = c->group_next) {
         if (c->tabs_n == c->slots_n || !hub_has_space(h, c, HUB_KEPT) ||
-            !is_next(c, copy) || (doubtful && !sees_order(c, &d))) {
+            !is_next_in_chain(c, copy) ||
+            (maybe_overtaken && !client_checks_order(c, &d))) {
             continue;
         }
         remember(c, d.id);
@@ -121,10 +137,12 @@ static void deliver(struct hub *h, const struct hub_group *g,
 void hub_copies_send(struct hub *h, const struct hub_group *g,
                      Pb__MailCopy *copy)
 {
+    /* Until the cluster has answered once, the relay knows no revocations, so
+     * any sender's token may be revoked. */
     if (h->cluster == 0) {
-        return; /* without a first answer, any page may have a revoked token */
+        return;
     }
-    deliver(h, g, copy, false);
+    offer_here(h, g, copy, false);
     Pb__RelayMail mail = hub_mail_about(h, g);
     mail.mail_case = PB__RELAY_MAIL__MAIL_COPY;
     mail.copy = copy;
@@ -133,30 +151,32 @@ void hub_copies_send(struct hub *h, const struct hub_group *g,
 
 void hub_copies_note_kept(struct hub_group *g, const Pb__Delivery *d)
 {
-    struct recent_senders *s = &g->senders;
+    struct recent_senders *senders = &g->senders;
     const uint64_t device = order_name(0, d->device);
-    struct recent_sender *oldest = &s->all[0];
-    for (size_t i = 0; i < countof(s->all); i++) {
-        struct recent_sender *one = &s->all[i];
-        if (one->device == device) {
-            one->revision = max_u64(one->revision, d->revision);
+    struct recent_sender *oldest = &senders->all[0];
+    for (size_t i = 0; i < countof(senders->all); i++) {
+        struct recent_sender *sender = &senders->all[i];
+        if (sender->device == device) {
+            sender->revision = max_u64(sender->revision, d->revision);
             return;
         }
-        oldest = one->revision < oldest->revision ? one : oldest;
+        oldest = sender->revision < oldest->revision ? sender : oldest;
     }
-    s->evicted = max_u64(s->evicted, oldest->revision);
+    senders->evicted = max_u64(senders->evicted, oldest->revision);
     *oldest = (struct recent_sender){device, d->revision};
 }
 
-/* The cluster may have refused the copy's message, and kept a later one. */
-static bool may_be_passed(const struct recent_senders *s,
-                          const Pb__MailCopy *copy)
+/* True if this relay may have read a later message of the copy's sender. That
+ * happens if the cluster refuses the copied message and keeps the next one
+ * while the copy is under way. */
+static bool may_be_overtaken(const struct recent_senders *senders,
+                             const Pb__MailCopy *copy)
 {
     const uint64_t device = order_name(0, copy->message->delivery->device);
-    uint64_t newest = s->evicted;
-    for (size_t i = 0; i < countof(s->all); i++) {
-        if (s->all[i].device == device) {
-            newest = max_u64(newest, s->all[i].revision);
+    uint64_t newest = senders->evicted;
+    for (size_t i = 0; i < countof(senders->all); i++) {
+        if (senders->all[i].device == device) {
+            newest = max_u64(newest, senders->all[i].revision);
         }
     }
     return copy->later_from != 0 && newest >= copy->later_from;
@@ -169,10 +189,11 @@ void hub_copies_receive(struct hub *h, const struct hub_group *g,
     if (copy->message == NULL || copy->message->delivery == NULL) {
         return;
     }
-    const enum sender_location place =
+    const enum sender_location location =
         hub_sender_location(g, mail, copy->message->delivery, copy->since);
-    if (place != SENDER_MOVED) {
-        deliver(h, g, copy,
-                place == SENDER_LOST || may_be_passed(&g->senders, copy));
+    if (location != SENDER_MOVED) {
+        offer_here(h, g, copy,
+                   location == SENDER_MAY_HAVE_MOVED ||
+                       may_be_overtaken(&g->senders, copy));
     }
 }

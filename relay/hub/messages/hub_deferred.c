@@ -1,23 +1,26 @@
-/* Holds a connection's messages that came too early: those of its hello, and
- * those that are sent while the relay waits for the group's state. */
+/* Defers a connection's messages until the relay can route them. A page may
+ * send at once, even inside its hello. But the relay needs the group's state to
+ * find the receivers, and the tab's session to check that the sender leads.
+ * Each tab's messages keep their order. hub_messages.h tells the story. */
 #include <stdlib.h>
 
 #include "relay/hub/hub_inner.h"
 
-/* as many as a page lets wait */
-#define EARLY_MAX 1000
+/* The browser's library queues this many messages while it is offline, and may
+ * send them all when it connects. */
+#define DEFERRED_MAX 1000
 
 struct deferred_message {
     struct deferred_message *next;
-    struct packet *send; /* a TabSend */
+    struct packet *send; /* an encoded TabSend */
     struct correlation correlation;
-    uint32_t re;
-    uint32_t tab;
-    bool as_leader;
-    bool in_hello; /* the rate limits haven't counted it yet */
+    uint32_t re;    /* id of the frame to answer; 0: none */
+    uint32_t tab;   /* the client's number for the sending tab */
+    bool as_leader; /* the message names an epoch */
+    bool in_hello;  /* so the rate limits haven't counted it yet */
 };
 
-static struct deferred_message *make(const Pb__TabSend *send)
+static struct deferred_message *make_message(const Pb__TabSend *send)
 {
     struct deferred_message *m = hub_alloc(sizeof *m);
     m->send = hub_packet(&send->base);
@@ -26,7 +29,7 @@ static struct deferred_message *make(const Pb__TabSend *send)
     return m;
 }
 
-static void drop(struct deferred_message *m)
+static void free_message(struct deferred_message *m)
 {
     hub_packet_drop(m->send);
     free(m);
@@ -37,7 +40,7 @@ void hub_deferred_fini(struct browser_conn *c)
     while (c->deferred != NULL) {
         struct deferred_message *m = c->deferred;
         c->deferred = m->next;
-        drop(m);
+        free_message(m);
     }
 }
 
@@ -51,7 +54,8 @@ uint32_t hub_deferred_count(const struct browser_conn *c)
     return n;
 }
 
-/* True if a message of the tab waits before `end`; NULL: anywhere. */
+/* True if a message of the tab waits before `end`, or anywhere if `end` is
+ * NULL. */
 static bool has_earlier(const struct browser_conn *c, uint32_t tab,
                         const struct deferred_message *end)
 {
@@ -67,20 +71,22 @@ void hub_deferred_add_hello(struct browser_conn *c, const Pb__TabHello *hello)
     ASSERT(c->deferred == NULL);
     struct deferred_message **at = &c->deferred;
     for (size_t i = 0; i < hello->n_sends; i++) {
-        *at = make(hello->sends[i]);
+        *at = make_message(hello->sends[i]);
         (*at)->in_hello = true;
         at = &(*at)->next;
     }
 }
 
-/* Without a session the cluster may be away, and the wait could be long. */
+/* True if the group's state should come soon, because the tab has got a session
+ * or the watch is running. Otherwise the cluster may be unreachable, and a
+ * quick refusal serves the sender better than a long wait. */
 static bool may_wait(const struct hub *h, const struct browser_conn *c,
                      uint32_t tab)
 {
     const struct tab *t = hub_tab_of(c, tab);
-    const struct hub_namespace *s = c->group->ns;
-    return t != NULL && s->watch != 0 &&
-           (tab_is_attached(&t->state) || (s->synced && !h->stale));
+    const struct hub_namespace *ns = c->group->ns;
+    return t != NULL && ns->watch != 0 &&
+           (tab_is_attached(&t->state) || (ns->synced && !h->stale));
 }
 
 bool hub_deferred_add(struct hub *h, struct browser_conn *c,
@@ -89,10 +95,12 @@ bool hub_deferred_add(struct hub *h, struct browser_conn *c,
     if (!may_wait(h, c, send->tab)) {
         return false;
     }
-    const bool follows =
+    /* Even if the group is known, the message must not overtake deferred
+     * messages of its tab that are about to be sent. */
+    const bool follows_deferred =
         has_earlier(c, send->tab, NULL) &&
         (!c->has_view || tab_is_attached(&hub_tab_of(c, send->tab)->state));
-    if (group_ready(c->group->cached) && !follows) {
+    if (group_ready(c->group->cached) && !follows_deferred) {
         return false;
     }
     uint64_t bytes = 0;
@@ -102,27 +110,28 @@ bool hub_deferred_add(struct hub *h, struct browser_conn *c,
         bytes += (*at)->send->n;
         n++;
     }
-    if (n >= EARLY_MAX ||
+    if (n >= DEFERRED_MAX ||
         (n > 0 && bytes + send->data.len > h->o.queue_bytes)) {
         hub_answer(h, c, re, BATON_BUSY,
                    "too many messages wait until this relay knows the group: "
                    "try again");
         return true;
     }
-    *at = make(send);
+    *at = make_message(send);
     (*at)->re = re;
     (*at)->correlation = h->correlation;
     return true;
 }
 
-static bool waits(const struct hub *h, const struct browser_conn *c,
-                  const struct deferred_message *m)
+static bool must_wait(const struct hub *h, const struct browser_conn *c,
+                      const struct deferred_message *m)
 {
     if (!c->has_view) {
-        /* Otherwise a sender that awaits an answer is refused. */
+        /* A hello's messages get no answer, so a refusal would lose them
+         * silently. Other messages stop waiting when the wait gets long. */
         return m->in_hello || may_wait(h, c, m->tab);
     }
-    /* A holder's message waits for its tab's session. Later messages of that
+    /* A leader's message waits for its tab's session. Later messages of that
      * tab wait behind it to stay in order. */
     const struct tab *t = hub_tab_of(c, m->tab);
     return t != NULL && !tab_is_attached(&t->state) &&
@@ -132,7 +141,8 @@ static bool waits(const struct hub *h, const struct browser_conn *c,
 static void send_now(struct hub *h, struct browser_conn *c,
                      const struct deferred_message *m)
 {
-    /* In its own arena, since delivery uses the hub's. */
+    /* The message needs its own arena, because delivery reuses the hub's.
+     * Decoded fields take several times their encoded size. */
     const size_t n = 4096 + 16 * (size_t)m->send->n;
     uint8_t *memory = malloc(n);
     ASSERT(memory != NULL);
@@ -155,7 +165,7 @@ void hub_deferred_send(struct hub *h, struct browser_conn *c)
     struct deferred_message **at = &c->deferred;
     while (*at != NULL && c->closing == PB__CLOSE_CODE__CLOSE_NONE) {
         struct deferred_message *m = *at;
-        if (waits(h, c, m)) {
+        if (must_wait(h, c, m)) {
             at = &m->next;
             continue;
         }
@@ -164,6 +174,6 @@ void hub_deferred_send(struct hub *h, struct browser_conn *c)
             (hub_charge_device(h, c) && hub_charge_user(h, c))) {
             send_now(h, c, m);
         }
-        drop(m);
+        free_message(m);
     }
 }

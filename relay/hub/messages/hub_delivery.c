@@ -1,10 +1,13 @@
-/* Delivers the messages of tabs, here and at other relays, and handles all mail
- * between relays. The views know the tabs of a group and their relays.
+/* Delivers direct messages, and queues all mail (RelayMail) for other relays.
+ * hub_messages.h tells the story. The group cache knows each tab of a group and
+ * that tab's relay, so a direct message needs no call to the cluster.
  *
- *   TabSend --> receiving sessions
- *                 |--> ours: one Delivery for each connection
- *                 '--> others': one mail for each relay, which delivers it
- */
+ *   message --> receiving sessions
+ *                 |--> at this relay: one Delivery for each connection
+ *                 '--> elsewhere: one mail for each relay, which delivers it
+ *
+ * The sender gets OK if at least one frame was queued or one mail has left.
+ * Receivers don't acknowledge a direct message. */
 #include "relay/hub/messages/hub_delivery.h"
 
 #include <stdlib.h>
@@ -15,11 +18,11 @@
 
 /* A mail with this many sessions and the longest message fits into one message
  * of the backplane. */
-#define SESSIONS_A_MAIL 900
+#define MAIL_SESSIONS_MAX 900
 
-/* --- to other relays ------------------------------------------------------ */
+/* --- mail to other relays ------------------------------------------------- */
 
-static void append(struct mails *to, struct mail *m)
+static void append(struct mail_queue *to, struct mail *m)
 {
     m->next = NULL;
     if (to->last == NULL) {
@@ -30,7 +33,7 @@ static void append(struct mails *to, struct mail *m)
     to->last = m;
 }
 
-static struct mail *take_first(struct mails *from)
+static struct mail *take_first(struct mail_queue *from)
 {
     struct mail *m = from->first;
     if (m != NULL) {
@@ -49,9 +52,9 @@ void hub_mail_send(struct hub *h, uint64_t lease, struct packet *p,
     m->receipt = receipt;
     p->refs++;
     if (receipt != NULL) {
-        receipt->mails++;
+        receipt->pending_n++;
     }
-    append(&h->messages.mails, m);
+    append(&h->messages.outgoing, m);
     h->counts.mails++;
 }
 
@@ -64,7 +67,7 @@ Pb__RelayMail hub_mail_about(const struct hub *h, const struct hub_group *g)
     return mail;
 }
 
-static void hit(struct hub *h, const struct group_tab *m)
+static void add_receiver(struct hub *h, const struct group_tab *m)
 {
     if (h->messages.receivers_n == h->messages.receivers_size) {
         h->messages.receivers_size = h->messages.receivers_size == 0
@@ -92,7 +95,7 @@ void hub_find_relays(struct hub *h, const struct hub_group *g)
             i++;
         }
         if (i == h->messages.receivers_n && m.attached && m.lease != h->lease) {
-            hit(h, &m);
+            add_receiver(h, &m);
         }
     }
 }
@@ -111,12 +114,12 @@ void hub_mail_broadcast(struct hub *h, const struct hub_group *g,
 bool hub_next_mail(struct hub *h, uint64_t *out_lease,
                    const Pb__RelayMail **out)
 {
-    ASSERT(h->messages.tried == NULL);
-    struct mail *m = take_first(&h->messages.mails);
+    ASSERT(h->messages.sending == NULL);
+    struct mail *m = take_first(&h->messages.outgoing);
     if (m == NULL) {
         return false;
     }
-    h->messages.tried = m;
+    h->messages.sending = m;
     *out_lease = m->lease;
     *out = (const Pb__RelayMail *)hub_unpack(
         h, &pb__relay_mail__descriptor,
@@ -126,44 +129,48 @@ bool hub_next_mail(struct hub *h, uint64_t *out_lease,
     return true;
 }
 
-/* --- receivers ------------------------------------------------------------ */
+/* --- finding the receivers ------------------------------------------------ */
 
-/* Skips a detached tab: its relay is gone, and it will reconnect elsewhere or
- * end. */
-static void aim(struct hub *h, const struct group_tab *m)
+/* Skips a detached tab: its relay is gone, and the tab will reconnect elsewhere
+ * or end. */
+static void add_if_attached(struct hub *h, const struct group_tab *m)
 {
     if (m->attached) {
-        hit(h, m);
+        add_receiver(h, m);
     }
 }
 
-static void aim_session(struct hub *h, const struct hub_group *g,
+static void add_session(struct hub *h, const struct hub_group *g,
                         uint64_t session)
 {
     struct group_tab m;
     if (session != 0 && group_find_tab(g->cached, session, &m)) {
-        aim(h, &m);
+        add_if_attached(h, &m);
     }
 }
 
-/* True if this tab of a receiving device gets the message. */
+/* True if this tab of a receiving device gets the message. The tabs in `had`
+ * got it inside the browser. The sender gets its own message only if it names
+ * itself as the target. */
 static bool is_for_tab(const Pb__KeptMessage *m, const char *device,
                        const char *tab)
 {
-    const bool home = strcmp(device, m->delivery->device) == 0;
-    for (size_t i = 0; home && i < m->n_had; i++) {
+    const bool same_device = strcmp(device, m->delivery->device) == 0;
+    for (size_t i = 0; same_device && i < m->n_had; i++) {
         if (strcmp(m->had[i], tab) == 0) {
             return false;
         }
     }
     return m->target == PB__TARGET__TARGET_TAB
                ? strcmp(tab, m->to_tab) == 0
-               : !home || strcmp(tab, m->delivery->tab) != 0;
+               : !same_device || strcmp(tab, m->delivery->tab) != 0;
 }
 
-/* The device's leader tab. Without one, its newest tab, which is the most
- * likely to be alive. 0: it has none. */
-static uint64_t session_for(const struct hub_group *g, const char *device)
+/* Chooses the one tab that answers a request to a device: the device's leader,
+ * or else its newest tab, which is the most likely to be alive. Returns 0 if
+ * the device has no tab. */
+static uint64_t session_for_request(const struct hub_group *g,
+                                    const char *device)
 {
     const uint64_t leader = group_holder(g->cached, device).session;
     uint64_t newest = 0;
@@ -178,6 +185,7 @@ static uint64_t session_for(const struct hub_group *g, const char *device)
 void hub_find_receivers(struct hub *h, const struct hub_group *g,
                         const Pb__KeptMessage *m)
 {
+    /* In a message for a user of a room, `to_device` has the user's name. */
     const bool to_user = m->target == PB__TARGET__TARGET_USER;
     const char *device =
         to_user || m->to_device[0] == '\0' ? NULL : m->to_device;
@@ -185,17 +193,17 @@ void hub_find_receivers(struct hub *h, const struct hub_group *g,
     uint64_t cursor = 0;
     h->messages.receivers_n = 0;
     if (m->target == PB__TARGET__TARGET_LEADER) {
-        aim_session(h, g, group_holder(g->cached, device).session);
+        add_session(h, g, group_holder(g->cached, device).session);
     } else if (m->target == PB__TARGET__TARGET_BACKUP) {
-        aim_session(h, g, group_holder(g->cached, device).backup);
+        add_session(h, g, group_holder(g->cached, device).backup);
     } else if (m->target == PB__TARGET__TARGET_TAB && m->to_tab[0] == '\0' &&
                m->delivery->request != 0) {
-        aim_session(h, g, session_for(g, device));
+        add_session(h, g, session_for_request(g, device));
     } else {
         while (group_next_tab(g->cached, device, &cursor, &to)) {
             if ((!to_user || hub_is_for_device(m, to.device)) &&
                 is_for_tab(m, to.device, to.tab)) {
-                aim(h, &to);
+                add_if_attached(h, &to);
             }
         }
     }
@@ -226,8 +234,10 @@ bool hub_mark_receivers(struct browser_conn *c, const Pb__KeptMessage *m)
     return any;
 }
 
-/* --- delivery here -------------------------------------------------------- */
+/* --- delivery ------------------------------------------------------------- */
 
+/* Kept messages and early copies share one class of the send queue whatever
+ * their urgency, because they must not overtake each other. */
 static enum hub_class class_of(const Pb__Delivery *d)
 {
     if (d->revision != 0 || d->keep) {
@@ -272,9 +282,10 @@ bool hub_deliver_to(struct hub *h, struct browser_conn *c, Pb__Delivery *d)
     return sent;
 }
 
-/* NULL: the session isn't here, or belongs to another group. */
-static struct tab *reachable(const struct hub *h, const struct hub_group *g,
-                             uint64_t session)
+/* Returns NULL unless the session's tab is connected here and belongs to the
+ * group. The session's id may come from another relay's mail. */
+static struct tab *connected_tab(const struct hub *h, const struct hub_group *g,
+                                 uint64_t session)
 {
     struct tab *t = map_get(&h->sessions.by_id, session);
     return t != NULL && tab_is_open(&t->state) && t->conn != NULL &&
@@ -288,33 +299,36 @@ struct sessions {
     size_t n;
 };
 
-static struct mail_outcome deliver(struct hub *h, const struct hub_group *g,
-                                   struct sessions to, Pb__Delivery *d)
+/* Marks all receiving tabs before it sends, so that the tabs of one connection
+ * share a frame. */
+static struct delivery_counts deliver_here(struct hub *h,
+                                           const struct hub_group *g,
+                                           struct sessions to, Pb__Delivery *d)
 {
-    struct mail_outcome o = {0};
-    bool away = false;
+    struct delivery_counts counts = {0};
+    bool any_missing = false;
     for (size_t i = 0; i < to.n; i++) {
-        struct tab *t = reachable(h, g, to.list[i]);
+        struct tab *t = connected_tab(h, g, to.list[i]);
         if (t != NULL) {
             t->meant = d->request == 0 ||
                        (t->conn->features & PB__FEATURE__FEATURE_REQUESTS) != 0;
-            o.deaf += !t->meant;
+            counts.too_old += !t->meant;
         }
-        away = away || t == NULL;
+        any_missing = any_missing || t == NULL;
     }
-    if (away) {
+    if (any_missing) {
         h->counts.messages_lost++;
         hub_report_step(h, "lost", d, 0);
     }
     for (size_t i = 0; i < to.n; i++) {
-        struct tab *t = reachable(h, g, to.list[i]);
+        struct tab *t = connected_tab(h, g, to.list[i]);
         if (t != NULL && t->meant) {
             bool sent = hub_deliver_to(h, t->conn, d);
-            o.sent += sent;
-            o.busy += !sent;
+            counts.sent += sent;
+            counts.busy += !sent;
         }
     }
-    return o;
+    return counts;
 }
 
 static int by_lease(const void *a, const void *b)
@@ -325,22 +339,22 @@ static int by_lease(const void *a, const void *b)
 }
 
 void hub_mail_send_delivery(struct hub *h, const struct hub_group *g,
-                            uint64_t lease, Pb__MailDelivery *there,
+                            uint64_t lease, Pb__MailDelivery *delivery,
                             struct receipt *receipt)
 {
     Pb__RelayMail mail = hub_mail_about(h, g);
     mail.mail_case = PB__RELAY_MAIL__MAIL_DELIVERY;
-    mail.delivery = there;
+    mail.delivery = delivery;
     struct packet *p = hub_packet(&mail.base);
     hub_mail_send(h, lease, p, receipt);
     hub_packet_drop(p);
 }
 
 /* Delivers to h->messages.receivers, here and through other relays. */
-static void spread(struct hub *h, const struct hub_group *g, Pb__Delivery *d,
-                   struct receipt *receipt)
+static void send_to_receivers(struct hub *h, const struct hub_group *g,
+                              Pb__Delivery *d, struct receipt *receipt)
 {
-    uint64_t sessions[SESSIONS_A_MAIL];
+    uint64_t sessions[MAIL_SESSIONS_MAX];
     if (h->messages.receivers_n > 1) {
         qsort(h->messages.receivers, h->messages.receivers_n,
               sizeof *h->messages.receivers, by_lease);
@@ -349,31 +363,35 @@ static void spread(struct hub *h, const struct hub_group *g, Pb__Delivery *d,
         const uint64_t lease = h->messages.receivers[i].lease;
         size_t n = 0;
         while (i < h->messages.receivers_n &&
-               h->messages.receivers[i].lease == lease && n < SESSIONS_A_MAIL) {
+               h->messages.receivers[i].lease == lease &&
+               n < MAIL_SESSIONS_MAX) {
             sessions[n] = h->messages.receivers[i].session;
             n++;
             i++;
         }
         if (lease == h->lease) {
-            struct mail_outcome here =
-                deliver(h, g, (struct sessions){sessions, n}, d);
-            receipt->outcome.sent += here.sent;
-            receipt->outcome.busy += here.busy;
-            receipt->outcome.deaf += here.deaf;
+            struct delivery_counts here =
+                deliver_here(h, g, (struct sessions){sessions, n}, d);
+            receipt->counts.sent += here.sent;
+            receipt->counts.busy += here.busy;
+            receipt->counts.too_old += here.too_old;
             continue;
         }
-        Pb__MailDelivery there = PB__MAIL_DELIVERY__INIT;
-        there.sessions = sessions;
-        there.n_sessions = n;
-        there.delivery = d;
-        there.since = receipt->reply_to.since;
-        there.bounce = d->request != 0 && n == h->messages.receivers_n;
-        hub_mail_send_delivery(h, g, lease, &there, receipt);
+        Pb__MailDelivery delivery = PB__MAIL_DELIVERY__INIT;
+        delivery.sessions = sessions;
+        delivery.n_sessions = n;
+        delivery.delivery = d;
+        delivery.since = receipt->reply_to.since;
+        /* A relay may report a request as undelivered only if it has all
+         * receivers. Otherwise a tab elsewhere may still answer. */
+        delivery.bounce = d->request != 0 && n == h->messages.receivers_n;
+        hub_mail_send_delivery(h, g, lease, &delivery, receipt);
     }
 }
 
-/* --- results -------------------------------------------------------------- */
+/* --- answering the sender ------------------------------------------------- */
 
+/* A Sent frame without a revision means that the message went directly. */
 static void answer_unkept(struct hub *h, struct browser_conn *c, uint32_t re)
 {
     Pb__Sent sent = PB__SENT__INIT;
@@ -384,34 +402,39 @@ static void answer_unkept(struct hub *h, struct browser_conn *c, uint32_t re)
     (void)hub_send(h, c, HUB_CONTROL, &frame);
 }
 
-/* Returns why nobody got the message. */
-static const char *fault_of(const struct mail_outcome *o,
+/* Returns why no tab got the message. Errors that a retry may cure come
+ * first. */
+static const char *error_of(const struct delivery_counts *counts,
                             enum baton_status *status)
 {
-    if (o->busy > 0) {
+    if (counts->busy > 0) {
         *status = BATON_BUSY;
         return "the recipient doesn't read fast enough: try again later";
     }
-    if (o->cut > 0) {
+    if (counts->unreachable > 0) {
         *status = BATON_UNAVAILABLE;
         return "the recipient's relay can't be reached now: try again later. "
                "Workers get no messages";
     }
     *status = BATON_NOT_FOUND;
-    return o->apart > 0 ? "the recipient is at another relay, and this one has "
-                          "no backplane"
-           : o->deaf > 0 ? "the recipient's client is too old for requests"
-                         : "no recipient is connected";
+    return counts->no_backplane > 0
+               ? "the recipient is at another relay, and this one has "
+                 "no backplane"
+           : counts->too_old > 0
+               ? "the recipient's client is too old for requests"
+               : "no recipient is connected";
 }
 
-static void answer(struct hub *h, const struct receipt *r)
+static void answer_sender(struct hub *h, const struct receipt *r)
 {
-    const struct mail_outcome *o = &r->outcome;
+    const struct delivery_counts *counts = &r->counts;
     const uint32_t re = r->reply_to.re;
-    const bool lost = o->busy > 0 || o->cut > 0 || o->apart > 0;
-    const bool left = o->sent > 0 || (r->to_all && !lost && o->deaf == 0);
+    const bool lost =
+        counts->busy > 0 || counts->unreachable > 0 || counts->no_backplane > 0;
+    const bool succeeded =
+        counts->sent > 0 || (r->to_all && !lost && counts->too_old == 0);
     enum baton_status status = BATON_OK;
-    const char *message = left ? "" : fault_of(o, &status);
+    const char *message = succeeded ? "" : error_of(counts, &status);
     if (r->reply_to.subscription != 0) {
         hub_subscription_sent(h, r->reply_to.subscription, status, message);
         return;
@@ -420,7 +443,7 @@ static void answer(struct hub *h, const struct receipt *r)
     if (c == NULL || c->serial != r->reply_to.serial || re == 0) {
         return;
     }
-    if (left && r->reply_to.keeps) {
+    if (succeeded && r->reply_to.wanted_kept) {
         answer_unkept(h, c, re);
     } else {
         hub_answer(h, c, re, status, message);
@@ -432,8 +455,8 @@ static void drop_receipt(struct receipt *r)
     if (r == NULL) {
         return;
     }
-    r->mails--;
-    if (r->mails == 0) {
+    r->pending_n--;
+    if (r->pending_n == 0) {
         free(r);
     }
 }
@@ -446,36 +469,36 @@ static void mail_done(struct hub *h, struct mail *m, enum baton_status status)
         return;
     }
     h->counts.messages_lost += status != BATON_OK;
-    r->outcome.sent += status == BATON_OK;
-    r->outcome.cut += status == BATON_UNAVAILABLE;
-    r->outcome.apart += status == BATON_NOT_FOUND;
-    if (r->mails == 1) {
-        answer(h, r);
+    r->counts.sent += status == BATON_OK;
+    r->counts.unreachable += status == BATON_UNAVAILABLE;
+    r->counts.no_backplane += status == BATON_NOT_FOUND;
+    if (r->pending_n == 1) {
+        answer_sender(h, r);
     }
     drop_receipt(r);
 }
 
 void hub_mailed(struct hub *h, enum baton_status status)
 {
-    struct mail *m = h->messages.tried;
+    struct mail *m = h->messages.sending;
     ASSERT(m != NULL);
-    h->messages.tried = NULL;
+    h->messages.sending = NULL;
     mail_done(h, m, status);
 }
 
 void hub_mail_waits(struct hub *h)
 {
-    ASSERT(h->messages.tried != NULL);
-    append(&h->messages.waiting, h->messages.tried);
-    h->messages.tried = NULL;
+    ASSERT(h->messages.sending != NULL);
+    append(&h->messages.waiting, h->messages.sending);
+    h->messages.sending = NULL;
 }
 
 void hub_mail_link_result(struct hub *h, uint64_t lease,
                           enum baton_status status)
 {
-    struct mails all = h->messages.waiting;
+    struct mail_queue all = h->messages.waiting;
     struct mail *m = NULL;
-    h->messages.waiting = (struct mails){0};
+    h->messages.waiting = (struct mail_queue){0};
     while ((m = take_first(&all)) != NULL) {
         if (m->lease == lease) {
             mail_done(h, m, status);
@@ -485,7 +508,7 @@ void hub_mail_link_result(struct hub *h, uint64_t lease,
     }
 }
 
-static void drop_mails(struct mails *all)
+static void drop_mails(struct mail_queue *all)
 {
     struct mail *m = NULL;
     while ((m = take_first(all)) != NULL) {
@@ -499,26 +522,28 @@ static void drop_mails(struct mails *all)
 
 void hub_mail_fini(struct hub *h)
 {
-    if (h->messages.tried != NULL) {
+    if (h->messages.sending != NULL) {
         hub_mail_waits(h);
     }
-    drop_mails(&h->messages.mails);
+    drop_mails(&h->messages.outgoing);
     drop_mails(&h->messages.waiting);
 }
 
-/* --- a tab's message ------------------------------------------------------ */
+/* --- sending a direct message --------------------------------------------- */
 
 void hub_send_direct(struct hub *h, struct hub_group *g,
                      const Pb__KeptMessage *m, struct reply_address reply_to)
 {
     struct receipt *receipt = hub_alloc(sizeof *receipt);
     receipt->reply_to = reply_to;
-    receipt->mails = 1; /* one for this function, until all are posted */
+    /* This function counts as one pending mail, so the receipt is answered and
+     * freed in the same way if the message needs no mail. */
+    receipt->pending_n = 1;
     receipt->to_all = m->target == PB__TARGET__TARGET_ALL;
     hub_find_receivers(h, g, m);
-    spread(h, g, m->delivery, receipt);
-    if (receipt->mails == 1) {
-        answer(h, receipt);
+    send_to_receivers(h, g, m->delivery, receipt);
+    if (receipt->pending_n == 1) {
+        answer_sender(h, receipt);
     }
     drop_receipt(receipt);
 }
@@ -537,47 +562,51 @@ enum sender_location hub_sender_location(const struct hub_group *g,
                                          const Pb__RelayMail *mail,
                                          const Pb__Delivery *d, uint64_t since)
 {
-    /* A view from before `since` may still show the tab's previous relay. */
+    /* A group cache from before `since` may still show the tab's previous
+     * relay. */
     if (since == 0 || !group_ready(g->cached) ||
         group_revision(g->cached) < since) {
         return SENDER_STAYS;
     }
-    struct group_tab now;
+    struct group_tab sender;
     uint64_t cursor = 0;
-    while (group_next_tab(g->cached, d->device, &cursor, &now)) {
-        if (strcmp(now.tab, d->tab) == 0) {
-            const bool stays = now.lease == mail->from || now.lease == 0;
-            return stays          ? SENDER_STAYS
-                   : now.attached ? SENDER_MOVED
-                                  : SENDER_LOST;
+    while (group_next_tab(g->cached, d->device, &cursor, &sender)) {
+        if (strcmp(sender.tab, d->tab) == 0) {
+            const bool stays = sender.lease == mail->from || sender.lease == 0;
+            return stays             ? SENDER_STAYS
+                   : sender.attached ? SENDER_MOVED
+                                     : SENDER_MAY_HAVE_MOVED;
         }
     }
-    return SENDER_LOST;
+    return SENDER_MAY_HAVE_MOVED;
 }
 
-/* The asking tab of a request learns at once that nobody got it. */
 void hub_delivery_receive(struct hub *h, const struct hub_group *g,
                           const Pb__RelayMail *mail)
 {
     const Pb__MailDelivery *m = mail->delivery;
-    m->delivery->revision = 0; /* only the cluster's order has one */
+    /* Mail must not pass for a kept message, which would move the client's
+     * cursor. */
+    m->delivery->revision = 0;
     m->delivery->keep = false;
     if (hub_subscription_answered(h, g, m->delivery)) {
         return;
     }
-    struct mail_outcome o = {0};
-    /* An answer has no order: its request waits for it. */
+    struct delivery_counts counts = {0};
+    /* An answer can't be out of order, since a request waits for it. So it is
+     * delivered even if its sender has moved. */
     if (m->delivery->answers == 0 &&
         hub_sender_location(g, mail, m->delivery, m->since) == SENDER_MOVED) {
         h->counts.messages_lost++;
         hub_report_step(h, "lost", m->delivery, 0);
     } else {
-        o = deliver(h, g, (struct sessions){m->sessions, m->n_sessions},
-                    m->delivery);
+        counts = deliver_here(
+            h, g, (struct sessions){m->sessions, m->n_sessions}, m->delivery);
     }
-    if (o.sent > 0 || !m->bounce) {
+    if (counts.sent > 0 || !m->bounce) {
         return;
     }
+    /* No tab got the request. A bounce spares the requester its timeout. */
     Pb__Delivery d = PB__DELIVERY__INIT;
     d.answers = m->delivery->request;
     d.failed = PB__FAILURE__FAILURE_UNDELIVERED;
@@ -587,9 +616,9 @@ void hub_delivery_receive(struct hub *h, const struct hub_group *g,
         d.device = (char *)to.device;
         d.tab = (char *)to.tab;
     }
-    Pb__MailDelivery back = PB__MAIL_DELIVERY__INIT;
-    back.sessions = &m->delivery->session;
-    back.n_sessions = 1;
-    back.delivery = &d;
-    hub_mail_send_delivery(h, g, mail->from, &back, NULL);
+    Pb__MailDelivery bounce = PB__MAIL_DELIVERY__INIT;
+    bounce.sessions = &m->delivery->session;
+    bounce.n_sessions = 1;
+    bounce.delivery = &d;
+    hub_mail_send_delivery(h, g, mail->from, &bounce, NULL);
 }

@@ -1,4 +1,11 @@
-/* hub_delivery.h - messages between tabs, here and at other relays. */
+/* hub_delivery.h - finds a message's receivers, and delivers to them here or
+ * through other relays. hub_messages.h tells the story.
+ *
+ * *Mail* is a RelayMail from one relay to another. Its address is the receiving
+ * relay's lease. Presence and early copies use the same queue of mail.
+ *
+ * All functions take a message as a KeptMessage, even a direct message, because
+ * that type has both the target and the Delivery. */
 #ifndef RELAY_HUB_MESSAGES_HUB_DELIVERY_H
 #define RELAY_HUB_MESSAGES_HUB_DELIVERY_H
 
@@ -8,101 +15,122 @@ struct browser_conn;
 struct hub_group;
 struct packet;
 
-/* The result of a tab's message: counts of local connections and of mails to
- * other relays. */
-struct mail_outcome {
-    uint32_t sent;
-    uint32_t busy;  /* queue full */
-    uint32_t cut;   /* relay unreachable now */
-    uint32_t apart; /* no backplane to that relay */
-    uint32_t deaf;  /* tabs whose client doesn't know requests */
+/* What became of a direct message. */
+struct delivery_counts {
+    uint32_t sent;         /* frames queued here, and mails that have left */
+    uint32_t busy;         /* connections whose queue was full */
+    uint32_t unreachable;  /* mails whose relay can't be reached now */
+    uint32_t no_backplane; /* mails whose relay can never be reached */
+    uint32_t too_old;      /* tabs whose client doesn't know requests */
 };
-struct reply_address { /* a request that waits for its answer */
+
+/* The sender that awaits a message's result. The sender may be gone by then, so
+ * the address has numbers instead of pointers. */
+struct reply_address {
     hub_conn conn;
-    uint32_t serial;
-    uint32_t re;
-    uint64_t since; /* of its tab, as in MailDelivery */
-    uint64_t
-        subscription; /* not 0: the sender is this subscription, not a tab */
-    bool keeps;       /* it has asked an older cluster to keep the message */
+    uint32_t serial; /* differs if another connection has reused the id */
+    uint32_t re;     /* id of the frame to answer; 0: none */
+    /* The revision at which the sending tab got its session at this relay, for
+     * hub_sender_location(); 0 if unknown. */
+    uint64_t since;
+    /* If not 0, the sender is the backend subscription with this number. */
+    uint64_t subscription;
+    /* The tab wanted the message kept, but the cluster is too old for that. The
+     * tab still expects a Sent frame as its answer. */
+    bool wanted_kept;
 };
-/* Collects the results of a message's mails; the sender is answered when all
- * are known. */
+
+/* Collects the results of a message's mails. The last result answers the sender
+ * and frees the receipt. */
 struct receipt {
-    struct mail_outcome outcome;
-    uint32_t mails; /* without a result yet */
+    struct delivery_counts counts;
+    uint32_t pending_n; /* mails without a result yet */
     struct reply_address reply_to;
-    bool to_all; /* then an empty group is no error */
+    bool to_all; /* a broadcast succeeds even without receivers */
 };
 
 struct mail {
     struct mail *next;
-    uint64_t lease; /* of the receiving relay */
-    struct packet *packet;
-    struct receipt *receipt; /* NULL: nobody needs the result */
+    uint64_t lease;          /* of the receiving relay */
+    struct packet *packet;   /* a reference; NULL after hub_next_mail() */
+    struct receipt *receipt; /* NULL: no sender awaits the result */
 };
-struct mails { /* in order of sending */
+
+/* Mail in the order of sending. */
+struct mail_queue {
     struct mail *first;
     struct mail *last;
 };
 
-struct receiver { /* a session that a message is for */
+/* A receiving tab's session, and the lease of that tab's relay. */
+struct receiver {
     uint64_t lease;
     uint64_t session;
 };
 
-struct leader_claim { /* epoch 0: the tab doesn't speak as a leader */
+/* A tab's claim to lead its device or group under this epoch. With epoch 0, the
+ * tab claims nothing. */
+struct leader_claim {
     uint32_t tab;
     Pb__Level level;
     uint64_t epoch;
 };
 
-/* --- hub_delivery.c
- * ----------------------------------------------------------- */
-/* `c` may be NULL. */
+/* `c` may be NULL; the result then discards the answer. */
 struct reply_address hub_reply_address(const struct browser_conn *c,
                                        uint32_t re);
-/* Sends a message to the tabs that are connected now. `m` may have any target,
- * with a device as in TabSend for a leader or backup. */
+/* Sends a message to the tabs that are connected now, and answers `reply_to`
+ * when all mail has left or failed. If the target is a leader or backup, an
+ * empty `to_device` means the group's. */
 void hub_send_direct(struct hub *h, struct hub_group *g,
                      const Pb__KeptMessage *m, struct reply_address reply_to);
-/* True if some tabs of the device may get the message. */
+/* True if the target includes tabs of this device. Only for the targets that a
+ * kept message can have. */
 bool hub_is_for_device(const Pb__KeptMessage *m, const char *device);
-/* Marks the connection's tabs that get the message. False: none does. */
+/* Marks the connection's tabs that get a kept message or its early copy, for
+ * hub_deliver_to(). Returns false if there are none. */
 bool hub_mark_receivers(struct browser_conn *c, const Pb__KeptMessage *m);
-/* Sends one frame for the connection's tabs that are `meant`. False: there's no
- * room. */
+/* Queues one Delivery for the connection's marked tabs, and clears the marks.
+ * Returns false if the queue has no space. */
 bool hub_deliver_to(struct hub *h, struct browser_conn *c, Pb__Delivery *d);
 /* Starts a mail about this group; the caller adds the content. */
 Pb__RelayMail hub_mail_about(const struct hub *h, const struct hub_group *g);
-/* Sends a packet to one relay. `receipt` collects the result, or is NULL. */
+/* Queues an encoded RelayMail for one relay, with its own reference to `p`.
+ * `receipt` collects the result, or is NULL. */
 void hub_mail_send(struct hub *h, uint64_t lease, struct packet *p,
                    struct receipt *receipt);
+/* The same for a MailDelivery, which this function encodes. */
 void hub_mail_send_delivery(struct hub *h, const struct hub_group *g,
-                            uint64_t lease, Pb__MailDelivery *there,
+                            uint64_t lease, Pb__MailDelivery *delivery,
                             struct receipt *receipt);
-/* These fill h->messages.receivers: with the sessions that get a message, or
- * with one session for each other relay of the group. */
+/* Fills h->messages.receivers with the sessions that get the message. */
 void hub_find_receivers(struct hub *h, const struct hub_group *g,
                         const Pb__KeptMessage *m);
+/* Fills h->messages.receivers with one entry for each other relay that has tabs
+ * of the group. */
 void hub_find_relays(struct hub *h, const struct hub_group *g);
-/* Sends a mail to all other relays with tabs of the group. */
+/* Sends a mail to all other relays that have tabs of the group. */
 void hub_mail_broadcast(struct hub *h, const struct hub_group *g,
                         const Pb__RelayMail *mail);
-/* Where the sender of a mailed message has gone since that revision. After
- * another relay, its later messages may have arrived already. */
+/* Says whether the sending tab is still at the relay that mailed its message.
+ * If the tab has moved, its later messages may have arrived already through the
+ * new relay, and this message would be out of order. */
 enum sender_location {
-    SENDER_STAYS, /* as far as this relay knows */
-    SENDER_MOVED, /* to another relay */
-    SENDER_LOST, /* it has closed or lost another relay, so it may have moved */
+    SENDER_STAYS,          /* as far as this relay knows */
+    SENDER_MOVED,          /* it is attached to another relay */
+    SENDER_MAY_HAVE_MOVED, /* it has closed, or lost another relay */
 };
+
+/* `since` is the revision at which the tab got its session at the mail's
+ * relay. */
 enum sender_location hub_sender_location(const struct hub_group *g,
                                          const Pb__RelayMail *mail,
                                          const Pb__Delivery *d, uint64_t since);
-/* Takes a MailDelivery of another relay. */
+/* Delivers another relay's MailDelivery to the tabs here. */
 void hub_delivery_receive(struct hub *h, const struct hub_group *g,
                           const Pb__RelayMail *mail);
-/* Gives the mails that waited for a link to that relay their result. */
+/* Gives `status` as the result to all mail that waited for a link to the relay
+ * with this lease. */
 void hub_mail_link_result(struct hub *h, uint64_t lease,
                           enum baton_status status);
 void hub_mail_fini(struct hub *h);

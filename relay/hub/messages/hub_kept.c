@@ -1,11 +1,19 @@
-/* Delivers kept messages in the cluster's order, and reports gaps. */
+/* Delivers kept messages from the cluster to this relay's connections, in the
+ * cluster's order. hub_messages.h tells the story.
+ *
+ * state/hub_catchup.c reads a page of messages for several connections at once.
+ * This file gives each connection the messages after its cursor, and moves the
+ * cursor. The client stores the cursor to resume at any relay. If messages were
+ * dropped before the client got them, a Kept frame reports a *gap*. */
 #include <stdlib.h>
 #include <string.h>
 
 #include "relay/hub/hub_inner.h"
 
-static void tell_cursor(struct hub *h, struct browser_conn *c, bool gap,
-                        bool current)
+/* Sends a Kept frame. `caught_up` announces the end of the missed messages,
+ * once on each connection. */
+static void send_cursor(struct hub *h, struct browser_conn *c, bool gap,
+                        bool caught_up)
 {
     h->counts.messages_lost += gap;
     if (!c->kept.client_has_cursor) {
@@ -15,32 +23,35 @@ static void tell_cursor(struct hub *h, struct browser_conn *c, bool gap,
     kept.stream = c->kept.at.stream;
     kept.revision = c->kept.at.revision;
     kept.gap = gap;
-    kept.current = current;
+    kept.current = caught_up;
     Pb__RelayFrame frame = PB__RELAY_FRAME__INIT;
     frame.body_case = PB__RELAY_FRAME__BODY_KEPT;
     frame.kept = &kept;
     (void)hub_send(h, c, HUB_KEPT, &frame);
 }
 
-/* The watch may report a tab's new session before the cluster's answer does.
- * UINT64_MAX: it has none. */
+/* Returns the id of the tab's newly opened session, which is also the revision
+ * of its opening. Returns UINT64_MAX if the tab has no session, or has resumed
+ * an old one. The group cache is searched, too, because the watch may report
+ * the session before the answer to the open arrives. */
 static uint64_t new_session_of(const struct hub *h, const struct tab *t)
 {
-    struct group_tab seen;
+    struct group_tab cached;
     uint64_t cursor = 0;
     while (t->state.session == 0 &&
-           group_next_tab(t->user->cached, t->device->name, &cursor, &seen)) {
-        if (seen.lease == h->lease && t->call.tag != 0 &&
-            strcmp(seen.tab, t->name) == 0) {
-            return seen.session;
+           group_next_tab(t->user->cached, t->device->name, &cursor, &cached)) {
+        if (cached.lease == h->lease && t->call.tag != 0 &&
+            strcmp(cached.tab, t->name) == 0) {
+            return cached.session;
         }
     }
     return tab_is_attached(&t->state) && !t->resumed ? t->state.session
                                                      : UINT64_MAX;
 }
 
-/* A new client's messages begin with its first view, or with its new session
- * if that came earlier: others could see it from then on. */
+/* Returns the cursor for a client that can't resume. A new client's messages
+ * begin with its first View, or with its session if that came earlier: other
+ * tabs could see the client and send to it from then on. */
 static uint64_t first_revision(const struct hub *h,
                                const struct browser_conn *c)
 {
@@ -57,8 +68,10 @@ void hub_kept_start(struct hub *h, struct browser_conn *c)
 {
     struct kept_cursor *k = &c->kept;
     const bool resumes = k->at.stream == h->cluster;
+    /* A cursor of another cluster says nothing about this cluster's
+     * messages. */
     const bool gap = !resumes && k->at.stream != 0;
-    const bool was_current = k->current;
+    const bool was_caught_up = k->caught_up;
     const uint64_t revision = resumes ? k->at.revision : first_revision(h, c);
     k->at = (struct catchup_cursor){
         .stream = h->cluster,
@@ -66,51 +79,57 @@ void hub_kept_start(struct hub *h, struct browser_conn *c)
         .behind = resumes || revision < group_revision(c->group->cached),
     };
     k->started = true;
-    k->current = !resumes;
-    tell_cursor(h, c, gap, k->current && !was_current);
+    k->caught_up = !resumes;
+    send_cursor(h, c, gap, k->caught_up && !was_caught_up);
 }
 
 /* --- one message ---------------------------------------------------------- */
 
-/* False: the message isn't for this connection. */
+/* Returns false if the connection gets no frame for the message. */
 static bool deliver(struct hub *h, struct browser_conn *c,
                     const Pb__KeptMessage *m)
 {
     const char *device = c->device->name;
-    /* A client without a cursor may not know ids either. */
+    /* A client without a cursor may not drop repeats by their ids, so it
+     * doesn't get a message again after its early copy. */
     if (!hub_is_for_device(m, device) ||
         (!c->kept.client_has_cursor && hub_copies_has(c, m->delivery->id))) {
         return false;
     }
-    /* A client with a cursor may keep it for a tab that is still to open. */
+    /* A client with a cursor gets another device's message even if no receiving
+     * tab is open. It may store the message until that tab opens. */
     if (!hub_mark_receivers(c, m) &&
         (!c->kept.client_has_cursor ||
          strcmp(m->delivery->device, device) == 0)) {
         return false;
     }
-    m->delivery->recovered = !c->kept.current;
-    h->counts.messages_recovered += !c->kept.current;
+    m->delivery->recovered = !c->kept.caught_up;
+    h->counts.messages_recovered += !c->kept.caught_up;
     return hub_deliver_to(h, c, m->delivery);
 }
 
-/* `m` is NULL if the payload is no KeptMessage. */
-static void take(struct hub *h, struct browser_conn *c, uint64_t revision,
-                 const Pb__KeptMessage *m)
+/* Moves the cursor past one message, and delivers the message if it is for this
+ * connection. `m` is NULL if the payload is no KeptMessage. */
+static void advance_cursor(struct hub *h, struct browser_conn *c,
+                           uint64_t revision, const Pb__KeptMessage *m)
 {
     struct kept_cursor *k = &c->kept;
     k->at.revision = revision;
+    /* An older relay writes this marker after it has sent kept messages
+     * directly. Devices that were offline have missed those messages. */
     if (m != NULL && m->unkept_ms != 0) {
-        k->untold = false;
-        tell_cursor(h, c, true, false); /* an older relay has lost messages */
+        k->cursor_unsent = false;
+        send_cursor(h, c, true, false);
         return;
     }
-    k->untold = m == NULL || m->delivery == NULL || !deliver(h, c, m);
+    k->cursor_unsent = m == NULL || m->delivery == NULL || !deliver(h, c, m);
 }
 
-static void spread(struct hub *h, struct hub_group *g,
-                   const Pb__SharedMessage *kept)
+static void deliver_to_group(struct hub *h, struct hub_group *g,
+                             const Pb__SharedMessage *kept)
 {
-    /* Any client of the cluster can post, so the payload may be anything. */
+    /* Any client of the cluster can post, so decoding may fail. Decoded fields
+     * take several times their encoded size. */
     const size_t n = 4096 + 16 * kept->payload.len;
     uint8_t *memory = malloc(n);
     ASSERT(memory != NULL);
@@ -126,7 +145,7 @@ static void spread(struct hub *h, struct hub_group *g,
     }
     for (struct browser_conn *c = g->conns; c != NULL; c = c->group_next) {
         if (c->kept.at.in_read && c->kept.at.revision < kept->revision) {
-            take(h, c, kept->revision, m);
+            advance_cursor(h, c, kept->revision, m);
         }
     }
     free(memory);
@@ -134,26 +153,30 @@ static void spread(struct hub *h, struct hub_group *g,
 
 /* --- one page ------------------------------------------------------------- */
 
+/* Reports a gap before the page's messages, in three cases: the missed messages
+ * can't be read; the cursor is ahead of the cluster, as after a restore; or the
+ * cluster has dropped messages after the cursor. */
 static void begin_page(struct hub *h, struct browser_conn *c,
                        const Pb__SharedResult *page)
 {
-    struct catchup_cursor *p = &c->kept.at;
+    struct catchup_cursor *cursor = &c->kept.at;
     if (page == NULL) {
-        if (!c->kept.current) {
-            tell_cursor(h, c, true, false);
+        if (!c->kept.caught_up) {
+            send_cursor(h, c, true, false);
         }
-    } else if (p->revision > page->revision) {
-        p->revision = page->revision;
-        p->behind = true;
-        tell_cursor(h, c, true, false);
-    } else if (page->gap && p->revision < page->dropped) {
-        tell_cursor(h, c, true, false);
-        c->kept.untold = true;
+    } else if (cursor->revision > page->revision) {
+        cursor->revision = page->revision;
+        cursor->behind = true;
+        send_cursor(h, c, true, false);
+    } else if (page->gap && cursor->revision < page->dropped) {
+        send_cursor(h, c, true, false);
+        c->kept.cursor_unsent = true;
     }
 }
 
-/* The client also learns of messages that weren't for it. Otherwise its cursor
- * would stay before them, and their expiry would look like a gap. */
+/* Sends the cursor if it has passed messages that weren't for this client.
+ * Otherwise the client's cursor would stay before those messages, and their
+ * expiry would look like a gap. */
 static void end_page(struct hub *h, struct browser_conn *c,
                      const Pb__SharedResult *page)
 {
@@ -164,11 +187,11 @@ static void end_page(struct hub *h, struct browser_conn *c,
     }
     k->at.in_read = false;
     k->at.behind = k->at.behind || !last;
-    if (k->untold || (last && !k->current)) {
-        tell_cursor(h, c, false, last && !k->current);
+    if (k->cursor_unsent || (last && !k->caught_up)) {
+        send_cursor(h, c, false, last && !k->caught_up);
     }
-    k->untold = false;
-    k->current = k->current || last;
+    k->cursor_unsent = false;
+    k->caught_up = k->caught_up || last;
 }
 
 void hub_kept_page(struct hub *h, struct hub_group *g,
@@ -176,15 +199,18 @@ void hub_kept_page(struct hub *h, struct hub_group *g,
 {
     g->read_to = page == NULL ? g->read_to : page->revision;
     for (struct browser_conn *c = g->conns; c != NULL; c = c->group_next) {
+        /* If the last tab has left during the read, the messages stay in the
+         * cluster until another tab opens. Contenders for slots get no
+         * messages. */
         if (c->kept.at.in_read && c->tabs_n == c->slots_n) {
-            c->kept.at.in_read = false; /* its last tab has left meanwhile */
+            c->kept.at.in_read = false;
             c->kept.at.behind = true;
         } else if (c->kept.at.in_read) {
             begin_page(h, c, page);
         }
     }
     for (size_t i = 0; page != NULL && i < page->n_messages; i++) {
-        spread(h, g, page->messages[i]);
+        deliver_to_group(h, g, page->messages[i]);
     }
     for (struct browser_conn *c = g->conns; c != NULL; c = c->group_next) {
         if (c->kept.at.in_read) {

@@ -1,7 +1,9 @@
-/* Checks a tab's message, and chooses its way: through the cluster, which keeps
- * it (hub_shared.h), directly (hub_delivery.c), or to the backend
- * (hub_upcall.h).
- */
+/* Checks a tab's message, and chooses its way: to the backend (hub_upcall.c),
+ * through the cluster, which keeps it (state/hub_writer.c), or directly to
+ * connected tabs (hub_delivery.c). hub_messages.h tells the story.
+ *
+ * Each function named *_error returns NULL if its check passes, and otherwise
+ * the text for the client. */
 #include <stdio.h>
 #include <string.h>
 #include <xxhash.h>
@@ -11,51 +13,57 @@
 #include "relay/hub/messages/hub_subscription.h"
 #include "relay/hub/messages/hub_upcall.h"
 
+/* The protocol's limit on TabSend.had, the tabs that got the message inside the
+ * browser. The list is searched for each receiving tab of that device. */
 #define HAD_MAX 64
 
-/* Checks that a tab which speaks as the holder leads under that epoch. If not,
- * the cluster's log records the claim and the actual holder. */
-static bool may_speak_for(struct hub *h, const struct tab *t,
-                          const struct leader_claim *said)
+/* --- checks --------------------------------------------------------------- */
+
+/* True if the tab leads under the claimed epoch. A false claim is reported to
+ * the cluster, whose log records it together with the actual holder. */
+static bool verify_claim(struct hub *h, const struct tab *t,
+                         const struct leader_claim *claim)
 {
-    const bool group = said->level == PB__LEVEL__LEVEL_GROUP;
-    if (hub_leads_under(t, group ? HUB_GROUP : HUB_DEVICE, said->epoch)) {
+    const bool group = claim->level == PB__LEVEL__LEVEL_GROUP;
+    if (hub_leads_under(t, group ? HUB_GROUP : HUB_DEVICE, claim->epoch)) {
         return true;
     }
     h->counts.fenced++;
-    const struct pending_call claim = {
+    const struct pending_call accusation = {
         .type = HUB_ACCUSE,
         .group = t->device->group,
         .device = group ? NULL : t->device->name,
         .session = t->state.session,
-        .epoch = said->epoch,
+        .epoch = claim->epoch,
     };
-    (void)hub_call(h, &claim);
+    (void)hub_call(h, &accusation);
     return false;
 }
 
 const char *hub_sender_error(struct hub *h, const struct browser_conn *c,
-                             const struct leader_claim *said,
+                             const struct leader_claim *claim,
                              enum baton_status *status)
 {
-    const struct tab *t = hub_tab_of(c, said->tab);
+    const struct tab *t = hub_tab_of(c, claim->tab);
     *status = BATON_NOT_FOUND;
     if (t == NULL || t->is_contender) {
         return hub_no_tab;
     }
-    /* All clients of the group see the holder's session id, so naming it proves
-     * nothing. */
+    /* All clients of the group see the holder's session id, so naming that id
+     * proves nothing. The cluster must have confirmed the tab's session. */
     *status = BATON_UNAVAILABLE;
-    if (said->epoch != 0 && !tab_is_attached(&t->state)) {
+    if (claim->epoch != 0 && !tab_is_attached(&t->state)) {
         return "the tab has no session yet that it could lead by: try again";
     }
     *status = BATON_STALE_EPOCH;
-    if (said->epoch != 0 && !may_speak_for(h, t, said)) {
+    if (claim->epoch != 0 && !verify_claim(h, t, claim)) {
         return "the tab doesn't lead under that epoch: nothing was sent";
     }
     return NULL;
 }
 
+/* The protocol ignores `keep` for requests, answers and the other targets,
+ * because those need a receiver that is there now. */
 static bool is_kept(const Pb__TabSend *send)
 {
     return send->keep && send->request == 0 && send->answers == 0 &&
@@ -70,7 +78,7 @@ static bool is_upcall(const Pb__TabSend *send)
     return send->target == PB__TARGET__TARGET_BACKEND;
 }
 
-static const char *field_fault(struct hub *h, const Pb__TabSend *send)
+static const char *field_error(struct hub *h, const Pb__TabSend *send)
 {
     if (send->epoch != 0 && send->level != PB__LEVEL__LEVEL_DEVICE &&
         send->level != PB__LEVEL__LEVEL_GROUP) {
@@ -95,22 +103,23 @@ static const char *field_fault(struct hub *h, const Pb__TabSend *send)
     if (send->n_had > HAD_MAX) {
         return "at most 64 tabs can have a message already";
     }
-    const char *fault = NULL;
-    for (size_t i = 0; fault == NULL && i < send->n_had; i++) {
-        fault = hub_name_error(h, "tab", send->had[i]);
+    const char *error = NULL;
+    for (size_t i = 0; error == NULL && i < send->n_had; i++) {
+        error = hub_name_error(h, "tab", send->had[i]);
     }
-    if (fault == NULL && is_kept(send) && send->device[0] != '\0') {
-        fault = hub_name_error(h, "device", send->device);
+    if (error == NULL && is_kept(send) && send->device[0] != '\0') {
+        error = hub_name_error(h, "device", send->device);
     }
-    if (fault == NULL && is_kept(send) &&
+    if (error == NULL && is_kept(send) &&
         send->target == PB__TARGET__TARGET_TAB) {
-        fault = hub_name_error(h, "tab", send->name);
+        error = hub_name_error(h, "tab", send->name);
     }
-    return fault;
+    return error;
 }
 
-static const char *fault_of(struct hub *h, const struct browser_conn *c,
-                            const Pb__TabSend *send, enum baton_status *status)
+static const char *message_error(struct hub *h, const struct browser_conn *c,
+                                 const Pb__TabSend *send,
+                                 enum baton_status *status)
 {
     *status = BATON_NOT_ALLOWED;
     if ((c->scopes & TOKEN_SCOPE_SEND) == 0) {
@@ -125,9 +134,9 @@ static const char *fault_of(struct hub *h, const struct browser_conn *c,
                        h->o.message_bytes);
         return h->text;
     }
-    const char *fault = field_fault(h, send);
-    if (fault != NULL) {
-        return fault;
+    const char *error = field_error(h, send);
+    if (error != NULL) {
+        return error;
     }
     if (send->target == PB__TARGET__TARGET_USER && !c->group->is_room) {
         return "only a message in a room can be for a user";
@@ -140,26 +149,31 @@ static const char *fault_of(struct hub *h, const struct browser_conn *c,
         return "this relay knows no backend: give it the setting backend-url";
     }
     *status = BATON_UNAVAILABLE;
-    /* The cluster needs no view to keep a message, and the backend needs none.
-     */
-    const bool needs_view = !(is_kept(send) || is_upcall(send)) ||
-                            send->epoch != 0 || c->deferred != NULL;
-    if (!group_ready(c->group->cached) && needs_view) {
+    /* Kept messages and backend calls need no list of receivers. They need the
+     * group's state only to check an epoch, or if they would overtake deferred
+     * messages. */
+    const bool needs_group = !(is_kept(send) || is_upcall(send)) ||
+                             send->epoch != 0 || c->deferred != NULL;
+    if (!group_ready(c->group->cached) && needs_group) {
         return "this relay doesn't know the group yet: try again";
     }
-    const struct leader_claim said = {send->tab, send->level, send->epoch};
-    fault = hub_sender_error(h, c, &said, status);
-    /* Other members may have used up this limit, so it closes no connection.
-     * The cluster paces kept messages. */
-    if (fault == NULL && c->is_member && !is_kept(send) &&
+    const struct leader_claim claim = {send->tab, send->level, send->epoch};
+    error = hub_sender_error(h, c, &claim, status);
+    /* Other members may have used up the room's limit, so exceeding it closes
+     * no connection. The cluster limits the rate of kept messages itself. */
+    if (error == NULL && c->is_member && !is_kept(send) &&
         !rate_pay(&c->group->paid, h->now_ms, h->o.room_messages_per_second)) {
         *status = BATON_BUSY;
         return "the room has too many messages at once "
                "(room-messages-per-second): try again later";
     }
-    return fault;
+    return error;
 }
 
+/* --- routing -------------------------------------------------------------- */
+
+/* Returns a random id, by which the cluster or the backend recognizes a repeat.
+ * The id fits a JavaScript number, and is never 0. */
 static uint64_t draw_id(struct hub *h)
 {
     h->random++;
@@ -168,6 +182,8 @@ static uint64_t draw_id(struct hub *h)
     return (bits >> (64 - HUB_ID_BITS)) | 1;
 }
 
+/* Builds what the receivers get. The relay fills in the sender, so a tab can't
+ * send under another name. The result points into the arguments. */
 static Pb__Delivery delivery_of(struct hub *h, const struct tab *t,
                                 const Pb__TabSend *send)
 {
@@ -194,9 +210,14 @@ static Pb__Delivery delivery_of(struct hub *h, const struct tab *t,
     return d;
 }
 
-/* The tab's confirmed messages have at most this revision; UINT64_MAX: unknown.
- * Other relays have confirmed theirs before the tab got its session here. */
-static uint64_t confirmed_to(const struct tab *t, const Pb__TabSend *send)
+/* Returns a revision that none of the tab's confirmed messages exceeds, or
+ * UINT64_MAX if none is known. A receiver must have got that far before it
+ * takes an early copy.
+ *
+ * A client that numbers its messages supplies the revision. For other clients,
+ * the time when the tab got its session here bounds what other relays have
+ * confirmed. */
+static uint64_t confirmed_up_to(const struct tab *t, const Pb__TabSend *send)
 {
     const uint64_t since =
         max_u64(t->attachment.since, t->attachment.here_since);
@@ -206,8 +227,8 @@ static uint64_t confirmed_to(const struct tab *t, const Pb__TabSend *send)
     return max_u64(send->writer != 0 ? send->after : since, t->device->posted);
 }
 
-static void take(struct hub *h, struct browser_conn *c, const Pb__TabSend *send,
-                 uint32_t re)
+static void route(struct hub *h, struct browser_conn *c,
+                  const Pb__TabSend *send, uint32_t re)
 {
     const struct tab *t = hub_tab_of(c, send->tab);
     Pb__Delivery d = delivery_of(h, t, send);
@@ -219,6 +240,8 @@ static void take(struct hub *h, struct browser_conn *c, const Pb__TabSend *send,
     if (send->target != PB__TARGET__TARGET_ALL) {
         m.to_device = send->device;
     }
+    /* A message for a tab or a device goes to the sender's device by
+     * default. */
     if (send->target <= PB__TARGET__TARGET_DEVICE && send->device[0] == '\0') {
         m.to_device = c->device->name;
     }
@@ -232,7 +255,7 @@ static void take(struct hub *h, struct browser_conn *c, const Pb__TabSend *send,
     } else if (is_kept(send)) {
         Pb__MailCopy copy = PB__MAIL_COPY__INIT;
         copy.message = &m;
-        copy.after = confirmed_to(t, send);
+        copy.after = confirmed_up_to(t, send);
         copy.since = t->attachment.since;
         hub_write_message(h, c, re, &copy);
     } else {
@@ -247,6 +270,8 @@ static void take(struct hub *h, struct browser_conn *c, const Pb__TabSend *send,
 void hub_message_route(struct hub *h, struct browser_conn *c,
                        const Pb__TabSend *send, uint32_t re)
 {
+    /* A message's own correlation id replaces the frame's, since one hello can
+     * carry many messages. */
     const struct correlation before = h->correlation;
     if (send->correlation_id.len == sizeof h->correlation.id) {
         h->correlation.known = true;
@@ -254,13 +279,13 @@ void hub_message_route(struct hub *h, struct browser_conn *c,
                sizeof h->correlation.id);
     }
     enum baton_status status;
-    const char *fault = fault_of(h, c, send, &status);
-    if (fault == NULL) {
-        take(h, c, send, re);
+    const char *error = message_error(h, c, send, &status);
+    if (error == NULL) {
+        route(h, c, send, re);
     } else if (status == BATON_INVALID && send->data.len > h->o.message_bytes) {
-        hub_answer_too_long(h, c, re, status, fault);
+        hub_answer_too_long(h, c, re, status, error);
     } else {
-        hub_answer(h, c, re, status, fault);
+        hub_answer(h, c, re, status, error);
     }
     h->correlation = before;
 }

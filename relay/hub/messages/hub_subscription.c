@@ -1,3 +1,6 @@
+/* Sends the backend's messages and requests to a group's tabs, routes the tabs'
+ * answers back, and gathers presence from other relays. The HTTP API calls this
+ * file; hub_subscription.h tells the story. */
 #include "relay/hub/messages/hub_subscription.h"
 
 #include <inttypes.h>
@@ -9,104 +12,106 @@
 #include "proto/text/digits.h"
 #include "relay/hub/hub_inner.h"
 
-#define ADDRESS_START "backend/"
-/* JavaScript's numbers have this many bits */
-#define NUMBER_BITS 53
+/* With this relay's lease after it, this is the tab name that answers go to. */
+#define ADDRESS_PREFIX "backend/"
 
 struct hub_subscription *hub_subscription_open(struct hub *h,
                                                const char *namespace_name,
                                                const char *group)
 {
-    struct hub_subscription *v = hub_alloc(sizeof *v);
+    struct hub_subscription *sub = hub_alloc(sizeof *sub);
+    /* Pages return the number in their answers, so it must fit a JavaScript
+     * number. It is never 0, which means "no request". */
     do {
         h->random++;
         const uint64_t bits =
             XXH3_64bits_withSeed(&h->random, sizeof h->random, h->o.seed);
-        v->number = (bits >> (64 - NUMBER_BITS)) | 1;
-    } while (map_get(&h->messages.subscriptions, v->number) != NULL);
-    v->group = hub_group_get(h, namespace_name, group);
-    map_put(&h->messages.subscriptions, v->number, v);
-    return v;
+        sub->number = (bits >> (64 - HUB_ID_BITS)) | 1;
+    } while (map_get(&h->messages.subscriptions, sub->number) != NULL);
+    sub->group = hub_group_get(h, namespace_name, group);
+    map_put(&h->messages.subscriptions, sub->number, sub);
+    return sub;
 }
 
-void hub_subscription_close(struct hub *h, struct hub_subscription *v)
+void hub_subscription_close(struct hub *h, struct hub_subscription *sub)
 {
-    (void)map_take(&h->messages.subscriptions, v->number, v);
-    hub_group_drop(h, v->group);
-    if (v->answer != NULL) {
-        hub_packet_drop(v->answer);
+    (void)map_take(&h->messages.subscriptions, sub->number, sub);
+    hub_group_drop(h, sub->group);
+    if (sub->answer != NULL) {
+        hub_packet_drop(sub->answer);
     }
-    free(v);
+    free(sub);
 }
 
 const struct cached_group *
-hub_subscription_group(const struct hub_subscription *v)
+hub_subscription_group(const struct hub_subscription *sub)
 {
-    return group_ready(v->group->cached) ? v->group->cached : NULL;
+    return group_ready(sub->group->cached) ? sub->group->cached : NULL;
 }
 
 /* --- messages ------------------------------------------------------------- */
 
-bool hub_subscription_reaches(struct hub *h, const struct hub_subscription *v,
-                              Pb__KeptMessage m, bool asks)
+bool hub_subscription_reaches(struct hub *h, const struct hub_subscription *sub,
+                              Pb__KeptMessage m, bool is_request)
 {
     Pb__Delivery d = *m.delivery;
-    d.request = asks ? v->number : 0;
+    d.request = is_request ? sub->number : 0;
     m.delivery = &d;
-    hub_find_receivers(h, v->group, &m);
+    hub_find_receivers(h, sub->group, &m);
     return h->messages.receivers_n > 0;
 }
 
-void hub_subscription_send(struct hub *h, struct hub_subscription *v,
-                           Pb__KeptMessage m, bool asks)
+void hub_subscription_send(struct hub *h, struct hub_subscription *sub,
+                           Pb__KeptMessage m, bool is_request)
 {
-    char address[sizeof ADDRESS_START + 20];
+    char address[sizeof ADDRESS_PREFIX + 20]; /* a lease has up to 20 digits */
     Pb__Delivery d = *m.delivery;
-    ASSERT(v->awaited_n == 0);
-    if (asks) {
-        (void)snprintf(address, sizeof address, ADDRESS_START "%" PRIu64,
+    ASSERT(sub->awaited_n == 0);
+    if (is_request) {
+        (void)snprintf(address, sizeof address, ADDRESS_PREFIX "%" PRIu64,
                        h->lease);
         d.tab = address;
-        d.request = v->number;
+        d.request = sub->number;
     }
     m.delivery = &d;
-    v->asks = asks;
-    v->awaited_n = 1;
+    sub->is_request = is_request;
+    sub->awaited_n = 1;
     hub_report_step(h, "sent", &d, 0);
-    hub_send_direct(h, v->group, &m,
-                    (struct reply_address){.subscription = v->number});
+    hub_send_direct(h, sub->group, &m,
+                    (struct reply_address){.subscription = sub->number});
 }
 
 const Pb__Delivery *hub_subscription_answer(struct hub *h,
-                                            const struct hub_subscription *v)
+                                            const struct hub_subscription *sub)
 {
-    if (v->answer == NULL) {
+    if (sub->answer == NULL) {
         return NULL;
     }
-    const struct bytes encoded = {v->answer->data, v->answer->n};
+    const struct bytes encoded = {sub->answer->data, sub->answer->n};
     return (const Pb__Delivery *)hub_unpack(h, &pb__delivery__descriptor,
                                             encoded);
 }
 
-/* Mails a delivery that is for no session. `reply_to` learns whether it left.
- */
-static void post(struct hub *h, const struct hub_group *g, uint64_t lease,
-                 Pb__MailDelivery *there, struct reply_address reply_to)
+/* Mails a delivery that names no receiving session. `reply_to` learns whether
+ * the mail has left; hub_delivery.c then frees the receipt. */
+static void mail_with_receipt(struct hub *h, const struct hub_group *g,
+                              uint64_t lease, Pb__MailDelivery *delivery,
+                              struct reply_address reply_to)
 {
     struct receipt *receipt = hub_alloc(sizeof *receipt);
     receipt->reply_to = reply_to;
-    hub_mail_send_delivery(h, g, lease, there, receipt);
+    hub_mail_send_delivery(h, g, lease, delivery, receipt);
 }
 
 bool hub_subscription_reply(struct hub *h, const struct hub_group *g,
                             const Pb__KeptMessage *m,
                             struct reply_address reply_to)
 {
-    const size_t start_n = strlen(ADDRESS_START);
+    const size_t prefix_n = strlen(ADDRESS_PREFIX);
     uint64_t lease = 0;
     if (m->delivery->answers == 0 ||
-        strncmp(m->to_tab, ADDRESS_START, start_n) != 0 ||
-        !decimal_read_bytes(codec_text(m->to_tab + start_n), UINT64_MAX,
+        strncmp(m->to_tab, ADDRESS_PREFIX, prefix_n) != 0 ||
+        !decimal_read_bytes(codec_text(m->to_tab + prefix_n), UINT64_MAX,
                             &lease)) {
         return false;
     }
@@ -117,22 +122,23 @@ bool hub_subscription_reply(struct hub *h, const struct hub_group *g,
                    BATON_NOT_FOUND,
                    "the backend doesn't wait for this answer any more");
     } else {
-        Pb__MailDelivery there = PB__MAIL_DELIVERY__INIT;
-        there.delivery = m->delivery;
-        post(h, g, lease, &there, reply_to);
+        Pb__MailDelivery delivery = PB__MAIL_DELIVERY__INIT;
+        delivery.delivery = m->delivery;
+        mail_with_receipt(h, g, lease, &delivery, reply_to);
     }
     return true;
 }
 
 /* --- presence ------------------------------------------------------------- */
 
-/* A relay answers a MailAsk with any number of mails. So a request for nobody
- * follows it: mail stays in order, and that request's bounce marks the end. */
-static void ask_relay(struct hub *h, const struct hub_subscription *v,
-                      uint64_t lease)
+/* A relay answers a MailAsk with any number of mails, and marks none as the
+ * last. So a request without receivers follows, which that relay returns as
+ * undelivered. Mail stays in order, so this bounce marks the end. */
+static void ask_for_presence(struct hub *h, const struct hub_subscription *sub,
+                             uint64_t lease)
 {
     Pb__MailAsk ask = PB__MAIL_ASK__INIT;
-    Pb__RelayMail mail = hub_mail_about(h, v->group);
+    Pb__RelayMail mail = hub_mail_about(h, sub->group);
     mail.mail_case = PB__RELAY_MAIL__MAIL_ASK;
     mail.ask = &ask;
     struct packet *p = hub_packet(&mail.base);
@@ -140,27 +146,27 @@ static void ask_relay(struct hub *h, const struct hub_subscription *v,
     hub_packet_drop(p);
 
     Pb__Delivery d = PB__DELIVERY__INIT;
-    d.request = v->number;
-    Pb__MailDelivery there = PB__MAIL_DELIVERY__INIT;
-    there.delivery = &d;
-    there.bounce = true;
-    post(h, v->group, lease, &there,
-         (struct reply_address){.subscription = v->number});
+    d.request = sub->number;
+    Pb__MailDelivery delivery = PB__MAIL_DELIVERY__INIT;
+    delivery.delivery = &d;
+    delivery.bounce = true;
+    mail_with_receipt(h, sub->group, lease, &delivery,
+                      (struct reply_address){.subscription = sub->number});
 }
 
-void hub_subscription_gather(struct hub *h, struct hub_subscription *v)
+void hub_subscription_gather(struct hub *h, struct hub_subscription *sub)
 {
-    ASSERT(v->awaited_n == 0);
-    hub_find_relays(h, v->group);
-    v->asks = true;
-    v->awaited_n = h->messages.receivers_n;
+    ASSERT(sub->awaited_n == 0);
+    hub_find_relays(h, sub->group);
+    sub->is_request = true;
+    sub->awaited_n = h->messages.receivers_n;
     for (uint32_t i = 0; i < h->messages.receivers_n; i++) {
-        ask_relay(h, v, h->messages.receivers[i].lease);
+        ask_for_presence(h, sub, h->messages.receivers[i].lease);
     }
 }
 
-bool hub_subscription_view(struct hub *h, const struct hub_subscription *v,
+bool hub_subscription_view(struct hub *h, const struct hub_subscription *sub,
                            struct view_cursor *at, const Pb__View **out)
 {
-    return group_cache_since(h->cache, v->group->cached, at, out);
+    return group_cache_since(h->cache, sub->group->cached, at, out);
 }

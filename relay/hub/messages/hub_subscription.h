@@ -1,15 +1,16 @@
-/* hub_subscription.h - lets the app's backend see a group and reach its tabs,
- * without a session there (docs/internals/adr/0037-backend-subscriptions.md).
+/* hub_subscription.h - lets the HTTP API see a group and reach its tabs for the
+ * app's backend, which has no session there. hub_messages.h tells the story;
+ * see also docs/internals/adr/0037-backend-subscriptions.md.
  *
- *   open --> ready --> hub_subscription_send() or hub_subscription_gather() -->
- * awaited_n 0
+ *   open --> the group is known --> send or gather --> awaited_n is 0 --> close
  *
- * A subscription keeps its group watched. It has no timer: the caller
- * looks at it after each turn of the hub, and closes it when it likes.
+ * A backend subscription keeps its group in the group cache. It has no timer
+ * and no callback: the caller polls it after each turn of the hub, and may
+ * close it at any time.
  *
- * A page answers a request to the tab that asked. So a subscription's request
- * comes from the tab "backend/LEASE", which no real tab can be called. The
- * page's relay sends the answer to the relay with that lease. */
+ * A page sends its answer to the tab that made the request. So a subscription's
+ * request comes from the tab "backend/LEASE"; no real tab has a slash in its
+ * name. The page's relay mails the answer to the relay with that lease. */
 #ifndef RELAY_HUB_MESSAGES_HUB_SUBSCRIPTION_H
 #define RELAY_HUB_MESSAGES_HUB_SUBSCRIPTION_H
 
@@ -18,58 +19,69 @@
 
 /* The caller only reads the fields. */
 struct hub_subscription {
-    uint64_t number; /* random; its requests carry it */
-    struct hub_group *group;
-    bool asks;          /* its mail needs answers */
-    uint32_t awaited_n; /* results that haven't come yet */
-    /* Not OK: the cluster refused the namespace, or no tab got the message. */
+    uint64_t number;         /* random; requests and their answers carry it */
+    struct hub_group *group; /* a reference */
+    /* A request is complete when its answer comes. A plain message is complete
+     * when it has left. */
+    bool is_request;
+    /* The results that haven't come yet: one for a message or request, or one
+     * for each relay that was asked for presence. */
+    uint32_t awaited_n;
+    /* Not OK if the cluster has refused the namespace, or if sending has
+     * failed. `message` then has the reason. */
     enum baton_status status;
     char message[BATON_MESSAGE_BYTES];
-    struct packet *answer; /* for hub_subscription_answer() */
+    struct packet *answer; /* the first answer, an encoded Delivery; or NULL */
 };
 
-/* --- hub_subscription.c
- * ---------------------------------------------------------- */
+/* --- hub_subscription.c --------------------------------------------------- */
 struct hub_subscription *hub_subscription_open(struct hub *h,
                                                const char *namespace_name,
                                                const char *group);
-void hub_subscription_close(struct hub *h, struct hub_subscription *v);
-/* NULL: this relay doesn't know the group yet. Sending and gathering need it.
- */
+void hub_subscription_close(struct hub *h, struct hub_subscription *sub);
+/* Returns NULL until this relay knows the group's state. Wait for that before
+ * you send or gather. */
 const struct cached_group *
-hub_subscription_group(const struct hub_subscription *v);
+hub_subscription_group(const struct hub_subscription *sub);
 
-/* True if the message has a receiver with a relay. It's as for
- * hub_subscription_send(). */
-bool hub_subscription_reaches(struct hub *h, const struct hub_subscription *v,
-                              Pb__KeptMessage m, bool asks);
-/* Sends a direct message; with `asks` as a request. */
-void hub_subscription_send(struct hub *h, struct hub_subscription *v,
-                           Pb__KeptMessage m, bool asks);
-/* NULL: none has come. It lasts until the next call for the hub. */
+/* True if hub_subscription_send() would find a receiver that has a relay. Sends
+ * nothing. */
+bool hub_subscription_reaches(struct hub *h, const struct hub_subscription *sub,
+                              Pb__KeptMessage m, bool is_request);
+/* Sends a direct message or a request. `awaited_n` must be 0. */
+void hub_subscription_send(struct hub *h, struct hub_subscription *sub,
+                           Pb__KeptMessage m, bool is_request);
+/* Returns NULL if no answer has come. The result lasts until the next call for
+ * the hub. */
 const Pb__Delivery *hub_subscription_answer(struct hub *h,
-                                            const struct hub_subscription *v);
-/* Fetches the activities and freezes that the group's other relays know. */
-void hub_subscription_gather(struct hub *h, struct hub_subscription *v);
-/* As group_cache_since(). */
-bool hub_subscription_view(struct hub *h, const struct hub_subscription *v,
+                                            const struct hub_subscription *sub);
+/* Asks the group's other relays for the presence that the cluster doesn't have:
+ * activities, and which devices are frozen. The answers go into the group
+ * cache. `awaited_n` must be 0. */
+void hub_subscription_gather(struct hub *h, struct hub_subscription *sub);
+/* Gets the group's next View, as group_cache_since() does. */
+bool hub_subscription_view(struct hub *h, const struct hub_subscription *sub,
                            struct view_cursor *at, const Pb__View **out);
 
-/* For the hub: passes on a tab's answer. False: it isn't for a subscription. */
+/* For hub_send.c: passes a tab's answer on to a subscription, here or at
+ * another relay. Returns false if the message is no answer to the backend. */
 bool hub_subscription_reply(struct hub *h, const struct hub_group *g,
                             const Pb__KeptMessage *m,
                             struct reply_address reply_to);
 
-/* --- hub_subscription_result.c: for the hub
- * -------------------------------------- */
-/* These ignore a subscription that is closed. */
+/* --- hub_subscription_result.c: for the hub's own files ------------------- */
+/* Records whether a message has left. Does nothing if the subscription has been
+ * closed. */
 void hub_subscription_sent(struct hub *h, uint64_t number,
                            enum baton_status status, const char *message);
-/* False: no subscription of that group waits for this answer. */
+/* Records an answer. Returns false if no subscription of that group waits for
+ * it. */
 bool hub_subscription_answered(struct hub *h, const struct hub_group *g,
                                const Pb__Delivery *d);
 struct hub_namespace;
-void hub_subscriptions_refused(struct hub *h, const struct hub_namespace *s,
+/* The cluster has refused to watch the namespace. Fails the namespace's
+ * subscriptions, except those that await a result. */
+void hub_subscriptions_refused(struct hub *h, const struct hub_namespace *ns,
                                const char *message);
 
 #endif

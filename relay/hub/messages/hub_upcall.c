@@ -1,3 +1,6 @@
+/* Queues the tabs' backend calls, chooses which call starts next, and turns the
+ * backend's response into the tab's answer. hub_upcall.h tells the story.
+ * relay/common/resource.h divides the limits among namespaces and users. */
 #include "relay/hub/messages/hub_upcall.h"
 
 #include <stdio.h>
@@ -8,19 +11,23 @@
 #include "proto/text/utf8.h"
 #include "relay/hub/hub_inner.h"
 
-/* Memory of the upcalls that wait. Beyond its share of the second limit, a
- * user may still have one. */
-#define USER_BYTES_MAX         (1u << 20)
-#define ALL_BYTES_MAX          (64u << 20)
+/* The memory of waiting calls, for one user and for all. A user's first waiting
+ * call is always accepted, so other users can't lock that user out. */
+#define USER_BYTES_MAX (1u << 20)
+#define ALL_BYTES_MAX  (64u << 20)
+/* A longer Content-Type is left out of the reply, to bound the frame. */
 #define CONTENT_TYPE_BYTES_MAX 128
-/* Replies may be long, so they must not delay pings or close a slow client.
- * This class takes any frame; an upcall starts only while it has room. */
+/* Replies may be long. As control frames they would delay pings, or get a slow
+ * client closed. This class of the send queue never refuses a frame; instead, a
+ * call starts only while the class has space. */
 #define REPLY_CLASS HUB_SHARED
 
-/* It exists while it has upcalls. */
+/* One user's backend calls. It exists while the user has any. */
 struct upcall_user {
     struct hub_group *group; /* a reference */
-    struct share_hold turn;  /* in upcalls.turns while one of them may start */
+    /* The user's entry in upcalls.turns. A user whose calls are all blocked
+     * loses the entry until the next user_update(). */
+    struct share_hold turn;
     struct list waiting;
     struct list running;
     uint32_t waiting_n;
@@ -29,22 +36,31 @@ struct upcall_user {
 };
 
 struct upcall {
+    /* The call is in a list of its user and in a list of the hub: `running` if
+     * `is_running`, else `waiting`. */
     struct list_node in_user;
     struct list_node in_hub;
     struct upcall_user *user;
-    struct share_hold hold; /* in upcalls.waiting_bytes or upcalls.places */
+    /* The call's share of upcalls.capacity if it runs, else of
+     * upcalls.waiting_bytes. */
+    struct share_hold hold;
     struct packet *delivery;
     struct reply_address reply_to;
-    uint64_t until_ms; /* the end of its wait */
-    /* Hashes the names of device and tab, which outlast a connection. So the
-     * repeat of a message waits for its first attempt. */
+    uint64_t deadline_ms; /* the call is refused unless it starts by then */
+    /* A hash of the device's and the tab's names, which outlast a connection.
+     * So a message that is repeated after a reconnect waits for its first
+     * attempt. */
     uint64_t sender;
+    /* The tab's session and epochs when the message came. An epoch is 0 if the
+     * tab didn't lead at that level. */
     uint64_t session;
-    uint64_t epochs[HUB_LEVELS]; /* when it came; 0: the tab didn't lead */
+    uint64_t epochs[HUB_LEVELS];
     uint32_t tab;
-    Pb__Level term; /* the tab has sent it as the leader of this scope */
+    /* The tab sent the message as the leader at this level, or LEVEL_NONE. The
+     * index into `epochs` is one less. */
+    Pb__Level claimed_level;
     bool is_request;
-    bool runs;
+    bool is_running;
 };
 
 /* --- users ---------------------------------------------------------------- */
@@ -75,8 +91,9 @@ static struct share_owner owner_of(const struct upcall_user *u)
                                 group_name(u->group->cached)};
 }
 
-/* Call it after each change: gives the user a turn, or frees an idle one. */
-static void user_settle(struct hub *h, struct upcall_user *u)
+/* Call it after each change of a user's calls. It queues the user for a turn if
+ * calls wait, and frees a user without calls. */
+static void user_update(struct hub *h, struct upcall_user *u)
 {
     if (u->waiting_n == 0) {
         resource_release(&u->turn);
@@ -90,21 +107,22 @@ static void user_settle(struct hub *h, struct upcall_user *u)
     }
 }
 
-/* --- places --------------------------------------------------------------- */
+/* --- lists and accounting ------------------------------------------------- */
 
 static uint64_t bytes_of(const struct upcall *call)
 {
     return sizeof *call + call->delivery->n;
 }
 
-static void enter(struct hub *h, struct upcall *call)
+static void link_call(struct hub *h, struct upcall *call)
 {
     struct upcall_user *u = call->user;
-    if (call->runs) {
+    if (call->is_running) {
         list_append(&u->running, &call->in_user);
         list_append(&h->messages.upcalls.running, &call->in_hub);
         u->running_n++;
-        resource_hold(&h->messages.upcalls.places, owner_of(u), 1, &call->hold);
+        resource_hold(&h->messages.upcalls.capacity, owner_of(u), 1,
+                      &call->hold);
         h->counts.upcalls_running++;
     } else {
         list_append(&u->waiting, &call->in_user);
@@ -117,13 +135,13 @@ static void enter(struct hub *h, struct upcall *call)
     }
 }
 
-static void leave(struct hub *h, struct upcall *call)
+static void unlink_call(struct hub *h, struct upcall *call)
 {
     struct upcall_user *u = call->user;
     list_remove(&call->in_user);
     list_remove(&call->in_hub);
     resource_release(&call->hold);
-    if (call->runs) {
+    if (call->is_running) {
         ASSERT(u->running_n > 0);
         u->running_n--;
         h->counts.upcalls_running--;
@@ -135,17 +153,17 @@ static void leave(struct hub *h, struct upcall *call)
     }
 }
 
-/* Returns the user, whom the caller settles. */
-static struct upcall_user *drop(struct hub *h, struct upcall *call)
+/* Returns the call's user, which the caller must pass to user_update(). */
+static struct upcall_user *free_call(struct hub *h, struct upcall *call)
 {
     struct upcall_user *u = call->user;
-    leave(h, call);
+    unlink_call(h, call);
     hub_packet_drop(call->delivery);
     free(call);
     return u;
 }
 
-/* NULL: it has ended, or is closing. */
+/* Returns NULL if the call's connection has ended or is closing. */
 static struct browser_conn *conn_of(const struct hub *h,
                                     const struct upcall *call)
 {
@@ -156,12 +174,13 @@ static struct browser_conn *conn_of(const struct hub *h,
                : NULL;
 }
 
+/* Refuses a waiting call. Its connection still exists, because
+ * hub_upcalls_leave() would have dropped the call otherwise. */
 static void refuse(struct hub *h, struct upcall *call, enum baton_status status,
                    const char *message)
 {
-    /* An upcall that waits has its connection, which may be closing. */
     const struct reply_address reply_to = call->reply_to;
-    user_settle(h, drop(h, call));
+    user_update(h, free_call(h, call));
     hub_answer(h, hub_conn_of(h, reply_to.conn), reply_to.re, status, message);
 }
 
@@ -183,7 +202,8 @@ static bool is_full(const struct hub *h, const struct upcall_user *u)
                              1));
 }
 
-/* An idle tab holds its scope without a right to work. */
+/* Returns the epoch under which the tab works as the leader, or 0. An idle or
+ * stopped tab may hold the baton, but has no right to work. */
 static uint64_t granted_epoch(const struct lead *l)
 {
     return l->announced && !l->idle && !l->stopped ? l->epoch : 0;
@@ -208,27 +228,27 @@ void hub_upcall_add(struct hub *h, const struct tab *t, const Pb__Delivery *d,
         .user = u,
         .delivery = hub_packet(&d->base),
         .reply_to = {.conn = t->conn->id, .serial = t->conn->serial, .re = re},
-        .until_ms = h->now_ms + h->o.upcall_wait_ms,
+        .deadline_ms = h->now_ms + h->o.upcall_wait_ms,
         .sender = XXH3_64bits_withSeed(d->tab, strlen(d->tab), device),
         .session = d->session,
         .epochs = {granted_epoch(&t->lead[HUB_DEVICE]),
                    granted_epoch(&t->lead[HUB_GROUP])},
         .tab = t->number,
-        .term = d->level,
+        .claimed_level = d->level,
         .is_request = d->request != 0,
     };
-    if (call->term != PB__LEVEL__LEVEL_NONE) {
-        call->epochs[call->term - 1] = d->epoch;
+    if (call->claimed_level != PB__LEVEL__LEVEL_NONE) {
+        call->epochs[call->claimed_level - 1] = d->epoch;
     }
-    enter(h, call);
-    user_settle(h, u);
+    link_call(h, call);
+    user_update(h, u);
 }
 
 void hub_upcalls_wake(struct hub *h, const struct browser_conn *c)
 {
     struct upcall_user *u = user_find(h, c->group);
     if (u != NULL) {
-        user_settle(h, u);
+        user_update(h, u);
     }
 }
 
@@ -243,10 +263,10 @@ void hub_upcalls_leave(struct hub *h, const struct browser_conn *c)
         struct upcall *call = LIST_OWNER(n, struct upcall, in_user);
         next = list_after(&u->waiting, n);
         if (call->reply_to.conn == c->id) {
-            (void)drop(h, call);
+            (void)free_call(h, call);
         }
     }
-    user_settle(h, u);
+    user_update(h, u);
 }
 
 uint64_t hub_upcalls_tick(struct hub *h)
@@ -255,8 +275,10 @@ uint64_t hub_upcalls_tick(struct hub *h)
     struct list_node *next = NULL;
     for (struct list_node *n = list_first(waiting); n != NULL; n = next) {
         struct upcall *call = LIST_OWNER(n, struct upcall, in_hub);
-        if (call->until_ms > h->now_ms) {
-            return call->until_ms;
+        /* All calls may wait equally long, so the list is sorted by
+         * deadline. */
+        if (call->deadline_ms > h->now_ms) {
+            return call->deadline_ms;
         }
         next = list_after(waiting, n);
         h->counts.upcalls_busy++;
@@ -269,6 +291,7 @@ uint64_t hub_upcalls_tick(struct hub *h)
 
 /* --- starting ------------------------------------------------------------- */
 
+/* True if an earlier message of the same tab is still running. */
 static bool follows_a_message(const struct upcall *call)
 {
     struct list *running = &call->user->running;
@@ -282,25 +305,28 @@ static bool follows_a_message(const struct upcall *call)
     return false;
 }
 
-/* Half of a namespace's places are kept for its users who have none. */
+/* True if the namespace uses half of the capacity that it may have. The other
+ * half is reserved for its users who have no running call. */
 static bool is_crowded(const struct hub *h, const struct hub_namespace *ns)
 {
-    const struct resource *places = &h->messages.upcalls.places;
-    return !resource_allows(places, (struct share_owner){ns->name, ""},
-                            resource_of_namespace(places, ns->name) + 1);
+    const struct resource *capacity = &h->messages.upcalls.capacity;
+    return !resource_allows(capacity, (struct share_owner){ns->name, ""},
+                            resource_of_namespace(capacity, ns->name) + 1);
 }
 
-/* A crowd has left: users who were held to one place get their turns again. */
+/* Call it when a namespace stops being crowded. The users who were limited to
+ * one running call get their turns again. */
 static void wake_running(struct hub *h)
 {
     struct list *running = &h->messages.upcalls.running;
     for (struct list_node *n = list_first(running); n != NULL;
          n = list_after(running, n)) {
-        user_settle(h, LIST_OWNER(n, struct upcall, in_hub)->user);
+        user_update(h, LIST_OWNER(n, struct upcall, in_hub)->user);
     }
 }
 
-/* NULL: none may start before another one ends, or a queue has room. */
+/* Returns the user's oldest call that may start. NULL means that all must wait
+ * until a call ends or a send queue has space. */
 static struct upcall *first_to_start(const struct hub *h, struct upcall_user *u)
 {
     if (u->running_n >=
@@ -319,8 +345,8 @@ static struct upcall *first_to_start(const struct hub *h, struct upcall_user *u)
     return NULL;
 }
 
-/* A tab that gives up its device gives up the group, too. Its successor may
- * begin before the cluster's event arrives here. */
+/* A tab that gives up its device's baton gives up the group's, too. Its
+ * successor may begin before the cluster's event arrives here. */
 static bool still_leads(const struct tab *t, enum hub_level level,
                         uint64_t epoch)
 {
@@ -328,8 +354,9 @@ static bool still_leads(const struct tab *t, enum hub_level level,
            hub_leads_under(t, level, epoch);
 }
 
-/* Forgets the epochs that have ended during the wait. Once the relay's lease is
- * in doubt, another tab may lead unnoticed. */
+/* Clears the epochs that have ended while the call waited. If the right of the
+ * relay's lease has run out, all are cleared, since another tab may lead
+ * unnoticed. */
 static void check_epochs(const struct hub *h, struct upcall *call)
 {
     const struct tab *t = hub_tab_of(conn_of(h, call), call->tab);
@@ -348,14 +375,14 @@ static void check_epochs(const struct hub *h, struct upcall *call)
 bool hub_upcalls_are_due(struct hub *h)
 {
     return resource_next(&h->messages.upcalls.turns,
-                         &h->messages.upcalls.places) != NULL;
+                         &h->messages.upcalls.capacity) != NULL;
 }
 
 bool hub_next_upcall(struct hub *h, struct hub_upcall *out)
 {
     for (struct share_hold *turn;
          (turn = resource_next(&h->messages.upcalls.turns,
-                               &h->messages.upcalls.places)) != NULL;) {
+                               &h->messages.upcalls.capacity)) != NULL;) {
         struct upcall_user *u = LIST_OWNER(turn, struct upcall_user, turn);
         resource_release(turn);
         struct upcall *call = first_to_start(h, u);
@@ -363,23 +390,23 @@ bool hub_next_upcall(struct hub *h, struct hub_upcall *out)
             continue;
         }
         check_epochs(h, call);
-        if (call->term != PB__LEVEL__LEVEL_NONE &&
-            call->epochs[call->term - 1] == 0) {
+        if (call->claimed_level != PB__LEVEL__LEVEL_NONE &&
+            call->epochs[call->claimed_level - 1] == 0) {
             refuse(h, call, BATON_STALE_EPOCH,
                    "the tab doesn't lead under that epoch any more: nothing "
                    "was sent");
             continue;
         }
-        leave(h, call);
-        call->runs = true;
-        enter(h, call);
+        unlink_call(h, call);
+        call->is_running = true;
+        link_call(h, call);
         *out = (struct hub_upcall){.call = call,
                                    .namespace_name = u->group->ns->name,
                                    .group = group_name(u->group->cached),
                                    .delivery = delivery_of(h, call),
                                    .group_epoch = call->epochs[HUB_GROUP],
                                    .device_epoch = call->epochs[HUB_DEVICE]};
-        user_settle(h, u);
+        user_update(h, u);
         return true;
     }
     return false;
@@ -387,9 +414,11 @@ bool hub_next_upcall(struct hub *h, struct hub_upcall *out)
 
 /* --- results -------------------------------------------------------------- */
 
-/* Writes the message for the page into h->text. */
-static enum baton_status judge(struct hub *h, const struct upcall *call,
-                               const struct upcall_result *r)
+/* Returns the status for the page, and writes its text into h->text. UNKNOWN
+ * means that the backend may have done the work, UNAVAILABLE that it hasn't. */
+static enum baton_status status_of_result(struct hub *h,
+                                          const struct upcall *call,
+                                          const struct upcall_result *r)
 {
     const uint32_t class = r->http_status / 100;
     h->text[0] = '\0';
@@ -420,8 +449,8 @@ static enum baton_status judge(struct hub *h, const struct upcall *call,
 void hub_upcall_end(struct hub *h, struct upcall *call,
                     const struct upcall_result *result)
 {
-    ASSERT(call->runs);
-    const enum baton_status status = judge(h, call, result);
+    ASSERT(call->is_running);
+    const enum baton_status status = status_of_result(h, call, result);
     Pb__BackendReply reply = PB__BACKEND_REPLY__INIT;
     Pb__RelayFrame frame = PB__RELAY_FRAME__INIT;
     frame.re = call->reply_to.re;
@@ -433,10 +462,11 @@ void hub_upcall_end(struct hub *h, struct upcall *call,
         frame.reply = &reply;
         reply.http_status = result->http_status;
     }
-    /* The body of a failure may be a stack trace, which no user should see. */
+    /* Only a 2xx or 4xx passes its body on. The body of a failure may be a
+     * stack trace, which no user should see. */
     const bool refused = status == BATON_NOT_ALLOWED;
-    const bool got = refused || status == BATON_OK;
-    if (result->whole && got && (refused || call->is_request)) {
+    const bool answered = refused || status == BATON_OK;
+    if (result->whole && answered && (refused || call->is_request)) {
         reply.data = codec_binary(result->body);
         if (utf8_is_text(codec_text(result->content_type),
                          CONTENT_TYPE_BYTES_MAX)) {
@@ -448,22 +478,23 @@ void hub_upcall_end(struct hub *h, struct upcall *call,
         (void)hub_send(h, c, REPLY_CLASS, &frame);
     }
     h->counts.upcalls++;
-    h->counts.upcalls_failed += !got;
-    hub_report_step(h, got ? "delivered" : "lost", delivery_of(h, call), 0);
+    h->counts.upcalls_failed += !answered;
+    hub_report_step(h, answered ? "delivered" : "lost", delivery_of(h, call),
+                    0);
     const struct hub_namespace *ns = call->user->group->ns;
     const bool crowded = is_crowded(h, ns);
-    user_settle(h, drop(h, call));
+    user_update(h, free_call(h, call));
     if (crowded && !is_crowded(h, ns)) {
         wake_running(h);
     }
 }
 
-/* --- the rest ------------------------------------------------------------- */
+/* --- setup ---------------------------------------------------------------- */
 
 void hub_upcalls_init(struct hub *h)
 {
     resource_init(&h->messages.upcalls.turns, (struct share_limits){0});
-    resource_init(&h->messages.upcalls.places,
+    resource_init(&h->messages.upcalls.capacity,
                   share_among_namespaces(h->o.upcalls_max));
     resource_init(&h->messages.upcalls.waiting_bytes,
                   share_among_users(ALL_BYTES_MAX));
@@ -474,7 +505,7 @@ void hub_upcalls_init(struct hub *h)
 void hub_limit_upcalls(struct hub *h, uint32_t upcalls_max)
 {
     h->o.upcalls_max = upcalls_max;
-    h->messages.upcalls.places.limits = share_among_namespaces(upcalls_max);
+    h->messages.upcalls.capacity.limits = share_among_namespaces(upcalls_max);
 }
 
 void hub_upcalls_fini(struct hub *h)
@@ -484,10 +515,10 @@ void hub_upcalls_fini(struct hub *h)
     ASSERT(h->counts.upcalls_waiting == 0); /* no connection is left */
     for (struct list_node *n = list_first(running); n != NULL; n = next) {
         next = list_after(running, n);
-        user_settle(h, drop(h, LIST_OWNER(n, struct upcall, in_hub)));
+        user_update(h, free_call(h, LIST_OWNER(n, struct upcall, in_hub)));
     }
     map_fini(&h->messages.upcalls.users);
     resource_fini(&h->messages.upcalls.turns);
-    resource_fini(&h->messages.upcalls.places);
+    resource_fini(&h->messages.upcalls.capacity);
     resource_fini(&h->messages.upcalls.waiting_bytes);
 }

@@ -1,17 +1,31 @@
-/* Decides when a group's shared data is read, from which revision on, and for
- * which connections. */
-#include "relay/hub/hub_inner.h"
+/* Reads a group's shared data from the cluster for the connections whose
+ * cursors are behind. This file sends the map's changes to the clients, and
+ * passes kept messages to messages/hub_kept.c. hub_shared.h tells the story.
+ *
+ *   hub_catchup_event   marks cursors as behind
+ *   hub_catchup_wake    queues one read for the whole group
+ *   hub_catchup_begin   reads from the oldest cursor that is behind
+ *   hub_catchup_done    gives each connection what is new to it
+ *
+ * Reads are linearizable. So a cursor beyond a result's revision can't come
+ * from this cluster's present log, and is reset. */
 #include <stdlib.h>
 #include <string.h>
 
-/* waits after a failed read: as a rule, without a majority, after a refusal */
-#define AGAIN_MS   100
-#define STALE_MS   1000
-#define REFUSED_MS 5000
+#include "relay/hub/hub_inner.h"
 
-/* The parts that reads and writes of shared data have in common. */
+/* The delay before a failed read is retried. It is short after a temporary
+ * error, and longer while the cluster has no majority. It is longest after a
+ * refusal, which usually lasts until an operator acts. */
+#define RETRY_MS         100
+#define RETRY_STALE_MS   1000
+#define RETRY_REFUSED_MS 5000
 
+/* The cluster's default size of a page. A small send queue gets smaller
+ * pages. */
 #define PAGE_BYTES_MAX (256u << 10)
+
+/* --- requests and keys, also for the writer and for rooms ----------------- */
 
 Pb__Path *hub_shared_path(struct hub *h, const struct hub_group *g)
 {
@@ -53,69 +67,75 @@ Pb__KeyState hub_key_state(const Pb__KeyVersion *v)
     return s;
 }
 
-/* Sends the group's map to a client, as Shared frames. */
+/* --- sending the map ------------------------------------------------------ */
 
-static void send_part(struct hub *h, struct browser_conn *c,
-                      const Pb__SharedResult *page)
+/* Sends one page as a Shared frame. The read may have begun at another
+ * connection's older cursor, so versions that this client has are left out. */
+static void send_map_page(struct hub *h, struct browser_conn *c,
+                          const Pb__SharedResult *page)
 {
-    const struct map_cursor *m = c->map;
+    const struct map_cursor *map = c->map;
     Pb__KeyState *keys = hub_alloc((page->n_keys + 1) * sizeof *keys);
-    Pb__Shared part = PB__SHARED__INIT;
-    part.keys = hub_alloc((page->n_keys + 1) * sizeof *part.keys);
+    Pb__Shared update = PB__SHARED__INIT;
+    update.keys = hub_alloc((page->n_keys + 1) * sizeof *update.keys);
     for (size_t i = 0; i < page->n_keys; i++) {
         const Pb__KeyVersion *v = page->keys[i];
-        if (v->revision > m->at.revision && !hub_key_is_own(v->key)) {
+        if (v->revision > map->at.revision && !hub_key_is_own(v->key)) {
             keys[i] = hub_key_state(v);
-            part.keys[part.n_keys] = &keys[i];
-            part.n_keys++;
+            update.keys[update.n_keys] = &keys[i];
+            update.n_keys++;
         }
     }
-    part.stream = m->at.stream;
-    part.first = m->page == 0;
-    part.whole = part.first && m->at.revision == 0;
-    part.since = part.first ? m->at.revision : 0;
+    update.stream = map->at.stream;
+    update.first = map->next_page == 0;
+    update.whole = update.first && map->at.revision == 0;
+    update.since = update.first ? map->at.revision : 0;
     if (page->next == 0) {
-        part.revision = page->revision;
-        part.wall_ms = hub_wall_ms(h);
-        part.prune = page->prune;
-        part.live = page->live;
-        part.n_live = page->n_live;
+        update.revision = page->revision;
+        update.wall_ms = hub_wall_ms(h);
+        update.prune = page->prune;
+        update.live = page->live;
+        update.n_live = page->n_live;
     }
     Pb__RelayFrame frame = PB__RELAY_FRAME__INIT;
     frame.body_case = PB__RELAY_FRAME__BODY_SHARED;
-    frame.shared = &part;
+    frame.shared = &update;
     (void)hub_send(h, c, HUB_SHARED, &frame);
-    free((void *)part.keys);
+    free((void *)update.keys);
     free(keys);
 }
 
+/* Sends a page and moves the cursor. `since` is the read's GetShared.since,
+ * which the request for the next page must repeat. */
 static void take_map_page(struct hub *h, struct browser_conn *c, uint64_t since,
                           const Pb__SharedResult *page)
 {
-    struct map_cursor *m = c->map;
-    m->at.in_read = false;
-    m->refused = false;
-    if (m->at.revision > page->revision) {
-        *m = (struct map_cursor){.at = {.stream = h->cluster, .behind = true}};
+    struct map_cursor *map = c->map;
+    map->at.in_read = false;
+    map->refusal_sent = false;
+    /* A client that is ahead of the cluster starts again with the whole map. */
+    if (map->at.revision > page->revision) {
+        *map =
+            (struct map_cursor){.at = {.stream = h->cluster, .behind = true}};
         return;
     }
-    send_part(h, c, page);
-    m->since = since;
-    m->page = page->next;
+    send_map_page(h, c, page);
+    map->since = since;
+    map->next_page = page->next;
     if (page->next == 0) {
-        m->at.revision = page->revision;
+        map->at.revision = page->revision;
     } else {
-        m->at.behind = true;
+        map->at.behind = true;
     }
 }
 
 static void send_map_refusal(struct hub *h, struct browser_conn *c,
                              const struct baton_reply *r)
 {
-    if (c->map->refused) {
+    if (c->map->refusal_sent) {
         return;
     }
-    c->map->refused = true;
+    c->map->refusal_sent = true;
     Pb__Shared none = PB__SHARED__INIT;
     Pb__RelayFrame frame = PB__RELAY_FRAME__INIT;
     frame.status = (Pb__Status)r->status;
@@ -125,56 +145,68 @@ static void send_map_refusal(struct hub *h, struct browser_conn *c,
     (void)hub_send(h, c, HUB_SHARED, &frame);
 }
 
-/* NULL: the connection doesn't follow this feed now. */
-static struct catchup_cursor *place_in(struct browser_conn *c,
-                                       enum catchup_kind feed)
+/* --- starting a read ------------------------------------------------------ */
+
+/* Returns the cursor that this kind of read would move, or NULL if the kind
+ * doesn't apply to the connection now. */
+static struct catchup_cursor *cursor_for(struct browser_conn *c,
+                                         enum catchup_kind kind)
 {
-    if (feed == CATCHUP_KEPT) {
+    if (kind == CATCHUP_KEPT) {
         return c->kept.started ? &c->kept.at : NULL;
     }
-    struct map_cursor *m = c->map;
-    if (m == NULL || !c->kept.started) {
+    struct map_cursor *map = c->map;
+    if (map == NULL || !c->kept.started) {
         return NULL;
     }
-    const bool pages = m->page != 0 || m->at.revision == 0;
-    return pages == (feed == CATCHUP_PAGES) ? &m->at : NULL;
+    const bool paged = map->next_page != 0 || map->at.revision == 0;
+    return paged == (kind == CATCHUP_PAGES) ? &map->at : NULL;
 }
 
-/* True if the member may have been removed without our knowledge. A read could
- * then show what was written long after that. hub_member_read() follows. */
-static bool is_in_doubt(const struct hub *h, const struct browser_conn *c)
+/* True if a room's member may have been removed without this relay's knowledge.
+ * A read could then reveal what was written long after the removal.
+ * rooms/hub_member.c wakes the connection when it has checked the
+ * membership. */
+static bool membership_in_doubt(const struct hub *h,
+                                const struct browser_conn *c)
 {
     return c->is_member &&
            (h->stale || c->member->reading || c->member->behind ||
             !group_ready(c->member->outer->group->cached));
 }
 
-/* Without `viewed`, the cluster may be another one; hub_catchup_join() follows.
- */
-static bool wants(struct hub *h, struct browser_conn *c, enum catchup_kind feed)
+/* True if the connection is behind and can take a page now.
+ *
+ * Before its View, the cursor may belong to another cluster; hub_catchup_join()
+ * checks that later. Kept messages also wait while the connection has no tabs
+ * other than contenders for slots, which get no messages. */
+static bool needs_read(struct hub *h, struct browser_conn *c,
+                       enum catchup_kind kind)
 {
-    const struct catchup_cursor *p = place_in(c, feed);
-    if (p == NULL || !p->behind || p->in_read || !c->has_view ||
-        c->closing != PB__CLOSE_CODE__CLOSE_NONE || is_in_doubt(h, c) ||
-        (feed == CATCHUP_KEPT && c->tabs_n == c->slots_n)) {
+    const struct catchup_cursor *cursor = cursor_for(c, kind);
+    if (cursor == NULL || !cursor->behind || cursor->in_read || !c->has_view ||
+        c->closing != PB__CLOSE_CODE__CLOSE_NONE || membership_in_doubt(h, c) ||
+        (kind == CATCHUP_KEPT && c->tabs_n == c->slots_n)) {
         return false;
     }
-    const bool room =
-        hub_has_space(h, c, feed == CATCHUP_KEPT ? HUB_KEPT : HUB_SHARED);
-    h->wants_turn = h->wants_turn || !room;
-    return room;
+    const bool has_space =
+        hub_has_space(h, c, kind == CATCHUP_KEPT ? HUB_KEPT : HUB_SHARED);
+    /* Writing to the socket may free space, so the next turn should come
+     * soon. */
+    h->wants_turn = h->wants_turn || !has_space;
+    return has_space;
 }
 
 void hub_catchup_wake(struct hub *h, struct browser_conn *c)
 {
-    for (enum catchup_kind feed = 0; c->group != NULL && feed < CATCHUP_KINDS;
-         feed++) {
-        if (!c->group->reading[feed] && wants(h, c, feed)) {
-            c->group->reading[feed] = true;
+    for (enum catchup_kind kind = 0; c->group != NULL && kind < CATCHUP_KINDS;
+         kind++) {
+        if (!c->group->reading[kind] && needs_read(h, c, kind)) {
+            c->group->reading[kind] = true;
             const struct pending_call call = {.type = HUB_READ,
                                               .class = CALLS_READS,
                                               .group = c->group,
-                                              .catchup = feed};
+                                              .catchup = kind};
             (void)hub_call(h, &call);
         }
     }
@@ -206,25 +238,27 @@ void hub_catchup_event(struct hub *h, struct hub_group *g, const Pb__Event *e)
     }
     g->kept_at = kept ? e->revision : g->kept_at;
     for (struct browser_conn *c = g->conns; c != NULL; c = c->group_next) {
-        struct catchup_cursor *p = kept ? &c->kept.at : NULL;
-        p = key && c->map != NULL ? &c->map->at : p;
-        if (p != NULL && p->revision < e->revision) {
-            p->behind = true;
+        struct catchup_cursor *cursor = kept ? &c->kept.at : NULL;
+        cursor = key && c->map != NULL ? &c->map->at : cursor;
+        if (cursor != NULL && cursor->revision < e->revision) {
+            cursor->behind = true;
             hub_catchup_wake(h, c);
         }
     }
 }
 
-/* Connections share a page of the map only at the same point of their
- * updates. */
-static bool joins(const struct browser_conn *c, Pb__GetShared *get, bool first)
+/* True if the connection can share this CATCHUP_PAGES read. The first
+ * connection chooses the page, and others join only if they need the same
+ * page. */
+static bool joins_paged_read(const struct browser_conn *c, Pb__GetShared *get,
+                             bool first)
 {
-    const uint64_t since = c->map->page == 0 ? 0 : c->map->since;
+    const uint64_t since = c->map->next_page == 0 ? 0 : c->map->since;
     if (first) {
         get->since = since;
-        get->cursor = c->map->page;
+        get->cursor = c->map->next_page;
     }
-    return get->since == since && get->cursor == c->map->page;
+    return get->since == since && get->cursor == c->map->next_page;
 }
 
 ProtobufCMessage *hub_catchup_begin(struct hub *h, struct pending_call *call)
@@ -236,74 +270,85 @@ ProtobufCMessage *hub_catchup_begin(struct hub *h, struct pending_call *call)
     get->since = UINT64_MAX;
     bool any = false;
     for (struct browser_conn *c = g->conns; c != NULL; c = c->group_next) {
-        if (!wants(h, c, call->catchup) ||
-            (call->catchup == CATCHUP_PAGES && !joins(c, get, !any))) {
+        if (!needs_read(h, c, call->catchup) ||
+            (call->catchup == CATCHUP_PAGES &&
+             !joins_paged_read(c, get, !any))) {
             continue;
         }
-        struct catchup_cursor *p = place_in(c, call->catchup);
-        p->in_read = true;
-        p->behind = false;
+        struct catchup_cursor *cursor = cursor_for(c, call->catchup);
+        cursor->in_read = true;
+        cursor->behind = false;
         any = true;
         if (call->catchup != CATCHUP_PAGES) {
-            get->since = min_u64(get->since, p->revision);
+            get->since = min_u64(get->since, cursor->revision);
         }
     }
     g->reading[call->catchup] = any;
+    /* A read has no epoch, so this field carries `since` to the answer. */
     call->epoch = get->since;
     h->counts.state_reads += any && get->keys;
     return any ? &get->base : NULL;
 }
 
-/* Returns the connection's place if the pending read is for it. */
-static struct catchup_cursor *reply_to(struct browser_conn *c,
-                                       enum catchup_kind feed)
+/* --- the cluster's answer ------------------------------------------------- */
+
+/* Returns the connection's cursor if the pending read is for it, else NULL. */
+static struct catchup_cursor *cursor_in_read(struct browser_conn *c,
+                                             enum catchup_kind kind)
 {
-    struct catchup_cursor *p = place_in(c, feed);
-    return p != NULL && p->in_read ? p : NULL;
+    struct catchup_cursor *cursor = cursor_for(c, kind);
+    return cursor != NULL && cursor->in_read ? cursor : NULL;
 }
 
-static void failed(struct hub *h, const struct pending_call *call,
-                   const struct baton_reply *r)
+/* The group's read counts as pending during the delay, so that new events don't
+ * start a second read. */
+static void retry_read(struct hub *h, const struct pending_call *call,
+                       const struct baton_reply *r)
 {
-    const bool away = status_is_temporary(r->status);
+    const bool temporary = status_is_temporary(r->status);
     for (struct browser_conn *c = call->group->conns; c != NULL;
          c = c->group_next) {
-        struct catchup_cursor *p = reply_to(c, call->catchup);
-        if (p != NULL) {
-            p->in_read = false;
-            p->behind = true;
+        struct catchup_cursor *cursor = cursor_in_read(c, call->catchup);
+        if (cursor != NULL) {
+            cursor->in_read = false;
+            cursor->behind = true;
         }
-        if (p != NULL && !away) {
+        if (cursor != NULL && !temporary) {
             send_map_refusal(h, c, r);
         }
     }
-    const uint32_t away_ms = h->stale ? STALE_MS : AGAIN_MS;
-    (void)hub_call_later(h, call, away ? away_ms : REFUSED_MS);
+    const uint32_t retry_ms = h->stale ? RETRY_STALE_MS : RETRY_MS;
+    (void)hub_call_later(h, call, temporary ? retry_ms : RETRY_REFUSED_MS);
 }
 
 void hub_catchup_done(struct hub *h, const struct pending_call *call,
                       const struct baton_reply *r, const Pb__SharedResult *page)
 {
     struct hub_group *group = call->group;
-    /* The log never reached the cursors, as after a restore from a backup. */
-    Pb__SharedResult earlier = PB__SHARED_RESULT__INIT;
+    /* BEHIND means that the log never reached the cursors, as after a restore
+     * from a backup. An empty page with an earlier revision resets them. */
+    Pb__SharedResult rewind_page = PB__SHARED_RESULT__INIT;
     if (r->status == BATON_INVALID && r->reason == REASON_BEHIND &&
         call->epoch != 0) {
-        earlier.revision =
+        rewind_page.revision =
             min_u64(group_revision(group->cached), call->epoch - 1);
-        page = &earlier;
+        page = &rewind_page;
     }
+    /* A refused read of kept messages isn't retried. hub_kept_page() reports a
+     * gap to the clients that wait for missed messages. */
     if (page == NULL &&
         (call->catchup != CATCHUP_KEPT || status_is_temporary(r->status))) {
-        failed(h, call, r);
+        retry_read(h, call, r);
         return;
     }
     for (struct browser_conn *c = group->conns; c != NULL; c = c->group_next) {
-        struct catchup_cursor *p = reply_to(c, call->catchup);
-        if (p != NULL && (!c->has_view || is_in_doubt(h, c))) {
-            p->in_read = false;
-            p->behind = true;
-        } else if (p != NULL && call->catchup != CATCHUP_KEPT) {
+        struct catchup_cursor *cursor = cursor_in_read(c, call->catchup);
+        /* The View or the membership may have become uncertain during the
+         * read. */
+        if (cursor != NULL && (!c->has_view || membership_in_doubt(h, c))) {
+            cursor->in_read = false;
+            cursor->behind = true;
+        } else if (cursor != NULL && call->catchup != CATCHUP_KEPT) {
             take_map_page(h, c, call->epoch, page);
         }
     }

@@ -1,29 +1,41 @@
-/* Checks and starts a client's requests about the group's map. */
+/* Checks a client's requests about its group's map of shared state. TabPut and
+ * TabHistory become jobs of the connection's writer (hub_writer.c), and
+ * TabSubscribe starts catch-up reads (hub_catchup.c). hub_shared.h tells the
+ * story.
+ *
+ * Each function named *_error returns NULL if its check passes. Otherwise it
+ * returns the text for the client, with the code in *status. */
 #include "proto/text/utf8.h"
 #include "relay/hub/hub_inner.h"
 #include "relay/hub/messages/hub_upcall.h"
 
+/* Starts or restarts the subscription at the client's cursor. A cursor of
+ * another cluster is useless here, so that client gets the whole map. */
 static void subscribe(struct hub *h, struct browser_conn *c,
                       const Pb__TabFrame *frame)
 {
-    const Pb__TabSubscribe *s = frame->subscribe;
+    const Pb__TabSubscribe *request = frame->subscribe;
     if (c->map == NULL) {
         c->map = hub_alloc(sizeof *c->map);
     }
-    /* The answer would overtake them. */
+    /* The answer would overtake the queued updates of an earlier subscription,
+     * and the client would mistake them for the new subscription's. */
     hub_queue_drop_updates(c);
-    const bool other = c->kept.started && s->stream != c->kept.at.stream;
+    const bool other_cluster =
+        c->kept.started && request->stream != c->kept.at.stream;
     *c->map = (struct map_cursor){
-        .at = {.stream = other ? c->kept.at.stream : s->stream,
-               .revision = other ? 0 : s->revision,
+        .at = {.stream = other_cluster ? c->kept.at.stream : request->stream,
+               .revision = other_cluster ? 0 : request->revision,
                .behind = true}};
     hub_answer(h, c, frame->id, BATON_OK, "");
     hub_catchup_wake(h, c);
+    /* Histories and backend calls may have waited for the space that the
+     * dropped updates took. */
     hub_writer_wake(h, c->writer);
     hub_upcalls_wake(h, c);
 }
 
-static const char *key_fault(const char *key, enum baton_status *status)
+static const char *key_error(const char *key, enum baton_status *status)
 {
     *status = BATON_INVALID;
     if (key[0] == '\0' || !utf8_is_text(codec_text(key), KEY_BYTES_MAX)) {
@@ -35,10 +47,12 @@ static const char *key_fault(const char *key, enum baton_status *status)
                                : NULL;
 }
 
+/* hub_map_request() recognizes this error by its address, and adds a code that
+ * clients can test. */
 static const char value_too_long[] =
     "a value has at most 65,536 bytes (value_bytes_max)";
 
-static const char *put_fault(struct hub *h, const struct browser_conn *c,
+static const char *put_error(struct hub *h, const struct browser_conn *c,
                              const Pb__TabPut *put, enum baton_status *status)
 {
     *status = BATON_NOT_ALLOWED;
@@ -52,9 +66,9 @@ static const char *put_fault(struct hub *h, const struct browser_conn *c,
     if (put->value.len > HUB_DATA_BYTES_MAX) {
         return value_too_long;
     }
-    const char *fault = key_fault(put->key, status);
-    if (fault != NULL || put->epoch == 0) {
-        return fault;
+    const char *error = key_error(put->key, status);
+    if (error != NULL || put->epoch == 0) {
+        return error;
     }
     const struct leader_claim claim = {put->tab, PB__LEVEL__LEVEL_GROUP,
                                        put->epoch};
@@ -65,22 +79,22 @@ void hub_map_request(struct hub *h, struct browser_conn *c,
                      const Pb__TabFrame *frame)
 {
     enum baton_status status = BATON_NOT_ALLOWED;
-    const char *fault = NULL;
+    const char *error = NULL;
     const ProtobufCMessage *job = NULL;
     if (frame->op_case == PB__TAB_FRAME__OP_PUT) {
-        fault = put_fault(h, c, frame->put, &status);
+        error = put_error(h, c, frame->put, &status);
         job = &frame->put->base;
     } else if ((c->scopes & (TOKEN_SCOPE_READ | TOKEN_SCOPE_SEND)) == 0) {
-        fault = "the token doesn't allow shared state: its scope lacks the "
+        error = "the token doesn't allow shared state: its scope lacks the "
                 "words read and send";
     } else if (frame->op_case == PB__TAB_FRAME__OP_HISTORY) {
-        fault = key_fault(frame->history->key, &status);
+        error = key_error(frame->history->key, &status);
         job = &frame->history->base;
     }
-    if (fault == value_too_long) {
-        hub_answer_too_long(h, c, frame->id, status, fault);
-    } else if (fault != NULL) {
-        hub_answer(h, c, frame->id, status, fault);
+    if (error == value_too_long) {
+        hub_answer_too_long(h, c, frame->id, status, error);
+    } else if (error != NULL) {
+        hub_answer(h, c, frame->id, status, error);
     } else if (job != NULL) {
         hub_write(h, c, frame->id, job);
     } else {

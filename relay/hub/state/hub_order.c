@@ -1,9 +1,13 @@
+/* Tracks the newest revision at which a client provably used its connection,
+ * and builds the WriteOrder of each write from it, for hub_writer.c.
+ * hub_order.h explains why the cluster needs that revision. */
 #include "relay/hub/state/hub_order.h"
 
 #include "relay/hub/hub_inner.h"
 
-/* A client writes after the Welcome, so it still uses the connection now. The
- * hello's own messages may have waited for a paused relay. */
+/* A client writes only after it has read the Welcome, so such a write proves
+ * that the client used the connection at the present revision. Messages inside
+ * the hello prove nothing: they may have waited long for a paused relay. */
 void hub_order_hello(struct browser_conn *c, const Pb__TabHello *hello)
 {
     c->order.since = hello->n_sends == 0 ? group_revision(c->group->cached) : 0;
@@ -12,6 +16,8 @@ void hub_order_hello(struct browser_conn *c, const Pb__TabHello *hello)
 void hub_order_ping(struct browser_conn *c)
 {
     struct conn_order *o = &c->order;
+    /* An awaited ping isn't replaced. Otherwise a client whose echoes lag by a
+     * whole interval would never prove anything. */
     if (o->ping == 0) {
         o->ping = c->pings;
         o->ping_since = max_u64(o->since, group_revision(c->group->cached));
@@ -45,32 +51,39 @@ void hub_order_request_echo(struct hub *h, struct browser_conn *c,
 void hub_order_pause(struct hub *h, struct browser_conn *c, uint64_t revision)
 {
     c->order.paused = true;
-    c->order.ping = 0; /* an earlier ping's echo wouldn't show that */
+    /* Only a ping that follows the answers proves that the client has read
+     * them. */
+    c->order.ping = 0;
     hub_order_request_echo(h, c, revision);
 }
 
 struct writer_order hub_order_begin(const struct hub *h,
                                     const struct browser_conn *c)
 {
+    /* The random seed keeps the sources of different relays apart. Source 0 is
+     * reserved for clients that number their own writes. */
     return (struct writer_order){.source = max_u64(h->o.seed + c->serial, 1),
                                  .since = c->order.since,
-                                 .waits = c->order.paused};
+                                 .awaits_echo = c->order.paused};
 }
 
 Pb__WriteOrder *hub_order_of(struct hub *h, const struct writer_order *o,
-                             struct told_order told)
+                             struct client_order client)
 {
     Pb__WriteOrder *order = &h->shared.op.order;
     pb__write_order__init(order);
     order->since = o->since;
     order->contend_until_ms = o->lateness.contend_until_ms;
-    if (told.writer != 0 && told.sequence != 0) {
-        order->writer = told.writer;
-        order->sequence = told.sequence;
+    if (client.writer != 0 && client.sequence != 0) {
+        order->writer = client.writer;
+        order->sequence = client.sequence;
         return order;
     }
-    const char *kind = told.is_message ? ".baton/messages" : ".baton/keys";
-    order->writer = order_name(order_name(0, kind), told.device);
+    /* The client gives no numbers, so the relay numbers the write. The device
+     * counts as two writers, because its messages and its keys need no common
+     * order. */
+    const char *kind = client.is_message ? ".baton/messages" : ".baton/keys";
+    order->writer = order_name(order_name(0, kind), client.device);
     order->source = o->source;
     order->sequence = ++h->shared.op.writes_n;
     return order;
@@ -81,6 +94,6 @@ void hub_order_late(struct hub *h, struct browser_conn *c,
 {
     ASSERT(r->reason == REASON_WRITE_LATE);
     order_note_late(&o->lateness, r->detail);
-    o->waits = true;
+    o->awaits_echo = true;
     hub_order_request_echo(h, c, r->revision);
 }

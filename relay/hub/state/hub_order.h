@@ -1,11 +1,18 @@
-/* hub_order.h - gives a connection's writes and kept messages their order
- * (WriteOrder in command.proto).
+/* hub_order.h - keeps a delayed write or kept message from undoing a later one.
+ * hub_shared.h tells a write's story; see also WriteOrder in command.proto, and
+ * docs/internals/adr/0034-write-order.md.
  *
- * A relay can't tell how long a frame has waited, or whether its client has
- * moved on. But a client that echoes a ping still used the connection at each
- * revision that the relay knew before that ping.
+ * A client may give up on this relay and write through another relay while its
+ * old write is still under way here. So each write carries `since`: a revision
+ * at which the client still used this connection. If the device has written
+ * through another connection after that revision, the cluster answers
+ * WRITE_LATE.
  *
- *   write --> WRITE_LATE --> ping --> echo --> the write goes again
+ * A relay can't tell how long a frame has waited, so it gets `since` from
+ * pings. A client that echoes a ping still used the connection at each revision
+ * that the relay knew before that ping.
+ *
+ *   write --> WRITE_LATE --> ping --> echo --> retry with a newer `since`
  *                              '--> the connection ends: the write is dropped
  */
 #ifndef RELAY_HUB_STATE_HUB_ORDER_H
@@ -16,47 +23,60 @@
 
 struct browser_conn;
 
-/* Part of a connection. */
+/* A connection's proof that its client still uses it. */
 struct conn_order {
-    uint64_t since;      /* the client used the connection at this revision */
-    uint64_t ping_since; /* `since` after the echo of `ping` */
-    uint32_t ping;       /* 0: none is awaited */
-    bool paused;         /* new writers wait for that echo */
-};
-
-/* Part of a connection's writer, which may outlive the connection. */
-struct writer_order {
-    uint64_t source;
+    /* The client is known to have used the connection at this revision. */
     uint64_t since;
-    struct order_lateness lateness; /* of the first job */
-    bool waits;                     /* for an echo */
+    /* The value that `since` gets when the awaited echo comes. */
+    uint64_t ping_since;
+    /* The number of the ping whose echo is awaited, or 0. The echo of a later
+     * ping counts, too. */
+    uint32_t ping;
+    /* A writer that is created before that echo must wait for it. */
+    bool paused;
 };
 
-/* A write's place, as far as its client gives one. */
-struct told_order {
+/* The writer's own copy of that proof, since a writer may outlive its
+ * connection. */
+struct writer_order {
+    uint64_t source; /* identifies the connection to the cluster */
+    uint64_t since;
+    struct order_lateness lateness; /* how often the first job was late */
+    bool awaits_echo; /* no call starts until hub_writer_resume() */
+};
+
+/* What the client says about a write's order. `writer` and `sequence` are 0 if
+ * the client doesn't number its writes. */
+struct client_order {
     const char *device;
-    bool is_message;
-    uint64_t writer; /* 0: none */
+    bool is_message; /* a kept message, not a key */
+    uint64_t writer;
     uint64_t sequence;
 };
 
+/* Sets the connection's first `since`. */
 void hub_order_hello(struct browser_conn *c, const Pb__TabHello *hello);
 /* Call it when a ping is sent. */
 void hub_order_ping(struct browser_conn *c);
-/* True: the awaited echo has come, so call hub_writer_resume(). */
+/* Takes the echo of ping number `seq`. Returns true if that echo was awaited;
+ * the caller then calls hub_writer_resume(). */
 MUST_USE bool hub_order_echo(struct browser_conn *c, uint32_t seq);
-/* Makes sure that a ping is under way whose echo proves that revision. */
+/* Schedules a ping whose echo raises `since` to at least `revision`, unless
+ * such a ping is under way. */
 void hub_order_request_echo(struct hub *h, struct browser_conn *c,
                             uint64_t revision);
-/* Pauses new writers until the client has read all answers so far. */
+/* Makes the connection's next writer wait until an echo shows that the client
+ * has read all answers so far. */
 void hub_order_pause(struct hub *h, struct browser_conn *c, uint64_t revision);
 
+/* Returns the state for a new writer of the connection. */
 struct writer_order hub_order_begin(const struct hub *h,
                                     const struct browser_conn *c);
-/* Returns the order for the next call, in the hub's memory. */
+/* Builds the WriteOrder for the writer's next call, in h->shared.op. */
 Pb__WriteOrder *hub_order_of(struct hub *h, const struct writer_order *o,
-                             struct told_order told);
-/* The cluster found the first job late. hub_writer_resume() continues it. */
+                             struct client_order client);
+/* Takes a WRITE_LATE for the writer's first job. The job waits for an echo, and
+ * hub_writer_resume() then retries it. */
 void hub_order_late(struct hub *h, struct browser_conn *c,
                     struct writer_order *o, const struct baton_reply *r);
 

@@ -1,20 +1,35 @@
-/* hub_shared.h - the group's shared state and kept messages. Both live in the
- * cluster; the hub keeps only each connection's place in them.
+/* hub_shared.h - how a write gets into a group's shared data, and from there to
+ * every device.
  *
- *   TabPut, kept TabSend --> writer --> cluster --event--> feed --> GetShared
- *   (hub_writer.c: one call at a time,                 (hub_catchup.c)     |
- *    so they stay in order)            Shared (hub_catchup.c)      <--------+
- *                                      Delivery (hub_kept.c)   <--------'
+ * Shared data is the group's *map* of keys and values, and its kept messages
+ * (messages/hub_messages.h). Both live in the cluster. The hub stores no copy,
+ * only each connection's cursors.
  *
- * An event marks the group's connections as behind. One read then serves all of
- * them that have room in their queues; the others read when they have room. So
- * a slow client costs two pages at most, and delays nobody.
+ *   TabPut --> writer --PutKey--> cluster --event--> each relay of the group
+ *   Written <----'                   ^                  |
+ *                                    '--- GetShared ----+--> Shared frames
  *
- * A kept message is answered only when the cluster has it. While it waits,
- * connected devices get an early copy (hub_copies.c).
+ * 1. A tab sends TabPut. hub_map_request.c checks the key and the permission.
  *
- * A room has at most one read for each feed. Reads are linearizable, so a
- * cursor beyond a result's revision is none of this cluster. */
+ * 2. The write joins the connection's *writer*, a queue that has one call to
+ * the cluster at a time (hub_writer.c). The call carries a WriteOrder, so the
+ * cluster can refuse a write that a later one has overtaken (hub_order.h).
+ *
+ * 3. The cluster commits the write, and the tab gets the revision in Written.
+ *
+ * 4. Each relay of the group gets an event, without the value, and marks the
+ * cursors of its subscribed connections as behind (hub_catchup.c).
+ *
+ * 5. One *catch-up read* fetches the changes for all those connections, and
+ * each gets them in Shared frames. A client that reconnects catches up in the
+ * same way, from the cursor that it has stored.
+ *
+ * A kept message takes steps 2 to 5, too. Its command is PostMessage, its
+ * answer is Sent, and messages/hub_kept.c delivers it.
+ *
+ * A read serves only connections whose send queues have space; the others read
+ * later. So a slow client costs at most two pages of results, and delays no
+ * other client. */
 #ifndef RELAY_HUB_STATE_HUB_SHARED_H
 #define RELAY_HUB_STATE_HUB_SHARED_H
 
@@ -24,40 +39,55 @@
 #include "relay/hub/state/hub_order.h"
 
 struct browser_conn;
-struct copies;
 struct hub_group;
-struct packet;
 struct pending_call;
-struct tab;
 struct writer;
 
+/* A group has at most one pending read of each kind. The map has two kinds, so
+ * that one client's long download doesn't delay the others' small updates. */
 enum catchup_kind {
-    CATCHUP_KEPT,
-    CATCHUP_CHANGES, /* of the map */
-    CATCHUP_PAGES, /* the whole map, or the rest of an update with many parts */
+    CATCHUP_KEPT,    /* kept messages */
+    CATCHUP_CHANGES, /* the first page of the map's changes */
+    CATCHUP_PAGES,   /* the whole map, or further pages of changes */
     CATCHUP_KINDS
 };
 
-/* A connection has all data up to `revision`, or has it in its queue. */
+/* A connection's position in the map or in the kept messages. */
 struct catchup_cursor {
+    /* The id of the cluster whose log `revision` refers to; 0 if there is
+     * none. */
     uint64_t stream;
+    /* All data up to this revision is sent, or is in the send queue. */
     uint64_t revision;
-    bool behind;  /* there may be more than the pending read brings */
-    bool in_read; /* the pending read is for it */
-};
-struct map_cursor {
-    struct catchup_cursor at; /* revision 0: it needs the whole map */
-    uint64_t since;           /* with `page`: of the read that continues */
-    uint64_t page;            /* 0: no update is under way */
-    bool refused; /* its client knows that the cluster refuses the read */
+    /* The connection needs a new read. An event during a read sets this again,
+     * because the pending read may miss that change. */
+    bool behind;
+    /* The group's pending read was made for this connection, among others. */
+    bool in_read;
 };
 
-/* The operation of the last call given out. */
+/* A connection's subscription to the map. An update may take several pages, and
+ * `at.revision` moves only with the last page. */
+struct map_cursor {
+    struct catchup_cursor at; /* revision 0: the client needs the whole map */
+    /* GetShared.since and GetShared.cursor for the update's next page.
+     * `next_page` is 0 if no update is under way. */
+    uint64_t since;
+    uint64_t next_page;
+    /* The client knows that the cluster refuses the read, so failed retries
+     * send nothing. */
+    bool refusal_sent;
+};
+
+/* Memory for the request that hub_next_call() returned last. The next read or
+ * write overwrites it. */
 struct shared_op {
     Pb__Path path;
     Pb__WriteOrder order;
     char receiver[NAME_BYTES_MAX + 1];
-    uint64_t writes_n; /* numbers those that their clients don't number */
+    /* The last sequence given to a write that its client didn't number. Unlike
+     * the other fields, this counter lasts. */
+    uint64_t writes_n;
     union {
         Pb__GetShared get;
         Pb__PutKey put;
@@ -65,64 +95,75 @@ struct shared_op {
     };
 };
 
+/* This folder's part of struct hub. */
 struct hub_shared {
-    struct writer *writers;
-    struct resource writes_bytes; /* of all writers */
+    struct writer *writers; /* a list; includes those without a connection */
+    struct resource writes_bytes; /* memory of all writers' jobs */
     struct shared_op op;
 };
 
-/* --- hub_catchup.c ---------------------------------------------------------
- */
-/* Return parts of h->shared.op. */
+/* --- hub_catchup.c -------------------------------------------------------- */
+/* These two start a request about the group, in h->shared.op. The caller of
+ * hub_shared_read() adds what to read. */
 Pb__Path *hub_shared_path(struct hub *h, const struct hub_group *g);
 Pb__GetShared *hub_shared_read(struct hub *h, const struct hub_group *g);
+/* True for the keys that relays use themselves, and hide from tabs. */
 bool hub_key_is_own(const char *key);
-/* The result points into `v`. */
+/* Converts a key's version from the cluster's form to the client's. The result
+ * points into `v`. */
 Pb__KeyState hub_key_state(const Pb__KeyVersion *v);
 
-/* --- hub_catchup.c -----------------------------------------------------------
- */
-/* Starts the connection's feeds, or checks them after events were missed. Call
- * it whenever the connection has got the group's state. */
+/* Starts the connection's cursors, or marks them as behind, since events may
+ * have been missed. Call it whenever the connection has got the group's
+ * state. */
 void hub_catchup_join(struct hub *h, struct browser_conn *c);
-/* Starts the reads that the connection needs and has room for. */
+/* Queues the reads that the connection needs and has space for. */
 void hub_catchup_wake(struct hub *h, struct browser_conn *c);
-/* Takes any event of the room's group. */
+/* Takes any event of the group, and queues reads if shared data has changed. */
 void hub_catchup_event(struct hub *h, struct hub_group *g, const Pb__Event *e);
-/* Makes the read, when its turn has come. NULL: nobody needs it any more. */
+/* Builds the GetShared when a queued read has its turn. Returns NULL if no
+ * connection needs the read any more. */
 ProtobufCMessage *hub_catchup_begin(struct hub *h, struct pending_call *call);
+/* Takes the cluster's answer. `page` is NULL if the read has failed. */
 void hub_catchup_done(struct hub *h, const struct pending_call *call,
                       const struct baton_reply *r,
                       const Pb__SharedResult *page);
 
-/* --- hub_map_request.c, hub_catchup.c
- * ---------------------------------------------- */
+/* --- hub_map_request.c ---------------------------------------------------- */
 /* Handles TabSubscribe, TabPut and TabHistory. */
 void hub_map_request(struct hub *h, struct browser_conn *c,
                      const Pb__TabFrame *frame);
 
-/* --- hub_writer.c, hub_writer.c, hub_writer.c --------------------------------
- */
-/* Queues a TabPut or TabHistory behind the connection's earlier ones, and
- * answers `re` when it's done. */
+/* --- hub_writer.c --------------------------------------------------------- */
+/* Queues a copy of a TabPut or TabHistory behind the connection's earlier jobs.
+ * The frame with the id `re` is answered when the job is done or refused. */
 void hub_write(struct hub *h, struct browser_conn *c, uint32_t re,
                const ProtobufCMessage *m);
-/* The same for `copy->message`. `after` UINT64_MAX: it gets no early copy. */
+/* The same for the kept message `copy->message`. `copy->after` and
+ * `copy->since` are stored for an early copy. If `after` is UINT64_MAX
+ * (unknown), the message can't begin a chain of copies. */
 void hub_write_message(struct hub *h, struct browser_conn *c, uint32_t re,
                        const Pb__MailCopy *copy);
-/* Continues a writer that waited for room in its connection's queue. */
+/* Queues the call for the writer's first job unless that job must wait, and
+ * frees a writer that has nothing left to do. `w` may be NULL. */
 void hub_writer_wake(struct hub *h, struct writer *w);
-/* The client still used its connection at that revision. `w` may be NULL. */
+/* Continues a writer after an echo has proved that the client still used its
+ * connection at the revision `since`. `w` may be NULL. */
 void hub_writer_resume(struct hub *h, struct writer *w, uint64_t since);
-/* NULL: it needs no call now, and may be freed. */
+/* Builds the request when the writer's call has its turn. Returns NULL if no
+ * call is to be made now; `w` may then have been freed. */
 ProtobufCMessage *hub_write_begin(struct hub *h, struct writer *w);
+/* Takes the cluster's answer; `page` is the result of reading a history. May
+ * free `w`. */
 void hub_write_done(struct hub *h, struct writer *w,
                     const struct baton_reply *r, const Pb__SharedResult *page);
-/* The connection ends. Its writes are still carried out, if the cluster has
- * ever answered. */
+/* Call it when the connection ends. Its writes are still carried out, if the
+ * cluster has ever answered this relay. */
 void hub_writer_leave(struct hub *h, struct browser_conn *c);
-/* Drop the writes that haven't begun: a writer's, or a room's. */
+/* Drops the jobs that haven't gone to the cluster, without answers, because
+ * their client has lost its access. May free `w`. */
 void hub_writer_forget(struct hub *h, struct writer *w);
+/* The same for all writers of a group that was erased. */
 void hub_writes_forget(struct hub *h, const struct hub_group *g);
 void hub_writes_init(struct hub *h);
 void hub_writes_fini(struct hub *h);

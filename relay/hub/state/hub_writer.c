@@ -1,66 +1,103 @@
-/* Gives a connection's writes and kept messages to the cluster, one at a time:
- * retries could change the order of calls that are pending together. Requests
- * for a key's history wait in the same line, which bounds their memory. */
+/* Sends a connection's writes and kept messages to the cluster, and answers the
+ * client. hub_shared.h tells the story.
+ *
+ * A connection's *writer* is a queue of jobs. Only the first job has a call to
+ * the cluster, because retries could reorder calls that are pending together.
+ *
+ *   add_job --> hub_writer_wake --> hub_write_begin --> hub_write_done
+ *                      ^----------------- next job ------------'
+ *
+ *   job          request      answer    while the cluster is unreachable
+ *   -----------  -----------  --------  --------------------------------
+ *   TabPut       PutKey       Written   fails, and the client retries
+ *   KeptMessage  PostMessage  Sent      waits, and gets an early copy
+ *   TabHistory   GetShared    Versions  fails
+ *
+ * A message waits as long as its connection lasts, because clients repeat only
+ * unanswered messages. A key's history is a read, but waiting in this queue
+ * bounds the memory of its answers. */
 #include <stdlib.h>
 #include <string.h>
 
 #include "relay/hub/hub_inner.h"
 
-/* for all writers together */
+/* The memory of all writers' jobs. Jobs pile up while the cluster is slow;
+ * beyond these limits, clients get BUSY. */
 #define WRITES_BYTES_MAX (64u << 20)
-/* for one group's, unless a single writer may have more */
+/* One group's part of that memory, unless a single writer may have more. */
 #define USER_WRITES_BYTES_MAX (WRITES_BYTES_MAX / 4)
-/* for one writer, in units of the connection's queue */
+/* One writer's part, as a multiple of a connection's send queue. */
 #define WRITER_QUEUES 4
 
 struct write_job {
     struct write_job *next;
+    /* `packet` is an encoded TabPut, KeptMessage or TabHistory, as `type`
+     * says. */
     const ProtobufCMessageDescriptor *type;
     struct packet *packet;
     struct correlation correlation;
-    uint32_t re;
-    /* of a message: its id, and as in MailCopy */
+    uint32_t re; /* id of the frame to answer; 0: none */
+    /* The remaining fields serve a kept message's early copy. The next copy
+     * names this message's id as its predecessor. */
     uint64_t id;
+    /* A receiver needs all kept messages up to this revision first; UINT64_MAX
+     * if the revision is unknown. */
     uint64_t after;
+    /* The revision at which the sending tab got its session at this relay. */
     uint64_t since;
+    /* send_early_copy() has handled this job at least once. */
     bool copied;
 };
 
-/* Exists while it has jobs. Only the first one can have a call. */
+/* A writer exists while it has jobs. It may outlive its connection, so that a
+ * page can write and then close at once. */
 struct writer {
-    struct writer *next;
-    struct writer **at;
+    struct writer *next;       /* in h->shared.writers */
+    struct writer **at;        /* the pointer to this writer in that list */
     struct hub_group *group;   /* a reference */
-    struct browser_conn *conn; /* NULL: it has ended */
+    struct browser_conn *conn; /* NULL: the connection has ended */
     struct write_job *first;
     struct write_job *last;
-    struct share_hold bytes; /* of its jobs */
-    /* of a history: the next page, and the answer's frames, newest first */
-    uint64_t page;
+    struct share_hold bytes; /* the jobs' share of WRITES_BYTES_MAX */
+    /* While the first job reads a history: the cursor of the next page, and the
+     * answer's frames so far, newest version first. */
+    uint64_t next_page;
     struct outgoing *versions;
-    uint64_t posted;        /* revision of its last confirmed message */
-    uint64_t copy_again_ms; /* when to offer all copies again; 0: no need */
+    /* The revision of this writer's last message that the cluster has kept. */
+    uint64_t confirmed;
+    /* When to offer all early copies again; 0 if none is new since the last
+     * time. */
+    uint64_t copy_again_ms;
     struct writer_order order;
-    bool calling;
-    bool waits;     /* the first job is a message, and the cluster was away */
-    bool forgotten; /* the first job belongs to a group that was erased */
-    char
-        device[]; /* after its NUL, the device's key: see writer_device_key() */
+    /* The first job's call is queued, in flight, or waits for a retry. That
+     * call points to the writer, so the writer must not be freed. */
+    bool has_call;
+    /* The first job is a message that found the cluster unreachable. New
+     * messages get their early copies at once. */
+    bool awaits_cluster;
+    /* hub_writer_forget() has dropped the first job, which stays only until its
+     * call ends. The job gets no answer and no retry. */
+    bool cancelled;
+    /* Two strings in a row: the device's name, and the thumbprint of its key.
+     * They are copies, because the connection may end first. */
+    char device[];
 };
+
+/* --- the queue of jobs ---------------------------------------------------- */
 
 static char *writer_device_key(struct writer *w)
 {
     return w->device + strlen(w->device) + 1;
 }
 
-static bool write_job_is_message(const struct write_job *j)
+static bool is_message(const struct write_job *job)
 {
-    return j->type == &pb__kept_message__descriptor;
+    return job->type == &pb__kept_message__descriptor;
 }
 
-static bool write_job_is_history(const struct write_job *j)
+static bool is_history(const struct write_job *job)
 {
-    return j->type == &pb__tab_history__descriptor;
+    return job->type == &pb__tab_history__descriptor;
 }
 
 static uint64_t bytes_of(const struct packet *p)
@@ -68,32 +105,34 @@ static uint64_t bytes_of(const struct packet *p)
     return sizeof(struct write_job) + sizeof *p + p->n;
 }
 
-static void free_job(struct writer *w, struct write_job *j)
+static void free_job(struct writer *w, struct write_job *job)
 {
-    resource_resize(&w->bytes, w->bytes.n - bytes_of(j->packet));
-    w->group->writes_bytes -= bytes_of(j->packet);
-    hub_packet_drop(j->packet);
-    free(j);
+    resource_resize(&w->bytes, w->bytes.n - bytes_of(job->packet));
+    w->group->writes_bytes -= bytes_of(job->packet);
+    hub_packet_drop(job->packet);
+    free(job);
 }
 
-static void end_first_job(struct hub *h, struct writer *w, bool send)
+/* Removes the first job. With `send_versions`, the collected frames of a
+ * history go to the client as the answer. */
+static void end_first_job(struct hub *h, struct writer *w, bool send_versions)
 {
     while (w->versions != NULL) {
         struct outgoing *v = w->versions;
         w->versions = v->next;
-        if (send && w->conn != NULL) {
+        if (send_versions && w->conn != NULL) {
             (void)hub_send_packet(h, w->conn, HUB_SHARED, v->packet);
         }
         hub_packet_drop(v->packet);
         free(v);
     }
-    struct write_job *j = w->first;
-    w->first = j->next;
-    w->page = 0;
-    w->waits = false;
+    struct write_job *job = w->first;
+    w->first = job->next;
+    w->next_page = 0;
+    w->awaits_cluster = false;
     w->order.lateness = (struct order_lateness){0};
-    w->forgotten = false;
-    free_job(w, j);
+    w->cancelled = false;
+    free_job(w, job);
 }
 
 static void free_writer(struct hub *h, struct writer *w)
@@ -128,7 +167,7 @@ void hub_writes_fini(struct hub *h)
 
 static struct pending_call call_for_first_job(struct writer *w)
 {
-    const bool reads = write_job_is_history(w->first);
+    const bool reads = is_history(w->first);
     return (struct pending_call){.type = reads ? HUB_READ : HUB_WRITE,
                                  .class = reads ? CALLS_READS : CALLS_WRITES,
                                  .group = w->group,
@@ -139,27 +178,28 @@ static struct pending_call call_for_first_job(struct writer *w)
 
 void hub_writer_wake(struct hub *h, struct writer *w)
 {
-    if (w == NULL || w->calling) {
+    if (w == NULL || w->has_call) {
         return;
     }
-    /* The client repeats a late job elsewhere, and none may overtake it. */
-    if (w->order.waits) {
+    /* Without a connection, the echo never comes. The client repeats the first
+     * job elsewhere, and no later job may overtake it, so all are dropped. */
+    if (w->order.awaits_echo) {
         if (w->conn == NULL) {
             free_writer(h, w);
         }
         return;
     }
-    while (w->first != NULL && write_job_is_history(w->first) &&
-           w->conn == NULL) {
+    /* A history is of no use without a client that reads it. */
+    while (w->first != NULL && is_history(w->first) && w->conn == NULL) {
         end_first_job(h, w, false);
     }
     if (w->first == NULL) {
         free_writer(h, w);
-    } else if (write_job_is_history(w->first) &&
-               !hub_has_space(h, w->conn, HUB_SHARED)) {
+    } else if (is_history(w->first) && !hub_has_space(h, w->conn, HUB_SHARED)) {
+        /* Writing to the socket frees space, which wakes this writer again. */
         h->wants_turn = true;
     } else {
-        w->calling = true;
+        w->has_call = true;
         const struct pending_call call = call_for_first_job(w);
         hub_call(h, &call)->correlation = call.correlation;
     }
@@ -169,7 +209,7 @@ void hub_writer_resume(struct hub *h, struct writer *w, uint64_t since)
 {
     if (w != NULL) {
         w->order.since = since;
-        w->order.waits = false;
+        w->order.awaits_echo = false;
         hub_writer_wake(h, w);
     }
 }
@@ -182,8 +222,10 @@ void hub_writer_leave(struct hub *h, struct browser_conn *c)
     }
     c->writer = NULL;
     w->conn = NULL;
+    /* Until the cluster has answered once, the relay knows no revocations, so
+     * the client's token may turn out to be revoked. */
     if (h->cluster == 0) {
-        hub_writer_forget(h, w); /* its token may turn out to be revoked */
+        hub_writer_forget(h, w);
     } else {
         hub_writer_wake(h, w);
     }
@@ -191,16 +233,16 @@ void hub_writer_leave(struct hub *h, struct browser_conn *c)
 
 void hub_writer_forget(struct hub *h, struct writer *w)
 {
-    if (!w->calling) {
+    if (!w->has_call) {
         free_writer(h, w);
         return;
     }
-    w->forgotten = true;
+    w->cancelled = true;
     w->last = w->first;
     while (w->first->next != NULL) {
-        struct write_job *j = w->first->next;
-        w->first->next = j->next;
-        free_job(w, j);
+        struct write_job *job = w->first->next;
+        w->first->next = job->next;
+        free_job(w, job);
     }
 }
 
@@ -246,6 +288,8 @@ static bool is_full(const struct hub *h, const struct browser_conn *c)
            (c->writer != NULL && c->writer->bytes.n >= writer_max);
 }
 
+/* Appends a job, which hub_writer_wake() starts. Returns NULL if a limit is
+ * reached; the client then has its answer. */
 static struct write_job *add_job(struct hub *h, struct browser_conn *c,
                                  uint32_t re, const ProtobufCMessage *m)
 {
@@ -259,24 +303,26 @@ static struct write_job *add_job(struct hub *h, struct browser_conn *c,
         c->writer = make_writer(h, c);
     }
     struct writer *w = c->writer;
-    struct write_job *j = hub_alloc(sizeof *j);
-    *j = (struct write_job){.type = m->descriptor,
-                            .packet = hub_packet(m),
-                            .correlation = h->correlation,
-                            .re = re};
-    resource_resize(&w->bytes, w->bytes.n + bytes_of(j->packet));
-    w->group->writes_bytes += bytes_of(j->packet);
-    *(w->first == NULL ? &w->first : &w->last->next) = j;
-    w->last = j;
-    return j;
+    struct write_job *job = hub_alloc(sizeof *job);
+    *job = (struct write_job){.type = m->descriptor,
+                              .packet = hub_packet(m),
+                              .correlation = h->correlation,
+                              .re = re};
+    resource_resize(&w->bytes, w->bytes.n + bytes_of(job->packet));
+    w->group->writes_bytes += bytes_of(job->packet);
+    *(w->first == NULL ? &w->first : &w->last->next) = job;
+    w->last = job;
+    return job;
 }
 
-static const void *unpack_job(struct hub *h, const struct write_job *j)
+/* Decodes the job's message. The result lasts until the next hub_unpack(). */
+static const void *unpack_job(struct hub *h, const struct write_job *job)
 {
-    return hub_unpack(h, j->type,
-                      (struct bytes){j->packet->data, j->packet->n});
+    return hub_unpack(h, job->type,
+                      (struct bytes){job->packet->data, job->packet->n});
 }
 
+/* Adds the cluster's status to `frame`, which may have a body, and sends it. */
 static void answer_first_job(struct hub *h, const struct writer *w,
                              const struct baton_reply *r, Pb__RelayFrame *frame)
 {
@@ -288,8 +334,10 @@ static void answer_first_job(struct hub *h, const struct writer *w,
         if (hub_reply_is_too_long(r)) {
             frame->refusal = PB__REFUSAL__REFUSAL_BYTES;
         }
+        /* A message may fit later, when older messages have expired or the rate
+         * limit has recovered. */
         const bool full =
-            write_job_is_message(w->first) &&
+            is_message(w->first) &&
             (r->reason == REASON_SHARED_CLUSTER ||
              r->reason == REASON_SHARED_SHARE ||
              r->reason == REASON_MEMBER_SHARE ||
@@ -300,72 +348,75 @@ static void answer_first_job(struct hub *h, const struct writer *w,
     }
 }
 
-static void refuse_later_jobs(struct hub *h, struct writer *w, bool same)
+/* Refuses jobs behind the first job: with `same_type` those of the first job's
+ * type, otherwise those of all other types. */
+static void refuse_later_jobs(struct hub *h, struct writer *w, bool same_type)
 {
     w->last = w->first;
     while (w->last->next != NULL) {
-        struct write_job *j = w->last->next;
-        if ((j->type == w->first->type) != same) {
-            w->last = j;
+        struct write_job *job = w->last->next;
+        if ((job->type == w->first->type) != same_type) {
+            w->last = job;
             continue;
         }
-        w->last->next = j->next;
+        w->last->next = job->next;
         if (w->conn != NULL) {
-            hub_answer(h, w->conn, j->re, BATON_UNAVAILABLE,
+            hub_answer(h, w->conn, job->re, BATON_UNAVAILABLE,
                        "an earlier write has failed: try both again");
         }
-        free_job(w, j);
+        free_job(w, job);
     }
 }
 
-/* The kept messages among a writer's jobs.
- *
- * While the cluster is away, a message stays in the line until its connection
- * ends. Clients repeat only unanswered messages, so this serves all of them. */
+/* --- kept messages and their early copies --------------------------------- */
 
-/* a writer's messages with an early copy; clients remember twice as many ids */
+/* Only this many of a writer's waiting messages get an early copy. Clients
+ * remember twice as many ids, so they recognize each message when it is
+ * kept. */
 #define COPIES_MAX 1000
-/* Copies are offered again this often, if there are new ones. A receiver that
- * has missed one takes no later one. */
+/* All copies are offered again this long after a new copy, because a receiver
+ * that has missed one copy takes no later copy. */
 #define COPIES_AGAIN_MS 2000
 
-/* --- early copies --------------------------------------------------------- */
-
-static void copy_job(struct hub *h, const struct writer *w, struct write_job *j,
-                     uint64_t previous)
+/* Offers a copy of the job's message. `previous` is the id of the waiting
+ * message before it, or 0. messages/hub_copies.c explains this chain. */
+static void send_early_copy(struct hub *h, const struct writer *w,
+                            struct write_job *job, uint64_t previous)
 {
-    h->counts.messages_unkept += !j->copied;
-    j->copied = true;
+    h->counts.messages_unkept += !job->copied;
+    job->copied = true;
     Pb__MailCopy copy = PB__MAIL_COPY__INIT;
     copy.previous = previous;
-    copy.after = max_u64(j->after, w->posted);
-    copy.since = j->since;
+    copy.after = max_u64(job->after, w->confirmed);
+    copy.since = job->since;
     const uint64_t last_kept =
-        copy.after == UINT64_MAX ? w->posted : copy.after;
+        copy.after == UINT64_MAX ? w->confirmed : copy.after;
     copy.later_from = max_u64(last_kept, group_revision(w->group->cached)) + 1;
+    /* With neither link, no receiver could tell whether the copy is in
+     * order. */
     if (previous != 0 || copy.after != UINT64_MAX) {
-        copy.message = (Pb__KeptMessage *)(uintptr_t)unpack_job(h, j);
+        copy.message = (Pb__KeptMessage *)(uintptr_t)unpack_job(h, job);
         hub_copies_send(h, w->group, &copy);
     }
 }
 
-/* Offers copies of the waiting messages; without `again`, only of new ones. */
-static void copy_line(struct hub *h, struct writer *w, bool again)
+/* Offers copies of the messages that have had none; with `again`, of all. */
+static void copy_waiting_messages(struct hub *h, struct writer *w, bool again)
 {
     uint64_t previous = 0;
     uint32_t n = 0;
-    for (struct write_job *j = w->first; j != NULL && n < COPIES_MAX;
-         j = j->next) {
-        if (!write_job_is_message(j)) {
+    for (struct write_job *job = w->first; job != NULL && n < COPIES_MAX;
+         job = job->next) {
+        if (!is_message(job)) {
             continue;
         }
-        if (!j->copied && w->copy_again_ms == 0) {
+        if (!job->copied && w->copy_again_ms == 0) {
             w->copy_again_ms = h->now_ms + COPIES_AGAIN_MS;
         }
-        if (again || !j->copied) {
-            copy_job(h, w, j, previous);
+        if (again || !job->copied) {
+            send_early_copy(h, w, job, previous);
         }
-        previous = j->id;
+        previous = job->id;
         n++;
     }
 }
@@ -373,22 +424,23 @@ static void copy_line(struct hub *h, struct writer *w, bool again)
 void hub_write_message(struct hub *h, struct browser_conn *c, uint32_t re,
                        const Pb__MailCopy *copy)
 {
-    struct write_job *j = add_job(h, c, re, &copy->message->base);
-    if (j == NULL) {
+    struct write_job *job = add_job(h, c, re, &copy->message->base);
+    if (job == NULL) {
         return;
     }
     struct writer *w = c->writer;
-    j->id = copy->message->delivery->id;
-    j->after = copy->after;
-    j->since = copy->since;
-    if (w->waits) {
-        copy_line(h, w, false);
+    job->id = copy->message->delivery->id;
+    job->after = copy->after;
+    job->since = copy->since;
+    if (w->awaits_cluster) {
+        copy_waiting_messages(h, w, false);
     }
     hub_writer_wake(h, w);
 }
 
-/* --- calls ---------------------------------------------------------------- */
-
+/* True if the first job is a leader's message, and a successor has taken over
+ * while the message waited for the cluster. PostMessage has no epoch, so the
+ * cluster can't check this. */
 static bool message_is_fenced(struct hub *h, const struct writer *w)
 {
     if (!w->first->copied) {
@@ -419,74 +471,83 @@ static ProtobufCMessage *post_message(struct hub *h, struct writer *w)
     post->device_key = writer_device_key(w);
     post->order =
         hub_order_of(h, &w->order,
-                     (struct told_order){w->device, true, m->delivery->writer,
-                                         m->delivery->sequence});
+                     (struct client_order){w->device, true, m->delivery->writer,
+                                           m->delivery->sequence});
     return &post->base;
 }
 
-/* True: the message stays in the line for another call. */
-static bool post_waits(struct hub *h, struct writer *w)
+/* Handles a message that found the cluster unreachable. Returns true if the
+ * message stays in the queue, with a retry scheduled. */
+static bool retry_message(struct hub *h, struct writer *w)
 {
     const bool again = w->copy_again_ms != 0 && h->now_ms >= w->copy_again_ms;
-    copy_line(h, w, again);
+    copy_waiting_messages(h, w, again);
     w->copy_again_ms = again ? 0 : w->copy_again_ms;
-    /* Without the connection, the client repeats all messages elsewhere. With
-     * it, other jobs get their answer, since they would wait for long. */
+    /* If the connection has ended, the client repeats all messages elsewhere,
+     * so the later messages are dropped. Otherwise the messages stay, and the
+     * other jobs are refused instead of waiting behind them for the whole
+     * outage. */
     refuse_later_jobs(h, w, w->conn == NULL);
-    w->waits = w->conn != NULL;
-    if (w->waits) {
+    w->awaits_cluster = w->conn != NULL;
+    if (w->awaits_cluster) {
         const struct pending_call call = call_for_first_job(w);
         hub_call_again(h, &call)->correlation = call.correlation;
     }
-    return w->waits;
+    return w->awaits_cluster;
 }
 
-/* A client that misses a refusal sends that message again. Without a mark of
- * its sequence, the cluster would then keep it after the later ones. */
+/* Holds later jobs back until the client has read a message's refusal. A client
+ * that misses the refusal sends the message again. The cluster may have no
+ * record of its sequence, and would then keep it after the later messages. */
 static void await_refusal_read(struct hub *h, struct writer *w,
                                const struct baton_reply *r)
 {
     if (r->status == BATON_CONFLICT || hub_reply_is_too_long(r)) {
-        return; /* a repeat fails, too */
+        return; /* a repeat would fail, too */
     }
     if (w->conn == NULL) {
         refuse_later_jobs(h, w, true);
     } else {
         hub_order_pause(h, w->conn, r->revision);
-        w->order.waits = w->first->next != NULL;
+        w->order.awaits_echo = w->first->next != NULL;
     }
 }
 
-static void post_refused(struct hub *h, struct writer *w,
-                         const struct baton_reply *r)
+static void message_refused(struct hub *h, struct writer *w,
+                            const struct baton_reply *r)
 {
+    /* A cluster that is too old to keep messages leaves only the direct way. */
     if (r->status == BATON_UNSUPPORTED) {
         struct reply_address reply_to =
             hub_reply_address(w->conn, w->first->re);
         reply_to.since = w->first->since;
-        reply_to.keeps = true;
+        reply_to.wanted_kept = true;
         h->counts.messages_unkept++;
         hub_send_direct(h, w->group, unpack_job(h, w->first), reply_to);
         return;
     }
-    /* A full cluster doesn't keep connected devices from hearing each other. */
+    /* A full cluster must not keep connected devices from hearing each
+     * other. */
     if (r->status == BATON_LIMIT && !w->first->copied) {
-        copy_job(h, w, w->first, 0);
+        send_early_copy(h, w, w->first, 0);
     }
     Pb__RelayFrame frame = PB__RELAY_FRAME__INIT;
     answer_first_job(h, w, r, &frame);
     await_refusal_read(h, w, r);
 }
 
-static void post_kept(struct hub *h, struct writer *w,
-                      const struct baton_reply *r)
+/* The cluster has the message, and r->id is its revision. */
+static void message_kept(struct hub *h, struct writer *w,
+                         const struct baton_reply *r)
 {
     const Pb__KeptMessage *m = unpack_job(h, w->first);
-    w->posted = max_u64(w->posted, r->id);
+    w->confirmed = max_u64(w->confirmed, r->id);
     if (w->conn != NULL) {
         w->conn->device->posted = max_u64(w->conn->device->posted, r->id);
     }
     hub_report_step(h, "kept", m->delivery, r->id);
+    /* The detail is 1 for a repeat, which must not wake absent devices
+     * again. */
     if (r->detail == 0) {
         hub_report_kept(h, w->group, w->first->packet, r->id);
     }
@@ -498,21 +559,22 @@ static void post_kept(struct hub *h, struct writer *w,
     answer_first_job(h, w, r, &frame);
 }
 
+/* Returns false if the message stays in the queue for another call. */
 static bool message_done(struct hub *h, struct writer *w,
                          const struct baton_reply *r)
 {
     if (status_is_temporary(r->status)) {
-        return !post_waits(h, w);
+        return !retry_message(h, w);
     }
     if (r->status == BATON_OK) {
-        post_kept(h, w, r);
+        message_kept(h, w, r);
     } else {
-        post_refused(h, w, r);
+        message_refused(h, w, r);
     }
     return true;
 }
 
-/* Makes the call for a writer's first job, and takes its answer. */
+/* --- keys and histories; the start and end of each call ------------------- */
 
 void hub_write(struct hub *h, struct browser_conn *c, uint32_t re,
                const ProtobufCMessage *m)
@@ -522,32 +584,30 @@ void hub_write(struct hub *h, struct browser_conn *c, uint32_t re,
     }
 }
 
-/* --- calls ---------------------------------------------------------------- */
-
 static ProtobufCMessage *put_key(struct hub *h, struct writer *w)
 {
-    const Pb__TabPut *from = unpack_job(h, w->first);
+    const Pb__TabPut *request = unpack_job(h, w->first);
     Pb__PutKey *put = &h->shared.op.put;
     pb__put_key__init(put);
     put->group = hub_shared_path(h, w->group);
-    put->key = from->key;
-    put->erase = from->deleted;
-    put->conditional = from->conditional;
-    put->expected = from->conditional ? from->based_on : 0;
-    put->epoch = from->epoch;
+    put->key = request->key;
+    put->erase = request->deleted;
+    put->conditional = request->conditional;
+    put->expected = request->conditional ? request->based_on : 0;
+    put->epoch = request->epoch;
     put->writer = w->device;
     put->device_key = writer_device_key(w);
-    put->base_revision = from->based_on;
-    put->write_id = from->id;
+    put->base_revision = request->based_on;
+    put->write_id = request->id;
     const uint64_t writer =
-        hub_writer_number(w->group, w->device, from->writer);
+        hub_writer_number(w->group, w->device, request->writer);
     put->order = hub_order_of(
         h, &w->order,
-        (struct told_order){w->device, false, writer, from->sequence});
-    if (!from->deleted) {
-        put->value = from->value;
-        put->ttl_ms = from->ttl_ms;
-        put->leader_only = from->leader_only;
+        (struct client_order){w->device, false, writer, request->sequence});
+    if (!request->deleted) {
+        put->value = request->value;
+        put->ttl_ms = request->ttl_ms;
+        put->leader_only = request->leader_only;
     }
     h->counts.state_writes++;
     return &put->base;
@@ -559,35 +619,33 @@ static ProtobufCMessage *get_history(struct hub *h, const struct writer *w)
     Pb__GetShared *get = hub_shared_read(h, w->group);
     get->key = history->key;
     get->versions = true;
-    get->cursor = w->page;
+    get->cursor = w->next_page;
     h->counts.state_reads++;
     return &get->base;
 }
 
 ProtobufCMessage *hub_write_begin(struct hub *h, struct writer *w)
 {
-    static const struct baton_reply away = {
+    static const struct baton_reply no_majority = {
         .status = BATON_UNAVAILABLE,
         .message = "no majority of the cluster answers: try again later"};
     static const struct baton_reply fenced = {
         .status = BATON_STALE_EPOCH,
         .message = "the term ended while the message waited for the cluster"};
-    ASSERT(w->calling);
-    if (h->stale || w->forgotten) {
-        hub_write_done(h, w, &away, NULL);
+    ASSERT(w->has_call);
+    if (h->stale || w->cancelled) {
+        hub_write_done(h, w, &no_majority, NULL);
         return NULL;
     }
-    if (write_job_is_message(w->first) && message_is_fenced(h, w)) {
+    if (is_message(w->first) && message_is_fenced(h, w)) {
         hub_write_done(h, w, &fenced, NULL);
         return NULL;
     }
-    if (write_job_is_history(w->first)) {
+    if (is_history(w->first)) {
         return get_history(h, w);
     }
-    return write_job_is_message(w->first) ? post_message(h, w) : put_key(h, w);
+    return is_message(w->first) ? post_message(h, w) : put_key(h, w);
 }
-
-/* --- answers -------------------------------------------------------------- */
 
 static void put_done(struct hub *h, struct writer *w,
                      const struct baton_reply *r)
@@ -595,12 +653,14 @@ static void put_done(struct hub *h, struct writer *w,
     Pb__Written written = PB__WRITTEN__INIT;
     Pb__RelayFrame frame = PB__RELAY_FRAME__INIT;
     struct baton_reply busy;
+    /* BUSY makes the page retry, so the relay need not store the write. */
     if (reason_is_throttle(r->reason)) {
-        /* So the page keeps its write, and the relay needn't. */
         busy = *r;
         busy.status = BATON_BUSY;
         r = &busy;
     }
+    /* The client gets its write's revision, or after a failed condition the
+     * revision that the key has instead. */
     if (r->status == BATON_OK ||
         (r->status == BATON_CONFLICT && r->reason != REASON_SUPERSEDED)) {
         written.revision = r->status == BATON_OK ? r->id : (uint64_t)r->detail;
@@ -609,12 +669,15 @@ static void put_done(struct hub *h, struct writer *w,
     }
     answer_first_job(h, w, r, &frame);
     if (status_is_temporary(r->status)) {
-        /* The client will repeat it, and later ones must not overtake it. */
+        /* The client will repeat this write, and later writes must not overtake
+         * it. */
         refuse_later_jobs(h, w, true);
     }
 }
 
-/* Adds a frame before the older ones. NULL: one without a version. */
+/* Prepends a frame to a history's answer: the cluster lists the oldest version
+ * first, but the client expects the newest first. If `v` is NULL, the frame is
+ * the empty answer for an unknown key. */
 static void add_version(struct writer *w, const Pb__KeyVersion *v)
 {
     Pb__KeyState state = PB__KEY_STATE__INIT;
@@ -630,12 +693,12 @@ static void add_version(struct writer *w, const Pb__KeyVersion *v)
     frame.re = w->first->re;
     frame.body_case = PB__RELAY_FRAME__BODY_VERSIONS;
     frame.versions = &versions;
-    struct outgoing *add = hub_alloc(sizeof *add);
-    *add = (struct outgoing){w->versions, hub_packet(&frame.base)};
-    w->versions = add;
+    struct outgoing *entry = hub_alloc(sizeof *entry);
+    *entry = (struct outgoing){w->versions, hub_packet(&frame.base)};
+    w->versions = entry;
 }
 
-/* False: more pages follow. */
+/* Takes one page of a history. Returns false if more pages follow. */
 static bool history_done(struct hub *h, struct writer *w,
                          const struct baton_reply *r,
                          const Pb__SharedResult *page)
@@ -648,18 +711,21 @@ static bool history_done(struct hub *h, struct writer *w,
     for (size_t i = 0; i < page->n_keys; i++) {
         add_version(w, page->keys[i]);
     }
-    w->page = page->next;
+    w->next_page = page->next;
     if (page->next == 0 && w->versions == NULL) {
         add_version(w, NULL);
     }
     return page->next == 0;
 }
 
+/* The cluster suspects that the client has moved to another connection. The job
+ * is retried only if an echo shows that the client is still here
+ * (hub_order.h). */
 static void write_late(struct hub *h, struct writer *w,
                        const struct baton_reply *r)
 {
     h->counts.writes_late++;
-    w->calling = false;
+    w->has_call = false;
     if (w->conn == NULL) {
         free_writer(h, w);
     } else {
@@ -670,38 +736,42 @@ static void write_late(struct hub *h, struct writer *w,
 void hub_write_done(struct hub *h, struct writer *w,
                     const struct baton_reply *r, const Pb__SharedResult *page)
 {
-    static const struct baton_reply unsure = {
+    static const struct baton_reply answer_lost = {
         .status = BATON_UNKNOWN,
         .message = "the relay lost the cluster's answer: try again"};
-    static const struct baton_reply older = {
+    static const struct baton_reply cluster_too_old = {
         .status = BATON_UNSUPPORTED,
         .message = "the cluster keeps no shared state: upgrade its nodes"};
-    ASSERT(w->calling);
+    ASSERT(w->has_call);
     if (r->status == BATON_INVALID && r->reason == REASON_OP) {
-        r = &older;
+        r = &cluster_too_old;
     }
+    /* These two errors concern the relay's lease, not the page's session. They
+     * leave open whether the write was applied. */
     if (r->status == BATON_EXPIRED || r->status == BATON_WINDOW) {
-        r = &unsure; /* these are about the relay's lease */
+        r = &answer_lost;
     }
-    if (r->reason == REASON_WRITE_LATE && !w->forgotten) {
+    if (r->reason == REASON_WRITE_LATE && !w->cancelled) {
         write_late(h, w, r);
         return;
     }
-    bool over = true;
-    if (w->forgotten) {
+    bool finished = true;
+    if (w->cancelled) {
         page = NULL;
-    } else if (write_job_is_history(w->first)) {
-        over = history_done(h, w, r, page);
-    } else if (write_job_is_message(w->first)) {
+    } else if (is_history(w->first)) {
+        finished = history_done(h, w, r, page);
+    } else if (is_message(w->first)) {
+        /* A message that stays has its retry on a timer, so `has_call` remains
+         * set. */
         if (!message_done(h, w, r)) {
-            return; /* its next call is on a timer */
+            return;
         }
     } else {
         put_done(h, w, r);
     }
-    if (over) {
+    if (finished) {
         end_first_job(h, w, page != NULL);
     }
-    w->calling = false;
+    w->has_call = false;
     hub_writer_wake(h, w);
 }
