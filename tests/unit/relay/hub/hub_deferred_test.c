@@ -99,12 +99,12 @@ static void they_wait_without_a_session_until_the_cluster_is_away(void **state)
     const hub_conn c = kit_hello(k, &bob);
     kit_send(k, c, &f);
     kit_turn(k);
-    assert_non_null(k->hub->conns[c]->early);
+    assert_non_null(k->hub->conns[c]->deferred);
     for (int i = 0; i < 1000 && !hub_is_stale(k->hub); i++) {
         kit_wait(k, 10);
     }
     kit_turn(k);
-    assert_null(k->hub->conns[c]->early);
+    assert_null(k->hub->conns[c]->deferred);
     say_forget(k);
 }
 
