@@ -1,3 +1,6 @@
+/* Keeps the records of HTTP sessions between requests: makes all transitions of
+ * their states, follows their roles, and closes them when they expire.
+ * http_session.h has the diagram, and sessions.h the numbered rules. */
 #include "relay/api/sessions/http_session.h"
 
 #include <stdlib.h>
@@ -7,17 +10,19 @@
 #include "client/events.h"
 #include "client/system.h"
 
-/* the shortest time between two looks at all sessions */
-#define LOOK_MS  50
-#define RETRY_MS 1000
-/* as long as a plain session's right under the default policy */
+/* A scan for expired sessions visits every record, so scans are at least this
+ * far apart. */
+#define SCAN_MS        50
+#define CLOSE_RETRY_MS 1000
+/* The right of a sealed session without `long_right`. It equals a plain
+ * session's right under the default policy. */
 #define SHORT_RIGHT_MS 3000
 /* A hand-off that we accepted has failed if it takes this long. */
 #define HANDOFF_MS 10000
 
 uint64_t key_right_ms(const struct session_key *key)
 {
-    if (key->traits == 0) {
+    if (key_is_plain(key)) {
         return key->ttl_ms;
     }
     return min_u64(key->ttl_ms, (key->traits & TRAIT_LONG_RIGHT) != 0
@@ -33,7 +38,8 @@ uint32_t plain_tab_ttl_ms(const char *tab)
                : 0;
 }
 
-/* All contenders of one worker for a pool's slots have the same secret. */
+/* Returns a number that identifies a pool's worker. One request opens all its
+ * contenders, so they have the same secret. */
 static uint64_t worker_of(const struct http_session *s)
 {
     uint64_t worker = 0;
@@ -41,22 +47,25 @@ static uint64_t worker_of(const struct http_session *s)
     return worker;
 }
 
-/* --- holding -------------------------------------------------------------- */
+/* --- records -------------------------------------------------------------- */
 
 void sessions_init_client(struct backend_client *c)
 {
     list_init(&c->sessions.all);
 }
 
-static void look_by(struct backend_client *c, uint64_t at_ms)
+static void schedule_scan(struct backend_client *c, uint64_t at_ms)
 {
     c->sessions.next_scan_ms = min_u64(c->sessions.next_scan_ms, at_ms);
 }
 
+/* Counts the session against its owner's share, even beyond the limit. Only an
+ * open is refused for lack of capacity, never a session that moves here. */
 static void count_for_owner(struct http_session *s)
 {
     resource_hold(&s->client->backend->sessions.shares.sessions,
-                  (struct share_owner){s->names[0], s->names[1]}, 1, &s->place);
+                  (struct share_owner){s->namespace_name, s->group}, 1,
+                  &s->share);
 }
 
 struct http_session *http_session_find(const struct backend_client *c,
@@ -83,31 +92,10 @@ struct http_session *http_session_need(struct backend_client *c,
     return s;
 }
 
-void http_session_verify(struct http_session *s, const struct session_key *key,
-                         const char *namespace_name)
-{
-    if (!s->verified) {
-        (void)map_take(&s->client->sessions.chosen_contenders, worker_of(s), s);
-        s->key = *key;
-        s->verified = true;
-        memcpy(s->names[0], namespace_name,
-               strnlen(namespace_name, NAME_BYTES_MAX));
-        count_for_owner(s);
-    }
-}
-
 void http_session_renew(struct http_session *s, uint64_t from_ms)
 {
-    s->ends_ms = max_u64(s->ends_ms, from_ms + s->key.ttl_ms);
-    look_by(s->client, s->ends_ms);
-}
-
-void http_session_inherit(struct http_session *s)
-{
-    const uint64_t now_ms = client_now_ms();
-    http_session_renew(s, now_ms);
-    s->inherited_until_ms =
-        max_u64(s->inherited_until_ms, now_ms + key_right_ms(&s->key));
+    s->expires_ms = max_u64(s->expires_ms, from_ms + s->key.ttl_ms);
+    schedule_scan(s->client, s->expires_ms);
 }
 
 void http_session_watch(struct http_session_watch *w, struct http_session *s)
@@ -119,7 +107,7 @@ void http_session_watch(struct http_session_watch *w, struct http_session *s)
     }
 }
 
-static void wake(struct http_session *s)
+static void wake_requests(struct http_session *s)
 {
     for (struct list_node *n = list_first(&s->watches); n != NULL;
          n = list_after(&s->watches, n)) {
@@ -128,7 +116,7 @@ static void wake(struct http_session *s)
     }
 }
 
-uint8_t http_session_ends(const struct backend_client *c, uint64_t id)
+uint8_t http_session_end_count(const struct backend_client *c, uint64_t id)
 {
     return c->sessions.end_counts[id % countof(c->sessions.end_counts)];
 }
@@ -147,12 +135,17 @@ static void drop_partitions(struct http_session *s)
     map_fini(&s->partitions);
 }
 
-static void release(struct http_session *s)
+static bool close_is_unanswered(const struct http_session *s)
+{
+    return s->close == CLOSE_SENT || s->close == CLOSE_RESENT;
+}
+
+static void free_record(struct http_session *s)
 {
     struct backend_client *c = s->client;
-    ASSERT(!s->closing);
+    ASSERT(!close_is_unanswered(s));
     count_end(s);
-    wake(s);
+    wake_requests(s);
     for (struct list_node *n = list_first(&s->watches); n != NULL;
          n = list_first(&s->watches)) {
         http_session_watch(LIST_OWNER(n, struct http_session_watch, node),
@@ -163,33 +156,127 @@ static void release(struct http_session *s)
     drop_partitions(s);
     list_remove(&s->node);
     c->backend->counts.sessions--;
-    resource_release(&s->place);
+    resource_release(&s->share);
     free(s);
 }
 
-void http_session_not_attached(struct http_session *s)
+/* --- rights --------------------------------------------------------------- */
+
+/* The session has, or may have, moved here just now. Its former relay may have
+ * renewed it and given a whole right a moment before (rule 3). */
+static void inherit_right(struct http_session *s)
 {
-    if (!s->verified && s->attaching_n == 0 && s->inherited_until_ms == 0) {
-        release(s);
-    }
+    const uint64_t now_ms = client_now_ms();
+    http_session_renew(s, now_ms);
+    s->inherited_until_ms =
+        max_u64(s->inherited_until_ms, now_ms + key_right_ms(&s->key));
 }
 
-/* --- deadlines ------------------------------------------------------------ */
+void http_session_limit_inherited(struct http_session *s, uint64_t until_ms)
+{
+    s->inherited_until_ms = min_u64(s->inherited_until_ms, until_ms);
+}
 
+void http_session_note_right(struct http_session *s, enum session_baton baton,
+                             uint64_t until_ms)
+{
+    struct http_role *role = &s->roles[baton];
+    role->given_until_ms = max_u64(role->given_until_ms, until_ms);
+}
+
+/* Returns the time from which the caller has no right from any relay. */
 static uint64_t rights_end_ms(const struct http_session *s,
                               enum session_baton baton)
 {
     return max_u64(s->roles[baton].given_until_ms, s->inherited_until_ms);
 }
 
-/* A lapsed offer gives a contender a cooldown, in which its slot could stay
- * empty. So it ends then, and its worker opens a new one. */
-static uint64_t end_ms(const struct http_session *s)
+/* --- transitions: proof and attach ---------------------------------------- */
+
+void http_session_verify(struct http_session *s, const struct session_key *key,
+                         const char *namespace_name)
 {
-    return s->lapse_ms == 0
-               ? s->ends_ms
-               : min_u64(s->ends_ms,
-                         max_u64(s->lapse_ms, rights_end_ms(s, OF_DEVICE)));
+    if (s->proof == SESSION_UNVERIFIED) {
+        (void)map_take(&s->client->sessions.chosen_contenders, worker_of(s), s);
+        s->key = *key;
+        s->proof = SESSION_VERIFIED;
+        memcpy(s->namespace_name, namespace_name,
+               strnlen(namespace_name, NAME_BYTES_MAX));
+        count_for_owner(s);
+    }
+}
+
+void http_session_answered(struct http_session *s)
+{
+    s->proof = SESSION_ANSWERED;
+}
+
+/* True if an attach that we sent may still move the session to our lease. */
+static bool attach_may_land(const struct http_session *s)
+{
+    return s->attach == ATTACH_IN_DOUBT || s->attaching_n > 0;
+}
+
+void http_session_opened(struct backend_client *c,
+                         const struct session_key *key,
+                         const char *namespace_name)
+{
+    struct http_session *s = http_session_need(c, key);
+    if (s->proof == SESSION_UNVERIFIED && !attach_may_land(s)) {
+        /* If the session's events came before this answer, adopt() has assumed
+         * the longest TTL and an inherited right. A new session has neither. */
+        s->expires_ms = 0;
+        s->inherited_until_ms = 0;
+    }
+    http_session_verify(s, key, namespace_name);
+    http_session_renew(s, client_now_ms());
+}
+
+void http_session_attach_begin(struct backend_client *c,
+                               const struct session_key *key)
+{
+    http_session_need(c, key)->attaching_n++;
+}
+
+void http_session_attach_end(struct backend_client *c,
+                             const struct session_key *key,
+                             const char *namespace_name,
+                             enum baton_status status)
+{
+    struct http_session *s = http_session_find(c, key->id);
+    if (s != NULL && s->attaching_n > 0) {
+        s->attaching_n--;
+    }
+    if (status == BATON_OK) {
+        s = http_session_need(c, key);
+        s->attach = ATTACH_SETTLED;
+        http_session_verify(s, key, namespace_name);
+        inherit_right(s);
+    } else if (status == BATON_UNKNOWN) {
+        s = http_session_need(c, key);
+        s->attach = ATTACH_IN_DOUBT;
+        inherit_right(s);
+    } else if (s != NULL && s->proof == SESSION_UNVERIFIED &&
+               s->attaching_n == 0 && s->inherited_until_ms == 0) {
+        /* The record existed only for this attach. It must not stay until its
+         * TTL, which comes from a handle that may be forged. */
+        free_record(s);
+    }
+}
+
+/* --- transitions: close --------------------------------------------------- */
+
+/* Returns when the relay closes the session: usually at the end of its TTL.
+ *
+ * An offer that ends without a grant gives a contender a cooldown, during which
+ * its slot could stay empty. So we close such a contender early, and its worker
+ * opens a new one. */
+static uint64_t close_due_ms(const struct http_session *s)
+{
+    return s->offer_ends_ms == 0
+               ? s->expires_ms
+               : min_u64(s->expires_ms, max_u64(s->offer_ends_ms,
+                                                rights_end_ms(s, OF_DEVICE)));
 }
 
 enum baton_status http_session_detach(const struct http_session *s,
@@ -201,28 +288,32 @@ enum baton_status http_session_detach(const struct http_session *s,
     return ops_command(s->client->baton, call, &op.base, NULL);
 }
 
+/* Takes the answer to our own close. The three refusals below mean that the
+ * session is gone or not on our lease, so it needs no further close. */
 static void on_expired(struct waiter *w, const struct baton_reply *reply)
 {
     struct http_session *s = LIST_OWNER(w, struct http_session, waiter);
     s->client->backend->counts.sessions_expired += reply->status == BATON_OK;
-    s->closing = false;
     if (reply->status == BATON_OK || reply->status == BATON_NOT_FOUND ||
         reply->status == BATON_NOT_ALLOWED || reply->status == BATON_EXPIRED) {
-        release(s);
+        s->close = CLOSE_NONE;
+        free_record(s);
         return;
     }
-    s->doomed = true;
-    s->lapse_ms = 0;
-    s->ends_ms = client_now_ms() + RETRY_MS;
-    look_by(s->client, s->ends_ms);
+    s->close = CLOSE_IN_DOUBT;
+    s->offer_ends_ms = 0;
+    s->expires_ms = client_now_ms() + CLOSE_RETRY_MS;
+    schedule_scan(s->client, s->expires_ms);
     count_end(s);
-    wake(s);
+    wake_requests(s);
 }
 
+/* Sends our own close. If libbaton refuses the call, on_expired() runs at once,
+ * and may free the record. */
 static void expire(struct http_session *s)
 {
     const struct baton_call call = waiter_call(&s->waiter, on_expired);
-    s->closing = true;
+    s->close = s->close == CLOSE_NONE ? CLOSE_SENT : CLOSE_RESENT;
     waiter_submitted(
         &s->waiter,
         key_is_worker(&s->key)
@@ -230,16 +321,18 @@ static void expire(struct http_session *s)
             : baton_session_close(s->client->baton, &call, s->key.id, NULL, 0));
 }
 
-/* Another relay gives a right only after it has taken the session, and then the
- * cluster refuses our close. */
+/* This early close cuts off no right. Another relay gives a right only after it
+ * has attached the session, and then the cluster refuses our close (rule 1). */
 void http_session_end_unused(struct http_session *s)
 {
-    if (!s->answered && s->inherited_until_ms == 0 && s->attaching_n == 0 &&
-        !http_session_awaits_close(s) && list_first(&s->watches) == NULL) {
+    if (s->proof != SESSION_ANSWERED && s->inherited_until_ms == 0 &&
+        s->attaching_n == 0 && !http_session_awaits_close(s) &&
+        list_first(&s->watches) == NULL) {
         expire(s);
     }
 }
 
+/* Closes the expired sessions. Returns the time of the next scan. */
 static uint64_t expire_due(struct backend_client *c, uint64_t now_ms)
 {
     if (now_ms < c->sessions.next_scan_ms) {
@@ -251,24 +344,28 @@ static uint64_t expire_due(struct backend_client *c, uint64_t now_ms)
          n = next) {
         struct http_session *s = LIST_OWNER(n, struct http_session, node);
         next = list_after(&c->sessions.all, n);
-        if (s->closing) {
+        if (close_is_unanswered(s)) {
             continue;
         }
-        /* A close behind an attach would cut off another relay's right. */
-        if (now_ms < end_ms(s) || s->attaching_n > 0) {
-            look_by(c, end_ms(s));
+        /* A close after our attach could cut off another relay's right. */
+        if (now_ms < close_due_ms(s) || s->attaching_n > 0) {
+            schedule_scan(c, close_due_ms(s));
             continue;
         }
         expire(s);
     }
     c->sessions.next_scan_ms =
-        max_u64(c->sessions.next_scan_ms, now_ms + LOOK_MS);
+        max_u64(c->sessions.next_scan_ms, now_ms + SCAN_MS);
     return c->sessions.next_scan_ms;
 }
 
 /* --- confirming stops ----------------------------------------------------- */
 
-struct late_stop {
+/* When the cluster takes a baton away, the successor waits until the former
+ * holder confirms that it has stopped. An HTTP caller may never hear of the
+ * loss, so the relay confirms for it when its last right has run out (rule 4).
+ * That may be after the session's record is freed. */
+struct pending_stop {
     struct waiter waiter;
     uint32_t timer;
     uint64_t session;
@@ -279,7 +376,7 @@ struct late_stop {
 static void stops_add(struct backend_client *c, const struct baton_event *lost,
                       uint64_t at_ms)
 {
-    struct late_stop *s = calloc(1, sizeof *s);
+    struct pending_stop *s = calloc(1, sizeof *s);
     ASSERT(s != NULL);
     s->session = lost->session;
     s->epoch = lost->epoch;
@@ -288,18 +385,21 @@ static void stops_add(struct backend_client *c, const struct baton_event *lost,
              (struct heap_item){at_ms, 0, &s->timer});
 }
 
-/* After a failure, the successor waits until the cluster's own time is over. */
+/* A failure needs no retry: the successor's wait also has a deadline in the
+ * cluster. */
 static void on_stopped(struct waiter *w, const struct baton_reply *reply)
 {
     (void)reply;
-    free(LIST_OWNER(w, struct late_stop, waiter));
+    free(LIST_OWNER(w, struct pending_stop, waiter));
 }
 
+/* Sends the confirmations that are due. Returns the time of the next one. */
 static uint64_t stops_tick(struct backend_client *c, uint64_t now_ms)
 {
     struct heap_item due;
     while (heap_take(&c->sessions.pending_stops, now_ms, &due)) {
-        struct late_stop *s = LIST_OWNER(due.place, struct late_stop, timer);
+        struct pending_stop *s =
+            LIST_OWNER(due.place, struct pending_stop, timer);
         char *group = strchr(s->scope, '/');
         ASSERT(group != NULL);
         *group++ = '\0';
@@ -324,60 +424,69 @@ uint64_t sessions_tick(struct backend_client *c, uint64_t now_ms)
 
 /* --- offers of slots ------------------------------------------------------ */
 
-static void choose(struct http_session *s)
+static void choose_contender(struct http_session *s)
 {
     struct map *choices = &s->client->sessions.chosen_contenders;
     (void)map_take(choices, worker_of(s), map_get(choices, worker_of(s)));
     map_put(choices, worker_of(s), s);
 }
 
-/* lapse_ms covers a failure. */
+/* If the acceptance has failed, no grant comes, and the contender is closed at
+ * offer_ends_ms. */
 static void on_accepted(struct waiter *w, const struct baton_reply *reply)
 {
     (void)reply;
     free(w);
 }
 
-/* libbaton accepts all offers but those of slots. A better worker gets offers
- * for all slots at once; if it accepted them all, every holder would stop. */
+/* Decides on the offer of a slot; libbaton itself accepts all other offers.
+ *
+ * A better worker gets offers for all slots at once. If it accepted them all,
+ * every holder would stop. So we ignore the offer while another contender of
+ * the worker holds a slot, or waits for the grant of an accepted offer. */
 static void take_offer(struct http_session *s, const struct baton_event *e)
 {
     struct backend_client *c = s->client;
     const uint64_t now_ms = client_now_ms();
     const struct http_session *chosen =
         map_get(&c->sessions.chosen_contenders, worker_of(s));
-    s->accepted = chosen == NULL || chosen == s ||
-                  (chosen->roles[OF_DEVICE].epoch == 0 &&
-                   !(chosen->accepted && now_ms < chosen->lapse_ms));
-    s->lapse_ms = now_ms + (s->accepted ? HANDOFF_MS : e->deadline_ms);
-    if (s->accepted) {
+    s->offer_accepted =
+        chosen == NULL || chosen == s ||
+        (chosen->roles[OF_DEVICE].epoch == 0 &&
+         !(chosen->offer_accepted && now_ms < chosen->offer_ends_ms));
+    s->offer_ends_ms =
+        now_ms + (s->offer_accepted ? HANDOFF_MS : e->deadline_ms);
+    if (s->offer_accepted) {
         struct waiter *w = malloc(sizeof *w);
         ASSERT(w != NULL);
-        /* Its grant may have to wait for the former holder's long right. */
-        s->lapse_ms += key_right_ms(&s->key);
-        choose(s);
+        /* The grant may have to wait for the former holder's long right. */
+        s->offer_ends_ms += key_right_ms(&s->key);
+        choose_contender(s);
         const struct baton_call call = waiter_call(w, on_accepted);
         waiter_submitted(w, baton_answer(c->baton, &call, e, true));
     }
-    look_by(c, s->lapse_ms);
+    schedule_scan(c, s->offer_ends_ms);
 }
 
 /* --- roles ---------------------------------------------------------------- */
 
+/* Starts the role afresh under `epoch`, or with 0 ends it. */
 static void set_epoch(struct http_session *s, struct http_role *role,
                       uint64_t epoch)
 {
-    /* Once a loss is confirmed, a successor leads. */
+    /* A lost epoch stays lost, because our confirmation lets a successor
+     * lead. */
     role->epoch = epoch > role->lost_epoch ? epoch : 0;
     role->yield_until_ms = 0;
     role->state_bytes = 0;
     if (role->epoch != 0 && (s->key.traits & TRAIT_SLOT) != 0) {
-        s->lapse_ms = 0;
-        choose(s);
+        s->offer_ends_ms = 0;
+        choose_contender(s);
     }
 }
 
-/* An idle holder may lose its baton without any wait, so it gets no right. */
+/* False if the holder must get no right. Either it's idle, and so may lose the
+ * baton without any wait, or it still waits for its predecessor to stop. */
 static bool row_may_work(const Pb__SessionInfo *row, bool group)
 {
     const Pb__CapabilityKey idle = group ? PB__CAPABILITY_KEY__IDLE_GROUP
@@ -391,18 +500,19 @@ static bool row_may_work(const Pb__SessionInfo *row, bool group)
     return !(group ? row->group_waits : row->device_waits);
 }
 
-/* Takes what a row says about one baton. Returns true if that is news. */
-static bool take_said(struct http_session *s, struct http_role *role,
-                      struct http_role said)
+/* Takes what a row says about one baton, unless the role is newer. Returns true
+ * if the epoch has changed, or a hand-off has begun or ended. */
+static bool merge_role(struct http_session *s, struct http_role *role,
+                       struct http_role from_row)
 {
     const struct http_role before = *role;
-    if (said.revision < role->revision) {
+    if (from_row.revision < role->revision) {
         return false;
     }
-    role->revision = said.revision;
-    set_epoch(s, role, said.epoch);
-    role->yield_until_ms = said.yield_until_ms;
-    role->state_bytes = said.state_bytes;
+    role->revision = from_row.revision;
+    set_epoch(s, role, from_row.epoch);
+    role->yield_until_ms = from_row.yield_until_ms;
+    role->state_bytes = from_row.state_bytes;
     return role->epoch != before.epoch ||
            (role->yield_until_ms != 0) != (before.yield_until_ms != 0);
 }
@@ -418,8 +528,9 @@ static struct http_role *partition_need(struct http_session *s, uint32_t number)
     return role;
 }
 
-/* Takes the newest row. One that lacks a partition replaces what we knew of it
- * up to that revision, because older rows and events count no more. */
+/* Takes a worker's partitions from its newest row, and returns true if any has
+ * changed. A partition that the row lacks is removed, unless a later event has
+ * set it. It needs no tombstone, because older rows and events are ignored. */
 static bool take_partitions(struct http_session *s, const Pb__SessionInfo *row,
                             uint64_t asked_ms)
 {
@@ -427,7 +538,7 @@ static bool take_partitions(struct http_session *s, const Pb__SessionInfo *row,
     bool changed = false;
     for (size_t i = 0; i < row->n_held; i++) {
         const Pb__HeldPartition *held = row->held[i];
-        changed |= take_said(
+        changed |= merge_role(
             s, partition_need(s, held->partition),
             (struct http_role){.epoch = held->waits ? 0 : held->epoch,
                                .revision = s->read_revision,
@@ -437,7 +548,7 @@ static bool take_partitions(struct http_session *s, const Pb__SessionInfo *row,
                                .state_bytes = held->state_bytes});
     }
     for (uint32_t i = 0; i < all->size; i++) {
-        /* A removal moves another entry here, so check the place again. */
+        /* A removal moves another entry to this index, so check it again. */
         struct http_role *role;
         while ((role = all->entries[i].value) != NULL &&
                role->revision < s->read_revision) {
@@ -453,8 +564,8 @@ void http_session_take_row(struct http_session *s, const Pb__SessionInfo *row,
                            uint64_t revision, uint64_t asked_ms)
 {
     bool changed = false;
-    memcpy(s->names[1], row->group, strnlen(row->group, NAME_BYTES_MAX));
-    memcpy(s->names[2], row->device, strnlen(row->device, NAME_BYTES_MAX));
+    memcpy(s->group, row->group, strnlen(row->group, NAME_BYTES_MAX));
+    memcpy(s->device, row->device, strnlen(row->device, NAME_BYTES_MAX));
     count_for_owner(s);
     s->read_revision = max_u64(s->read_revision, revision);
     for (enum session_baton baton = 0; baton < BATONS_N; baton++) {
@@ -462,7 +573,7 @@ void http_session_take_row(struct http_session *s, const Pb__SessionInfo *row,
         const uint64_t epoch = group ? row->group_epoch : row->device_epoch;
         const uint64_t yield_ms =
             group ? row->group_yield_ms : row->device_yield_ms;
-        changed |= take_said(
+        changed |= merge_role(
             s, &s->roles[baton],
             (struct http_role){.epoch = row_may_work(row, group) ? epoch : 0,
                                .revision = revision,
@@ -474,20 +585,24 @@ void http_session_take_row(struct http_session *s, const Pb__SessionInfo *row,
     if (revision == s->read_revision) {
         changed |= take_partitions(s, row, asked_ms);
     }
-    /* Otherwise each of N waiting renewals would wake all N with its read. */
+    /* If every read woke the requests, each of N waiting renewals would wake
+     * all N. */
     if (changed) {
-        wake(s);
+        wake_requests(s);
     }
 }
 
-static void take_role(struct http_session *s, const struct baton_event *e)
+/* Takes a grant, a request to yield, or a loss. An event without a revision
+ * can't be ordered against the rows, so it forces a new read instead. */
+static void take_role_event(struct http_session *s, const struct baton_event *e)
 {
     const enum session_baton baton = e->group_scope ? OF_GROUP : OF_DEVICE;
     const int partition = key_is_worker(&s->key) ? baton_partition_of(e) : -1;
     struct http_role *role = partition >= 0
                                  ? partition_need(s, (uint32_t)partition)
                                  : &s->roles[baton];
-    /* libbaton confirms the loss of a baton that gave the caller no right. */
+    /* If the caller may have a right to the lost baton, baton_stopping() keeps
+     * libbaton from confirming the stop at once. */
     if (e->type == BATON_LOST && key_uses(&s->key, baton) &&
         baton_stopping(s->client->baton)) {
         role->lost_epoch = max_u64(role->lost_epoch, e->epoch);
@@ -509,11 +624,13 @@ static void take_role(struct http_session *s, const struct baton_event *e)
             set_epoch(s, role, 0);
         }
     }
-    wake(s);
+    wake_requests(s);
 }
 
-/* A call without an answer has opened or attached the session. Unless its tab
- * tells more, it may have the longest rights of this lease. */
+/* Makes a record for an unknown session on our lease, so that it expires. An
+ * open or attach has put it there, whose answer is late or lost. Only a plain
+ * session's tab shows its TTL; otherwise we assume the lease's longest
+ * right. */
 static struct http_session *adopt(struct backend_client *c,
                                   const struct baton_event *e)
 {
@@ -524,7 +641,7 @@ static struct http_session *adopt(struct backend_client *c,
         key.traits = TRAIT_SEALED | TRAIT_LONG_RIGHT | TRAIT_DEVICE_BATON;
     }
     struct http_session *s = http_session_need(c, &key);
-    http_session_inherit(s);
+    inherit_right(s);
     return s;
 }
 
@@ -535,32 +652,35 @@ void sessions_event(struct backend_client *c, const struct baton_event *e)
         return;
     }
     struct http_session *s = http_session_find(c, e->session);
+    /* These events show that the session has arrived on our lease. */
     const bool is_ours =
         e->type == BATON_ROLE || e->type == BATON_GRANTED ||
         (e->type == BATON_LOST && strcmp(e->kind, "AWAITED") == 0);
     if (is_ours && s == NULL) {
         s = adopt(c, e);
-    } else if (is_ours && (s->expected || s->attaching_n > 0)) {
-        s->expected = false;
-        http_session_inherit(s);
+    } else if (is_ours && attach_may_land(s)) {
+        s->attach = ATTACH_SETTLED;
+        inherit_right(s);
     }
     if (s == NULL) {
         return;
     }
     if (e->type == BATON_GRANTED || e->type == BATON_YIELD ||
         e->type == BATON_LOST) {
-        take_role(s, e);
+        take_role_event(s, e);
     } else if (e->type == BATON_OFFERED && (s->key.traits & TRAIT_SLOT) != 0) {
         take_offer(s, e);
     } else if (e->type == BATON_SESSION_CLOSED && e->revision != 0 &&
                !http_session_awaits_close(s) && s->attaching_n == 0) {
-        release(s);
+        free_record(s);
     } else if (e->type == BATON_SESSION_CLOSED ||
                e->type == BATON_SESSION_TAKEN) {
-        /* It stays until its TTL, but the cluster's limit no longer covers its
-         * partitions. If it is still ours, the next read restores them. */
+        /* The event may be older than an attach of ours, so the record stays
+         * until its TTL. Its partitions go, because the cluster's limit no
+         * longer bounds their memory. If the session is still ours, the next
+         * read restores them. */
         drop_partitions(s);
         s->invalidations++;
-        wake(s);
+        wake_requests(s);
     }
 }

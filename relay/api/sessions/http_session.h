@@ -1,126 +1,232 @@
-/* held.h - the sessions of HTTP callers that are, or may be, on one client's
- * lease, with their roles as this relay knows them.
+/* http_session.h - a relay's record of one HTTP session that is, or may be, on
+ * one of its leases. sessions.h tells the story, and has the numbered rules.
  *
- * A session is on the lease of the relay that renewed it last. That relay
- * closes it when its TTL passes without a renewal, and confirms a lost baton
- * only when the rights that it knows of have run out. The close of any other
- * relay is refused, because the session isn't on its lease. So relays need to
- * know nothing of each other (docs/internals/adr/0038-long-rights.md).
+ * A record has three states, which change independently. Only http_session.c
+ * writes a record.
  *
- * Roles come from reads and from events, which overtake each other; the higher
- * revision counts. */
+ * proof    UNVERIFIED --the cluster accepts--> VERIFIED --we send--> ANSWERED
+ *                            the key                    the handle
+ *
+ * attach   SETTLED ---an attach ends with an unknown outcome---> IN_DOUBT
+ *             ^-------an attach or an event shows the session here---'
+ *
+ * close    NONE --expired--> SENT --fails--> IN_DOUBT --after 1 s--> RESENT
+ *                             |                 ^--------fails--------|
+ *                             '--> freed <--closed, gone or not ours--'
+ *
+ * In CLOSE_NONE, a record is also freed when an event reports the session's
+ * end, or when the attach for which it was made is refused.
+ *
+ * An attach and a close of ours are never under way at the same time. Applied
+ * after the attach, the close would succeed, and cut off a right that another
+ * relay has given.
+ *
+ * Roles come from events, and from the session's row: its description in the
+ * answer to a read. These overtake each other, so the higher revision wins. */
 #ifndef RELAY_API_SESSIONS_HTTP_SESSION_H
 #define RELAY_API_SESSIONS_HTTP_SESSION_H
 
 #include "relay/api/backend_inner.h"
 
+/* How far the record's key can be trusted, and whether a caller has it. */
+enum http_session_proof {
+    /* The key is a caller's claim, or our guess from an event. */
+    SESSION_UNVERIFIED,
+    /* The cluster has accepted the key for the record's namespace. */
+    SESSION_VERIFIED,
+    /* An answer of this relay has also given the handle to a caller. */
+    SESSION_ANSWERED,
+};
+
+/* The outcome of the attaches that have ended. */
+enum http_session_attach {
+    ATTACH_SETTLED,
+    /* The cluster may still apply an attach for which we got no answer. */
+    ATTACH_IN_DOUBT,
+};
+
+/* The relay's own close of an expired session. A caller's close is an ordinary
+ * command (session_op.h), and doesn't show here. */
+enum http_session_close {
+    CLOSE_NONE,
+    CLOSE_SENT,
+    /* A close has failed, but the cluster may still apply it. So this record
+     * never gives a right again. */
+    CLOSE_IN_DOUBT,
+    /* As CLOSE_IN_DOUBT, while a further close waits for its answer. */
+    CLOSE_RESENT,
+};
+
+/* What the relay knows about a session and one baton. */
 struct http_role {
-    uint64_t epoch; /* 0: it may not work under this baton */
+    /* The epoch under which the caller may work; 0: it may not. */
+    uint64_t epoch;
+    /* The revision of the row or event that last set this role. */
     uint64_t revision;
-    uint64_t yield_until_ms; /* 0: no hand-off waits */
+    /* The deadline of a hand-off that waits for the caller's yield; 0: none. */
+    uint64_t yield_until_ms;
+    /* The size of the state that the predecessor has left in the cluster. */
     uint32_t state_bytes;
-    uint64_t lost_epoch;     /* the newest one that was taken from it */
-    uint64_t given_until_ms; /* when the rights from our answers have run out */
+    /* The newest epoch for which we have scheduled the confirmation of a stop.
+     * No late row or event may revive that epoch. */
+    uint64_t lost_epoch;
+    /* When the last right from this relay's answers runs out. */
+    uint64_t given_until_ms;
 };
 
 struct http_session {
-    struct waiter waiter;
-    struct list_node node;
+    struct waiter waiter;  /* for the relay's own close */
+    struct list_node node; /* in the client's sessions.all */
     struct backend_client *client;
     struct session_key key;
-    bool verified; /* the cluster has accepted `key` for `names` */
-    char names[3][NAME_BYTES_MAX + 1]; /* namespace, group, device */
-    struct share_hold place;           /* for the names that are known so far */
-    uint64_t ends_ms;
-    /* When the rights have run out that another relay may have given before the
-     * session came here. */
-    uint64_t inherited_until_ms;
+
+    enum http_session_proof proof;
+    enum http_session_attach attach;
+    enum http_session_close close;
+    /* The number of attaches that wait for their answer. Several requests may
+     * name one session at the same time. */
     uint32_t attaching_n;
-    bool answered; /* an answer of this relay has named it */
-    bool expected; /* an attach without an answer may still take effect */
-    bool closing;  /* a close is under way */
-    bool doomed;   /* an earlier close may still take effect */
+
+    /* The namespace is empty until the key is verified, and the other two names
+     * until the first row. `share` counts the session for the known names. */
+    char namespace_name[NAME_BYTES_MAX + 1];
+    char group[NAME_BYTES_MAX + 1];
+    char device[NAME_BYTES_MAX + 1];
+    struct share_hold share;
+
+    /* When the relay closes the session, unless a renewal comes first. */
+    uint64_t expires_ms;
+    /* When the right runs out that another relay may have given before the
+     * session moved here (rule 3); 0: the session has not moved here. */
+    uint64_t inherited_until_ms;
+
     struct http_role roles[BATONS_N];
-    /* Of a worker: a struct http_role for each number that it has, or has lost
-     * since its last row. Their one right counts in roles[OF_DEVICE]. */
+    /* For a worker of partitions, this maps a partition's number to its struct
+     * http_role. A lost partition stays until the next row. All partitions
+     * share one right, which roles[OF_DEVICE] records. */
     struct map partitions;
+    /* The revision of the newest row, which includes all events up to there. */
     uint64_t read_revision;
-    uint32_t
-        invalidations; /* counts the news that only a read can put in order */
-    /* A contender for a slot: when its last offer is over. 0: it had none. */
-    uint64_t lapse_ms;
-    bool accepted;
-    struct list watches;
+    /* Counts the events that make the roles uncertain, such as those without a
+     * revision. An operation reads again if this has changed since its read. */
+    uint32_t invalidations;
+
+    /* For a slot's contender: when its last offer is over, unless a grant comes
+     * first (0: no offer is open), and whether we accepted that offer. */
+    uint64_t offer_ends_ms;
+    bool offer_accepted;
+
+    struct list watches; /* of struct http_session_watch */
 };
 
-/* A request's interest in a session. Any change puts `wakes` on the backend's
- * list of woken requests. */
+/* A request's reference to a record, which wakes the request when the session
+ * changes or ends. */
 struct http_session_watch {
     struct list_node node;
-    struct http_session *session; /* NULL: none, or released */
-    struct list_node *wakes;
+    struct http_session *session; /* NULL: none, or the record was freed */
+    struct list_node *wakes;      /* the request's node for sessions_wake() */
 };
 
+/* --- keys ----------------------------------------------------------------- */
+
+static inline bool key_is_plain(const struct session_key *key)
+{
+    return key->traits == 0;
+}
+/* True for a worker of partitions, but not for a contender in a pool. */
 static inline bool key_is_worker(const struct session_key *key)
 {
     return (key->traits & TRAIT_WORKER) != 0;
 }
-/* The baton that an answer's `leads` is about. */
+/* Returns the session's main baton, which an answer's `leads` is about. */
 static inline enum session_baton key_baton(const struct session_key *key)
 {
     return (key->traits & (TRAIT_SLOT | TRAIT_WORKER)) != 0 ? OF_DEVICE
                                                             : OF_GROUP;
 }
-/* False: the caller gets no right to that baton. */
+/* True if the caller gets rights to that baton. The cluster may grant the
+ * session the other baton as well, but the caller never hears of that. */
 static inline bool key_uses(const struct session_key *key,
                             enum session_baton baton)
 {
     return baton == key_baton(key) ||
            (baton == OF_DEVICE && (key->traits & TRAIT_DEVICE_BATON) != 0);
 }
-/* No relay gives a right that ends later than this after its read. */
+/* Returns the longest right that any relay gives for this key, counted from the
+ * relay's read. */
 uint64_t key_right_ms(const struct session_key *key);
-/* Returns the TTL in the name of a plain session's tab; 0: it has none. */
+/* Returns the TTL in the tab's name of a plain session; 0 for any other
+ * name. */
 uint32_t plain_tab_ttl_ms(const char *tab);
 
+/* --- records -------------------------------------------------------------- */
+
+/* Returns NULL if the client has no record of that session. */
 struct http_session *http_session_find(const struct backend_client *c,
                                        uint64_t id);
-/* Returns the session. One that wasn't held yet ends after its TTL. */
+/* Finds or creates the record. A new record expires after the key's TTL. */
 struct http_session *http_session_need(struct backend_client *c,
                                        const struct session_key *key);
-/* The cluster has accepted the key. */
-void http_session_verify(struct http_session *s, const struct session_key *key,
-                         const char *namespace_name);
-/* The session ends no sooner than its TTL after from_ms. */
+/* Makes the session last at least for its TTL, counted from from_ms. */
 void http_session_renew(struct http_session *s, uint64_t from_ms);
-/* The session has come, or may have come, from another relay just now. */
-void http_session_inherit(struct http_session *s);
-/* An attach had no effect. Frees a session that was held only for its sake,
- * because the key, and so its TTL, may be wrong. */
-void http_session_not_attached(struct http_session *s);
-/* Ends the session now, unless a caller may know of it or a request uses it.
- * May free it. */
-void http_session_end_unused(struct http_session *s);
-/* Ends a worker's session, but lets another one with its name inherit. */
-enum baton_status http_session_detach(const struct http_session *s,
-                                      const struct baton_call *call);
-/* Takes a row that was asked for at asked_ms. */
+/* Takes the names and roles from the answer to a read that began at asked_ms.
+ */
 void http_session_take_row(struct http_session *s, const Pb__SessionInfo *row,
                            uint64_t revision, uint64_t asked_ms);
-/* Replaces the watch's session; NULL: by none. */
+/* Records that an answer gives the caller a right until until_ms. */
+void http_session_note_right(struct http_session *s, enum session_baton baton,
+                             uint64_t until_ms);
+/* Records that no other relay's right can last beyond until_ms. */
+void http_session_limit_inherited(struct http_session *s, uint64_t until_ms);
+/* Points the watch at a record, or with NULL at none. */
 void http_session_watch(struct http_session_watch *w, struct http_session *s);
-/* Changes whenever that session is released or fails to close, so that a read
- * can tell whether it was overtaken. */
-uint8_t http_session_ends(const struct backend_client *c, uint64_t id);
+/* Returns a number that changes when the session's record is freed, or our
+ * close of it fails. The answer to a read may come after that to a later close;
+ * by this number, the reader notices that its row is stale. */
+uint8_t http_session_end_count(const struct backend_client *c, uint64_t id);
+/* Sends a close that keeps a worker's partitions for a restart under the same
+ * name. It doesn't change the record. */
+enum baton_status http_session_detach(const struct http_session *s,
+                                      const struct baton_call *call);
 
+/* --- transitions ---------------------------------------------------------- */
+
+/* The cluster has opened a new session with this key on the client's lease. */
+void http_session_opened(struct backend_client *c,
+                         const struct session_key *key,
+                         const char *namespace_name);
+/* Call the first before sending an attach, and the second with its result. The
+ * second may free the record. */
+void http_session_attach_begin(struct backend_client *c,
+                               const struct session_key *key);
+void http_session_attach_end(struct backend_client *c,
+                             const struct session_key *key,
+                             const char *namespace_name,
+                             enum baton_status status);
+/* The key has proved right, so it replaces an unverified key of the record. */
+void http_session_verify(struct http_session *s, const struct session_key *key,
+                         const char *namespace_name);
+/* An answer gives the handle of this verified session to a caller. */
+void http_session_answered(struct http_session *s);
+/* Closes the session now, unless a caller may know of it or a request uses it.
+ * May free the record. */
+void http_session_end_unused(struct http_session *s);
+
+static inline bool http_session_is_verified(const struct http_session *s)
+{
+    return s->proof != SESSION_UNVERIFIED;
+}
+/* True if the cluster may apply the relay's own close at any moment. */
 static inline bool http_session_awaits_close(const struct http_session *s)
 {
-    return s->closing || s->doomed;
+    return s->close != CLOSE_NONE;
 }
-static inline bool reply_is_gone(const struct baton_reply *reply)
+static inline bool http_session_close_in_doubt(const struct http_session *s)
 {
-    return reply->status == BATON_NOT_FOUND && reply->reason != REASON_NO_LEASE;
+    return s->close == CLOSE_IN_DOUBT || s->close == CLOSE_RESENT;
 }
+
+/* Queues a request for its next round in sessions_turn(). */
 static inline void sessions_wake(struct backend *b, struct list_node *request)
 {
     if (!list_is_in(request)) {

@@ -1,5 +1,6 @@
-/* Requests to /v1/sessions: their rounds, and the renewals that wait.
- * session_op.h has the picture. */
+/* Runs the requests to POST /v1/sessions: admits each one, steps its operations
+ * in rounds, and lets a renewal wait until a role changes. sessions.h tells the
+ * story, and session_op.h draws an operation's stages. */
 #include <inttypes.h>
 #include <stdio.h>
 #include <stdlib.h>
@@ -10,15 +11,18 @@
 #include "client/system.h"
 #include "relay/api/sessions/session_op.h"
 
-/* of one relay; it refuses to open more */
+/* Beyond this number of HTTP sessions, a relay refuses opens by the owners'
+ * shares (relay/common/resource.h). */
 #define SESSIONS_MAX 65536
 /* Proxies commonly end a silent request after a minute. */
 #define WAIT_MAX_MS 30000
-/* of one relay; further renewals are answered without a wait */
+/* The limits for a relay's waiting renewals. A renewal beyond its share is
+ * answered without a wait, and with the flag `crowded`. */
 #define WAITING_MAX       4096
 #define WAITING_BYTES_MAX (64u << 20)
-/* Calls to the cluster at once. With the reserve, they are half of a client's
- * CALLS_MAX. A round beyond its share is tried again after a pause. */
+/* The limit for unanswered calls to the cluster. With its reserve, it's half of
+ * a client's CALLS_MAX, which leaves calls for the other routes. A round beyond
+ * its owner's share is tried again after a pause. */
 #define ROUND_CALLS_MAX 16384
 #define ROUND_PAUSE_MS  5
 
@@ -34,10 +38,11 @@ void sessions_init(struct backend *b)
                   share_among_users(WAITING_BYTES_MAX));
 }
 
-/* --- the beginning -------------------------------------------------------- */
+/* --- admission ------------------------------------------------------------ */
 
-/* Each relay makes the same secret of an id, so a repeated open can attach the
- * session of the first one. */
+/* Makes the secret for a new handle. If the request has an `id`, all relays
+ * derive the same secret from it, so a repeated open can attach the first
+ * attempt's session. Returns false if the system has no random bytes. */
 static bool make_secret(const struct backend_job *job,
                         uint8_t out[BATON_SECRET_BYTES])
 {
@@ -54,6 +59,8 @@ static bool make_secret(const struct backend_job *job,
     return true;
 }
 
+/* Lets the renewal wait if its owner's shares allow that. The job then counts
+ * as a waiting renewal, and no longer as an ordinary request. */
 static void admit_waiting(struct session_job *request)
 {
     struct backend *b = request->job->backend;
@@ -73,23 +80,24 @@ static void admit_waiting(struct session_job *request)
     }
 }
 
-/* False: a client can't be opened now. */
+/* Gives each operation its key, and a client whose lease covers the key's
+ * rights. Returns false if such a client can't be opened now. */
 static bool make_ops(struct session_job *request,
                      const struct session_key *opened)
 {
     struct backend_job *job = request->job;
     const struct session_named *named = job->request.sessions.named;
     for (uint32_t i = 0; i < request->ops_n; i++) {
-        struct session_op *p = &request->ops[i];
-        p->request = request;
-        p->key = named != NULL ? named[i].key : *opened;
-        p->seen = named != NULL ? named[i].seen : p->seen;
-        p->client =
-            p->key.traits == 0
+        struct session_op *op = &request->ops[i];
+        op->request = request;
+        op->key = named != NULL ? named[i].key : *opened;
+        op->seen = named != NULL ? named[i].seen : op->seen;
+        op->client =
+            key_is_plain(&op->key)
                 ? job->client
                 : backend_client_for_right(job->backend, job->namespace_name,
-                                           key_right_ms(&p->key));
-        if (p->client == NULL) {
+                                           key_right_ms(&op->key));
+        if (op->client == NULL) {
             return false;
         }
     }
@@ -139,6 +147,7 @@ void sessions_start(struct backend_job *job)
 
 /* --- rounds --------------------------------------------------------------- */
 
+/* Answers the request, and frees it. */
 static void finish(struct session_job *request)
 {
     struct backend *b = request->job->backend;
@@ -157,7 +166,8 @@ static void finish(struct session_job *request)
     free(request);
 }
 
-/* Returns when the request's wait is over; 0: it has to be answered now. */
+/* Returns when the request's wait is over; 0: it must be answered now. A wait
+ * takes at most half of a TTL, so that the caller has time to renew again. */
 static uint64_t wait_until_ms(const struct session_job *request)
 {
     const struct backend_job *job = request->job;
@@ -175,26 +185,28 @@ static uint64_t wait_until_ms(const struct session_job *request)
     return request->arrived_ms + wait_ms;
 }
 
-/* A right counts from its read, so holders are read again after a wait. News
- * doesn't wait for that while half of the right is left. Returns true if it has
- * begun a read. */
-static bool refreshes(struct session_job *request, bool has_news)
+/* A right counts from its read, so a wait uses it up. This reads the sessions
+ * that lead again, for a fresh right. But news, such as a grant, isn't delayed
+ * by a read while half of the right is left. Returns true if a read has
+ * begun. */
+static bool reread_holders(struct session_job *request, bool has_news)
 {
     const uint64_t now_ms = client_now_ms();
     bool any = false;
     for (uint32_t i = 0; i < request->ops_n; i++) {
-        struct session_op *p = &request->ops[i];
-        if (p->stage == STAGE_READY && session_op_leads(p) &&
-            (!has_news || now_ms > p->read_ms + session_op_right_ms(p) / 2)) {
-            p->stage = STAGE_READ;
-            session_op_step(p);
+        struct session_op *op = &request->ops[i];
+        if (op->stage == STAGE_READY && session_op_leads(op) &&
+            (!has_news || now_ms > op->read_ms + session_op_right_ms(op) / 2)) {
+            op->stage = STAGE_READ;
+            session_op_step(op);
             any = true;
         }
     }
     return any;
 }
 
-/* Returns true if the request is ready for its answer. */
+/* Steps each operation once. Returns true if the request can be answered.
+ * Otherwise a reply, an event or the timer wakes it again. */
 static bool run_round(struct session_job *request)
 {
     struct backend *b = request->job->backend;
@@ -216,9 +228,11 @@ static bool run_round(struct session_job *request)
     }
     const bool waited = request->waited && request->job->caller != NULL;
     request->waited = false;
-    return !waited || !refreshes(request, until_ms == 0);
+    return !waited || !reread_holders(request, until_ms == 0);
 }
 
+/* Runs a woken request's next round, unless the last round still has calls
+ * under way. May free the request. */
 static void advance(struct session_job *request)
 {
     struct backend *b = request->job->backend;
@@ -249,8 +263,8 @@ uint64_t sessions_turn(struct backend *b, uint64_t now_ms)
     }
     for (struct list_node *n = list_first(&b->sessions.woken); n != NULL;
          n = list_first(&b->sessions.woken)) {
-        /* list_remove() does this, too, but clang-tidy can't follow it there.
-         */
+        /* list_remove() does this, too, but clang-tidy can't follow it
+         * there. */
         b->sessions.woken.head.next = n->next;
         list_remove(n);
         advance(LIST_OWNER(n, struct session_job, woken));

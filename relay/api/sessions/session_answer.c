@@ -1,4 +1,6 @@
-/* The rights that a request to /v1/sessions gets, and its answer. */
+/* Computes the rights that a request to /v1/sessions gives its caller, and
+ * writes the answer's JSON. sessions.h explains rights and has the numbered
+ * rules. */
 #include <stdlib.h>
 #include <string.h>
 
@@ -9,15 +11,19 @@
 #include "relay/api/sessions/session_op.h"
 #include "relay/common/json_scan.h"
 
-/* Two clocks may each be off by 1 %. */
+/* The caller's clock and ours may each drift by 1 %, so the caller gets only
+ * this much of a right. */
 #define CERTAIN_PERCENT 98
-/* for a session's names and numbers */
+/* Upper bounds for the JSON of one session and of one partition, without states
+ * and error messages. */
 #define SESSION_BYTES   512
 #define PARTITION_BYTES 112
 
 /* --- rights --------------------------------------------------------------- */
 
-/* A hand-off of its device takes the group with it. 0: none waits. */
+/* Returns the earliest deadline by which the caller should yield that baton; 0:
+ * no hand-off waits. A hand-off of the device's baton also takes the
+ * group's. */
 static uint64_t yield_until_ms(const struct http_session *s,
                                enum session_baton baton)
 {
@@ -27,34 +33,39 @@ static uint64_t yield_until_ms(const struct http_session *s,
                                          : own_ms + device_ms;
 }
 
-/* A plain session may be in a cluster whose successors don't wait. There, a
- * hand-off that begins right after the read still takes yield_ms. */
-uint64_t session_op_right_ms(const struct session_op *p)
+/* A plain session may be in an old cluster, whose successors don't wait. There,
+ * only the policy's yield_ms is certain: a hand-off that begins right after the
+ * read takes that long. */
+uint64_t session_op_right_ms(const struct session_op *op)
 {
-    const uint64_t right_ms = key_right_ms(&p->key);
-    return p->key.traits == 0 ? min_u64(right_ms, p->policy_yield_ms)
-                              : right_ms;
+    const uint64_t right_ms = key_right_ms(&op->key);
+    return key_is_plain(&op->key) ? min_u64(right_ms, op->policy_yield_ms)
+                                  : right_ms;
 }
 
-static bool lease_holds(const struct session_op *p)
+/* True if the lease on which the read found the session is still valid. */
+static bool lease_holds(const struct session_op *op)
 {
-    return p->lease == p->client->lease && baton_right_ms(p->client->baton) > 0;
+    return op->lease == op->client->lease &&
+           baton_right_ms(op->client->baton) > 0;
 }
 
-uint64_t session_op_epoch(const struct session_op *p, enum session_baton baton)
+uint64_t session_op_epoch(const struct session_op *op, enum session_baton baton)
 {
-    const uint64_t epoch = session_op_role(p, baton)->epoch;
-    const struct predecessor_state *state = &p->states[baton];
-    return key_uses(&p->key, baton) && lease_holds(p) &&
+    const uint64_t epoch = session_op_role(op, baton)->epoch;
+    const struct predecessor_state *state = &op->states[baton];
+    return key_uses(&op->key, baton) && lease_holds(op) &&
                    !(state->withheld && state->epoch == epoch)
                ? epoch
                : 0;
 }
 
-/* Returns a hash of the partitions that a worker gets a right to; 0: none. */
-static uint64_t hash_partitions(const struct session_op *p)
+/* Returns a hash of the partitions to which a worker gets a right; 0: none. The
+ * hash stands for all of them in `seen`. It's a sum, so that the order of a
+ * relay's map doesn't matter. */
+static uint64_t hash_partitions(const struct session_op *op)
 {
-    const struct map *all = &p->watch.session->partitions;
+    const struct map *all = &op->watch.session->partitions;
     uint64_t sum = 0;
     for (uint32_t i = 0; i < all->size; i++) {
         const struct http_role *role = all->entries[i].value;
@@ -64,63 +75,71 @@ static uint64_t hash_partitions(const struct session_op *p)
             sum += XXH3_64bits(words, sizeof words);
         }
     }
-    return sum != 0 && lease_holds(p) ? sum : 0;
+    return sum != 0 && lease_holds(op) ? sum : 0;
 }
 
-bool session_op_leads(const struct session_op *p)
+bool session_op_leads(const struct session_op *op)
 {
-    return session_op_epoch(p, OF_GROUP) != 0 ||
-           session_op_epoch(p, OF_DEVICE) != 0 || hash_partitions(p) != 0;
+    return session_op_epoch(op, OF_GROUP) != 0 ||
+           session_op_epoch(op, OF_DEVICE) != 0 || hash_partitions(op) != 0;
 }
 
-/* Returns the right in the caller's time, from when it sent the request. */
-static uint64_t give_right(const struct session_op *p, enum session_baton baton)
+/* Records a right, and returns its `leads_ms`. The right outlasts neither the
+ * session's TTL nor our lease.
+ *
+ * The caller counts from when it sent the request, and we count from the
+ * arrival, which is later. So the caller stops first. For a renewal that may
+ * wait, the result includes the time from the arrival to the last read. */
+static uint64_t give_right(const struct session_op *op,
+                           enum session_baton baton)
 {
-    struct http_session *s = p->watch.session;
-    const struct session_job *request = p->request;
+    struct http_session *s = op->watch.session;
+    const struct session_job *request = op->request;
     const uint64_t now_ms = client_now_ms();
     const uint64_t from_ms = resource_is_held(&request->waiting_bytes)
-                                 ? p->read_ms
+                                 ? op->read_ms
                                  : request->arrived_ms;
-    uint64_t until_ms = min_u64(from_ms + session_op_right_ms(p), s->ends_ms);
-    until_ms = min_u64(until_ms, now_ms + baton_right_ms(p->client->baton));
-    if (p->key.traits == 0) {
+    uint64_t until_ms =
+        min_u64(from_ms + session_op_right_ms(op), s->expires_ms);
+    until_ms = min_u64(until_ms, now_ms + baton_right_ms(op->client->baton));
+    if (key_is_plain(&op->key)) {
         if (yield_until_ms(s, baton) != 0) {
             until_ms = min_u64(until_ms, yield_until_ms(s, baton));
         }
-        /* Another relay's right may be newer than this request, but it rests on
-         * a read from before the session came here. */
-        s->inherited_until_ms =
-            min_u64(s->inherited_until_ms, now_ms + session_op_right_ms(p));
+        /* The attach assumed a right of a whole TTL; now we know the policy's
+         * bound. Another relay's right may be newer than this request, but it
+         * rests on a read from before the move, so the bound counts from
+         * now. */
+        http_session_limit_inherited(s, now_ms + session_op_right_ms(op));
     }
-    struct http_role *role = &s->roles[baton];
-    role->given_until_ms = max_u64(role->given_until_ms, until_ms);
+    http_session_note_right(s, baton, until_ms);
     return (max_u64(until_ms, request->arrived_ms) - request->arrived_ms) *
            CERTAIN_PERCENT / 100;
 }
 
-static void see(const struct session_op *p, enum session_baton baton,
-                uint64_t epoch, struct seen_roles *seen)
+/* Adds a role to the summary that the caller returns with its next renewal. */
+static void note_seen(const struct session_op *op, enum session_baton baton,
+                      uint64_t epoch, struct seen_roles *seen)
 {
     seen->epochs[baton] = epoch;
-    if (epoch != 0 && yield_until_ms(p->watch.session, baton) != 0) {
+    if (epoch != 0 && yield_until_ms(op->watch.session, baton) != 0) {
         seen->yields |= 1u << baton;
     }
 }
 
-bool session_op_has_news(const struct session_op *p)
+bool session_op_has_news(const struct session_op *op)
 {
     struct seen_roles now = {.yields = 0};
-    if (p->stage != STAGE_READY) {
+    if (op->stage != STAGE_READY) {
         return true;
     }
-    if (key_is_worker(&p->key)) {
-        now.epochs[OF_GROUP] = hash_partitions(p);
+    if (key_is_worker(&op->key)) {
+        now.epochs[OF_GROUP] = hash_partitions(op);
     } else {
-        see(p, OF_GROUP, session_op_epoch(p, OF_GROUP), &now);
-        see(p, OF_DEVICE, session_op_epoch(p, OF_DEVICE), &now);
+        note_seen(op, OF_GROUP, session_op_epoch(op, OF_GROUP), &now);
+        note_seen(op, OF_DEVICE, session_op_epoch(op, OF_DEVICE), &now);
     }
-    return memcmp(&now, &p->seen, sizeof now) != 0;
+    return memcmp(&now, &op->seen, sizeof now) != 0;
 }
 
 /* --- JSON ----------------------------------------------------------------- */
@@ -145,40 +164,48 @@ static void put_yield(struct json_writer *w, uint64_t until_ms)
     json_put_number(w, "yield_ms", max_u64(until_ms, now_ms + 1) - now_ms);
 }
 
-static bool is_detailed(const struct session_op *p)
+/* False for a caller that uses only the first release's fields. Its answer has
+ * only that release's fields, too. */
+static bool is_detailed(const struct session_op *op)
 {
-    return p->key.traits != 0 || p->request->job->request.sessions.detailed;
+    return !key_is_plain(&op->key) ||
+           op->request->job->request.sessions.detailed;
 }
 
-static void put_role(struct json_writer *w, const struct session_op *p,
+/* Gives the right to one baton, and writes the role's fields. */
+static void put_role(struct json_writer *w, const struct session_op *op,
                      enum session_baton baton, struct seen_roles *seen)
 {
-    const struct predecessor_state *state = &p->states[baton];
-    uint64_t epoch = session_op_epoch(p, baton);
-    /* The lease may have recovered since the round that fetched the states. */
-    if (is_detailed(p) && p->watch.session->roles[baton].state_bytes > 0 &&
-        epoch != p->seen.epochs[baton] && epoch != state->epoch) {
+    const struct predecessor_state *state = &op->states[baton];
+    uint64_t epoch = session_op_epoch(op, baton);
+    /* A new grant must come with its state. No state is fetched while our lease
+     * is in doubt, and the lease may have recovered since. Then the grant waits
+     * for the next answer. */
+    if (is_detailed(op) && op->watch.session->roles[baton].state_bytes > 0 &&
+        epoch != op->seen.epochs[baton] && epoch != state->epoch) {
         epoch = 0;
     }
-    const uint64_t leads_ms = epoch != 0 ? give_right(p, baton) : 0;
+    const uint64_t leads_ms = epoch != 0 ? give_right(op, baton) : 0;
     epoch = leads_ms > 0 ? epoch : 0;
-    see(p, baton, epoch, seen);
+    note_seen(op, baton, epoch, seen);
     json_put_flag(w, "leads", epoch != 0);
     json_put_number(w, "epoch", epoch);
     json_put_number(w, "leads_ms", leads_ms);
-    if (is_detailed(p) && (seen->yields & (1u << baton)) != 0) {
-        put_yield(w, yield_until_ms(p->watch.session, baton));
+    if (is_detailed(op) && (seen->yields & (1u << baton)) != 0) {
+        put_yield(w, yield_until_ms(op->watch.session, baton));
     }
     if (state->n > 0 && state->epoch == epoch) {
         put_state(w, (struct bytes){state->data, state->n});
     }
 }
 
-static void put_partition(struct json_writer *w, const struct session_op *p,
+/* Only the partition that the request names comes with its state. The others
+ * show the size, so that the caller can ask for them. */
+static void put_partition(struct json_writer *w, const struct session_op *op,
                           const struct map_entry *entry)
 {
     const struct http_role *role = entry->value;
-    const struct predecessor_state *state = &p->states[OF_DEVICE];
+    const struct predecessor_state *state = &op->states[OF_DEVICE];
     json_object_begin(w);
     json_put_number(w, "partition", entry->key);
     json_put_number(w, "epoch", role->epoch);
@@ -188,19 +215,20 @@ static void put_partition(struct json_writer *w, const struct session_op *p,
     if (role->state_bytes != 0) {
         json_put_number(w, "state_bytes", role->state_bytes);
     }
-    if (role == session_op_role(p, OF_DEVICE) && state->n > 0 &&
+    if (role == session_op_role(op, OF_DEVICE) && state->n > 0 &&
         state->epoch == role->epoch) {
         put_state(w, (struct bytes){state->data, state->n});
     }
     json_object_end(w);
 }
 
-static void put_worker(struct json_writer *w, const struct session_op *p,
+/* Gives one right for all partitions of a worker, and lists them. */
+static void put_worker(struct json_writer *w, const struct session_op *op,
                        struct seen_roles *seen)
 {
-    const struct map *all = &p->watch.session->partitions;
-    const uint64_t hash = hash_partitions(p);
-    const uint64_t leads_ms = hash != 0 ? give_right(p, OF_DEVICE) : 0;
+    const struct map *all = &op->watch.session->partitions;
+    const uint64_t hash = hash_partitions(op);
+    const uint64_t leads_ms = hash != 0 ? give_right(op, OF_DEVICE) : 0;
     seen->epochs[OF_GROUP] = leads_ms > 0 ? hash : 0;
     json_put_flag(w, "leads", leads_ms > 0);
     json_put_number(w, "epoch", 0);
@@ -210,84 +238,90 @@ static void put_worker(struct json_writer *w, const struct session_op *p,
     for (uint32_t i = 0; leads_ms > 0 && i < all->size; i++) {
         const struct http_role *role = all->entries[i].value;
         if (role != NULL && role->epoch != 0) {
-            put_partition(w, p, &all->entries[i]);
+            put_partition(w, op, &all->entries[i]);
         }
     }
     json_array_end(w);
 }
 
-static struct baton_reply failure_of(const struct session_op *p)
+static struct baton_reply failure_of(const struct session_op *op)
 {
     static const struct baton_reply ended = {
         .status = BATON_EXPIRED,
         .message = "this session has ended, or never was: open a new one"};
-    return p->stage == STAGE_FAILED ? *p->failure : ended;
+    return op->stage == STAGE_FAILED ? *op->failure : ended;
 }
 
-static void put_session(struct json_writer *w, const struct session_op *p)
+static void put_session(struct json_writer *w, const struct session_op *op)
 {
-    const struct api_request *r = &p->request->job->request;
+    const struct api_request *r = &op->request->job->request;
     struct seen_roles seen = {.yields = 0};
     char handle[REQUEST_HANDLE_BYTES];
     char seen_text[REQUEST_SEEN_BYTES];
     if (r->sessions.slots > 0) {
-        json_put_number(w, "slot", (uint64_t)(p - p->request->ops));
+        json_put_number(w, "slot", (uint64_t)(op - op->request->ops));
     }
-    if (p->stage == STAGE_READY || r->op != OP_OPEN) {
-        request_handle(&p->key, handle);
+    if (op->stage == STAGE_READY || r->op != OP_OPEN) {
+        request_handle(&op->key, handle);
         json_put_text(w, "session", handle);
     }
-    if (p->stage != STAGE_READY) {
-        const struct baton_reply failure = failure_of(p);
+    if (op->stage != STAGE_READY) {
+        const struct baton_reply failure = failure_of(op);
         json_put_text(w, "error", status_name(failure.status));
         json_put_text(w, "message", failure.message);
         return;
     }
-    p->watch.session->answered = true;
-    json_put_number(w, "ttl_ms", p->key.ttl_ms);
-    if (key_is_worker(&p->key)) {
-        put_worker(w, p, &seen);
+    http_session_answered(op->watch.session);
+    json_put_number(w, "ttl_ms", op->key.ttl_ms);
+    if (key_is_worker(&op->key)) {
+        put_worker(w, op, &seen);
     } else {
-        put_role(w, p, key_baton(&p->key), &seen);
+        put_role(w, op, key_baton(&op->key), &seen);
     }
-    if ((p->key.traits & TRAIT_DEVICE_BATON) != 0) {
+    if ((op->key.traits & TRAIT_DEVICE_BATON) != 0) {
         json_key(w, "device");
         json_object_begin(w);
-        put_role(w, p, OF_DEVICE, &seen);
+        put_role(w, op, OF_DEVICE, &seen);
         json_object_end(w);
     }
-    if (is_detailed(p)) {
+    if (is_detailed(op)) {
         request_seen(&seen, seen_text);
         json_put_text(w, "seen", seen_text);
     }
 }
 
-/* An escape takes up to 6 bytes, and base64 less than 2 for a byte. */
-static size_t bytes_of(const struct session_job *request)
+/* Returns an upper bound for the answer's size. A JSON escape takes up to 6
+ * bytes for a byte, and base64 less than 2. */
+static size_t answer_bytes(const struct session_job *request)
 {
     size_t n = 0;
     for (uint32_t i = 0; i < request->ops_n; i++) {
-        const struct session_op *p = &request->ops[i];
-        n += SESSION_BYTES + 2 * (p->states[0].n + p->states[1].n) +
-             (p->failure != NULL ? 6 * strlen(p->failure->message) : 0);
-        if (p->watch.session != NULL) {
-            n += (size_t)PARTITION_BYTES * p->watch.session->partitions.n;
+        const struct session_op *op = &request->ops[i];
+        n += SESSION_BYTES + 2 * (op->states[0].n + op->states[1].n) +
+             (op->failure != NULL ? 6 * strlen(op->failure->message) : 0);
+        if (op->watch.session != NULL) {
+            n += (size_t)PARTITION_BYTES * op->watch.session->partitions.n;
         }
     }
     return n;
 }
 
-/* Returns the part whose failure is the whole request's; NULL: none. */
-static const struct session_op *decisive(const struct session_job *request)
+/* Returns the operation whose failure fails the whole request; NULL: none.
+ *
+ * A close fails if any operation has failed; a session that has ended is a
+ * success. Another request for a list fails only if all operations have failed,
+ * because its answer has an error for each session. */
+static const struct session_op *
+decisive_failure(const struct session_job *request)
 {
     const struct api_request *r = &request->job->request;
     const struct session_op *first = NULL;
     for (uint32_t i = 0; i < request->ops_n; i++) {
-        const struct session_op *p = &request->ops[i];
-        if (p->stage == STAGE_FAILED) {
-            first = first != NULL ? first : p;
+        const struct session_op *op = &request->ops[i];
+        if (op->stage == STAGE_FAILED) {
+            first = first != NULL ? first : op;
         } else if (r->op != OP_CLOSE) {
-            return p->stage == STAGE_ENDED && !r->sessions.many ? p : NULL;
+            return op->stage == STAGE_ENDED && !r->sessions.many ? op : NULL;
         }
     }
     return first;
@@ -296,13 +330,13 @@ static const struct session_op *decisive(const struct session_job *request)
 void sessions_answer(struct session_job *request)
 {
     struct backend_job *job = request->job;
-    const struct session_op *failed = decisive(request);
+    const struct session_op *failed = decisive_failure(request);
     if (failed != NULL) {
         const struct baton_reply failure = failure_of(failed);
         job_fail(job, failure.status, failure.message);
         return;
     }
-    struct json_writer w = answer_begin(bytes_of(request));
+    struct json_writer w = answer_begin(answer_bytes(request));
     if (job->request.op != OP_CLOSE && job->request.sessions.many) {
         json_key(&w, "sessions");
         json_array_begin(&w);

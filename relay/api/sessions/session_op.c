@@ -1,24 +1,194 @@
+/* Takes one session of a request to /v1/sessions through the stages that
+ * session_op.h draws. session_op_step(), near the end, makes the call of the
+ * current stage, and that call's on_...() chooses the next stage. sessions.h
+ * has the numbered rules. */
 #include "relay/api/sessions/session_op.h"
 
+#include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
+
+#include <openssl/crypto.h>
+#include <openssl/sha.h>
 
 #include "client/calls/calls.h"
 #include "client/events.h"
 #include "client/system.h"
+#include "proto/text/digits.h"
 
-/* A close takes its session back from renewals that cross it. */
+/* The start of a sealed session's tab name if the caller gives none. */
+#define DEFAULT_TAB "worker"
+/* The cluster takes only the first BATON_SECRET_BYTES of such a hash. */
+#define SECRET_HASH_BYTES 32
+/* A caller's late renewals may move the session to another relay while we close
+ * it. The close then attaches it again, up to this number of times in all. */
 #define CLOSE_ATTACHES_MAX 3
-/* A request that is older, and whose caller has closed its side, opens and
- * moves no session. */
+/* A request counts as given up if it's this old and its caller has closed its
+ * side of the connection. */
 #define GIVEN_UP_MS 1000
-/* of all states in one answer */
+/* The limit for all predecessors' states in one answer. */
 #define STATES_BYTES_MAX (1u << 20)
-/* A renewal that waits prolongs its session by up to this part of the TTL. */
+/* A renewal's wait prolongs its session by at most the TTL divided by this.
+ * With full credit, a dead caller would outlive its TTL by a whole wait. */
 #define WAIT_CREDIT_DIVISOR 10
+/* So much of the secret's hash is in a plain session's tab name. */
+#define TAB_HASH_BYTES 12
+
+_Static_assert(SECRET_HASH_BYTES == SHA256_DIGEST_LENGTH, "a secret is a hash");
+
+/* --- secrets and names ---------------------------------------------------- */
+
+/* Writes the secret that the cluster checks when it attaches the session. For a
+ * sealed session, that is a hash of the handle and the namespace, so a changed
+ * TTL or trait attaches nothing. The id is left out: the open doesn't know
+ * it. */
+static void cluster_secret(const struct session_op *op,
+                           uint8_t out[SECRET_HASH_BYTES])
+{
+    char text[REQUEST_HANDLE_BYTES + NAME_BYTES_MAX + 1];
+    struct session_key key = op->key;
+    if (key_is_plain(&key)) {
+        memcpy(out, key.secret, sizeof key.secret);
+        return;
+    }
+    key.id = 0;
+    request_handle(&key, text);
+    const size_t n = strlen(text);
+    (void)snprintf(text + n, sizeof text - n, "/%s", session_op_namespace(op));
+    (void)SHA256((const uint8_t *)text, strlen(text), out);
+}
+
+/* Writes the name of the session's tab. A repeated open gets the same name, and
+ * finds its session by the conflict. A plain session's name has its TTL and a
+ * hash of its secret, so any relay can check a handle against the row. */
+static void tab_name(const struct session_op *op, char out[NAME_BYTES_MAX + 1])
+{
+    const char *given = session_op_params(op)->tab;
+    uint8_t secret[SECRET_HASH_BYTES];
+    uint8_t hash[SHA256_DIGEST_LENGTH];
+    char hex[2 * TAB_HASH_BYTES + 1];
+    cluster_secret(op, secret);
+    (void)SHA256(secret, BATON_SECRET_BYTES, hash);
+    hex_write(hex, hash, TAB_HASH_BYTES);
+    if (key_is_plain(&op->key)) {
+        (void)snprintf(out, NAME_BYTES_MAX + 1, PLAIN_TAB_PREFIX "%u-%s",
+                       op->key.ttl_ms, hex);
+    } else if (given[0] != 0 && (op->key.traits & TRAIT_SLOT) == 0) {
+        memcpy(out, given, NAME_BYTES_MAX + 1);
+    } else {
+        (void)snprintf(out, NAME_BYTES_MAX + 1, "%.*s#%.*s",
+                       NAME_BYTES_MAX - TAB_SUFFIX_BYTES,
+                       given[0] != 0 ? given : DEFAULT_TAB,
+                       TAB_SUFFIX_BYTES - 1, hex);
+    }
+}
+
+/* True if the operation has the record's verified key and namespace. Accepts
+ * NULL. */
+static bool key_matches(const struct session_op *op,
+                        const struct http_session *s)
+{
+    return s != NULL && http_session_is_verified(s) &&
+           s->key.traits == op->key.traits && s->key.ttl_ms == op->key.ttl_ms &&
+           CRYPTO_memcmp(s->key.secret, op->key.secret, BATON_SECRET_BYTES) ==
+               0 &&
+           strcmp(s->namespace_name, session_op_namespace(op)) == 0;
+}
+
+/* --- calls and failures --------------------------------------------------- */
+
+/* Prepares a call of the current round. `done` must begin with end_call(). */
+static struct baton_call
+begin_call(struct session_op *op,
+           void (*done)(struct waiter *w, const struct baton_reply *reply))
+{
+    struct baton_call call = waiter_call(&op->waiter, done);
+    call.correlated = true;
+    memcpy(call.correlation_id, op->request->job->correlation_id,
+           sizeof call.correlation_id);
+    op->request->calls_n++;
+    return call;
+}
+
+/* Returns the call's operation. The round's last reply wakes the request. */
+static struct session_op *end_call(struct waiter *w)
+{
+    struct session_op *op = LIST_OWNER(w, struct session_op, waiter);
+    if (--op->request->calls_n == 0) {
+        sessions_wake(op->client->backend, &op->request->woken);
+    }
+    return op;
+}
+
+static void fail(struct session_op *op, enum baton_status status,
+                 const char *message)
+{
+    ASSERT(op->failure == NULL);
+    op->stage = STAGE_FAILED;
+    op->failure = calloc(1, sizeof *op->failure);
+    ASSERT(op->failure != NULL);
+    op->failure->status = status;
+    (void)snprintf(op->failure->message, sizeof op->failure->message, "%s",
+                   message);
+}
+
+static void fail_moved(struct session_op *op)
+{
+    fail(op, BATON_BUSY,
+         "another relay has this session now: send one request for it at a "
+         "time");
+}
+
+/* True if the reply's NOT_FOUND isn't merely about this relay's lease. */
+static bool reply_is_gone(const struct baton_reply *reply)
+{
+    return reply->status == BATON_NOT_FOUND && reply->reason != REASON_NO_LEASE;
+}
+
+/* Returns false if the reply is OK. Otherwise it ends the operation. */
+static bool end_if_refused(struct session_op *op,
+                           const struct baton_reply *reply)
+{
+    if (reply->status == BATON_OK) {
+        return false;
+    }
+    if (reply_is_gone(reply)) {
+        op->stage = STAGE_ENDED;
+    } else if (reply->reason == REASON_OTHER_LEASE) {
+        fail_moved(op);
+    } else if (reply->reason == REASON_PARTITION_COUNT) {
+        /* On CONFLICT, a worker would retry until its name is free. But waiting
+         * doesn't cure a wrong number of partitions. */
+        fail(op, BATON_INVALID, reply->message);
+    } else if (reply->status == BATON_EXPIRED ||
+               reply->reason == REASON_NO_LEASE) {
+        /* The caller must not take the end of our lease for its session's
+         * end. */
+        fail(op, BATON_UNAVAILABLE,
+             "this relay had lost the cluster: try again");
+    } else {
+        fail(op, reply->status, reply->message);
+    }
+    return true;
+}
+
+/* The session exists, but the key doesn't fit. A wrong handle gets the same
+ * answer as that of an ended session, so it reveals nothing. */
+static void end_as_foreign(struct session_op *op)
+{
+    if (session_op_params(op)->op == OP_OPEN) {
+        fail(op, BATON_CONFLICT,
+             "another session of this device has this tab; after a crash, "
+             "the name is free within that session's TTL");
+    } else {
+        op->stage = STAGE_ENDED;
+    }
+}
 
 /* --- callers that have left ----------------------------------------------- */
 
+/* True if the caller has probably turned to another relay. Its stale request
+ * must not open a session, or take a sealed session away from that relay. */
 static bool was_given_up(const struct backend_job *job)
 {
     if (job->caller == NULL) {
@@ -33,22 +203,23 @@ static bool has_hung_up(const struct backend_job *job)
     return job->caller == NULL || job->look(job->caller).hung_up;
 }
 
-static void fail_late(struct session_op *p)
+static void fail_late(struct session_op *op)
 {
-    session_op_fail(p, BATON_UNAVAILABLE, "this request has waited too long");
+    fail(op, BATON_UNAVAILABLE, "this request has waited too long");
 }
 
-void session_op_undo_abandoned(struct session_op *p)
+void session_op_undo_abandoned(struct session_op *op)
 {
-    if (session_op_request(p)->op != OP_OPEN || !has_hung_up(p->request->job)) {
+    if (session_op_params(op)->op != OP_OPEN ||
+        !has_hung_up(op->request->job)) {
         return;
     }
-    struct http_session *s = http_session_find(p->client, p->key.id);
-    http_session_watch(&p->watch, NULL);
-    if (p->failure == NULL) {
-        fail_late(p);
+    struct http_session *s = http_session_find(op->client, op->key.id);
+    http_session_watch(&op->watch, NULL);
+    if (op->failure == NULL) {
+        fail_late(op);
     }
-    if (session_op_owns(p, s)) {
+    if (key_matches(op, s)) {
         http_session_end_unused(s);
     }
 }
@@ -57,271 +228,273 @@ void session_op_undo_abandoned(struct session_op *p)
 
 static void on_probed(struct waiter *w, const struct baton_reply *reply)
 {
-    struct session_op *p = session_op_answered(w);
+    struct session_op *op = end_call(w);
     if (reply->status == BATON_INVALID) {
-        session_op_fail(
-            p, BATON_UNSUPPORTED,
-            "the cluster's nodes are too old for such a session, or one "
-            "of them has never joined: start and upgrade all of them, or "
-            "open it with user, device, ttl_ms and priority only");
-    } else if (!session_op_refused(p, reply)) {
-        p->client->sessions.successors_wait = true;
+        fail(op, BATON_UNSUPPORTED,
+             "the cluster's nodes are too old for such a session, or one "
+             "of them has never joined: start and upgrade all of them, or "
+             "open it with user, device, ttl_ms and priority only");
+    } else if (!end_if_refused(op, reply)) {
+        op->client->sessions.successors_wait = true;
     }
 }
 
 /* A sealed session's rights rely on successors that wait. A cluster knows that
- * rule if it takes the command Stopped, here for an epoch that no session can
- * have. The command also opens the lease. Returns true if it's under way. */
-static bool probes(struct session_op *p)
+ * rule if it accepts the command Stopped, so we send one for an epoch that no
+ * session can have. The command also opens our lease.
+ *
+ * Returns true if it has sent the probe. The stage then runs again in the next
+ * round. */
+static bool probe_if_needed(struct session_op *op)
 {
-    const struct backend_client *c = p->client;
-    if (p->key.traits == 0 || (c->sessions.successors_wait && c->lease != 0)) {
+    const struct backend_client *c = op->client;
+    if (key_is_plain(&op->key) ||
+        (c->sessions.successors_wait && c->lease != 0)) {
         return false;
     }
     const struct baton_handover h = {
-        .scope = {session_op_namespace(p), SESSION_DEFAULT_TAB, NULL},
+        .scope = {session_op_namespace(op), DEFAULT_TAB, NULL},
         .session = 1,
         .epoch = 1};
-    const struct baton_call call = session_op_call(p, on_probed);
-    waiter_submitted(&p->waiter, baton_stopped(c->baton, &call, &h));
+    const struct baton_call call = begin_call(op, on_probed);
+    waiter_submitted(&op->waiter, baton_stopped(c->baton, &call, &h));
     return true;
 }
 
+/* If the tab is in use, an earlier attempt of this open may have succeeded. The
+ * operation goes on with that session, and the key shows whose it is. */
 static void on_opened(struct waiter *w, const struct baton_reply *reply)
 {
-    struct session_op *p = session_op_answered(w);
-    p->may_reopen = reply->reason == REASON_TAB_IN_USE && p->key.id == 0;
+    struct session_op *op = end_call(w);
+    op->may_reopen = reply->reason == REASON_TAB_IN_USE && op->key.id == 0;
     if (reply->reason == REASON_TAB_IN_USE) {
-        p->key.id = (uint64_t)reply->detail;
-        p->stage = STAGE_READ;
-    } else if (key_is_worker(&p->key) && reply->reason == REASON_DEVICE) {
-        session_op_fail(
-            p, BATON_UNSUPPORTED,
-            "the cluster doesn't know partitions: upgrade all its nodes");
-    } else if (!session_op_refused(p, reply)) {
-        p->key.id = reply->id;
-        p->stage = STAGE_READ;
-        struct http_session *s = http_session_need(p->client, &p->key);
-        if (!s->verified && !s->expected && s->attaching_n == 0) {
-            /* Its events may have come first, and made us assume the worst. */
-            s->ends_ms = 0;
-            s->inherited_until_ms = 0;
-        }
-        http_session_verify(s, &p->key, session_op_namespace(p));
-        http_session_renew(s, client_now_ms());
+        op->key.id = (uint64_t)reply->detail;
+        op->stage = STAGE_READ;
+    } else if (key_is_worker(&op->key) && reply->reason == REASON_DEVICE) {
+        fail(op, BATON_UNSUPPORTED,
+             "the cluster doesn't know partitions: upgrade all its nodes");
+    } else if (!end_if_refused(op, reply)) {
+        op->key.id = reply->id;
+        op->stage = STAGE_READ;
+        http_session_opened(op->client, &op->key, session_op_namespace(op));
     }
 }
 
-static void open_session(struct session_op *p)
+static void open_session(struct session_op *op)
 {
-    const struct api_request *r = session_op_request(p);
+    const struct api_request *r = session_op_params(op);
     char tab[NAME_BYTES_MAX + 1];
     char group[BATON_SLOT_GROUP_BYTES];
-    uint8_t secret[SESSION_SECRET_BYTES];
-    struct ops_opening more = {.replace = p->key.traits != 0};
+    uint8_t secret[SECRET_HASH_BYTES];
+    struct ops_opening more = {.replace = !key_is_plain(&op->key)};
     struct baton_session_options o = {
-        .scope = {session_op_namespace(p), r->user, r->device},
+        .scope = {session_op_namespace(op), r->user, r->device},
         .tab = tab,
         .secret = secret,
         .capabilities = r->sessions.capabilities,
         .capabilities_n = r->sessions.capabilities_n,
         .observer = r->sessions.observer,
     };
-    if ((p->key.traits & TRAIT_SLOT) != 0) {
-        const struct baton_pool pool = {session_op_namespace(p), r->user,
+    if ((op->key.traits & TRAIT_SLOT) != 0) {
+        const struct baton_pool pool = {session_op_namespace(op), r->user,
                                         setting_given(r->sessions.pool)};
-        const uint32_t slot = (uint32_t)(p - p->request->ops);
+        const uint32_t slot = (uint32_t)(op - op->request->ops);
         if (baton_slot_scope(&pool, slot, group, &o.scope) != BATON_OK) {
-            session_op_fail(p, BATON_INVALID,
-                            "pool: expected a name that pools can have");
+            fail(op, BATON_INVALID,
+                 "pool: expected a name that pools can have");
             return;
         }
         more.parent = r->user;
-    } else if (key_is_worker(&p->key)) {
+    } else if (key_is_worker(&op->key)) {
         o.scope.device = NULL;
         more.partitions = r->sessions.partitions;
         more.weight = r->sessions.weight;
     }
-    session_op_tab(p, tab);
-    session_op_secret(p, secret);
-    const struct baton_call call = session_op_call(p, on_opened);
-    waiter_submitted(&p->waiter,
-                     ops_open(p->client->baton, &call, &o, more, NULL));
+    tab_name(op, tab);
+    cluster_secret(op, secret);
+    const struct baton_call call = begin_call(op, on_opened);
+    waiter_submitted(&op->waiter,
+                     ops_open(op->client->baton, &call, &o, more, NULL));
 }
 
 /* --- finding the session -------------------------------------------------- */
 
 static void on_attached(struct waiter *w, const struct baton_reply *reply)
 {
-    struct session_op *p = session_op_answered(w);
-    struct http_session *s = http_session_find(p->client, p->key.id);
-    if (s != NULL && s->attaching_n > 0) {
-        s->attaching_n--;
-    }
-    if (reply->status == BATON_OK || reply->status == BATON_UNKNOWN) {
-        s = http_session_need(p->client, &p->key);
-        s->expected = reply->status == BATON_UNKNOWN;
-        if (!s->expected) {
-            http_session_verify(s, &p->key, session_op_namespace(p));
-        }
-        http_session_inherit(s);
-    } else if (s != NULL) {
-        http_session_not_attached(s);
-    }
+    struct session_op *op = end_call(w);
+    http_session_attach_end(op->client, &op->key, session_op_namespace(op),
+                            reply->status);
     if (reply->reason == REASON_WRONG_SECRET) {
-        session_op_foreign(p);
-    } else if (!session_op_refused(p, reply)) {
-        p->stage = STAGE_READ;
+        end_as_foreign(op);
+    } else if (!end_if_refused(op, reply)) {
+        op->stage = STAGE_READ;
     }
 }
 
-static void attach(struct session_op *p)
+static void attach(struct session_op *op)
 {
-    struct backend_client *c = p->client;
-    uint8_t secret[SESSION_SECRET_BYTES];
-    const bool stays =
-        p->key.traits != 0 && session_op_request(p)->op != OP_CLOSE;
-    if (stays && was_given_up(p->request->job)) {
-        fail_late(p);
+    struct backend_client *c = op->client;
+    uint8_t secret[SECRET_HASH_BYTES];
+    const bool keeps_sealed =
+        !key_is_plain(&op->key) && session_op_params(op)->op != OP_CLOSE;
+    if (keeps_sealed && was_given_up(op->request->job)) {
+        fail_late(op);
         return;
     }
-    /* The end of our lease would cut off the right from its last relay. */
-    if (stays && baton_right_ms(c->baton) < key_right_ms(&p->key)) {
-        session_op_fail(p, BATON_UNAVAILABLE,
-                        "this relay is losing the cluster: try another one");
+    /* Our lease must outlast the inherited right (rule 3), or its end would let
+     * a successor begin too early. */
+    if (keeps_sealed && baton_right_ms(c->baton) < key_right_ms(&op->key)) {
+        fail(op, BATON_UNAVAILABLE,
+             "this relay is losing the cluster: try another one");
         return;
     }
-    session_op_secret(p, secret);
-    p->attaches_n++;
-    http_session_need(c, &p->key)->attaching_n++;
-    const struct baton_call call = session_op_call(p, on_attached);
-    waiter_submitted(&p->waiter, baton_session_attach(c->baton, &call,
-                                                      p->key.id, secret, NULL));
+    cluster_secret(op, secret);
+    op->attaches_n++;
+    http_session_attach_begin(c, &op->key);
+    const struct baton_call call = begin_call(op, on_attached);
+    waiter_submitted(
+        &op->waiter,
+        baton_session_attach(c->baton, &call, op->key.id, secret, NULL));
 }
 
-/* False: it isn't the caller's. Sets a plain key's TTL. */
-static bool may_be_callers(struct session_op *p, const Pb__SessionInfo *row)
+/* False if the session is certainly not the caller's. For a plain key, the
+ * tab's name is the proof, and this function copies the TTL from it. A sealed
+ * key without a verified record passes, and the attach then checks it. */
+static bool row_fits_key(struct session_op *op, const Pb__SessionInfo *row)
 {
     char tab[NAME_BYTES_MAX + 1];
-    const struct http_session *s = http_session_find(p->client, p->key.id);
-    if (strcmp(row->namespace_, session_op_namespace(p)) != 0) {
+    const struct http_session *s = http_session_find(op->client, op->key.id);
+    if (strcmp(row->namespace_, session_op_namespace(op)) != 0) {
         return false;
     }
-    if (p->key.traits != 0) {
+    if (!key_is_plain(&op->key)) {
         return plain_tab_ttl_ms(row->tab) == 0 &&
-               (s == NULL || !s->verified || session_op_owns(p, s));
+               (s == NULL || !http_session_is_verified(s) ||
+                key_matches(op, s));
     }
-    p->key.ttl_ms = plain_tab_ttl_ms(row->tab);
-    session_op_tab(p, tab);
+    op->key.ttl_ms = plain_tab_ttl_ms(row->tab);
+    tab_name(op, tab);
     return strcmp(row->tab, tab) == 0;
 }
 
-static void take_own(struct session_op *p, const Pb__ClientMessage *m)
+/* The read has found the caller's session on our lease (rule 2). This is where
+ * every request renews its session. */
+static void renew_from_row(struct session_op *op, const Pb__ClientMessage *m)
 {
     const Pb__SessionInfo *row = m->sessions->sessions[0];
-    struct http_session *s = http_session_need(p->client, &p->key);
+    struct http_session *s = http_session_need(op->client, &op->key);
     const uint64_t now_ms = client_now_ms();
-    p->renewed_ms = p->renewed_ms != 0 ? p->renewed_ms : now_ms;
-    http_session_verify(s, &p->key, session_op_namespace(p));
+    op->renewed_ms = op->renewed_ms != 0 ? op->renewed_ms : now_ms;
+    http_session_verify(s, &op->key, session_op_namespace(op));
     http_session_renew(
         s,
-        min_u64(now_ms, p->renewed_ms + p->key.ttl_ms / WAIT_CREDIT_DIVISOR));
-    http_session_take_row(s, row, m->revision, p->read_ms);
-    http_session_watch(&p->watch, s);
-    p->lease = row->lease;
-    p->may_reopen = false;
-    p->policy_read = false;
-    p->acted = false;
-    p->stage = STAGE_ACT;
+        min_u64(now_ms, op->renewed_ms + op->key.ttl_ms / WAIT_CREDIT_DIVISOR));
+    http_session_take_row(s, row, m->revision, op->read_ms);
+    http_session_watch(&op->watch, s);
+    op->lease = row->lease;
+    op->may_reopen = false;
+    op->policy_read = false;
+    op->acted = false;
+    op->stage = STAGE_ACT;
 }
 
+/* Chooses the next stage from the session's row.
+ *
+ * Except for a close, an operation attaches at most once, and never after it
+ * has found the session here. If the session moves away after that, the caller
+ * uses another relay, and two relays must not keep taking it from each
+ * other. */
 static void on_read(struct waiter *w, const struct baton_reply *reply)
 {
-    struct session_op *p = session_op_answered(w);
-    const struct backend_client *c = p->client;
-    if (session_op_refused(p, reply)) {
+    struct session_op *op = end_call(w);
+    const struct backend_client *c = op->client;
+    if (end_if_refused(op, reply)) {
         return;
     }
     const Pb__ClientMessage *m =
         (const Pb__ClientMessage *)client_polled(c->baton);
     if (m == NULL || m->result_case != PB__CLIENT_MESSAGE__RESULT_SESSIONS ||
         m->sessions->n_sessions != 1) {
-        p->stage = STAGE_ENDED;
+        op->stage = STAGE_ENDED;
         return;
     }
     const Pb__SessionInfo *row = m->sessions->sessions[0];
-    struct http_session *s = http_session_find(c, p->key.id);
-    if (!may_be_callers(p, row)) {
-        session_op_foreign(p);
-    } else if (p->ends != http_session_ends(c, p->key.id)) {
-        p->stage = STAGE_READ;
+    struct http_session *s = http_session_find(c, op->key.id);
+    if (!row_fits_key(op, row)) {
+        end_as_foreign(op);
+    } else if (op->end_count_at_read != http_session_end_count(c, op->key.id)) {
+        op->stage = STAGE_READ; /* a close may have overtaken this read */
     } else if (s != NULL && http_session_awaits_close(s)) {
-        http_session_watch(&p->watch, s);
-        p->stage = STAGE_AWAIT_CLOSE;
+        http_session_watch(&op->watch, s);
+        op->stage = STAGE_AWAIT_CLOSE;
     } else if (row->lease == c->lease && !row->detached &&
-               (p->key.traits == 0 || session_op_owns(p, s))) {
-        take_own(p, m);
-    } else if (session_op_request(p)->op == OP_CLOSE
-                   ? p->attaches_n < CLOSE_ATTACHES_MAX
-                   : p->attaches_n == 0 && p->renewed_ms == 0) {
-        p->stage = STAGE_ATTACH;
+               (key_is_plain(&op->key) || key_matches(op, s))) {
+        renew_from_row(op, m);
+    } else if (session_op_params(op)->op == OP_CLOSE
+                   ? op->attaches_n < CLOSE_ATTACHES_MAX
+                   : op->attaches_n == 0 && op->renewed_ms == 0) {
+        op->stage = STAGE_ATTACH;
     } else {
-        session_op_moved(p);
+        fail_moved(op);
     }
 }
 
-static void read_session(struct session_op *p)
+static void read_session(struct session_op *op)
 {
-    const struct baton_query q = {.session = p->key.id};
-    const struct http_session *s = http_session_find(p->client, p->key.id);
-    const struct baton_call call = session_op_call(p, on_read);
-    p->stage = STAGE_READ;
-    p->ends = http_session_ends(p->client, p->key.id);
-    p->invalidations = s != NULL ? s->invalidations : 0;
-    p->read_ms = client_now_ms();
-    waiter_submitted(&p->waiter,
-                     baton_sessions(p->client->baton, &call, &q, NULL));
+    const struct baton_query q = {.session = op->key.id};
+    const struct http_session *s = http_session_find(op->client, op->key.id);
+    const struct baton_call call = begin_call(op, on_read);
+    op->stage = STAGE_READ;
+    op->end_count_at_read = http_session_end_count(op->client, op->key.id);
+    op->invalidations_at_read = s != NULL ? s->invalidations : 0;
+    op->read_ms = client_now_ms();
+    waiter_submitted(&op->waiter,
+                     baton_sessions(op->client->baton, &call, &q, NULL));
 }
 
 /* --- commands ------------------------------------------------------------- */
 
-static struct baton_handover handover_of(const struct session_op *p,
+static struct baton_handover handover_of(const struct session_op *op,
                                          enum session_baton baton,
                                          uint64_t epoch)
 {
-    const struct http_session *s = p->watch.session;
-    const char *device = key_is_worker(&p->key)
-                             ? session_op_request(p)->sessions.partition_name
-                             : s->names[2];
+    const struct http_session *s = op->watch.session;
+    const char *device = key_is_worker(&op->key)
+                             ? session_op_params(op)->sessions.partition_name
+                             : s->device;
     return (struct baton_handover){
-        .scope = {s->names[0], s->names[1], baton == OF_DEVICE ? device : NULL},
-        .session = p->key.id,
+        .scope = {s->namespace_name, s->group,
+                  baton == OF_DEVICE ? device : NULL},
+        .session = op->key.id,
         .epoch = epoch,
-        .state = session_op_request(p)->data.data,
-        .state_n = session_op_request(p)->data.n};
+        .state = session_op_params(op)->data.data,
+        .state_n = session_op_params(op)->data.n};
 }
 
-/* Returns the epoch under which the caller says that it has stopped. */
-static uint64_t stopped_epoch(const struct session_op *p,
+/* Returns the epoch under which the caller says that it has stopped working; 0:
+ * the request doesn't say that for this baton. */
+static uint64_t stopped_epoch(const struct session_op *op,
                               enum session_baton baton)
 {
-    const struct api_request *r = session_op_request(p);
-    if (r->op != OP_YIELD || !key_uses(&p->key, baton)) {
+    const struct api_request *r = session_op_params(op);
+    if (r->op != OP_YIELD || !key_uses(&op->key, baton)) {
         return 0;
     }
-    return baton == key_baton(&p->key) ? r->epoch : r->sessions.device_epoch;
+    return baton == key_baton(&op->key) ? r->epoch : r->sessions.device_epoch;
 }
 
-/* A caller without a right to its device's baton yields it with the group's. */
-static bool may_yield(const struct session_op *p, enum session_baton baton)
+/* True if a hand-off waits for this baton, and the caller has stopped under its
+ * current epoch. A baton that the caller doesn't use is yielded together with
+ * the session's main baton. */
+static bool may_yield(const struct session_op *op, enum session_baton baton)
 {
-    const struct http_role *role = session_op_role(p, baton);
+    const struct http_role *role = session_op_role(op, baton);
     const enum session_baton named =
-        key_uses(&p->key, baton) ? baton : key_baton(&p->key);
+        key_uses(&op->key, baton) ? baton : key_baton(&op->key);
     return role->epoch != 0 && role->yield_until_ms != 0 &&
-           stopped_epoch(p, named) != 0 &&
-           (p->yielded[named] ||
-            stopped_epoch(p, named) == session_op_role(p, named)->epoch);
+           stopped_epoch(op, named) != 0 &&
+           (op->yielded[named] ||
+            stopped_epoch(op, named) == session_op_role(op, named)->epoch);
 }
 
 static enum session_baton baton_of(enum session_op_action action)
@@ -330,11 +503,11 @@ static enum session_baton baton_of(enum session_op_action action)
                                                                     : OF_DEVICE;
 }
 
-static bool is_wanted(const struct session_op *p)
+static bool action_is_wanted(const struct session_op *op)
 {
-    const struct api_request *r = session_op_request(p);
-    const enum session_baton baton = baton_of(p->action);
-    switch (p->action) {
+    const struct api_request *r = session_op_params(op);
+    const enum session_baton baton = baton_of(op->action);
+    switch (op->action) {
     case ACT_CLOSE:
         return r->op == OP_CLOSE;
     case ACT_UPDATE:
@@ -347,10 +520,10 @@ static bool is_wanted(const struct session_op *p)
         return r->op == OP_UPDATE && r->sessions.set_weight;
     case ACT_YIELD_GROUP:
     case ACT_YIELD_DEVICE:
-        return may_yield(p, baton);
+        return may_yield(op, baton);
     case ACT_CONFIRM_GROUP:
     case ACT_CONFIRM_DEVICE:
-        return stopped_epoch(p, baton) != 0 && !p->yielded[baton];
+        return stopped_epoch(op, baton) != 0 && !op->yielded[baton];
     case ACT_END:
         break;
     }
@@ -359,64 +532,65 @@ static bool is_wanted(const struct session_op *p)
 
 static void on_acted(struct waiter *w, const struct baton_reply *reply)
 {
-    struct session_op *p = session_op_answered(w);
+    struct session_op *op = end_call(w);
     const bool yields =
-        p->action == ACT_YIELD_GROUP || p->action == ACT_YIELD_DEVICE;
-    if (p->action == ACT_CLOSE) {
+        op->action == ACT_YIELD_GROUP || op->action == ACT_YIELD_DEVICE;
+    if (op->action == ACT_CLOSE) {
         if (reply->reason == REASON_OTHER_LEASE) {
-            p->stage =
+            op->stage =
                 STAGE_READ; /* a late renewal has attached it elsewhere */
-        } else if (!session_op_refused(p, reply)) {
-            p->stage = STAGE_ENDED;
+        } else if (!end_if_refused(op, reply)) {
+            op->stage = STAGE_ENDED;
         }
         return;
     }
-    /* A yield may come too late; the read tells what has become of it. */
+    /* A yield that comes after the hand-off's end is no error. A confirmation
+     * follows instead, and the next read shows the outcome. */
     const bool late =
         yields && (reply->status == BATON_STALE_EPOCH ||
                    reply->status == BATON_CONFLICT || reply_is_gone(reply));
-    if (late || !session_op_refused(p, reply)) {
-        p->yielded[baton_of(p->action)] |= yields && !late;
-        p->acted = true;
-        p->action++;
+    if (late || !end_if_refused(op, reply)) {
+        op->yielded[baton_of(op->action)] |= yields && !late;
+        op->acted = true;
+        op->action++;
     }
 }
 
-static enum baton_status command(const struct session_op *p,
-                                 const struct baton_call *call)
+static enum baton_status send_command(const struct session_op *op,
+                                      const struct baton_call *call)
 {
-    const struct api_request *r = session_op_request(p);
+    const struct api_request *r = session_op_params(op);
     const struct session_request *s = &r->sessions;
-    const enum session_baton baton = baton_of(p->action);
-    struct baton *b = p->client->baton;
-    if (p->action == ACT_CLOSE) {
-        return s->detach ? http_session_detach(p->watch.session, call)
-                         : baton_session_close(b, call, p->key.id, r->data.data,
-                                               r->data.n);
+    const enum session_baton baton = baton_of(op->action);
+    struct baton *b = op->client->baton;
+    if (op->action == ACT_CLOSE) {
+        return s->detach ? http_session_detach(op->watch.session, call)
+                         : baton_session_close(b, call, op->key.id,
+                                               r->data.data, r->data.n);
     }
-    if (p->action == ACT_WEIGHT) {
-        return baton_worker_weight(b, call, p->key.id, s->weight);
+    if (op->action == ACT_WEIGHT) {
+        return baton_worker_weight(b, call, op->key.id, s->weight);
     }
-    if (p->action == ACT_UPDATE) {
+    if (op->action == ACT_UPDATE) {
         const struct baton_session_changes changes = {
             s->capabilities, s->capabilities_n, s->set_observer, s->observer};
-        return baton_session_update(b, call, p->key.id, &changes);
+        return baton_session_update(b, call, op->key.id, &changes);
     }
-    if (p->action == ACT_FEATURES) {
+    if (op->action == ACT_FEATURES) {
         char *names[FEATURES_MAX];
         const size_t n = features_split(
             (struct bytes){(const uint8_t *)s->features, s->features_bytes},
             names);
-        return baton_session_features(b, call, p->key.id,
+        return baton_session_features(b, call, op->key.id,
                                       (const char *const *)names, n);
     }
-    if (p->action == ACT_YIELD_GROUP || p->action == ACT_YIELD_DEVICE) {
+    if (op->action == ACT_YIELD_GROUP || op->action == ACT_YIELD_DEVICE) {
         const struct baton_handover h =
-            handover_of(p, baton, session_op_role(p, baton)->epoch);
+            handover_of(op, baton, session_op_role(op, baton)->epoch);
         return baton_yield(b, call, &h, NULL);
     }
     const struct baton_handover h =
-        handover_of(p, baton, stopped_epoch(p, baton));
+        handover_of(op, baton, stopped_epoch(op, baton));
     return baton_stopped(b, call, &h);
 }
 
@@ -424,27 +598,27 @@ static enum baton_status command(const struct session_op *p,
 
 static void on_policy(struct waiter *w, const struct baton_reply *reply)
 {
-    struct session_op *p = session_op_answered(w);
-    if (session_op_refused(p, reply)) {
+    struct session_op *op = end_call(w);
+    if (end_if_refused(op, reply)) {
         return;
     }
     const Pb__ClientMessage *m =
-        (const Pb__ClientMessage *)client_polled(p->client->baton);
+        (const Pb__ClientMessage *)client_polled(op->client->baton);
     const bool known = m != NULL &&
                        m->result_case == PB__CLIENT_MESSAGE__RESULT_POLICY &&
                        m->policy->policy != NULL;
-    p->policy_yield_ms = known ? m->policy->policy->yield_ms : 0;
-    p->policy_read = true;
+    op->policy_yield_ms = known ? m->policy->policy->yield_ms : 0;
+    op->policy_read = true;
 }
 
 static void on_state(struct waiter *w, const struct baton_reply *reply)
 {
-    struct session_op *p = session_op_answered(w);
-    struct predecessor_state *state = &p->states[p->fetching];
+    struct session_op *op = end_call(w);
+    struct predecessor_state *state = &op->states[op->fetching];
     if (reply->status == BATON_STALE_EPOCH || reply_is_gone(reply) ||
         reply->reason == REASON_OTHER_SCOPE) {
-        p->stage = STAGE_READ; /* the state or the epoch is over */
-    } else if (!session_op_refused(p, reply) && reply->state_n > 0) {
+        op->stage = STAGE_READ; /* the state or the epoch is over */
+    } else if (!end_if_refused(op, reply) && reply->state_n > 0) {
         state->data = malloc(reply->state_n);
         ASSERT(state->data != NULL);
         state->n = reply->state_n;
@@ -452,119 +626,127 @@ static void on_state(struct waiter *w, const struct baton_reply *reply)
     }
 }
 
-/* Returns true if it has asked for the state of a grant that is news. */
-static bool fetches_state(struct session_op *p, enum session_baton baton)
+/* Fetches the predecessor's state for a grant that the caller hasn't seen yet.
+ * Returns true if it has made a call. */
+static bool fetch_state_if_needed(struct session_op *op,
+                                  enum session_baton baton)
 {
-    struct predecessor_state *state = &p->states[baton];
-    const uint32_t bytes = session_op_role(p, baton)->state_bytes;
-    const uint64_t epoch = session_op_epoch(p, baton);
-    if (bytes == 0 || epoch == 0 || epoch == p->seen.epochs[baton] ||
+    struct predecessor_state *state = &op->states[baton];
+    const uint32_t bytes = session_op_role(op, baton)->state_bytes;
+    const uint64_t epoch = session_op_epoch(op, baton);
+    if (bytes == 0 || epoch == 0 || epoch == op->seen.epochs[baton] ||
         epoch == state->epoch ||
-        (p->key.traits == 0 && !session_op_request(p)->sessions.detailed)) {
+        (key_is_plain(&op->key) && !session_op_params(op)->sessions.detailed)) {
         return false;
     }
     free(state->data);
     *state = (struct predecessor_state){
         .epoch = epoch,
-        .withheld = p->request->state_bytes + bytes > STATES_BYTES_MAX};
+        .withheld = op->request->state_bytes + bytes > STATES_BYTES_MAX};
     if (state->withheld) {
         return false;
     }
-    p->request->state_bytes += bytes;
-    p->fetching = baton;
-    const struct baton_handover h = handover_of(p, baton, epoch);
-    const struct baton_call call = session_op_call(p, on_state);
-    waiter_submitted(&p->waiter,
-                     baton_state(p->client->baton, &call, &h, NULL));
+    op->request->state_bytes += bytes;
+    op->fetching = baton;
+    const struct baton_handover h = handover_of(op, baton, epoch);
+    const struct baton_call call = begin_call(op, on_state);
+    waiter_submitted(&op->waiter,
+                     baton_state(op->client->baton, &call, &h, NULL));
     return true;
 }
 
-static void step_ready(struct session_op *p)
+/* --- steps ---------------------------------------------------------------- */
+
+/* Makes the next call that the answer still needs: a new read if the row is
+ * stale, the policy for a plain holder, or a state. Without a call, the
+ * operation can be answered. */
+static void step_ready(struct session_op *op)
 {
-    const struct http_session *s = p->watch.session;
-    p->stage = STAGE_READY;
-    if (s == NULL || p->acted || http_session_awaits_close(s) ||
-        s->invalidations != p->invalidations) {
-        read_session(p);
-    } else if (p->key.traits == 0 && s->roles[OF_GROUP].epoch != 0 &&
-               !p->policy_read) {
+    const struct http_session *s = op->watch.session;
+    op->stage = STAGE_READY;
+    if (s == NULL || op->acted || http_session_awaits_close(s) ||
+        s->invalidations != op->invalidations_at_read) {
+        read_session(op);
+    } else if (key_is_plain(&op->key) && s->roles[OF_GROUP].epoch != 0 &&
+               !op->policy_read) {
         const struct baton_query q = {
-            .scope = {session_op_namespace(p), NULL, NULL}};
-        const struct baton_call call = session_op_call(p, on_policy);
-        waiter_submitted(&p->waiter,
-                         baton_policy(p->client->baton, &call, &q, NULL));
-    } else if (!fetches_state(p, OF_GROUP)) {
-        (void)fetches_state(p, OF_DEVICE);
+            .scope = {session_op_namespace(op), NULL, NULL}};
+        const struct baton_call call = begin_call(op, on_policy);
+        waiter_submitted(&op->waiter,
+                         baton_policy(op->client->baton, &call, &q, NULL));
+    } else if (!fetch_state_if_needed(op, OF_GROUP)) {
+        (void)fetch_state_if_needed(op, OF_DEVICE);
     }
 }
 
-static void step_attach(struct session_op *p)
+static void step_attach(struct session_op *op)
 {
-    const struct http_session *s = http_session_find(p->client, p->key.id);
+    const struct http_session *s = http_session_find(op->client, op->key.id);
     if (s != NULL && http_session_awaits_close(s)) {
-        read_session(p); /* our close must not land behind the attach */
-    } else if (!probes(p)) {
-        attach(p);
+        read_session(op); /* our close must not land behind the attach */
+    } else if (!probe_if_needed(op)) {
+        attach(op);
     }
 }
 
-static void step_act(struct session_op *p)
+static void step_act(struct session_op *op)
 {
-    if (p->watch.session == NULL) {
-        read_session(p);
+    if (op->watch.session == NULL) {
+        read_session(op);
         return;
     }
-    while (p->action < ACT_END && !is_wanted(p)) {
-        p->action++;
+    while (op->action < ACT_END && !action_is_wanted(op)) {
+        op->action++;
     }
-    if (p->action == ACT_END) {
-        step_ready(p);
+    if (op->action == ACT_END) {
+        step_ready(op);
         return;
     }
-    const struct baton_call call = session_op_call(p, on_acted);
-    waiter_submitted(&p->waiter, command(p, &call));
+    const struct baton_call call = begin_call(op, on_acted);
+    waiter_submitted(&op->waiter, send_command(op, &call));
 }
 
-void session_op_step(struct session_op *p)
+void session_op_step(struct session_op *op)
 {
-    /* A repeated open may meet the session of the first one as that is undone.
-     */
-    if (p->stage == STAGE_ENDED && p->may_reopen) {
-        http_session_watch(&p->watch, NULL);
-        *p = (struct session_op){.request = p->request,
-                                 .client = p->client,
-                                 .key = p->key,
-                                 .watch = p->watch,
-                                 .stage = STAGE_OPEN};
+    /* A repeated open may find the first attempt's session just as
+     * session_op_undo_abandoned() closes it. Then it starts over. */
+    if (op->stage == STAGE_ENDED && op->may_reopen) {
+        http_session_watch(&op->watch, NULL);
+        *op = (struct session_op){.request = op->request,
+                                  .client = op->client,
+                                  .key = op->key,
+                                  .watch = op->watch,
+                                  .stage = STAGE_OPEN};
     }
-    switch (p->stage) {
+    switch (op->stage) {
     case STAGE_OPEN:
-        if (has_hung_up(p->request->job)) {
-            fail_late(p);
-        } else if (!probes(p)) {
-            open_session(p);
+        if (has_hung_up(op->request->job)) {
+            fail_late(op);
+        } else if (!probe_if_needed(op)) {
+            open_session(op);
         }
         break;
     case STAGE_ATTACH:
-        step_attach(p);
+        step_attach(op);
         break;
     case STAGE_READ:
-        read_session(p);
+        read_session(op);
         break;
     case STAGE_AWAIT_CLOSE:
-        if (p->watch.session == NULL) {
-            read_session(p);
-        } else if (p->watch.session->doomed &&
-                   p->ends != http_session_ends(p->client, p->key.id)) {
-            session_op_fail(p, BATON_UNAVAILABLE,
-                            "the cluster doesn't answer: try again");
+        if (op->watch.session == NULL) {
+            read_session(op);
+        } else if (http_session_close_in_doubt(op->watch.session) &&
+                   op->end_count_at_read !=
+                       http_session_end_count(op->client, op->key.id)) {
+            fail(op, BATON_UNAVAILABLE,
+                 "the cluster doesn't answer: try again");
         }
         break;
     case STAGE_ACT:
-        step_act(p);
+        step_act(op);
         break;
     case STAGE_READY:
-        step_ready(p);
+        step_ready(op);
         break;
     case STAGE_ENDED:
     case STAGE_FAILED:
@@ -572,26 +754,28 @@ void session_op_step(struct session_op *p)
     }
 }
 
-void session_op_begin(struct session_op *p)
+void session_op_begin(struct session_op *op)
 {
-    struct http_session *s = http_session_find(p->client, p->key.id);
-    p->watch.wakes = &p->request->woken;
-    p->stage = session_op_request(p)->op == OP_OPEN ? STAGE_OPEN : STAGE_READ;
-    if (p->stage == STAGE_OPEN && was_given_up(p->request->job)) {
-        fail_late(p);
+    struct http_session *s = http_session_find(op->client, op->key.id);
+    op->watch.wakes = &op->request->woken;
+    op->stage = session_op_params(op)->op == OP_OPEN ? STAGE_OPEN : STAGE_READ;
+    if (op->stage == STAGE_OPEN && was_given_up(op->request->job)) {
+        fail_late(op);
     }
-    /* A successor waits, and the close itself finds out about a move. */
-    if (session_op_request(p)->op == OP_CLOSE && p->key.traits != 0 &&
-        session_op_owns(p, s)) {
-        http_session_watch(&p->watch, s);
-        p->stage = STAGE_ACT;
+    /* A successor waits for this close, so skip the read. If the session has
+     * moved, the cluster refuses the close, and on_acted() falls back to a
+     * read. */
+    if (session_op_params(op)->op == OP_CLOSE && !key_is_plain(&op->key) &&
+        key_matches(op, s)) {
+        http_session_watch(&op->watch, s);
+        op->stage = STAGE_ACT;
     }
 }
 
-void session_op_fini(struct session_op *p)
+void session_op_fini(struct session_op *op)
 {
-    http_session_watch(&p->watch, NULL);
-    free(p->states[OF_GROUP].data);
-    free(p->states[OF_DEVICE].data);
-    free(p->failure);
+    http_session_watch(&op->watch, NULL);
+    free(op->states[OF_GROUP].data);
+    free(op->states[OF_DEVICE].data);
+    free(op->failure);
 }

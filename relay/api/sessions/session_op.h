@@ -1,38 +1,39 @@
-/* session_op.h - a request to /v1/sessions, and its part for each session.
+/* session_op.h - a request to /v1/sessions, and its operations.
  *
- *   OPEN --.    .-- on another lease: ATTACH --.
- *          v    v                              |
- *   -----> READ -------------------------------+--> ACT --> READY <--> waits
- *            '--> ENDED, FAILED, or AWAIT our own close
+ * A request may name many sessions, or open one for each slot of a pool. An
+ * operation does the request's work for one session, in these stages:
  *
- * A request goes in rounds: each part makes at most one call, and the last
- * answer wakes the request for its next round.
+ *   open ----> OPEN    ATTACH (the session is on another lease)
+ *                |     ^    |
+ *                v     |    v
+ *   others --------->   READ  -----> ACT -----> READY --> the answer
+ *                      ^  |  ^                    |
+ *                      |  v  '--the row is stale--'
+ *                  AWAIT_CLOSE
  *
- * Each right rests on a read from after the request's arrival, which found the
- * session on our lease. A relay that takes the session later waits out a whole
- * right from then on, so ours ends first, even if we never hear of the move.
- * Which baton the right is for may come from a later event. */
+ * Any call may lead to ENDED or FAILED instead. A request runs in rounds: each
+ * operation makes at most one call to the cluster, and the last reply wakes the
+ * request for its next round.
+ *
+ * The constants OP_OPEN, OP_RENEW and so on are the request's field `op`, which
+ * is the same for all its operations. sessions.h has the numbered rules. */
 #ifndef RELAY_API_SESSIONS_SESSION_OP_H
 #define RELAY_API_SESSIONS_SESSION_OP_H
 
 #include "relay/api/sessions/http_session.h"
 
-#define SESSION_DEFAULT_TAB "worker"
-/* The cluster takes the first BATON_SECRET_BYTES. */
-#define SESSION_SECRET_BYTES 32
-
 enum session_op_stage {
     STAGE_OPEN,
-    STAGE_READ,
-    STAGE_ATTACH,
-    STAGE_AWAIT_CLOSE,
-    STAGE_ACT,
-    STAGE_READY,
-    STAGE_ENDED,
-    STAGE_FAILED,
+    STAGE_READ,   /* reads the session's row, to learn its lease and roles */
+    STAGE_ATTACH, /* moves the session to our lease */
+    STAGE_AWAIT_CLOSE, /* waits for the outcome of the relay's own close */
+    STAGE_ACT,         /* sends the request's commands */
+    STAGE_READY,       /* fetches the policy and states that the answer needs */
+    STAGE_ENDED,       /* the session is gone, or isn't the caller's */
+    STAGE_FAILED,      /* `failure` says why */
 };
 
-/* The commands of a request, in their order. */
+/* The commands that a request may need, in the order in which they are sent. */
 enum session_op_action {
     ACT_CLOSE,
     ACT_UPDATE,
@@ -40,15 +41,20 @@ enum session_op_action {
     ACT_WEIGHT,
     ACT_YIELD_GROUP,
     ACT_YIELD_DEVICE,
+    /* The caller has stopped, but no hand-off took its yield. A successor may
+     * still wait for this confirmation. */
     ACT_CONFIRM_GROUP,
     ACT_CONFIRM_DEVICE,
     ACT_END,
 };
 
-/* The predecessor's state for one baton. */
+/* The state that the former holder of a baton has left for this session. */
 struct predecessor_state {
-    uint64_t epoch; /* that it was asked for */
-    bool withheld;  /* it doesn't fit, so the grant waits for the next answer */
+    /* The epoch of the grant for which we have requested the state. */
+    uint64_t epoch;
+    /* The answer has no space left for this state. So it hides the grant, too,
+     * and a later answer has both. */
+    bool withheld;
     uint8_t *data;
     size_t n;
 };
@@ -58,111 +64,121 @@ struct session_op {
     struct session_job *request;
     struct backend_client *client;
     struct session_key key;
+    /* The roles that the caller knows from its last answer. */
     struct seen_roles seen;
     struct http_session_watch watch;
     enum session_op_stage stage;
-    enum session_op_action action; /* the next one, or the one under way */
-    bool acted;                    /* since the last read */
+    /* The command that is under way, or the next one to consider. */
+    enum session_op_action action;
+    /* A command has ended since the last read, so the row is stale. */
+    bool acted;
+    /* The cluster has accepted this operation's yield of that baton. */
     bool yielded[BATONS_N];
-    bool may_reopen; /* its first open met a session, which isn't ours yet */
+    /* The first open has found a session with the same tab. If that session
+     * ends before we have renewed it, the operation opens once more. */
+    bool may_reopen;
+    /* The number of attaches that this operation has sent. */
     uint8_t attaches_n;
-    uint8_t ends;           /* http_session_ends() when the read began */
-    uint32_t invalidations; /* the session's, then */
-    uint64_t read_ms;       /* when the last read began */
-    uint64_t lease;         /* that it found */
-    uint64_t renewed_ms;    /* when the first one found the session here */
+    /* http_session_end_count() and the session's count of invalidations when
+     * the last read began. If either has changed since, the row may be
+     * stale. */
+    uint8_t end_count_at_read;
+    uint32_t invalidations_at_read;
+    /* When the last read began. No right counts from a later time (rule 2). */
+    uint64_t read_ms;
+    /* Our lease, as the last read found the session on it. The operation gives
+     * no right once the client has lost that lease. */
+    uint64_t lease;
+    /* When a read first found the session on our lease; 0: not yet. */
+    uint64_t renewed_ms;
+    /* The namespace's time for a yield, which limits a plain session's right.
+     * It's current only if policy_read is set. */
     uint64_t policy_yield_ms;
     bool policy_read;
+    /* The baton whose state the current call fetches. */
     enum session_baton fetching;
     struct predecessor_state states[BATONS_N];
-    struct baton_reply *failure; /* only status, reason and message */
+    /* Allocated in STAGE_FAILED. Only its status and message are set. */
+    struct baton_reply *failure;
 };
 
+/* A request to /v1/sessions, from its start until its answer. */
 struct session_job {
+    /* Is in the route's `woken` while the next round is due. */
     struct list_node woken;
     struct backend_job *job;
     uint64_t arrived_ms;
+    /* The number of this round's calls that wait for their reply. */
     uint32_t calls_n;
+    /* The request's position in the route's `deadlines`. */
     uint32_t timer;
-    /* not held: it has no place among the waiting renewals */
+    /* Counts the request's memory. It's held only by a renewal that was
+     * admitted to wait. */
     struct share_hold waiting_bytes;
-    struct share_hold calls; /* of the current round */
-    bool crowded;            /* it wanted one */
-    bool waited;             /* since its last reads */
+    /* Counts this round's calls against the owner's share. */
+    struct share_hold calls;
+    /* The renewal asked to wait, but too many others wait already. */
+    bool crowded;
+    /* The request has waited since its reads, so their rights have shrunk. */
+    bool waited;
+    /* The size of all predecessors' states that were fetched for the answer. */
     size_t state_bytes;
     uint32_t ops_n;
     struct session_op ops[];
 };
 
+/* Returns the parsed body of the operation's request. */
 static inline const struct api_request *
-session_op_request(const struct session_op *p)
+session_op_params(const struct session_op *op)
 {
-    return &p->request->job->request;
+    return &op->request->job->request;
 }
 
-static inline const char *session_op_namespace(const struct session_op *p)
+static inline const char *session_op_namespace(const struct session_op *op)
 {
-    return p->request->job->namespace_name;
+    return op->request->job->namespace_name;
 }
 
-/* In a worker's request, the partition that it names stands for the device. */
+/* Returns the role for that baton; the operation must watch a record. For a
+ * worker, the partition that the request names stands for the device's
+ * baton. */
 static inline const struct http_role *
-session_op_role(const struct session_op *p, enum session_baton baton)
+session_op_role(const struct session_op *op, enum session_baton baton)
 {
-    const struct http_session *s = p->watch.session;
-    const struct session_request *r = &session_op_request(p)->sessions;
+    const struct http_session *s = op->watch.session;
+    const struct session_request *r = &session_op_params(op)->sessions;
     const struct http_role *named =
         baton == OF_DEVICE && r->partition_name[0] != 0
             ? map_get(&s->partitions, r->partition)
             : NULL;
     static const struct http_role none;
-    return !key_is_worker(&p->key) ? &s->roles[baton]
-           : named != NULL         ? named
-                                   : &none;
+    return !key_is_worker(&op->key) ? &s->roles[baton]
+           : named != NULL          ? named
+                                    : &none;
 }
 
-/* --- session_op.c
- * --------------------------------------------------------------- */
-/* Sets the first stage of a part that has its key and client. */
-void session_op_begin(struct session_op *p);
-/* Makes the part's next call, if it needs one. */
-void session_op_step(struct session_op *p);
-/* Call it before the answer. If the caller of an open has hung up, the part
- * fails, and ends a session that would hold a baton for nobody. */
-void session_op_undo_abandoned(struct session_op *p);
-void session_op_fini(struct session_op *p);
+/* --- session_op.c --------------------------------------------------------- */
+/* Sets the first stage of an operation that has its request, key and client. */
+void session_op_begin(struct session_op *op);
+/* Makes the operation's next call to the cluster, if it needs one. */
+void session_op_step(struct session_op *op);
+/* Call it before the answer. If the caller of an open has hung up, the
+ * operation fails, and closes the session, which would hold a baton for
+ * nobody. */
+void session_op_undo_abandoned(struct session_op *op);
+void session_op_fini(struct session_op *op);
 
-/* --- session_op_call.c
- * ---------------------------------------------------------- */
-void session_op_secret(const struct session_op *p,
-                       uint8_t out[SESSION_SECRET_BYTES]);
-void session_op_tab(const struct session_op *p, char out[NAME_BYTES_MAX + 1]);
-/* True if the cluster has accepted the part's key for `s`. Accepts NULL. */
-bool session_op_owns(const struct session_op *p, const struct http_session *s);
-/* `done` begins with session_op_answered(). */
-struct baton_call session_op_call(
-    struct session_op *p,
-    void (*done)(struct waiter *w, const struct baton_reply *reply));
-struct session_op *session_op_answered(struct waiter *w);
-/* Returns false, and leaves the part alone, if the reply is OK. */
-bool session_op_refused(struct session_op *p, const struct baton_reply *reply);
-/* Each of these ends the part. A foreign session has another secret. */
-void session_op_fail(struct session_op *p, enum baton_status status,
-                     const char *message);
-void session_op_moved(struct session_op *p);
-void session_op_foreign(struct session_op *p);
-
-/* --- session_answer.c
- * ------------------------------------------------------------- */
-/* Returns the epoch under which a ready part gets a right; 0: none. */
-uint64_t session_op_epoch(const struct session_op *p, enum session_baton baton);
-/* True if it gets any right. */
-bool session_op_leads(const struct session_op *p);
-/* How long after the part's read its rights end at the latest. */
-uint64_t session_op_right_ms(const struct session_op *p);
-/* True if the answer would tell the caller something new. */
-bool session_op_has_news(const struct session_op *p);
-/* Gives the rights, and ends the job. */
+/* --- session_answer.c ----------------------------------------------------- */
+/* Returns the epoch under which a ready operation gives a right; 0: none. */
+uint64_t session_op_epoch(const struct session_op *op,
+                          enum session_baton baton);
+/* True if a ready operation gives a right to any baton or partition. */
+bool session_op_leads(const struct session_op *op);
+/* Returns how long after the operation's read its rights end at the latest. */
+uint64_t session_op_right_ms(const struct session_op *op);
+/* True if the answer would differ from the roles that the caller has seen. */
+bool session_op_has_news(const struct session_op *op);
+/* Gives the rights, and ends the job with its answer. */
 void sessions_answer(struct session_job *request);
 
 #endif
