@@ -1,3 +1,6 @@
+/* canonical_names.c - lists the fields of each message that hold a name, and
+ * makes them canonical before the hub sees them. A new field with a name needs
+ * a line here. canonical_names.h has the reason. */
 #include "relay/cluster/canonical_names.h"
 
 #include <string.h>
@@ -7,83 +10,84 @@
 #include "proto/text/canon.h"
 #include "relay/hub/hub.h"
 
-typedef struct bytes (*canon)(struct bytes in, struct canon_room room,
-                              struct canon_fault *out_fault);
+typedef struct bytes (*canon_function)(struct bytes in,
+                                       struct canon_room buffer,
+                                       struct canon_fault *out_error);
 
-/* Returns the canonical form, of at most `bytes` bytes, or `given` if it has
- * none. */
-static const char *canonical(const char *given, canon to_form, size_t bytes,
-                             struct arena *a)
+/* Returns the canonical spelling, of at most `bytes` bytes. Returns `given` if
+ * that is canonical already or invalid, or if the arena is full. */
+static const char *canonical(const char *given, canon_function convert,
+                             size_t bytes, struct arena *a)
 {
-    struct canon_fault fault;
+    struct canon_fault error;
     const struct bytes in = codec_text(given);
     if (in.n == 0 || canon_is_plain(in)) {
         return given;
     }
-    const struct canon_room room = {arena_alloc(a, bytes + 1), bytes + 1};
-    if (room.data == NULL) {
+    const struct canon_room buffer = {arena_alloc(a, bytes + 1), bytes + 1};
+    if (buffer.data == NULL) {
         return given;
     }
-    const struct bytes form = to_form(in, room, &fault);
-    return form.n == 0 ? given : (const char *)form.data;
+    const struct bytes spelling = convert(in, buffer, &error);
+    return spelling.n == 0 ? given : (const char *)spelling.data;
 }
 
-static void name(char **at, struct arena *a)
+static void convert_name(char **at, struct arena *a)
 {
     *at = (char *)(uintptr_t)canonical(*at, canon_name, NAME_BYTES_MAX, a);
 }
 
 /* --- from browsers -------------------------------------------------------- */
 
-static void send(Pb__TabSend *s, struct arena *a)
+static void convert_send(Pb__TabSend *s, struct arena *a)
 {
-    name(&s->device, a);
-    name(&s->name, a);
+    convert_name(&s->device, a);
+    convert_name(&s->name, a);
     for (size_t i = 0; i < s->n_had; i++) {
-        name(&s->had[i], a);
+        convert_name(&s->had[i], a);
     }
 }
 
-static void open_tab(Pb__TabOpen *o, struct arena *a)
+static void convert_open_tab(Pb__TabOpen *o, struct arena *a)
 {
-    name(&o->name, a);
+    convert_name(&o->name, a);
     o->slot =
         (char *)(uintptr_t)canonical(o->slot, canon_text, NAME_BYTES_MAX, a);
 }
 
 /* The hub handles the device's name, because it answers with the client's own
  * spelling. */
-static void hello(Pb__TabHello *h, struct arena *a)
+static void convert_hello(Pb__TabHello *h, struct arena *a)
 {
     for (size_t i = 0; i < h->n_tabs; i++) {
-        open_tab(h->tabs[i], a);
+        convert_open_tab(h->tabs[i], a);
     }
     for (size_t i = 0; i < h->n_resigns; i++) {
-        name(&h->resigns[i]->to_device, a);
+        convert_name(&h->resigns[i]->to_device, a);
     }
     for (size_t i = 0; i < h->n_sends; i++) {
-        send(h->sends[i], a);
+        convert_send(h->sends[i], a);
     }
 }
 
 void canonical_names_frame(Pb__TabFrame *frame, struct arena *a)
 {
     if (frame->op_case == PB__TAB_FRAME__OP_ROOM) {
-        name(&frame->room->join, a);
+        convert_name(&frame->room->join, a);
         frame = frame->room->frame != NULL ? frame->room->frame : frame;
     }
     switch (frame->op_case) {
     case PB__TAB_FRAME__OP_HELLO:
-        hello(frame->hello, a);
+        convert_hello(frame->hello, a);
         break;
     case PB__TAB_FRAME__OP_OPEN:
-        open_tab(frame->open, a);
+        convert_open_tab(frame->open, a);
         break;
     case PB__TAB_FRAME__OP_RESIGN:
-        name(&frame->resign->to_device, a);
+        convert_name(&frame->resign->to_device, a);
         break;
     case PB__TAB_FRAME__OP_SEND:
-        send(frame->send, a);
+        convert_send(frame->send, a);
         break;
     case PB__TAB_FRAME__OP_CLAIM:
         /* A key may be any text; only equivalent characters are unified. */
@@ -99,17 +103,17 @@ void canonical_names_frame(Pb__TabFrame *frame, struct arena *a)
 
 void canonical_names_mail(Pb__RelayMail *mail, struct arena *a)
 {
-    name(&mail->namespace_, a);
-    name(&mail->group, a);
+    convert_name(&mail->namespace_, a);
+    convert_name(&mail->group, a);
     if (mail->mail_case == PB__RELAY_MAIL__MAIL_PRESENCE) {
-        name(&mail->presence->device, a);
+        convert_name(&mail->presence->device, a);
     }
 }
 
 /* --- from the cluster ----------------------------------------------------- */
 
 /* Handles each part of NAMESPACE/GROUP[/DEVICE]. */
-static const char *scope(const char *given, struct arena *a)
+static const char *convert_scope(const char *given, struct arena *a)
 {
     const size_t n = strlen(given);
     char *parts = arena_alloc(a, n + 1);
@@ -124,48 +128,48 @@ static const char *scope(const char *given, struct arena *a)
         if (slash != NULL) {
             *slash = '\0';
         }
-        const char *form = canonical(at, canon_name, NAME_BYTES_MAX, a);
-        const size_t form_n = strlen(form);
-        memcpy(to, form, form_n + 1);
-        to += form_n;
+        const char *spelling = canonical(at, canon_name, NAME_BYTES_MAX, a);
+        const size_t spelling_n = strlen(spelling);
+        memcpy(to, spelling, spelling_n + 1);
+        to += spelling_n;
         *to++ = slash != NULL ? '/' : '\0';
         at = slash != NULL ? slash + 1 : NULL;
     }
     return out;
 }
 
-static void event(Pb__Event *e, struct arena *a)
+static void convert_event(Pb__Event *e, struct arena *a)
 {
-    name(&e->namespace_, a);
-    name(&e->group, a);
-    name(&e->device, a);
-    name(&e->tab, a);
+    convert_name(&e->namespace_, a);
+    convert_name(&e->group, a);
+    convert_name(&e->device, a);
+    convert_name(&e->tab, a);
 }
 
-static void session(Pb__SessionInfo *s, struct arena *a)
+static void convert_session(Pb__SessionInfo *s, struct arena *a)
 {
-    name(&s->namespace_, a);
-    name(&s->group, a);
-    name(&s->device, a);
-    name(&s->tab, a);
+    convert_name(&s->namespace_, a);
+    convert_name(&s->group, a);
+    convert_name(&s->device, a);
+    convert_name(&s->tab, a);
 }
 
-static void leader(Pb__LeaderResult *l, struct arena *a)
+static void convert_leader(Pb__LeaderResult *l, struct arena *a)
 {
-    name(&l->device, a);
-    name(&l->tab, a);
+    convert_name(&l->device, a);
+    convert_name(&l->tab, a);
     if (l->scope != NULL) {
-        name(&l->scope->namespace_, a);
-        name(&l->scope->group, a);
-        name(&l->scope->device, a);
+        convert_name(&l->scope->namespace_, a);
+        convert_name(&l->scope->group, a);
+        convert_name(&l->scope->device, a);
     }
 }
 
-static void mark(Pb__GroupMark *m, struct arena *a)
+static void convert_mark(Pb__GroupMark *m, struct arena *a)
 {
     for (size_t i = 0; i < m->n_holders; i++) {
-        name(&m->holders[i]->device, a);
-        name(&m->holders[i]->tab, a);
+        convert_name(&m->holders[i]->device, a);
+        convert_name(&m->holders[i]->tab, a);
     }
 }
 
@@ -173,7 +177,7 @@ void canonical_names_event(struct baton_event *e, ProtobufCMessage *m,
                            struct arena *a)
 {
     if (e->scope[0] != '\0') {
-        e->scope = scope(e->scope, a);
+        e->scope = convert_scope(e->scope, a);
     }
     e->device = canonical(e->device, canon_name, NAME_BYTES_MAX, a);
     e->tab = canonical(e->tab, canon_name, NAME_BYTES_MAX, a);
@@ -181,12 +185,12 @@ void canonical_names_event(struct baton_event *e, ProtobufCMessage *m,
         return;
     }
     if (m->descriptor == &pb__event__descriptor) {
-        event((Pb__Event *)m, a);
+        convert_event((Pb__Event *)m, a);
     } else if (m->descriptor == &pb__session_info__descriptor) {
-        session((Pb__SessionInfo *)m, a);
+        convert_session((Pb__SessionInfo *)m, a);
     } else if (m->descriptor == &pb__leader_result__descriptor) {
-        leader((Pb__LeaderResult *)m, a);
+        convert_leader((Pb__LeaderResult *)m, a);
     } else if (m->descriptor == &pb__group_mark__descriptor) {
-        mark((Pb__GroupMark *)m, a);
+        convert_mark((Pb__GroupMark *)m, a);
     }
 }

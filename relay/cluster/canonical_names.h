@@ -1,13 +1,13 @@
-/* canonical_names.h - gives all incoming names their canonical form
- * (proto/text/canon.h), so that the relay can compare them byte by byte.
+/* canonical_names.h - converts the names in all input of a hub to their
+ * canonical spelling (proto/text/canon.h). Unicode has several spellings for
+ * one name; after this step, the hub can compare names byte by byte.
  *
- *   browsers --canonical_names_frame()--> hub <--canonical_names_event()--
- * cluster
- *                                ^
- *                                '----canonical_names_mail()---- other relays
+ *   browsers      --canonical_names_frame()--.
+ *   the cluster   --canonical_names_event()--+--> hub
+ *   other relays  --canonical_names_mail()---'
  *
- * Changed names are allocated in the arena. An invalid name stays as it is; its
- * receiver refuses it. */
+ * The functions change the message in place, and allocate changed names in the
+ * arena. An invalid name stays as it is; its receiver refuses it. */
 #ifndef RELAY_CLUSTER_CANONICAL_NAMES_H
 #define RELAY_CLUSTER_CANONICAL_NAMES_H
 
@@ -19,8 +19,8 @@
 void canonical_names_frame(Pb__TabFrame *frame, struct arena *a);
 void canonical_names_mail(Pb__RelayMail *mail, struct arena *a);
 
-/* Sessions opened by older versions may have other forms. `m` is the event's
- * message, or NULL. */
+/* Sessions that older versions opened may have other spellings. `m` is the
+ * event's message, or NULL. */
 void canonical_names_event(struct baton_event *e, ProtobufCMessage *m,
                            struct arena *a);
 

@@ -1,3 +1,6 @@
+/* cluster.c - translates a hub's calls into calls of libbaton, and passes
+ * libbaton's events and other relays' mail back to the hub. It also sets up the
+ * namespace for reservations. cluster.h tells the story. */
 #include "relay/cluster/cluster.h"
 
 #include <stdio.h>
@@ -19,10 +22,10 @@
 #define WATCH_AGE_MS 100  /* between looks at the age of all watches */
 #define MAIL_ARENA   (256u << 10)
 
-/* Reserved keys are sessions (hub_reserve.c). They must outlive a dead relay
- * for as long as others wait for them, which is up to twice the longest
- * reservation. Users share the number of sessions per lease, so each has a
- * limit. */
+/* A page's claim() reserves a key by a session in CLAIMS_NAMESPACE, which needs
+ * this policy. Such a session must outlive a dead relay for as long as others
+ * wait for it: up to twice the longest reservation. All users share the number
+ * of sessions per lease, so each user also has a limit. */
 #define CLAIMS_GRACE    "\"session_grace_ms\":1200000"
 #define CLAIMS_POLICY   "{" CLAIMS_GRACE ",\"devices_per_group_max\":1024}"
 #define CLAIMS_RETRY_MS 5000
@@ -31,16 +34,17 @@
 #define TAG_PROBE       (CLUSTER_TAG_OWN + 18)
 #define PROBE_MS        1000 /* between probes, and the timeout of each */
 
-/* A command that waits for its answer, at its tag modulo TIMED_MAX. A command
- * whose place is taken isn't timed: replacing the older one would hide the slow
- * answers. */
+/* A command whose answer is timed for the metrics. Its index is its tag modulo
+ * TIMED_MAX. If that entry is in use, the new command isn't timed: replacing
+ * the older one would hide the slow answers. */
 #define TIMED_MAX 4096u
 struct timed_command {
     uint64_t tag; /* 0: free */
     uint64_t sent_ms;
 };
 
-/* The lease's right to lead, as libbaton gave it at some time. */
+/* At at_ms, libbaton said that the lease's right to lead lasts until until_ms.
+ * It had then queued events_n events in all. See pass_right(). */
 struct right_reading {
     uint64_t until_ms;
     uint64_t events_n; /* pushed until then */
@@ -49,20 +53,22 @@ struct right_reading {
 
 struct cluster {
     struct cluster_options o;
-    struct discovery *relays; /* NULL: no backplane */
+    struct discovery *discovery; /* NULL: no backplane */
     uint64_t lease;
-    uint64_t right_until_ms; /* of the last reading whose events the hub has */
-    struct right_reading reading; /* the next one */
-    bool claims_ready;            /* the namespace has its policy */
-    uint64_t claims_ms;           /* when to check it again */
-    uint64_t probe_ms;            /* no probe is sent before */
-    uint64_t refusal_ms;          /* no refusal is logged before */
-    uint64_t watch_age_ms;        /* when to look at that age again */
+    /* The right of the newest reading whose earlier events have all reached the
+     * hub, and the next reading, which waits for its events. */
+    uint64_t right_until_ms;
+    struct right_reading reading;
+    bool claims_ready;     /* CLAIMS_NAMESPACE has its policy */
+    uint64_t claims_ms;    /* when to read that policy again */
+    uint64_t probe_ms;     /* no probe is sent before */
+    uint64_t refusal_ms;   /* no refusal is logged before */
+    uint64_t watch_age_ms; /* when hub_watch_age() is next due */
     uint8_t *arena_memory;
     struct arena arena;
     struct timed_command timed[TIMED_MAX];
     struct durations command_times;
-    uint8_t mail[BACKPLANE_MAIL_MAX]; /* scratch: an encoded one */
+    uint8_t mail[BACKPLANE_MAIL_MAX]; /* a buffer for encoding one mail */
 };
 
 struct cluster *cluster_open(const struct cluster_options *options)
@@ -74,11 +80,11 @@ struct cluster *cluster_open(const struct cluster_options *options)
     c->o = *options;
     c->arena_memory = malloc(MAIL_ARENA);
     if (options->backplane != NULL) {
-        c->relays =
+        c->discovery =
             discovery_open(options->baton, options->backplane, options->mesh);
     }
     if (c->arena_memory == NULL ||
-        (options->backplane != NULL && c->relays == NULL)) {
+        (options->backplane != NULL && c->discovery == NULL)) {
         cluster_close(c);
         return NULL;
     }
@@ -88,8 +94,8 @@ struct cluster *cluster_open(const struct cluster_options *options)
 
 void cluster_close(struct cluster *c)
 {
-    if (c->relays != NULL) {
-        discovery_close(c->relays);
+    if (c->discovery != NULL) {
+        discovery_close(c->discovery);
     }
     free(c->arena_memory);
     free(c);
@@ -112,6 +118,7 @@ const struct durations *cluster_command_times(const struct cluster *c)
     return &c->command_times;
 }
 
+/* True for the calls whose duration counts as that of a command. */
 static bool is_command(enum hub_call_type type)
 {
     switch (type) {
@@ -208,6 +215,8 @@ static enum baton_status update_session(struct baton *b,
     return baton_session_update(b, call, h->session, &changes);
 }
 
+/* Accepts or declines an offer to lead. libbaton expects the offer's event, so
+ * that is rebuilt from the call. */
 static enum baton_status answer(struct baton *b, const struct baton_call *call,
                                 const struct hub_call *h)
 {
@@ -237,7 +246,8 @@ static enum baton_status watch(struct baton *b, const struct hub_call *h)
     return ops_watch(b, &w, &(struct watch_groups){.set = true});
 }
 
-static enum baton_status carry_out(struct baton *b, const struct hub_call *h)
+/* Starts one call of the hub. Its answer arrives as an event with its tag. */
+static enum baton_status start_call(struct baton *b, const struct hub_call *h)
 {
     struct baton_call call = {.tag = h->tag};
     const struct baton_handover handover = {.scope = h->scope,
@@ -321,15 +331,16 @@ static void refuse(const struct cluster *c, const struct hub_call *h,
     hub_event(c->o.hub, &e, NULL, now_ms);
 }
 
-static bool give_calls(struct cluster *c, uint64_t now_ms)
+static bool send_calls(struct cluster *c, uint64_t now_ms)
 {
     struct hub_call call;
     bool any = false;
-    /* Until the list has come, any page may have a revoked token. */
+    /* The hub's calls wait for the first complete list of revocations, because
+     * until then any page may have a revoked token. */
     while ((c->o.revocations == NULL || c->o.revocations->in_force) &&
            hub_next_call(c->o.hub, &call)) {
         ASSERT(call.tag < CLUSTER_TAG_OWN);
-        enum baton_status status = carry_out(c->o.baton, &call);
+        enum baton_status status = start_call(c->o.baton, &call);
         if (status != BATON_OK) {
             refuse(c, &call, status, now_ms);
         } else {
@@ -342,7 +353,9 @@ static bool give_calls(struct cluster *c, uint64_t now_ms)
 
 /* --- the policy for reservations ------------------------------------------ */
 
-static void look_at_claims(struct cluster *c, uint64_t now_ms)
+/* Reads the reservations' policy until it is known to be set. The same read
+ * serves as the probe by which the hub tests whether a majority answers. */
+static void poll_policy(struct cluster *c, uint64_t now_ms)
 {
     const struct baton_call call = {.tag = TAG_GET_POLICY};
     const struct baton_call probe = {.tag = TAG_PROBE, .timeout_ms = PROBE_MS};
@@ -398,8 +411,10 @@ static void take_lease(struct cluster *c, const struct baton_event *e)
     }
 }
 
-/* An event in the queue may end a tab's baton, and the right may be that of a
- * new lease. So the hub gets a longer right only after the events before it. */
+/* Gives the hub the lease's right to lead, from which it grants rights to tabs.
+ * An event that is still in libbaton's queue may end a tab's baton, and the
+ * right may already be that of a new lease. So the hub gets a longer right only
+ * after all events that preceded it. A shorter right applies at once. */
 static void pass_right(struct cluster *c, uint64_t now_ms)
 {
     const uint64_t until_ms = now_ms + baton_right_ms(c->o.baton);
@@ -422,16 +437,17 @@ static const ProtobufCMessage *message_of(struct baton *b,
                                           const struct baton_event *e)
 {
     const struct baton_reply *r = e->reply;
-    const bool tells = e->type >= BATON_WATCH_SESSION ||
-                       (r != NULL && (r->sessions_n > 0 || r->json != NULL ||
-                                      baton_shared_of(r)->versions != NULL));
-    return tells ? client_polled(b) : NULL;
+    const bool needed = e->type >= BATON_WATCH_SESSION ||
+                        (r != NULL && (r->sessions_n > 0 || r->json != NULL ||
+                                       baton_shared_of(r)->versions != NULL));
+    return needed ? client_polled(b) : NULL;
 }
 
-/* Logs a refusal by access control, or of a watch or its groups. One that is
- * about the relay's own token or lease isn't the page's fault, and may pass:
- * the hub gets it as an outage, in `scratch`, so that its pages wait instead of
- * giving up. */
+/* Logs that the cluster's access control refused a call, or that a watch
+ * failed. If the cause is the relay's own token or lease, the page isn't to
+ * blame, and the refusal may be temporary. The event is then changed into an
+ * outage, with its reply in `scratch`, so that pages wait instead of giving
+ * up. */
 static void take_refusal(struct cluster *c, struct baton_event *e,
                          struct baton_reply *scratch, uint64_t now_ms)
 {
@@ -462,7 +478,7 @@ static bool has_time(uint32_t n, uint64_t until_us)
     return n == 0 || host_now_us() < until_us;
 }
 
-static void take_events(struct cluster *c, struct slice slice)
+static void receive_events(struct cluster *c, struct slice slice)
 {
     struct baton *b = c->o.baton;
     struct baton_event e;
@@ -472,10 +488,12 @@ static void take_events(struct cluster *c, struct slice slice)
     for (uint32_t n = 0; has_time(n, until_us) && baton_poll(b, 0, &e); n++) {
         take_lease(c, &e);
         if (e.type == BATON_LOST) {
-            (void)baton_stopping(b); /* the hub knows when the tab has */
+            /* Only the hub knows when the tab has stopped, so libbaton must not
+             * report that by itself. */
+            (void)baton_stopping(b);
         }
         const ProtobufCMessage *m = message_of(b, &e);
-        if ((c->relays != NULL && discovery_event(c->relays, &e, m)) ||
+        if ((c->discovery != NULL && discovery_event(c->discovery, &e, m)) ||
             revocations_event(c->o.revocations, b, &e)) {
             continue;
         }
@@ -501,17 +519,17 @@ static void take_events(struct cluster *c, struct slice slice)
 
 /* --- mail ----------------------------------------------------------------- */
 
-static bool give_mail(struct cluster *c, uint64_t now_ms)
+static bool send_mail(struct cluster *c, uint64_t now_ms)
 {
     uint8_t *bytes = c->mail;
     const Pb__RelayMail *mail = NULL;
     uint64_t lease = 0;
     bool any = false;
-    struct backplane_change way;
+    struct backplane_change change;
     while (c->o.backplane != NULL &&
-           backplane_next_change(c->o.backplane, &way)) {
+           backplane_next_change(c->o.backplane, &change)) {
         any = true;
-        hub_link_changed(c->o.hub, way.lease, way.open, now_ms);
+        hub_link_changed(c->o.hub, change.lease, change.open, now_ms);
     }
     while (hub_next_mail(c->o.hub, &lease, &mail)) {
         any = true;
@@ -536,7 +554,7 @@ static bool give_mail(struct cluster *c, uint64_t now_ms)
     return any;
 }
 
-static void take_mail(struct cluster *c, struct slice slice)
+static void receive_mail(struct cluster *c, struct slice slice)
 {
     struct bytes in;
     uint64_t from = 0;
@@ -553,12 +571,13 @@ static void take_mail(struct cluster *c, struct slice slice)
         }
         mail->from = from;
         canonical_names_mail(mail, &c->arena);
-        if (c->relays == NULL || !discovery_mail(c->relays, mail)) {
+        if (c->discovery == NULL || !discovery_mail(c->discovery, mail)) {
             hub_mail(c->o.hub, mail, slice.now_ms);
         }
     }
 }
 
+/* Writes the debug log's lines about messages, since the hub does no I/O. */
 static void log_steps(const struct cluster *c)
 {
     struct hub_step_report step;
@@ -574,9 +593,9 @@ void cluster_take(struct cluster *c, struct slice slice)
 {
     const bool behind =
         client_event_counts(c->o.baton).fetched_n < c->reading.events_n;
-    take_events(c, behind ? slice_for(slice, c->reading.at_ms) : slice);
+    receive_events(c, behind ? slice_for(slice, c->reading.at_ms) : slice);
     if (c->o.backplane != NULL) {
-        take_mail(c, slice);
+        receive_mail(c, slice);
     }
     pass_right(c, slice.now_ms);
     if (slice.now_ms >= c->watch_age_ms) {
@@ -592,13 +611,13 @@ void cluster_give(struct cluster *c, uint64_t now_ms)
     /* A refused call can cause mail, and refused mail a call. The limit is a
      * safeguard against endless rounds. */
     for (uint32_t round = 0; any && round < 8; round++) {
-        any = give_calls(c, now_ms);
-        any = give_mail(c, now_ms) || any;
+        any = send_calls(c, now_ms);
+        any = send_mail(c, now_ms) || any;
     }
     log_steps(c);
-    look_at_claims(c, now_ms);
-    if (c->relays != NULL) {
-        discovery_tick(c->relays, now_ms);
+    poll_policy(c, now_ms);
+    if (c->discovery != NULL) {
+        discovery_tick(c->discovery, now_ms);
     }
     if (c->o.backplane != NULL) {
         backplane_flush(c->o.backplane);
@@ -607,13 +626,13 @@ void cluster_give(struct cluster *c, uint64_t now_ms)
 
 void cluster_stop(struct cluster *c)
 {
-    if (c->relays != NULL) {
-        discovery_stop(c->relays);
+    if (c->discovery != NULL) {
+        discovery_stop(c->discovery);
         backplane_flush(c->o.backplane);
     }
 }
 
 bool cluster_is_last(const struct cluster *c)
 {
-    return c->relays != NULL && discovery_is_last(c->relays);
+    return c->discovery != NULL && discovery_is_last(c->discovery);
 }

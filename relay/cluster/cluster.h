@@ -1,13 +1,27 @@
-/* cluster.h - connects the hub to libbaton, and to other relays by the
- * backplane. It also finds the other relays (discovery.h).
+/* cluster.h - does a hub's I/O with the Baton cluster and with other relays. A
+ * hub is pure: it only queues its calls and its mail (RelayMail, a message
+ * between relays). Each turn of the relay's loop carries them out, and brings
+ * back the results:
  *
- *   hub_next_call() --> baton_session_open(), baton_yield() ...
- *   hub_event()     <-- baton_poll()
- *   hub_next_mail() --> backplane_send()
- *   hub_mail()      <-- backplane_next()
+ *   cluster_take():  baton_poll()     --> hub_event()
+ *                    backplane_next() --> hub_mail()
+ *                    baton_right_ms() --> hub_right()
+ *   cluster_give():  hub_next_call()  --> baton_session_open(), baton_yield()
+ *                    hub_next_mail()  --> backplane_send()
  *
  * One libbaton client with one lease serves all tabs, and watches their groups.
- * No function blocks. */
+ * No function here blocks.
+ *
+ * The other modules of this folder:
+ *
+ *   uplinks.h          a hub, client and backplane for each cluster; the loop
+ *                      enters this folder there
+ *   mapping.h          follows the map that assigns namespaces to clusters
+ *   discovery.h        finds the other relays
+ *   revocations.h      keeps a copy of the revocations of tokens
+ *   canonical_names.h  gives the names in a hub's input one spelling
+ *
+ * All of them run on the loop's thread. */
 #ifndef RELAY_CLUSTER_CLUSTER_H
 #define RELAY_CLUSTER_CLUSTER_H
 
@@ -16,7 +30,8 @@
 #include "relay/cluster/revocations.h"
 #include "relay/hub/hub_uplink.h"
 
-/* the relay's own tags start here; the hub's are below */
+/* libbaton returns a call's tag with its answer. The calls of this folder have
+ * tags from here on, and the hub's have lower ones. */
 #define CLUSTER_TAG_OWN (1ull << 63)
 
 struct cluster;
@@ -25,12 +40,13 @@ struct cluster_options {
     struct baton *baton;
     struct hub *hub;
     struct backplane *backplane; /* NULL: no other relays */
-    /* gets its answers from `baton`; NULL: none */
+    /* Gets the answers to its reads, which also use `baton`. NULL: none. */
     struct revocations *revocations;
     const char *mesh; /* relays with the same name here find each other */
 };
 
-/* All options must outlive it. NULL: out of memory. */
+/* Everything that the options point to must outlive the result. NULL: out of
+ * memory. */
 struct cluster *cluster_open(const struct cluster_options *options);
 void cluster_close(struct cluster *c);
 
@@ -41,22 +57,24 @@ struct slice {
     uint64_t us;
 };
 
-/* Ticks cost most later, in the kernel. So they are counted against the slice
- * at this price, and not timed. */
+/* Most of the cost of a hub_tick() comes later, when the kernel sends its
+ * frames. So a tick isn't timed, but counts this much against the slice. */
 #define SLICE_TICK_US 500
 #define SLICE_LATE_MS 50
 
 /* Returns the slice for work that was due at due_ms. Rights to lead depend on
- * timers and events, so these get one more slice for each SLICE_LATE_MS. */
+ * timers and events, so overdue work gets one more slice for each SLICE_LATE_MS
+ * of its delay. */
 static inline struct slice slice_for(struct slice s, uint64_t due_ms)
 {
     s.us *= 1 + (s.now_ms - min_u64(due_ms, s.now_ms)) / SLICE_LATE_MS;
     return s;
 }
 
-/* Passes events and mail to the hub: from each source one, and more until its
- * slice ends. A source with more keeps its descriptor readable. Then gives the
- * hub its right to lead, and calls cluster_give(). */
+/* Passes the cluster's events and other relays' mail to the hub. Each of the
+ * two sources gets a slice, and delivers at least one item; if items remain,
+ * its descriptor stays readable. Then updates the hub's right to lead, and
+ * calls cluster_give(). */
 void cluster_take(struct cluster *c, struct slice slice);
 /* Sends the hub's calls and mail. */
 void cluster_give(struct cluster *c, uint64_t now_ms);

@@ -1,11 +1,15 @@
 /* discovery.h - finds the other relays through the cluster's registry.
  *
- *   baton-relays / MESH / ADDRESS / tab
+ * Each relay opens one session, as an observer:
  *
- * Each relay opens such a session as an observer. Its lease identifies the
- * relay, its device is the address. All relays watch that group and report the
- * others to their backplane. A relay that stops tells the others, since clients
- * can't go there any more. */
+ *   namespace      group              device                   tab
+ *   baton-relays   the setting mesh   the relay's address      a random name
+ *
+ * The session's lease identifies the relay. All relays watch that group, and
+ * report its other members to their backplane.
+ *
+ * A relay that stops announces that by mail (a RelayMail). So a stopping relay
+ * knows whether its clients have another relay to go to. */
 #ifndef RELAY_CLUSTER_DISCOVERY_H
 #define RELAY_CLUSTER_DISCOVERY_H
 
@@ -21,18 +25,19 @@ struct discovery;
 /* NULL: out of memory. */
 struct discovery *discovery_open(struct baton *b, struct backplane *backplane,
                                  const char *mesh);
-void discovery_close(struct discovery *r);
+void discovery_close(struct discovery *d);
 
 /* True: the event was for this module only. `m` is its message, or NULL. */
-bool discovery_event(struct discovery *r, const struct baton_event *e,
+bool discovery_event(struct discovery *d, const struct baton_event *e,
                      const ProtobufCMessage *m);
 /* True: the mail was for this module. */
-bool discovery_mail(struct discovery *r, const Pb__RelayMail *mail);
+bool discovery_mail(struct discovery *d, const Pb__RelayMail *mail);
 /* Tells the other relays that this one stops. */
-void discovery_stop(struct discovery *r);
+void discovery_stop(struct discovery *d);
 /* True if no other relay keeps running. False while that's unknown. */
-bool discovery_is_last(const struct discovery *r);
-/* Retries failed steps. */
-void discovery_tick(struct discovery *r, uint64_t now_ms);
+bool discovery_is_last(const struct discovery *d);
+/* Starts the watch and opens this relay's session, at first and after a
+ * failure. */
+void discovery_tick(struct discovery *d, uint64_t now_ms);
 
 #endif

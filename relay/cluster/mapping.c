@@ -1,3 +1,5 @@
+/* mapping.c - applies a new cluster map to the relay's uplinks, and warns if
+ * the setting cluster-map disagrees with it. mapping.h has the rules. */
 #include "relay/cluster/mapping.h"
 
 #include <stdio.h>
@@ -29,8 +31,9 @@ static bool covers(const struct cluster_map *a, const struct cluster_map *b)
     return true;
 }
 
-/* `stored` is NULL if the cluster has no map. */
-static void judge_setting(const struct cluster_map *own,
+/* Warns if the map in the settings, `own`, isn't stored or contradicts the
+ * stored one. `stored` is NULL if the cluster has no map. */
+static void check_setting(const struct cluster_map *own,
                           const struct cluster_map *stored)
 {
     if (own->clusters_n > 1 && stored == NULL) {
@@ -48,10 +51,13 @@ static void judge_setting(const struct cluster_map *own,
     }
 }
 
-/* Returns the uplink of a cluster, or the default one if it has none. That
- * cluster refuses the namespaces. `taken` has a bit for each uplink in use. */
-static uint32_t place(struct mapping *m, struct uplinks *u,
-                      const struct mapped_cluster *c, uint32_t taken)
+/* Returns the index of a cluster's uplink, which it opens if necessary. If that
+ * fails, it returns the default uplink, whose cluster then refuses the
+ * namespaces. `taken` has a bit for each uplink that another cluster of the map
+ * has got. */
+static uint32_t find_or_open_uplink(struct mapping *m, struct uplinks *u,
+                                    const struct mapped_cluster *c,
+                                    uint32_t taken)
 {
     char error[ERROR_BYTES];
     for (uint32_t i = 1; i < u->n; i++) {
@@ -73,17 +79,19 @@ static uint32_t place(struct mapping *m, struct uplinks *u,
     return CLUSTER_MAP_DEFAULT;
 }
 
-/* False: a cluster has no uplink. */
+/* Rewrites u->map from `map`, with indexes of uplinks for its clusters. Returns
+ * false if an uplink couldn't be opened. */
 static bool follow(struct mapping *m, struct uplinks *u,
                    const struct cluster_map *map)
 {
     uint8_t uplink_of[CLUSTER_MAP_CLUSTERS_MAX] = {CLUSTER_MAP_DEFAULT};
     uint32_t taken = 1u << CLUSTER_MAP_DEFAULT;
-    bool whole = true;
+    bool all_opened = true;
     for (uint32_t i = 1; i < map->clusters_n; i++) {
-        uplink_of[i] = (uint8_t)place(m, u, &map->clusters[i], taken);
+        uplink_of[i] =
+            (uint8_t)find_or_open_uplink(m, u, &map->clusters[i], taken);
         taken |= 1u << uplink_of[i];
-        whole = whole && uplink_of[i] != CLUSTER_MAP_DEFAULT;
+        all_opened = all_opened && uplink_of[i] != CLUSTER_MAP_DEFAULT;
     }
     for (uint32_t i = 0; i < u->n; i++) {
         u->all[i].retired = (taken >> i & 1) == 0;
@@ -93,7 +101,7 @@ static bool follow(struct mapping *m, struct uplinks *u,
         u->map.patterns[i] = map->patterns[i];
         u->map.patterns[i].cluster = uplink_of[map->patterns[i].cluster];
     }
-    return whole;
+    return all_opened;
 }
 
 /* False: the stored map can't be read, and the relay keeps the one it has. */
@@ -119,20 +127,20 @@ bool mapping_turn(struct mapping *m, struct uplinks *u, uint64_t now_ms)
     const bool is_new = source->map.read_n != m->read_n;
     const bool stored = source->map.text[0] != '\0';
     if (!is_new && (m->retry_ms == 0 || now_ms < m->retry_ms)) {
-        if (!m->judged && source->in_force) {
-            m->judged = true;
-            judge_setting(own, NULL);
+        if (!m->setting_checked && source->in_force) {
+            m->setting_checked = true;
+            check_setting(own, NULL);
         }
         return false;
     }
     m->read_n = source->map.read_n;
-    m->judged = true;
+    m->setting_checked = true;
     m->retry_ms = is_new ? 0 : m->retry_ms;
     if (stored && !read_stored(m, &source->map)) {
         return false;
     }
     if (is_new) {
-        judge_setting(own, stored ? &m->stored : NULL);
+        check_setting(own, stored ? &m->stored : NULL);
     }
     const struct cluster_map *map = stored ? &m->stored : own;
     m->retry_ms = follow(m, u, map) ? 0 : now_ms + RETRY_MS;

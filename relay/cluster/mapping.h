@@ -1,14 +1,17 @@
-/* mapping.h - makes a relay follow the stored cluster map.
+/* mapping.h - makes a relay follow the cluster map, which assigns namespaces to
+ * clusters.
  *
- *   default cluster --with its revocations--> the map --> uplinks.h
+ * The default cluster stores the map, and sends it along with its revocations
+ * (revocations.h). So the map costs no request of its own, and a token that
+ * waits for the revocations waits for the map, too. The map stays in force
+ * while the default cluster is unreachable. The setting cluster-map counts only
+ * while no stored map is known.
  *
- * So the map costs no request, and tokens that wait for the revocations wait
- * for it, too. It stays in force while the default cluster is away. The setting
- * cluster-map counts only while no stored map is known.
+ * A cluster keeps its uplink (uplinks.h) as long as one of its addresses stays
+ * the same. A new cluster gets a new uplink. No uplink is ever closed, since
+ * leases, jobs and streams refer to it.
  *
- * A cluster keeps its uplink as long as one of its addresses stays. A new one
- * gets a further uplink; none is closed, since leases, jobs and streams refer
- * to it. A cluster refuses a namespace before another one serves it
+ * A cluster refuses a namespace before another cluster serves it
  * (session/placement.h), so a relay with an old map does no harm. */
 #ifndef RELAY_CLUSTER_MAPPING_H
 #define RELAY_CLUSTER_MAPPING_H
@@ -17,14 +20,15 @@
 
 /* Begins zeroed. */
 struct mapping {
-    uint64_t read_n;   /* the maps that have come, as in revocations.h */
-    uint64_t retry_ms; /* when to try again to open an uplink; 0: no need */
-    bool judged;       /* the setting was compared with the stored map */
+    uint64_t
+        read_n; /* revocations_map.read_n of the last map that was handled */
+    uint64_t retry_ms;    /* when to try again to open an uplink; 0: no need */
+    bool setting_checked; /* the setting was compared with the stored map */
     struct cluster_map stored;
 };
 
-/* Call it after uplinks_turn(). Returns true if there may be new uplinks, or
- * namespaces that have another one now. */
+/* Applies a changed map; call it after uplinks_turn(). Returns true if there
+ * may be new uplinks, or namespaces that have moved to another uplink. */
 bool mapping_turn(struct mapping *m, struct uplinks *u, uint64_t now_ms);
 
 #endif

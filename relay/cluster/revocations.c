@@ -1,3 +1,6 @@
+/* revocations.c - polls a cluster for revoked tokens and for the cluster map,
+ * and says whether the relay's copy is recent enough to admit a token.
+ * revocations.h has the rules. */
 #include "relay/cluster/revocations.h"
 
 #include <stdio.h>
@@ -9,32 +12,33 @@
 #include "proto/revocation.h"
 #include "relay/cluster/cluster.h"
 
-#define TAG_READ    (CLUSTER_TAG_OWN + 32)
-#define READ_MS     2000 /* the timeout of a read */
-#define PATIENCE_MS 1000
-/* Old nodes count each read as a refusal. */
+#define TAG_READ (CLUSTER_TAG_OWN + 32)
+#define READ_MS  2000 /* the timeout of a read */
+/* A page's token waits at most this long for an answer. */
+#define TOKEN_WAIT_MS 1000
+/* Old nodes count each read as a refusal, so they are polled less often. */
 #define UNSUPPORTED_POLL_MS 800
 
 /* True if the process was paused, so the cluster had no chance to answer. */
-static bool has_slept(const struct revocations *r, uint64_t now_ms)
+static bool was_paused(const struct revocations *r, uint64_t now_ms)
 {
     return now_ms > r->turn_ms + REVOKE_FRESH_MS;
 }
 
-static void ask(struct revocations *r, struct baton *b, uint64_t now_ms)
+static void send_read(struct revocations *r, struct baton *b, uint64_t now_ms)
 {
     const struct baton_call call = {.tag = TAG_READ, .timeout_ms = READ_MS};
     Pb__GetRevocations op = PB__GET_REVOCATIONS__INIT;
     op.since = r->since;
     op.with_map = true;
     op.map_known = r->map.revision;
-    op.consistency =
-        r->confirms ? PB__CONSISTENCY__LINEARIZABLE : PB__CONSISTENCY__STALE;
+    op.consistency = r->linearizable ? PB__CONSISTENCY__LINEARIZABLE
+                                     : PB__CONSISTENCY__STALE;
     r->next_ms =
         now_ms + (r->unsupported ? UNSUPPORTED_POLL_MS : REVOKE_POLL_MS);
     r->trying_ms = r->trying_ms == 0 ? now_ms : r->trying_ms;
     if (ops_query(b, &call, &op.base, NULL) == BATON_OK) {
-        r->asked_ms = now_ms;
+        r->sent_ms = now_ms;
     }
 }
 
@@ -42,10 +46,10 @@ bool revocations_tick(struct revocations *r, struct baton *b, uint64_t now_ms)
 {
     const bool was_in_force = r->in_force;
     r->in_force = r->in_force || r->known_ms != 0 || r->unsupported;
-    r->trying_ms = has_slept(r, now_ms) ? now_ms : r->trying_ms;
+    r->trying_ms = was_paused(r, now_ms) ? now_ms : r->trying_ms;
     r->turn_ms = now_ms;
-    if (r->asked_ms == 0 && now_ms >= r->next_ms) {
-        ask(r, b, now_ms);
+    if (r->sent_ms == 0 && now_ms >= r->next_ms) {
+        send_read(r, b, now_ms);
     }
     return r->in_force && !was_in_force;
 }
@@ -53,36 +57,43 @@ bool revocations_tick(struct revocations *r, struct baton *b, uint64_t now_ms)
 uint64_t revocations_next_ms(const struct revocations *r, uint64_t now_ms)
 {
     return min_u64(now_ms + REVOKE_POLL_MS,
-                   r->asked_ms == 0 ? r->next_ms : UINT64_MAX);
+                   r->sent_ms == 0 ? r->next_ms : UINT64_MAX);
 }
 
-/* Only the default cluster's map counts: a relay with the endpoints of another
- * serves that one alone. */
+/* Stores the map that came with an answer. Only the default cluster's map
+ * counts (`own` is 0): a relay whose endpoints are those of another cluster
+ * serves that cluster alone. */
 static void take_map(struct revocations *r, const Pb__Placement *p)
 {
-    /* A single node may have an older map than we do. */
+    /* A stale read may return an older map than the relay has. */
     if (p == NULL || p->current == NULL ||
-        (!r->confirms && r->map.read_n != 0)) {
+        (!r->linearizable && r->map.read_n != 0)) {
         return;
     }
     struct revocations_map *map = &r->map;
     const char *text = p->current->own == 0 ? p->current->map : "";
     map->revision = p->revision;
     if (p->revision == 0) {
-        return; /* it has lost its data, but the others keep their namespaces */
+        /* The cluster has lost its data. The other clusters still have their
+         * namespaces, so the old map stays. */
+        return;
     }
     map->read_n += strcmp(map->text, text) != 0;
     (void)snprintf(map->text, sizeof map->text, "%s", text);
     (void)snprintf(map->home, sizeof map->home, "%s", p->current->home);
 }
 
+/* Adds one page of an answer to the set. The next read follows at once, unless
+ * this was the last page of a linearizable read. */
 static void take_page(struct revocations *r, const Pb__RevocationsResult *page,
                       uint64_t cluster)
 {
-    /* Another cluster counts other revisions, so the page may lack some. */
-    const bool misread = cluster != r->cluster && r->since != 0;
+    /* If another cluster answers now, `since` meant nothing to it. The page may
+     * then lack revocations, so reading starts over. */
+    const bool starts_over = cluster != r->cluster && r->since != 0;
     if (cluster != r->cluster && r->cluster != 0) {
-        r->map.revision = UINT64_MAX - 1; /* no cluster has this one */
+        r->map.revision =
+            UINT64_MAX - 1; /* no real revision: forces a new copy */
     }
     take_map(r, page->map);
     for (size_t i = 0; i < page->n_revocations; i++) {
@@ -91,16 +102,16 @@ static void take_page(struct revocations *r, const Pb__RevocationsResult *page,
     }
     r->read_n += page->n_revocations;
     r->cluster = cluster;
-    r->since = misread ? 0 : r->since;
-    if (misread || page->more) {
+    r->since = starts_over ? 0 : r->since;
+    if (starts_over || page->more) {
         r->next_ms = 0;
         r->trying_ms = 0;
-    } else if (r->confirms) {
-        r->known_ms = r->asked_ms;
+    } else if (r->linearizable) {
+        r->known_ms = r->sent_ms;
         r->took_ms = r->turn_ms - min_u64(r->turn_ms, r->trying_ms);
         r->trying_ms = 0;
     } else {
-        r->confirms = true;
+        r->linearizable = true;
         r->next_ms = 0;
     }
 }
@@ -122,9 +133,9 @@ bool revocations_event(struct revocations *r, struct baton *b,
         r->unsupported = true;
     } else {
         /* A node without a majority may still know more than this relay. */
-        r->confirms = false;
+        r->linearizable = false;
     }
-    r->asked_ms = 0;
+    r->sent_ms = 0;
     return true;
 }
 
@@ -146,6 +157,6 @@ bool revocations_are_late(const struct revocations *r, uint64_t now_ms)
     if (revocations_cover(r, now_ms)) {
         return false;
     }
-    return has_slept(r, now_ms) || r->trying_ms == 0 ||
-           now_ms < r->trying_ms + PATIENCE_MS;
+    return was_paused(r, now_ms) || r->trying_ms == 0 ||
+           now_ms < r->trying_ms + TOKEN_WAIT_MS;
 }

@@ -1,13 +1,19 @@
-/* revocations.h - keeps a relay's copy of one cluster's revocations up to date
- * (proto/revocation.h).
+/* revocations.h - keeps a relay's copy of one cluster's revocations of tokens
+ * up to date (proto/revocation.h). relay/edge/edge_revoke.c applies them.
  *
- * The relay has those of all namespaces. So it judges a token without a call,
- * also the first one of a namespace, and while the cluster is away.
+ * The copy covers all namespaces. So the relay checks a token without a call,
+ * even the first token of a namespace, and even while the cluster is
+ * unreachable.
  *
- *   any node's list --> linearizable, five times a second --> ...
- *          ^------------------ no answer ---'
+ * The relay polls for new revocations:
  *
- * Times are those of the relay's loop. */
+ *   stale read, from any node --> linearizable reads, five a second
+ *          ^------------------------- no answer ---'
+ *
+ * Only a linearizable read proves that the copy is complete. A stale read needs
+ * no majority, so it gets what one node knows during an outage.
+ *
+ * Times are those of the relay's loop. A zeroed struct is ready for use. */
 #ifndef RELAY_CLUSTER_REVOCATIONS_H
 #define RELAY_CLUSTER_REVOCATIONS_H
 
@@ -20,25 +26,35 @@ struct revocations_map {
     uint64_t revision;
     uint64_t read_n;                        /* how often it has changed */
     char text[PLACEMENT_MAP_BYTES_MAX + 1]; /* "": none */
-    char home[PLACEMENT_HOME_BYTES_MAX + 1];
+    char home[PLACEMENT_HOME_BYTES_MAX +
+              1]; /* the default cluster's endpoints */
 };
 
 struct revocations {
     struct token_revoked set;
-    uint64_t read_n;   /* revocations that came from the cluster */
-    uint64_t cluster;  /* whose revision `since` is */
-    uint64_t since;    /* the last one read */
-    uint64_t asked_ms; /* when the pending read was sent; 0: none */
-    uint64_t next_ms;  /* of the next read */
-    uint64_t known_ms; /* the set has all that were made before */
-    uint64_t took_ms;  /* for the last answer, without pauses of this process */
-    uint64_t trying_ms; /* since then no answer has come; 0: none is awaited */
-    uint64_t turn_ms;   /* of the last revocations_tick() */
-    bool confirms;      /* the pending or next read is linearizable */
-    /* A majority has confirmed the list in an earlier turn, so the pages that
-     * came before it have been judged. */
+    /* The number of revocations read so far. When it changes, the edge checks
+     * its tokens again. */
+    uint64_t read_n;
+    /* The id of the cluster that answered last, and the revision of the newest
+     * revocation from it. The next read continues there. */
+    uint64_t cluster;
+    uint64_t since;
+    uint64_t sent_ms; /* when the pending read was sent; 0: none */
+    uint64_t next_ms; /* of the next read */
+    /* When the last successful linearizable read was sent. The set has all
+     * revocations that were made before; 0: no such read yet. */
+    uint64_t known_ms;
+    uint64_t took_ms; /* how long that read took, without pauses */
+    /* Since when the relay has been trying to get an answer, across retries. It
+     * is 0 between polls, and restarts after a pause of this process. */
+    uint64_t trying_ms;
+    uint64_t turn_ms;  /* of the last revocations_tick() */
+    bool linearizable; /* the consistency of the pending or next read */
+    /* A majority has confirmed the list in an earlier turn, so the edge has
+     * checked the pages that connected before. Until then, the hub's calls
+     * wait. */
     bool in_force;
-    bool unsupported; /* the nodes are too old to have any */
+    bool unsupported; /* the nodes are too old to know revocations */
     struct revocations_map map;
 };
 
@@ -47,8 +63,8 @@ struct revocations {
 bool revocations_tick(struct revocations *r, struct baton *b, uint64_t now_ms);
 /* Returns the latest time for the next tick. */
 uint64_t revocations_next_ms(const struct revocations *r, uint64_t now_ms);
-/* Offers it the event that baton_poll() has just returned. True: it was its
- * own. */
+/* Must see each event right after baton_poll(). Returns true if the event
+ * answered this module's read. */
 bool revocations_event(struct revocations *r, struct baton *b,
                        const struct baton_event *e);
 
@@ -57,10 +73,12 @@ bool revocations_event(struct revocations *r, struct baton *b,
  * connect while the cluster is away. */
 bool revocations_are_late(const struct revocations *r, uint64_t now_ms);
 
-/* True if the set has all revocations that had returned at that time. */
+/* True if the set has every revocation whose call had returned by at_ms. A
+ * revoking call waits at least REVOKE_FRESH_MS before it returns, so the set
+ * may be that much older than at_ms. */
 bool revocations_cover(const struct revocations *r, uint64_t at_ms);
-/* True if the set is as new as the cluster's speed allows. With a slow cluster,
- * it never covers the present. */
+/* Like revocations_cover() for the present, but allows for the round trips of a
+ * slow cluster, with which the set would never cover the present. */
 bool revocations_keep_up(const struct revocations *r, uint64_t now_ms);
 
 #endif

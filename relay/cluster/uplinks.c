@@ -1,3 +1,6 @@
+/* uplinks.c - opens an uplink for each cluster from the relay's settings, runs
+ * the uplinks in each turn of the loop, and closes them at the end. uplinks.h
+ * says what an uplink is. */
 #include "relay/cluster/uplinks.h"
 
 #include <pthread.h>
@@ -31,16 +34,17 @@ static void log_as(const struct uplinks *u, const struct uplink *up)
 
 /* --- opening -------------------------------------------------------------- */
 
+/* The arguments of the steps that open one uplink. */
 struct uplink_opening {
     const struct uplinks_options *o;
     const struct cluster_map *map;
     uint32_t at;       /* the cluster's index in the map */
-    struct uplink *up; /* NULL: only judge the settings */
+    struct uplink *up; /* NULL: only validate the settings */
     char *error;
     size_t error_bytes;
 };
 
-static const char *given(const char *text)
+static const char *or_null(const char *text)
 {
     return text[0] == 0 ? NULL : text;
 }
@@ -50,16 +54,17 @@ static bool open_baton(const struct uplink_opening *k)
     const struct relay_config *c = k->o->config;
     const struct baton_options o = {
         .endpoints = k->at == CLUSTER_MAP_DEFAULT
-                         ? given(c->endpoints)
+                         ? or_null(c->endpoints)
                          : k->map->clusters[k->at].endpoints,
         .label = k->o->label,
         .ttl_ms = (uint32_t)c->ttl_ms,
         .answer_offers = true,
         .without_json = true,
-        .tls_ca_file = given(c->cluster_tls_ca),
-        .tls_cert_key_file = given(c->cluster_tls_cert_key),
+        .tls_ca_file = or_null(c->cluster_tls_ca),
+        .tls_cert_key_file = or_null(c->cluster_tls_cert_key),
     };
-    /* No map, because each cluster has the relays' own namespaces. */
+    /* This client must not follow a cluster map: each cluster has its own copy
+     * of the relays' namespaces. */
     const struct baton_place without_map = {
         .cluster_map = "", .token_file = c->cluster_token_file};
     if (baton_open_for(&o, &without_map, &k->up->baton, k->error,
@@ -82,13 +87,13 @@ static bool open_backplane(const struct uplink_opening *k)
     relay_config_mesh_address(c->advertise, k->at, advertise);
     const struct backplane_options o = {
         .redis = strcmp(c->backplane, "mesh") == 0 ? NULL : c->backplane,
-        .redis_ca_file = given(c->redis_ca),
-        .redis_cert_key_file = given(c->redis_cert_key),
+        .redis_ca_file = or_null(c->redis_ca),
+        .redis_cert_key_file = or_null(c->redis_cert_key),
         .listen = listen,
-        .advertise = given(advertise),
-        .tls_ca_file = given(c->cluster_tls_ca),
-        .tls_cert_key_file = given(c->cluster_tls_cert_key),
-        .secret_file = given(c->mesh_secret_file),
+        .advertise = or_null(advertise),
+        .tls_ca_file = or_null(c->cluster_tls_ca),
+        .tls_cert_key_file = or_null(c->cluster_tls_cert_key),
+        .secret_file = or_null(c->mesh_secret_file),
         .answer_ms = (uint32_t)min_u64(c->ttl_ms / 2, 10000),
     };
     if (k->up == NULL) {
@@ -173,10 +178,10 @@ bool uplinks_check_backplane(const struct relay_config *c, char *error,
     return open_backplane(&k);
 }
 
-static void tell_mapped(const struct uplinks *u, uint32_t at)
+static void log_mapped(const struct uplinks *u, uint32_t at)
 {
     const struct cluster_setting fallback = cluster_map_endpoints(
-        (struct cluster_setting){given(u->o.config->endpoints), "endpoints"});
+        (struct cluster_setting){or_null(u->o.config->endpoints), "endpoints"});
     const struct backplane *b = u->all[at].backplane;
     log_as(u, &u->all[at]);
     log_write(LOG_INFO, "cluster_mapped mesh_address=%s endpoints=\"%s\"",
@@ -203,7 +208,7 @@ bool uplinks_add(struct uplinks *u, const struct mapped_cluster *c, char *error,
             hub_limit_upcalls(u->all[i].hub,
                               relay_config_upcalls_max(u->o.config) / u->n);
         }
-        tell_mapped(u, at);
+        log_mapped(u, at);
         return true;
     }
     log_as(u, NULL);
@@ -220,7 +225,7 @@ bool uplinks_add(struct uplinks *u, const struct mapped_cluster *c, char *error,
 void uplinks_log_start(const struct uplinks *u)
 {
     for (uint32_t i = 0; u->n > 1 && i < u->n; i++) {
-        tell_mapped(u, i);
+        log_mapped(u, i);
     }
 }
 
@@ -231,7 +236,7 @@ uint32_t uplinks_find(const struct uplinks *u, const char *namespace_name)
     return cluster_map_find(&u->map, namespace_name);
 }
 
-static void tell_stale(struct uplink *up)
+static void log_stale(struct uplink *up)
 {
     if (hub_is_stale(up->hub) == up->stale) {
         return;
@@ -251,7 +256,7 @@ static void tell_stale(struct uplink *up)
     }
 }
 
-static void tell_slow(struct uplink *up)
+static void log_slow(struct uplink *up)
 {
     if (hub_is_slow(up->hub) && !up->slow) {
         log_write(LOG_WARN,
@@ -262,11 +267,13 @@ static void tell_slow(struct uplink *up)
     up->slow = hub_is_slow(up->hub);
 }
 
-/* A relay without the cluster doesn't learn of relays that start meanwhile. So
- * after this time, it no longer believes that it is the only one. */
+/* A relay that is cut off from its cluster sends its clients elsewhere, unless
+ * it is the only relay. But it doesn't learn of relays that start meanwhile, so
+ * after this time it assumes that there are others. */
 #define RELAYS_OLD_MS 15000u
 
-/* A tick takes only some of the timers that are due. */
+/* Runs the hub's due timers for one slice; a single hub_tick() runs only some
+ * of them. Returns when the next timer is due. */
 static uint64_t tick(struct hub *h, struct slice slice)
 {
     uint64_t next_ms = hub_tick(h, slice.now_ms);
@@ -286,8 +293,8 @@ uint64_t uplinks_turn(struct uplinks *u, struct slice slice)
         log_as(u, up);
         cluster_take(up->cluster, slice);
         next_ms = min_u64(next_ms, tick(up->hub, slice));
-        tell_stale(up);
-        tell_slow(up);
+        log_stale(up);
+        log_slow(up);
         if ((up->stale || up->slow) &&
             (!cluster_is_last(up->cluster) ||
              baton_watch_age_ms(up->baton, 0) > RELAYS_OLD_MS)) {
@@ -373,8 +380,8 @@ const char *uplinks_leave(struct uplinks *u, uint32_t timeout_ms)
     struct uplink_leaving all[CLUSTER_MAP_CLUSTERS_MAX] = {{0}};
     bool any = false;
     bool handed_over = true;
-    /* baton_close() waits for its cluster. One that is away must not delay the
-     * sessions of the others. */
+    /* baton_close() waits for its cluster. An unreachable cluster must not
+     * delay the others, so all but the last get a thread. */
     for (uint32_t i = 0; i < u->n; i++) {
         struct uplink_leaving *l = &all[i];
         l->baton = u->all[i].baton;

@@ -1,4 +1,6 @@
-/* uplinks.h - what a relay has once for each cluster of its map.
+/* uplinks.h - the relay's uplinks. An uplink is everything that a relay has
+ * once for each cluster: a hub, a libbaton client and a backplane. Most relays
+ * have one; a cluster map (mapping.h) adds more.
  *
  *             .--> hub -- cluster.h -- libbaton, backplane     default cluster
  *   edge -----+
@@ -6,20 +8,18 @@
  *   token's namespace)
  *
  * Leases, sessions, epochs and revisions have a meaning only in their cluster,
- * and relays know each other by their leases. So uplinks share nothing, and a
- * cluster that is away affects only its own tabs. Without a map there is one
- * uplink. A connection costs no more with several.
+ * and relays know each other by their leases. So uplinks share nothing, and an
+ * unreachable cluster affects only its own tabs.
  *
- * Log lines about a cluster have `cluster=NAME` before the event. Metrics of
- * connections, tabs, calls and mail have the label `cluster`; connections
- * without a hello count for `*`.
+ * With several uplinks, log lines about a cluster have `cluster=NAME` before
+ * the event, and its metrics have the label `cluster`. Connections without a
+ * hello count for the default cluster, `*`.
  *
- * A connection moves to its hub with its hello, because the token names the
- * namespace. Each cluster's mesh needs its own port. With Redis, equal
- * leases of two clusters share a channel, and a relay drops the other
- * cluster's mail.
+ * Each cluster's mesh needs its own port. With Redis, equal leases of two
+ * clusters share a channel, and a relay drops the other cluster's mail.
  *
- * Only this module changes the fields. */
+ * Only this module changes the fields, except where a comment says
+ * otherwise. */
 #ifndef RELAY_CLUSTER_UPLINKS_H
 #define RELAY_CLUSTER_UPLINKS_H
 
@@ -34,15 +34,15 @@ struct uplink {
     struct hub *hub;
     struct cluster *cluster;
     struct revocations revocations;
-    bool stale;   /* the log says that the cluster is away */
-    bool slow;    /* the log says that the cluster is slow */
+    bool stale;   /* hub_is_stale(), as last logged */
+    bool slow;    /* hub_is_slow() in the previous turn */
     bool retired; /* the map no longer has its cluster; set by mapping.h */
 };
 
 struct uplinks_options {
     const struct relay_config *config; /* must outlive the uplinks */
     const char *label;                 /* likewise */
-    uint32_t connections_max;          /* each hub has room for all */
+    uint32_t connections_max;          /* each hub has capacity for all */
     uint64_t seed;
 };
 
@@ -50,7 +50,8 @@ struct uplinks {
     struct uplinks_options o;
     uint32_t n;
     struct uplink all[CLUSTER_MAP_CLUSTERS_MAX];
-    /* Its clusters are those of `all`. mapping.h changes it. */
+    /* The map in force. Its cluster i belongs to all[i]. mapping.c changes
+     * it. */
     struct cluster_map map;
 };
 
@@ -59,7 +60,7 @@ struct uplinks {
 MUST_USE bool uplinks_open(struct uplinks *u,
                            const struct uplinks_options *options, char *error,
                            size_t error_bytes);
-/* Judges the backplane's settings and files, and opens nothing. */
+/* Validates the backplane's settings and files, for a dry run. */
 MUST_USE bool uplinks_check_backplane(const struct relay_config *c, char *error,
                                       size_t error_bytes);
 /* Opens one more uplink. False: nothing changed, and `error` has a sentence. */

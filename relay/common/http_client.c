@@ -1,3 +1,6 @@
+/* http_client.c - keeps the resolved addresses and the trusted authorities for
+ * one server that the relay calls, and sets them on each request of libcurl.
+ * http_client.h has the reason. */
 #include "relay/common/http_client.h"
 
 #include <arpa/inet.h>
@@ -18,12 +21,13 @@
 /* libcurl's own lookup needs 5 s behind a silent name server. A silent address
  * gets half of this time, so a longer one would delay the next address. */
 #define CONNECT_MS 8000L
-/* A slow lookup may answer with the previous addresses, which must be recent.
- */
+/* A slow lookup may fall back to the previous addresses, but only while they
+ * are recent. So they are refreshed well before they expire. */
 #define REFRESH_MS (NAMES_KEPT_MS / 2)
 /* While the server can't be reached, its name may have got other addresses. */
 #define REFRESH_FAILING_MS 1000
-/* Each name server has been asked by then. Behind a proxy, none may answer. */
+/* The wait for the first lookup. Each name server has been asked by then, and
+ * behind a proxy none may ever answer. */
 #define RESOLVE_MS 1000
 /* libcurl would use a replaced file of authorities only after a day. */
 #define CA_FILE_CACHE_S 10L
@@ -33,15 +37,17 @@ struct http_client {
     bool loopback;
     char *host;
     char *port;
-    uint64_t asked_ms;                /* the last lookup's start */
+    uint64_t lookup_ms;               /* the last lookup's start */
     bool failing;                     /* a request got no response since then */
     char first[NAMES_HOST_BYTES];     /* the address that requests try first */
     char preferred[NAMES_HOST_BYTES]; /* it connected when the first didn't */
-    X509_STORE *system;               /* NULL: not needed so far */
+    /* The system's authorities, loaded at their first use, and the file_stamp()
+     * of their file and folder at that time. */
+    X509_STORE *system;
     uint64_t system_stamps[2];
     struct names_wait wait;
     pthread_cond_t resolved;
-    /* The lock guards the rest. */
+    /* Lookups end on another thread, so this lock guards the fields below. */
     pthread_mutex_t lock;
     bool resolving;
     struct names addresses;
@@ -50,14 +56,14 @@ struct http_client {
 bool http_client_is_loopback(CURLU *url)
 {
     char *host = NULL;
-    struct in_addr four;
-    bool near =
+    struct in_addr ipv4;
+    bool loopback =
         curl_url_get(url, CURLUPART_HOST, &host, 0) == 0 &&
         (strcasecmp(host, "localhost") == 0 || strcmp(host, "[::1]") == 0 ||
-         (inet_pton(AF_INET, host, &four) == 1 &&
-          ntohl(four.s_addr) >> 24 == 127));
+         (inet_pton(AF_INET, host, &ipv4) == 1 &&
+          ntohl(ipv4.s_addr) >> 24 == 127));
     curl_free(host);
-    return near;
+    return loopback;
 }
 
 /* --- addresses ------------------------------------------------------------ */
@@ -83,7 +89,7 @@ static void on_found(struct names_wait *w, int error, const struct names *found)
 
 static void start_lookup(struct http_client *c)
 {
-    c->asked_ms = system_clock_ms(CLOCK_MONOTONIC);
+    c->lookup_ms = system_clock_ms(CLOCK_MONOTONIC);
     c->failing = false;
     (void)pthread_mutex_lock(&c->lock);
     const bool running = c->resolving;
@@ -98,7 +104,7 @@ uint64_t http_client_refresh(struct http_client *c)
 {
     const uint64_t now_ms = system_clock_ms(CLOCK_MONOTONIC);
     const uint64_t due_ms =
-        c->asked_ms + (c->failing ? REFRESH_FAILING_MS : REFRESH_MS);
+        c->lookup_ms + (c->failing ? REFRESH_FAILING_MS : REFRESH_MS);
     if (now_ms < due_ms) {
         return due_ms - now_ms;
     }

@@ -1,10 +1,12 @@
-/* http_client.h - how a relay's own requests (libcurl) reach the server of one
- * URL: its addresses, the proxy, the authorities, and the time to connect.
+/* http_client.h - sets up libcurl for the relay's own requests to one URL: the
+ * login service's keys, the webhook, or backend calls. It chooses the server's
+ * addresses, the proxy, the certificate authorities, and the time to connect.
  *
- * libcurl resolves a name within a request's time, and drops the lookup when
- * that ends. Behind a slow name server, no request would ever connect. So
- * names.h resolves the name ahead, and requests get its addresses. Without
- * those, and for a proxy or a redirect, libcurl still resolves by itself.
+ * libcurl resolves a name within a request's time limit, and drops the lookup
+ * when that ends. Behind a slow name server, no request would ever connect. So
+ * transport/stream/names.h resolves the name in advance, and each request gets
+ * the addresses. Without those, and for a proxy or a redirect, libcurl still
+ * resolves by itself.
  *
  * One thread at a time uses a client. */
 #ifndef RELAY_COMMON_HTTP_CLIENT_H

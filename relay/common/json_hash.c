@@ -1,3 +1,8 @@
+/* json_hash.c - hashes JSON in one pass, so that equal values get equal hashes
+ * however they are written (json_hash.h).
+ *
+ * The text is validated first, which is why strings are read without checks of
+ * bounds. Clusters store the hashes, so the arithmetic must never change. */
 #include "relay/common/json_hash.h"
 
 #include <stdlib.h>
@@ -49,8 +54,9 @@ static uint32_t take_character(const uint8_t **at)
     return c;
 }
 
-/* `*at` is behind the first quote. Escapes have UTF-16, so the hash is over
- * that form. */
+/* Hashes a string; `*at` is behind its first quote. An escape has UTF-16, so a
+ * literal character is hashed as UTF-16 too, if necessary as a surrogate
+ * pair. */
 static uint64_t take_string(const uint8_t **at, uint64_t seed)
 {
     uint64_t hash = mix(seed, '"');
@@ -84,6 +90,8 @@ static uint64_t pair(uint64_t first, uint64_t second)
     return mix(mix(mix(first, ','), second), ',');
 }
 
+/* Adds the hash of an array's element, or of an object's name or value. In an
+ * object, names and values alternate. */
 static void add(struct json_level *level, uint64_t value)
 {
     if (!level->is_object) {

@@ -1,3 +1,10 @@
+/* json_scan.c - a validating scanner for JSON from clients and login services.
+ * For json_scan_load(), it also rewrites the numbers and escapes that jansson
+ * would refuse or misread (json_scan.h), and passes that copy to jansson.
+ *
+ * The scanner keeps its own stack instead of recursing, so deep nesting can't
+ * overflow the C stack. The functions named take consume input if it
+ * matches. */
 #include "relay/common/json_scan.h"
 
 #include <stdio.h>
@@ -11,24 +18,29 @@
 #define INTEGER_DIGITS_MAX 18
 /* A double holds every whole number below this. */
 #define EXACT_END (1ull << 53)
-/* No replacement grows more than 1e15 does. */
+/* The copy is at most this many times as long as the text. The worst case is
+ * 1e15, whose 4 characters become 16. */
 #define GROWTH_MAX 4
-/* more than the digits of any text */
+/* An exponent is read only up to this value, which exceeds the number of digits
+ * in any text. */
 #define EXPONENT_MAX 1000000000
 
 struct json_scanner {
     struct bytes text;
     size_t at;
-    const char *fault;
+    const char *error;
     size_t depth;
-    char *closers;    /* of the open arrays and objects; JSON_SCAN_DEPTH_MAX */
-    const char *half; /* NULL: nothing is replaced */
-    char *copy;       /* NULL until the first replacement */
+    /* The stack: the closing bracket of each open array or object. */
+    char *closers;
+    /* The escape that replaces half of a surrogate pair. If this is NULL, the
+     * scanner only validates, and replaces no numbers either. */
+    const char *half;
+    char *copy; /* NULL until the first replacement */
     size_t copy_n;
     size_t copied; /* bytes of the text that the copy stands for */
 };
 
-/* Returns 0 at the end, which fits nowhere. */
+/* Returns the next byte. At the end it returns 0, which no rule accepts. */
 static uint8_t peek(const struct json_scanner *s)
 {
     return s->at < s->text.n ? s->text.data[s->at] : 0;
@@ -57,9 +69,9 @@ static void skip_blanks(struct json_scanner *s)
     }
 }
 
-static bool fail(struct json_scanner *s, const char *fault)
+static bool fail(struct json_scanner *s, const char *error)
 {
-    s->fault = s->at < s->text.n ? fault : "it ends too early";
+    s->error = s->at < s->text.n ? error : "it ends too early";
     return false;
 }
 
@@ -95,6 +107,8 @@ static bool take_unit(struct json_scanner *s, uint32_t *out)
     return true;
 }
 
+/* Takes an escape, from its backslash on. A surrogate without its partner is
+ * accepted, and replaced in the copy. */
 static bool take_escape(struct json_scanner *s)
 {
     const size_t from = s->at;
@@ -161,7 +175,8 @@ static bool take_digits(struct json_scanner *s, struct bytes *out)
     return out->n > 0 || fail(s, "expected a digit");
 }
 
-/* False: the number isn't whole, or isn't below EXACT_END. */
+/* Computes the number's absolute value without rounding. Returns false if it
+ * isn't whole, or isn't below EXACT_END. */
 static bool magnitude_of(const struct json_decimal *d, uint64_t *out)
 {
     int64_t shift = 0;
@@ -187,6 +202,7 @@ static bool magnitude_of(const struct json_decimal *d, uint64_t *out)
     return value < EXACT_END;
 }
 
+/* Puts quotes around a long integer, and writes 42.0 or 4.2e1 as 42. */
 static void replace_number(struct json_scanner *s, size_t from,
                            const struct json_decimal *d)
 {
@@ -259,7 +275,8 @@ static bool take_name(struct json_scanner *s)
     return take(s, ':') || fail(s, "expected ':'");
 }
 
-/* Opens arrays and objects up to the end of a scalar or an empty one. */
+/* Reads the next element, and enters the arrays and objects that it begins
+ * with. Stops after a scalar, or after an empty array or object. */
 static bool descend(struct json_scanner *s)
 {
     for (;;) {
@@ -323,10 +340,10 @@ const char *json_scan_value(struct bytes text, size_t *out_at)
     char closers[JSON_SCAN_DEPTH_MAX];
     struct json_scanner s = {.text = text, .closers = closers};
     const bool good = take_value(&s);
-    ASSERT(good == (s.fault == NULL));
+    ASSERT(good == (s.error == NULL));
     ASSERT(s.at <= text.n);
     *out_at = s.at;
-    return s.fault;
+    return s.error;
 }
 
 bool json_scan_is_value(struct bytes text)
@@ -346,7 +363,8 @@ json_t *json_scan_load(struct bytes text, size_t flags, enum json_half half,
                              .closers = closers,
                              .half = half == JSON_HALF_SHOWN ? "\\ufffd"
                                                              : "\\u001a"};
-    /* jansson finds a fault again, and gives its line and column. */
+    /* Invalid text goes to jansson unchanged, which reports the error with its
+     * line and column. */
     const bool good = take_value(&s);
     skip_blanks(&s);
     if (good && s.at == text.n && s.copy != NULL) {
@@ -358,13 +376,13 @@ json_t *json_scan_load(struct bytes text, size_t flags, enum json_half half,
     return value;
 }
 
-struct bytes json_scan_id(const json_t *value, char room[JSON_DIGITS_BYTES])
+struct bytes json_scan_id(const json_t *value, char buffer[JSON_DIGITS_BYTES])
 {
     if (!json_is_integer(value)) {
         return (struct bytes){(const uint8_t *)json_string_value(value),
                               json_string_length(value)};
     }
-    const int n = snprintf(room, JSON_DIGITS_BYTES, "%lld",
+    const int n = snprintf(buffer, JSON_DIGITS_BYTES, "%lld",
                            (long long)json_integer_value(value));
-    return (struct bytes){(const uint8_t *)room, (size_t)n};
+    return (struct bytes){(const uint8_t *)buffer, (size_t)n};
 }

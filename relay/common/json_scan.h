@@ -23,9 +23,9 @@ static inline bool json_scan_is_blank(uint8_t c)
 /* Returns the text without UTF-8's byte order mark. */
 struct bytes json_scan_unmarked(struct bytes text);
 
-/* Checks the value at the start of `text`, after any blanks. Returns NULL, and
- * the value's end in *out_at. Otherwise it returns the fault, which is static,
- * and its place. */
+/* Checks the value at the start of `text`, after any blanks. Returns NULL, with
+ * the offset of the value's end in *out_at. Otherwise it returns a static error
+ * text, with the error's offset. */
 MUST_USE const char *json_scan_value(struct bytes text, size_t *out_at);
 /* True for exactly one value, with or without blanks around it. */
 bool json_scan_is_value(struct bytes text);
@@ -47,8 +47,9 @@ enum json_half {
 MUST_USE json_t *json_scan_load(struct bytes text, size_t flags,
                                 enum json_half half, json_error_t *error);
 
-/* Returns a string, or an integer's digits in `room`, followed by a NUL. No
- * data: the value is neither. */
-struct bytes json_scan_id(const json_t *value, char room[JSON_DIGITS_BYTES]);
+/* Reads an id, which may be a string or an integer. Returns its text with a NUL
+ * behind it; an integer's digits are in `buffer`. For any other value, the
+ * result's data is NULL. */
+struct bytes json_scan_id(const json_t *value, char buffer[JSON_DIGITS_BYTES]);
 
 #endif

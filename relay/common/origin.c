@@ -1,3 +1,5 @@
+/* origin.c - parses origins, and matches a page's header Origin against the
+ * patterns that may connect. origin.h has the syntax. */
 #include "relay/common/origin.h"
 
 #include <stdio.h>
@@ -62,6 +64,8 @@ static bool is_valid(const struct origin_parts *p)
            (strcmp(p->port, "*") == 0 || has_only(p->port, "0123456789"));
 }
 
+/* Splits an origin or a pattern into canonical parts. Returns false if it is
+ * invalid. */
 static bool split(struct bytes text, struct origin_parts *out)
 {
     char *host = copy_lower(text, out->text) ? strstr(out->text, "://") : NULL;

@@ -14,7 +14,7 @@
 
 #include "proto/base.h"
 
-/* room for a scheme, the longest host name, a port and a NUL */
+/* Enough for a scheme, the longest host name, a port and a NUL. */
 #define ORIGIN_BYTES 320
 
 /* Writes the canonical form of a pattern, which is never longer than `text`.

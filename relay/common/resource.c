@@ -1,3 +1,5 @@
+/* resource.c - keeps an account for each namespace and user that holds some of
+ * a resource, and computes their shares. resource.h has the rule. */
 #include "relay/common/resource.h"
 
 #include <string.h>
@@ -10,7 +12,7 @@
 /* The sums of a namespace or a user. */
 struct share_account {
     struct list_node node;
-    struct list parts; /* a namespace's users, or a user's holds */
+    struct list children; /* a namespace's users, or a user's holds */
     struct resource *resource;
     struct share_account *parent; /* a user's namespace; else NULL */
     uint64_t held;
@@ -33,7 +35,8 @@ void resource_fini(struct resource *r)
 
 /* --- accounts ------------------------------------------------------------- */
 
-/* Clients don't know the addresses, so they can't choose names that collide. */
+/* The seed is made of memory addresses, which clients don't know. So they can't
+ * choose names that collide. */
 static uint64_t hash_of(const struct resource *r,
                         const struct share_account *parent, const char *name)
 {
@@ -55,11 +58,11 @@ static struct share_account *find(const struct resource *r,
 
 static struct list *list_of(const struct share_account *a)
 {
-    return a->parent != NULL ? &a->parent->parts : &a->resource->namespaces;
+    return a->parent != NULL ? &a->parent->children : &a->resource->namespaces;
 }
 
 static struct share_account *
-need(struct resource *r, struct share_account *parent, const char *name)
+find_or_add(struct resource *r, struct share_account *parent, const char *name)
 {
     struct share_account *a = find(r, parent, name);
     if (a != NULL) {
@@ -71,7 +74,7 @@ need(struct resource *r, struct share_account *parent, const char *name)
     a->resource = r;
     a->parent = parent;
     memcpy(a->name, name, n);
-    list_init(&a->parts);
+    list_init(&a->children);
     list_append(list_of(a), &a->node);
     map_put(&r->accounts, hash_of(r, parent, name), a);
     if (parent != NULL) {
@@ -84,7 +87,7 @@ need(struct resource *r, struct share_account *parent, const char *name)
 static void end_turn(struct share_account *a)
 {
     list_remove(&a->node);
-    if (list_first(&a->parts) != NULL) {
+    if (list_first(&a->children) != NULL) {
         list_append(list_of(a), &a->node);
         return;
     }
@@ -109,15 +112,17 @@ uint64_t resource_of_namespace(const struct resource *r, const char *name)
 
 /* --- the rule ------------------------------------------------------------- */
 
+/* Returns the most that a namespace may hold while it is the only one. */
 static uint64_t namespace_alone(struct share_limits l)
 {
     return l.limit + (l.for_users ? l.reserve / 2 : 0);
 }
 
-/* Rounds up, so that a new owner gets the last place. */
-static uint64_t scaled(uint64_t room, uint64_t part, uint64_t whole)
+/* Returns the fraction part / whole of `available`. It rounds up, so that a new
+ * owner can get the last unit. */
+static uint64_t scaled(uint64_t available, uint64_t part, uint64_t whole)
 {
-    return room == 0 ? 0 : (room * part + whole - 1) / whole;
+    return available == 0 ? 0 : (available * part + whole - 1) / whole;
 }
 
 /* Returns the most that a namespace may hold, which now has `own`. */
@@ -134,12 +139,13 @@ bool resource_allows(const struct resource *r, struct share_owner owner,
     if (r->held + n <= r->limits.limit) {
         return true;
     }
-    const struct share_account *space = find(r, NULL, owner.namespace_name);
+    const struct share_account *tenant = find(r, NULL, owner.namespace_name);
     const uint64_t own =
-        space == NULL ? 0 : held_by(find(r, space, owner.user));
-    const uint64_t max = namespace_max(r, held_by(space));
-    const uint64_t room = max - min_u64(held_by(space) - own, max);
-    return own + n <= scaled(room, r->limits.limit, namespace_alone(r->limits));
+        tenant == NULL ? 0 : held_by(find(r, tenant, owner.user));
+    const uint64_t max = namespace_max(r, held_by(tenant));
+    const uint64_t available = max - min_u64(held_by(tenant) - own, max);
+    return own + n <=
+           scaled(available, r->limits.limit, namespace_alone(r->limits));
 }
 
 /* --- holds ---------------------------------------------------------------- */
@@ -160,23 +166,23 @@ void resource_release(struct share_hold *hold)
     if (user == NULL) {
         return;
     }
-    struct share_account *space = user->parent;
+    struct share_account *tenant = user->parent;
     resource_resize(hold, 0);
     list_remove(&hold->node);
     hold->user = NULL;
     end_turn(user);
-    end_turn(space);
+    end_turn(tenant);
 }
 
 void resource_hold(struct resource *r, struct share_owner owner, uint64_t n,
                    struct share_hold *hold)
 {
     struct share_account *user =
-        need(r, need(r, NULL, owner.namespace_name), owner.user);
+        find_or_add(r, find_or_add(r, NULL, owner.namespace_name), owner.user);
     if (hold->user != user) {
         resource_release(hold);
         hold->user = user;
-        list_append(&user->parts, &hold->node);
+        list_append(&user->children, &hold->node);
     }
     resource_resize(hold, n);
 }
@@ -198,32 +204,32 @@ struct share_owner resource_owner(const struct share_hold *hold)
 
 bool resource_is_large(const struct share_hold *hold)
 {
-    const struct share_account *space = hold->user->parent;
-    return hold->user->held * space->users_n >= space->held;
+    const struct share_account *tenant = hold->user->parent;
+    return hold->user->held * tenant->users_n >= tenant->held;
 }
 
 /* --- turns ---------------------------------------------------------------- */
 
-static struct share_hold *next_of(struct share_account *space,
+static struct share_hold *next_of(struct share_account *tenant,
                                   const struct resource *running)
 {
-    const uint64_t own = resource_of_namespace(running, space->name);
+    const uint64_t own = resource_of_namespace(running, tenant->name);
     if (own >= namespace_max(running, own)) {
         return NULL;
     }
-    for (struct list_node *n = list_first(&space->parts); n != NULL;
-         n = list_after(&space->parts, n)) {
+    for (struct list_node *n = list_first(&tenant->children); n != NULL;
+         n = list_after(&tenant->children, n)) {
         struct share_account *user = ACCOUNT_OF(n);
-        if (resource_allows(running,
-                            (struct share_owner){space->name, user->name}, 1)) {
-            return LIST_OWNER(list_first(&user->parts), struct share_hold,
+        if (resource_allows(
+                running, (struct share_owner){tenant->name, user->name}, 1)) {
+            return LIST_OWNER(list_first(&user->children), struct share_hold,
                               node);
         }
     }
     return NULL;
 }
 
-/* The search passes only owners with holds in `running`, so it is short. */
+/* The search skips only owners with holds in `running`, so it is short. */
 struct share_hold *resource_next(struct resource *waiting,
                                  const struct resource *running)
 {

@@ -1,21 +1,28 @@
-/* resource.h - divides one bounded resource of a relay among namespaces and
- * their users (docs/reference/quotas.md lists the resources).
+/* resource.h - divides one bounded resource of a relay, such as connections or
+ * bytes, among namespaces and their users. So one tenant can't lock the others
+ * out. docs/reference/quotas.md lists the resources.
+ *
+ * Nothing is refused while the total stays within the limit. Above the limit
+ * lies a reserve, from which small owners are served while large ones are
+ * refused:
  *
  *   0                          limit                     limit + reserve
  *   |--- one user alone ---------|
  *   |--- one namespace alone -------------------|-- other namespaces --|
  *
- * A namespace may hold a fixed part of the room that other namespaces leave. A
- * user may hold a fixed part of the room that other users leave in that share.
- * The cluster divides its limits alike (proto/share.h). But here the parts are
- * such that nothing is refused while all together stay within the limit. Beyond
- * it, large owners are refused first, and get nothing back as their holds end.
+ * A namespace's share is a fixed fraction of the capacity that other namespaces
+ * leave free. A user's share is a fixed fraction of what other users leave free
+ * of the namespace's share. The picture shows both fractions. So a large
+ * owner's share shrinks as others arrive. The cluster divides its limits alike
+ * (proto/share.h).
+ *
+ * A hold is an amount that one object, such as a connection, uses. The caller
+ * embeds the hold in that object, where it must not move.
  *
  *   resource --> namespaces --> users --> holds, oldest first
  *
- * These lists are also a queue in which namespaces, and their users, take
- * turns. The caller owns each hold, which must not move. A namespace or user is
- * known only while it has holds. */
+ * These lists can also serve as a round-robin queue (resource_next()). A
+ * namespace or user is known only while it has holds. */
 #ifndef RELAY_COMMON_RESOURCE_H
 #define RELAY_COMMON_RESOURCE_H
 
@@ -30,7 +37,9 @@ struct share_owner {
 struct share_limits {
     uint64_t limit;
     uint64_t reserve;
-    bool for_users; /* false: no namespace exceeds the limit */
+    /* If true, a namespace may use half of the reserve for its further users.
+     * If false, no namespace exceeds the limit. */
+    bool for_users;
 };
 
 /* For a limit that costs the relay only memory. */
@@ -54,7 +63,7 @@ static inline uint64_t share_capacity(struct share_limits l)
 
 struct resource {
     struct share_limits limits; /* the caller may replace them */
-    uint64_t held;
+    uint64_t held;              /* the sum of all holds */
     struct list namespaces;
     struct map accounts; /* of namespaces and users, by a hash of the name */
 };
@@ -66,14 +75,15 @@ struct share_hold {
     uint64_t n;
 };
 
-/* A mere queue (resource_next) needs no limits. */
+/* A resource that only serves as a queue (resource_next()) needs no limits. */
 void resource_init(struct resource *r, struct share_limits limits);
 /* No hold may be left. */
 void resource_fini(struct resource *r);
 
-/* True if the owner's shares have room for `n` more. */
+/* True if `n` more fit into the shares of the user and the namespace. */
 bool resource_allows(const struct resource *r, struct share_owner owner,
                      uint64_t n);
+/* Returns the sum of a namespace's holds. */
 uint64_t resource_of_namespace(const struct resource *r, const char *name);
 
 /* Counts `n` for the owner, even beyond its share, in place of the hold's
@@ -83,9 +93,11 @@ void resource_hold(struct resource *r, struct share_owner owner, uint64_t n,
 /* The same if resource_allows() is true. False: nothing has changed. */
 MUST_USE bool resource_take(struct resource *r, struct share_owner owner,
                             uint64_t n, struct share_hold *hold);
-/* The hold keeps its owner and its place, also with 0. */
+/* Changes the amount without a check. The hold keeps its owner and its position
+ * in the queue, even with 0. */
 void resource_resize(struct share_hold *hold, uint64_t n);
-/* Ends the hold, if it is one, and its user's and namespace's turn. */
+/* Ends the hold, and moves its user and namespace to the back of the queue.
+ * Does nothing for a zeroed or released hold. */
 void resource_release(struct share_hold *hold);
 
 static inline bool resource_is_held(const struct share_hold *hold)
@@ -97,8 +109,8 @@ struct share_owner resource_owner(const struct share_hold *hold);
 /* True if its user holds no less than the average of the namespace's users. */
 bool resource_is_large(const struct share_hold *hold);
 
-/* Returns the hold whose turn is next, among those whose owner has room for one
- * more in `running`; NULL: none. */
+/* Chooses the next job to start. Returns the first hold in the queue `waiting`
+ * whose owner may have one more in `running`, or NULL. */
 struct share_hold *resource_next(struct resource *waiting,
                                  const struct resource *running);
 

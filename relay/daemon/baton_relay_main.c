@@ -1,5 +1,16 @@
-/* baton_relay_main.c - the relay's process: settings, signals and the one loop
- * around edge.h and uplinks.h. */
+/* baton_relay_main.c - the process baton-relay, which connects browsers and an
+ * app's backend to a Baton cluster. main() reads the settings (relay_config.h),
+ * opens all modules, and runs them on one thread in loop():
+ *
+ *   relay/edge/     waits for clients, reads their input, writes the output
+ *   relay/token/    has the keys that verify their tokens
+ *   relay/cluster/  runs the hubs (relay/hub/), which serve the pages, and
+ *                   connects them to nodes and other relays (relay/backplane/)
+ *   relay/api/      serves the backend's requests and change streams
+ *   relay/webhook/  calls the backend
+ *
+ * SIGTERM drains the relay: its clients move to other relays. metrics.h and
+ * readiness.h make the pages for operators. */
 #include <errno.h>
 #include <pthread.h>
 #include <signal.h>
@@ -36,9 +47,9 @@ extern char **environ;
 
 #define ERROR_BYTES 1024
 /* How often files are checked. */
-#define LOOK_MS  1000
-#define WALL_MS  60000
-#define CLOSE_MS 3000
+#define CHECK_MS 1000
+#define WALL_MS  60000 /* between two readings of the wall clock */
+#define CLOSE_MS 3000  /* at exit, for the clusters and then for the log */
 /* Without connections-max, the limit follows from the available descriptors: at
  * most CONNECTIONS_MAX, and below CONNECTIONS_FEW the relay warns. */
 #define CONNECTIONS_MAX 65536
@@ -62,16 +73,16 @@ struct relay {
     struct token_source *source;
     struct tls_identity *cluster_tls; /* to log changes of its files */
     struct notify notify;
-    uint64_t files; /* a hash of the key and certificate files' state */
-    uint64_t look_ms;
-    uint64_t wall_ms;
+    uint64_t files;    /* a hash of the key and certificate files' state */
+    uint64_t check_ms; /* when the files are next checked */
+    uint64_t wall_ms;  /* when the wall clock is next read */
     uint64_t drain_until_ms; /* 0: not draining */
     bool closes;             /* the drain window is over */
 };
 
-static volatile sig_atomic_t stop_asked;
+static volatile sig_atomic_t stop_asked; /* counts the signals to stop */
 static volatile sig_atomic_t reload_asked;
-static struct httpd *volatile signalled;
+static struct httpd *volatile signalled; /* the server that a signal wakes */
 
 static void on_signal(int number)
 {
@@ -85,7 +96,7 @@ static void on_signal(int number)
     }
 }
 
-static const char *given(const char *text)
+static const char *or_null(const char *text)
 {
     return text[0] == 0 ? NULL : text;
 }
@@ -94,7 +105,7 @@ static const char *given(const char *text)
 
 /* Returns a value that changes when one of the files is rewritten or
  * replaced. */
-static uint64_t look_at_files(const struct relay_config *c)
+static uint64_t hash_files(const struct relay_config *c)
 {
     const char *const paths[] = {c->keys, c->secret_file, c->tls_cert,
                                  c->tls_key, c->webhook_secret_file};
@@ -146,7 +157,7 @@ static bool open_keys(struct relay *r, char *error)
             dry_run_goes_on(NULL, error));
 }
 
-static void tell_reloaded(const char *what, bool done, const char *error)
+static void log_reloaded(const char *what, bool done, const char *error)
 {
     if (done) {
         log_write(LOG_INFO, "reloaded what=%s", what);
@@ -161,13 +172,13 @@ static void tell_reloaded(const char *what, bool done, const char *error)
 static void reload(struct relay *r)
 {
     char error[ERROR_BYTES] = "";
-    tell_reloaded("keys", load_keys(r, error), error);
-    tell_reloaded("certificate", edge_reload_tls(r->edge, error, sizeof error),
-                  error);
+    log_reloaded("keys", load_keys(r, error), error);
+    log_reloaded("certificate", edge_reload_tls(r->edge, error, sizeof error),
+                 error);
     if (r->config.webhook_secret_file[0] != 0) {
-        tell_reloaded("webhook_secret",
-                      backend_read_secret(r->backend, error, sizeof error),
-                      error);
+        log_reloaded("webhook_secret",
+                     backend_read_secret(r->backend, error, sizeof error),
+                     error);
     }
 }
 
@@ -184,7 +195,7 @@ static void check_folder(const char *setting, const char *path)
 }
 
 /* The wall clock may be set at any time, so the hubs get it regularly. */
-static void tell_wall(struct relay *r, uint64_t now_ms)
+static void set_wall(struct relay *r, uint64_t now_ms)
 {
     struct timespec wall;
     if (now_ms >= r->wall_ms && clock_gettime(CLOCK_REALTIME, &wall) == 0) {
@@ -195,26 +206,27 @@ static void tell_wall(struct relay *r, uint64_t now_ms)
     }
 }
 
-/* A file that is read while it's being written is complete the next time. */
-static void look(struct relay *r, uint64_t now_ms)
+/* Reloads keys and certificates after SIGHUP, or when their files change. A
+ * half-written file changes again, so the next check repeats the attempt. */
+static void check_files(struct relay *r, uint64_t now_ms)
 {
     if (reload_asked != 0) {
         reload_asked = 0;
-        r->files = look_at_files(&r->config);
+        r->files = hash_files(&r->config);
         reload(r);
         http_guard_look(r->guard, true);
         if (r->cluster_tls != NULL) {
             tls_reload(r->cluster_tls);
         }
     }
-    if (now_ms < r->look_ms) {
+    if (now_ms < r->check_ms) {
         return;
     }
-    r->look_ms = now_ms + LOOK_MS;
+    r->check_ms = now_ms + CHECK_MS;
     tls_look(r->cluster_tls);
     http_guard_look(r->guard, false);
-    tell_wall(r, now_ms);
-    uint64_t files = look_at_files(&r->config);
+    set_wall(r, now_ms);
+    uint64_t files = hash_files(&r->config);
     if (files != r->files) {
         r->files = files;
         reload(r);
@@ -238,7 +250,7 @@ static void name_label(struct relay *r)
  * name, with private files. */
 static const char *find_web(struct relay *r)
 {
-    static const char *const places[] = {"../web", "../share/baton/web"};
+    static const char *const folders[] = {"../web", "../share/baton/web"};
     char program[SETTINGS_PATH_BYTES - 32];
     char library[SETTINGS_PATH_BYTES + 16];
     if (r->config.web[0] != 0) {
@@ -251,8 +263,8 @@ static const char *find_web(struct relay *r)
         return NULL;
     }
     slash[0] = 0;
-    for (size_t i = 0; i < countof(places); i++) {
-        (void)snprintf(r->web, sizeof r->web, "%s/%s", program, places[i]);
+    for (size_t i = 0; i < countof(folders); i++) {
+        (void)snprintf(r->web, sizeof r->web, "%s/%s", program, folders[i]);
         (void)snprintf(library, sizeof library, "%s/client.js", r->web);
         if (access(library, R_OK) == 0) {
             return r->web;
@@ -261,7 +273,7 @@ static const char *find_web(struct relay *r)
     return NULL;
 }
 
-/* Returns false, unless a dry run goes on. */
+/* Writes a setting's error. Returns true only in a dry run, which goes on. */
 static bool complain(const char *name, const char *why, char *error)
 {
     (void)snprintf(error, ERROR_BYTES, "%.32s: %.900s", name, why);
@@ -325,7 +337,7 @@ static uint32_t connections_limit(const struct relay_config *c)
                                    : (uint32_t)c->connections_max;
 }
 
-/* With the reserve for other namespaces. */
+/* The limit plus the reserve for other namespaces (relay/common/resource.h). */
 static uint32_t connections_max(const struct relay_config *c)
 {
     return (uint32_t)share_capacity(
@@ -381,11 +393,11 @@ static bool open_edge(struct relay *r, char *error)
     const struct relay_config *c = &r->config;
     const struct edge_options o = {
         .listen = c->listen,
-        .tls_cert = given(c->tls_cert),
-        .tls_key = given(c->tls_key),
+        .tls_cert = or_null(c->tls_cert),
+        .tls_key = or_null(c->tls_key),
         .origins = c->origin,
         .web = find_web(r),
-        .demo = given(c->demo),
+        .demo = or_null(c->demo),
         .forwarded = (uint32_t)c->forwarded,
         .connections_limit = connections_limit(c),
         .connections_max = connections_max(c),
@@ -433,8 +445,8 @@ static bool read_files(struct relay *r, char *error)
            open_cluster_tls(r, error) && open_guard(r, error);
 }
 
-/* The dry run's part of open_uplinks() and open_edge(), by the same readers. */
-static bool judge_rest(const struct relay_config *c, char *error)
+/* For a dry run: validates what open_uplinks() and open_edge() would read. */
+static bool check_rest(const struct relay_config *c, char *error)
 {
     static struct cluster_token token;
     static struct tls_public *certificate;
@@ -460,7 +472,7 @@ static _Noreturn void end_dry_run(struct relay *r, enum settings_result read,
                                   char *error)
 {
     if (read == SETTINGS_WRONG || !read_files(r, error) ||
-        !judge_rest(&r->config, error)) {
+        !check_rest(&r->config, error)) {
         const bool goes_on = dry_run_goes_on(NULL, error);
         ASSERT(goes_on);
     }
@@ -475,14 +487,14 @@ static bool open_all(struct relay *r, char *error)
         !open_edge(r, error)) {
         return false;
     }
-    r->files = look_at_files(&r->config);
+    r->files = hash_files(&r->config);
     r->metrics = (struct metrics_from){
         &r->uplinks, r->edge,           r->source,   r->cluster_tls,
         r->backend,  r->change_streams, r->reporters};
     return true;
 }
 
-static void tell_start(const struct relay *r)
+static void log_started(const struct relay *r)
 {
     const struct relay_config *c = &r->config;
     const struct backplane *b = r->uplinks.all[CLUSTER_MAP_DEFAULT].backplane;
@@ -565,7 +577,7 @@ static void notify_if_due(struct relay *r, uint64_t now_ms)
     notify_send(&r->notify, now_ms, status);
 }
 
-/* Returns true if the uplinks need another turn at once. */
+/* Applies a new cluster map. Returns true if another turn is due at once. */
 static bool follow_map(struct relay *r, uint64_t now_ms)
 {
     if (stop_asked != 0 || !mapping_turn(&r->mapping, &r->uplinks, now_ms)) {
@@ -576,11 +588,12 @@ static bool follow_map(struct relay *r, uint64_t now_ms)
                              "action=\"restart this relay\"");
     }
     r->wall_ms = 0;
-    tell_wall(r, now_ms);
+    set_wall(r, now_ms);
     edge_close_moved(r->edge);
     return true;
 }
 
+/* Each module returns when it next needs a turn; the loop sleeps until then. */
 static void loop(struct relay *r)
 {
     uint64_t next_ms = 0;
@@ -588,7 +601,7 @@ static void loop(struct relay *r)
     for (;;) {
         uint64_t now = client_now_ms();
         const struct slice slice = edge_wait(
-            r->edge, next_ms > now ? min_u64(next_ms - now, LOOK_MS) : 0);
+            r->edge, next_ms > now ? min_u64(next_ms - now, CHECK_MS) : 0);
         now = slice.now_ms;
         while (token_source_turn(r->source, now)) {
             use_keys(r);
@@ -602,7 +615,7 @@ static void loop(struct relay *r)
         edge_flush(r->edge);
         next_ms = backend_has_work(r->backend) ? 0 : next_ms;
         next_ms = min_u64(next_ms, edge_stream_turn(r->edge, now));
-        look(r, now);
+        check_files(r, now);
         if (stop_asked != 0 && r->drain_until_ms == 0) {
             next_ms = 0; /* the next turn answers the requests that wait */
         }
@@ -627,9 +640,9 @@ static void end(struct relay *r, int code)
     _exit(code);
 }
 
-/* NNG alone starts a dozen threads or more, and a limit for data counts their
- * whole stacks: 8 MiB each on most systems. Without `ulimit -s`, glibc chooses
- * this size, too. */
+/* Gives each thread a stack of 2 MiB, as glibc does without `ulimit -s`. NNG
+ * alone starts a dozen threads or more, and a limit on the process' data counts
+ * their whole stacks: 8 MiB each on most systems. */
 static void limit_stacks(void)
 {
     pthread_attr_t attributes;
@@ -669,7 +682,7 @@ int main(int argc, char **argv)
         log_write(LOG_ERROR, "not_started why=\"%s\"", error);
         end(&r, 1);
     }
-    tell_start(&r);
+    log_started(&r);
     log_start();
     loop(&r);
     backend_log_lost(r.backend);

@@ -1,3 +1,6 @@
+/* metrics.c - names and describes each metric of the relay, and writes the page
+ * /metrics (metrics.h). To add a metric, add a row with its name, help text and
+ * value to the table of its module. Each name gets the prefix baton_relay_. */
 #include "relay/daemon/metrics.h"
 
 #include <stdio.h>
@@ -14,6 +17,7 @@
 
 #define CLUSTER_METRICS_MAX 48
 
+/* The metrics of one uplink, collected before any is written. */
 struct cluster_metrics {
     char labels[NAME_BYTES_MAX + 16]; /* empty if there's one cluster */
     struct hub_counts hub;

@@ -1,4 +1,5 @@
-/* metrics.h - the relay's metrics for Prometheus. */
+/* metrics.h - the page /metrics, in the text format of Prometheus. The relay's
+ * modules keep their own counters; this one reads them for each request. */
 #ifndef RELAY_DAEMON_METRICS_H
 #define RELAY_DAEMON_METRICS_H
 

@@ -1,14 +1,19 @@
+/* readiness.c - decides whether the relay can serve new clients, and writes the
+ * page /readyz (readiness.h). It needs a cluster that answers, keys for tokens,
+ * and a working backplane. */
 #include "relay/daemon/readiness.h"
 
 #include <stdio.h>
 #include <string.h>
 
+/* A relay may be ready despite a fault; the page then says "ok, but". */
 struct verdict {
     bool ready;
     const char *fault; /* NULL: none; static */
 };
 
-/* NULL: mail travels both ways. */
+/* Returns NULL if messages travel to and from other relays, or else a sentence.
+ * Only a backplane through Redis reports such a fault. */
 static const char *mail_fault(const struct backplane *b)
 {
     const struct backplane_counts c = backplane_count(b);

@@ -1,9 +1,10 @@
 /* readiness.h - the answer of /readyz: whether load balancers should send new
  * clients to this relay.
  *
- * With several clusters, a relay is ready while one of them is. All relays lose
- * a cluster together, so a refusal would cut off the tabs of the others, too.
- * The text names each cluster with a fault. */
+ * With several clusters, a relay is ready while it can serve one of them. All
+ * relays lose a failed cluster together, so reporting that as not ready would
+ * cut off the tabs of the healthy clusters, too. The text names each cluster
+ * with a fault. */
 #ifndef RELAY_DAEMON_READINESS_H
 #define RELAY_DAEMON_READINESS_H
 

@@ -1,3 +1,7 @@
+/* relay_config.c - the table of baton-relay's settings, and the checks that go
+ * beyond one setting's type and range. Some checks also normalise a value, or
+ * derive fields from it. To add a setting, add a field to struct relay_config
+ * (relay_config.h) and a row to the table. */
 #include "relay/daemon/relay_config.h"
 
 #include <stdio.h>
@@ -27,6 +31,8 @@
 /* Those two thirds must outlast an election among distant nodes. */
 #define TTL_REGIONS_MS 10000
 
+/* Each row has the name, the type with the field and its range, the default,
+ * and the help text. */
 /* clang-format off */
 static const struct setting table[] = {
     {"endpoints", SET_LIST(endpoints), "", "The nodes' addresses for clients: HOST:PORT,... Empty: BATON_ENDPOINTS, or 127.0.0.1:7201 to 7203."},
@@ -175,7 +181,8 @@ struct relay_check {
     size_t error_bytes;
 };
 
-/* Returns false, unless a dry run goes on. */
+/* Writes an error about a setting, and returns false. A dry run reports all
+ * errors, so there it returns true and the checks go on. */
 static bool complain(const struct relay_check *k, const char *name,
                      const char *what)
 {
@@ -185,6 +192,7 @@ static bool complain(const struct relay_check *k, const char *name,
     return dry_run_goes_on(name, k->error);
 }
 
+/* Two settings that must be given together, or not at all. */
 struct setting_pair {
     const char *name;
     const char *value;
@@ -226,10 +234,11 @@ static bool check_origins(const struct relay_check *k)
     char *out = k->c->origin;
     const char *at = out;
     while (at[0] != 0) {
-        char form[ORIGIN_BYTES];
+        char canonical[ORIGIN_BYTES];
         const size_t n = strcspn(at, ",");
         const bool more = at[n] == ',';
-        if (!origin_canonical((struct bytes){(const uint8_t *)at, n}, form)) {
+        if (!origin_canonical((struct bytes){(const uint8_t *)at, n},
+                              canonical)) {
             char what[SETTINGS_LIST_BYTES + 96];
             (void)snprintf(what, sizeof what,
                            "expected https://HOST[:PORT],... as browsers name "
@@ -237,9 +246,9 @@ static bool check_origins(const struct relay_check *k)
                            (int)n, at);
             return complain(k, "origin", what);
         }
-        const size_t kept = strlen(form);
+        const size_t kept = strlen(canonical);
         ASSERT(kept <= n);
-        memcpy(out, form, kept);
+        memcpy(out, canonical, kept);
         out += kept;
         at += n + more;
         if (more) {
@@ -360,7 +369,7 @@ static bool check_profile(const struct relay_check *k)
 static bool check_keys(const struct relay_check *k)
 {
     const struct relay_config *c = k->c;
-    const char *fault =
+    const char *error =
         c->keys_url[0] == 0 ? NULL : token_fetch_url_error(c->keys_url);
     return (c->keys[0] != 0 || c->secret_file[0] != 0 || c->keys_url[0] != 0 ||
             complain(k, "keys",
@@ -374,7 +383,7 @@ static bool check_keys(const struct relay_check *k)
            (binding_of(c) != TOKEN_BINDING_CHECK ||
             strcasecmp(c->device_keys, "check") == 0 ||
             complain(k, "device-keys", "expected check, require or lenient")) &&
-           (fault == NULL || complain(k, "keys-url", fault)) &&
+           (error == NULL || complain(k, "keys-url", error)) &&
            (c->keys_url_ca[0] == 0 || c->keys_url[0] != 0 ||
             complain(k, "keys-url-ca", "needs keys-url"));
 }
@@ -396,24 +405,25 @@ static bool check_webhook(const struct relay_check *k)
            complain(k, "webhook-ca", "needs webhook-url");
 }
 
-/* Adds a namespace of webhook-namespaces, unless it is there already. */
+/* Adds a namespace of webhook-namespaces, unless it is there already. Returns
+ * false if the name isn't allowed, or the list is full. */
 static bool add_reported(struct relay_config *c, struct bytes given)
 {
     char name[NAME_BYTES_MAX + 1];
-    struct canon_fault fault;
-    const struct bytes form = canon_name(
-        given, (struct canon_room){(uint8_t *)name, sizeof name}, &fault);
-    if (form.data == NULL || c->reported_n == REPORTED_MAX) {
+    struct canon_fault error;
+    const struct bytes canonical = canon_name(
+        given, (struct canon_room){(uint8_t *)name, sizeof name}, &error);
+    if (canonical.data == NULL || c->reported_n == REPORTED_MAX) {
         return false;
     }
-    memmove(name, form.data, form.n);
-    name[form.n] = 0;
+    memmove(name, canonical.data, canonical.n);
+    name[canonical.n] = 0;
     for (uint32_t i = 0; i < c->reported_n; i++) {
         if (strcmp(c->reported[i], name) == 0) {
             return true;
         }
     }
-    memcpy(c->reported[c->reported_n++], name, form.n + 1);
+    memcpy(c->reported[c->reported_n++], name, canonical.n + 1);
     return strchr(name, '*') == NULL &&
            !namespace_is_reserved(codec_text(name));
 }
@@ -461,19 +471,19 @@ static bool check_names(const struct relay_check *k)
         {"label", k->c->label, true},
     };
     for (size_t i = 0; i < countof(names); i++) {
-        uint8_t room[NAME_BYTES_MAX + 1];
+        uint8_t buffer[NAME_BYTES_MAX + 1];
         char has[CANON_FAULT_BYTES];
         char what[CANON_FAULT_BYTES + 64];
-        struct canon_fault fault;
+        struct canon_fault error;
         const bool is_label = names[i].value == k->c->label;
-        const struct bytes form = (is_label ? canon_text : canon_name)(
-            codec_text(names[i].value), (struct canon_room){room, sizeof room},
-            &fault);
-        if (form.data != NULL) {
-            memmove(names[i].value, form.data, form.n);
-            names[i].value[form.n] = '\0';
+        const struct bytes canonical = (is_label ? canon_text : canon_name)(
+            codec_text(names[i].value),
+            (struct canon_room){buffer, sizeof buffer}, &error);
+        if (canonical.data != NULL) {
+            memmove(names[i].value, canonical.data, canonical.n);
+            names[i].value[canonical.n] = '\0';
         } else if (names[i].value[0] != 0 || !names[i].may_be_empty) {
-            const bool known = canon_fault_text(fault, has, sizeof has) > 0;
+            const bool known = canon_fault_text(error, has, sizeof has) > 0;
             (void)snprintf(
                 what, sizeof what, "expected %s of at most 128 bytes%s%s%s",
                 is_label ? "text" : "a name", is_label ? "" : ", without /",

@@ -14,6 +14,8 @@
 #define REPORTED_MAX 64  /* namespaces in webhook-namespaces */
 #define UPCALLS_MAX  256 /* POSTs to backend-url at once */
 
+/* A field for each setting; the table in relay_config.c describes them. An
+ * empty string means that the setting isn't given. */
 struct relay_config {
     char endpoints[SETTINGS_LIST_BYTES];
     char cluster_map[VALUE_BYTES_MAX + 1];
@@ -85,15 +87,19 @@ struct relay_config {
     /* Derived from the settings above. */
     enum log_level level;
     enum log_format format;
-    bool fast;
+    bool fast; /* the profile is "fast" */
     struct cluster_map map;
-    uint32_t reported_types; /* bits by enum change_type */
+    /* The events (a bit for each enum change_type) and the namespaces that are
+     * reported to the webhook. */
+    uint32_t reported_types;
     uint32_t reported_n;
     char reported[REPORTED_MAX][NAME_BYTES_MAX + 1];
 
-    settings_where where[SETTINGS_MAX];
+    settings_where where[SETTINGS_MAX]; /* each setting's source, for errors */
 };
 
+/* Reads and checks all settings. With SETTINGS_WRONG, `error` has a
+ * sentence. */
 enum settings_result relay_config_read(struct relay_config *out,
                                        const struct settings_source *source,
                                        char *error, size_t error_bytes);
@@ -112,7 +118,7 @@ static inline uint32_t relay_config_upcalls_max(const struct relay_config *c)
 void relay_config_mesh_address(const char *address, uint32_t at,
                                char out[SETTINGS_PATH_BYTES]);
 
-/* Like settings_named(). */
+/* Writes a setting's name for an error, as settings_named() does. */
 void relay_config_where(const struct relay_config *c, const char *name,
                         char out[SETTINGS_NAMED_BYTES]);
 
