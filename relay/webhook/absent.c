@@ -1,16 +1,19 @@
-/* Finds the devices that the webhook names. Only the relay that posted a
- * message does this, from the cluster's data.
+/* Calls the webhook for each receiver of a kept message that isn't connected,
+ * so that the app can send a push notification. outbound.h tells the story.
+ * Only the relay that posted the message does this, by a lookup:
  *
- *   message --> its devices: one, or all that the user's key lists
- *           --> without those that have a session --> webhook
- *           --> the others again after webhook-recheck-ms
+ *   1. Find the receivers: the named device, or all devices of the user.
+ *   2. Read the user's sessions, and report each receiver that has none.
+ *   3. Recheck the other receivers after webhook-recheck-ms, because a session
+ *      outlives its connection for a while.
  *
- * The second look is needed because a session outlives its connection for a
- * while. The key is a JSON object with the time at which each device last
- * connected. It is in the user's group, so that a Forget erases it.
+ * The cluster doesn't know a device without sessions. So relays list a user's
+ * devices in the key DEVICES_KEY: a JSON object with the Unix time at which
+ * each device last connected. A lookup without a message updates that list. The
+ * key is in the user's group, so that it's erased with the user.
  *
- * A room has no such calls. No list tells its absent members, and a sender must
- * not make the app notify any user that it names. */
+ * A room has no such calls. Nothing lists its absent members, and a sender must
+ * not be able to make the app notify any user that it names. */
 #include <inttypes.h>
 #include <stdio.h>
 #include <stdlib.h>
@@ -26,37 +29,45 @@
 #define DEVICES_MAX 32
 #define DAY_S       86400
 #define REMEMBER_S  (30 * DAY_S)
-/* lookups that wait or run, and those that run */
+/* The limits for a relay's lookups, for those that call the cluster at the same
+ * time, and for the tries of one lookup. */
 #define LOOKUPS_MAX 32768
 #define RUNNING_MAX 64
 #define TRIES_MAX   4
 
 struct lookup {
     struct waiter waiter;
-    struct list_node node;   /* in `later` */
-    struct share_hold place; /* in `first` or `second` */
+    struct list_node node;   /* in `delayed` */
+    struct share_hold share; /* in `first_checks` or `rechecks` */
     struct share_hold turn;  /* in `ready` or `running` */
     struct backend *backend;
     struct backend_client *client;
     char namespace_name[NAME_BYTES_MAX + 1];
     char user[NAME_BYTES_MAX + 1];
-    /* the message's sender; without a message, the device to remember */
+    /* The message's sender, which is never reported. In a lookup without a
+     * message, this is the device to remember. */
     char device[NAME_BYTES_MAX + 1];
-    uint64_t revision; /* of the message; 0: none */
+    /* These four describe the message. Revision 0: the lookup has no
+     * message. */
+    uint64_t revision;
     uint64_t id;
     struct correlation_text correlation;
     char kind[HUB_KIND_BYTES_MAX + 1];
-    /* its receivers that aren't named yet, as in the key; NULL: not read yet */
+    /* The receivers that aren't reported yet, in the format of DEVICES_KEY;
+     * NULL: that key must be read first. */
     json_t *devices;
-    json_t *connected; /* those of them that have a session */
+    /* The subset of `devices` for which this check has found a session. */
+    json_t *connected;
+    /* When the recheck begins. */
     uint64_t due_ms;
     uint32_t tries;
-    bool late; /* the second look */
+    bool is_recheck;
 };
 
 void absent_init(struct backend *b)
 {
-    /* Second looks wait for long, and must leave room for first ones. */
+    /* Rechecks wait for long. They have their own limit, so that they can't
+     * crowd out first checks. */
     resource_init(&b->lookups.first_checks, share_among_users(LOOKUPS_MAX));
     resource_init(&b->lookups.rechecks, share_among_users(LOOKUPS_MAX / 2));
     resource_init(&b->lookups.ready, (struct share_limits){0});
@@ -64,15 +75,16 @@ void absent_init(struct backend *b)
     list_init(&b->lookups.delayed);
 }
 
+/* Queues the lookup for its turn, in which it starts with a new read. */
 static void make_ready(struct lookup *l)
 {
     json_decref(l->connected);
     l->connected = NULL;
-    resource_hold(&l->backend->lookups.ready, resource_owner(&l->place), 1,
+    resource_hold(&l->backend->lookups.ready, resource_owner(&l->share), 1,
                   &l->turn);
 }
 
-/* NULL: too many wait. */
+/* Returns a queued lookup, or NULL if its owner has too many already. */
 static struct lookup *add_lookup(struct backend *b, const char *namespace_name,
                                  const char *user, const char *device)
 {
@@ -89,25 +101,25 @@ static struct lookup *add_lookup(struct backend *b, const char *namespace_name,
                    namespace_name);
     (void)snprintf(l->user, sizeof l->user, "%s", user);
     (void)snprintf(l->device, sizeof l->device, "%s", device);
-    resource_hold(&b->lookups.first_checks, owner, 1, &l->place);
+    resource_hold(&b->lookups.first_checks, owner, 1, &l->share);
     make_ready(l);
     return l;
 }
 
-static void end(struct lookup *l)
+static void free_lookup(struct lookup *l)
 {
     resource_release(&l->turn);
-    resource_release(&l->place);
+    resource_release(&l->share);
     json_decref(l->connected);
     json_decref(l->devices);
     free(l);
 }
 
-static void fail(struct lookup *l)
+static void retry_or_drop(struct lookup *l)
 {
     const bool again = ++l->tries < TRIES_MAX;
     l->backend->counts.lookups_dropped += !again;
-    (again ? make_ready : end)(l);
+    (again ? make_ready : free_lookup)(l);
 }
 
 static struct baton_scope group_of(const struct lookup *l)
@@ -117,8 +129,9 @@ static struct baton_scope group_of(const struct lookup *l)
 
 /* --- the user's devices --------------------------------------------------- */
 
-/* Returns the key's devices that aren't too old. Other programs can write the
- * key, too, so it may have anything. */
+/* Parses DEVICES_KEY, and returns the devices that have connected within
+ * REMEMBER_S. Other programs can write the key, too, so each entry is
+ * checked. */
 static json_t *devices_of(const struct baton_reply *reply, int64_t now_s)
 {
     json_t *devices = json_object();
@@ -164,22 +177,25 @@ static void on_remembered(struct waiter *w, const struct baton_reply *reply)
 {
     struct lookup *l = LIST_OWNER(w, struct lookup, waiter);
     if (reply->status == BATON_OK) {
-        end(l);
+        free_lookup(l);
     } else if (reply->status == BATON_CONFLICT) {
-        /* Another device's write won, so these retries come to an end. */
+        /* Another write has won. Each conflict means that some lookup made
+         * progress, so this retry doesn't count as a try. */
         make_ready(l);
     } else {
-        fail(l);
+        retry_or_drop(l);
     }
 }
 
-/* Writes at most once a day for a device. Frees `devices`. */
+/* Adds the lookup's device to the list, which was read at `revision`. Each
+ * write costs a log entry, so a device's time is updated at most once a day.
+ * Frees `devices`. */
 static void remember(struct lookup *l, json_t *devices, uint64_t revision)
 {
     const int64_t now_s = (int64_t)time(NULL);
     if (is_fresh(json_object_get(devices, l->device), now_s)) {
         json_decref(devices);
-        end(l);
+        free_lookup(l);
         return;
     }
     (void)json_object_del(devices, l->device);
@@ -207,16 +223,16 @@ void backend_seen(struct backend *b, const struct token_grant *grant,
                   const char *device)
 {
     char name[NAME_BYTES_MAX + 1];
-    struct canon_fault fault;
+    struct canon_fault name_error;
     if (b->webhook == NULL) {
         return;
     }
-    const struct bytes form =
-        canon_name(codec_text(device),
-                   (struct canon_room){(uint8_t *)name, sizeof name}, &fault);
-    if (form.data != NULL) {
-        memmove(name, form.data, form.n);
-        name[form.n] = 0;
+    const struct bytes canonical = canon_name(
+        codec_text(device), (struct canon_room){(uint8_t *)name, sizeof name},
+        &name_error);
+    if (canonical.data != NULL) {
+        memmove(name, canonical.data, canonical.n);
+        name[canonical.n] = 0;
         (void)add_lookup(b, grant->namespace_name, grant->user, name);
     }
 }
@@ -231,7 +247,7 @@ static void call_webhook(const struct lookup *l, const char *device)
         json_pack("{s:s, s:s, s:s, s:s, s:s, s:s, s:I, s:b}", "namespace",
                   l->namespace_name, "user", l->user, "device", device, "kind",
                   l->kind, "id", id, "correlation", l->correlation.hex,
-                  "revision", (json_int_t)l->revision, "late", l->late);
+                  "revision", (json_int_t)l->revision, "late", l->is_recheck);
     if (body != NULL) {
         char *text = backend_dump(body);
         forgotten_post(l->backend, group_of(l), l->revision, text);
@@ -239,7 +255,9 @@ static void call_webhook(const struct lookup *l, const char *device)
     }
 }
 
-static void name_absent(struct lookup *l)
+/* Calls the webhook for the receivers without a session. Then it schedules the
+ * recheck of the others, or frees the lookup. */
+static void report_absent(struct lookup *l)
 {
     struct backend *b = l->backend;
     const int64_t now_s = (int64_t)time(NULL);
@@ -249,36 +267,37 @@ static void name_absent(struct lookup *l)
     {
         if (json_object_get(l->connected, name) == NULL) {
             call_webhook(l, name);
-        } else if (!l->late && json_is_integer(seen) &&
+        } else if (!l->is_recheck && json_is_integer(seen) &&
                    !is_fresh(seen, now_s)) {
-            /* Its connection has lasted for more than a day. */
+            /* The device has been connected for more than a day. Update its
+             * time, or it would drop out of the list. */
             (void)add_lookup(b, l->namespace_name, l->user, name);
         }
     }
-    const bool again = !l->late && json_object_size(l->connected) > 0 &&
+    const bool again = !l->is_recheck && json_object_size(l->connected) > 0 &&
                        b->config->webhook_recheck_ms != 0;
     if (!again || !resource_take(&b->lookups.rechecks, resource_owner(&l->turn),
-                                 1, &l->place)) {
+                                 1, &l->share)) {
         b->counts.lookups_dropped += again;
-        end(l);
+        free_lookup(l);
         return;
     }
     json_decref(l->devices);
     l->devices = json_incref(l->connected);
-    l->late = true;
+    l->is_recheck = true;
     l->tries = 0;
     l->due_ms = client_now_ms() + b->config->webhook_recheck_ms;
     resource_release(&l->turn);
     list_append(&b->lookups.delayed, &l->node);
 }
 
-static void ask_sessions(struct lookup *l, uint64_t cursor);
+static void read_sessions(struct lookup *l, uint64_t cursor);
 
 static void on_sessions(struct waiter *w, const struct baton_reply *reply)
 {
     struct lookup *l = LIST_OWNER(w, struct lookup, waiter);
     if (reply->status != BATON_OK && reply->status != BATON_NOT_FOUND) {
-        fail(l);
+        retry_or_drop(l);
         return;
     }
     for (size_t i = 0; i < reply->sessions_n; i++) {
@@ -289,17 +308,19 @@ static void on_sessions(struct waiter *w, const struct baton_reply *reply)
         }
     }
     if (reply->next != 0) {
-        ask_sessions(l, reply->next);
+        read_sessions(l, reply->next);
     } else {
-        name_absent(l);
+        report_absent(l);
     }
 }
 
-static void ask_sessions(struct lookup *l, uint64_t cursor)
+/* Reads a page of the user's sessions, unless the sender is the only receiver
+ * left. */
+static void read_sessions(struct lookup *l, uint64_t cursor)
 {
     (void)json_object_del(l->devices, l->device);
     if (json_object_size(l->devices) == 0) {
-        end(l);
+        free_lookup(l);
         return;
     }
     if (cursor == 0) {
@@ -311,7 +332,8 @@ static void ask_sessions(struct lookup *l, uint64_t cursor)
                      baton_sessions(l->client->baton, &call, &q, NULL));
 }
 
-/* The second look names no device of a user who was erased meanwhile. */
+/* Removes the devices that are no longer listed, so that a recheck reports no
+ * device of a user who was erased meanwhile. */
 static void keep_listed(json_t *devices, const json_t *listed)
 {
     const char *name = NULL;
@@ -329,7 +351,7 @@ static void on_devices(struct waiter *w, const struct baton_reply *reply)
 {
     struct lookup *l = LIST_OWNER(w, struct lookup, waiter);
     if (reply->status != BATON_OK) {
-        fail(l);
+        retry_or_drop(l);
         return;
     }
     json_t *devices = devices_of(reply, (int64_t)time(NULL));
@@ -343,20 +365,20 @@ static void on_devices(struct waiter *w, const struct baton_reply *reply)
         keep_listed(l->devices, devices);
         json_decref(devices);
     }
-    ask_sessions(l, 0);
+    read_sessions(l, 0);
 }
 
 static void start(struct lookup *l)
 {
-    resource_hold(&l->backend->lookups.running, resource_owner(&l->place), 1,
+    resource_hold(&l->backend->lookups.running, resource_owner(&l->share), 1,
                   &l->turn);
     l->client = backend_client(l->backend, l->namespace_name);
     if (l->client == NULL) {
-        fail(l);
+        retry_or_drop(l);
         return;
     }
-    if (l->devices != NULL && !l->late) {
-        ask_sessions(l, 0);
+    if (l->devices != NULL && !l->is_recheck) {
+        read_sessions(l, 0);
         return;
     }
     const struct baton_read read = {.scope = group_of(l), .key = DEVICES_KEY};
@@ -399,8 +421,8 @@ uint64_t absent_tick(struct backend *b, uint64_t now_ms)
         list_remove(n);
         make_ready(l);
     }
-    /* A lookup that can't start is ready again at once, so the loop needs an
-     * end of its own. */
+    /* A lookup that can't start is ready again at once, so the loop needs its
+     * own bound. */
     for (uint32_t n = 0; n < RUNNING_MAX; n++) {
         struct share_hold *turn =
             resource_next(&b->lookups.ready, &b->lookups.running);

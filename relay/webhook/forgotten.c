@@ -1,9 +1,10 @@
-/* Drops the webhook's calls about users who were forgotten.
+/* Drops the webhook's queued calls about users who were erased (`baton
+ * forget`), so that no retry sends their names. outbound.h tells the story.
  *
- * A relay that only serves backends follows no events. So while a call waits
- * for a retry, the backend watches each namespace that has calls, from its
- * oldest call's message on. The history thus also shows a Forget that came
- * before the watch. */
+ * A relay that only serves backends follows no events, and wouldn't hear of an
+ * erasure. So while any call waits for a retry, this file watches each
+ * namespace that has calls. A watch begins at the message of the oldest call,
+ * and so also shows an erasure that came before the watch. */
 #include <openssl/sha.h>
 #include <stdio.h>
 #include <stdlib.h>
@@ -13,15 +14,20 @@
 #include "client/events.h"
 #include "relay/api/backend_inner.h"
 
-/* less than the wait before the first retry */
-#define LOOK_MS 400
+/* The time between two scans of the webhook's queue. It's less than the pause
+ * before a first retry, so that the watch can begin in time. */
+#define SCAN_MS 400
 
 struct namespace_watch {
     struct list_node node;
     struct backend_client *client;
-    uint64_t tag;    /* 0: it doesn't run */
-    uint64_t from;   /* of the running watch */
-    uint64_t oldest; /* revision of its oldest call; UINT64_MAX: none */
+    /* libbaton's tag of the watch (0: it doesn't run), and its first
+     * revision. */
+    uint64_t tag;
+    uint64_t from; /* of the running watch */
+    /* The revision of the namespace's oldest call in the current scan;
+     * UINT64_MAX: the scan has found no call. */
+    uint64_t oldest;
     char name[NAME_BYTES_MAX + 1];
 };
 
@@ -32,6 +38,8 @@ void forgotten_init(struct backend *b)
 
 /* --- users ---------------------------------------------------------------- */
 
+/* Computes the digest by which the cluster's history names an erased group.
+ * With an empty group, the digest stands for the whole namespace. */
 static void digest_names(const char *namespace_name, const char *group,
                          uint8_t out[16])
 {
@@ -57,13 +65,14 @@ void forgotten_post(struct backend *b, struct baton_scope user,
                  body);
 }
 
-static void take_record(struct backend *b, const Pb__Event *record)
+/* Drops the calls that an erasure covers, and remembers it for later calls. */
+static void take_erasure(struct backend *b, const Pb__Event *record)
 {
     struct webhook_subject until = {.revision = record->revision};
     if (record->kind == PB__EVENT_KIND__NAMESPACE_FORGOTTEN) {
         digest_names(record->namespace_, "", until.user);
     }
-    /* Of a group, the history has only the digest. */
+    /* The history has no name of an erased group, only its digest in hex. */
     const size_t n = min_u64(strlen(record->text) / 2, sizeof until.user);
     for (size_t i = 0; i < n; i++) {
         const char pair[] = {record->text[2 * i], record->text[2 * i + 1], 0};
@@ -80,7 +89,7 @@ void forgotten_event(struct backend_client *c, const struct baton_event *e)
         const Pb__Event *event = (const Pb__Event *)client_polled(c->baton);
         if (event->kind == PB__EVENT_KIND__GROUP_FORGOTTEN ||
             event->kind == PB__EVENT_KIND__NAMESPACE_FORGOTTEN) {
-            take_record(b, event);
+            take_erasure(b, event);
         }
         return;
     }
@@ -99,6 +108,7 @@ static uint64_t key_of(const char *name)
     return XXH3_64bits(name, strlen(name)) | 1;
 }
 
+/* Takes one queued call during a scan. */
 static void note_call(void *arg, const char *namespace_name, uint64_t revision)
 {
     struct backend *b = arg;
@@ -118,9 +128,9 @@ static void note_call(void *arg, const char *namespace_name, uint64_t revision)
     w->oldest = min_u64(w->oldest, revision);
 }
 
-/* Starts, moves back or ends the watch, as its calls need. The next look
- * retries a start that failed. */
-static void adjust(struct backend *b, struct namespace_watch *w)
+/* After a scan, starts the watch, restarts it at an older revision, or frees
+ * it. The next scan retries a start that has failed. */
+static void adjust_watch(struct backend *b, struct namespace_watch *w)
 {
     const bool needed = w->oldest != UINT64_MAX;
     if (w->tag != 0 && (!needed || w->oldest < w->from)) {
@@ -155,14 +165,16 @@ uint64_t forgotten_tick(struct backend *b, uint64_t now_ms)
     if (counts.queued == 0 && list_first(watches) == NULL) {
         return UINT64_MAX;
     }
+    /* Most calls succeed at once, so watches are worthwhile only after a
+     * failure. */
     if (counts.queued > counts.untried) {
         webhook_each(b->webhook, note_call, b);
     }
     struct list_node *next = NULL;
     for (struct list_node *n = list_first(watches); n != NULL; n = next) {
         next = list_after(watches, n);
-        adjust(b, LIST_OWNER(n, struct namespace_watch, node));
+        adjust_watch(b, LIST_OWNER(n, struct namespace_watch, node));
     }
-    b->forgotten.next_scan_ms = now_ms + LOOK_MS;
+    b->forgotten.next_scan_ms = now_ms + SCAN_MS;
     return b->forgotten.next_scan_ms;
 }

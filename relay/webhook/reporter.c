@@ -1,3 +1,7 @@
+/* Elects the relay that posts a namespace's events to the webhook, and posts
+ * them in batches (reporter.h). In each turn, post() continues a reporter's
+ * delivery, and next_call() derives from its state what it needs from the
+ * cluster. */
 #include "relay/webhook/reporter.h"
 
 #include <stdio.h>
@@ -11,47 +15,67 @@
 #include "proto/text/digits.h"
 #include "proto/text/json.h"
 
-#define PLACE_KEY HUB_OWN_KEYS "webhook"
+#define CURSOR_KEY HUB_OWN_KEYS "webhook"
 /* Common servers refuse a JSON body of more than 100 kB. */
 #define BODY_BYTES 65536
-#define BODY_STEPS 4096
-#define ASK_MS     2000 /* the timeout of a call to the cluster */
-#define RETRY_MS   1000
-/* The webhook's thread doesn't wake the loop. */
+/* One batch examines at most this many events, which bounds a turn's work. */
+#define BODY_STEPS      4096
+#define CALL_TIMEOUT_MS 2000
+#define RETRY_MS        1000
+/* The relay's loop doesn't wait on this webhook's descriptor, so it polls while
+ * a POST is under way. */
 #define POLL_MS 5
+/* Each save of the cursor costs a log entry, so saves are this far apart. */
 #define SAVE_MS 500
-/* Without events, the cursor is saved only so that it stays in the history. */
+/* Without events, the cursor is saved only so that it stays within the nodes'
+ * history. */
 #define QUIET_SAVE_MS 60000
-#define FAILURES_MAX  7 /* for the longest pause */
+/* webhook_pause() reaches its longest pause at this count, and takes no higher
+ * one. */
+#define FAILURES_MAX 7
 
-enum reporter_ask {
-    ASK_NONE,
-    ASK_OPEN,
-    ASK_LOAD,
-    ASK_SAVE,
-    ASK_CLOSE,
+/* A reporter's calls to the cluster: it opens and closes its session, and loads
+ * and saves the cursor. */
+enum reporter_call {
+    CALL_NONE,
+    CALL_OPEN,
+    CALL_LOAD,
+    CALL_SAVE,
+    CALL_CLOSE,
 };
 
 struct reporter {
-    const char *name; /* of the namespace */
+    const char *namespace_name;
     uint32_t uplink;
-    char tab[2 * 8 + 1]; /* empty: the next session needs a new name */
+    /* The session's random name; empty: none is drawn yet. A retried open keeps
+     * the name, and so finds the session of an attempt whose answer was
+     * lost. */
+    char tab[2 * 8 + 1];
     uint64_t session;
-    uint64_t epoch;           /* 0: it doesn't lead */
-    enum reporter_ask asking; /* one call to the cluster at a time */
-    uint64_t asking_epoch;
-    uint64_t ask_ms; /* the earliest time for the next one */
+    uint64_t epoch; /* 0: it doesn't lead */
+    /* The one call that waits for its answer, and `epoch` when it began. A
+     * cursor that was loaded under another epoch may be stale. */
+    enum reporter_call pending;
+    uint64_t epoch_at_call;
+    /* After a failure, the earliest time for another call. */
+    uint64_t next_call_ms;
+    /* NULL unless the reporter leads and has loaded the cursor. */
     struct change_reader *reader;
+    /* The receiver has accepted all wanted events up to here. */
     struct event_cursor delivered;
     bool unsaved; /* events were delivered since the last save began */
     uint64_t saved_ms;
     struct {
-        char *body; /* NULL: none waits or is under way */
+        /* The current batch (NULL: none), and the cursor after its last
+         * event. */
+        char *body;
         struct event_cursor end;
-        uint64_t began; /* as in the reader's status */
-        bool runs;
+        /* The reader's change_status.began when the batch was made. */
+        uint64_t began;
+        bool under_way;
         struct webhook_attempt attempt;
         uint32_t failures;
+        /* The earliest time for the next attempt. */
         uint64_t due_ms;
     } post;
 };
@@ -65,7 +89,7 @@ struct reporters {
     char group[BATON_SLOT_GROUP_BYTES];
     uint64_t now_ms;
     uint64_t next_log_ms; /* earliest time to log again */
-    bool stops;
+    bool stopping;
     uint32_t n;
     struct reporter list[];
 };
@@ -87,7 +111,7 @@ struct reporters *reporters_open(const struct uplinks *uplinks,
     slot_names_hash(SLOT_GROUP_PREFIX, (const char *const[]){"", c->mesh},
                     all->group);
     for (uint32_t i = 0; i < all->n; i++) {
-        all->list[i].name = c->reported[i];
+        all->list[i].namespace_name = c->reported[i];
         all->list[i].uplink = uplinks_find(uplinks, c->reported[i]);
     }
     return all;
@@ -96,7 +120,7 @@ struct reporters *reporters_open(const struct uplinks *uplinks,
 static struct baton_scope group_of(const struct reporters *all,
                                    const struct reporter *r)
 {
-    return (struct baton_scope){r->name, all->group, NULL};
+    return (struct baton_scope){r->namespace_name, all->group, NULL};
 }
 
 static void stop_reading(struct reporter *r)
@@ -110,13 +134,16 @@ static void stop_reading(struct reporter *r)
 static void read_from(struct reporters *all, struct reporter *r,
                       struct event_cursor cursor)
 {
-    const struct change_query query = {
-        .types = all->config->reported_types, .after = cursor, .patient = true};
+    const struct change_query query = {.types = all->config->reported_types,
+                                       .after = cursor,
+                                       .resumes_when_slow = true};
     stop_reading(r);
-    r->reader = change_reader_open(all->streams, r->name, &query);
+    r->reader = change_reader_open(all->streams, r->namespace_name, &query);
     r->delivered = cursor;
 }
 
+/* Begins or, with 0, ends the reporter's leadership. Another relay may have
+ * posted meanwhile, so each epoch loads the cursor again. */
 static void set_epoch(struct reporter *r, uint64_t epoch)
 {
     stop_reading(r);
@@ -133,17 +160,18 @@ static void lose_session(struct reporter *r)
     r->tab[0] = 0;
 }
 
-/* A stopping relay doesn't retry: its lease ends the session. */
+/* Delays the next call. A stopping relay doesn't retry, because the end of its
+ * lease ends the session anyway. */
 static void fail(struct reporters *all, struct reporter *r, const char *why)
 {
-    r->ask_ms = all->now_ms + RETRY_MS;
-    if (all->stops) {
+    r->next_call_ms = all->now_ms + RETRY_MS;
+    if (all->stopping) {
         lose_session(r);
     } else if (log_is_due(&all->next_log_ms, all->now_ms)) {
         log_write(LOG_WARN,
                   "webhook_events_wait namespace=\"%s\" why=\"%s\" "
                   "action=\"check the cluster, and this relay's role in it\"",
-                  r->name, why);
+                  r->namespace_name, why);
     }
 }
 
@@ -160,17 +188,17 @@ static enum baton_status open_session(struct reporters *all, struct reporter *r,
         hex_write(r->tab, random, sizeof random);
     }
     const struct baton_session_options o = {
-        .scope = {r->name, all->group, SLOT_DEVICE}, .tab = r->tab};
+        .scope = {r->namespace_name, all->group, SLOT_DEVICE}, .tab = r->tab};
     return baton_session_open(all->clients[r->uplink], call, &o, NULL);
 }
 
-static enum baton_status save_place(struct reporters *all, struct reporter *r,
-                                    const struct baton_call *call)
+static enum baton_status save_cursor(struct reporters *all, struct reporter *r,
+                                     const struct baton_call *call)
 {
     char id[CHANGE_ID_BYTES];
     event_cursor_write(r->delivered, id);
     const struct baton_write write = {.scope = group_of(all, r),
-                                      .key = PLACE_KEY,
+                                      .key = CURSOR_KEY,
                                       .value = id,
                                       .value_n = strlen(id),
                                       .epoch = r->epoch};
@@ -180,54 +208,56 @@ static enum baton_status save_place(struct reporters *all, struct reporter *r,
 }
 
 static enum baton_status call_cluster(struct reporters *all, struct reporter *r,
-                                      enum reporter_ask what)
+                                      enum reporter_call what)
 {
     struct baton *b = all->clients[r->uplink];
     const struct baton_call call = {.tag = (uint64_t)(r - all->list) + 1,
-                                    .timeout_ms = ASK_MS};
+                                    .timeout_ms = CALL_TIMEOUT_MS};
     const struct baton_read read = {.scope = group_of(all, r),
-                                    .key = PLACE_KEY};
+                                    .key = CURSOR_KEY};
     switch (what) {
-    case ASK_OPEN:
+    case CALL_OPEN:
         return open_session(all, r, &call);
-    case ASK_LOAD:
+    case CALL_LOAD:
         return baton_key_get(b, &call, &read, NULL);
-    case ASK_SAVE:
-        return save_place(all, r, &call);
-    case ASK_CLOSE:
+    case CALL_SAVE:
+        return save_cursor(all, r, &call);
+    case CALL_CLOSE:
         return baton_session_close(b, &call, r->session, NULL, 0);
-    case ASK_NONE:
+    case CALL_NONE:
         break;
     }
     return BATON_OK;
 }
 
-static enum reporter_ask next_ask(const struct reporters *all,
-                                  const struct reporter *r)
+static enum reporter_call next_call(const struct reporters *all,
+                                    const struct reporter *r)
 {
     if (r->session == 0) {
-        return all->stops ? ASK_NONE : ASK_OPEN;
+        return all->stopping ? CALL_NONE : CALL_OPEN;
     }
-    if (all->stops) {
-        return r->post.runs ? ASK_NONE : r->unsaved ? ASK_SAVE : ASK_CLOSE;
+    if (all->stopping) {
+        return r->post.under_way ? CALL_NONE
+               : r->unsaved      ? CALL_SAVE
+                                 : CALL_CLOSE;
     }
     if (r->reader == NULL) {
-        return r->epoch != 0 ? ASK_LOAD : ASK_NONE;
+        return r->epoch != 0 ? CALL_LOAD : CALL_NONE;
     }
     return all->now_ms >= r->saved_ms + (r->unsaved ? SAVE_MS : QUIET_SAVE_MS)
-               ? ASK_SAVE
-               : ASK_NONE;
+               ? CALL_SAVE
+               : CALL_NONE;
 }
 
-static void ask(struct reporters *all, struct reporter *r)
+static void call_if_due(struct reporters *all, struct reporter *r)
 {
-    const enum reporter_ask what = next_ask(all, r);
-    if (what == ASK_NONE || r->asking != ASK_NONE ||
-        (all->now_ms < r->ask_ms && !all->stops)) {
+    const enum reporter_call what = next_call(all, r);
+    if (what == CALL_NONE || r->pending != CALL_NONE ||
+        (all->now_ms < r->next_call_ms && !all->stopping)) {
         return;
     }
-    if (what == ASK_OPEN) {
-        r->uplink = uplinks_find(all->uplinks, r->name);
+    if (what == CALL_OPEN) {
+        r->uplink = uplinks_find(all->uplinks, r->namespace_name);
     }
     struct baton **client = &all->clients[r->uplink];
     if (*client == NULL) {
@@ -239,14 +269,14 @@ static void ask(struct reporters *all, struct reporter *r)
         fail(all, r, status_name(status));
         return;
     }
-    r->asking = what;
-    r->asking_epoch = r->epoch;
+    r->pending = what;
+    r->epoch_at_call = r->epoch;
 }
 
 static void take_failure(struct reporters *all, struct reporter *r,
                          const char *why, bool save_again)
 {
-    if (r->uplink != uplinks_find(all->uplinks, r->name)) {
+    if (r->uplink != uplinks_find(all->uplinks, r->namespace_name)) {
         lose_session(r); /* the cluster map has come or changed meanwhile */
         return;
     }
@@ -257,19 +287,19 @@ static void take_failure(struct reporters *all, struct reporter *r,
 static void take_answer(struct reporters *all, struct reporter *r,
                         const struct baton_reply *reply)
 {
-    const enum reporter_ask what = r->asking;
-    const bool same_tenure = r->epoch != 0 && r->epoch == r->asking_epoch;
-    r->asking = ASK_NONE;
-    if (what == ASK_OPEN && reply->status == BATON_CONFLICT) {
+    const enum reporter_call what = r->pending;
+    const bool same_epoch = r->epoch != 0 && r->epoch == r->epoch_at_call;
+    r->pending = CALL_NONE;
+    if (what == CALL_OPEN && reply->status == BATON_CONFLICT) {
         /* An earlier attempt opened it, but its answer was lost. */
         r->session = (uint64_t)reply->detail;
     } else if (reply->status != BATON_OK) {
-        take_failure(all, r, reply->message, what == ASK_SAVE && same_tenure);
-    } else if (what == ASK_OPEN) {
+        take_failure(all, r, reply->message, what == CALL_SAVE && same_epoch);
+    } else if (what == CALL_OPEN) {
         r->session = reply->id;
-    } else if (what == ASK_CLOSE) {
+    } else if (what == CALL_CLOSE) {
         lose_session(r);
-    } else if (what == ASK_LOAD && same_tenure) {
+    } else if (what == CALL_LOAD && same_epoch) {
         read_from(
             all, r,
             event_cursor_read((struct bytes){reply->state, reply->state_n}));
@@ -277,12 +307,13 @@ static void take_answer(struct reporters *all, struct reporter *r,
     }
 }
 
-/* A grant may come before the session's id, so the scope tells whose it is. */
-static void take_news(struct reporter *r, const struct baton_event *e)
+/* Every reporter of a client sees each event. A grant may come before the
+ * session's id is known, so the namespace in its scope shows whose it is. */
+static void take_session_event(struct reporter *r, const struct baton_event *e)
 {
-    const size_t n = strlen(r->name);
+    const size_t n = strlen(r->namespace_name);
     const bool leadership = e->group_scope &&
-                            strncmp(e->scope, r->name, n) == 0 &&
+                            strncmp(e->scope, r->namespace_name, n) == 0 &&
                             e->scope[n] == '/';
     if (e->type == BATON_GRANTED && leadership) {
         set_epoch(r, e->epoch);
@@ -304,7 +335,7 @@ static void take_events(struct reporters *all, uint32_t uplink)
         }
         for (uint32_t i = 0; i < all->n; i++) {
             if (all->list[i].uplink == uplink) {
-                take_news(&all->list[i], &e);
+                take_session_event(&all->list[i], &e);
             }
         }
     }
@@ -312,8 +343,9 @@ static void take_events(struct reporters *all, uint32_t uplink)
 
 /* --- the webhook ---------------------------------------------------------- */
 
-/* Makes the next body, if there are events. True: call it again at once. */
-static bool gather(struct reporter *r)
+/* Makes the next batch, if there are events. Returns true if it has used up its
+ * steps without finding any, and should be called again at once. */
+static bool gather_batch(struct reporter *r)
 {
     uint32_t steps = BODY_STEPS;
     struct change_event event;
@@ -326,7 +358,7 @@ static bool gather(struct reporter *r)
     ASSERT(r->post.body != NULL);
     json_init(&w, r->post.body, BODY_BYTES);
     json_object_begin(&w);
-    json_put_text(&w, "namespace", r->name);
+    json_put_text(&w, "namespace", r->namespace_name);
     json_key(&w, "events");
     json_array_begin(&w);
     do {
@@ -342,7 +374,8 @@ static bool gather(struct reporter *r)
     return false;
 }
 
-/* True if the body may name a user who has been forgotten. */
+/* True if the batch may name a user who has been erased since. A retry then
+ * reads the events again, from a history that no longer has the name. */
 static bool is_outdated(const struct reporter *r)
 {
     const struct event_cursor forgotten = {
@@ -352,11 +385,12 @@ static bool is_outdated(const struct reporter *r)
            event_cursor_is_before(r->delivered, forgotten);
 }
 
+/* Takes an attempt's outcome: advances the cursor, or schedules the retry. */
 static void end_post(struct reporters *all, struct reporter *r)
 {
-    r->post.runs = false;
+    r->post.under_way = false;
     if (r->post.body == NULL) {
-        return; /* the tenure ended meanwhile */
+        return; /* the batch was dropped meanwhile */
     }
     if (!r->post.attempt.delivered) {
         r->post.failures += r->post.failures < FAILURES_MAX;
@@ -373,11 +407,12 @@ static void end_post(struct reporters *all, struct reporter *r)
     r->unsaved = true;
 }
 
-/* Returns true if it should be called again at once. */
+/* POSTs the current or the next batch, but only while the reporter's right
+ * lasts. Returns true if it should be called again at once. */
 static bool post(struct reporters *all, struct reporter *r)
 {
     const struct change_status stream = change_reader_status(r->reader);
-    const struct baton_handover tenure = {
+    const struct baton_handover leadership = {
         .scope = group_of(all, r), .session = r->session, .epoch = r->epoch};
     if (stream.status != BATON_OK) {
         fail(all, r, stream.message);
@@ -390,12 +425,12 @@ static bool post(struct reporters *all, struct reporter *r)
     if (all->now_ms < r->post.due_ms) {
         return false;
     }
-    const bool more = r->post.body == NULL && gather(r);
+    const bool more = r->post.body == NULL && gather_batch(r);
     if (r->post.body != NULL &&
-        baton_leads_ms(all->clients[r->uplink], &tenure) > 0) {
+        baton_leads_ms(all->clients[r->uplink], &leadership) > 0) {
         webhook_try(backend_webhook(all->backend), r->post.body,
                     &r->post.attempt);
-        r->post.runs = true;
+        r->post.under_way = true;
     }
     return more;
 }
@@ -413,29 +448,30 @@ uint64_t reporters_turn(struct reporters *all, uint64_t now_ms)
     }
     for (uint32_t i = 0; i < all->n; i++) {
         struct reporter *r = &all->list[i];
-        if (r->post.runs && webhook_has_tried(backend_webhook(all->backend),
-                                              &r->post.attempt)) {
+        if (r->post.under_way &&
+            webhook_has_tried(backend_webhook(all->backend),
+                              &r->post.attempt)) {
             end_post(all, r);
         }
-        const bool more =
-            r->reader != NULL && !r->post.runs && !all->stops && post(all, r);
-        ask(all, r);
-        next_ms = min_u64(next_ms, now_ms + (more           ? 0
-                                             : r->post.runs ? POLL_MS
-                                                            : SAVE_MS));
+        const bool more = r->reader != NULL && !r->post.under_way &&
+                          !all->stopping && post(all, r);
+        call_if_due(all, r);
+        next_ms = min_u64(next_ms, now_ms + (more                ? 0
+                                             : r->post.under_way ? POLL_MS
+                                                                 : SAVE_MS));
     }
     return next_ms;
 }
 
 void reporters_stop(struct reporters *all)
 {
-    all->stops = true;
+    all->stopping = true;
 }
 
 bool reporters_are_idle(const struct reporters *all)
 {
     for (uint32_t i = 0; i < all->n; i++) {
-        if (all->list[i].session != 0 || all->list[i].asking != ASK_NONE) {
+        if (all->list[i].session != 0 || all->list[i].pending != CALL_NONE) {
             return false;
         }
     }

@@ -1,7 +1,9 @@
-/* POSTs the hubs' upcalls to backend-url, and brings the responses back.
+/* POSTs the pages' backend calls (upcalls) to backend-url, and gives each
+ * response to the hub that queued the call. outbound.h tells the story; the hub
+ * decides on order and limits (hub_upcall.h).
  *
- * They have a webhook of their own, with its own thread and places. So they and
- * the calls to webhook-url never wait for each other. */
+ * These calls have their own struct webhook, with its own thread and limits. So
+ * they never wait for the calls to webhook-url, or delay them. */
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
@@ -11,9 +13,11 @@
 #include "relay/api/backend_inner.h"
 #include "relay/hub/messages/hub_upcall.h"
 
-/* An escape takes up to 6 bytes. */
+/* Space for a body's four names and its kind. A JSON escape takes up to 6 bytes
+ * for a byte. */
 #define NAMES_BYTES (6 * (4 * NAME_BYTES_MAX + HUB_KIND_BYTES_MAX))
 
+/* A backend call whose POST is under way. */
 struct upcall_post {
     struct list_node node;
     struct hub *hub;
@@ -28,7 +32,8 @@ bool upcalls_open(struct backend *b, char *error, size_t error_bytes)
         .url = c->backend_url,
         .secret_file = c->webhook_secret_file,
         .ca_file = setting_given(c->webhook_ca),
-        /* The hubs limit them. No reserve is larger than its limit. */
+        /* The hubs already limit the calls, to UPCALLS_MAX and a reserve that
+         * is no larger. So the webhook needn't hold any back. */
         .running_max = 2 * UPCALLS_MAX,
         .timeout_ms = (uint32_t)c->backend_timeout_ms,
         .response_bytes_max = (uint32_t)c->payload_kb << 10,
@@ -47,7 +52,7 @@ bool upcalls_open(struct backend *b, char *error, size_t error_bytes)
                      &event) == 0;
 }
 
-/* The caller frees the text. */
+/* Returns the JSON that the backend receives. The caller frees the text. */
 static char *body_of(const struct hub_upcall *up)
 {
     const Pb__Delivery *d = up->delivery;
@@ -68,8 +73,8 @@ static char *body_of(const struct hub_upcall *up)
     return answer_end(&w);
 }
 
-static void begin(struct backend *b, struct hub *hub,
-                  const struct hub_upcall *up)
+static void begin_post(struct backend *b, struct hub *hub,
+                       const struct hub_upcall *up)
 {
     struct upcall_post *post = calloc(1, sizeof *post);
     ASSERT(post != NULL);
@@ -81,16 +86,18 @@ static void begin(struct backend *b, struct hub *hub,
     free(body);
 }
 
-static void end(struct backend *b, struct upcall_post *post, uint64_t now_ms)
+static void end_post(struct backend *b, struct upcall_post *post,
+                     uint64_t now_ms)
 {
     const struct webhook_response *r = &post->attempt.response;
-    const struct upcall_result result = {.left = r->left,
+    const struct upcall_result result = {.left = r->sent,
                                          .http_status = r->status,
                                          .whole = r->whole,
                                          .content_type = r->content_type,
                                          .body = {r->body, r->body_n}};
     hub_upcall_end(post->hub, post->call, &result);
-    /* A refusal is the app's answer to one page, and no trouble. */
+    /* A status of 4xx is the app's answer to one page, and needs no
+     * operator. */
     if (!post->attempt.delivered && r->status / 100 != 4 &&
         log_is_due(&b->upcalls.next_log_ms, now_ms)) {
         log_write(LOG_WARN,
@@ -116,14 +123,14 @@ void upcalls_turn(struct backend *b, uint64_t now_ms)
         struct upcall_post *post = LIST_OWNER(n, struct upcall_post, node);
         next = list_after(&b->upcalls.posts, n);
         if (webhook_has_tried(w, &post->attempt)) {
-            end(b, post, now_ms);
+            end_post(b, post, now_ms);
         }
     }
     for (uint32_t i = 0; i < b->uplinks->n; i++) {
         struct hub *hub = b->uplinks->all[i].hub;
         struct hub_upcall up;
         while (hub_next_upcall(hub, &up)) {
-            begin(b, hub, &up);
+            begin_post(b, hub, &up);
         }
     }
 }

@@ -1,3 +1,6 @@
+/* Signs, POSTs and retries the calls of webhook.h. The relay's thread queues
+ * calls, and the webhook's thread, run(), drives libcurl. One lock guards the
+ * queue, and neither thread holds it while it waits for the network. */
 #include "relay/webhook/webhook.h"
 
 #include <pthread.h>
@@ -21,14 +24,17 @@
 #include "proto/text/digits.h"
 #include "relay/common/http_client.h"
 
-#define ATTEMPTS_MAX     8
-#define FIRST_RETRY_MS   1000
-#define RUNNING_MAX      16
-#define WHOLE_MS         10000
+#define ATTEMPTS_MAX   8
+#define FIRST_RETRY_MS 1000
+/* The defaults of struct webhook_options. */
+#define RUNNING_MAX 16
+#define TIMEOUT_MS  10000
+/* The longest sleep of the thread; a new call wakes it earlier. */
 #define IDLE_MS          60000
 #define SECRET_BYTES_MIN 32
 #define SECRET_BYTES_MAX 4096
-/* libcurl 7.88 sets no timer for the address that follows a silent one. */
+/* If a host's first address is silent, libcurl 7.88 sets no timer for trying
+ * the next one. So the thread polls this often while attempts run. */
 #define RUNNING_POLL_MS 100
 /* A stopping relay has only its drain window for the whole queue. */
 #define RUNNING_STOPPING_MAX 64
@@ -36,16 +42,28 @@
 #define RETRY_AFTER_MAX_S 900
 
 struct hook_call {
+    /* Is in one of the lists `waiting`, or in `under_way`. */
     struct list_node node;
-    uint32_t place;      /* in `retries` */
-    uint64_t allowed_ms; /* the earliest time for its retry */
+    /* The call's position in the heap `retries`. */
+    uint32_t timer;
+    /* The earliest time for a retry, which a stopping relay uses. */
+    uint64_t allowed_ms;
     uint32_t failures;
-    bool forgotten;                  /* it gets no retry */
-    struct webhook_attempt *attempt; /* NULL: the webhook does the retries */
+    /* The call's user was erased during an attempt, so the call gets no
+     * retry. */
+    bool forgotten;
+    /* Where the sender of webhook_try() gets the outcome; NULL for a call of
+     * webhook_post(). */
+    struct webhook_attempt *attempt;
     struct webhook_subject subject;
-    struct share_hold queued;  /* an attempt has no names, and counts 0 */
-    struct share_hold turn;    /* in `untried`, `due` or `running` */
-    size_t response_bytes_max; /* 0: its body is ignored */
+    /* Counts the call in `queue`. A call of webhook_try() has an owner with
+     * empty names, and counts 0. */
+    struct share_hold queued;
+    /* Is in `untried`, `due` or `running`, except during the pause before a
+     * retry. */
+    struct share_hold turn;
+    /* As in the options; 0: the response's body is ignored. */
+    size_t response_bytes_max;
     /* These three belong to the current attempt. */
     struct curl_slist *headers;
     struct curl_slist *addresses;
@@ -63,15 +81,23 @@ struct webhook {
     /* The lock guards the rest. */
     pthread_mutex_t lock;
     struct file_text secret;
-    struct list waiting[ATTEMPTS_MAX]; /* by their number of failures */
-    struct heap retries;               /* the waiting calls that have failed */
+    /* The calls without a running attempt, by their number of failures.
+     * Eviction searches the last list first. */
+    struct list waiting[ATTEMPTS_MAX];
+    /* The calls that pause after a failure, by the time of their retry. */
+    struct heap retries;
     uint64_t stop_ms; /* the end of the drain window; 0: the relay goes on */
     struct list under_way;
+    /* Limits the number of calls. */
     struct resource queue;
+    /* Two fair queues for a start: new calls, and retries whose pause is
+     * over. */
     struct resource untried;
-    struct resource due; /* retries */
+    struct resource due;
+    /* Limits the number of concurrent attempts. */
     struct resource running;
-    char failure[128]; /* the latest one; empty: logged */
+    /* The latest failure's reason; empty once it's logged. */
+    char failure[128];
     struct webhook_counts counts;
 };
 
@@ -100,15 +126,16 @@ struct webhook_pause webhook_pause(uint32_t failures, int64_t retry_after_s)
 
 /* --- attempts: these functions run with the lock -------------------------- */
 
+/* Frees a call, which the caller has removed from its list. */
 static void end_call(struct webhook *w, struct hook_call *call)
 {
-    heap_drop(&w->retries, &call->place);
+    heap_drop(&w->retries, &call->timer);
     resource_release(&call->turn);
     resource_release(&call->queued);
     w->counts.queued--;
     w->counts.untried -= call->failures == 0;
     if (call->attempt != NULL) {
-        call->attempt->over = true;
+        call->attempt->ended = true;
         (void)eventfd_write(w->news_fd, 1);
     }
     free(call);
@@ -123,10 +150,10 @@ static void retry_at(struct webhook *w, struct hook_call *call, uint64_t at_ms)
 {
     resource_release(&call->turn);
     heap_put(&w->retries,
-             (struct heap_item){at_ms, call->subject.revision, &call->place});
+             (struct heap_item){at_ms, call->subject.revision, &call->timer});
 }
 
-/* `why` is NULL after a success. */
+/* Ends the call, or schedules its retry. `why` is NULL after a success. */
 static void end_attempt(struct webhook *w, struct hook_call *call,
                         const char *why, int64_t retry_after_s)
 {
@@ -164,7 +191,8 @@ static void end_attempt(struct webhook *w, struct hook_call *call,
     retry_at(w, call, now_ms + pause.usual_ms);
 }
 
-/* Each attempt has a new time, so that receivers can refuse old copies. */
+/* Makes the attempt's headers. The signature is an HMAC of "TIME.BODY". Each
+ * attempt has a new time, so that receivers can refuse replayed copies. */
 static bool sign(const struct webhook *w, struct hook_call *call)
 {
     uint8_t mac[SHA256_DIGEST_LENGTH];
@@ -188,8 +216,9 @@ static bool sign(const struct webhook *w, struct hook_call *call)
            curl_slist_append(call->headers, header) != NULL;
 }
 
-/* It runs without the lock: only this thread uses an attempt's response. A
- * short count ends the attempt. */
+/* libcurl calls this without the lock. That is safe, because only this thread
+ * uses a response until its attempt has ended. Returning 0 aborts the
+ * attempt. */
 static size_t take_body(char *data, size_t size, size_t n, void *arg)
 {
     const struct hook_call *call = arg;
@@ -224,6 +253,7 @@ static bool set_up(const struct webhook *w, CURL *curl, struct hook_call *call)
            curl_easy_setopt(curl, CURLOPT_PRIVATE, (void *)call) == 0;
 }
 
+/* Lets the attempt reuse the connections of the current pool. */
 static bool join_pool(struct webhook *w, CURL *curl, struct hook_call *call)
 {
     if (w->pool == NULL && (w->pool = curl_share_init()) != NULL) {
@@ -235,10 +265,10 @@ static bool join_pool(struct webhook *w, CURL *curl, struct hook_call *call)
            curl_easy_setopt(curl, CURLOPT_SHARE, w->pool) == 0;
 }
 
-/* After a timeout, a NAT or a balancer may have forgotten all connections: the
- * idle ones, and one of HTTP/2 that other attempts still use. So later attempts
- * get a new pool. libcurl refuses to free the old one before its last attempt
- * has ended. */
+/* After a timeout, a NAT or a balancer may have forgotten all our connections,
+ * including an HTTP/2 connection that other attempts still use. So later
+ * attempts get a new pool. Each attempt of the old pool tries to free that
+ * pool; libcurl refuses until the last attempt has ended. */
 static void leave_pool(struct webhook *w, CURLSH *pool, CURLcode result)
 {
     if (result == CURLE_OPERATION_TIMEDOUT && pool == w->pool) {
@@ -263,13 +293,14 @@ static void begin_attempt(struct webhook *w, struct hook_call *call)
     }
 }
 
-/* New calls go first. Returns the time until the next one is due. */
+/* Begins as many attempts as the limits allow, new calls before retries.
+ * Returns the time until the next retry is due. */
 static uint64_t begin_due(struct webhook *w)
 {
     const uint64_t now_ms = client_now_ms();
     struct heap_item due;
     while (heap_take(&w->retries, now_ms, &due)) {
-        move_to(&w->due, LIST_OWNER(due.place, struct hook_call, place));
+        move_to(&w->due, LIST_OWNER(due.place, struct hook_call, timer));
     }
     for (;;) {
         struct share_hold *turn = resource_next(&w->untried, &w->running);
@@ -289,13 +320,14 @@ static void note_response(CURL *curl, CURLcode code, struct webhook_response *r)
     (void)curl_easy_getinfo(curl, CURLINFO_RESPONSE_CODE, &status);
     (void)curl_easy_getinfo(curl, CURLINFO_REQUEST_SIZE, &sent_bytes);
     (void)curl_easy_getinfo(curl, CURLINFO_CONTENT_TYPE, &type);
-    r->left = sent_bytes > 0 || status != 0;
+    r->sent = sent_bytes > 0 || status != 0;
     r->status = (uint32_t)status;
     r->whole = code == CURLE_OK;
     (void)snprintf(r->content_type, sizeof r->content_type, "%s",
                    type == NULL ? "" : type);
 }
 
+/* Ends the attempts that libcurl has finished. */
 static void take_results(struct webhook *w)
 {
     int left = 0;
@@ -328,6 +360,7 @@ static void take_results(struct webhook *w)
     }
 }
 
+/* The webhook's thread. */
 static void *run(void *arg)
 {
     struct webhook *w = arg;
@@ -400,7 +433,7 @@ struct webhook *webhook_open(const struct webhook_options *options, char *error,
     }
     w->o = *options;
     w->o.running_max = w->o.running_max == 0 ? RUNNING_MAX : w->o.running_max;
-    w->o.timeout_ms = w->o.timeout_ms == 0 ? WHOLE_MS : w->o.timeout_ms;
+    w->o.timeout_ms = w->o.timeout_ms == 0 ? TIMEOUT_MS : w->o.timeout_ms;
     w->news_fd = eventfd(0, EFD_CLOEXEC | EFD_NONBLOCK);
     w->client = http_client_open(
         (struct http_client_options){options->url, options->ca_file});
@@ -431,8 +464,8 @@ struct webhook *webhook_open(const struct webhook_options *options, char *error,
     return NULL;
 }
 
-/* Drops a call of one of the namespace's largest users. False: all of those are
- * under way. */
+/* Evicts a waiting call of a user who has at least the namespace's average
+ * number of calls. Returns false if no such call waits. */
 static bool drop_one(struct webhook *w, const char *namespace_name)
 {
     for (size_t i = ATTEMPTS_MAX; i > 0; i--) {
@@ -491,7 +524,7 @@ void webhook_try(struct webhook *w, const char *body,
     call->subject.revision = UINT64_MAX; /* no Forget covers it */
     call->attempt = attempt;
     call->response_bytes_max = w->o.response_bytes_max;
-    *attempt = (struct webhook_attempt){.over = false};
+    *attempt = (struct webhook_attempt){.ended = false};
     (void)pthread_mutex_lock(&w->lock);
     enqueue(w, (struct share_owner){"", ""}, call);
     (void)pthread_mutex_unlock(&w->lock);
@@ -501,9 +534,9 @@ void webhook_try(struct webhook *w, const char *body,
 bool webhook_has_tried(struct webhook *w, const struct webhook_attempt *attempt)
 {
     (void)pthread_mutex_lock(&w->lock);
-    const bool over = attempt->over;
+    const bool ended = attempt->ended;
     (void)pthread_mutex_unlock(&w->lock);
-    return over;
+    return ended;
 }
 
 int webhook_fd(const struct webhook *w)
@@ -517,7 +550,8 @@ bool webhook_has_news(const struct webhook *w)
     return eventfd_read(w->news_fd, &ended_n) == 0;
 }
 
-/* The lists of all calls, for `i` up to ATTEMPTS_MAX. */
+/* For `i` from 0 to ATTEMPTS_MAX inclusive, returns the lists that together
+ * have all calls. */
 static struct list *list_at(struct webhook *w, size_t i)
 {
     return i < ATTEMPTS_MAX ? &w->waiting[i] : &w->under_way;

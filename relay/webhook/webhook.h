@@ -1,14 +1,21 @@
 /* webhook.h - POSTs signed JSON to one URL, on a thread of its own (libcurl).
+ * outbound.h says what the relay sends this way.
  *
- *   webhook_post() --> waits --> up to 16 at once --2xx--> done
+ * A call is a body to deliver, and an attempt is one POST of it. For
+ * webhook_try(), the webhook makes one attempt, and the sender gets the
+ * response. For webhook_post(), the webhook does the retries:
+ *
+ *   webhook_post() --> queue --> up to 16 attempts at once --2xx--> done
  *                        ^             |
  *                        '-------------' after 1, 2, 4 ... 64 s, or later by
- *                                        Retry-After; then dropped
+ *                                        Retry-After; then the call is dropped
  *
- * Namespaces have shares of the queue and of the attempts, and their users take
- * turns. The queue is in memory. In a full share, a call of a user with many
- * gives way: the one with the most failures. Call all functions from one
- * thread. */
+ * The queue is in memory. Each namespace has a share of the queue and of the
+ * attempts, and its users take turns. If a share is full, a new call evicts a
+ * call of a user who has many, and prefers the call with the most failures.
+ *
+ * Call all functions from one thread. The simulator replaces webhook.c
+ * (sim/relay/system.c). */
 #ifndef RELAY_WEBHOOK_WEBHOOK_H
 #define RELAY_WEBHOOK_WEBHOOK_H
 
@@ -27,40 +34,46 @@ struct webhook_options {
     uint32_t queue_max;
     uint32_t running_max; /* attempts at once; 0: 16 */
     uint32_t timeout_ms;  /* of an attempt; 0: 10,000 */
-    /* Not 0: errands get the response's body, up to this length. */
+    /* The longest response body that webhook_try() returns; 0: bodies are
+     * ignored. */
     uint32_t response_bytes_max;
 };
 
+/* True for a well-formed URL of http or https. */
 bool webhook_url_is_good(const char *url);
 
 struct webhook_pause {
-    uint64_t least_ms; /* holds also for a stopping relay */
+    /* A stopping relay retries early, but not before this pause is over. */
+    uint64_t least_ms;
     uint64_t usual_ms;
 };
-/* The pause after a call's first to seventh failure. retry_after_s: as the
- * receiver asked; 0 or less: it didn't. */
+/* Returns the pause after a call's first to seventh failure. retry_after_s is
+ * the receiver's Retry-After; 0 or less: it sent none. */
 struct webhook_pause webhook_pause(uint32_t failures, int64_t retry_after_s);
 
-/* It lasts as long as the process. NULL: `error` has a sentence. */
+/* Starts the thread. The webhook lasts as long as the process. On failure,
+ * returns NULL with a sentence in `error`. */
 struct webhook *webhook_open(const struct webhook_options *options, char *error,
                              size_t error_bytes);
-/* False: the file is unusable and the old secret stays; `error` has a
- * sentence. */
+/* Reads the secret's file again. If the file is unusable, keeps the old secret,
+ * and returns false with a sentence in `error`. */
 MUST_USE bool webhook_read_secret(struct webhook *w, char *error,
                                   size_t error_bytes);
-/* Only judges such a file. */
+/* Checks a secret's file in the same way, without a webhook. */
 MUST_USE bool webhook_check_secret(const char *path, char *error,
                                    size_t error_bytes);
 
-/* The message that a call is about. */
+/* The message that a call is about, or an erasure. It has digests instead of
+ * names, because the history keeps only a digest of an erased user. */
 struct webhook_subject {
     /* 16 bytes of the SHA-256 of "NAMESPACE/USER", and of "NAMESPACE/" */
     uint8_t user[16];
     uint8_t namespace_[16];
     uint64_t revision;
 };
-/* True for the same user's messages before `until`. Its `user` may be a
- * namespace. */
+/* True if the erasure `until` covers the message `one`: the message is older,
+ * and belongs to the erased user. If a whole namespace was erased, until.user
+ * has the namespace's digest. */
 static inline bool webhook_covers(struct webhook_subject until,
                                   struct webhook_subject one)
 {
@@ -69,12 +82,13 @@ static inline bool webhook_covers(struct webhook_subject until,
             memcmp(until.user, one.namespace_, sizeof one.user) == 0);
 }
 
-/* Copies the texts. */
+/* Queues a call, which the webhook retries. Copies the names and the body. */
 void webhook_post(struct webhook *w, struct share_owner owner,
                   struct webhook_subject subject, const char *body);
 
 struct webhook_response {
-    bool left;       /* a part of the call was sent */
+    /* Some of the request was sent, so the receiver may have acted on it. */
+    bool sent;
     uint32_t status; /* of HTTP; 0: none came */
     bool whole;      /* the body came in time, and isn't too long */
     uint8_t *body;   /* the sender frees it; may be NULL */
@@ -83,35 +97,39 @@ struct webhook_response {
     char failure[128]; /* for the log; empty: delivered */
 };
 
-/* The outcome of a call whose sender does the retries. */
+/* The outcome of webhook_try(). `delivered` means a status of 2xx. */
 struct webhook_attempt {
-    bool over;
+    bool ended;
     bool delivered;
     int64_t retry_after_s;
     struct webhook_response response;
 };
-/* Makes one attempt, also if the queue is full. Copies the body. *attempt is
- * the webhook's until webhook_has_tried() is true. */
+/* Makes one attempt, even if the queue is full. Copies the body. The webhook's
+ * thread writes *attempt, so leave it alone until webhook_has_tried() is
+ * true. */
 void webhook_try(struct webhook *w, const char *body,
                  struct webhook_attempt *attempt);
 bool webhook_has_tried(struct webhook *w,
                        const struct webhook_attempt *attempt);
-/* Readable from the end of an attempt until webhook_has_news() has said so. */
+/* The descriptor becomes readable when such an attempt ends. webhook_has_news()
+ * then returns true once, and resets the descriptor. */
 int webhook_fd(const struct webhook *w);
 bool webhook_has_news(const struct webhook *w);
 
-/* Ends the calls that `until` covers. An attempt under way is the last one. */
+/* Drops the calls that the erasure covers. An attempt that is under way goes
+ * on, but gets no retry. */
 void webhook_forget(struct webhook *w, struct webhook_subject until);
-/* Shows each queued call to `visit`, which must not call the webhook. */
+/* Shows each queued call to `visit`. That runs under the webhook's lock, so it
+ * must not call the webhook. */
 void webhook_each(struct webhook *w,
                   void (*visit)(void *arg, const char *namespace_name,
                                 uint64_t revision),
                   void *arg);
-/* Logs the latest failure, now and then. */
+/* Logs the latest failure, at a limited rate. */
 void webhook_log_failure(struct webhook *w, uint64_t now_ms);
 
-/* The relay stops at until_ms: more calls run at once, and those that wait for
- * a retry get it as early as their receiver allows. */
+/* The relay stops at until_ms. From now on, more attempts run at once, and the
+ * waiting retries are due as early as their receiver allows. */
 void webhook_stop(struct webhook *w, uint64_t until_ms);
 /* After webhook_stop(): true if no attempt runs, or is due before the end. */
 bool webhook_is_idle(struct webhook *w);

@@ -123,8 +123,8 @@ uint8_t http_session_end_count(const struct backend_client *c, uint64_t id)
 
 static void count_end(const struct http_session *s)
 {
-    s->client->sessions
-        .end_counts[s->key.id % countof(s->client->sessions.end_counts)]++;
+    struct lease_sessions *sessions = &s->client->sessions;
+    sessions->end_counts[s->key.id % countof(sessions->end_counts)]++;
 }
 
 static void drop_partitions(struct http_session *s)
@@ -223,8 +223,8 @@ void http_session_opened(struct backend_client *c,
 {
     struct http_session *s = http_session_need(c, key);
     if (s->proof == SESSION_UNVERIFIED && !attach_may_land(s)) {
-        /* If the session's events came before this answer, adopt() has assumed
-         * the longest TTL and an inherited right. A new session has neither. */
+        /* If the session's events came before this answer, adopt() has guessed
+         * a TTL and assumed an inherited right. A new session needs neither. */
         s->expires_ms = 0;
         s->inherited_until_ms = 0;
     }

@@ -18,7 +18,8 @@
 
 /* The start of a sealed session's tab name if the caller gives none. */
 #define DEFAULT_TAB "worker"
-/* The cluster takes only the first BATON_SECRET_BYTES of such a hash. */
+/* The size of cluster_secret()'s result, of which the cluster takes the first
+ * BATON_SECRET_BYTES. */
 #define SECRET_HASH_BYTES 32
 /* A caller's late renewals may move the session to another relay while we close
  * it. The close then attaches it again, up to this number of times in all. */

@@ -3,10 +3,10 @@
  * A request may name many sessions, or open one for each slot of a pool. An
  * operation does the request's work for one session, in these stages:
  *
- *   open ----> OPEN    ATTACH (the session is on another lease)
- *                |     ^    |
- *                v     |    v
- *   others --------->   READ  -----> ACT -----> READY --> the answer
+ *                      ATTACH (the session is on another lease)
+ *                      ^    |
+ *                      |    v
+ *   (OPEN) --------->   READ  -----> ACT -----> READY --> the answer
  *                      ^  |  ^                    |
  *                      |  v  '--the row is stale--'
  *                  AWAIT_CLOSE

@@ -1,28 +1,39 @@
-/* Turns the cluster's events and rows into the events that readers get. The
- * fields that name a row come first, so a prefix of the JSON is its key. */
+/* Turns the cluster's events and rows into the server-sent events of /v1/watch
+ * (change.h). docs/reference/watch.md lists their fields.
+ *
+ * The fields that identify a row come first in the JSON, so that a prefix of
+ * the text can serve as the row's key. */
+#include "relay/api/watch/change.h"
+
 #include <stdio.h>
+#include <stdlib.h>
 #include <string.h>
 
 #include "client/names/slot_names.h"
+#include "proto/partition.h"
 #include "proto/room.h"
 #include "proto/text/json.h"
-#include "relay/api/watch/change_stream_inner.h"
+#include "relay/api/watch/change_stream.h"
 
-/* for the lines before the JSON, and the end of the frame */
+/* Space for the lines before the JSON, and for the frame's end. */
 #define AROUND_BYTES (CHANGE_ID_BYTES + 48)
 
+/* A change whose JSON is still being written. finish() copies it into a struct
+ * stream_change of the exact size, where the fields are explained. */
 struct draft {
     struct json_writer w;
     enum change_type type;
     uint64_t user;
     size_t key_n;
     bool is_row;
-    struct bytes vacated; /* by a worker's end */
-    const char *name;     /* of its user; only with `vacated` */
+    /* For a worker's end: the set of its partitions, and its group's name. */
+    struct bytes vacated;
+    const char *name;
     char json[CHANGE_FRAME_BYTES_MAX - AROUND_BYTES];
 };
 
-/* `user` is a group, or NULL. */
+/* `user` is the name of a user's or a room's group; NULL: the event has
+ * none. */
 static void begin(struct draft *d, enum change_type type, const char *user)
 {
     d->type = type;
@@ -90,10 +101,11 @@ static void put_name(struct draft *d, const char *key, const char *name)
     }
 }
 
-/* --- the types ------------------------------------------------------------ */
+/* --- the types of events -------------------------------------------------- */
 
-/* A tab, perhaps as the holder of its device's or its group's scope. */
-struct who {
+/* The tab that an event is about. group_scope says whether the event concerns
+ * the group's baton or the device's. */
+struct change_subject {
     const char *user;
     const char *device;
     const char *tab;
@@ -101,9 +113,9 @@ struct who {
     bool group_scope;
 };
 
-/* `member` isn't called `user`, so that no reader takes a room's event for one
- * of that user's own group. */
-static void put_tab(struct draft *d, struct who who)
+/* In a room, also writes the tab's member. That field isn't called `user`, so
+ * that no reader takes a room's event for an event of that user's own group. */
+static void put_tab(struct draft *d, struct change_subject who)
 {
     const struct bytes member = room_member_in(who.user, who.device);
     if (member.n > 0) {
@@ -113,7 +125,10 @@ static void put_tab(struct draft *d, struct who who)
     put_name(d, "tab", who.tab);
 }
 
-static void begin_scope(struct draft *d, enum change_type type, struct who who)
+/* Begins an event about a baton. A group has one leader, whichever device that
+ * is on, so the device belongs to the key only for a device's baton. */
+static void begin_scope(struct draft *d, enum change_type type,
+                        struct change_subject who)
 {
     begin(d, type, who.user);
     json_put_text(&d->w, "scope", who.group_scope ? "group" : "device");
@@ -125,8 +140,9 @@ static void begin_scope(struct draft *d, enum change_type type, struct who who)
     put_tab(d, who);
 }
 
-/* `epoch` 0: the scope is vacant. */
-static void draft_leader(struct draft *d, struct who who, uint64_t epoch)
+/* With `epoch` 0, the scope is vacant, and the change removes its row. */
+static void draft_leader(struct draft *d, struct change_subject who,
+                         uint64_t epoch)
 {
     begin_scope(d, CHANGE_LEADER, who);
     json_put_number(&d->w, "session", who.session);
@@ -135,7 +151,8 @@ static void draft_leader(struct draft *d, struct who who, uint64_t epoch)
 }
 
 /* The device is the partition's name, unless the history has erased it. */
-static void draft_partition(struct draft *d, struct who who, uint64_t epoch)
+static void draft_partition(struct draft *d, struct change_subject who,
+                            uint64_t epoch)
 {
     uint32_t partition = 0;
     draft_leader(d, who, epoch);
@@ -144,7 +161,8 @@ static void draft_partition(struct draft *d, struct who who, uint64_t epoch)
     }
 }
 
-static void draft_presence(struct draft *d, struct who who, const char *status)
+static void draft_presence(struct draft *d, struct change_subject who,
+                           const char *status)
 {
     begin(d, CHANGE_PRESENCE, who.user);
     put_name(d, "device", who.device);
@@ -162,7 +180,8 @@ static void put_device_key(struct draft *d, const Pb__Event *e)
     }
 }
 
-static void draft_end(struct draft *d, struct who who, const Pb__Event *e)
+static void draft_end(struct draft *d, struct change_subject who,
+                      const Pb__Event *e)
 {
     draft_presence(d, who, "offline");
     d->vacated.data = e->vacated.data;
@@ -181,16 +200,17 @@ static void draft_message(struct draft *d, const Pb__Event *e)
 {
     begin(d, CHANGE_MESSAGE, e->group);
     put_name(d, "sender", e->sender);
-    put_tab(d, (struct who){.user = e->group,
-                            .device = e->sender,
-                            .tab = e->sender_tab});
+    put_tab(d, (struct change_subject){.user = e->group,
+                                       .device = e->sender,
+                                       .tab = e->sender_tab});
     json_put_number(&d->w, "session", e->sender_session);
     json_put_text(&d->w, "kind", e->text);
     json_put_id(&d->w, "message_id", e->message_id);
     put_device_key(d, e);
 }
 
-static void draft_claim(struct draft *d, struct who who, const Pb__Event *e)
+static void draft_claim(struct draft *d, struct change_subject who,
+                        const Pb__Event *e)
 {
     begin_scope(d, CHANGE_FALSE_CLAIM, who);
     json_put_number(&d->w, "epoch", e->previous_epoch);
@@ -198,11 +218,11 @@ static void draft_claim(struct draft *d, struct who who, const Pb__Event *e)
                     e->previous_session != 0 ? e->epoch : 0);
 }
 
-/* False: the event has no type here. */
+/* Returns false if readers don't see this event. */
 static bool draft_event(struct draft *d, const Pb__Event *e)
 {
-    const struct who who = {e->group, e->device, e->tab, e->session,
-                            e->group_scope};
+    const struct change_subject who = {e->group, e->device, e->tab, e->session,
+                                       e->group_scope};
     switch ((int)e->kind) {
     case PB__EVENT_KIND__GRANTED:
         draft_leader(d, who, e->epoch);
@@ -214,7 +234,8 @@ static bool draft_event(struct draft *d, const Pb__Event *e)
         draft_partition(d, who, e->epoch);
         return true;
     case PB__EVENT_KIND__PARTITION_CHANGED:
-        /* With a holder, it is a request to yield or the end of a wait. */
+        /* With a holder, the event is a request to yield or the end of a wait,
+         * and the leader stays the same. */
         draft_partition(d, who, 0);
         return e->session == 0;
     case PB__EVENT_KIND__SESSION_OPENED:
@@ -246,8 +267,10 @@ static bool draft_event(struct draft *d, const Pb__Event *e)
     }
 }
 
-/* --- their sources -------------------------------------------------------- */
+/* --- events and rows of the cluster --------------------------------------- */
 
+/* True for the group of a user or a room; false for a slot's group, or an
+ * erased name. */
 static bool is_user(const char *group)
 {
     return group[0] != 0 && !slot_names_is_group(group);
@@ -273,10 +296,10 @@ struct stream_change *change_of_session(const Pb__SessionInfo *row,
     if (!is_user(row->group)) {
         return NULL;
     }
-    draft_presence(
-        &d,
-        (struct who){row->group, row->device, row->tab, row->session, false},
-        row->detached ? "away" : "online");
+    draft_presence(&d,
+                   (struct change_subject){row->group, row->device, row->tab,
+                                           row->session, false},
+                   row->detached ? "away" : "online");
     return finish(&d, (struct event_cursor){.revision = revision});
 }
 
@@ -287,16 +310,16 @@ struct stream_change *change_of_scope(const Pb__LeaderResult *row)
         return NULL;
     }
     const bool group_scope = row->scope->device[0] == 0;
-    const struct who who = {row->scope->group,
-                            group_scope ? row->device : row->scope->device,
-                            row->tab, row->session, group_scope};
+    const struct change_subject who = {
+        row->scope->group, group_scope ? row->device : row->scope->device,
+        row->tab, row->session, group_scope};
     draft_leader(&d, who, row->session != 0 ? row->epoch : 0);
     /* An epoch is the revision of its grant. */
     return finish(&d, (struct event_cursor){.revision = row->epoch});
 }
 
-struct stream_change *change_of_held(const Pb__SessionInfo *worker,
-                                     const Pb__HeldPartition *held)
+struct stream_change *change_of_partition(const Pb__SessionInfo *worker,
+                                          const Pb__HeldPartition *held)
 {
     struct draft d;
     char name[PARTITION_NAME_BYTES];
@@ -304,10 +327,10 @@ struct stream_change *change_of_held(const Pb__SessionInfo *worker,
         return NULL;
     }
     (void)partition_name(held->partition, name);
-    draft_partition(
-        &d,
-        (struct who){worker->group, name, worker->tab, worker->session, false},
-        held->epoch);
+    draft_partition(&d,
+                    (struct change_subject){worker->group, name, worker->tab,
+                                            worker->session, false},
+                    held->epoch);
     return finish(&d, (struct event_cursor){.revision = held->epoch});
 }
 
@@ -325,8 +348,9 @@ struct stream_change *change_vacancy(const struct stream_change *end,
     struct event_cursor cursor = end->cursor;
     cursor.vacancy = partition + 1;
     (void)partition_name(partition, name);
-    draft_partition(&d, (struct who){set + end->vacated_n, name, "", 0, false},
-                    0);
+    draft_partition(
+        &d, (struct change_subject){set + end->vacated_n, name, "", 0, false},
+        0);
     return finish(&d, cursor);
 }
 

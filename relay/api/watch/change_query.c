@@ -1,3 +1,5 @@
+/* Parses the URL and the Last-Event-ID of GET /v1/watch, and matches events
+ * against the result (change_query.h). */
 #include "relay/api/watch/change_query.h"
 
 #include <inttypes.h>
@@ -13,7 +15,7 @@
 #include "proto/text/digits.h"
 #include "transport/http/http_request.h"
 
-/* --- types and places ----------------------------------------------------- */
+/* --- types and cursors ---------------------------------------------------- */
 
 const char *change_type_name(enum change_type type)
 {
@@ -106,7 +108,8 @@ bool change_query_wants(const struct change_query *q, enum change_type type,
                                        compare_users) != NULL);
 }
 
-/* Decodes a value as forms encode it. `out` has room for value.n + 1 bytes. */
+/* Decodes a value as HTML forms encode it. `out` has space for value.n + 1
+ * bytes. */
 static void decode(struct bytes value, char *out)
 {
     for (size_t i = 0; i < value.n; i++) {
@@ -122,46 +125,47 @@ static void decode(struct bytes value, char *out)
     *out = 0;
 }
 
-/* Returns what is wrong, or NULL. */
+/* Writes the canonical name of a user's or a room's group. Returns an error's
+ * sentence, or NULL. */
 static const char *read_group(const char *given, bool room,
                               char out[NAME_BYTES_MAX + 1])
 {
     _Static_assert(ROOM_NAME_BYTES_MAX == 117, "as in the sentence");
     char name[NAME_BYTES_MAX + 1] = "";
-    struct canon_fault fault;
-    const struct bytes form =
-        canon_name(codec_text(given),
-                   (struct canon_room){(uint8_t *)name, sizeof name}, &fault);
-    if (form.data != NULL) {
-        memmove(name, form.data, form.n);
-        name[form.n] = 0;
+    struct canon_fault name_error;
+    const struct bytes canonical = canon_name(
+        codec_text(given), (struct canon_room){(uint8_t *)name, sizeof name},
+        &name_error);
+    if (canonical.data != NULL) {
+        memmove(name, canonical.data, canonical.n);
+        name[canonical.n] = 0;
     }
     if (room) {
-        return form.data != NULL && room_group(name, out)
+        return canonical.data != NULL && room_group(name, out)
                    ? NULL
                    : "room: expected a name of 1 to 117 bytes, without '/' and "
                      "invisible characters";
     }
-    if (form.data == NULL) {
+    if (canonical.data == NULL) {
         return "user: expected a name of 1 to 128 bytes, without '/' and "
                "invisible characters";
     }
-    memcpy(out, name, form.n + 1);
+    memcpy(out, name, canonical.n + 1);
     return room_of_group(name) == NULL ? NULL
                                        : "user: expected a name that doesn't "
                                          "begin with " ROOM_GROUP_PREFIX
                                          "; a room has the parameter room";
 }
 
-/* Returns what is wrong, or NULL. */
+/* Adds a user or a room to the query. Returns an error's sentence, or NULL. */
 static const char *add_group(struct change_query *q, const char *given,
                              bool room)
 {
     _Static_assert(CHANGE_USERS_MAX == 100, "as in the sentence");
     char name[NAME_BYTES_MAX + 1];
-    const char *wrong = read_group(given, room, name);
-    if (wrong != NULL) {
-        return wrong;
+    const char *problem = read_group(given, room, name);
+    if (problem != NULL) {
+        return problem;
     }
     if (q->users_n == CHANGE_USERS_MAX) {
         return "user: expected at most 100, with the rooms; without any, the "
@@ -169,6 +173,8 @@ static const char *add_group(struct change_query *q, const char *given,
                "users and rooms";
     }
     const size_t n = strlen(name);
+    /* Once a name hasn't fitted, the list stays empty: a watch of only some of
+     * the names would miss events. */
     const bool fits =
         (q->users_n == 0 || q->names_n > 0) && n < sizeof q->names - q->names_n;
     if (fits) {
@@ -179,7 +185,7 @@ static const char *add_group(struct change_query *q, const char *given,
     return NULL;
 }
 
-/* Returns what is wrong, or NULL. */
+/* Adds one NAME=VALUE to the query. Returns an error's sentence, or NULL. */
 static const char *add_parameter(struct change_query *q, struct bytes parameter)
 {
     char value[HTTP_TARGET_MAX + 1];
@@ -212,13 +218,14 @@ bool change_query_read(const char *target, struct change_query *out,
     (void)http_take_item(&rest, '?');
     while (rest.n > 0) {
         const struct bytes parameter = http_take_item(&rest, '&');
-        const char *wrong =
+        const char *problem =
             parameter.n == 0 ? NULL : add_parameter(&q, parameter);
-        if (wrong != NULL) {
-            (void)snprintf(error, CHANGE_ERROR_BYTES, "%s", wrong);
+        if (problem != NULL) {
+            (void)snprintf(error, CHANGE_ERROR_BYTES, "%s", problem);
             return false;
         }
     }
+    /* By default, a reader gets all types but `message`. */
     q.types = q.types != 0 ? q.types : (1u << CHANGE_MESSAGE) - 1;
     qsort(q.users, q.users_n, sizeof *q.users, compare_users);
     *out = q;

@@ -1,12 +1,15 @@
-/* change_query.h - which events a reader wants, and from where. No I/O; safe
- * for any text. */
+/* change_query.h - which events a reader of a change stream wants (its query),
+ * and after which event (its cursor). change_stream.h tells the story.
+ *
+ * The parsers do no I/O, and are safe for any text. */
 #ifndef RELAY_API_WATCH_CHANGE_QUERY_H
 #define RELAY_API_WATCH_CHANGE_QUERY_H
 
 #include "proto/base.h"
 
 #define CHANGE_USERS_MAX 100
-/* as a whole URL; few names grow in their canonical form */
+/* Space for a query's names. It equals the limit for a whole URL, because few
+ * names grow in their canonical form. */
 #define CHANGE_NAMES_BYTES 4096
 #define CHANGE_ID_BYTES    64
 #define CHANGE_ERROR_BYTES 320
@@ -16,27 +19,33 @@ enum change_type {
     CHANGE_PRESENCE,
     CHANGE_STATE,
     CHANGE_FALSE_CLAIM,
-    CHANGE_MESSAGE,   /* only for readers that name it */
-    CHANGE_FORGOTTEN, /* every reader gets this one and the next two */
+    CHANGE_MESSAGE, /* only for readers that name it */
+    /* Every reader gets the remaining types, so a query can't name them. */
+    CHANGE_FORGOTTEN,
     CHANGE_RESET,
     CHANGE_SYNCED,
 };
 const char *change_type_name(enum change_type type);
-/* Reads names with commas, as bits by enum change_type. False: one is unknown.
- */
+/* Parses a list of types with commas into a bit for each enum change_type.
+ * Returns false if a name is unknown. */
 MUST_USE bool change_types_read(const char *list, uint32_t *out);
 #define CHANGE_TYPES_TEXT "leader, presence, state, false_claim or message"
 
-/* The cursor behind an event. Zeroed: the reader needs a picture. */
+/* The position just after an event, which is the same at every relay. A reader
+ * with a zeroed cursor needs the initial state. */
 struct event_cursor {
-    uint64_t cluster; /* a recovery changes it */
+    /* The cluster's id. A recovery changes it, and so voids all older
+     * cursors. */
+    uint64_t cluster;
     uint64_t revision;
-    /* among the namespace's events of that revision, hidden ones included */
+    /* The event's index among the namespace's events of that revision,
+     * including the events that readers don't see. */
     uint32_t index;
-    /* for a vacancy that follows from that event: the partition's number + 1 */
+    /* A worker's end is followed by a vacancy for each of its partitions. For
+     * such a vacancy, this is the partition's number + 1; otherwise 0. */
     uint32_t vacancy;
 };
-#define CHANGE_WHOLE UINT32_MAX /* the index behind a revision's last event */
+#define CHANGE_WHOLE UINT32_MAX /* the index after a revision's last event */
 
 static inline bool event_cursor_is_before(struct event_cursor a,
                                           struct event_cursor b)
@@ -45,26 +54,32 @@ static inline bool event_cursor_is_before(struct event_cursor a,
            : a.index != b.index     ? a.index < b.index
                                     : a.vacancy < b.vacancy;
 }
-/* Writes the cursor as an event's id. */
+/* Writes the cursor as an event's id: CLUSTER-REVISION[-INDEX[-VACANCY]]. */
 void event_cursor_write(struct event_cursor cursor, char out[CHANGE_ID_BYTES]);
-/* Any other text gives the zeroed cursor. */
+/* Parses such an id. Any other text gives the zeroed cursor. */
 struct event_cursor event_cursor_read(struct bytes id);
 
 struct change_query {
-    uint32_t types;   /* bits by enum change_type */
-    uint32_t users_n; /* with the rooms; 0: all */
+    uint32_t types; /* bits by enum change_type */
+    /* The wanted users and rooms, as sorted results of change_user(). Without
+     * any, the reader wants all. */
+    uint32_t users_n;
     uint64_t users[CHANGE_USERS_MAX];
-    /* their names, each with its NUL; none if they don't fit */
+    /* The names of their groups, each with its NUL, in names_n bytes. If they
+     * don't fit, names_n is 0, and the stream watches the whole namespace. */
     uint32_t names_n;
     char names[CHANGE_NAMES_BYTES];
     struct event_cursor after;
-    /* If it is too slow, it reads the history instead of a new picture. */
-    bool patient;
+    /* If the reader falls out of the backlog, it keeps its cursor and reads the
+     * history. Other readers get a new initial state. */
+    bool resumes_when_slow;
 };
-/* Reads the query of a URL. False: `error` has a sentence. */
+/* Parses the query of a URL. Returns false, with a sentence in `error`, if a
+ * parameter is wrong. */
 MUST_USE bool change_query_read(const char *target, struct change_query *out,
                                 char error[CHANGE_ERROR_BYTES]);
-/* Returns the hash that stands for a user's canonical name. */
+/* Returns the hash that stands for the canonical name of a user's or a room's
+ * group. */
 uint64_t change_user(const char *name);
 bool change_query_wants(const struct change_query *q, enum change_type type,
                         uint64_t user);

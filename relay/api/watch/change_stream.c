@@ -1,3 +1,6 @@
+/* Runs the watches behind /v1/watch: turns their events into rows and a
+ * backlog, and bounds the memory that slow readers can hold. change_stream.h
+ * tells the story, and change_stream_inner.h explains the state. */
 #include "relay/api/watch/change_stream.h"
 
 #include <stdio.h>
@@ -9,22 +12,26 @@
 #include "client/watches/watches.h"
 #include "relay/api/watch/change_stream_inner.h"
 
-/* of one client, so that browsers get their turn */
+/* These bound the work of one turn, so that browsers get their turn, too. The
+ * first two count for each client; one event can change thousands of
+ * partitions. */
 #define EVENTS_A_TURN     512
 #define PARTITIONS_A_TURN (4 * PARTITIONS_MAX)
 #define FREED_A_TURN      4096
-#define LOOK_MS           100
+/* The time between two runs of scan_streams(). */
+#define SCAN_MS 100
 /* A healthy watch's age stays below two seconds and a round trip. */
 #define LAG_MS 5000
-/* A reader that reconnects finds a namespace's rows still loaded. Feeds of a
- * few users don't linger, because watches are limited. */
+/* A namespace's stream outlives its last reader by this time, so that a reader
+ * that reconnects finds the rows still loaded. A stream of a few users doesn't
+ * linger, because the number of watches is limited. */
 #define LINGER_MS 10000
-/* A backlog may have the first size while its namespace is within its share of
- * the second, and always the third. */
+/* A backlog may have BACKLOG_BYTES while its namespace is within its share of
+ * BACKLOGS_BYTES, and otherwise BACKLOG_LEAST_BYTES. */
 #define BACKLOG_BYTES       (16u << 20)
 #define BACKLOGS_BYTES      (128u << 20)
 #define BACKLOG_LEAST_BYTES (256u << 10)
-/* So long may readers take to pass the changes that name a forgotten user. */
+/* Readers get this long to pass the changes that name an erased user. */
 #define FORGET_MS 2000
 
 #define READER_OF(n) LIST_OWNER(n, struct change_reader, node)
@@ -36,7 +43,7 @@ struct change_streams *change_streams_open(const struct uplinks *uplinks,
     ASSERT(all != NULL);
     all->uplinks = uplinks;
     all->backend = backend;
-    all->tags = CHANGE_READS_MAX;
+    all->last_tag = CHANGE_READS_MAX;
     list_init(&all->streams);
     list_init(&all->trash);
     resource_init(&all->read_shares,
@@ -61,61 +68,63 @@ static bool is_same_row(const struct stream_change *a,
 
 /* Applies a change to the rows. Returns the row that it replaces, which is
  * still in the list, or NULL. */
-static struct stream_change *put_row(struct change_stream *f,
+static struct stream_change *put_row(struct change_stream *s,
                                      struct stream_change *c)
 {
     if (c->key_n == 0) {
         return NULL;
     }
     const uint64_t key = XXH3_64bits_withSeed(c->frame + c->json_at, c->key_n,
-                                              f->all->uplinks->o.seed);
-    struct stream_change *old = map_get(&f->rows_by_key, key);
+                                              s->all->uplinks->o.seed);
+    struct stream_change *old = map_get(&s->rows_by_key, key);
     while (old != NULL && !is_same_row(old, c)) {
-        old = map_next(&f->rows_by_key, key, old);
+        old = map_next(&s->rows_by_key, key, old);
     }
     if (old != NULL) {
-        (void)map_take(&f->rows_by_key, key, old);
-        old->ended = c->number;
-        f->all->counts.rows--;
+        (void)map_take(&s->rows_by_key, key, old);
+        old->replaced_by = c->number;
+        s->all->counts.rows--;
     }
     if (c->is_row) {
-        map_put(&f->rows_by_key, key, c);
-        list_append(&f->rows, &c->node);
-        f->all->counts.rows++;
+        map_put(&s->rows_by_key, key, c);
+        list_append(&s->rows, &c->node);
+        s->all->counts.rows++;
     }
     return old;
 }
 
-/* Frees a row that was replaced. Accepts NULL. */
-static void free_row(struct change_stream *f, struct stream_change *row)
+/* Frees a replaced row, and moves the readers that point at it to the next row.
+ * Accepts NULL. */
+static void free_row(struct change_stream *s, struct stream_change *row)
 {
     if (row == NULL) {
         return;
     }
-    for (struct list_node *n = list_first(&f->readers);
-         n != NULL && f->painting_n > 0; n = list_after(&f->readers, n)) {
+    for (struct list_node *n = list_first(&s->readers);
+         n != NULL && s->initial_readers_n > 0;
+         n = list_after(&s->readers, n)) {
         if (READER_OF(n)->row == &row->node) {
-            READER_OF(n)->row = list_after(&f->rows, &row->node);
+            READER_OF(n)->row = list_after(&s->rows, &row->node);
         }
     }
     list_remove(&row->node);
     free(row);
 }
 
-/* Moves all rows to the trash at once. */
-static void discard_rows(struct change_stream *f)
+/* Splices the whole list of rows into the trash, without visiting them. */
+static void discard_rows(struct change_stream *s)
 {
-    struct list_node *first = list_first(&f->rows);
-    struct list_node *trash = &f->all->trash.head;
+    struct list_node *first = list_first(&s->rows);
+    struct list_node *trash = &s->all->trash.head;
     if (first != NULL) {
         first->prev = trash->prev;
         trash->prev->next = first;
-        trash->prev = f->rows.head.prev;
+        trash->prev = s->rows.head.prev;
         trash->prev->next = trash;
-        list_init(&f->rows);
+        list_init(&s->rows);
     }
-    f->all->counts.rows -= f->rows_by_key.n;
-    map_fini(&f->rows_by_key);
+    s->all->counts.rows -= s->rows_by_key.n;
+    map_fini(&s->rows_by_key);
 }
 
 static void empty_trash(struct change_streams *all)
@@ -141,18 +150,19 @@ static size_t counted_bytes_of(const struct stream_change *c)
     return c->cursor.vacancy == 0 ? bytes_of(c) : 0;
 }
 
-/* Drops the changes up to a number, which no reader needs any more. */
-static void drop_until(struct change_stream *f, uint64_t number)
+/* Drops the backlog's changes up to `number`; no reader may still need them. A
+ * change that is a row lives on in the list of rows. */
+static void drop_until(struct change_stream *s, uint64_t number)
 {
-    while (f->backlog.dropped < number) {
-        const uint64_t next = ++f->backlog.dropped;
-        struct stream_change *c = map_get(&f->backlog.by_number, next);
+    while (s->backlog.dropped < number) {
+        const uint64_t next = ++s->backlog.dropped;
+        struct stream_change *c = map_get(&s->backlog.by_number, next);
         ASSERT(c != NULL);
-        (void)map_take(&f->backlog.by_number, next, c);
-        f->backlog.bytes -= counted_bytes_of(c);
-        f->all->counts.backlog_bytes -= bytes_of(c);
-        resource_resize(&f->backlog.memory, f->backlog.memory.n - bytes_of(c));
-        free_row(f, c->replaced);
+        (void)map_take(&s->backlog.by_number, next, c);
+        s->backlog.bytes -= counted_bytes_of(c);
+        s->all->counts.backlog_bytes -= bytes_of(c);
+        resource_resize(&s->backlog.memory, s->backlog.memory.n - bytes_of(c));
+        free_row(s, c->replaced);
         c->replaced = NULL;
         if (!c->is_row) {
             free(c);
@@ -161,213 +171,224 @@ static void drop_until(struct change_stream *f, uint64_t number)
 }
 
 /* Returns the last number that all readers have passed. */
-static uint64_t passed_by_all(struct change_stream *f)
+static uint64_t passed_by_all(struct change_stream *s)
 {
-    uint64_t number = f->backlog.whole;
-    for (struct list_node *n = list_first(&f->readers); n != NULL;
-         n = list_after(&f->readers, n)) {
+    uint64_t number = s->backlog.complete;
+    for (struct list_node *n = list_first(&s->readers); n != NULL;
+         n = list_after(&s->readers, n)) {
         if (READER_OF(n)->phase != READER_WAITS) {
-            number = min_u64(number, READER_OF(n)->taken);
+            number = min_u64(number, READER_OF(n)->passed);
         }
     }
     return number;
 }
 
 /* Restarts the readers that haven't passed the number. */
-static void restart_before(struct change_stream *f, uint64_t number,
+static void restart_before(struct change_stream *s, uint64_t number,
                            const char *reason)
 {
-    for (struct list_node *n = list_first(&f->readers); n != NULL;
-         n = list_after(&f->readers, n)) {
+    for (struct list_node *n = list_first(&s->readers); n != NULL;
+         n = list_after(&s->readers, n)) {
         if (READER_OF(n)->phase != READER_WAITS &&
-            READER_OF(n)->taken < number) {
+            READER_OF(n)->passed < number) {
             change_reader_restart(READER_OF(n), reason);
         }
     }
 }
 
-static bool is_overfull(const struct change_stream *f)
+static bool is_overfull(const struct change_stream *s)
 {
-    const bool within = resource_allows(&f->all->backlog_shares,
-                                        (struct share_owner){f->name, ""}, 0);
-    return f->backlog.bytes > (within ? BACKLOG_BYTES : BACKLOG_LEAST_BYTES);
+    const bool within =
+        resource_allows(&s->all->backlog_shares,
+                        (struct share_owner){s->namespace_name, ""}, 0);
+    return s->backlog.bytes > (within ? BACKLOG_BYTES : BACKLOG_LEAST_BYTES);
 }
 
-/* The slowest readers lose their places, until the backlog fits. */
-static void limit_backlog(struct change_stream *f)
+/* Restarts the slowest readers until the backlog is within its limit. */
+static void limit_backlog(struct change_stream *s)
 {
-    while (is_overfull(f) && f->backlog.dropped < f->backlog.whole) {
-        for (struct list_node *n = list_first(&f->readers); n != NULL;
-             n = list_after(&f->readers, n)) {
+    while (is_overfull(s) && s->backlog.dropped < s->backlog.complete) {
+        for (struct list_node *n = list_first(&s->readers); n != NULL;
+             n = list_after(&s->readers, n)) {
             struct change_reader *r = READER_OF(n);
-            if (r->phase == READER_WAITS || r->taken > f->backlog.dropped) {
+            if (r->phase == READER_WAITS || r->passed > s->backlog.dropped) {
                 continue;
             }
-            if (!r->query.patient) {
+            if (!r->query.resumes_when_slow) {
                 r->query.after = (struct event_cursor){0};
             }
             change_reader_restart(r, "slow");
-            f->all->counts.overruns++;
+            s->all->counts.overruns++;
         }
-        drop_until(f, passed_by_all(f));
+        drop_until(s, passed_by_all(s));
     }
 }
 
-/* A restarted reader finds the user's events erased in the history. */
-static void drop_forgotten(struct change_stream *f, uint64_t now_ms)
+/* Drops the changes that all readers have passed. A slow reader must not keep
+ * an erased user's name in memory, so it's restarted after FORGET_MS. It then
+ * finds that user's events erased in the history. */
+static void trim_backlog(struct change_stream *s, uint64_t now_ms)
 {
-    if (f->forgotten.due > f->backlog.dropped &&
-        now_ms >= f->forgotten.due_ms) {
-        restart_before(f, f->forgotten.due, "forgotten");
+    if (s->forgotten.due > s->backlog.dropped &&
+        now_ms >= s->forgotten.due_ms) {
+        restart_before(s, s->forgotten.due, "forgotten");
     }
-    drop_until(f, passed_by_all(f));
-    if (f->forgotten.due <= f->backlog.dropped) {
-        f->forgotten.due = f->forgotten.number;
-        f->forgotten.due_ms = now_ms + FORGET_MS;
+    drop_until(s, passed_by_all(s));
+    if (s->forgotten.due <= s->backlog.dropped) {
+        s->forgotten.due = s->forgotten.number;
+        s->forgotten.due_ms = now_ms + FORGET_MS;
     }
 }
 
 /* --- the watch ------------------------------------------------------------ */
 
-static void clear(struct change_stream *f)
+/* Drops all rows and changes. The readers wait for the watch's next initial
+ * state. */
+static void clear(struct change_stream *s)
 {
-    restart_before(f, UINT64_MAX, "compacted");
-    drop_until(f, f->backlog.last);
-    map_fini(&f->backlog.by_number);
-    discard_rows(f);
-    f->backlog.whole = f->backlog.last;
-    f->synced = false;
-    f->index = 0;
+    restart_before(s, UINT64_MAX, "compacted");
+    drop_until(s, s->backlog.last);
+    map_fini(&s->backlog.by_number);
+    discard_rows(s);
+    s->backlog.complete = s->backlog.last;
+    s->synced = false;
+    s->index = 0;
 }
 
-static void fail(struct change_stream *f, enum baton_status status,
+static void fail(struct change_stream *s, enum baton_status status,
                  const char *message)
 {
-    clear(f);
-    f->status = status;
-    (void)snprintf(f->message, sizeof f->message, "%s", message);
+    clear(s);
+    s->status = status;
+    (void)snprintf(s->message, sizeof s->message, "%s", message);
 }
 
-/* The watch also reports other users. Accepts NULL. */
-static struct stream_change *if_wanted(const struct change_stream *f,
+/* Returns the change, or frees it and returns NULL: a watch of some users may
+ * report other users as well. Accepts NULL. */
+static struct stream_change *if_wanted(const struct change_stream *s,
                                        struct stream_change *c)
 {
-    if (c != NULL && !change_query_wants(&f->users, c->type, c->user)) {
+    if (c != NULL && !change_query_wants(&s->filter, c->type, c->user)) {
         free(c);
         return NULL;
     }
     return c;
 }
 
-/* Takes a part of the watch's state. Accepts NULL. */
-static void load(struct change_stream *f, struct stream_change *c)
+/* Applies a change to the rows before the stream is synced, when no reader
+ * needs a backlog. Takes ownership of the change. Accepts NULL. */
+static void load(struct change_stream *s, struct stream_change *c)
 {
-    if (if_wanted(f, c) == NULL) {
+    if (if_wanted(s, c) == NULL) {
         return;
     }
     const bool is_row = c->is_row;
-    free_row(f, put_row(f, c));
+    free_row(s, put_row(s, c));
     if (!is_row) {
         free(c);
     }
 }
 
-static void load_session(struct change_stream *f, const Pb__SessionInfo *row,
+static void load_session(struct change_stream *s, const Pb__SessionInfo *row,
                          uint64_t revision)
 {
-    load(f, change_of_session(row, revision));
+    load(s, change_of_session(row, revision));
     for (size_t i = 0; i < row->n_held; i++) {
-        load(f, change_of_held(row, row->held[i]));
+        load(s, change_of_partition(row, row->held[i]));
     }
-    f->all->partitions_n += (uint32_t)row->n_held;
+    s->all->partitions_n += (uint32_t)row->n_held;
 }
 
-static void append(struct change_stream *f, struct stream_change *c)
+/* Applies a change to the rows, and gives it to the backlog. */
+static void append(struct change_stream *s, struct stream_change *c)
 {
-    c->number = ++f->backlog.last;
-    c->replaced = put_row(f, c);
-    map_put(&f->backlog.by_number, c->number, c);
-    f->backlog.bytes += counted_bytes_of(c);
-    f->all->counts.backlog_bytes += bytes_of(c);
-    resource_hold(&f->all->backlog_shares, (struct share_owner){f->name, ""},
-                  f->backlog.memory.n + bytes_of(c), &f->backlog.memory);
+    c->number = ++s->backlog.last;
+    c->replaced = put_row(s, c);
+    map_put(&s->backlog.by_number, c->number, c);
+    s->backlog.bytes += counted_bytes_of(c);
+    s->all->counts.backlog_bytes += bytes_of(c);
+    resource_hold(&s->all->backlog_shares,
+                  (struct share_owner){s->namespace_name, ""},
+                  s->backlog.memory.n + bytes_of(c), &s->backlog.memory);
     if (c->type == CHANGE_FORGOTTEN) {
-        f->forgotten.revision = c->cursor.revision;
-        f->forgotten.number = c->number;
+        s->forgotten.revision = c->cursor.revision;
+        s->forgotten.number = c->number;
     }
 }
 
 /* Takes a change, and the vacancies that follow from it. */
-static void put_change(struct change_stream *f, struct stream_change *c)
+static void put_change(struct change_stream *s, struct stream_change *c)
 {
-    if (f->synced) {
-        append(f, c);
+    if (s->synced) {
+        append(s, c);
     }
     struct stream_change *vacancy = change_vacancy(c, 0);
     while (vacancy != NULL) {
-        const uint32_t part = vacancy->cursor.vacancy;
-        (f->synced ? append : load)(f, vacancy);
-        f->all->partitions_n++;
-        vacancy = change_vacancy(c, part);
+        const uint32_t last_vacancy = vacancy->cursor.vacancy;
+        (s->synced ? append : load)(s, vacancy);
+        s->all->partitions_n++;
+        vacancy = change_vacancy(c, last_vacancy);
     }
-    if (!f->synced) {
-        load(f, c); /* last, because it may free the change */
+    if (!s->synced) {
+        load(s, c); /* last, because it may free the change */
     }
 }
 
-static void take_change(struct change_stream *f, const struct baton_event *e,
+/* Takes one event of the cluster. Readers see a revision's changes only after
+ * its last event. */
+static void take_change(struct change_stream *s, const struct baton_event *e,
                         const Pb__Event *event)
 {
-    const struct event_cursor cursor = {f->cursor.cluster, e->revision,
-                                        f->index, 0};
-    struct stream_change *c = if_wanted(f, change_of_event(event, cursor));
+    const struct event_cursor cursor = {s->cursor.cluster, e->revision,
+                                        s->index, 0};
+    struct stream_change *c = if_wanted(s, change_of_event(event, cursor));
     if (c != NULL) {
-        put_change(f, c);
+        put_change(s, c);
     }
-    if (!f->synced) {
+    if (!s->synced) {
         return;
     }
     if (event->kind == PB__EVENT_KIND__NAMESPACE_FORGOTTEN) {
         /* The backlog may name users who had neither sessions nor data left. */
-        f->forgotten.revision = e->revision;
-        f->forgotten.number = f->backlog.last;
+        s->forgotten.revision = e->revision;
+        s->forgotten.number = s->backlog.last;
     }
-    f->index = e->more ? f->index + 1 : 0;
+    s->index = e->more ? s->index + 1 : 0;
     if (!e->more) {
-        f->all->counts.news += f->backlog.whole != f->backlog.last;
-        f->cursor.revision = e->revision;
-        f->backlog.whole = f->backlog.last;
-        limit_backlog(f);
+        s->all->counts.news += s->backlog.complete != s->backlog.last;
+        s->cursor.revision = e->revision;
+        s->backlog.complete = s->backlog.last;
+        limit_backlog(s);
     }
 }
 
-static void take_event(struct change_stream *f, const struct baton_event *e)
+static void take_event(struct change_stream *s, const struct baton_event *e)
 {
-    const void *m = client_polled(f->baton);
-    f->all->counts.news += !f->accepted || e->type == BATON_WATCH_SYNCED ||
+    const void *m = client_polled(s->baton);
+    s->all->counts.news += !s->accepted || e->type == BATON_WATCH_SYNCED ||
                            e->type == BATON_WATCH_FAILED;
-    f->accepted = true;
+    s->accepted = true;
     switch ((int)e->type) {
     case BATON_WATCH_SESSION:
-        load_session(f, m, e->revision);
+        load_session(s, m, e->revision);
         break;
     case BATON_WATCH_SCOPE:
-        load(f, change_of_scope(m));
+        load(s, change_of_scope(m));
         break;
     case BATON_WATCH_EVENT:
-        take_change(f, e, m);
+        take_change(s, e, m);
         break;
     case BATON_WATCH_SYNCED:
-        f->cursor = (struct event_cursor){client_cluster(f->baton), e->revision,
+        s->cursor = (struct event_cursor){client_cluster(s->baton), e->revision,
                                           CHANGE_WHOLE, 0};
-        f->forgotten.revision = f->synced ? f->forgotten.revision : e->revision;
-        f->synced = true;
+        s->forgotten.revision = s->synced ? s->forgotten.revision : e->revision;
+        s->synced = true;
         break;
     case BATON_WATCH_RESET:
-        clear(f);
+        clear(s);
         break;
     case BATON_WATCH_FAILED:
-        fail(f, e->status, e->message);
+        fail(s, e->status, e->message);
         break;
     default:
         break;
@@ -377,60 +398,62 @@ static void take_event(struct change_stream *f, const struct baton_event *e)
 /* --- streams ----------------------------------------------------------------
  */
 
-static struct change_stream *open_feed(struct change_streams *all,
-                                       const char *name,
-                                       const struct change_query *query)
+static struct change_stream *open_stream(struct change_streams *all,
+                                         const char *name,
+                                         const struct change_query *query)
 {
     const uint32_t at = uplinks_find(all->uplinks, name);
-    struct change_stream *f = calloc(1, sizeof *f);
-    ASSERT(f != NULL);
+    struct change_stream *s = calloc(1, sizeof *s);
+    ASSERT(s != NULL);
     if (all->clients[at] == NULL) {
         all->clients[at] = backend_connect(all->backend, at);
     }
-    f->all = all;
-    f->baton = all->clients[at];
-    f->tag = ++all->tags;
-    (void)snprintf(f->name, sizeof f->name, "%s", name);
+    s->all = all;
+    s->baton = all->clients[at];
+    s->tag = ++all->last_tag;
+    (void)snprintf(s->namespace_name, sizeof s->namespace_name, "%s", name);
     if (query->names_n > 0) {
-        f->users = *query;
+        s->filter = *query;
     }
-    f->users.types = UINT32_MAX;
-    list_init(&f->rows);
-    list_init(&f->readers);
-    list_append(&all->streams, &f->node);
-    map_put(&all->by_tag, f->tag, f);
+    s->filter.types = UINT32_MAX;
+    list_init(&s->rows);
+    list_init(&s->readers);
+    list_append(&all->streams, &s->node);
+    map_put(&all->by_tag, s->tag, s);
     all->counts.streams++;
-    const struct baton_watch watch = {.tag = f->tag, .namespace_name = name};
+    const struct baton_watch watch = {.tag = s->tag, .namespace_name = name};
     const struct watch_groups users = {
         .names = {(const uint8_t *)query->names, query->names_n}};
-    if (f->baton == NULL ||
-        ops_watch(f->baton, &watch, users.names.n > 0 ? &users : NULL) !=
+    if (s->baton == NULL ||
+        ops_watch(s->baton, &watch, users.names.n > 0 ? &users : NULL) !=
             BATON_OK) {
-        fail(f, BATON_UNAVAILABLE,
+        fail(s, BATON_UNAVAILABLE,
              "this relay can't watch another namespace: try another one");
     }
-    return f;
+    return s;
 }
 
-static void close_feed(struct change_stream *f)
+static void close_stream(struct change_stream *s)
 {
-    if (f->status == BATON_OK) {
-        (void)baton_unwatch(f->baton, f->tag);
+    if (s->status == BATON_OK) {
+        (void)baton_unwatch(s->baton, s->tag);
     }
-    clear(f);
-    (void)map_take(&f->all->by_tag, f->tag, f);
-    list_remove(&f->node);
-    f->all->counts.streams--;
-    resource_release(&f->backlog.memory);
-    free(f);
+    clear(s);
+    (void)map_take(&s->all->by_tag, s->tag, s);
+    list_remove(&s->node);
+    s->all->counts.streams--;
+    resource_release(&s->backlog.memory);
+    free(s);
 }
 
-static bool serves(const struct change_stream *f, const char *namespace_name,
+/* True if a reader with this query can share the stream. */
+static bool serves(const struct change_stream *s, const char *namespace_name,
                    const struct change_query *q)
 {
-    return f->status == BATON_OK && strcmp(f->name, namespace_name) == 0 &&
-           f->users.names_n == q->names_n &&
-           memcmp(f->users.names, q->names, q->names_n) == 0;
+    return s->status == BATON_OK &&
+           strcmp(s->namespace_name, namespace_name) == 0 &&
+           s->filter.names_n == q->names_n &&
+           memcmp(s->filter.names, q->names, q->names_n) == 0;
 }
 
 struct change_reader *change_reader_open(struct change_streams *all,
@@ -440,12 +463,12 @@ struct change_reader *change_reader_open(struct change_streams *all,
     struct change_stream *found = NULL;
     for (struct list_node *n = list_first(&all->streams);
          n != NULL && found == NULL; n = list_after(&all->streams, n)) {
-        struct change_stream *f = LIST_OWNER(n, struct change_stream, node);
-        if (serves(f, namespace_name, query)) {
-            found = f;
+        struct change_stream *s = LIST_OWNER(n, struct change_stream, node);
+        if (serves(s, namespace_name, query)) {
+            found = s;
         }
     }
-    found = found != NULL ? found : open_feed(all, namespace_name, query);
+    found = found != NULL ? found : open_stream(all, namespace_name, query);
     found->used_ms = all->now_ms;
     return change_reader_add(found, query);
 }
@@ -460,34 +483,35 @@ static void take_events(struct change_streams *all, struct baton *baton)
          n < EVENTS_A_TURN && all->partitions_n < PARTITIONS_A_TURN &&
          baton_poll(baton, 0, &e);
          n++) {
-        struct change_stream *f = map_get(&all->by_tag, e.tag);
+        struct change_stream *s = map_get(&all->by_tag, e.tag);
         if (e.type == BATON_DONE) {
             change_reader_page(all, &e,
                                (const Pb__ClientMessage *)client_polled(baton));
             all->counts.news++;
-        } else if (f != NULL) {
-            take_event(f, &e);
+        } else if (s != NULL) {
+            take_event(s, &e);
         }
     }
 }
 
-static void look(struct change_streams *all, uint64_t now_ms)
+/* Trims the backlogs, notes which watches lag, and closes unused streams. */
+static void scan_streams(struct change_streams *all, uint64_t now_ms)
 {
     struct list_node *next = NULL;
     for (struct list_node *n = list_first(&all->streams); n != NULL; n = next) {
-        struct change_stream *f = LIST_OWNER(n, struct change_stream, node);
+        struct change_stream *s = LIST_OWNER(n, struct change_stream, node);
         next = list_after(&all->streams, n);
-        drop_forgotten(f, now_ms);
-        f->lags = f->status == BATON_OK &&
-                  baton_watch_age_ms(f->baton, f->tag) > LAG_MS;
-        if (list_first(&f->readers) != NULL) {
-            f->used_ms = now_ms;
-        } else if (f->status != BATON_OK || f->users.names_n > 0 ||
-                   now_ms >= f->used_ms + LINGER_MS) {
-            close_feed(f);
+        trim_backlog(s, now_ms);
+        s->lags = s->status == BATON_OK &&
+                  baton_watch_age_ms(s->baton, s->tag) > LAG_MS;
+        if (list_first(&s->readers) != NULL) {
+            s->used_ms = now_ms;
+        } else if (s->status != BATON_OK || s->filter.names_n > 0 ||
+                   now_ms >= s->used_ms + LINGER_MS) {
+            close_stream(s);
         }
     }
-    all->look_ms = now_ms + LOOK_MS;
+    all->next_scan_ms = now_ms + SCAN_MS;
     all->counts.news++;
 }
 
@@ -499,11 +523,11 @@ uint64_t change_streams_turn(struct change_streams *all, uint64_t now_ms)
             take_events(all, all->clients[i]);
         }
     }
-    if (all->counts.streams > 0 && now_ms >= all->look_ms) {
-        look(all, now_ms);
+    if (all->counts.streams > 0 && now_ms >= all->next_scan_ms) {
+        scan_streams(all, now_ms);
     }
     empty_trash(all);
     return list_first(&all->trash) != NULL ? now_ms
-           : all->counts.streams > 0       ? all->look_ms
+           : all->counts.streams > 0       ? all->next_scan_ms
                                            : UINT64_MAX;
 }

@@ -1,19 +1,30 @@
-/* change_stream.h - a namespace's changes, as the events of /v1/watch and the
- * webhook (docs/reference/watch.md).
+/* change_stream.h - a namespace's changes, as the events of GET /v1/watch and
+ * of the webhook (docs/reference/watch.md).
  *
- *   a watch of users   --> rows: leaders and tabs --> picture --.
- *   or of the namespace    the cluster's history --> past ------+--> reader
- *         '--------------> backlog: the latest changes ---------'
+ * A change stream is one libbaton watch, of a namespace or of some of its
+ * users. A reader is one consumer: an HTTP response (relay/edge/) or the
+ * webhook's reporter. Readers that name the same users share a stream, so that
+ * the cluster sends each event once, and the relay formats it once.
  *
- * Readers of the same users share a stream, and so do those of all users.
+ *   the watch --> change.c --+--> rows: the current ---1a--.
+ *                            |    leaders and tabs         |
+ *                            '--> backlog: the latest --2--+--> reader
+ *                                 changes                  |
+ *   the nodes' history ------------------------------- 1b--'
  *
- * A reader begins at the stream's newest revision. It gets the picture at that
- * revision, or the past from its cursor up to there, and then the backlog. Each
- * event follows from one event of the cluster alone, so all relays agree on
- * events and places. An event is formatted once, and readers only point at it.
+ * A reader begins at the stream's newest revision, and first catches up to it:
  *
- * The libbaton clients are its own, so no answer waits behind a namespace's
- * state. No function blocks. */
+ * 1a. Without a cursor, it gets `reset` and then the rows as of that revision.
+ *     This is the initial state, which the manual calls the picture.
+ * 1b. With a cursor (Last-Event-ID), it gets its missed events from the nodes.
+ * 2.  It then gets `synced`, and follows the backlog.
+ *
+ * Each of our events follows from one event of the cluster alone. So all relays
+ * agree on events and cursors, and a reader can resume at any relay.
+ *
+ * The streams have their own libbaton clients, so that no other route's answer
+ * waits behind a namespace's state. No function blocks. change_stream_inner.h
+ * has the state. */
 #ifndef RELAY_API_WATCH_CHANGE_STREAM_H
 #define RELAY_API_WATCH_CHANGE_STREAM_H
 
@@ -23,21 +34,24 @@
 struct change_streams;
 struct change_reader;
 
-/* It lasts as long as the process, and so must both arguments. */
+/* The result lasts as long as the process, and so must both arguments. */
 struct change_streams *change_streams_open(const struct uplinks *uplinks,
                                            struct backend *backend);
-/* Has work when backend_fd() is readable. Returns the latest time for the next
- * call. */
+/* Takes the watches' events; there are some when backend_fd() is readable.
+ * Returns the latest time for the next call. */
 uint64_t change_streams_turn(struct change_streams *all, uint64_t now_ms);
 
 struct change_counts {
-    uint64_t news; /* grows whenever a reader that waits may go on */
+    /* Grows whenever a waiting reader may be able to go on. While it stays the
+     * same, callers needn't poll their readers. */
+    uint64_t news;
     uint64_t streams, rows, backlog_bytes; /* now */
     uint64_t overruns;                     /* readers that were too slow */
 };
 struct change_counts change_streams_count(const struct change_streams *all);
 
-/* Copies its arguments. A refusal shows in change_reader_status(). */
+/* Copies the name and the query. It never returns NULL: a refusal shows in
+ * change_reader_status(). */
 struct change_reader *change_reader_open(struct change_streams *all,
                                          const char *namespace_name,
                                          const struct change_query *query);
@@ -45,27 +59,33 @@ struct change_reader *change_reader_open(struct change_streams *all,
 void change_reader_close(struct change_reader *r);
 
 struct change_status {
-    bool accepted;            /* the cluster has begun to answer the watch */
-    bool lags;                /* its node doesn't prove that it keeps up */
+    bool accepted; /* the cluster has begun to answer the watch */
+    /* The watch's node hasn't proved lately that it keeps up with the
+     * cluster. */
+    bool lags;
     enum baton_status status; /* not OK: no event follows */
     const char *message;
-    /* No Forget that the stream has passed is newer than this revision. */
+    /* No erasure of a user that the stream has passed is newer than this
+     * revision. */
     uint64_t forgotten;
-    uint64_t began; /* the stream's revision when the reader last began */
-    /* A new reader with this cursor would get what this one hasn't read. */
+    /* The stream's revision when the reader last began to catch up. */
+    uint64_t began;
+    /* A new reader with this cursor gets the events that this reader hasn't
+     * read. */
     struct event_cursor cursor;
 };
 struct change_status change_reader_status(const struct change_reader *r);
 
-/* Valid until the next call of any function here. */
+/* The bytes are valid until the next call of any function of this header. */
 struct change_event {
     struct bytes frame; /* as a server-sent event */
     struct bytes json;
 };
 #define CHANGE_FRAME_BYTES_MAX 4096
 
-/* False: there is none now. Each event that is looked at costs one of *steps,
- * so call it again soon if they are used up. */
+/* Returns false if it has no event now. Each event that it examines costs one
+ * of *steps, also an event that the query filters out. If the steps are used
+ * up, call it again soon. */
 MUST_USE bool change_reader_next(struct change_reader *r, uint32_t *steps,
                                  struct change_event *out);
 
