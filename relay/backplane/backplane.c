@@ -1,3 +1,5 @@
+/* backplane.c - forwards each call of backplane.h, which tells the story, to
+ * the mesh or to Redis. */
 #include "relay/backplane/backplane.h"
 
 #include <stdlib.h>

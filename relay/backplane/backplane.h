@@ -1,14 +1,21 @@
-/* backplane.h - carries mail between relays. A relay is addressed by its lease.
+/* backplane.h - carries mail between relays. A mail is an encoded RelayMail
+ * (relay.proto), such as a message for a tab at another relay. A relay is
+ * addressed by the id of its lease in the cluster.
  *
- *    backplane_send(lease, mail) --> mesh:  NNG streams, addresses from the
- *                                |          registry
- *                                --> redis: one sharded channel for each relay
- *    backplane_next() <-- mail from other relays
+ * relay/cluster/ reports the other relays with backplane_peer(). It passes the
+ * hub's mail to backplane_send(), and the receiving relay gets that from
+ * backplane_next(). backplane.c forwards each call to one of two
+ * implementations:
  *
- * Mail between two relays arrives in order while both run; mail to an
- * unreachable relay is dropped and counted. The registry holds everything that
- * mustn't be lost. Only one thread uses a backplane; backplane_fd() is readable
- * while backplane_next() has work. */
+ *   mesh.h   direct streams between relays; mesh_inner.h lists the files
+ *   redis.h  a channel of Redis for each relay; redis_inner.h lists the files
+ *
+ * Mail between two relays arrives in order while both run. Mail to an
+ * unreachable relay is dropped and counted; everything that must not be lost is
+ * in the cluster's registry.
+ *
+ * Only one thread uses a backplane. backplane_fd() is readable while
+ * backplane_next() has work. */
 #ifndef RELAY_BACKPLANE_BACKPLANE_H
 #define RELAY_BACKPLANE_BACKPLANE_H
 
@@ -45,8 +52,8 @@ struct backplane_options {
 /* NULL on failure, with a sentence in error. */
 struct backplane *backplane_open(const struct backplane_options *options,
                                  char *error, size_t error_bytes);
-/* Judges the options as backplane_open() does, but neither listens nor dials.
- * The mesh's certificates are left to the caller. */
+/* Validates the options as backplane_open() does, but neither listens nor
+ * dials. The caller must check the mesh's certificates. */
 MUST_USE bool backplane_check(const struct backplane_options *options,
                               char *error, size_t error_bytes);
 void backplane_close(struct backplane *b);
@@ -57,21 +64,25 @@ const char *backplane_address(const struct backplane *b);
 
 /* Sets this relay's lease, as soon as it's known and whenever it changes. */
 void backplane_set_lease(struct backplane *b, uint64_t lease);
-/* The address in the registry of a relay that takes the database in Redis' URL
- * for a prefix. */
+/* Older relays that use Redis register this word as their address. They may
+ * listen at a legacy prefix (redis_url.h). */
 #define BACKPLANE_OLDER_REDIS "redis"
-/* The registry has added this relay, or (address NULL) removed it. */
+/* Reports that the registry has added another relay, or removed it if `address`
+ * is NULL. */
 void backplane_peer(struct backplane *b, uint64_t lease, const char *address);
 
 enum backplane_result {
     /* unknown or unreachable relay, full queue, mail too long */
     BACKPLANE_DROPPED,
-    BACKPLANE_SENT,  /* on its way */
-    BACKPLANE_WAITS, /* for a connection: backplane_next_change() reports it */
+    BACKPLANE_SENT, /* on its way */
+    /* The mail waits for a connection; backplane_next_change() reports the
+     * outcome. */
+    BACKPLANE_WAITS,
 };
 enum backplane_result backplane_send(struct backplane *b, uint64_t lease,
                                      struct bytes mail);
 
+/* The connection to another relay has opened or failed. */
 struct backplane_change {
     uint64_t lease;
     /* True: the waiting mail has left; mail sent over the previous connection

@@ -1,3 +1,7 @@
+/* mesh.c - the mesh backplane's table of other relays (peers). It dials a peer
+ * when the first mail for it is sent, queues mail until the stream is open, and
+ * redials after failures. mesh.h tells the story; mesh_conn.c handles each
+ * stream. */
 #include "relay/backplane/mesh_inner.h"
 
 #include <inttypes.h>
@@ -14,28 +18,29 @@
 #define SWEEP_MS 200
 /* mails read from one stream in a row while others wait */
 #define TURN_MAILS_MAX 64
-/* A stream that was open for less counts as a failure. */
+/* A stream that closes within this time counts as a failed dial, so that the
+ * next dial waits for a backoff. */
 #define STEADY_MS 1000
 
 /* --- peers ---------------------------------------------------------------- */
 
-static void tell_way(struct mesh *m, uint64_t lease, bool open)
+static void report_change(struct mesh *m, uint64_t lease, bool open)
 {
-    struct mesh_news *n = calloc(1, sizeof *n);
+    struct mesh_change *n = calloc(1, sizeof *n);
     ASSERT(n != NULL);
-    n->way = (struct backplane_change){lease, open};
-    *(m->news != NULL ? &m->news_last->next : &m->news) = n;
-    m->news_last = n;
+    n->change = (struct backplane_change){lease, open};
+    *(m->changes != NULL ? &m->changes_last->next : &m->changes) = n;
+    m->changes_last = n;
 }
 
 bool mesh_next_change(struct mesh *m, struct backplane_change *out)
 {
-    struct mesh_news *n = m->news;
+    struct mesh_change *n = m->changes;
     if (n == NULL) {
         return false;
     }
-    *out = n->way;
-    m->news = n->next;
+    *out = n->change;
+    m->changes = n->next;
     free(n);
     return true;
 }
@@ -43,7 +48,7 @@ bool mesh_next_change(struct mesh *m, struct backplane_change *out)
 static void drop_waiting(struct mesh *m, struct mesh_peer *p)
 {
     if (p->waiting_mails > 0) {
-        tell_way(m, p->lease, false);
+        report_change(m, p->lease, false);
     }
     m->counts.dropped += p->waiting_mails;
     p->waiting_mails = 0;
@@ -76,6 +81,7 @@ static void remove_peer(struct mesh *m, struct mesh_peer *p)
     free(p);
 }
 
+/* Closes the streams that the relay with this lease has opened to us. */
 static void close_from(struct mesh *m, uint64_t lease)
 {
     struct list_node *next = NULL;
@@ -176,7 +182,7 @@ void mesh_went_up(struct mesh *m, struct mesh_peer *p)
     }
     ASSERT(in.n == 0);
     drop_waiting(m, p);
-    tell_way(m, p->lease, true);
+    report_change(m, p->lease, true);
     stream_flush(&p->conn->stream);
 }
 
@@ -198,7 +204,8 @@ void mesh_went_down(struct mesh *m, struct mesh_peer *p, const char *why)
     }
     log_write(LOG_INFO, "mesh_closed lease=%" PRIu64 " address=%s why=\"%s\"",
               p->lease, p->address, why);
-    /* Mail may have been lost with the stream: the next one reports that. */
+    /* Mail may have been lost with the stream. The hub learns that when the
+     * next stream opens, so the mesh dials even without new mail. */
     start_dial(m, p);
 }
 
@@ -253,14 +260,14 @@ void mesh_set_lease(struct mesh *m, uint64_t lease)
 /* --- sending -------------------------------------------------------------- */
 
 /* Queues the mail until the stream is open. */
-static bool let_wait(struct mesh *m, struct mesh_peer *p, struct bytes mail)
+static bool queue_mail(struct mesh *m, struct mesh_peer *p, struct bytes mail)
 {
     size_t n = FRAME_HEAD_BYTES + mail.n;
     if (p->waiting_n + n > m->queue_bytes) {
         return false;
     }
-    struct bytes held = {p->waiting.data, p->waiting_n};
-    if (!buffers_grow(&m->env.pool, &p->waiting, p->waiting_n + n, held)) {
+    struct bytes queued = {p->waiting.data, p->waiting_n};
+    if (!buffers_grow(&m->env.pool, &p->waiting, p->waiting_n + n, queued)) {
         return false;
     }
     frame_head(p->waiting.data + p->waiting_n, mail.n);
@@ -285,17 +292,17 @@ static enum backplane_result try_send(struct mesh *m, uint64_t lease,
     if (p->failures == 0 && p->conn == NULL && p->dialer == NULL) {
         start_dial(m, p);
     }
-    return p->failures == 0 && let_wait(m, p, mail) ? BACKPLANE_WAITS
-                                                    : BACKPLANE_DROPPED;
+    return p->failures == 0 && queue_mail(m, p, mail) ? BACKPLANE_WAITS
+                                                      : BACKPLANE_DROPPED;
 }
 
 enum backplane_result mesh_send(struct mesh *m, uint64_t lease,
                                 struct bytes mail)
 {
-    const enum backplane_result fate = try_send(m, lease, mail);
-    m->counts.sent += fate == BACKPLANE_SENT;
-    m->counts.dropped += fate == BACKPLANE_DROPPED;
-    return fate;
+    const enum backplane_result result = try_send(m, lease, mail);
+    m->counts.sent += result == BACKPLANE_SENT;
+    m->counts.dropped += result == BACKPLANE_DROPPED;
+    return result;
 }
 
 void mesh_flush(struct mesh *m)
@@ -310,6 +317,8 @@ int mesh_fd(const struct mesh *m)
     return m->env.inbox.fd;
 }
 
+/* Handles the dials, accepts, reads and writes that NNG's threads have
+ * completed. */
 static void drain_inbox(struct mesh *m)
 {
     struct inbox_node *next = NULL;
@@ -324,11 +333,13 @@ static void drain_inbox(struct mesh *m)
                 (void)mesh_conn_open(m, nng, NULL);
             }
         } else {
-            mesh_conn_took(((struct stream *)n->owner)->user, n->kind);
+            mesh_conn_io_done(((struct stream *)n->owner)->user, n->kind);
         }
     }
 }
 
+/* Checks the deadlines of streams and dials, and starts the redials that are
+ * due. */
 static void sweep(struct mesh *m, uint64_t now_ms)
 {
     if (now_ms < m->sweep_ms) {
@@ -504,13 +515,13 @@ struct mesh *mesh_open(const struct backplane_options *options, char *error,
 void mesh_close(struct mesh *m)
 {
     for (uint32_t i = 0; i < m->peers.size; i++) {
-        /* The map moves others to the free place. */
+        /* A removal may move another peer into this entry. */
         while (m->peers.entries[i].value != NULL) {
             remove_peer(m, m->peers.entries[i].value);
         }
     }
-    struct backplane_change way;
-    while (mesh_next_change(m, &way)) {
+    struct backplane_change change;
+    while (mesh_next_change(m, &change)) {
     }
     net_listener_close(&m->listener);
     const uint64_t until = host_now_ms() + NET_CLOSE_MS;
@@ -523,6 +534,8 @@ void mesh_close(struct mesh *m)
         }
         stream_env_reap(&m->env, mesh_conn_ended);
     } while (net_wait_end(&m->env.inbox, until));
+    /* NNG hasn't ended all operations in time, and may still write to this
+     * memory. So it isn't freed. */
     if (m->env.inbox.users_n > 0) {
         return;
     }

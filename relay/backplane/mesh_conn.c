@@ -1,3 +1,16 @@
+/* mesh_conn.c - one stream of the mesh between two relays: its handshake, its
+ * incoming frames, and the checks that the other side is alive. mesh.h tells
+ * the story.
+ *
+ *   the relay that dials                the relay that accepts
+ *     hello                    ---->    greet_in()
+ *     greet_out()              <----    hello, with a proof of the secret
+ *     hello, with a proof      ---->    greet_proof(); only with a secret
+ *     mail ...                 ---->
+ *                              <----    pulses
+ *
+ * A pulse acknowledges the bytes that have arrived
+ * (transport/stream/pulse.h). */
 #include <inttypes.h>
 #include <stdio.h>
 #include <stdlib.h>
@@ -25,8 +38,8 @@ void mesh_conn_close(struct mesh_conn *c, const char *why)
     list_remove(&c->in_ready);
     list_remove(&c->in_all);
     if (!c->dialed) {
-        ASSERT(c->mesh->in_n > 0);
-        c->mesh->in_n--;
+        ASSERT(c->mesh->accepted_n > 0);
+        c->mesh->accepted_n--;
     } else if (c->peer != NULL) {
         struct mesh_peer *p = c->peer;
         ASSERT(p->conn == c);
@@ -57,9 +70,9 @@ static void refuse(struct mesh_conn *c, const char *why)
     mesh_conn_close(c, why);
 }
 
-/* Closes the connection that has been greeting longest, to make room for the
- * next one. */
-static void bound_strangers(struct mesh *m)
+/* Limits the accepted connections that haven't finished their handshake. The
+ * oldest one is closed, so that idle strangers can't lock a relay out. */
+static void limit_handshakes(struct mesh *m)
 {
     struct mesh_conn *oldest = NULL;
     uint32_t strangers = 0;
@@ -76,7 +89,7 @@ static void bound_strangers(struct mesh *m)
     }
 }
 
-static void say_hello(struct mesh_conn *c, bool prove);
+static void send_hello(struct mesh_conn *c, bool prove);
 
 struct mesh_conn *mesh_conn_open(struct mesh *m, nng_stream *nng,
                                  struct mesh_peer *peer)
@@ -108,13 +121,13 @@ struct mesh_conn *mesh_conn_open(struct mesh *m, nng_stream *nng,
     stream_read(&c->stream);
     make_ready(c);
     if (peer == NULL) {
-        m->in_n++;
-        bound_strangers(m);
+        m->accepted_n++;
+        limit_handshakes(m);
         return c;
     }
     c->lease = peer->lease;
     peer->conn = c;
-    say_hello(c, false);
+    send_hello(c, false);
     return c;
 }
 
@@ -130,15 +143,17 @@ static struct bytes secret_for(const struct mesh_conn *c)
     return (struct bytes){s->bytes, s->n};
 }
 
-static void say(struct mesh_conn *c, const struct hello *h,
-                const struct hello_frame *f)
+static void send_frame(struct mesh_conn *c, const struct hello *h,
+                       const struct hello_frame *f)
 {
     uint8_t body[HELLO_BODY_MAX];
     size_t n = hello_encode_peer(h, f, body);
     stream_say(&c->stream, (struct bytes){body, n});
 }
 
-static struct hello ourselves(const struct mesh_conn *c)
+/* Returns this relay's hello. It reuses the nodes' fields: `incarnation` is the
+ * sender's lease, and `boot` the receiver's. */
+static struct hello own_hello(const struct mesh_conn *c)
 {
     struct hello h = {
         .version = PROTOCOL_VERSION,
@@ -151,23 +166,23 @@ static struct hello ourselves(const struct mesh_conn *c)
     return h;
 }
 
-static void say_hello(struct mesh_conn *c, bool prove)
+static void send_hello(struct mesh_conn *c, bool prove)
 {
-    struct hello h = ourselves(c);
+    struct hello h = own_hello(c);
     if (prove && c->mesh->secret.n > 0) {
         hello_prove(&h, c->dialed ? HELLO_DIALS : HELLO_ACCEPTS, c->their_nonce,
                     secret_for(c));
     }
-    say(c, &h, &(struct hello_frame){0});
+    send_frame(c, &h, &(struct hello_frame){0});
 }
 
 /* Tells the dialling relay why it's refused. */
-static void send_away(struct mesh_conn *c, const char *why)
+static void send_refusal(struct mesh_conn *c, const char *why)
 {
-    struct hello h = ourselves(c);
+    struct hello h = own_hello(c);
     struct hello_frame f = {.status = BATON_NOT_ALLOWED};
     (void)snprintf(f.why, sizeof f.why, "%s", why);
-    say(c, &h, &f);
+    send_frame(c, &h, &f);
     refuse(c, why);
 }
 
@@ -204,15 +219,15 @@ static const char secret_differs[] =
 static void greet_in(struct mesh_conn *c, const struct hello *h)
 {
     if (h->incarnation == 0 || h->node != 0) {
-        send_away(c, "only relays with a lease may connect here");
+        send_refusal(c, "only relays with a lease may connect here");
     } else if (c->mesh->lease == 0 || h->boot != c->mesh->lease) {
-        send_away(c, "the relay of that lease isn't here any more");
-    } else if (c->mesh->in_n > MESH_IN_MAX) {
-        send_away(c, "too many relays");
+        send_refusal(c, "the relay of that lease isn't here any more");
+    } else if (c->mesh->accepted_n > MESH_IN_MAX) {
+        send_refusal(c, "too many relays");
     } else {
         c->lease = h->incarnation;
         memcpy(c->their_nonce, h->nonce, sizeof c->their_nonce);
-        say_hello(c, true);
+        send_hello(c, true);
         if (c->mesh->secret.n > 0) {
             c->state = MESH_PROOF;
         } else {
@@ -227,7 +242,7 @@ static void greet_proof(struct mesh_conn *c, const struct hello *h)
     bool same = h->incarnation == c->lease && h->boot == c->mesh->lease &&
                 memcmp(h->nonce, c->their_nonce, sizeof h->nonce) == 0;
     if (!same || !hello_is_proven(h, HELLO_DIALS, c->nonce, secret_for(c))) {
-        send_away(c, secret_differs);
+        send_refusal(c, secret_differs);
         return;
     }
     become_open(c);
@@ -250,7 +265,7 @@ static void greet_out(struct mesh_conn *c, const struct hello *h)
     }
     if (c->mesh->secret.n > 0) {
         memcpy(c->their_nonce, h->nonce, sizeof c->their_nonce);
-        say_hello(c, true);
+        send_hello(c, true);
     }
     become_open(c);
 }
@@ -266,9 +281,10 @@ static void greet(struct mesh_conn *c, struct bytes body)
     } else if (c->state == MESH_OPEN) {
         refuse(c, "it sent a second hello");
     } else if (h.version != PROTOCOL_VERSION) {
-        send_away(c, "relays of different protocol versions: update the older");
+        send_refusal(c,
+                     "relays of different protocol versions: update the older");
     } else if (c->dialed) {
-        /* a relay that sends this answers pulses, too */
+        /* Only a relay that sets answer_ms sends pulses. */
         c->answers.every_ms = h.answer_ms;
         c->mail_max =
             h.frame_bytes_max != 0 ? h.frame_bytes_max : BACKPLANE_MAIL_MAX;
@@ -284,7 +300,7 @@ static void greet(struct mesh_conn *c, struct bytes body)
 /* --- bytes ---------------------------------------------------------------- */
 
 /* Tells the relay that dialled us how much has arrived, if that's due. */
-static void answer(struct mesh_conn *c, uint64_t now_ms)
+static void send_pulse(struct mesh_conn *c, uint64_t now_ms)
 {
     if (c->state == MESH_OPEN && !c->dialed &&
         pulse_answer(&c->answers, c->stream.received_n, now_ms)) {
@@ -294,7 +310,7 @@ static void answer(struct mesh_conn *c, uint64_t now_ms)
     }
 }
 
-/* Returns true if the frame was an answer to what this relay has sent. */
+/* Returns true if the frame was a pulse, and records its acknowledgement. */
 static bool take_pulse(struct mesh_conn *c, struct bytes body)
 {
     uint64_t arrived = 0;
@@ -308,11 +324,11 @@ static bool take_pulse(struct mesh_conn *c, struct bytes body)
     return true;
 }
 
-void mesh_conn_took(struct mesh_conn *c, enum inbox_kind kind)
+void mesh_conn_io_done(struct mesh_conn *c, enum inbox_kind kind)
 {
     const bool due = stream_took(&c->stream, kind);
     if (kind == INBOX_STREAM_RX) {
-        answer(c, host_now_ms());
+        send_pulse(c, host_now_ms());
     }
     if (due && c->state != MESH_CLOSED) {
         make_ready(c);
@@ -363,7 +379,7 @@ void mesh_conn_sweep(struct mesh_conn *c, uint64_t now_ms)
         }
         return;
     }
-    answer(c, now_ms);
+    send_pulse(c, now_ms);
     /* An idle connection needn't answer. */
     if (c->dialed &&
         pulse_look(&c->pulse, s->sent_n, host_now_ms()) == PULSE_LOST) {

@@ -1,9 +1,9 @@
-/* mesh_inner.h - the internals of a mesh, shared by mesh.c (peers, mail) and
- * mesh_conn.c (one stream).
+/* mesh_inner.h - the state of the mesh backplane (mesh.h), shared by mesh.c
+ * (peers, mail) and mesh_conn.c (one stream).
  *
- * Dials, streams, pulses and Hellos are those of transport/. Its checks of a
- * Hello and its redials differ from the nodes' (transport/greet.c, redial.h): a
- * relay is known by its lease, and waiting mail needs a new stream at once. */
+ * The mesh uses the dials, streams, pulses and Hellos of transport/. But it
+ * checks a Hello and redials differently from the nodes: a relay is known by
+ * its lease, and waiting mail needs a new stream at once. */
 #ifndef RELAY_BACKPLANE_MESH_INNER_H
 #define RELAY_BACKPLANE_MESH_INNER_H
 
@@ -22,14 +22,13 @@
 #define MESH_GREETING_MS 15000
 /* A relay that accepts no bytes for so long is gone. */
 #define MESH_STALL_MS 10000
-/* Connections from relays that haven't identified themselves; the oldest one
- * makes room. */
+/* The most accepted connections that haven't finished their handshake. */
 #define MESH_STRANGERS_MAX 512
 /* streams that other relays opened */
 #define MESH_IN_MAX 4096
 
 enum mesh_state {
-    MESH_HELLO = 1,
+    MESH_HELLO = 1, /* waits for the other relay's first hello */
     /* dialled by the other relay, whose hello has come without its proof */
     MESH_PROOF,
     MESH_OPEN,
@@ -38,17 +37,20 @@ enum mesh_state {
 
 struct mesh_peer;
 
+/* One stream to or from another relay. */
 struct mesh_conn {
     struct stream stream;
     struct mesh *mesh;
-    bool dialed; /* by this relay: only written to; else only read from */
+    /* True if this relay has dialled, and sends mail on the stream. Otherwise
+     * it receives mail on it. */
+    bool dialed;
     /* the peer that was dialled, until the stream is closed */
     struct mesh_peer *peer;
     enum mesh_state state;
     uint64_t lease;    /* the other relay's, as claimed or as dialled */
-    uint64_t since_ms; /* opened; from MESH_OPEN on: greeted */
-    /* the longest mail that the dialled relay takes; an older one ends the
-     * stream above it */
+    uint64_t since_ms; /* when the stream connected, or reached MESH_OPEN */
+    /* The longest mail that the dialled relay accepts. An older relay would
+     * close the stream after a longer one. */
     uint64_t mail_max;
     struct pulse pulse;           /* of a dialled stream */
     struct pulse_answers answers; /* of an accepted stream */
@@ -58,6 +60,7 @@ struct mesh_conn {
     struct list_node in_ready;
 };
 
+/* Another relay in the registry, with the stream that carries mail to it. */
 struct mesh_peer {
     uint64_t lease;
     struct mesh_conn *conn; /* greeting or open */
@@ -67,16 +70,17 @@ struct mesh_peer {
      * is open. After a failed dial, mail for the peer is dropped meanwhile. */
     uint64_t redial_ms;
     uint32_t failures; /* in a row */
-    /* Frames that wait for the stream. */
+    /* The mail that waits for the stream to open, as frames; then its size in
+     * bytes, and its count. */
     struct buffer waiting;
     size_t waiting_n;
     uint32_t waiting_mails;
     char address[NAME_BYTES_MAX + 1];
 };
 
-struct mesh_news {
-    struct backplane_change way;
-    struct mesh_news *next;
+struct mesh_change {
+    struct backplane_change change;
+    struct mesh_change *next;
 };
 
 struct mesh {
@@ -89,14 +93,14 @@ struct mesh {
     uint32_t answer_ms;
     uint64_t lease; /* this relay's */
     char address[NAME_BYTES_MAX + 1];
-    struct list all; /* connections that aren't closed, oldest first */
-    struct list ready;
+    struct list all;   /* connections that aren't closed, oldest first */
+    struct list ready; /* connections that may have input */
     /* changes that mesh_next_change() still has to report */
-    struct mesh_news *news;
-    struct mesh_news *news_last;
-    struct map peers; /* by lease */
-    uint32_t in_n;
-    uint32_t turn_n; /* mails read in a row from the first in `ready` */
+    struct mesh_change *changes;
+    struct mesh_change *changes_last;
+    struct map peers;    /* by lease */
+    uint32_t accepted_n; /* accepted connections */
+    uint32_t turn_n;     /* mails read in a row from the first in `ready` */
     uint64_t sweep_ms;
     uint64_t refused_ms; /* when a refusal was last logged */
     struct backplane_counts counts;
@@ -105,11 +109,12 @@ struct mesh {
 };
 
 /* --- mesh.c --------------------------------------------------------------- */
-/* The dialled peer has greeted us; its stream is closed. */
+/* mesh_conn.c calls these when the stream to a peer has finished its handshake,
+ * and when it has closed. */
 void mesh_went_up(struct mesh *m, struct mesh_peer *p);
 void mesh_went_down(struct mesh *m, struct mesh_peer *p, const char *why);
-/* The peer has dialled us, so it's reachable: gives up a stream on which it
- * answers nothing, and starts a delayed redial at once. */
+/* The peer has dialled us, so it is reachable. Closes our stream to it if that
+ * gets no pulses, and makes a pending redial due at once. */
 void mesh_came_in(struct mesh *m, uint64_t lease);
 
 /* --- mesh_conn.c ---------------------------------------------------------- */
@@ -118,10 +123,12 @@ void mesh_came_in(struct mesh *m, uint64_t lease);
 struct mesh_conn *mesh_conn_open(struct mesh *m, nng_stream *nng,
                                  struct mesh_peer *peer);
 void mesh_conn_close(struct mesh_conn *c, const char *why);
-void mesh_conn_took(struct mesh_conn *c, enum inbox_kind kind);
+/* Handles a read or write that NNG has completed. */
+void mesh_conn_io_done(struct mesh_conn *c, enum inbox_kind kind);
 /* The next mail from the stream. False: none now, and the stream has left
  * `ready`. */
 MUST_USE bool mesh_conn_next(struct mesh_conn *c, struct bytes *out);
+/* Sends a pulse if one is due, and closes a stream that has timed out. */
 void mesh_conn_sweep(struct mesh_conn *c, uint64_t now_ms);
 /* For stream_env_reap(). */
 void mesh_conn_ended(void *conn);

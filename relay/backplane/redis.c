@@ -1,3 +1,6 @@
+/* redis.c - opens and closes the Redis backplane, and runs its part of the
+ * relay's loop: completed I/O, timers and incoming mail. redis.h tells the
+ * story. */
 #include <arpa/inet.h>
 #include <stdio.h>
 #include <stdlib.h>
@@ -6,6 +9,7 @@
 #include "relay/backplane/redis_link.h"
 #include "transport/tls/tls_system.h"
 
+/* How often the links' deadlines and the probes are checked. */
 #define SWEEP_MS 200
 
 /* --- the loop ------------------------------------------------------------- */
@@ -20,6 +24,7 @@ int redis_fd(const struct redis *r)
     return r->env.inbox.fd;
 }
 
+/* Handles the dials, reads and writes that NNG's threads have completed. */
 static void drain_inbox(struct redis *r)
 {
     struct inbox_node *next = NULL;
@@ -29,7 +34,7 @@ static void drain_inbox(struct redis *r)
         if (n->kind == INBOX_DIAL) {
             redis_link_dialed(r, n->owner);
         } else {
-            redis_link_took(((struct stream *)n->owner)->user, n->kind);
+            redis_link_io_done(((struct stream *)n->owner)->user, n->kind);
         }
     }
 }
@@ -46,6 +51,8 @@ static void sweep(struct redis *r, uint64_t now_ms)
     redis_peers_tick(r, now_ms);
 }
 
+/* Returns the next mail from the links that have input, and its sender's
+ * lease. */
 static bool next_ready(struct redis *r, uint64_t *out_from, struct bytes *out)
 {
     struct list_node *n = NULL;
@@ -91,7 +98,8 @@ struct tls_file {
     const char *path;
 };
 
-/* The cluster's files serve only a Redis that has no authority of its own. */
+/* The TLS files of the Baton cluster are used for Redis only if redis-ca isn't
+ * set. */
 static struct tls_file authority_of(const struct backplane_options *o)
 {
     if (o->redis_ca_file != NULL) {
@@ -111,18 +119,19 @@ static struct tls_file identity_of(const struct backplane_options *o)
                                    o->tls_cert_key_file};
 }
 
-/* The certificate must match the host, unless that is an IP address and the
- * authority is private: the nodes of a Redis Cluster differ in theirs. */
+/* Redis' certificate must match the URL's host. The exception is an IP address
+ * with a private authority, because each node of a Redis Cluster has another
+ * address. */
 static void expect_host(struct redis *r, const char *ca)
 {
     struct in_addr v4;
     const char *address = r->url.address;
-    const int six = address[0] == '[';
+    const int ipv6 = address[0] == '[';
     (void)snprintf(r->tls_host, sizeof r->tls_host, "%.*s",
-                   (int)(strrchr(address, ':') - address) - 2 * six,
-                   address + six);
+                   (int)(strrchr(address, ':') - address) - 2 * ipv6,
+                   address + ipv6);
     const bool is_number =
-        six == 1 || inet_pton(AF_INET, r->tls_host, &v4) == 1;
+        ipv6 == 1 || inet_pton(AF_INET, r->tls_host, &v4) == 1;
     r->tls.host = is_number && strcmp(ca, tls_system_authorities()) != 0
                       ? NULL
                       : r->tls_host;
@@ -182,13 +191,13 @@ struct redis *redis_open(const struct backplane_options *options, char *error,
         options->queue_bytes == 0 ? 4u << 20 : options->queue_bytes;
     r->answer_ms = options->answer_ms == 0 ? 10000 : options->answer_ms;
     list_init(&r->ready);
-    memset(r->routes, REDIS_FIRST, sizeof r->routes);
+    memset(r->routes, REDIS_FIRST_SENDER, sizeof r->routes);
     if (url.tls && !make_tls(r, options, error, error_bytes)) {
         redis_close(r);
         return NULL;
     }
     redis_link_start(r, REDIS_LISTENS, url.address);
-    redis_link_start(r, REDIS_FIRST, url.address);
+    redis_link_start(r, REDIS_FIRST_SENDER, url.address);
     (void)inbox_doze(&r->env.inbox);
     return r;
 }
@@ -203,6 +212,8 @@ void redis_close(struct redis *r)
         drain_inbox(r);
         stream_env_reap(&r->env, redis_conn_ended);
     } while (net_wait_end(&r->env.inbox, until));
+    /* NNG hasn't ended all operations in time, and may still write to this
+     * memory. So it isn't freed. */
     if (r->env.inbox.users_n > 0) {
         return;
     }

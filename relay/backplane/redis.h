@@ -1,23 +1,24 @@
-/* redis.h - the backplane through an existing Redis: each relay's lease has a
- * sharded channel, PREFIX:LEASE.
+/* redis.h - the backplane through an existing Redis. Each relay subscribes to a
+ * sharded channel, PREFIX:LEASE. A link is one connection to Redis.
  *
  *   backplane_send(lease) --> link to the channel's shard --SPUBLISH-->
  *       Redis --> link of the receiving relay, which did SSUBSCRIBE
  *
- * A mail is the sender's lease (8 bytes) and the content. With Redis Cluster,
- * each needed shard gets a link; Redis names the shard's address (MOVED), and
- * the mail follows. Any program that may publish to the channels is trusted, so
- * restrict that by Redis' ACL.
+ * A published message has the sender's lease (8 bytes) and the mail. With Redis
+ * Cluster, each needed shard gets a link: Redis names the shard's address
+ * (MOVED), and the mail is sent there again. Any program that may publish to
+ * the channels is trusted, so restrict that by Redis' ACL.
  *
- * Only a probe, an empty mail, opens the way to a relay. It takes the same
- * route and needs the same rights as mail. A refusal or a broken link shuts the
- * way, and senders get an error until a probe succeeds again. A relay also
- * probes itself every 5 s, to check its subscription, and asks whether its
- * server has become a replica.
+ * A probe is an empty mail that tests whether another relay is reachable. It
+ * takes the same route and needs the same permissions as mail. After a refusal
+ * or a broken link, that relay counts as unreachable, and senders get an error
+ * until a probe succeeds. Every 5 s, a relay also probes itself to check its
+ * subscription, and asks whether its server has become a replica.
  *
- * With a database in the URL, older relays use a former prefix (redis_url.h).
- * While the registry lists one, this relay also listens there, and reaches it
- * there. If the ACL allows only the former prefix, all mail uses that.
+ * With a database in the URL, older relays use a legacy prefix (redis_url.h).
+ * While the registry lists such a relay, this relay also listens at that
+ * prefix, and sends that relay's mail there. If the ACL allows only the legacy
+ * prefix, all mail uses it.
  *
  * The functions work as in backplane.h. */
 #ifndef RELAY_BACKPLANE_REDIS_H

@@ -1,7 +1,14 @@
-/* redis_inner.h - the internals of the Redis backplane: redis.c (the loop),
- * redis_peers.c (channels, mail, probes), redis_link.c (connections),
- * redis_replies.c, redis_nodes.c (the nodes of a Redis Cluster). hiredis only
- * parses replies; the connections are streams of transport/. */
+/* redis_inner.h - the state that the files of the Redis backplane share.
+ * redis.h tells the story.
+ *
+ *   redis.c          opening, closing and the loop
+ *   redis_peers.c    publishes mail and probes; knows who is reachable
+ *   redis_link.c     one connection, with its commands and redials
+ *   redis_replies.c  acts on the replies of Redis
+ *   redis_nodes.c    remembers the nodes of a Redis Cluster
+ *   redis_url.c      parses the URL, and names the channels
+ *
+ * hiredis only parses replies; the connections are streams of transport/. */
 #ifndef RELAY_BACKPLANE_REDIS_INNER_H
 #define RELAY_BACKPLANE_REDIS_INNER_H
 
@@ -14,11 +21,12 @@
 #include "transport/stream/net.h"
 #include "transport/stream/stream.h"
 
-/* Two links subscribe, the third sends to the configured node, and the others
- * send to nodes found in the cluster. */
+/* Indexes into redis.links. The first two links subscribe, the third publishes
+ * at the configured node, and the others publish at nodes that a Redis Cluster
+ * has named. */
 #define REDIS_LISTENS        0
-#define REDIS_LISTENS_FORMER 1 /* runs only if the former prefix is needed */
-#define REDIS_FIRST          2
+#define REDIS_LISTENS_LEGACY 1 /* runs only if that prefix is needed */
+#define REDIS_FIRST_SENDER   2
 #define REDIS_LINKS_MAX      255
 /* Each mail starts with the sender's lease. A mail without a body is a probe,
  * which isn't delivered. */
@@ -26,15 +34,17 @@
 /* cluster nodes to try when the configured one is unreachable */
 #define REDIS_NODES_MAX 32
 /* failure reasons that were already logged as warnings */
-#define REDIS_TOLD_MAX 8
+#define REDIS_LOGGED_MAX 8
 
-/* One connection of a link. */
+/* One TCP connection of a link. It outlives its closing, until NNG has ended
+ * its operations. */
 struct redis_conn {
     struct stream stream;
     struct redis_link *link; /* NULL: closed */
     redisReader *reader;
 };
 
+/* The purpose of a command, which decides how its reply is handled. */
 enum redis_kind {
     REDIS_OTHER, /* any reply will do */
     REDIS_HELLO,
@@ -55,16 +65,20 @@ struct redis_command {
     uint8_t bytes[];
 };
 
+/* A connection to Redis that is redialled after failures (redis_link.h). */
 struct redis_link {
-    struct redis *redis; /* NULL: a free place */
+    struct redis *redis; /* NULL: this entry is unused */
     struct redis_conn *conn;
     struct net_dialer *dialer;
     struct list_node in_ready;
-    struct list asked; /* Redis replies in this order */
-    uint64_t asked_bytes;
+    /* The commands that await a reply, in the order in which Redis replies. */
+    struct list pending;
+    uint64_t pending_bytes;
     uint64_t redial_ms;
+    /* When bytes last arrived, and when the last PING was sent. That PING is
+     * unanswered while ping_ms > heard_ms. */
     uint64_t heard_ms;
-    uint64_t asked_ms; /* > heard_ms: when the outstanding PING was sent */
+    uint64_t ping_ms;
     uint32_t failures; /* since it was last up */
     uint8_t hops;      /* redirections since it was last up or failed */
     bool up;           /* it is subscribed, or Redis has taken an SPUBLISH */
@@ -78,20 +92,21 @@ struct redis_link {
     char auth_refusal[200];
 };
 
-/* A relay, and whether Redis takes mail for it. */
+/* A relay, and whether mail reaches it through Redis. */
 struct redis_peer {
     uint64_t lease;
     enum {
         REDIS_UNTRIED, /* mail waits behind the first probe */
-        REDIS_OPEN,
-        REDIS_SHUT, /* mail is refused until a probe succeeds */
-        /* It isn't subscribed here, so mail waits for its own reply. It may
-         * just have died, which is no fault of this relay. */
+        REDIS_REACHABLE,
+        REDIS_UNREACHABLE, /* mail is refused until a probe succeeds */
+        /* Redis reported no subscriber, so each mail's outcome waits for Redis'
+         * reply. That relay may just have died, so this state doesn't make our
+         * relay unready. */
         REDIS_UNHEARD,
-    } way;
-    uint32_t failures;
-    uint64_t probe_ms; /* of the next probe, while the way is shut */
-    bool former;       /* it listens only at the former prefix */
+    } state;
+    uint32_t failures; /* probes since the state changed, for the backoff */
+    uint64_t probe_ms; /* of the next probe, while unreachable or unheard */
+    bool legacy;       /* it listens only at the legacy prefix */
 };
 
 struct redis {
@@ -100,46 +115,53 @@ struct redis {
     struct tls_side tls; /* without an identity: no TLS */
     char tls_host[REDIS_ADDRESS_BYTES];
     uint64_t queue_bytes;
-    /* after half of it without a reply, the link sends a PING */
+    /* A link sends a PING after half of this time without input, and fails
+     * after the other half. */
     uint32_t answer_ms;
     struct redis_link links[REDIS_LINKS_MAX];
-    uint8_t routes[REDIS_SLOTS]; /* the link of each slot */
-    struct list ready;
-    redisReply *reply; /* holds the bytes that were returned last */
-    struct redis_peer own;
-    struct map peers; /* by lease */
-    uint32_t former_n;
-    bool probe_all; /* a change may have opened or shut any way */
-    struct backplane_change *ways; /* changes; those from ways_at on are new */
-    size_t ways_at, ways_n, ways_max;
+    uint8_t routes[REDIS_SLOTS]; /* the link's index for each hash slot */
+    struct list ready;           /* links that may have input */
+    redisReply *reply;           /* holds the bytes that were returned last */
+    struct redis_peer own; /* this relay, as the target of its own probes */
+    struct map peers;      /* by lease */
+    uint32_t legacy_n;     /* peers that use the legacy prefix */
+    /* A link has changed, which may affect any peer. All are probed at once. */
+    bool probe_all;
+    /* The queue of redis_next_change(), which continues at changes_at. */
+    struct backplane_change *changes;
+    size_t changes_at, changes_n, changes_max;
     char nodes[REDIS_NODES_MAX][REDIS_ADDRESS_BYTES];
     size_t nodes_n;
-    uint64_t told[REDIS_TOLD_MAX]; /* hashes of the logged reasons */
-    size_t told_n;
+    uint64_t logged[REDIS_LOGGED_MAX]; /* hashes of the logged reasons */
+    size_t logged_n;
     uint64_t probe_ms;       /* when the relay next probes itself */
-    uint32_t probes_unheard; /* in a row */
-    bool counted;            /* the last own probe found a subscriber */
-    bool heard;              /* a message has come since it subscribed */
+    uint32_t probes_unheard; /* own probes in a row that didn't come back */
+    /* Redis counted a subscriber for the last own probe, so its counts can be
+     * trusted. */
+    bool counted;
+    bool heard; /* a message has come since the last subscription */
     uint64_t sweep_ms;
     struct backplane_counts counts;
 };
 
 static inline bool redis_link_listens(const struct redis_link *l)
 {
-    return l < &l->redis->links[REDIS_FIRST];
+    return l < &l->redis->links[REDIS_FIRST_SENDER];
 }
 
 /* --- redis_peers.c -------------------------------------------------------- */
-/* The index of the link at which new relays reach this one. */
+/* Returns the index of the link on which this relay normally receives: the
+ * legacy one only if the ACL forbids the other. */
 size_t redis_listener(const struct redis *r);
 /* The channel that a listening link subscribes to. */
 struct redis_channel redis_channel_of(const struct redis_link *l);
-/* Records whether Redis took a mail or probe. True if the way has changed. */
-bool redis_way_set(struct redis *r, uint64_t lease, bool open);
+/* Records whether Redis accepted a mail or probe for that relay. Returns true
+ * if the relay's state has changed. */
+bool redis_peer_set_reachable(struct redis *r, uint64_t lease, bool reachable);
 /* Records that Redis had no subscriber for a mail or probe. */
-void redis_way_unheard(struct redis *r, uint64_t lease);
-/* Shuts all ways that lead through the link. */
-void redis_ways_shut(const struct redis_link *l);
+void redis_peer_set_unheard(struct redis *r, uint64_t lease);
+/* Marks all relays whose mail uses this link as unreachable. */
+void redis_peers_link_failed(const struct redis_link *l);
 /* Sends the probes that are due. */
 void redis_peers_tick(struct redis *r, uint64_t now_ms);
 void redis_peers_fini(struct redis *r);
@@ -148,7 +170,7 @@ void redis_peers_fini(struct redis *r);
 /* Takes the reply to CLUSTER SLOTS from that link. */
 void redis_nodes_take(const struct redis_link *l, const redisReply *reply);
 /* Reads the address in a MOVED error, and remembers the node. */
-MUST_USE bool redis_nodes_moved(const struct redis_link *l, const char *says,
+MUST_USE bool redis_nodes_moved(const struct redis_link *l, const char *text,
                                 char out[REDIS_ADDRESS_BYTES]);
 /* The address to dial next after so many failures in a row. */
 const char *redis_nodes_next(const struct redis *r, uint32_t failures);

@@ -1,3 +1,6 @@
+/* redis_link.c - one connection to Redis: it dials, sends commands, parses
+ * replies for redis_replies.c, and redials after a failure. redis_link.h shows
+ * a link's steps; redis.h tells the story. */
 #include "relay/backplane/redis_link.h"
 
 #include <stdio.h>
@@ -35,11 +38,11 @@ struct redis_command *redis_command_new(const struct bytes *words,
                                         size_t words_n)
 {
     char head[24];
-    size_t room = sizeof head;
+    size_t capacity = sizeof head;
     for (size_t i = 0; i < words_n; i++) {
-        room += sizeof head + words[i].n + 2;
+        capacity += sizeof head + words[i].n + 2;
     }
-    struct redis_command *c = malloc(sizeof *c + room);
+    struct redis_command *c = malloc(sizeof *c + capacity);
     ASSERT(c != NULL);
     *c = (struct redis_command){.kind = REDIS_OTHER};
     int head_n = snprintf(head, sizeof head, "*%zu\r\n", words_n);
@@ -61,25 +64,25 @@ static bool write_out(struct redis_link *l, const struct redis_command *c)
 bool redis_link_ask(struct redis_link *l, struct redis_command *c)
 {
     const bool full =
-        l->asked_bytes > 0 && l->asked_bytes + c->n > l->redis->queue_bytes;
+        l->pending_bytes > 0 && l->pending_bytes + c->n > l->redis->queue_bytes;
     if (full || (l->conn != NULL ? !write_out(l, c) : l->dialer == NULL)) {
         free(c);
         return false;
     }
-    list_append(&l->asked, &c->node);
-    l->asked_bytes += c->n;
+    list_append(&l->pending, &c->node);
+    l->pending_bytes += c->n;
     return true;
 }
 
 struct redis_command *redis_link_answered(struct redis_link *l)
 {
-    struct list_node *n = list_first(&l->asked);
+    struct list_node *n = list_first(&l->pending);
     if (n == NULL) {
         return NULL;
     }
     struct redis_command *c = LIST_OWNER(n, struct redis_command, node);
     list_remove(n);
-    l->asked_bytes -= c->n;
+    l->pending_bytes -= c->n;
     return c;
 }
 
@@ -103,8 +106,9 @@ static void ask(struct redis_link *l, enum redis_kind kind,
     (void)queued;
 }
 
-/* For a listening link, whose replies are mixed with messages. */
-static void say(struct redis_link *l, struct redis_command *c)
+/* Sends a command without tracking its reply. A listening link needs that,
+ * because its replies are mixed with messages. */
+static void send_untracked(struct redis_link *l, struct redis_command *c)
 {
     (void)write_out(l, c);
     free(c);
@@ -126,11 +130,12 @@ void redis_link_ask_role(struct redis_link *l)
 void redis_link_subscribe(struct redis_link *l, const char *before)
 {
     if (l->conn != NULL && before != NULL) {
-        say(l, command("SUNSUBSCRIBE", before, NULL));
+        send_untracked(l, command("SUNSUBSCRIBE", before, NULL));
     }
     if (l->conn != NULL && l->redis->own.lease != 0) {
         l->up = false;
-        say(l, command("SSUBSCRIBE", redis_channel_of(l).name, NULL));
+        send_untracked(l,
+                       command("SSUBSCRIBE", redis_channel_of(l).name, NULL));
     }
 }
 
@@ -164,14 +169,14 @@ static void hang_up(struct redis_link *l)
     }
     list_remove(&l->in_ready);
     struct list_node *next = NULL;
-    for (struct list_node *n = list_first(&l->asked); n != NULL; n = next) {
+    for (struct list_node *n = list_first(&l->pending); n != NULL; n = next) {
         struct redis_command *c = LIST_OWNER(n, struct redis_command, node);
-        next = list_after(&l->asked, n);
+        next = list_after(&l->pending, n);
         l->redis->counts.dropped += c->kind == REDIS_MAIL;
         free(c);
     }
-    list_init(&l->asked);
-    l->asked_bytes = 0;
+    list_init(&l->pending);
+    l->pending_bytes = 0;
     l->auth_refusal[0] = 0;
     l->up = false;
 }
@@ -190,13 +195,13 @@ static enum log_level level_of(const struct redis_link *l, const char *why)
     struct redis *r = l->redis;
     const uint64_t hash =
         XXH3_64bits_withSeed(why, strlen(why), redis_link_listens(l));
-    for (size_t i = 0; i < r->told_n; i++) {
-        if (r->told[i] == hash) {
+    for (size_t i = 0; i < r->logged_n; i++) {
+        if (r->logged[i] == hash) {
             return LOG_DEBUG;
         }
     }
-    r->told_n = r->told_n == REDIS_TOLD_MAX ? 0 : r->told_n;
-    r->told[r->told_n++] = hash;
+    r->logged_n = r->logged_n == REDIS_LOGGED_MAX ? 0 : r->logged_n;
+    r->logged[r->logged_n++] = hash;
     return LOG_WARN;
 }
 
@@ -205,7 +210,7 @@ static const char *use_of(const struct redis_link *l)
     return redis_link_listens(l) ? "receive" : "send";
 }
 
-void redis_link_tell_down(const struct redis_link *l, const char *why)
+void redis_link_log_down(const struct redis_link *l, const char *why)
 {
     l->redis->counts.has_failed = true;
     log_write(level_of(l, why), "redis_down address=%s use=%s why=\"%s\"",
@@ -220,14 +225,15 @@ void redis_link_came_up(struct redis_link *l)
         l->forbidden = false;
         l->failures = 0;
         l->hops = 0;
-        l->redis->told_n = 0;
+        l->redis->logged_n = 0;
         log_write(LOG_INFO, "redis_up address=%s use=%s", l->address,
                   use_of(l));
     }
 }
 
-/* Redials later, with a growing pause. A link to a discovered shard is dropped
- * and looked up again; the other links try all known nodes in turn. */
+/* Redials later, with a backoff. A link to a discovered shard is dropped
+ * instead: its slots return to the first sender, where Redis redirects them
+ * again. The other links try all known nodes in turn. */
 void redis_link_fail(struct redis_link *l, const char *why)
 {
     struct redis *r = l->redis;
@@ -235,16 +241,16 @@ void redis_link_fail(struct redis_link *l, const char *why)
     const struct backoff redial = {REDIAL_MIN_MS,
                                    REDIAL_MAX_MS / (uint32_t)(r->nodes_n + 1)};
     l->redial_ms = net_redial_ms(redial, ++l->failures);
-    redis_link_tell_down(l, why);
+    redis_link_log_down(l, why);
     hang_up(l);
     r->probe_all |= redis_link_listens(l) && !l->failed;
     l->failed = true;
     l->hops = 0;
-    redis_ways_shut(l);
-    if (i > REDIS_FIRST) {
+    redis_peers_link_failed(l);
+    if (i > REDIS_FIRST_SENDER) {
         for (size_t slot = 0; slot < REDIS_SLOTS; slot++) {
             r->routes[slot] =
-                r->routes[slot] == i ? REDIS_FIRST : r->routes[slot];
+                r->routes[slot] == i ? REDIS_FIRST_SENDER : r->routes[slot];
         }
         redis_link_stop(l);
     } else {
@@ -268,7 +274,7 @@ void redis_link_start(struct redis *r, size_t i, const char *address)
     ASSERT(l->redis == NULL);
     ASSERT(strlen(address) < sizeof l->address);
     *l = (struct redis_link){.redis = r};
-    list_init(&l->asked);
+    list_init(&l->pending);
     memcpy(l->address, address, strlen(address) + 1);
     dial(l);
 }
@@ -321,8 +327,8 @@ void redis_link_dialed(struct redis *r, struct net_dialer *d)
     c->link = l;
     l->conn = c;
     l->heard_ms = host_now_ms();
-    for (struct list_node *n = list_first(&l->asked); n != NULL;
-         n = list_after(&l->asked, n)) {
+    for (struct list_node *n = list_first(&l->pending); n != NULL;
+         n = list_after(&l->pending, n)) {
         if (!write_out(l, LIST_OWNER(n, struct redis_command, node))) {
             redis_link_fail(l, "out of memory");
             return;
@@ -331,7 +337,7 @@ void redis_link_dialed(struct redis *r, struct net_dialer *d)
     if (redis_link_listens(l)) {
         redis_link_subscribe(l, NULL);
     }
-    r->probe_all |= l == &r->links[REDIS_FIRST];
+    r->probe_all |= l == &r->links[REDIS_FIRST_SENDER];
     stream_flush(&c->stream);
     stream_read(&c->stream);
     make_ready(l);
@@ -339,16 +345,16 @@ void redis_link_dialed(struct redis *r, struct net_dialer *d)
 
 /* --- receiving ------------------------------------------------------------ */
 
-void redis_link_took(struct redis_conn *c, enum inbox_kind kind)
+void redis_link_io_done(struct redis_conn *c, enum inbox_kind kind)
 {
     if (stream_took(&c->stream, kind) && c->link != NULL) {
         make_ready(c->link);
     }
 }
 
-/* Reads more bytes. Returns false if there are none; the link has then left
- * `ready`. */
-static bool feed(struct redis_link *l)
+/* Passes received bytes to hiredis' parser. Returns false if there are none;
+ * the link has then left `ready`. */
+static bool read_more(struct redis_link *l)
 {
     struct redis_conn *c = l->conn;
     struct bytes in;
@@ -384,7 +390,7 @@ bool redis_link_next(struct redis_link *l, struct bytes *out)
             return false;
         }
         if (reply == NULL) {
-            if (!feed(l)) {
+            if (!read_more(l)) {
                 return false;
             }
             continue;
@@ -415,14 +421,14 @@ void redis_link_tick(struct redis_link *l, uint64_t now_ms)
         if (now_ms >= l->redial_ms) {
             dial(l);
         }
-    } else if (l->asked_ms > l->heard_ms) {
-        if (now_ms >= l->asked_ms + l->redis->answer_ms / 2) {
+    } else if (l->ping_ms > l->heard_ms) {
+        if (now_ms >= l->ping_ms + l->redis->answer_ms / 2) {
             redis_link_fail(l, "it no longer answers");
         }
     } else if (now_ms >= l->heard_ms + l->redis->answer_ms / 2) {
-        l->asked_ms = now_ms;
+        l->ping_ms = now_ms;
         if (redis_link_listens(l)) {
-            say(l, command("PING", NULL, NULL));
+            send_untracked(l, command("PING", NULL, NULL));
         } else {
             ask(l, REDIS_OTHER, command("PING", NULL, NULL));
         }

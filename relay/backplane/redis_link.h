@@ -11,13 +11,16 @@
 
 #include "relay/backplane/redis_inner.h"
 
+/* Sets up the unused entry r->links[i], and dials. */
 void redis_link_start(struct redis *r, size_t i, const char *address);
 void redis_link_stop(struct redis_link *l);
 /* Moves a listening link to another node. */
 void redis_link_move(struct redis_link *l, const char *address);
 /* The link doesn't do its job: logs why, closes it and redials later. */
 void redis_link_fail(struct redis_link *l, const char *why);
-void redis_link_tell_down(const struct redis_link *l, const char *why);
+/* Only logs the event redis_down. */
+void redis_link_log_down(const struct redis_link *l, const char *why);
+/* Records that the link works, which resets its backoff. */
 void redis_link_came_up(struct redis_link *l);
 
 /* Returns a command of the kind REDIS_OTHER, for redis_link_ask() or free(). */
@@ -28,14 +31,18 @@ MUST_USE struct redis_command *redis_command_new(const struct bytes *words,
 MUST_USE bool redis_link_ask(struct redis_link *l, struct redis_command *c);
 /* Takes out the oldest command, which the caller frees. NULL: none. */
 MUST_USE struct redis_command *redis_link_answered(struct redis_link *l);
+/* Asks for the nodes of a Redis Cluster. */
 void redis_link_ask_slots(struct redis_link *l);
-/* A failover leaves the connections to the former primary open. */
+/* Asks whether the server has become a replica. A failover leaves the
+ * connections to the former primary open, so nothing else would show it. */
 void redis_link_ask_role(struct redis_link *l);
 /* Subscribes to this relay's channel. before: the previous channel, or NULL. */
 void redis_link_subscribe(struct redis_link *l, const char *before);
 
+/* These two handle a dial, or a read or write, that NNG has completed. */
 void redis_link_dialed(struct redis *r, struct net_dialer *d);
-void redis_link_took(struct redis_conn *c, enum inbox_kind kind);
+void redis_link_io_done(struct redis_conn *c, enum inbox_kind kind);
+/* Redials, sends a PING or fails the link, whichever is due. */
 void redis_link_tick(struct redis_link *l, uint64_t now_ms);
 /* The next mail from the link, held by r->reply. False: none now. */
 MUST_USE bool redis_link_next(struct redis_link *l, struct bytes *out);

@@ -1,5 +1,6 @@
-/* Remembers the nodes of a Redis Cluster, as alternatives to the address in the
- * relay's settings. */
+/* redis_nodes.c - remembers the nodes of a Redis Cluster, from CLUSTER SLOTS
+ * and from MOVED errors. Links dial these nodes when the address in the relay's
+ * settings fails. redis.h tells the story. */
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
@@ -21,8 +22,9 @@ static void add(struct redis *r, const char *address)
     r->nodes_n++;
 }
 
-/* Writes HOST:PORT. Redis has no brackets around IPv6 addresses, an empty host
- * for that of the node which answers, and `?` for an unknown one. */
+/* Writes a node's address as HOST:PORT. Redis sends IPv6 addresses without
+ * brackets, an empty host for the host of the answering node, and `?` for an
+ * unknown host. Returns false if the address is unusable. */
 static bool join(const struct redis_link *l, struct bytes host, long long port,
                  char out[REDIS_ADDRESS_BYTES])
 {
@@ -30,20 +32,20 @@ static bool join(const struct redis_link *l, struct bytes host, long long port,
         host = (struct bytes){(const uint8_t *)l->address,
                               (size_t)(strrchr(l->address, ':') - l->address)};
     }
-    const bool six =
+    const bool ipv6 =
         host.data[0] != '[' && memchr(host.data, ':', host.n) != NULL;
     const int n =
-        snprintf(out, REDIS_ADDRESS_BYTES, "%s%.*s%s:%lld", six ? "[" : "",
-                 (int)host.n, (const char *)host.data, six ? "]" : "", port);
+        snprintf(out, REDIS_ADDRESS_BYTES, "%s%.*s%s:%lld", ipv6 ? "[" : "",
+                 (int)host.n, (const char *)host.data, ipv6 ? "]" : "", port);
     return n > 0 && n < REDIS_ADDRESS_BYTES && host.data[0] != '?' &&
            address_ok(out, false);
 }
 
-/* "MOVED 3999 10.0.0.3:6379" */
-bool redis_nodes_moved(const struct redis_link *l, const char *says,
+/* `text` is an error such as "MOVED 3999 10.0.0.3:6379". */
+bool redis_nodes_moved(const struct redis_link *l, const char *text,
                        char out[REDIS_ADDRESS_BYTES])
 {
-    const char *host = strrchr(says, ' ') + 1;
+    const char *host = strrchr(text, ' ') + 1;
     const char *colon = strrchr(host, ':');
     if (colon == NULL ||
         !join(l, (struct bytes){(const uint8_t *)host, (size_t)(colon - host)},

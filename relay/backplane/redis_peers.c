@@ -1,4 +1,6 @@
-/* Mail and probes for other relays and for this one. redis.h has the rules. */
+/* redis_peers.c - publishes mail to other relays (peers) through Redis, and
+ * tracks which of them are reachable. It tests that with probes, which are
+ * empty mails, also to this relay itself. redis.h has the rules. */
 #include <stdlib.h>
 #include <string.h>
 
@@ -9,22 +11,22 @@
  * lost. */
 #define PROBE_MS   5000
 #define PROBES_MAX 2
-/* pauses between the probes of a shut way */
+/* The backoff between the probes of an unreachable relay. */
 #define RETRY_MIN_MS 50
 #define RETRY_MAX_MS 2000
 
 /* --- channels ------------------------------------------------------------- */
 
-static bool has_former(const struct redis *r)
+static bool has_legacy(const struct redis *r)
 {
-    const struct redis_link *l = &r->links[REDIS_LISTENS_FORMER];
+    const struct redis_link *l = &r->links[REDIS_LISTENS_LEGACY];
     return l->redis != NULL && !l->forbidden;
 }
 
 size_t redis_listener(const struct redis *r)
 {
-    return r->links[REDIS_LISTENS].forbidden && has_former(r)
-               ? REDIS_LISTENS_FORMER
+    return r->links[REDIS_LISTENS].forbidden && has_legacy(r)
+               ? REDIS_LISTENS_LEGACY
                : REDIS_LISTENS;
 }
 
@@ -32,79 +34,83 @@ struct redis_channel redis_channel_of(const struct redis_link *l)
 {
     const struct redis *r = l->redis;
     return redis_channel(l == &r->links[REDIS_LISTENS] ? r->url.prefix
-                                                       : r->url.former,
+                                                       : r->url.legacy,
                          r->own.lease);
 }
 
 static struct redis_channel channel_to(const struct redis *r,
                                        const struct redis_peer *p)
 {
-    const bool former =
-        (p->former && has_former(r)) || redis_listener(r) != REDIS_LISTENS;
-    return redis_channel(former ? r->url.former : r->url.prefix, p->lease);
+    const bool legacy =
+        (p->legacy && has_legacy(r)) || redis_listener(r) != REDIS_LISTENS;
+    return redis_channel(legacy ? r->url.legacy : r->url.prefix, p->lease);
 }
 
-/* A link that is up stays, because the registry's list may be starting over. */
-static void tend_former(struct redis *r)
+/* Starts or stops the link that listens at the legacy prefix. A link that is up
+ * stays even if no peer needs it, because the list of peers may just be
+ * reloading. */
+static void update_legacy_link(struct redis *r)
 {
-    struct redis_link *l = &r->links[REDIS_LISTENS_FORMER];
-    const bool needed = r->url.former[0] != 0 &&
-                        (r->former_n > 0 || r->links[REDIS_LISTENS].forbidden);
+    struct redis_link *l = &r->links[REDIS_LISTENS_LEGACY];
+    const bool needed = r->url.legacy[0] != 0 &&
+                        (r->legacy_n > 0 || r->links[REDIS_LISTENS].forbidden);
     if (needed && l->redis == NULL) {
-        redis_link_start(r, REDIS_LISTENS_FORMER, r->url.address);
+        redis_link_start(r, REDIS_LISTENS_LEGACY, r->url.address);
     } else if (!needed && !l->up) {
         redis_link_stop(l);
     }
 }
 
-/* --- ways ----------------------------------------------------------------- */
+/* --- reachability --------------------------------------------------------- */
 
-static void report(struct redis *r, struct backplane_change way)
+static void report(struct redis *r, struct backplane_change change)
 {
-    if (r->ways_n == r->ways_max) {
-        r->ways_max = 2 * r->ways_max + 16;
-        r->ways = realloc(r->ways, r->ways_max * sizeof *r->ways);
-        ASSERT(r->ways != NULL);
+    if (r->changes_n == r->changes_max) {
+        r->changes_max = 2 * r->changes_max + 16;
+        r->changes = realloc(r->changes, r->changes_max * sizeof *r->changes);
+        ASSERT(r->changes != NULL);
     }
-    r->ways[r->ways_n++] = way;
+    r->changes[r->changes_n++] = change;
 }
 
 bool redis_next_change(struct redis *r, struct backplane_change *out)
 {
-    if (r->ways_at == r->ways_n) {
-        r->ways_at = 0;
-        r->ways_n = 0;
+    if (r->changes_at == r->changes_n) {
+        r->changes_at = 0;
+        r->changes_n = 0;
         return false;
     }
-    *out = r->ways[r->ways_at++];
+    *out = r->changes[r->changes_at++];
     return true;
 }
 
-bool redis_way_set(struct redis *r, uint64_t lease, bool open)
+bool redis_peer_set_reachable(struct redis *r, uint64_t lease, bool reachable)
 {
     struct redis_peer *p =
         lease == r->own.lease ? &r->own : map_get(&r->peers, lease);
-    if (p == NULL || p->way == (open ? REDIS_OPEN : REDIS_SHUT)) {
+    if (p == NULL ||
+        p->state == (reachable ? REDIS_REACHABLE : REDIS_UNREACHABLE)) {
         return false;
     }
-    p->way = open ? REDIS_OPEN : REDIS_SHUT;
+    p->state = reachable ? REDIS_REACHABLE : REDIS_UNREACHABLE;
     p->failures = 0;
     if (p != &r->own) {
-        report(r, (struct backplane_change){lease, open});
+        report(r, (struct backplane_change){lease, reachable});
     }
     return true;
 }
 
-void redis_way_unheard(struct redis *r, uint64_t lease)
+void redis_peer_set_unheard(struct redis *r, uint64_t lease)
 {
     struct redis_peer *p = map_get(&r->peers, lease);
     if (p != NULL) {
-        p->way = REDIS_UNHEARD;
+        p->state = REDIS_UNHEARD;
         report(r, (struct backplane_change){lease, false});
     }
 }
 
-/* The peers for `i` below the map's size, and then this relay. NULL: none. */
+/* For loops over all relays: returns the map's entry i, and this relay for i
+ * equal to the map's size. Returns NULL for an empty entry. */
 static struct redis_peer *peer_at(struct redis *r, uint32_t i)
 {
     if (i < r->peers.size) {
@@ -113,14 +119,14 @@ static struct redis_peer *peer_at(struct redis *r, uint32_t i)
     return r->own.lease == 0 ? NULL : &r->own;
 }
 
-void redis_ways_shut(const struct redis_link *l)
+void redis_peers_link_failed(const struct redis_link *l)
 {
     struct redis *r = l->redis;
     for (uint32_t i = 0; i <= r->peers.size; i++) {
         const struct redis_peer *p = peer_at(r, i);
         if (p != NULL &&
             l == &r->links[r->routes[redis_slot(channel_to(r, p).name)]]) {
-            (void)redis_way_set(r, p->lease, false);
+            (void)redis_peer_set_reachable(r, p->lease, false);
         }
     }
 }
@@ -149,8 +155,8 @@ static bool publish(struct redis *r, const struct redis_peer *p,
 static void probe(struct redis *r, const struct redis_peer *p)
 {
     if (!publish(r, p, (struct bytes){(const uint8_t *)"", 0}) &&
-        p->way == REDIS_UNTRIED) {
-        (void)redis_way_set(r, p->lease, false);
+        p->state == REDIS_UNTRIED) {
+        (void)redis_peer_set_reachable(r, p->lease, false);
     }
 }
 
@@ -158,23 +164,23 @@ enum backplane_result redis_send(struct redis *r, uint64_t lease,
                                  struct bytes mail)
 {
     const struct redis_peer *p = map_get(&r->peers, lease);
-    if (p == NULL || p->way == REDIS_SHUT || r->own.lease == 0 || mail.n == 0 ||
-        mail.n > BACKPLANE_MAIL_MAX || !publish(r, p, mail)) {
+    if (p == NULL || p->state == REDIS_UNREACHABLE || r->own.lease == 0 ||
+        mail.n == 0 || mail.n > BACKPLANE_MAIL_MAX || !publish(r, p, mail)) {
         r->counts.dropped++;
         return BACKPLANE_DROPPED;
     }
     r->counts.sent++;
-    return p->way == REDIS_OPEN ? BACKPLANE_SENT : BACKPLANE_WAITS;
+    return p->state == REDIS_REACHABLE ? BACKPLANE_SENT : BACKPLANE_WAITS;
 }
 
 /* --- the registry --------------------------------------------------------- */
 
 static void remove_peer(struct redis *r, struct redis_peer *p)
 {
-    if (p->way == REDIS_UNTRIED || p->way == REDIS_UNHEARD) {
+    if (p->state == REDIS_UNTRIED || p->state == REDIS_UNHEARD) {
         report(r, (struct backplane_change){p->lease, false});
     }
-    r->former_n -= p->former;
+    r->legacy_n -= p->legacy;
     (void)map_take(&r->peers, p->lease, p);
     free(p);
 }
@@ -188,10 +194,10 @@ void redis_peer(struct redis *r, uint64_t lease, const char *address)
         p = calloc(1, sizeof *p);
         ASSERT(p != NULL);
         p->lease = lease;
-        p->former = strcmp(address, BACKPLANE_OLDER_REDIS) == 0;
-        r->former_n += p->former;
+        p->legacy = strcmp(address, BACKPLANE_OLDER_REDIS) == 0;
+        r->legacy_n += p->legacy;
         map_put(&r->peers, lease, p);
-        tend_former(r);
+        update_legacy_link(r);
         probe(r, p);
     }
 }
@@ -205,8 +211,8 @@ void redis_set_lease(struct redis *r, uint64_t lease)
     redis_peer(r, lease, NULL);
     r->own = (struct redis_peer){.lease = lease};
     const char *const prefixes[] = {[REDIS_LISTENS] = r->url.prefix,
-                                    [REDIS_LISTENS_FORMER] = r->url.former};
-    for (size_t i = 0; i < REDIS_FIRST; i++) {
+                                    [REDIS_LISTENS_LEGACY] = r->url.legacy};
+    for (size_t i = 0; i < REDIS_FIRST_SENDER; i++) {
         const struct redis_channel old = redis_channel(prefixes[i], before);
         redis_link_subscribe(&r->links[i], before == 0 ? NULL : old.name);
     }
@@ -220,30 +226,30 @@ void redis_peers_fini(struct redis *r)
         free(r->peers.entries[i].value);
     }
     map_fini(&r->peers);
-    free(r->ways);
+    free(r->changes);
 }
 
 /* --- time ----------------------------------------------------------------- */
 
 /* A subscribed relay receives its own probes. Their absence reveals a lost
  * subscription, even one that Redis didn't report. */
-static void listen_to_ourselves(struct redis *r, uint64_t now_ms)
+static void probe_self(struct redis *r, uint64_t now_ms)
 {
     if (now_ms < r->probe_ms) {
         return;
     }
     r->probe_ms = now_ms + PROBE_MS;
-    if (r->own.way != REDIS_OPEN) {
+    if (r->own.state != REDIS_REACHABLE) {
         r->probes_unheard = 0;
         return;
     }
     probe(r, &r->own);
-    redis_link_ask_role(&r->links[REDIS_FIRST]);
+    redis_link_ask_role(&r->links[REDIS_FIRST_SENDER]);
     if (!r->links[redis_listener(r)].up) {
         r->probes_unheard = 0;
     } else if (r->probes_unheard++ == PROBES_MAX) {
         r->probes_unheard = 0;
-        for (size_t i = 0; i < REDIS_FIRST; i++) {
+        for (size_t i = 0; i < REDIS_FIRST_SENDER; i++) {
             if (r->links[i].up) {
                 redis_link_fail(&r->links[i],
                                 "this relay's messages to itself don't arrive");
@@ -255,18 +261,18 @@ static void listen_to_ourselves(struct redis *r, uint64_t now_ms)
 void redis_peers_tick(struct redis *r, uint64_t now_ms)
 {
     const struct backoff retry = {RETRY_MIN_MS, RETRY_MAX_MS};
-    tend_former(r);
+    update_legacy_link(r);
     for (uint32_t i = 0; i <= r->peers.size; i++) {
         struct redis_peer *p = peer_at(r, i);
-        const bool retries =
-            p != NULL && (p->way == REDIS_SHUT || p->way == REDIS_UNHEARD);
+        const bool retries = p != NULL && (p->state == REDIS_UNREACHABLE ||
+                                           p->state == REDIS_UNHEARD);
         if ((p != NULL && r->probe_all) || (retries && now_ms >= p->probe_ms)) {
             p->probe_ms = net_redial_ms(retry, ++p->failures);
             probe(r, p);
         }
     }
     r->probe_all = false;
-    listen_to_ourselves(r, now_ms);
+    probe_self(r, now_ms);
 }
 
 struct backplane_counts redis_count(const struct redis *r)
@@ -274,15 +280,15 @@ struct backplane_counts redis_count(const struct redis *r)
     struct backplane_counts c = r->counts;
     const bool listens = r->links[redis_listener(r)].up;
     c.peers = r->peers.n;
-    c.sends = r->own.way == REDIS_OPEN;
+    c.sends = r->own.state == REDIS_REACHABLE;
     /* A relay that can't publish can't hear itself, but may hear others. */
-    c.receives = listens && (r->heard || r->own.way == REDIS_SHUT) &&
-                 (r->former_n == 0 || !has_former(r) ||
-                  r->links[REDIS_LISTENS_FORMER].up);
+    c.receives = listens && (r->heard || r->own.state == REDIS_UNREACHABLE) &&
+                 (r->legacy_n == 0 || !has_legacy(r) ||
+                  r->links[REDIS_LISTENS_LEGACY].up);
     for (uint32_t i = 0; i < r->peers.size; i++) {
         const struct redis_peer *p = r->peers.entries[i].value;
-        c.connected += p != NULL && p->way == REDIS_OPEN && listens;
-        c.sends = c.sends && (p == NULL || p->way != REDIS_SHUT);
+        c.connected += p != NULL && p->state == REDIS_REACHABLE && listens;
+        c.sends = c.sends && (p == NULL || p->state != REDIS_UNREACHABLE);
     }
     return c;
 }

@@ -1,4 +1,7 @@
-/* Acts on the replies and messages of Redis. */
+/* redis_replies.c - acts on everything that Redis sends (redis_take_reply(), at
+ * the end). A sending link gets replies to its commands, which show whether a
+ * relay is reachable, or redirect mail to another shard. A listening link gets
+ * mail, and notices about its subscription. redis.h tells the story. */
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
@@ -9,9 +12,9 @@
 /* While Redis moves slots, its nodes may redirect in a circle. */
 #define HOPS_MAX 8
 
-static bool begins(const char *says, const char *with)
+static bool begins(const char *text, const char *with)
 {
-    return strncmp(says, with, strlen(with)) == 0;
+    return strncmp(text, with, strlen(with)) == 0;
 }
 
 static bool is_text(const redisReply *r, const char *text)
@@ -20,26 +23,27 @@ static bool is_text(const redisReply *r, const char *text)
 }
 
 /* True if the ACL allows the command, but not for this channel. */
-static bool forbids_channel(const char *says)
+static bool forbids_channel(const char *text)
 {
-    return begins(says, "NOPERM ") && strstr(says, " to access ") != NULL;
+    return begins(text, "NOPERM ") && strstr(text, " to access ") != NULL;
 }
 
-/* For errors in reply to SPUBLISH and SSUBSCRIBE. */
-static void fail_by(struct redis_link *l, const char *says)
+/* Fails the link after an error in reply to SPUBLISH or SSUBSCRIBE, with a
+ * reason that an operator can act on. */
+static void fail_by(struct redis_link *l, const char *text)
 {
     char why[320];
-    if (begins(says, "MOVED ")) {
+    if (begins(text, "MOVED ")) {
         (void)snprintf(why, sizeof why,
                        "the cluster's redirections lead to no usable node: %s",
-                       says);
-    } else if (strstr(says, "unknown command") != NULL) {
+                       text);
+    } else if (strstr(text, "unknown command") != NULL) {
         (void)snprintf(why, sizeof why,
                        "%s is unknown or disabled there: it needs Redis 7 or "
                        "newer, or Valkey",
                        redis_link_listens(l) ? "SSUBSCRIBE" : "SPUBLISH");
     } else {
-        (void)snprintf(why, sizeof why, "%s", says);
+        (void)snprintf(why, sizeof why, "%s", text);
     }
     redis_link_fail(l, why);
 }
@@ -47,11 +51,11 @@ static void fail_by(struct redis_link *l, const char *says)
 /* --- sending links -------------------------------------------------------- */
 
 /* Returns the sending link to that node, which it starts if there is none.
- * NULL: all places are taken. */
+ * Returns NULL if all entries are in use. */
 static struct redis_link *link_to(struct redis *r, const char *address)
 {
     size_t free_i = 0;
-    for (size_t i = REDIS_FIRST; i < REDIS_LINKS_MAX; i++) {
+    for (size_t i = REDIS_FIRST_SENDER; i < REDIS_LINKS_MAX; i++) {
         if (r->links[i].redis == NULL) {
             free_i = free_i == 0 ? i : free_i;
         } else if (strcmp(r->links[i].address, address) == 0) {
@@ -75,7 +79,7 @@ static void forward(struct redis_link *to, struct redis_command *c)
     copy->hops++;
     if (!redis_link_ask(to, copy)) {
         to->redis->counts.dropped += c->kind == REDIS_MAIL;
-        (void)redis_way_set(to->redis, c->lease, false);
+        (void)redis_peer_set_reachable(to->redis, c->lease, false);
     }
     c->kind = REDIS_OTHER;
 }
@@ -83,12 +87,12 @@ static void forward(struct redis_link *to, struct redis_command *c)
 /* Follows a MOVED. The slot's later commands go along at once: new mail would
  * overtake them if each waited for its own redirection. */
 static bool redirect(struct redis_link *l, struct redis_command *c,
-                     const char *says)
+                     const char *text)
 {
     struct redis *r = l->redis;
     char address[REDIS_ADDRESS_BYTES];
     struct redis_link *to =
-        c->hops < HOPS_MAX && redis_nodes_moved(l, says, address)
+        c->hops < HOPS_MAX && redis_nodes_moved(l, text, address)
             ? link_to(r, address)
             : NULL;
     if (to == NULL || to == l) {
@@ -96,8 +100,8 @@ static bool redirect(struct redis_link *l, struct redis_command *c,
     }
     r->routes[c->slot] = (uint8_t)(to - r->links);
     forward(to, c);
-    for (struct list_node *n = list_first(&l->asked); n != NULL;
-         n = list_after(&l->asked, n)) {
+    for (struct list_node *n = list_first(&l->pending); n != NULL;
+         n = list_after(&l->pending, n)) {
         struct redis_command *later = LIST_OWNER(n, struct redis_command, node);
         if ((later->kind == REDIS_MAIL || later->kind == REDIS_PROBE) &&
             later->slot == c->slot) {
@@ -110,32 +114,35 @@ static bool redirect(struct redis_link *l, struct redis_command *c,
     return true;
 }
 
+/* Handles an error in reply to a mail or probe. The link stays open if the
+ * error concerns only that channel. */
 static void take_refusal(struct redis_link *l, struct redis_command *c,
-                         const char *says)
+                         const char *text)
 {
     struct redis *r = l->redis;
-    if (begins(says, "MOVED ") && redirect(l, c, says)) {
+    if (begins(text, "MOVED ") && redirect(l, c, text)) {
         redis_link_came_up(l);
         return;
     }
     r->counts.dropped += c->kind == REDIS_MAIL;
     const bool only_this_channel =
-        forbids_channel(says) || begins(says, "ASK ") ||
-        begins(says, "TRYAGAIN ") || begins(says, "CLUSTERDOWN Hash slot");
-    if (redis_way_set(r, c->lease, false)) {
+        forbids_channel(text) || begins(text, "ASK ") ||
+        begins(text, "TRYAGAIN ") || begins(text, "CLUSTERDOWN Hash slot");
+    if (redis_peer_set_reachable(r, c->lease, false)) {
         r->probe_all = true;
         l->up = false;
     }
     if (only_this_channel) {
-        redis_link_tell_down(l, says);
+        redis_link_log_down(l, text);
     } else {
-        fail_by(l, says);
+        fail_by(l, text);
     }
 }
 
-/* SPUBLISH returns the number of subscribers, but only of those at that node,
- * and a proxy may know none. So 0 proves a loss only at a single server that
- * has counted this relay, or while this relay can't subscribe either. */
+/* Handles a successful SPUBLISH, which returns the number of subscribers. That
+ * counts only those at the same node, and a proxy may know none. So 0 proves a
+ * loss in just two cases: a standalone server has counted this relay's own
+ * subscription, or this relay can't subscribe either. */
 static void take_published(struct redis_link *l, const struct redis_command *c,
                            const redisReply *reply)
 {
@@ -143,35 +150,36 @@ static void take_published(struct redis_link *l, const struct redis_command *c,
     const bool own = c->lease == r->own.lease;
     const bool unheard =
         reply->type == REDIS_REPLY_INTEGER && reply->integer == 0;
-    const bool futile = unheard && !own && r->links[redis_listener(r)].failed;
+    const bool both_unsubscribed =
+        unheard && !own && r->links[redis_listener(r)].failed;
     r->counts.dropped += unheard && c->kind == REDIS_MAIL;
     r->counted = own ? !unheard : r->counted;
-    if (unheard && !own && !futile && l->standalone && r->counted) {
-        redis_way_unheard(r, c->lease);
+    if (unheard && !own && !both_unsubscribed && l->standalone && r->counted) {
+        redis_peer_set_unheard(r, c->lease);
     } else {
-        (void)redis_way_set(r, c->lease, !futile);
+        (void)redis_peer_set_reachable(r, c->lease, !both_unsubscribed);
     }
     redis_link_came_up(l);
 }
 
 /* --- listening links ------------------------------------------------------ */
 
-static void take_listener_error(struct redis_link *l, const char *says)
+static void take_listener_error(struct redis_link *l, const char *text)
 {
     char address[REDIS_ADDRESS_BYTES];
-    if (strcasestr(says, "'ping'") != NULL) {
+    if (strcasestr(text, "'ping'") != NULL) {
         return; /* a refusal also shows that Redis answers */
     }
-    if (begins(says, "MOVED ") && l->hops < HOPS_MAX &&
-        redis_nodes_moved(l, says, address)) {
+    if (begins(text, "MOVED ") && l->hops < HOPS_MAX &&
+        redis_nodes_moved(l, text, address)) {
         redis_link_move(l, address);
         return;
     }
-    if (forbids_channel(says) && !l->forbidden) {
+    if (forbids_channel(text) && !l->forbidden) {
         l->forbidden = true;
         l->redis->probe_all = true;
     }
-    fail_by(l, says);
+    fail_by(l, text);
 }
 
 /* An unsubscription that the relay didn't ask for: Redis Cluster sends it when
@@ -186,6 +194,7 @@ static void subscribe_again(struct redis_link *l)
     redis_link_subscribe(l, NULL);
 }
 
+/* Returns false for a probe, and for a message that is too long for a mail. */
 static bool take_message(struct redis_link *l, const redisReply *mail,
                          struct bytes *out)
 {
@@ -199,7 +208,8 @@ static bool take_message(struct redis_link *l, const redisReply *mail,
            mail->len <= REDIS_HEAD_BYTES + BACKPLANE_MAIL_MAX;
 }
 
-/* Returns true if it's a mail. */
+/* Handles a message or a notice on a listening link. Returns true for a
+ * mail. */
 static bool take_push(struct redis_link *l, const redisReply *reply,
                       struct bytes *out)
 {

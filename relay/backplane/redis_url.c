@@ -1,3 +1,5 @@
+/* redis_url.c - parses the URL in the setting backplane, and computes the name
+ * and hash slot of a relay's channel. redis_url.h has the syntax. */
 #include "relay/backplane/redis_url.h"
 
 #include <inttypes.h>
@@ -68,7 +70,9 @@ static bool take_prefix(const char *from, struct redis_url *out)
            strpbrk(out->prefix, "{}/ ") == NULL;
 }
 
-/* Providers append options for other clients, as in /0?ssl=true. */
+/* If the path is a database's number, derives the prefix from it, and keeps the
+ * path as the legacy prefix. Providers append options for other clients, as in
+ * /0?ssl=true. */
 static void take_database(struct redis_url *u)
 {
     const size_t n = strspn(u->prefix, "0123456789");
@@ -76,10 +80,10 @@ static void take_database(struct redis_url *u)
         (u->prefix[n] != 0 && u->prefix[n] != '?')) {
         return;
     }
-    memcpy(u->former, u->prefix, sizeof u->former);
-    const bool first = n == 1 && u->former[0] == '0';
+    memcpy(u->legacy, u->prefix, sizeof u->legacy);
+    const bool first = n == 1 && u->legacy[0] == '0';
     (void)snprintf(u->prefix, sizeof u->prefix, "baton%s%.*s", first ? "" : ":",
-                   first ? 0 : (int)n, u->former);
+                   first ? 0 : (int)n, u->legacy);
 }
 
 const char *redis_url_scheme(const char *url, bool *out_tls)

@@ -1,6 +1,6 @@
 /* redis_url.h - the address of Redis, and the names of the relays' channels.
  *
- *   path       channel of lease 7    former channel
+ *   path       channel of lease 7    legacy channel
  *   none       baton:7
  *   /west      west:7
  *   /0         baton:7               0:7
@@ -8,7 +8,7 @@
  *
  * Redis' channels ignore the database, so its number goes into the prefix to
  * keep installations apart. Older relays take a number for the prefix itself;
- * redis.h says when relays use that former prefix. */
+ * redis.h says when relays use that legacy prefix. */
 #ifndef RELAY_BACKPLANE_REDIS_URL_H
 #define RELAY_BACKPLANE_REDIS_URL_H
 
@@ -23,7 +23,7 @@ struct redis_url {
     char password[257];
     char address[REDIS_ADDRESS_BYTES];
     char prefix[65];
-    char former[65]; /* empty: the path isn't a database */
+    char legacy[65]; /* empty: the path isn't a database */
 };
 
 /* redis://[[USER]:PASSWORD@]HOST[:PORT][/DATABASE or /PREFIX]; rediss:// with

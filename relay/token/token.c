@@ -1,3 +1,5 @@
+/* token.c - splits a token, checks its header and signature, and then has its
+ * claims read. token.h tells the story. */
 #include "relay/token/token.h"
 
 #include <stdio.h>
@@ -11,8 +13,8 @@
 #include "relay/token/token_proof.h"
 #include "relay/token/token_rooms.h"
 
-/* how many keys are tried for a token without kid, since a sender must not be
- * able to cost us much time */
+/* At most this many keys are tried for one token, so that a forged token
+ * without a kid costs little time. */
 #define TRIES_MAX 4
 
 /* --- header --------------------------------------------------------------- */
@@ -195,8 +197,8 @@ static enum token_verdict check_signature(const struct token_keys *keys,
     int tries = 0;
     *out_key = try_keys(keys, alg, kid, &part, &tries);
     const bool named = kid != NULL && tries > 0;
-    /* A key without a name, such as secret-file's, stands for any other name.
-     */
+    /* If no key has the token's kid, the keys without a kid are tried, such as
+     * that of secret-file. */
     if (*out_key == 0 && tries == 0 && kid != NULL) {
         *out_key = try_keys(keys, alg, "", &part, &tries);
     }

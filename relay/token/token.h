@@ -1,21 +1,34 @@
-/* token.h - verifies JSON Web Tokens (RFC 7515, 7518, 7519, 8037; follows RFC
- * 8725).
+/* token.h - verifies the JSON Web Tokens with which pages and backends identify
+ * themselves (RFC 7515, 7518, 7519, 8037; follows RFC 8725). A login service
+ * makes the tokens; baton-token (tool/) makes them for tests.
  *
- *   header . payload . signature
- *      |         |         '-- of both texts before it, by one of our keys:
- *      |         |             HMAC, RSA, ECDSA or Ed25519
- *      |         '-- claims, read after the signature (token_claims.h)
- *      '-- kid and alg select the key, among those that serve alg (token_key.h)
+ * token_verify() turns a token into a grant, which has its user and
+ * permissions, or into a refusal:
  *
- * A login service makes the tokens; baton-token makes them for tests. This
- * module reads no clock. It leaves no errors in OpenSSL's queue, because TLS
- * connections on the same thread check that queue. */
+ *   1. token.c splits "header.payload.signature". The header's kid and alg
+ *      select a key, which verifies the signature (token_key.h).
+ *   2. token_claims.h reads the payload: times, issuer, user and permissions.
+ *   3. token_rooms.h reads the rights in rooms.
+ *   4. token_proof.h checks whether the token is bound to a device's key.
+ *
+ * The caller then compares the grant with the revocations (token_revoked.h).
+ * The other files:
+ *
+ *   token_source.h   the relay's current keys, from files and a URL
+ *   token_keys.h     reads a set of keys; token_jwk.c reads each key
+ *   token_fetch.h    downloads keys; token_pace.h decides when
+ *   token_cache.h    spares the verification of a repeated token
+ *   token_refusal.c  the texts for refused tokens
+ *   token_base64.h   base64url
+ *
+ * Verification reads no clock. It leaves no errors in OpenSSL's queue, because
+ * TLS connections on the same thread check that queue. */
 #ifndef RELAY_TOKEN_TOKEN_H
 #define RELAY_TOKEN_TOKEN_H
 
 #include "proto/base.h"
 
-/* room for several hundred groups, which some login services list */
+/* Enough for several hundred groups, which some login services list. */
 #define TOKEN_BYTES_MAX 32768
 /* a SHA-256 in base64url, with a NUL */
 #define TOKEN_DIGEST_BYTES 44
@@ -31,7 +44,7 @@ enum token_scope {
     TOKEN_SCOPE_ALL = (1 << 6) - 1, /* all that a user may have */
     /* use the HTTP API, for all users of the namespace */
     TOKEN_SCOPE_BACKEND = 1 << 6,
-    /* Beside it, each of these allows the route with its name. */
+    /* With TOKEN_SCOPE_BACKEND, each of these allows the route of its name. */
     TOKEN_SCOPE_HANDOFF = 1 << 7,
     TOKEN_SCOPE_DEMOTE = 1 << 8,
     TOKEN_SCOPE_FORGET = 1 << 9,
@@ -50,7 +63,7 @@ const char *token_scope_name(enum token_scope scope);
  * (proto/text/canon.h). */
 struct token_grant {
     char namespace_name[NAME_BYTES_MAX + 1];
-    char user[NAME_BYTES_MAX + 1];   /* the group */
+    char user[NAME_BYTES_MAX + 1];   /* also the name of the user's group */
     char device[NAME_BYTES_MAX + 1]; /* claim `dev`; empty: any device */
     /* claim `cnf.jkt`: the key that must be proven; empty: a bearer token */
     char device_key[TOKEN_DIGEST_BYTES];
@@ -65,8 +78,9 @@ struct token_grant {
     /* `baton_rooms` (token_rooms.h); only token_verify_rooms() sets it */
     struct bytes rooms;
     uint32_t scopes; /* bits of enum token_scope */
-    /* For explanations: `scope` has limited them; the namespace is the relay's
-     * own. */
+    /* These two only serve warnings. The first is true if the claim `scope` has
+     * limited the permissions. The second is true if the token names no
+     * namespace, and got that of the relay's settings. */
     bool by_shared_scope;
     bool by_default_namespace;
 };
@@ -141,6 +155,7 @@ MUST_USE struct token_keys *token_keys_load(const char *jwks_path,
 /* Accepts NULL. */
 void token_keys_free(struct token_keys *keys);
 
+/* The input of a verification. */
 struct token_question {
     const struct token_keys *keys; /* may be shared by threads */
     const struct token_rules *rules;
@@ -158,7 +173,8 @@ MUST_USE enum token_verdict token_verify(const struct token_question *question,
                                          struct token_grant *out,
                                          struct token_refusal *why);
 
-/* The same, and out->rooms then points into `rooms`. */
+/* The same, and also returns the rights in rooms: out->rooms points into the
+ * caller's `rooms`. */
 struct token_rooms;
 MUST_USE enum token_verdict
 token_verify_rooms(const struct token_question *question,
@@ -168,8 +184,8 @@ token_verify_rooms(const struct token_question *question,
 /* Returns a sentence for the verdict; static. */
 const char *token_verdict_text(enum token_verdict verdict);
 /* Writes that sentence, followed by the claim, its value and the expected
- * value. If `bytes` (at least 64) is too small for all, the claim is left out
- * first. */
+ * value. If `bytes` (at least 64) is too small for all, the sentence is left
+ * out. */
 void token_refusal_text(const struct token_refusal *why, char *out,
                         size_t bytes);
 

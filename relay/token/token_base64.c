@@ -1,3 +1,6 @@
+/* token_base64.c - encodes and decodes base64url for tokens and keys
+ * (token_base64.h). The decoder is strict, so that the same bytes have only one
+ * spelling. */
 #include "relay/token/token_base64.h"
 
 static const char alphabet[] =

@@ -15,7 +15,7 @@
 MUST_USE bool token_base64_decode(struct bytes text, uint8_t *out,
                                   size_t out_bytes, size_t *out_n);
 
-/* `out` needs room for TOKEN_CHARACTERS_OF(in.n) and a NUL. Returns the length
+/* `out` needs space for TOKEN_CHARACTERS_OF(in.n) and a NUL. Returns the length
  * without the NUL. */
 size_t token_base64_encode(struct bytes in, char *out);
 

@@ -1,3 +1,5 @@
+/* token_cache.c - remembers the backends' tokens that were verified in the
+ * current second. token_cache.h says why that is safe. */
 #include "relay/token/token_cache.h"
 
 #include <stdlib.h>
@@ -7,7 +9,7 @@
 
 #include "relay/token/token_revoked.h"
 
-struct token_known {
+struct token_cache_entry {
     struct token_grant grant;
     size_t token_n;
     uint8_t token[];
@@ -20,13 +22,13 @@ void token_cache_clear(struct token_cache *cache)
     }
 }
 
-/* Only equal hashes lead to a comparison of bytes, so its time tells a sender
- * nothing about the beginning of another's token. */
-static const struct token_known *find(const struct token_cache *cache,
-                                      struct bytes token, uint64_t hash)
+/* Bytes are compared only if the hashes are equal. So the time of a search
+ * reveals nothing about the beginning of another client's token. */
+static const struct token_cache_entry *find(const struct token_cache *cache,
+                                            struct bytes token, uint64_t hash)
 {
     for (uint32_t i = 0; i < cache->n; i++) {
-        const struct token_known *known = cache->known[i];
+        const struct token_cache_entry *known = cache->known[i];
         if (cache->hashes[i] == hash && known->token_n == token.n &&
             memcmp(known->token, token.data, token.n) == 0) {
             return known;
@@ -38,7 +40,7 @@ static const struct token_known *find(const struct token_cache *cache,
 static void keep(struct token_cache *cache, struct bytes token, uint64_t hash,
                  const struct token_grant *grant)
 {
-    struct token_known *known =
+    struct token_cache_entry *known =
         cache->n < TOKEN_CACHE_MAX ? malloc(sizeof *known + token.n) : NULL;
     if (known != NULL) {
         const struct token_stamp stamp = token_stamp_of(grant, "", 0);
@@ -69,7 +71,7 @@ enum token_verdict token_cache_verify(struct token_cache *cache,
     }
     const struct bytes token = question->token;
     const uint64_t hash = XXH3_64bits(token.data, token.n);
-    const struct token_known *known = find(cache, token, hash);
+    const struct token_cache_entry *known = find(cache, token, hash);
     if (known != NULL) {
         *out = known->grant;
         return TOKEN_OK;

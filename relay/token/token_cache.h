@@ -1,11 +1,12 @@
-/* token_cache.h - verifies a repeated token only once in a second. An app's
- * server shows the same token with each request, and its signature would cost
+/* token_cache.h - verifies a repeated token only once a second. An app's
+ * backend sends the same token with each request, and its signature would cost
  * more than all the rest of that request.
  *
- * token_verify() depends only on its question, whose time is in whole seconds.
- * The cache keeps the good tokens of one such time, set of keys and rules. So
- * its answers equal token_verify()'s, also at a token's expiry. It keeps no
- * verdict about revocations, only the digests by which they are searched.
+ * token_verify() depends only on its input, whose time is in whole seconds. The
+ * cache keeps the valid tokens for one such second, one set of keys and one set
+ * of rules. So its answers equal token_verify()'s, even at a token's expiry. It
+ * caches no verdict about revocations, only the digests by which those are
+ * looked up.
  *
  * A zeroed cache is empty. It copies the tokens that it keeps. */
 #ifndef RELAY_TOKEN_TOKEN_CACHE_H
@@ -22,7 +23,7 @@ struct token_cache {
     int64_t now_s;
     uint32_t n;
     uint64_t hashes[TOKEN_CACHE_MAX];
-    struct token_known *known[TOKEN_CACHE_MAX];
+    struct token_cache_entry *known[TOKEN_CACHE_MAX];
 };
 
 /* Like token_verify(). A page's token (question->origin) is never kept. */

@@ -1,3 +1,6 @@
+/* token_claims.c - checks the claims of a token whose signature is valid, and
+ * fills its grant (token_claims_read(), at the end). token_claims.h lists the
+ * claims and their rules. */
 #include "relay/token/token_claims.h"
 
 #include <stdio.h>
@@ -30,7 +33,8 @@ static const json_t *find_in(const json_t *object, const char *path,
 {
     const json_t *found = json_object_get(object, path);
     for (size_t n = strlen(path); found == NULL && n-- > 0;) {
-        /* Other tools write paths as a[0] or a/b. */
+        /* Other tools write paths as a[0] or a/b. Those aren't followed, but
+         * they set *out_blocker, so that the mistake shows. */
         const json_t *inner = strchr(".[/", path[n]) != NULL
                                   ? json_object_getn(object, path, n)
                                   : NULL;
@@ -49,8 +53,9 @@ static const json_t *find(const json_t *claims, const char *path)
     return find_in(claims, path, &blocker);
 }
 
-/* False also if the path doesn't fit the token's form. A default would then
- * hide the wrong setting, and put all tenants into one namespace. */
+/* True if the token simply doesn't have the claim. It is false if the path runs
+ * into a value that it can't enter: a default would then hide the wrong
+ * setting, and put all tenants into one namespace. */
 static bool lacks(const json_t *claims, const char *path)
 {
     const json_t *blocker = NULL;
@@ -195,21 +200,23 @@ static enum token_verdict check_parties(const json_t *claims,
 
 /* --- names ---------------------------------------------------------------- */
 
+/* Reads a claim with a name or an integer id, and writes its canonical
+ * spelling. */
 static bool read_name(const json_t *claims, const char *claim,
                       char out[NAME_BYTES_MAX + 1], struct token_refusal *why)
 {
     char digits[JSON_DIGITS_BYTES];
     const json_t *value = find(claims, claim);
     const struct bytes name = json_scan_id(value, digits);
-    struct canon_fault fault = {0};
-    const struct canon_room room = {(uint8_t *)out, NAME_BYTES_MAX + 1};
-    const struct bytes form =
-        name.data == NULL ? name : canon_name(name, room, &fault);
-    if (form.data == NULL) {
+    struct canon_fault error = {0};
+    const struct canon_room buffer = {(uint8_t *)out, NAME_BYTES_MAX + 1};
+    const struct bytes canonical =
+        name.data == NULL ? name : canon_name(name, buffer, &error);
+    if (canonical.data == NULL) {
         char has[CANON_FAULT_BYTES];
         char expected[CANON_FAULT_BYTES + 16];
         const bool seen =
-            canon_fault_text(fault, has, sizeof has) == 0 || fault.point == '/';
+            canon_fault_text(error, has, sizeof has) == 0 || error.point == '/';
         (void)snprintf(expected, sizeof expected, "a name without %s", has);
         (void)token_refuse(why, TOKEN_BAD_CLAIMS, claim, value,
                            seen ? "a name of 1 to 128 bytes without / and "
@@ -218,12 +225,13 @@ static bool read_name(const json_t *claims, const char *claim,
         why->personal = value != NULL;
         return false;
     }
-    memmove(out, form.data, form.n);
-    out[form.n] = '\0';
+    memmove(out, canonical.data, canonical.n);
+    out[canonical.n] = '\0';
     return true;
 }
 
-/* Such a user would be in the room without any right, under any name. */
+/* A user's name is also the name of a group. A user named like a room's group
+ * would be in that room without having any right to it. */
 static bool check_no_room(const json_t *claims, const char *claim,
                           const char *user, struct token_refusal *why)
 {
@@ -257,9 +265,11 @@ static bool check_verified(const json_t *claims, const char *user_claim,
     return false;
 }
 
-/* Returns the claim to read: the one of a setting, or Baton's `own`. */
-static const char *choose(const json_t *claims, const struct token_grant *grant,
-                          const char *setting, const char *own)
+/* Returns the name of the claim to read: the setting's if there is one, and
+ * otherwise Baton's `own`. A backend's token may use `own` in either case. */
+static const char *choose_claim(const json_t *claims,
+                                const struct token_grant *grant,
+                                const char *setting, const char *own)
 {
     const bool backend =
         (grant->scopes & ~(uint32_t)TOKEN_SCOPE_OPERATE) == TOKEN_SCOPE_BACKEND;
@@ -269,19 +279,22 @@ static const char *choose(const json_t *claims, const struct token_grant *grant,
                : setting;
 }
 
-/* Needs the grant's scopes. */
+/* Reads the namespace, user and device. The grant must already have its
+ * scopes. */
 static bool read_names(const json_t *claims, const struct token_rules *rules,
                        struct token_grant *grant, struct token_refusal *why)
 {
-    const char *user = choose(claims, grant, rules->user_claim, "sub");
-    const char *space = choose(claims, grant, rules->namespace_claim, "ns");
+    const char *user = choose_claim(claims, grant, rules->user_claim, "sub");
+    const char *namespace_claim =
+        choose_claim(claims, grant, rules->namespace_claim, "ns");
     grant->by_default_namespace =
-        is_given(rules->namespace_name) && lacks(claims, space);
+        is_given(rules->namespace_name) && lacks(claims, namespace_claim);
     if (grant->by_default_namespace) {
         size_t n = strlen(rules->namespace_name);
         ASSERT(n <= NAME_BYTES_MAX);
         memcpy(grant->namespace_name, rules->namespace_name, n + 1);
-    } else if (!read_name(claims, space, grant->namespace_name, why)) {
+    } else if (!read_name(claims, namespace_claim, grant->namespace_name,
+                          why)) {
         return false;
     }
     if (!check_verified(claims, user, why)) {
@@ -303,13 +316,15 @@ static enum token_verdict check_namespace(const json_t *claims,
     if (!namespace_is_reserved(codec_text(grant->namespace_name))) {
         return TOKEN_OK;
     }
-    const char *claim = choose(claims, grant, rules->namespace_claim, "ns");
+    const char *claim =
+        choose_claim(claims, grant, rules->namespace_claim, "ns");
     return token_refuse(why, TOKEN_RESERVED, claim, find(claims, claim),
                         "a namespace of your app");
 }
 
 /* --- scope ---------------------------------------------------------------- */
 
+/* The word at index i stands for the bit 1 << i of enum token_scope. */
 static const char *const scope_words[] = {
     "session",          "lead",          "send",
     "presence",         "claim",         "read",
@@ -346,7 +361,7 @@ struct claim_words {
 /* True for words such as "Lead", "session,lead" or "baton:lead", which consist
  * of our words in another spelling. Their author wanted to limit the token, so
  * they never grant everything. */
-static bool is_meant(const char *word, size_t n)
+static bool resembles_scope(const char *word, size_t n)
 {
     bool any = false;
     for (size_t at = 0; at < n; at++) {
@@ -376,7 +391,7 @@ static void add_words(const char *text, struct claim_words *words)
         size_t n = strcspn(text, " ");
         const uint32_t scope = token_scope_find(text, n);
         words->ours |= scope;
-        words->meant = words->meant || scope != 0 || is_meant(text, n);
+        words->meant = words->meant || scope != 0 || resembles_scope(text, n);
         text += n + (text[n] == ' ');
     }
 }
@@ -402,8 +417,9 @@ static bool read_words(const json_t *value, struct claim_words *out)
 }
 
 /* Reads `scope`, which other services use for words of their own ("openid
- * profile") or leave empty. Without a word of ours it grants everything, as
- * does a missing scope. A list with one is refused, as older relays did. */
+ * profile") or leave empty. Without a word of Baton's it grants everything, as
+ * does a missing scope. A JSON array with such a word is refused, as older
+ * relays refuse it. */
 static bool read_shared_scope(const json_t *value, uint32_t *out)
 {
     struct claim_words words;
@@ -447,15 +463,16 @@ static bool read_scopes(const json_t *claims, const struct token_rules *rules,
 
 /* --- origin --------------------------------------------------------------- */
 
-/* Reads patterns with blanks or commas between them. False: one is wrong. */
+/* Sets *found if one of the patterns, which blanks or commas separate, matches
+ * `origin`. Returns false if a pattern is invalid. */
 static bool match_patterns(const char *text, const char *origin, bool *found)
 {
     for (text += strspn(text, " ,"); *text != '\0';
          text += strspn(text, " ,")) {
-        char form[ORIGIN_BYTES];
+        char canonical[ORIGIN_BYTES];
         const struct bytes pattern = {(const uint8_t *)text,
                                       strcspn(text, " ,")};
-        if (!origin_canonical(pattern, form)) {
+        if (!origin_canonical(pattern, canonical)) {
             return false;
         }
         *found = *found || (origin != NULL && origin_matches(pattern, origin));
@@ -464,7 +481,8 @@ static bool match_patterns(const char *text, const char *origin, bool *found)
     return true;
 }
 
-/* Programs pass, because they could send any Origin. */
+/* Checks the claim baton_origin. A client without an Origin passes: it is no
+ * browser, and could send any Origin. */
 static enum token_verdict check_origin(const json_t *claims, const char *origin,
                                        struct token_refusal *why)
 {

@@ -1,17 +1,22 @@
 /* token_claims.h - reads what a token grants from its claims, after the
  * signature was verified.
  *
- *   sub, or user-claim            user
- *   ns, or namespace-claim        namespace; default: the relay's own
- *   exp, nbf, iat, iss, aud       whether the token is valid here and now
- *   baton_origin                  the pages that may use it
- * (relay/common/origin.h) baton_rooms                   see token_rooms.h;
- * token.c reads it cnf.jkt                       the key that may use it
- * (token_proof.h) scope-claim, if set           permissions: this claim alone
- * decides else baton_scope, if present  the same else, with ignore-scope all
- * permissions else scope                    may hold other services' words:
- *      missing, empty, or only other words   all permissions
- *      a word is ours, or meant to be        exactly our words in it
+ *   sub, or user-claim        the user
+ *   ns, or namespace-claim    the namespace; default: the setting namespace
+ *   dev                       the only device that may use the token
+ *   exp, nbf, iat, iss, aud   whether the token is valid here and now
+ *   baton_origin              the pages that may use it (origin.h)
+ *
+ * token_rooms.h and token_proof.h read the claims baton_rooms and cnf.jkt.
+ *
+ * The first of these rules that applies gives the permissions:
+ *
+ *   1. scope-claim is set: exactly the words in that claim.
+ *   2. The token has baton_scope: exactly the words in it.
+ *   3. ignore-scope is set: all permissions of a user.
+ *   4. `scope` has one of Baton's words, even in a spelling such as "Lead":
+ *      exactly the correct words in it.
+ *   5. `scope` is missing, or has only other services' words: as in 3.
  *
  * `scope` never grants TOKEN_SCOPE_BACKEND, because some login services put any
  * word there that a user asks for. A backend's token without the claims of
@@ -19,8 +24,7 @@
  * login service doesn't make it.
  *
  * The name in a setting may be a path into objects: `firebase.tenant`. A claim
- * with exactly that name comes first, at each level, so names may have dots.
- */
+ * with exactly that name comes first, at each level, so names may have dots. */
 #ifndef RELAY_TOKEN_TOKEN_CLAIMS_H
 #define RELAY_TOKEN_TOKEN_CLAIMS_H
 

@@ -1,3 +1,6 @@
+/* token_fetch.c - downloads and parses a login service's keys (a JWKS) from the
+ * setting keys-url. The relay calls it on a separate thread (token_source.h).
+ * token_fetch.h has the limits. */
 #include "relay/token/token_fetch.h"
 
 #include <stdio.h>
@@ -12,7 +15,7 @@
 #include "relay/token/token_pace.h"
 
 #define BODY_BYTES_MAX (1024 * 1024)
-#define WHOLE_MS       10000L
+#define TIMEOUT_MS     10000L
 #define REDIRECTS_MAX  3L
 #define NAME_BYTES     256
 
@@ -40,18 +43,18 @@ static bool has_scheme(CURLU *parts, const char *scheme)
 
 const char *token_fetch_url_error(const char *url)
 {
-    const char *fault = NULL;
+    const char *error = NULL;
     CURLU *parts = parse(url);
     if (parts == NULL ||
         (!has_scheme(parts, "https") && !has_scheme(parts, "http"))) {
-        fault = "expected https://HOST/PATH, where the login service has its "
+        error = "expected https://HOST/PATH, where the login service has its "
                 "JWKS";
     } else if (!has_scheme(parts, "https") && !http_client_is_loopback(parts)) {
-        fault = "expected https://: with http://, others on the network could "
+        error = "expected https://: with http://, others on the network could "
                 "replace the keys, so it works for this machine only";
     }
     curl_url_cleanup(parts);
-    return fault;
+    return error;
 }
 
 /* Writes the URL without user, password and query. */
@@ -75,7 +78,7 @@ static void show_address(CURLU *parts, char out[NAME_BYTES])
 /* --- the answer ----------------------------------------------------------- */
 
 struct body {
-    uint8_t *data; /* has room for BODY_BYTES_MAX */
+    uint8_t *data; /* has space for BODY_BYTES_MAX */
     size_t n;
     bool full;
 };
@@ -137,7 +140,7 @@ static bool set_up(CURL *curl, CURLU *parts, struct body *body)
            curl_easy_setopt(curl, CURLOPT_FOLLOWLOCATION, safe ? 1L : 0L) ==
                0 &&
            curl_easy_setopt(curl, CURLOPT_MAXREDIRS, REDIRECTS_MAX) == 0 &&
-           curl_easy_setopt(curl, CURLOPT_TIMEOUT_MS, WHOLE_MS) == 0 &&
+           curl_easy_setopt(curl, CURLOPT_TIMEOUT_MS, TIMEOUT_MS) == 0 &&
            curl_easy_setopt(curl, CURLOPT_WRITEFUNCTION, take_body) == 0 &&
            curl_easy_setopt(curl, CURLOPT_WRITEDATA, body) == 0;
 }

@@ -1,4 +1,9 @@
-/* Reads and writes keys as JSON (RFC 7517, 7518, 8037). */
+/* token_jwk.c - converts one key between its JSON form (a JWK: RFC 7517, 7518,
+ * 8037) and OpenSSL's. The relay reads keys; baton-token also writes them.
+ * token_key.h declares both functions.
+ *
+ * The reader tolerates the harmless deviations of other programs, but refuses
+ * weak keys. Where a function fails, it writes a sentence to `reason`. */
 #include <stdarg.h>
 #include <stdio.h>
 #include <string.h>
@@ -19,7 +24,8 @@ static const char *const type_names[] = {
     [TOKEN_TYPE_ED25519] = "OKP",
 };
 
-/* The numbers of an RSA key; signing needs all, verifying only the first. */
+/* The numbers of an RSA key. Signing needs all of them, and verifying only the
+ * first RSA_PUBLIC_PARTS. */
 static const struct {
     const char *field;
     const char *parameter;
@@ -47,7 +53,7 @@ static const struct {
 /* --- reading -------------------------------------------------------------- */
 
 __attribute__((format(printf, 2, 3))) static bool
-bad(char reason[TOKEN_REASON_BYTES], const char *format, ...)
+fail(char reason[TOKEN_REASON_BYTES], const char *format, ...)
 {
     va_list args;
     va_start(args, format);
@@ -100,14 +106,14 @@ static size_t read_part(const json_t *jwk, const char *name, uint8_t *out,
                          json_string_length(value)};
     size_t n = 0;
     if (text.data == NULL) {
-        (void)bad(reason, "\"%s\" is missing or not a string%s", name,
-                  field(jwk, "x5c") != NULL
-                      ? ": a certificate (x5c) alone isn't read"
-                      : "");
+        (void)fail(reason, "\"%s\" is missing or not a string%s", name,
+                   field(jwk, "x5c") != NULL
+                       ? ": a certificate (x5c) alone isn't read"
+                       : "");
     } else if (!decode_part(text, out, max, &n) || n == 0) {
         n = 0;
-        (void)bad(reason, "\"%s\" must be 1 to %zu bytes in base64url", name,
-                  max);
+        (void)fail(reason, "\"%s\" must be 1 to %zu bytes in base64url", name,
+                   max);
     }
     return n;
 }
@@ -119,8 +125,8 @@ static bool read_point(const json_t *jwk, const char *name,
 {
     size_t n = read_part(jwk, name, out, ED25519_BYTES, reason);
     if (n != 0 && n != ED25519_BYTES) {
-        (void)bad(reason, "\"%s\" has %zu bytes, not %d", name, n,
-                  ED25519_BYTES);
+        (void)fail(reason, "\"%s\" has %zu bytes, not %d", name, n,
+                   ED25519_BYTES);
     }
     return n == ED25519_BYTES;
 }
@@ -141,7 +147,7 @@ static bool read_number(const json_t *jwk, const char *name, uint8_t *out,
         memset(out, 0, size);
         memcpy(out + size - (n - more), raw + more, n - more);
     } else if (n != 0) {
-        (void)bad(reason, "\"%s\" has %zu bytes, not %zu", name, n, size);
+        (void)fail(reason, "\"%s\" has %zu bytes, not %zu", name, n, size);
     }
     OPENSSL_cleanse(raw, sizeof raw);
     return good;
@@ -185,8 +191,8 @@ static EVP_PKEY *read_rsa(const json_t *jwk, bool to_sign,
     OPENSSL_cleanse(bytes, sizeof bytes);
     int bits = good ? BN_num_bits(numbers[0]) : 0;
     if (good && bits < TOKEN_RSA_BITS_MIN) {
-        (void)bad(reason, "RSA of %d bits is too weak: at least %d are needed",
-                  bits, TOKEN_RSA_BITS_MIN);
+        (void)fail(reason, "RSA of %d bits is too weak: at least %d are needed",
+                   bits, TOKEN_RSA_BITS_MIN);
         good = false;
     }
     EVP_PKEY *pkey = good ? from_parts("RSA", parts, to_sign) : NULL;
@@ -197,10 +203,10 @@ static EVP_PKEY *read_rsa(const json_t *jwk, bool to_sign,
     return pkey;
 }
 
-static EVP_PKEY *read_ec(const json_t *jwk, const struct token_alg_info *form,
+static EVP_PKEY *read_ec(const json_t *jwk, const struct token_alg_info *info,
                          bool to_sign, char reason[TOKEN_REASON_BYTES])
 {
-    const size_t size = form->curve_bytes;
+    const size_t size = info->curve_bytes;
     /* 4 marks an uncompressed point. */
     uint8_t point[1 + 2 * TOKEN_CURVE_BYTES_MAX] = {4};
     uint8_t secret[TOKEN_CURVE_BYTES_MAX];
@@ -214,7 +220,7 @@ static EVP_PKEY *read_ec(const json_t *jwk, const struct token_alg_info *form,
     EVP_PKEY *pkey = NULL;
     if (parts != NULL &&
         OSSL_PARAM_BLD_push_utf8_string(parts, OSSL_PKEY_PARAM_GROUP_NAME,
-                                        form->curve, 0) == 1 &&
+                                        info->curve, 0) == 1 &&
         OSSL_PARAM_BLD_push_octet_string(parts, OSSL_PKEY_PARAM_PUB_KEY, point,
                                          1 + 2 * size) == 1 &&
         (!to_sign || (number != NULL &&
@@ -262,8 +268,8 @@ static EVP_PKEY *read_secret(const json_t *jwk, char reason[TOKEN_REASON_BYTES])
     struct token_key key = {.pkey = NULL};
     size_t n = read_part(jwk, "k", secret, sizeof secret, reason);
     if (n > 0 && n < TOKEN_SECRET_BYTES_MIN) {
-        (void)bad(reason, "a secret of %zu bytes is too weak: HS256 needs %d",
-                  n, TOKEN_SECRET_BYTES_MIN);
+        (void)fail(reason, "a secret of %zu bytes is too weak: HS256 needs %d",
+                   n, TOKEN_SECRET_BYTES_MIN);
     } else if (n > 0 && !token_key_of_secret((struct bytes){secret, n}, &key)) {
         key.pkey = NULL;
     }
@@ -274,15 +280,16 @@ static EVP_PKEY *read_secret(const json_t *jwk, char reason[TOKEN_REASON_BYTES])
 /* True if anyone can sign for this Ed25519 key. If the key is a point of small
  * order n (at most 8), the signature R = identity, S = 0 fits each n-th text. A
  * key of all zeros is such a point. */
-static bool is_open(const struct token_key *key)
+static bool is_forgeable(const struct token_key *key)
 {
     static const uint8_t signature[2 * ED25519_BYTES] = {1};
-    bool open = false;
-    for (uint8_t text = 0; text < 64 && !open; text++) {
-        open = token_key_verify(key, (struct bytes){&text, 1},
-                                (struct bytes){signature, sizeof signature});
+    bool forgeable = false;
+    for (uint8_t text = 0; text < 64 && !forgeable; text++) {
+        forgeable =
+            token_key_verify(key, (struct bytes){&text, 1},
+                             (struct bytes){signature, sizeof signature});
     }
-    return open;
+    return forgeable;
 }
 
 /* True if the numbers form a valid key: a point on the curve, a modulus that
@@ -293,7 +300,7 @@ static bool is_sound(const struct token_key *key)
         return true;
     }
     if (key->alg == TOKEN_EDDSA) {
-        return !is_open(key);
+        return !is_forgeable(key);
     }
     EVP_PKEY_CTX *context = EVP_PKEY_CTX_new_from_pkey(NULL, key->pkey, NULL);
     bool good = context != NULL && EVP_PKEY_public_check(context) == 1 &&
@@ -323,11 +330,12 @@ static bool check_use(const json_t *jwk, char reason[TOKEN_REASON_BYTES])
     const json_t *uses = field(jwk, "key_ops");
     const char *word = json_string_value(use);
     if (use != NULL && (word == NULL || strcmp(word, "sig") != 0)) {
-        return bad(reason, "it isn't for signatures: \"use\" is \"%s\"",
-                   word != NULL ? word : "(no string)");
+        return fail(reason, "it isn't for signatures: \"use\" is \"%s\"",
+                    word != NULL ? word : "(no string)");
     }
     if (uses != NULL && !has_word(uses, "verify") && !has_word(uses, "sign")) {
-        return bad(reason, "it isn't for signatures: \"key_ops\" lacks verify");
+        return fail(reason,
+                    "it isn't for signatures: \"key_ops\" lacks verify");
     }
     return true;
 }
@@ -340,47 +348,47 @@ static bool read_type(const json_t *jwk, enum token_alg *out,
     const char *curve = json_string_value(field(jwk, "crv"));
     const char *curves = NULL;
     if (type == NULL) {
-        return bad(reason, "\"kty\" is missing or not a string");
+        return fail(reason, "\"kty\" is missing or not a string");
     }
     for (enum token_alg alg = 0; alg < TOKEN_ALGS; alg++) {
-        const struct token_alg_info *form = token_alg_info(alg);
-        if (strcmp(type_names[form->type], type) != 0) {
+        const struct token_alg_info *info = token_alg_info(alg);
+        if (strcmp(type_names[info->type], type) != 0) {
             continue;
         }
-        if (form->curve == NULL ||
-            (curve != NULL && strcmp(form->curve, curve) == 0)) {
+        if (info->curve == NULL ||
+            (curve != NULL && strcmp(info->curve, curve) == 0)) {
             *out = alg;
             return true;
         }
         curves =
-            form->type == TOKEN_TYPE_EC ? "P-256, P-384 or P-521" : form->curve;
+            info->type == TOKEN_TYPE_EC ? "P-256, P-384 or P-521" : info->curve;
     }
     return curves == NULL
-               ? bad(reason, "\"kty\" is \"%s\", expected RSA, EC, OKP or oct",
-                     type)
-               : bad(reason, "\"crv\" is \"%s\", expected %s",
-                     curve != NULL ? curve : "(missing)", curves);
+               ? fail(reason, "\"kty\" is \"%s\", expected RSA, EC, OKP or oct",
+                      type)
+               : fail(reason, "\"crv\" is \"%s\", expected %s",
+                      curve != NULL ? curve : "(missing)", curves);
 }
 
 /* Narrows a key with its default algorithm to the one that it names. */
 static bool read_alg(const json_t *jwk, struct token_key *key,
                      char reason[TOKEN_REASON_BYTES])
 {
-    const struct token_alg_info *form = token_alg_info(key->alg);
+    const struct token_alg_info *info = token_alg_info(key->alg);
     const json_t *named = field(jwk, "alg");
     const char *name = json_string_value(named);
     enum token_alg alg = key->alg;
     if (named != NULL && (name == NULL || !token_alg_find(name, &alg) ||
                           !token_alg_shares_keys(alg, key->alg))) {
-        return bad(reason,
-                   "\"alg\" is \"%s\", expected %s%s for a key of type %s",
-                   name != NULL ? name : "(no string)", form->name,
-                   form->curve == NULL ? " or the like" : "",
-                   form->curve == NULL ? type_names[form->type] : form->curve);
+        return fail(reason,
+                    "\"alg\" is \"%s\", expected %s%s for a key of type %s",
+                    name != NULL ? name : "(no string)", info->name,
+                    info->curve == NULL ? " or the like" : "",
+                    info->curve == NULL ? type_names[info->type] : info->curve);
     }
     key->alg = alg;
     /* A curve has only one algorithm. */
-    key->any_alg = named == NULL && form->curve == NULL;
+    key->any_alg = named == NULL && info->curve == NULL;
     return true;
 }
 
@@ -393,8 +401,8 @@ static bool read_kid(const json_t *jwk, struct token_key *key,
     }
     size_t n = json_string_length(kid);
     if (n == 0 || n > TOKEN_KID_BYTES_MAX) {
-        return bad(reason, "\"kid\" must be a string of 1 to %d bytes",
-                   TOKEN_KID_BYTES_MAX);
+        return fail(reason, "\"kid\" must be a string of 1 to %d bytes",
+                    TOKEN_KID_BYTES_MAX);
     }
     memcpy(key->kid, json_string_value(kid), n + 1);
     return true;
@@ -403,8 +411,8 @@ static bool read_kid(const json_t *jwk, struct token_key *key,
 static void read_pkey(const json_t *jwk, struct token_key *key,
                       char reason[TOKEN_REASON_BYTES])
 {
-    const struct token_alg_info *form = token_alg_info(key->alg);
-    switch (form->type) {
+    const struct token_alg_info *info = token_alg_info(key->alg);
+    switch (info->type) {
     case TOKEN_TYPE_SECRET:
         key->pkey = read_secret(jwk, reason);
         break;
@@ -412,7 +420,7 @@ static void read_pkey(const json_t *jwk, struct token_key *key,
         key->pkey = read_rsa(jwk, key->can_sign, reason);
         break;
     case TOKEN_TYPE_EC:
-        key->pkey = read_ec(jwk, form, key->can_sign, reason);
+        key->pkey = read_ec(jwk, info, key->can_sign, reason);
         break;
     case TOKEN_TYPE_ED25519:
         key->pkey = read_ed25519(jwk, key->can_sign, reason);
@@ -425,7 +433,7 @@ bool token_jwk_read(const json_t *jwk, bool to_sign, struct token_key *out,
 {
     struct token_key key = {.pkey = NULL};
     if (!json_is_object(jwk)) {
-        return bad(reason, "it isn't a JSON object");
+        return fail(reason, "it isn't a JSON object");
     }
     if (!check_use(jwk, reason) || !read_type(jwk, &key.alg, reason) ||
         !read_alg(jwk, &key, reason) || !read_kid(jwk, &key, reason)) {
@@ -435,8 +443,8 @@ bool token_jwk_read(const json_t *jwk, bool to_sign, struct token_key *out,
     key.can_sign =
         type == TOKEN_TYPE_SECRET || (to_sign && field(jwk, "d") != NULL);
     /* The reason if OpenSSL refuses the numbers without telling why. */
-    (void)bad(reason, "its numbers don't form a key of type %s",
-              type_names[type]);
+    (void)fail(reason, "its numbers don't form a key of type %s",
+               type_names[type]);
     (void)ERR_set_mark();
     read_pkey(jwk, &key, reason);
     bool good = key.pkey != NULL && is_sound(&key);
@@ -495,9 +503,9 @@ static bool write_pkey(json_t *jwk, const struct token_key *key,
                        bool private_too)
 {
     const EVP_PKEY *pkey = key->pkey;
-    const struct token_alg_info *form = token_alg_info(key->alg);
-    const int size = (int)form->curve_bytes;
-    switch (form->type) {
+    const struct token_alg_info *info = token_alg_info(key->alg);
+    const int size = (int)info->curve_bytes;
+    switch (info->type) {
     case TOKEN_TYPE_SECRET:
         return write_raw(jwk, "k", pkey, true);
     case TOKEN_TYPE_RSA:
@@ -523,13 +531,13 @@ static bool write_pkey(json_t *jwk, const struct token_key *key,
 
 json_t *token_jwk_write(const struct token_key *key, bool private_too)
 {
-    const struct token_alg_info *form = token_alg_info(key->alg);
-    ASSERT(private_too || form->type != TOKEN_TYPE_SECRET);
+    const struct token_alg_info *info = token_alg_info(key->alg);
+    ASSERT(private_too || info->type != TOKEN_TYPE_SECRET);
     ASSERT(!private_too || key->can_sign);
-    const char *curve = form->curve;
+    const char *curve = info->curve;
     json_t *jwk =
-        json_pack("{s:s, s:s, s:s*}", "kty", type_names[form->type], "use",
-                  "sig", "alg", key->any_alg ? NULL : form->name);
+        json_pack("{s:s, s:s, s:s*}", "kty", type_names[info->type], "use",
+                  "sig", "alg", key->any_alg ? NULL : info->name);
     (void)ERR_set_mark();
     bool good = jwk != NULL &&
                 (key->kid[0] == '\0' ||

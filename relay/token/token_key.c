@@ -1,3 +1,6 @@
+/* token_key.c - signs and verifies with one key through OpenSSL, for each
+ * algorithm that tokens may use, and generates keys for baton-token.
+ * token_key.h has the rules; token_jwk.c converts keys from and to JSON. */
 #include "relay/token/token_key.h"
 
 #include <string.h>
@@ -14,7 +17,7 @@
 #define DER_BYTES_MAX (3 + 2 * (3 + TOKEN_CURVE_BYTES_MAX))
 
 /* RFC 7518, 3.1, and RFC 8037 */
-static const struct token_alg_info forms[TOKEN_ALGS] = {
+static const struct token_alg_info algorithms[TOKEN_ALGS] = {
     [TOKEN_HS256] = {"HS256", TOKEN_TYPE_SECRET, "SHA256", false, NULL, 0},
     [TOKEN_HS384] = {"HS384", TOKEN_TYPE_SECRET, "SHA384", false, NULL, 0},
     [TOKEN_HS512] = {"HS512", TOKEN_TYPE_SECRET, "SHA512", false, NULL, 0},
@@ -38,18 +41,18 @@ void token_key_fini(struct token_key *key)
 
 const struct token_alg_info *token_alg_info(enum token_alg alg)
 {
-    return &forms[alg];
+    return &algorithms[alg];
 }
 
 const char *token_alg_name(enum token_alg alg)
 {
-    return forms[alg].name;
+    return algorithms[alg].name;
 }
 
 bool token_alg_find(const char *name, enum token_alg *out)
 {
     for (size_t i = 0; i < TOKEN_ALGS; i++) {
-        if (strcmp(forms[i].name, name) == 0) {
+        if (strcmp(algorithms[i].name, name) == 0) {
             *out = (enum token_alg)i;
             return true;
         }
@@ -64,8 +67,8 @@ bool token_alg_find(const char *name, enum token_alg *out)
 
 bool token_alg_shares_keys(enum token_alg a, enum token_alg b)
 {
-    return forms[a].type == forms[b].type &&
-           forms[a].curve_bytes == forms[b].curve_bytes;
+    return algorithms[a].type == algorithms[b].type &&
+           algorithms[a].curve_bytes == algorithms[b].curve_bytes;
 }
 
 bool token_key_for(const struct token_key *key, enum token_alg alg,
@@ -89,7 +92,7 @@ uint64_t token_key_hash(const struct token_key *key)
     uint64_t id = 0;
     (void)ERR_set_mark();
     bool good = false;
-    if (forms[key->alg].type == TOKEN_TYPE_SECRET) {
+    if (algorithms[key->alg].type == TOKEN_TYPE_SECRET) {
         good = EVP_PKEY_get_raw_private_key(key->pkey, secret, &part.n) == 1;
     } else {
         int n = i2d_PUBKEY(key->pkey, &public_half);
@@ -99,7 +102,7 @@ uint64_t token_key_hash(const struct token_key *key)
     if (good &&
         EVP_Digest(part.data, part.n, hash, NULL, EVP_sha256(), NULL) == 1) {
         memcpy(&id, hash, sizeof id);
-        id |= 1;
+        id |= 1; /* 0 means failure */
     }
     (void)ERR_pop_to_mark();
     OPENSSL_cleanse(secret, sizeof secret);
@@ -112,7 +115,7 @@ uint64_t token_key_hash(const struct token_key *key)
 static bool set_padding(const struct token_key *key, EVP_PKEY_CTX *options,
                         int salt)
 {
-    return !forms[key->alg].pss ||
+    return !algorithms[key->alg].pss ||
            (EVP_PKEY_CTX_set_rsa_padding(options, RSA_PKCS1_PSS_PADDING) == 1 &&
             EVP_PKEY_CTX_set_rsa_pss_saltlen(options, salt) == 1);
 }
@@ -147,8 +150,8 @@ static bool verify_public(const struct token_key *key, struct bytes text,
     EVP_PKEY_CTX *options = NULL;
     bool good =
         context != NULL &&
-        EVP_DigestVerifyInit_ex(context, &options, forms[key->alg].digest, NULL,
-                                NULL, key->pkey, NULL) == 1 &&
+        EVP_DigestVerifyInit_ex(context, &options, algorithms[key->alg].digest,
+                                NULL, NULL, key->pkey, NULL) == 1 &&
         set_padding(key, options, RSA_PSS_SALTLEN_AUTO) &&
         EVP_DigestVerify(context, signature.data, signature.n, text.data,
                          text.n) == 1;
@@ -162,11 +165,12 @@ static size_t sign(const struct token_key *key, struct bytes text, uint8_t *out,
     size_t n = out_bytes;
     EVP_MD_CTX *context = EVP_MD_CTX_new();
     EVP_PKEY_CTX *options = NULL;
-    bool good = context != NULL &&
-                EVP_DigestSignInit_ex(context, &options, forms[key->alg].digest,
-                                      NULL, NULL, key->pkey, NULL) == 1 &&
-                set_padding(key, options, RSA_PSS_SALTLEN_DIGEST) &&
-                EVP_DigestSign(context, out, &n, text.data, text.n) == 1;
+    bool good =
+        context != NULL &&
+        EVP_DigestSignInit_ex(context, &options, algorithms[key->alg].digest,
+                              NULL, NULL, key->pkey, NULL) == 1 &&
+        set_padding(key, options, RSA_PSS_SALTLEN_DIGEST) &&
+        EVP_DigestSign(context, out, &n, text.data, text.n) == 1;
     EVP_MD_CTX_free(context);
     return good ? n : 0;
 }
@@ -176,7 +180,7 @@ static bool verify(const struct token_key *key, struct bytes text,
 {
     uint8_t own[DER_BYTES_MAX];
     _Static_assert(sizeof own >= EVP_MAX_MD_SIZE, "it holds an HMAC, too");
-    switch (forms[key->alg].type) {
+    switch (algorithms[key->alg].type) {
     case TOKEN_TYPE_SECRET:
         /* Compare in constant time; otherwise a sender could guess the
          * signature byte by byte. */
@@ -184,7 +188,7 @@ static bool verify(const struct token_key *key, struct bytes text,
                sign(key, text, own, sizeof own) == signature.n &&
                CRYPTO_memcmp(own, signature.data, signature.n) == 0;
     case TOKEN_TYPE_EC:
-        if (signature.n != 2 * forms[key->alg].curve_bytes) {
+        if (signature.n != 2 * algorithms[key->alg].curve_bytes) {
             return false;
         }
         signature = (struct bytes){own, der_of(signature, own)};
@@ -227,10 +231,10 @@ size_t token_key_sign(const struct token_key *key, struct bytes text,
     ASSERT(key->can_sign);
     (void)ERR_set_mark();
     size_t n = sign(key, text, out, TOKEN_SIGNATURE_BYTES_MAX);
-    if (forms[key->alg].type == TOKEN_TYPE_EC && n > 0) {
+    if (algorithms[key->alg].type == TOKEN_TYPE_EC && n > 0) {
         uint8_t pair[2 * TOKEN_CURVE_BYTES_MAX];
-        n = pair_of((struct bytes){out, n}, (int)forms[key->alg].curve_bytes,
-                    pair);
+        n = pair_of((struct bytes){out, n},
+                    (int)algorithms[key->alg].curve_bytes, pair);
         memcpy(out, pair, n);
     }
     (void)ERR_pop_to_mark();
@@ -257,7 +261,7 @@ bool token_key_of_secret(struct bytes secret, struct token_key *out)
 static EVP_PKEY *make_secret(enum token_alg alg)
 {
     uint8_t secret[EVP_MAX_MD_SIZE];
-    const int n = EVP_MD_get_size(EVP_get_digestbyname(forms[alg].digest));
+    const int n = EVP_MD_get_size(EVP_get_digestbyname(algorithms[alg].digest));
     EVP_PKEY *pkey =
         n >= TOKEN_SECRET_BYTES_MIN && RAND_priv_bytes(secret, n) == 1
             ? EVP_PKEY_new_raw_private_key(EVP_PKEY_HMAC, NULL, secret,
@@ -271,7 +275,7 @@ bool token_key_make(enum token_alg alg, struct token_key *out)
 {
     (void)ERR_set_mark();
     EVP_PKEY *pkey = NULL;
-    switch (forms[alg].type) {
+    switch (algorithms[alg].type) {
     case TOKEN_TYPE_SECRET:
         pkey = make_secret(alg);
         break;
@@ -279,7 +283,7 @@ bool token_key_make(enum token_alg alg, struct token_key *out)
         pkey = EVP_RSA_gen(TOKEN_RSA_BITS_MIN);
         break;
     case TOKEN_TYPE_EC:
-        pkey = EVP_PKEY_Q_keygen(NULL, NULL, "EC", forms[alg].curve);
+        pkey = EVP_PKEY_Q_keygen(NULL, NULL, "EC", algorithms[alg].curve);
         break;
     case TOKEN_TYPE_ED25519:
         pkey = EVP_PKEY_Q_keygen(NULL, NULL, "ED25519");

@@ -1,3 +1,6 @@
+/* token_keys.c - builds a set of keys from a JWKS or from a file with one
+ * secret, for the relay and for baton-token. token_keys.h says what is
+ * accepted; token_jwk.c reads each key. */
 #include "relay/token/token_keys.h"
 
 #include <stdarg.h>
@@ -14,7 +17,7 @@
 
 /* Writes an error about a file, with quoted content made printable. */
 __attribute__((format(printf, 3, 4))) static bool
-say(struct token_error error, const char *path, const char *format, ...)
+fail(struct token_error error, const char *path, const char *format, ...)
 {
     char sentence[SENTENCE_BYTES];
     char shown[SENTENCE_BYTES];
@@ -37,12 +40,12 @@ static json_t *read_jwks(const char *text, size_t n, const char *path,
         file_json((struct bytes){(const uint8_t *)text, n}, FILE_IS_SECRET,
                   (struct file_error){why, sizeof why});
     if (jwks == NULL) {
-        (void)say(error, path, "%s", why);
+        (void)fail(error, path, "%s", why);
     } else if (!json_is_array(json_object_get(jwks, "keys"))) {
         const char *uri = json_string_value(json_object_get(jwks, "jwks_uri"));
-        (void)say(error, path, "isn't a JWKS: expected {\"keys\": [...]}%s%s",
-                  uri != NULL ? "; it says that the keys are at " : "",
-                  uri != NULL ? uri : "");
+        (void)fail(error, path, "isn't a JWKS: expected {\"keys\": [...]}%s%s",
+                   uri != NULL ? "; it says that the keys are at " : "",
+                   uri != NULL ? uri : "");
         json_decref(jwks);
         jwks = NULL;
     }
@@ -83,15 +86,16 @@ static bool add_key(struct token_keys *keys, struct token_key *key,
     return false;
 }
 
-static void skip_key(struct token_keys *keys, size_t place, const json_t *jwk,
-                     const char reason[TOKEN_REASON_BYTES])
+static void skip_key(struct token_keys *keys, size_t position,
+                     const json_t *jwk, const char reason[TOKEN_REASON_BYTES])
 {
     char sentence[SENTENCE_BYTES];
     const char *kid = json_string_value(json_object_get(jwk, "kid"));
     if (keys->skipped_n < TOKEN_SKIPPED_MAX) {
-        (void)snprintf(sentence, sizeof sentence, "key %zu%s%.64s%s: %s", place,
-                       kid != NULL ? " (\"" : "", kid != NULL ? kid : "",
-                       kid != NULL ? "\")" : "", reason);
+        (void)snprintf(sentence, sizeof sentence, "key %zu%s%.64s%s: %s",
+                       position, kid != NULL ? " (\"" : "",
+                       kid != NULL ? kid : "", kid != NULL ? "\")" : "",
+                       reason);
         utf8_show((struct bytes){(const uint8_t *)sentence, strlen(sentence)},
                   keys->skipped[keys->skipped_n], TOKEN_SKIPPED_BYTES);
     }
@@ -99,8 +103,8 @@ static void skip_key(struct token_keys *keys, size_t place, const json_t *jwk,
 }
 
 /* Writes all reasons into one sentence, as far as they fit. */
-static bool say_skipped(const struct token_keys *keys, const char *path,
-                        struct token_error error)
+static bool fail_with_skipped(const struct token_keys *keys, const char *path,
+                              struct token_error error)
 {
     size_t shown = keys->skipped_n < TOKEN_SKIPPED_MAX ? keys->skipped_n
                                                        : TOKEN_SKIPPED_MAX;
@@ -128,7 +132,7 @@ bool token_jwks_add(struct token_keys *keys, const json_t *jwks, bool to_sign,
             skip_key(keys, i + 1, jwk, reason);
         }
     }
-    return keys->n > before || say_skipped(keys, path, error);
+    return keys->n > before || fail_with_skipped(keys, path, error);
 }
 
 /* True for a JWKS, JWK or PEM in one line. */
@@ -150,30 +154,31 @@ static bool add_secret(struct token_keys *keys, struct bytes secret,
     struct token_key key = {.pkey = NULL};
     for (size_t i = 0; i < secret.n; i++) {
         if (secret.data[i] < ' ' || secret.data[i] > '~') {
-            return say(error, path,
-                       "must be one line of ASCII text; a secret of other "
-                       "bytes goes into a JWKS file, as a key of type oct");
+            return fail(error, path,
+                        "must be one line of ASCII text; a secret of other "
+                        "bytes goes into a JWKS file, as a key of type oct");
         }
     }
     if (is_key_file(secret)) {
-        return say(error, path,
-                   "has keys, not a secret: anyone who knows a public key "
-                   "could sign with it; a JWKS belongs into the setting keys");
+        return fail(error, path,
+                    "has keys, not a secret: anyone who knows a public key "
+                    "could sign with it; a JWKS belongs into the setting keys");
     }
     if (secret.n < TOKEN_SECRET_BYTES_MIN) {
-        return say(error, path,
-                   "a secret of %zu bytes is too weak: HS256 needs %d "
-                   "(openssl rand -hex 32 makes one)",
-                   secret.n, TOKEN_SECRET_BYTES_MIN);
+        return fail(error, path,
+                    "a secret of %zu bytes is too weak: HS256 needs %d "
+                    "(openssl rand -hex 32 makes one)",
+                    secret.n, TOKEN_SECRET_BYTES_MIN);
     }
     if (!token_key_of_secret(secret, &key)) {
-        return say(error, path, "OpenSSL can't take it as a key");
+        return fail(error, path, "OpenSSL can't take it as a key");
     }
-    return add_key(keys, &key, reason) || say(error, path, "%s", reason);
+    return add_key(keys, &key, reason) || fail(error, path, "%s", reason);
 }
 
-/* Adds a further reading of the secret, if it is one. */
-static void add_reading(struct token_keys *keys, struct bytes secret,
+/* Adds another interpretation of the secret's file as a key, if it differs from
+ * `known` and is long enough. */
+static void add_variant(struct token_keys *keys, struct bytes secret,
                         struct bytes known, const char *path)
 {
     char ignored[1];
@@ -184,7 +189,7 @@ static void add_reading(struct token_keys *keys, struct bytes secret,
 }
 
 /* Quotes and spaces around the secret may come from the tool that wrote the
- * file, or belong to the secret. Each reading becomes a key. */
+ * file, or belong to the secret. So each interpretation becomes a key. */
 static bool add_secret_file(struct token_keys *keys, const char *path,
                             struct token_error error)
 {
@@ -200,8 +205,8 @@ static bool add_secret_file(struct token_keys *keys, const char *path,
     const struct bytes all = {(const uint8_t *)file.text, file.n};
     const bool good = add_secret(keys, all, path, error);
     if (good) {
-        add_reading(keys, file_within_quotes(&file), all, path);
-        add_reading(keys,
+        add_variant(keys, file_within_quotes(&file), all, path);
+        add_variant(keys,
                     (struct bytes){(const uint8_t *)written.text, written.n},
                     all, path);
     }
@@ -242,7 +247,7 @@ struct token_keys *token_keys_parse(const char *text, size_t n,
     struct token_keys *keys = calloc(1, sizeof *keys);
     json_t *jwks = keys != NULL ? read_jwks(text, n, name, error) : NULL;
     if (keys == NULL) {
-        (void)say(error, name, "out of memory for keys");
+        (void)fail(error, name, "out of memory for keys");
     } else if (jwks == NULL ||
                !token_jwks_add(keys, jwks, false, name, error)) {
         token_keys_free(keys);

@@ -1,3 +1,6 @@
+/* token_pace.c - computes when the relay next fetches the login service's keys:
+ * after their HTTP cache lifetime, after a backoff, or early for an unknown
+ * key. token_pace.h has the rules. */
 #include "relay/token/token_pace.h"
 
 #include <string.h>
@@ -5,8 +8,8 @@
 
 #include "proto/backoff.h"
 
-#define AGAIN_MS     5000
-#define AGAIN_MAX_MS 300000
+#define RETRY_MS     5000
+#define RETRY_MAX_MS 300000
 
 void token_pace_ask(struct token_pace *p)
 {
@@ -40,9 +43,9 @@ void token_pace_done(struct token_pace *p, uint64_t now_ms, uint32_t fresh_s)
 
 void token_pace_failed(struct token_pace *p, uint64_t now_ms)
 {
-    const struct backoff again = {AGAIN_MS, AGAIN_MAX_MS};
+    const struct backoff retry = {RETRY_MS, RETRY_MAX_MS};
     p->asked = false;
-    p->next_ms = now_ms + backoff_ms(again, ++p->failures);
+    p->next_ms = now_ms + backoff_ms(retry, ++p->failures);
 }
 
 /* Reads the number at the start of `text`, up to one day. */

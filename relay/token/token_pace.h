@@ -21,14 +21,17 @@
 /* Zeroed: a fetch is due. */
 struct token_pace {
     uint64_t next_ms; /* regular time of the next fetch */
-    /* limits fetches for unknown keys; each one moves it by ASKED_MS */
+    /* The rate limit for unknown keys. Each fetch moves this time forward by
+     * TOKEN_PACE_ASKED_MS; an early fetch waits while it is a whole burst
+     * ahead. */
     uint64_t asked_ms;
     uint32_t failures; /* consecutive ones */
-    bool asked;
+    bool asked;        /* a token with an unknown key waits for a fetch */
 };
 
 /* A token needs an unknown key. */
 void token_pace_ask(struct token_pace *p);
+/* Returns when the next fetch should begin. */
 uint64_t token_pace_due_ms(const struct token_pace *p);
 void token_pace_began(struct token_pace *p, uint64_t now_ms);
 /* A fetch succeeded. Requests during it are dropped; repeat them if the new

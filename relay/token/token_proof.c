@@ -1,3 +1,6 @@
+/* token_proof.c - checks that a client has the private key to which its token
+ * is bound, so that a stolen token alone is useless. token_proof.h shows the
+ * exchange. */
 #include "relay/token/token_proof.h"
 
 #include <inttypes.h>
@@ -104,7 +107,8 @@ static bool write_jwk(struct bytes point, char out[JWK_BYTES])
     return true;
 }
 
-/* Compares the thumbprint first, which is cheap. */
+/* True if the proof's key has the thumbprint `device_key`, and has signed
+ * `text`. The thumbprint comes first, because it is cheaper to check. */
 static bool check(const char *device_key, struct token_proof proof,
                   const char *text, struct token_refusal *why)
 {

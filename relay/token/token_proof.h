@@ -35,6 +35,7 @@ struct token_challenge {
     char nonce[TOKEN_DIGEST_BYTES];
 };
 
+/* The facts that a closing page signs in place of a nonce. */
 struct token_goodbye {
     struct bytes token;
     uint64_t session;
@@ -54,7 +55,8 @@ token_proof_read_claim(const json_t *claims,
 MUST_USE bool token_proof_challenge(struct bytes token,
                                     const struct token_grant *grant,
                                     struct token_challenge *out);
-/* These two set *why if they return false. */
+/* These two verify a proof: for a challenge, and for a closing page's goodbye.
+ * They set *why if they return false. */
 MUST_USE bool token_proof_answers(const struct token_challenge *challenge,
                                   struct token_proof proof,
                                   struct token_refusal *why);

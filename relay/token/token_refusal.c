@@ -1,4 +1,6 @@
-/* The texts for refused tokens. */
+/* token_refusal.c - records why a token was refused, and turns that into a
+ * sentence for the client and the log. The token's own text is made printable,
+ * since any stranger can send one. token.h tells the story. */
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>

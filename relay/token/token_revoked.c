@@ -1,3 +1,6 @@
+/* token_revoked.c - stores revocations by the digests of their user and device,
+ * so that checking a token takes at most three lookups. token_revoked.h has the
+ * rule. */
 #include "relay/token/token_revoked.h"
 
 #include <stdio.h>
@@ -6,19 +9,22 @@
 
 #include "proto/revocation.h"
 
-/* Besides digests of devices, an entry can be for: */
+/* Two special values for an entry's device. ALL_DEVICES revokes the whole user.
+ * SOME_DEVICE is a summary with the latest times of all the user's revoked
+ * devices; it finds the suspect tokens. */
 #define ALL_DEVICES 0
-#define SOME_DEVICE UINT64_MAX /* the sum of the user's revoked devices */
+#define SOME_DEVICE UINT64_MAX
 
 struct revoked_entry {
     uint64_t user;
     uint64_t device;
     uint64_t before_ms;
     uint64_t until_ms;
-    /* A ring of the user's revoked devices and their sum. */
+    /* A ring links the user's revoked devices and their summary, so that the
+     * summary can be recomputed when one is lifted. */
     struct revoked_entry *next;
     struct revoked_entry *prev;
-    uint32_t place; /* in `ends` */
+    uint32_t heap_index; /* in `ends` */
 };
 
 uint64_t token_digest(const char *outer, const char *inner)
@@ -47,6 +53,7 @@ struct token_stamp token_stamp_of(const struct token_grant *grant,
                                     UINT32_MAX),
         .any_device = grant->device[0] == '\0',
     };
+    /* The token cache may have computed both digests already. */
     if (stamp.user != 0 && device[0] == '\0') {
         return stamp;
     }
@@ -68,7 +75,8 @@ static struct revoked_entry *find(const struct token_revoked *set,
     return e;
 }
 
-/* Never shortens an entry: a restored cluster may lack a later revocation. */
+/* Creates or extends an entry. It never shortens one, because a cluster that
+ * was restored from a backup may lack a later revocation. */
 static struct revoked_entry *merge(struct token_revoked *set,
                                    const Pb__Revocation *m, uint64_t device)
 {
@@ -85,7 +93,7 @@ static struct revoked_entry *merge(struct token_revoked *set,
     e->before_ms = max_u64(e->before_ms, m->before_ms);
     e->until_ms = max_u64(e->until_ms, m->until_ms);
     heap_put(&set->ends, (struct heap_item){e->until_ms + REVOKE_LEEWAY_MS,
-                                            (uintptr_t)e, &e->place});
+                                            (uintptr_t)e, &e->heap_index});
     return e;
 }
 
@@ -93,11 +101,12 @@ static void drop(struct token_revoked *set, struct revoked_entry *e)
 {
     e->prev->next = e->next;
     e->next->prev = e->prev;
-    heap_drop(&set->ends, &e->place);
+    heap_drop(&set->ends, &e->heap_index);
     (void)map_take(&set->by_digests, e->user ^ e->device, e);
     free(e);
 }
 
+/* Drops the revocation that `m` lifts, unless that is newer than the lift. */
 static void lift(struct token_revoked *set, const Pb__Revocation *m)
 {
     struct revoked_entry *e = find(set, m->user, m->device);
@@ -105,18 +114,18 @@ static void lift(struct token_revoked *set, const Pb__Revocation *m)
         return;
     }
     drop(set, e);
-    struct revoked_entry *sum = find(set, m->user, SOME_DEVICE);
-    if (sum == NULL) {
+    struct revoked_entry *summary = find(set, m->user, SOME_DEVICE);
+    if (summary == NULL) {
         return;
     }
-    sum->before_ms = 0;
-    sum->until_ms = 0;
-    for (e = sum->next; e != sum; e = e->next) {
-        sum->before_ms = max_u64(sum->before_ms, e->before_ms);
-        sum->until_ms = max_u64(sum->until_ms, e->until_ms);
+    summary->before_ms = 0;
+    summary->until_ms = 0;
+    for (e = summary->next; e != summary; e = e->next) {
+        summary->before_ms = max_u64(summary->before_ms, e->before_ms);
+        summary->until_ms = max_u64(summary->until_ms, e->until_ms);
     }
-    if (sum->next == sum) {
-        drop(set, sum);
+    if (summary->next == summary) {
+        drop(set, summary);
     }
 }
 
@@ -130,12 +139,12 @@ void token_revoked_add(struct token_revoked *set, const Pb__Revocation *m)
     if (m->device == ALL_DEVICES) {
         return;
     }
-    struct revoked_entry *sum = merge(set, m, SOME_DEVICE);
+    struct revoked_entry *summary = merge(set, m, SOME_DEVICE);
     if (e->next == e) {
-        e->prev = sum;
-        e->next = sum->next;
+        e->prev = summary;
+        e->next = summary->next;
         e->next->prev = e;
-        sum->next = e;
+        summary->next = e;
     }
 }
 
@@ -157,7 +166,8 @@ void token_revoked_fini(struct token_revoked *set)
 
 /* --- judging -------------------------------------------------------------- */
 
-/* A token that ends before the revocation stays refused during its leeway. */
+/* True if the revocation applies to the token. A token that expires before the
+ * revocation ends stays refused during its leeway, too. */
 static bool covers(const struct revoked_entry *e,
                    const struct token_stamp *stamp, uint64_t now_ms)
 {

@@ -1,13 +1,17 @@
 /* token_revoked.h - a relay's copy of a cluster's revocations, and the rule
- * that judges a token by them. Reads no clock; times are in Unix ms.
+ * that checks a token against them. Reads no clock; times are in Unix ms.
  *
- *   revoked     token with `dev`      token without `dev`
- *   the user    refused               refused
- *   its device  refused               refused
- *   another     good                  doubtful: the thief may claim any name
+ *   revoked are            token with `dev`    token without `dev`
+ *   all the user's tokens  revoked             revoked
+ *   the client's device    revoked             revoked
+ *   another device         good                suspect
  *
- * This applies to tokens issued up to the revocation, or at an unknown time. A
- * zeroed set is empty. */
+ * A token without `dev` is suspect because its thief may give any device's
+ * name. relay/edge/edge_revoke.c refuses it too, but gives an open connection
+ * time to send a new token.
+ *
+ * A revocation applies to the tokens issued up to its time, or at an unknown
+ * time. A zeroed set is empty. */
 #ifndef RELAY_TOKEN_TOKEN_REVOKED_H
 #define RELAY_TOKEN_TOKEN_REVOKED_H
 
@@ -16,11 +20,12 @@
 #include "relay/token/token.h"
 
 struct token_revoked {
-    struct map by_digests;
-    struct heap ends;
+    struct map by_digests; /* the entries, by user XOR device */
+    struct heap ends;      /* the same, by when they can be dropped */
 };
 
-/* The parts of its token that a connection remembers. */
+/* The facts about a token that revocations are compared with. A connection
+ * keeps these instead of the token. */
 struct token_stamp {
     uint64_t user;   /* digests, as in proto/revocation.h; 0: no token yet */
     uint64_t device; /* the token's, or else the one that it is used for */
@@ -37,18 +42,23 @@ enum token_status {
 
 struct token_judgement {
     enum token_status status;
-    uint64_t before_ms; /* of the revocation, unless the token is good */
+    /* Unless the token is good, these describe the revocation: it covers tokens
+     * issued up to before_ms, lasts until until_ms, and may be for one
+     * device. */
+    uint64_t before_ms;
     uint64_t until_ms;
     bool of_device;
 };
 
 /* Returns the digest of "OUTER/INNER". */
 uint64_t token_digest(const char *outer, const char *inner);
-/* `device`: the canonical name that the client gives; empty: none. */
+/* Returns a token's stamp. `device` is the canonical name that the client
+ * gives, or empty. */
 struct token_stamp token_stamp_of(const struct token_grant *grant,
                                   const char *device, uint32_t leeway_s);
 
-/* First drops the revocation that `m` lifts. */
+/* Applies a record from the cluster. It may lift an earlier revocation, add a
+ * new one, or do both in that order. */
 void token_revoked_add(struct token_revoked *set, const Pb__Revocation *m);
 /* Drops the revocations that can't apply any more. */
 void token_revoked_expire(struct token_revoked *set, uint64_t now_ms);

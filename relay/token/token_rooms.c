@@ -1,3 +1,6 @@
+/* token_rooms.c - converts a token's claim baton_rooms into the compact form
+ * that a connection keeps, and looks up its rights in a room. token_rooms.h
+ * describes both forms. */
 #include "relay/token/token_rooms.h"
 
 #include <jansson.h>
@@ -6,7 +9,8 @@
 #include "proto/codec.h"
 #include "proto/text/canon.h"
 
-/* False: a word is no right. */
+/* Adds the rights in a string of words. Returns false for an unknown word, or a
+ * value that is no string. */
 static bool add_words(const json_t *value, uint32_t *rights)
 {
     const char *text = json_string_value(value);
@@ -31,27 +35,31 @@ static bool read_rights(const json_t *value, uint32_t *out)
     return good;
 }
 
+/* Appends a pattern to the compact form. Returns NULL, or what was expected
+ * instead. */
 static const char *add_pattern(const char *pattern, const json_t *value,
                                struct token_rooms *out)
 {
-    uint8_t room[NAME_BYTES_MAX + 1];
-    struct canon_fault fault;
+    uint8_t buffer[NAME_BYTES_MAX + 1];
+    struct canon_fault error;
     uint32_t rights = 0;
-    const struct bytes form = canon_name(
-        codec_text(pattern), (struct canon_room){room, sizeof room}, &fault);
-    if (form.data == NULL || memchr(form.data, '*', form.n - 1) != NULL) {
+    const struct bytes canonical =
+        canon_name(codec_text(pattern),
+                   (struct canon_room){buffer, sizeof buffer}, &error);
+    if (canonical.data == NULL ||
+        memchr(canonical.data, '*', canonical.n - 1) != NULL) {
         return "names of rooms, without / and with * only at the end";
     }
     if (!read_rights(value, &rights)) {
         return "some of read write send lead for each room";
     }
-    if (out->n + form.n + 2 > sizeof out->data) {
+    if (out->n + canonical.n + 2 > sizeof out->data) {
         return "at most 8,192 bytes of names, with 2 more for each: use a "
                "pattern with *";
     }
     out->data[out->n] = (uint8_t)rights;
-    memcpy(out->data + out->n + 1, form.data, form.n);
-    out->n += form.n + 2;
+    memcpy(out->data + out->n + 1, canonical.data, canonical.n);
+    out->n += canonical.n + 2;
     out->data[out->n - 1] = '\0';
     return NULL;
 }
@@ -93,11 +101,12 @@ uint32_t token_rooms_rights(struct bytes rooms, const char *room)
     size_t longest = 0;
     while (token_rooms_next(&rooms, &one)) {
         const size_t n = strlen(one.pattern);
-        const bool open = one.pattern[n - 1] == '*';
-        if (!open && strcmp(one.pattern, room) == 0) {
+        const bool is_prefix = one.pattern[n - 1] == '*';
+        if (!is_prefix && strcmp(one.pattern, room) == 0) {
             return one.rights;
         }
-        if (open && n > longest && strncmp(one.pattern, room, n - 1) == 0) {
+        if (is_prefix && n > longest &&
+            strncmp(one.pattern, room, n - 1) == 0) {
             longest = n;
             rights = one.rights;
         }

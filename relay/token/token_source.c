@@ -1,3 +1,6 @@
+/* token_source.c - keeps the relay's current keys for verifying tokens. It
+ * merges the keys from files with those from keys-url, which a thread fetches
+ * so that the loop never blocks. token_source.h has the rules. */
 #include "relay/token/token_source.h"
 
 #include <pthread.h>
@@ -19,7 +22,7 @@ struct token_source {
     struct token_keys *all;     /* both sets together */
     /* the previous value of `all`, which callers may still use */
     struct token_keys *before;
-    struct token_cache memo;
+    struct token_cache cache;
     struct token_pace pace;
     uint64_t begun;   /* number of started fetches */
     uint64_t done;    /* number of the last successful fetch */
@@ -62,16 +65,17 @@ struct token_source *token_source_open(const struct token_source_from *from)
 
 /* --- the set -------------------------------------------------------------- */
 
-static void tell_skipped(const struct token_keys *keys)
+static void log_skipped(const struct token_keys *keys)
 {
     for (size_t i = 0; i < keys->skipped_n && i < TOKEN_SKIPPED_MAX; i++) {
         log_write(LOG_WARN, "key_skipped why=\"%s\"", keys->skipped[i]);
     }
 }
 
-/* Replaces one part of the set. False: out of memory, nothing changed. */
-static bool take(struct token_source *s, struct token_keys **part,
-                 struct token_keys *keys)
+/* Replaces s->files or s->fetched by `keys`, which it takes over, and rebuilds
+ * s->all. Returns false, and changes nothing, if memory is short. */
+static bool replace_keys(struct token_source *s, struct token_keys **part,
+                         struct token_keys *keys)
 {
     struct token_keys *all =
         token_keys_join(part == &s->files ? keys : s->files,
@@ -82,7 +86,7 @@ static bool take(struct token_source *s, struct token_keys **part,
     }
     token_keys_free(*part);
     *part = keys;
-    token_cache_clear(&s->memo);
+    token_cache_clear(&s->cache);
     token_keys_free(s->before);
     s->before = s->all;
     s->all = all;
@@ -101,8 +105,8 @@ bool token_source_read(struct token_source *s, struct token_error error)
     if (keys == NULL) {
         return false;
     }
-    tell_skipped(keys);
-    if (!take(s, &s->files, keys)) {
+    log_skipped(keys);
+    if (!replace_keys(s, &s->files, keys)) {
         (void)snprintf(error.text, error.bytes, "out of memory for keys");
         return false;
     }
@@ -119,7 +123,7 @@ enum token_verdict token_source_verify(struct token_source *s,
                                        struct token_grant *out,
                                        struct token_refusal *why)
 {
-    return token_cache_verify(&s->memo, question, out, why);
+    return token_cache_verify(&s->cache, question, out, why);
 }
 
 /* --- the fetch ------------------------------------------------------------ */
@@ -145,8 +149,8 @@ static bool start_thread(struct token_source *s)
     return started;
 }
 
-static void tell_failed(const struct token_source *s, const char *why,
-                        uint64_t now_ms)
+static void log_failed(const struct token_source *s, const char *why,
+                       uint64_t now_ms)
 {
     log_write(
         s->all->n == 0 ? LOG_ERROR : LOG_WARN,
@@ -157,9 +161,9 @@ static void tell_failed(const struct token_source *s, const char *why,
             : "the previous keys stay in use");
 }
 
-/* A checksum of the keys, independent of their order; its first bit tells
- * whether keys were skipped. */
-static uint64_t sum_of(const struct token_keys *keys)
+/* Returns a checksum of the keys and of how many were skipped, independent of
+ * their order. It keeps an unchanged set out of the log. */
+static uint64_t checksum_of(const struct token_keys *keys)
 {
     uint64_t sum = 0;
     for (size_t i = 0; keys != NULL && i < keys->n; i++) {
@@ -171,25 +175,24 @@ static uint64_t sum_of(const struct token_keys *keys)
 static void take_fetched(struct token_source *s, uint64_t now_ms)
 {
     struct token_keys *keys = s->result.keys;
-    const bool other = sum_of(keys) != sum_of(s->fetched);
+    const bool changed = checksum_of(keys) != checksum_of(s->fetched);
     const size_t n = keys != NULL ? keys->n : 0;
-    if (keys != NULL && other) {
-        tell_skipped(keys);
+    if (keys != NULL && changed) {
+        log_skipped(keys);
     }
-    if (keys == NULL || !take(s, &s->fetched, keys)) {
+    if (keys == NULL || !replace_keys(s, &s->fetched, keys)) {
         s->failed = s->begun;
         s->counts.failed++;
         token_pace_failed(&s->pace, now_ms);
-        tell_failed(s, keys == NULL ? s->result.error : "out of memory",
-                    now_ms);
+        log_failed(s, keys == NULL ? s->result.error : "out of memory", now_ms);
         return;
     }
     s->done = s->begun;
     s->good_ms = now_ms;
     s->counts.fetched++;
     token_pace_done(&s->pace, now_ms, s->result.fresh_s);
-    log_write(other ? LOG_INFO : LOG_DEBUG, "keys_fetched keys=%zu fresh_s=%u",
-              n, s->result.fresh_s);
+    log_write(changed ? LOG_INFO : LOG_DEBUG,
+              "keys_fetched keys=%zu fresh_s=%u", n, s->result.fresh_s);
 }
 
 bool token_source_turn(struct token_source *s, uint64_t now_ms)
@@ -231,12 +234,12 @@ uint64_t token_source_fetches(const struct token_source *s)
     return s->begun;
 }
 
-enum token_ask token_source_ask(struct token_source *s, uint64_t mark)
+enum token_ask token_source_ask(struct token_source *s, uint64_t fetches_n)
 {
-    if (s->ended_fd < 0 || s->done > mark) {
+    if (s->ended_fd < 0 || s->done > fetches_n) {
         return TOKEN_ASK_NONE;
     }
-    if (s->failed > mark) {
+    if (s->failed > fetches_n) {
         return TOKEN_ASK_FAILED;
     }
     token_pace_ask(&s->pace);

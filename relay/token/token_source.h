@@ -57,9 +57,11 @@ enum token_ask {
     /* the login service didn't answer, so the key may exist */
     TOKEN_ASK_FAILED,
 };
-/* Tells whether a missing key may still come. `mark` is the value of
- * token_source_fetches() when it was first missed. */
-enum token_ask token_source_ask(struct token_source *s, uint64_t mark);
+/* Says whether a missing key may still come, and if so requests a fetch.
+ * `fetches_n` is the value of token_source_fetches() when the token arrived.
+ * Only a fetch that began later counts, since an earlier one may predate the
+ * key. */
+enum token_ask token_source_ask(struct token_source *s, uint64_t fetches_n);
 
 struct token_source_counts {
     uint64_t keys;

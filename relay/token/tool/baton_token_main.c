@@ -1,5 +1,6 @@
-/* baton-token - makes and checks keys and tokens, to test a relay or find out
- * why it refuses a token. */
+/* baton_token_main.c - the command line of baton-token, which makes and checks
+ * keys and tokens: to test a relay, or to find out why it refuses a token. This
+ * file has the help and parses the options; token_tool.h declares the verbs. */
 #include <errno.h>
 #include <string.h>
 
@@ -104,32 +105,34 @@ static int help(const struct tool_verb *verb)
     return TOOL_DONE;
 }
 
-static int take(struct tool_asked *asked, const struct option_row *o,
+/* Stores the value of an option with one of the types above. Returns an exit
+ * code. */
+static int take(struct tool_options *options, const struct option_row *o,
                 char *value)
 {
     static const struct decimal_unit units[] = {
         {"s", 1}, {"m", 60}, {"h", 3600}, {"d", 86400}, {NULL, 0}};
     const char *wrong = value_argument(value);
     if (wrong != NULL) {
-        return tool_usage(asked, "%s %s", o->name, wrong);
+        return tool_usage(options, "%s %s", o->name, wrong);
     }
     switch (o->type) {
     case TOOL_ALG:
-        asked->has_alg = true;
+        options->has_alg = true;
         return token_alg_find(value, o->out)
                    ? TOOL_DONE
-                   : tool_usage(asked,
+                   : tool_usage(options,
                                 "--alg must be " TOKEN_ALGS_TEXT ", not \"%s\"",
                                 value);
     case TOOL_SECONDS:
         return decimal_read_with_unit(value, units, TOOL_SPAN_S_MAX, o->out)
                    ? TOOL_DONE
-                   : tool_usage(asked,
+                   : tool_usage(options,
                                 "%s must be a time such as 30s, 10m, 1h or 7d, "
                                 "not \"%s\"",
                                 o->name, value);
     default:
-        if (o->out == &asked->scope && asked->scope != NULL) {
+        if (o->out == &options->scope && options->scope != NULL) {
             (void)fprintf(stderr, "baton-token: only the last --scope counts; "
                                   "give several as --scope \"ONE TWO\"\n");
         }
@@ -139,41 +142,41 @@ static int take(struct tool_asked *asked, const struct option_row *o,
 }
 
 /* Reads the verb's options and arguments, up to --help. */
-static int parse(struct tool_asked *asked, int argc, char **argv,
+static int parse(struct tool_options *options, int argc, char **argv,
                  bool *out_help)
 {
     const struct option_row table[] = {
-        {"--out", OPTION_TEXT, &asked->out},
-        {"-o", OPTION_TEXT, &asked->out},
-        {"--alg", TOOL_ALG, &asked->alg},
-        {"--kid", TOOL_WORDS, &asked->kid},
-        {"--add", OPTION_FLAG, &asked->add},
-        {"--keys", OPTION_TEXT, &asked->keys},
-        {"--secret-file", OPTION_TEXT, &asked->secret_file},
-        {"--ns", TOOL_WORDS, &asked->names[0]},
-        {"--user", TOOL_WORDS, &asked->names[1]},
-        {"--device", TOOL_WORDS, &asked->names[2]},
-        {"--ttl", TOOL_SECONDS, &asked->ttl_s},
-        {"--scope", TOOL_WORDS, &asked->scope},
-        {"--rooms", TOOL_WORDS, &asked->rooms},
-        {"--jkt", TOOL_WORDS, &asked->jkt},
-        {"--origin", TOOL_WORDS, &asked->origin},
-        {"--backend", OPTION_FLAG, &asked->backend},
-        {"--aud", TOOL_WORDS, &asked->audience},
-        {"--iss", TOOL_WORDS, &asked->issuer},
-        {"--leeway", TOOL_SECONDS, &asked->leeway_s},
-        {"--config", OPTION_TEXT, &asked->config},
-        {"--keys-url", TOOL_WORDS, &asked->keys_url},
-        {"--keys-url-ca", OPTION_TEXT, &asked->keys_url_ca},
-        {"--user-claim", TOOL_WORDS, &asked->claims[0]},
-        {"--namespace-claim", TOOL_WORDS, &asked->claims[1]},
-        {"--scope-claim", TOOL_WORDS, &asked->claims[2]},
-        {"--ignore-scope", OPTION_FLAG, &asked->ignore_scope},
+        {"--out", OPTION_TEXT, &options->out},
+        {"-o", OPTION_TEXT, &options->out},
+        {"--alg", TOOL_ALG, &options->alg},
+        {"--kid", TOOL_WORDS, &options->kid},
+        {"--add", OPTION_FLAG, &options->add},
+        {"--keys", OPTION_TEXT, &options->keys},
+        {"--secret-file", OPTION_TEXT, &options->secret_file},
+        {"--ns", TOOL_WORDS, &options->names[0]},
+        {"--user", TOOL_WORDS, &options->names[1]},
+        {"--device", TOOL_WORDS, &options->names[2]},
+        {"--ttl", TOOL_SECONDS, &options->ttl_s},
+        {"--scope", TOOL_WORDS, &options->scope},
+        {"--rooms", TOOL_WORDS, &options->rooms},
+        {"--jkt", TOOL_WORDS, &options->jkt},
+        {"--origin", TOOL_WORDS, &options->origin},
+        {"--backend", OPTION_FLAG, &options->backend},
+        {"--aud", TOOL_WORDS, &options->audience},
+        {"--iss", TOOL_WORDS, &options->issuer},
+        {"--leeway", TOOL_SECONDS, &options->leeway_s},
+        {"--config", OPTION_TEXT, &options->config},
+        {"--keys-url", TOOL_WORDS, &options->keys_url},
+        {"--keys-url-ca", OPTION_TEXT, &options->keys_url_ca},
+        {"--user-claim", TOOL_WORDS, &options->claims[0]},
+        {"--namespace-claim", TOOL_WORDS, &options->claims[1]},
+        {"--scope-claim", TOOL_WORDS, &options->claims[2]},
+        {"--ignore-scope", OPTION_FLAG, &options->ignore_scope},
         {"--help", OPTION_FLAG, out_help},
         {"-h", OPTION_FLAG, out_help},
         {NULL, OPTION_FLAG, NULL},
     };
-    const struct tool_verb *verb = asked->verb;
+    const struct tool_verb *verb = options->verb;
     struct option_reader r = {.table = table,
                               .allowed = verb->takes,
                               .abbreviated = true,
@@ -184,16 +187,16 @@ static int parse(struct tool_asked *asked, int argc, char **argv,
     while (rc == TOOL_DONE && !*out_help && options_next(&r)) {
         const int name_n = (int)strcspn(r.word, "=");
         if (r.wrong != NULL) {
-            rc = tool_usage(asked, "%.*s %s", name_n, r.word, r.wrong);
+            rc = tool_usage(options, "%.*s %s", name_n, r.word, r.wrong);
         } else if (r.kind == OPTION_UNKNOWN) {
-            rc = tool_usage(asked, "%s takes no %.*s", verb->name, name_n,
+            rc = tool_usage(options, "%s takes no %.*s", verb->name, name_n,
                             r.word);
         } else if (r.kind == OPTION_DASHES) {
             r.only_arguments = true;
         } else if (r.option != NULL && r.option->type >= OPTION_OWN) {
-            rc = take(asked, r.option, r.value);
+            rc = take(options, r.option, r.value);
         } else if (r.kind == OPTION_ARGUMENT && given_n <= verb->arguments) {
-            asked->argument = r.word;
+            options->argument = r.word;
             given_n++;
         }
     }
@@ -201,14 +204,14 @@ static int parse(struct tool_asked *asked, int argc, char **argv,
         return rc;
     }
     return given_n < verb->arguments
-               ? tool_usage(asked, "an argument is missing")
-               : tool_usage(asked, "too many arguments, from \"%s\" on",
-                            asked->argument);
+               ? tool_usage(options, "an argument is missing")
+               : tool_usage(options, "too many arguments, from \"%s\" on",
+                            options->argument);
 }
 
 int main(int argc, char **argv)
 {
-    struct tool_asked asked = {
+    struct tool_options options = {
         .alg = TOKEN_ES256, .ttl_s = 3600, .leeway_s = -1};
     const char *name = argc > 1 ? argv[1] : "--help";
     if (strcmp(name, "--version") == 0) {
@@ -222,18 +225,18 @@ int main(int argc, char **argv)
     }
     for (size_t i = 0; i < countof(verbs); i++) {
         if (strcmp(verbs[i].name, name) == 0) {
-            asked.verb = &verbs[i];
+            options.verb = &verbs[i];
         }
     }
-    if (asked.verb == NULL) {
-        return tool_usage(&asked, "there is no verb \"%s\"", name);
+    if (options.verb == NULL) {
+        return tool_usage(&options, "there is no verb \"%s\"", name);
     }
     bool wants_help = false;
-    int rc = parse(&asked, argc - 2, argv + 2, &wants_help);
+    int rc = parse(&options, argc - 2, argv + 2, &wants_help);
     if (rc != TOOL_DONE) {
         return rc;
     }
-    rc = wants_help ? help(asked.verb) : asked.verb->run(&asked);
+    rc = wants_help ? help(options.verb) : options.verb->run(&options);
     if (fflush(stdout) != 0 && rc == TOOL_DONE) {
         rc = tool_fail("the output can't be written: %s", strerror(errno));
     }

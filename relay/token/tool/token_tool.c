@@ -1,3 +1,6 @@
+/* token_tool.c - the verbs of baton-token that make something: `new-key` a
+ * signing key, `public` the file of public keys for relays, and `sign` a token.
+ * It also prints the errors of all verbs (token_tool.h). */
 #include "relay/token/tool/token_tool.h"
 
 #include <errno.h>
@@ -22,12 +25,12 @@
 /* --- messages ------------------------------------------------------------- */
 
 /* Makes the message printable, since it may quote arguments or files. */
-static void say(const char *format, va_list args)
+static void print_error(const char *format, va_list args)
 {
-    char said[TOOL_SAID_BYTES];
-    char shown[TOOL_SAID_BYTES];
-    (void)vsnprintf(said, sizeof said, format, args);
-    utf8_show((struct bytes){(const uint8_t *)said, strlen(said)}, shown,
+    char message[TOOL_MESSAGE_BYTES];
+    char shown[TOOL_MESSAGE_BYTES];
+    (void)vsnprintf(message, sizeof message, format, args);
+    utf8_show((struct bytes){(const uint8_t *)message, strlen(message)}, shown,
               sizeof shown);
     (void)fprintf(stderr, "baton-token: %s\n", shown);
 }
@@ -36,20 +39,20 @@ int tool_fail(const char *format, ...)
 {
     va_list args;
     va_start(args, format);
-    say(format, args);
+    print_error(format, args);
     va_end(args);
     return TOOL_FAILED;
 }
 
-int tool_usage(const struct tool_asked *asked, const char *format, ...)
+int tool_usage(const struct tool_options *options, const char *format, ...)
 {
     va_list args;
     va_start(args, format);
-    say(format, args);
+    print_error(format, args);
     va_end(args);
-    if (asked->verb != NULL) {
-        (void)fprintf(stderr, "usage: baton-token %s %s\n", asked->verb->name,
-                      asked->verb->form);
+    if (options->verb != NULL) {
+        (void)fprintf(stderr, "usage: baton-token %s %s\n", options->verb->name,
+                      options->verb->form);
     } else {
         (void)fprintf(stderr, "usage: baton-token VERB ...\n"
                               "       baton-token --help\n");
@@ -75,11 +78,11 @@ const char *tool_time(int64_t time_s, char out[TOOL_TIME_BYTES])
 static int write_jwks(const char *path, const json_t *jwks, mode_t mode,
                       bool fresh)
 {
-    char *beside = NULL;
-    if (asprintf(&beside, "%s.new", path) < 0) {
+    char *temporary = NULL;
+    if (asprintf(&temporary, "%s.new", path) < 0) {
         return tool_fail("out of memory");
     }
-    const char *to = fresh ? path : beside;
+    const char *to = fresh ? path : temporary;
     int rc = TOOL_DONE;
     int fd = open(to, O_WRONLY | O_CREAT | O_EXCL | O_CLOEXEC, mode);
     if (fd < 0 && errno == EEXIST && fresh) {
@@ -97,11 +100,11 @@ static int write_jwks(const char *path, const json_t *jwks, mode_t mode,
             (void)unlink(to);
         }
     }
-    free(beside);
+    free(temporary);
     return rc;
 }
 
-void tool_tell_skipped(const struct token_keys *keys, const char *path)
+void tool_warn_skipped(const struct token_keys *keys, const char *path)
 {
     for (size_t i = 0; i < keys->skipped_n && i < TOKEN_SKIPPED_MAX; i++) {
         (void)tool_fail("warning: %s: skipped %s", path, keys->skipped[i]);
@@ -113,7 +116,7 @@ void tool_tell_skipped(const struct token_keys *keys, const char *path)
 static struct token_keys *read_keys(const json_t *jwks, const char *path,
                                     bool to_sign)
 {
-    char error[TOOL_SAID_BYTES] = "out of memory";
+    char error[TOOL_MESSAGE_BYTES] = "out of memory";
     struct token_keys *keys = calloc(1, sizeof *keys);
     if (keys == NULL ||
         !token_jwks_add(keys, jwks, to_sign, path,
@@ -122,13 +125,13 @@ static struct token_keys *read_keys(const json_t *jwks, const char *path,
         token_keys_free(keys);
         return NULL;
     }
-    tool_tell_skipped(keys, path);
+    tool_warn_skipped(keys, path);
     return keys;
 }
 
 static json_t *open_jwks(const char *path)
 {
-    char error[TOOL_SAID_BYTES];
+    char error[TOOL_MESSAGE_BYTES];
     json_t *jwks =
         token_jwks_open(path, (struct token_error){error, sizeof error});
     if (jwks == NULL) {
@@ -143,32 +146,32 @@ static json_t *open_jwks(const char *path)
  * digits. */
 static bool name_key(char kid[TOKEN_KID_BYTES_MAX + 1])
 {
-    uint8_t chance[3];
+    uint8_t random_bytes[3];
     char day[TOOL_TIME_BYTES];
-    if (RAND_bytes(chance, sizeof chance) != 1) {
+    if (RAND_bytes(random_bytes, sizeof random_bytes) != 1) {
         return false;
     }
     (void)tool_time((int64_t)time(NULL), day);
     (void)snprintf(kid, TOKEN_KID_BYTES_MAX + 1, "%.10s-%02x%02x%02x", day,
-                   chance[0], chance[1], chance[2]);
+                   random_bytes[0], random_bytes[1], random_bytes[2]);
     return true;
 }
 
 /* Returns the new key as JSON. NULL: failed, with a message. */
-static json_t *make_jwk(const struct tool_asked *asked,
+static json_t *make_jwk(const struct tool_options *options,
                         char kid[TOKEN_KID_BYTES_MAX + 1])
 {
     struct token_key key = {.pkey = NULL};
-    bool good = token_key_make(asked->alg, &key);
-    if (good && asked->kid != NULL) {
-        (void)snprintf(key.kid, sizeof key.kid, "%s", asked->kid);
+    bool good = token_key_make(options->alg, &key);
+    if (good && options->kid != NULL) {
+        (void)snprintf(key.kid, sizeof key.kid, "%s", options->kid);
     } else if (good) {
         good = name_key(key.kid);
     }
     json_t *jwk = good ? token_jwk_write(&key, true) : NULL;
     if (jwk == NULL) {
         (void)tool_fail("OpenSSL can't make a key for %s",
-                        token_alg_name(asked->alg));
+                        token_alg_name(options->alg));
     }
     memcpy(kid, key.kid, sizeof key.kid);
     token_key_fini(&key);
@@ -187,41 +190,41 @@ static size_t count_kid(const struct token_keys *keys, enum token_alg alg,
     return n;
 }
 
-int tool_new_key(const struct tool_asked *asked)
+int tool_new_key(const struct tool_options *options)
 {
     char kid[TOKEN_KID_BYTES_MAX + 1];
-    if (asked->out == NULL) {
-        return tool_usage(asked, "-o FILE is missing");
+    if (options->out == NULL) {
+        return tool_usage(options, "-o FILE is missing");
     }
-    if (asked->kid != NULL &&
-        !utf8_is_name(codec_text(asked->kid), TOKEN_KID_BYTES_MAX)) {
-        return tool_usage(asked,
+    if (options->kid != NULL &&
+        !utf8_is_name(codec_text(options->kid), TOKEN_KID_BYTES_MAX)) {
+        return tool_usage(options,
                           "--kid must be 1 to %d bytes of text, not \"%s\"",
-                          TOKEN_KID_BYTES_MAX, asked->kid);
+                          TOKEN_KID_BYTES_MAX, options->kid);
     }
     json_t *jwks =
-        asked->add ? open_jwks(asked->out) : json_pack("{s:[]}", "keys");
-    json_t *jwk = jwks != NULL ? make_jwk(asked, kid) : NULL;
+        options->add ? open_jwks(options->out) : json_pack("{s:[]}", "keys");
+    json_t *jwk = jwks != NULL ? make_jwk(options, kid) : NULL;
     int rc = TOOL_FAILED;
     if (jwk != NULL &&
         json_array_append_new(json_object_get(jwks, "keys"), jwk) == 0) {
         /* Read the set as a relay would: the kid may be taken, or there may be
          * too many keys. */
-        struct token_keys *keys = read_keys(jwks, asked->out, true);
-        size_t same = keys != NULL ? count_kid(keys, asked->alg, kid) : 0;
+        struct token_keys *keys = read_keys(jwks, options->out, true);
+        size_t same = keys != NULL ? count_kid(keys, options->alg, kid) : 0;
         if (same == 1) {
-            rc = write_jwks(asked->out, jwks, 0600, !asked->add);
+            rc = write_jwks(options->out, jwks, 0600, !options->add);
         } else if (same > 1) {
             (void)tool_fail("%s: another %s key has the kid \"%s\": choose "
                             "another one",
-                            asked->out, token_alg_name(asked->alg), kid);
+                            options->out, token_alg_name(options->alg), kid);
         }
         token_keys_free(keys);
     }
     json_decref(jwks);
     if (rc == TOOL_DONE) {
-        (void)printf("%s: key %s for %s\n", asked->out, kid,
-                     token_alg_name(asked->alg));
+        (void)printf("%s: key %s for %s\n", options->out, kid,
+                     token_alg_name(options->alg));
     }
     return rc;
 }
@@ -253,15 +256,15 @@ static json_t *public_halves(const struct token_keys *keys, const char *path)
     return jwks;
 }
 
-int tool_public(const struct tool_asked *asked)
+int tool_public(const struct tool_options *options)
 {
     int rc = TOOL_FAILED;
-    json_t *jwks = open_jwks(asked->argument);
+    json_t *jwks = open_jwks(options->argument);
     struct token_keys *keys =
-        jwks != NULL ? read_keys(jwks, asked->argument, false) : NULL;
-    json_t *out = keys != NULL ? public_halves(keys, asked->argument) : NULL;
-    if (out != NULL && asked->out != NULL) {
-        rc = write_jwks(asked->out, out, 0644, false);
+        jwks != NULL ? read_keys(jwks, options->argument, false) : NULL;
+    json_t *out = keys != NULL ? public_halves(keys, options->argument) : NULL;
+    if (out != NULL && options->out != NULL) {
+        rc = write_jwks(options->out, out, 0644, false);
     } else if (out != NULL) {
         rc =
             json_dumpf(out, stdout, JSON_INDENT(2)) == 0 && putchar('\n') != EOF
@@ -276,44 +279,44 @@ int tool_public(const struct tool_asked *asked)
 
 /* --- sign ----------------------------------------------------------------- */
 
-static int check_permissions(const struct tool_asked *asked)
+static int check_permissions(const struct tool_options *options)
 {
-    if (asked->backend && asked->names[2] != NULL) {
-        return tool_usage(asked, "--backend takes no --device");
+    if (options->backend && options->names[2] != NULL) {
+        return tool_usage(options, "--backend takes no --device");
     }
-    if (asked->backend && asked->jkt != NULL) {
-        return tool_usage(asked, "--backend takes no --jkt");
+    if (options->backend && options->jkt != NULL) {
+        return tool_usage(options, "--backend takes no --jkt");
     }
-    if (asked->jkt != NULL && !token_proof_is_thumbprint(asked->jkt)) {
-        return tool_usage(asked,
+    if (options->jkt != NULL && !token_proof_is_thumbprint(options->jkt)) {
+        return tool_usage(options,
                           "--jkt must be " TOKEN_THUMBPRINT_TEXT ", not \"%s\"",
-                          asked->jkt);
+                          options->jkt);
     }
-    const char *at = asked->origin != NULL ? asked->origin : "";
+    const char *at = options->origin != NULL ? options->origin : "";
     while (*at != '\0') {
         char form[ORIGIN_BYTES];
         const struct bytes one = {(const uint8_t *)at, strcspn(at, ", ")};
         if (one.n > 0 && (!origin_canonical(one, form) ||
                           !utf8_is_text(one, ORIGIN_BYTES))) {
-            return tool_usage(asked,
+            return tool_usage(options,
                               "--origin has \"%.*s\": expected origins such as "
                               "https://app.example",
                               (int)one.n, at);
         }
         at += one.n + (at[one.n] != '\0');
     }
-    const uint32_t known = asked->backend
+    const uint32_t known = options->backend
                                ? TOKEN_SCOPE_BACKEND | TOKEN_SCOPE_OPERATE
                                : TOKEN_SCOPE_ALL;
-    at = asked->scope != NULL ? asked->scope : "";
+    at = options->scope != NULL ? options->scope : "";
     while (*at != '\0') {
         size_t n = strcspn(at, " ");
         if (n > 0 && (token_scope_find(at, n) & known) == 0) {
-            return tool_usage(asked,
+            return tool_usage(options,
                               "--scope has \"%.*s\": expected some of %s, with "
                               "blanks between them",
                               (int)n, at,
-                              asked->backend
+                              options->backend
                                   ? "baton:handoff baton:demote baton:forget"
                                   : "session lead send presence claim read");
         }
@@ -344,88 +347,93 @@ static json_t *rooms_claim(const char *text)
     return claim;
 }
 
-static int check_rooms(const struct tool_asked *asked)
+static int check_rooms(const struct tool_options *options)
 {
     static struct token_rooms rooms;
-    if (asked->names[1] != NULL && room_of_group(asked->names[1]) != NULL) {
-        return tool_usage(asked, "--user must not begin with " ROOM_GROUP_PREFIX
-                                 ": give a user --rooms");
+    if (options->names[1] != NULL && room_of_group(options->names[1]) != NULL) {
+        return tool_usage(options,
+                          "--user must not begin with " ROOM_GROUP_PREFIX
+                          ": give a user --rooms");
     }
-    if (asked->rooms == NULL) {
+    if (options->rooms == NULL) {
         return TOOL_DONE;
     }
-    json_t *claim = rooms_claim(asked->rooms);
+    json_t *claim = rooms_claim(options->rooms);
     const char *expected = token_rooms_read(claim, &rooms);
     json_decref(claim);
     return expected == NULL
                ? TOOL_DONE
-               : tool_usage(asked, "--rooms is wrong: expected %s", expected);
+               : tool_usage(options, "--rooms is wrong: expected %s", expected);
 }
 
 /* Checks that a relay could accept these values. */
-static int check_asked(const struct tool_asked *asked)
+static int check_options(const struct tool_options *options)
 {
     static const char *const what[] = {"--ns", "--user", "--device"};
-    if ((asked->keys == NULL) == (asked->secret_file == NULL)) {
-        return tool_usage(asked, "expected --keys FILE or --secret-file FILE");
+    if ((options->keys == NULL) == (options->secret_file == NULL)) {
+        return tool_usage(options,
+                          "expected --keys FILE or --secret-file FILE");
     }
-    if (asked->names[1] == NULL && !asked->backend) {
-        return tool_usage(asked, "--user is missing");
+    if (options->names[1] == NULL && !options->backend) {
+        return tool_usage(options, "--user is missing");
     }
     for (size_t i = 0; i < countof(what); i++) {
-        uint8_t room[NAME_BYTES_MAX + 1];
+        uint8_t buffer[NAME_BYTES_MAX + 1];
         char has[CANON_FAULT_BYTES];
-        struct canon_fault fault;
-        if (asked->names[i] != NULL &&
-            canon_name(codec_text(asked->names[i]),
-                       (struct canon_room){room, sizeof room}, &fault)
+        struct canon_fault error;
+        if (options->names[i] != NULL &&
+            canon_name(codec_text(options->names[i]),
+                       (struct canon_room){buffer, sizeof buffer}, &error)
                     .data == NULL) {
-            const bool known = canon_fault_text(fault, has, sizeof has) > 0;
-            return tool_usage(asked,
+            const bool known = canon_fault_text(error, has, sizeof has) > 0;
+            return tool_usage(options,
                               "%s must be 1 to %d bytes of UTF-8 without "
                               "control characters or /, not \"%s\"%s%s",
-                              what[i], NAME_BYTES_MAX, asked->names[i],
+                              what[i], NAME_BYTES_MAX, options->names[i],
                               known ? ": it has " : "", has);
         }
     }
-    const char *const texts[] = {asked->audience, asked->issuer};
+    const char *const texts[] = {options->audience, options->issuer};
     for (size_t i = 0; i < countof(texts); i++) {
         if (texts[i] != NULL &&
-            !utf8_is_text(codec_text(texts[i]), TOOL_SAID_BYTES)) {
-            return tool_usage(asked, "%s must be UTF-8 text, not \"%s\"",
+            !utf8_is_text(codec_text(texts[i]), TOOL_MESSAGE_BYTES)) {
+            return tool_usage(options, "%s must be UTF-8 text, not \"%s\"",
                               i == 0 ? "--aud" : "--iss", texts[i]);
         }
     }
-    if (asked->ttl_s <= 0) {
-        return tool_usage(asked, "--ttl must not be 0");
+    if (options->ttl_s <= 0) {
+        return tool_usage(options, "--ttl must not be 0");
     }
-    const int rc = check_permissions(asked);
-    return rc == TOOL_DONE ? check_rooms(asked) : rc;
+    const int rc = check_permissions(options);
+    return rc == TOOL_DONE ? check_rooms(options) : rc;
 }
 
 /* Finds the newest key that can sign, which is the last one, among those with
  * the requested kid and algorithm. False: failed, with a message. */
 static bool find_signer(const struct token_keys *keys,
-                        const struct tool_asked *asked, struct token_key *out)
+                        const struct tool_options *options,
+                        struct token_key *out)
 {
-    const char *path = asked->keys != NULL ? asked->keys : asked->secret_file;
+    const char *path =
+        options->keys != NULL ? options->keys : options->secret_file;
     bool any = false;
     for (size_t i = keys->n; i-- > 0;) {
         const struct token_key *key = &keys->list[i];
         if (!key->can_sign ||
-            (asked->kid != NULL && strcmp(asked->kid, key->kid) != 0)) {
+            (options->kid != NULL && strcmp(options->kid, key->kid) != 0)) {
             continue;
         }
-        if (token_key_for(key, asked->has_alg ? asked->alg : key->alg, out)) {
+        if (token_key_for(key, options->has_alg ? options->alg : key->alg,
+                          out)) {
             return true;
         }
         any = true;
     }
     if (any) {
         (void)tool_fail("%s has no private key for %s", path,
-                        token_alg_name(asked->alg));
+                        token_alg_name(options->alg));
     } else {
-        (void)tool_fail(asked->kid != NULL
+        (void)tool_fail(options->kid != NULL
                             ? "%s has no private key of that kid"
                             : "%s has no private key: sign with the file that "
                               "new-key made, not with its public half",
@@ -465,7 +473,8 @@ static const char *setting_or(const char *setting, const char *otherwise)
     return setting[0] != '\0' ? setting : otherwise;
 }
 
-/* The caller frees the words. */
+/* Returns the scope of a backend's token, with the words of `more` unless that
+ * is NULL. The caller frees it. */
 static char *backend_words(const char *more)
 {
     char *words = NULL;
@@ -475,57 +484,62 @@ static char *backend_words(const char *more)
     return words;
 }
 
-/* A path becomes one claim with dots in its name, which relays read first. */
-static json_t *make_claims(const struct tool_asked *asked,
+/* Returns the token's claims, named as the relay's settings expect them. A path
+ * in a setting becomes one claim with dots in its name, which relays try
+ * first. */
+static json_t *make_claims(const struct tool_options *options,
                            const struct relay_config *c)
 {
     json_int_t now_s = (json_int_t)time(NULL);
-    json_int_t expires_at = now_s + asked->ttl_s;
-    const char *user = asked->names[1] != NULL ? asked->names[1] : "backend";
-    char *words = asked->backend ? backend_words(asked->scope) : NULL;
-    const char *scope = asked->backend ? words : asked->scope;
+    json_int_t expires_at = now_s + options->ttl_s;
+    const char *user =
+        options->names[1] != NULL ? options->names[1] : "backend";
+    char *words = options->backend ? backend_words(options->scope) : NULL;
+    const char *scope = options->backend ? words : options->scope;
     json_t *claims = json_pack("{s:I, s:I}", "iat", now_s, "exp", expires_at);
     put(&claims, setting_or(c->user_claim, "sub"), user);
-    put(&claims, setting_or(c->namespace_claim, "ns"), asked->names[0]);
-    put(&claims, "dev", asked->names[2]);
-    if (asked->jkt != NULL &&
+    put(&claims, setting_or(c->namespace_claim, "ns"), options->names[0]);
+    put(&claims, "dev", options->names[2]);
+    if (options->jkt != NULL &&
         json_object_set_new(claims, "cnf",
-                            json_pack("{s:s}", "jkt", asked->jkt)) != 0) {
+                            json_pack("{s:s}", "jkt", options->jkt)) != 0) {
         json_decref(claims);
         claims = NULL;
     }
     /* The oldest relays read only `scope`, and one with ignore-scope only the
      * other claim. */
-    put(&claims, "scope", asked->backend ? NULL : asked->scope);
+    put(&claims, "scope", options->backend ? NULL : options->scope);
     put(&claims, "baton_scope", scope);
     if (c->scope_claim[0] != '\0') {
         put(&claims, c->scope_claim,
             scope != NULL ? scope : "session lead send presence claim read");
     }
-    put(&claims, "baton_origin", asked->origin);
-    if (asked->rooms != NULL &&
+    put(&claims, "baton_origin", options->origin);
+    if (options->rooms != NULL &&
         json_object_set_new(claims, TOKEN_ROOMS_CLAIM,
-                            rooms_claim(asked->rooms)) != 0) {
+                            rooms_claim(options->rooms)) != 0) {
         json_decref(claims);
         claims = NULL;
     }
     put(&claims, "aud",
-        asked->audience != NULL ? asked->audience
-                                : setting_or(c->audience, NULL));
+        options->audience != NULL ? options->audience
+                                  : setting_or(c->audience, NULL));
     put(&claims, "iss",
-        asked->issuer != NULL ? asked->issuer : setting_or(c->issuer, NULL));
+        options->issuer != NULL ? options->issuer
+                                : setting_or(c->issuer, NULL));
     free(words);
     return claims;
 }
 
-static char *make_text(const struct tool_asked *asked,
+/* Returns "header.payload", the text to sign. The caller frees it. */
+static char *make_text(const struct tool_options *options,
                        const struct relay_config *c,
                        const struct token_key *key)
 {
     json_t *header =
         json_pack("{s:s, s:s}", "alg", token_alg_name(key->alg), "typ", "JWT");
     put(&header, "kid", key->kid[0] != '\0' ? key->kid : NULL);
-    json_t *claims = make_claims(asked, c);
+    json_t *claims = make_claims(options, c);
     char *first = encoded(header);
     char *second = encoded(claims);
     char *text = NULL;
@@ -538,34 +552,34 @@ static char *make_text(const struct tool_asked *asked,
     return text;
 }
 
-int tool_sign(const struct tool_asked *asked)
+int tool_sign(const struct tool_options *options)
 {
     static struct relay_config config; /* empty without --config */
-    int rc = check_asked(asked);
-    if (rc == TOOL_DONE && asked->config != NULL) {
-        rc = tool_read_settings(asked, &config);
+    int rc = check_options(options);
+    if (rc == TOOL_DONE && options->config != NULL) {
+        rc = tool_read_settings(options, &config);
     }
     if (rc != TOOL_DONE) {
         return rc;
     }
-    char error[TOOL_SAID_BYTES];
+    char error[TOOL_MESSAGE_BYTES];
     struct token_keys *keys = NULL;
-    if (asked->keys != NULL) {
-        json_t *jwks = open_jwks(asked->keys);
-        keys = jwks != NULL ? read_keys(jwks, asked->keys, true) : NULL;
+    if (options->keys != NULL) {
+        json_t *jwks = open_jwks(options->keys);
+        keys = jwks != NULL ? read_keys(jwks, options->keys, true) : NULL;
         json_decref(jwks);
     } else {
-        keys = token_keys_load(NULL, asked->secret_file, error, sizeof error);
+        keys = token_keys_load(NULL, options->secret_file, error, sizeof error);
         if (keys == NULL) {
             (void)tool_fail("%s", error);
         }
     }
     struct token_key key;
     rc = TOOL_FAILED;
-    if (keys != NULL && find_signer(keys, asked, &key)) {
+    if (keys != NULL && find_signer(keys, options, &key)) {
         uint8_t signature[TOKEN_SIGNATURE_BYTES_MAX];
         char last[TOKEN_CHARACTERS_OF(TOKEN_SIGNATURE_BYTES_MAX) + 1];
-        char *text = make_text(asked, &config, &key);
+        char *text = make_text(options, &config, &key);
         size_t n = text != NULL
                        ? token_key_sign(&key, codec_text(text), signature)
                        : 0;

@@ -17,24 +17,24 @@ enum tool_exit {
     TOOL_FAILED = 4,
 };
 
-#define TOOL_SPAN_S_MAX (3650ll * 86400)
-#define TOOL_SAID_BYTES 1024
-#define TOOL_TIME_BYTES 64
+#define TOOL_SPAN_S_MAX    (3650ll * 86400)
+#define TOOL_MESSAGE_BYTES 1024
+#define TOOL_TIME_BYTES    64
 
-struct tool_asked;
+struct tool_options;
 
 struct tool_verb {
     const char *name;
     const char *form;  /* arguments and options after the name */
     const char *takes; /* its options, each followed by a space */
     int arguments;     /* required arguments, without options */
-    int (*run)(const struct tool_asked *asked);
+    int (*run)(const struct tool_options *options);
     const char *summary; /* one line */
     const char *help;
 };
 
 /* The command line; missing values are NULL or have their default. */
-struct tool_asked {
+struct tool_options {
     const struct tool_verb *verb;
     const char *argument;
     const char *out;
@@ -62,24 +62,24 @@ struct tool_asked {
 };
 
 /* The verbs. Each returns an exit code and prints its own errors. */
-int tool_new_key(const struct tool_asked *asked);
-int tool_public(const struct tool_asked *asked);
-int tool_sign(const struct tool_asked *asked);
-int tool_check(const struct tool_asked *asked);
+int tool_new_key(const struct tool_options *options);
+int tool_public(const struct tool_options *options);
+int tool_sign(const struct tool_options *options);
+int tool_check(const struct tool_options *options);
 
 /* Reads the settings as the relay does; options given here act as its flags.
  * The relay's file and environment count only if --config names the file, or if
  * no keys are given here. Returns an exit code; *out is set with TOOL_DONE. */
-int tool_read_settings(const struct tool_asked *asked,
+int tool_read_settings(const struct tool_options *options,
                        struct relay_config *out);
 
 /* Prints the error and the verb's usage. Returns TOOL_USAGE. */
-int tool_usage(const struct tool_asked *asked, const char *format, ...)
+int tool_usage(const struct tool_options *options, const char *format, ...)
     __attribute__((format(printf, 2, 3)));
 /* Prints the error. Returns TOOL_FAILED. */
 int tool_fail(const char *format, ...) __attribute__((format(printf, 1, 2)));
 /* Prints a warning for each unusable key. */
-void tool_tell_skipped(const struct token_keys *keys, const char *path);
+void tool_warn_skipped(const struct token_keys *keys, const char *path);
 /* Writes the time as "2026-12-18 05:30:00 UTC". */
 const char *tool_time(int64_t time_s, char out[TOOL_TIME_BYTES]);
 

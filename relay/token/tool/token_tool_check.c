@@ -1,5 +1,6 @@
-/* `baton-token check`: verifies a token with a relay's own settings and
- * code. */
+/* token_tool_check.c - `baton-token check`, which verifies a token with a
+ * relay's own settings and code. It prints what the token grants, or why a
+ * relay refuses it. token_tool.h declares the verbs. */
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
@@ -23,7 +24,7 @@ extern char **environ;
 static void show_part(const char *what, struct bytes part)
 {
     uint8_t text[TOKEN_BYTES_OF(TOKEN_BYTES_MAX)];
-    char shown[TOOL_SAID_BYTES];
+    char shown[TOOL_MESSAGE_BYTES];
     size_t n = 0;
     if (!token_base64_decode(part, text, sizeof text, &n)) {
         (void)fprintf(stderr, "  %-7s is incomplete, or isn't base64url\n",
@@ -118,31 +119,33 @@ static bool has_relay_environment(void)
     return *at != NULL;
 }
 
-int tool_read_settings(const struct tool_asked *asked, struct relay_config *out)
+int tool_read_settings(const struct tool_options *options,
+                       struct relay_config *out)
 {
     const struct {
         const char *name;
         const char *value;
     } flags[] = {
-        {"config", asked->config},
-        {"keys", asked->keys},
-        {"secret-file", asked->secret_file},
-        {"keys-url", asked->keys_url},
-        {"keys-url-ca", asked->keys_url_ca},
-        {"audience", asked->audience},
-        {"issuer", asked->issuer},
-        {"namespace", asked->names[0]},
-        {"user-claim", asked->claims[0]},
-        {"namespace-claim", asked->claims[1]},
-        {"scope-claim", asked->claims[2]},
-        {"ignore-scope", asked->ignore_scope ? "1" : NULL},
+        {"config", options->config},
+        {"keys", options->keys},
+        {"secret-file", options->secret_file},
+        {"keys-url", options->keys_url},
+        {"keys-url-ca", options->keys_url_ca},
+        {"audience", options->audience},
+        {"issuer", options->issuer},
+        {"namespace", options->names[0]},
+        {"user-claim", options->claims[0]},
+        {"namespace-claim", options->claims[1]},
+        {"scope-claim", options->claims[2]},
+        {"ignore-scope", options->ignore_scope ? "1" : NULL},
     };
-    const bool has_keys = asked->keys != NULL || asked->secret_file != NULL ||
-                          asked->keys_url != NULL;
+    const bool has_keys = options->keys != NULL ||
+                          options->secret_file != NULL ||
+                          options->keys_url != NULL;
     const bool as_relay =
-        asked->config != NULL || (!has_keys && has_relay_environment());
+        options->config != NULL || (!has_keys && has_relay_environment());
     if (!has_keys && !as_relay) {
-        return tool_usage(asked, "--keys FILE is missing");
+        return tool_usage(options, "--keys FILE is missing");
     }
     char program[] = "baton-relay";
     char *none[] = {NULL};
@@ -157,7 +160,7 @@ int tool_read_settings(const struct tool_asked *asked, struct relay_config *out)
             argc += good;
         }
     }
-    char error[TOOL_SAID_BYTES] = "out of memory";
+    char error[TOOL_MESSAGE_BYTES] = "out of memory";
     const struct settings_source source = {argc, argv,
                                            as_relay ? environ : none};
     good = good &&
@@ -167,7 +170,7 @@ int tool_read_settings(const struct tool_asked *asked, struct relay_config *out)
     }
     if (!good) {
         return as_relay ? tool_fail("%s", error)
-                        : tool_usage(asked, "%s", error);
+                        : tool_usage(options, "%s", error);
     }
     return TOOL_DONE;
 }
@@ -177,14 +180,14 @@ int tool_read_settings(const struct tool_asked *asked, struct relay_config *out)
 /* NULL: failed, with a message. */
 static struct token_keys *load_files(const struct relay_config *c)
 {
-    char error[TOOL_SAID_BYTES];
+    char error[TOOL_MESSAGE_BYTES];
     struct token_keys *keys = token_keys_load(
         c->keys[0] != 0 ? c->keys : NULL,
         c->secret_file[0] != 0 ? c->secret_file : NULL, error, sizeof error);
     if (keys == NULL) {
         (void)tool_fail("%s", error);
     } else {
-        tool_tell_skipped(keys, c->keys);
+        tool_warn_skipped(keys, c->keys);
     }
     return keys;
 }
@@ -198,7 +201,7 @@ static struct token_keys *fetch_keys(const struct relay_config *c)
     if (got.keys == NULL) {
         (void)tool_fail("%s", got.error);
     } else {
-        tool_tell_skipped(got.keys, "keys-url");
+        tool_warn_skipped(got.keys, "keys-url");
     }
     return got.keys;
 }
@@ -241,6 +244,8 @@ static int check(const char *token, const struct token_keys *keys,
     static struct token_rooms rooms;
     enum token_verdict verdict =
         token_verify_rooms(&question, &rooms, &grant, &why);
+    /* This tool has no device's key, so it assumes that the proof would
+     * succeed. */
     if (verdict == TOKEN_UNPROVEN) {
         question.proves = true;
         verdict = token_verify_rooms(&question, &rooms, &grant, &why);
@@ -299,23 +304,23 @@ static const char *plain_token(char *text)
     return text;
 }
 
-int tool_check(const struct tool_asked *asked)
+int tool_check(const struct tool_options *options)
 {
     static struct relay_config config;
-    char error[TOOL_SAID_BYTES];
+    char error[TOOL_MESSAGE_BYTES];
     /* A text that is too long for a token gets the usual refusal. */
     static const struct file_limit limit = {"a token", 8 * TOKEN_BYTES_MAX};
     struct file_text read = {.text = NULL};
-    int rc = tool_read_settings(asked, &config);
+    int rc = tool_read_settings(options, &config);
     if (rc != TOOL_DONE) {
         return rc;
     }
-    if (strcmp(asked->argument, "-") == 0 &&
+    if (strcmp(options->argument, "-") == 0 &&
         !file_read_secret(NULL, limit, &read,
                           (struct file_error){error, sizeof error})) {
         return tool_fail("%s", error);
     }
-    char *text = strdup(read.text != NULL ? read.text : asked->argument);
+    char *text = strdup(read.text != NULL ? read.text : options->argument);
     struct token_keys *keys = text == NULL ? NULL : load_keys(&config);
     if (keys == NULL) {
         free(text);
@@ -323,10 +328,10 @@ int tool_check(const struct tool_asked *asked)
         return TOOL_FAILED;
     }
     struct token_rules rules = relay_config_rules(&config);
-    if (asked->leeway_s >= 0) {
-        rules.leeway_s = (uint32_t)asked->leeway_s;
+    if (options->leeway_s >= 0) {
+        rules.leeway_s = (uint32_t)options->leeway_s;
     }
-    rc = check(plain_token(text), keys, &rules, asked->origin);
+    rc = check(plain_token(text), keys, &rules, options->origin);
     free(text);
     token_keys_free(keys);
     file_free(&read);

@@ -95,7 +95,7 @@ static void addresses(void **state)
             assert_string_equal(u.prefix, all[i].prefix);
             assert_int_equal(u.tls, strstr(all[i].url, "s://") != NULL &&
                                         strncmp(all[i].url, "redis:", 6) != 0);
-            assert_string_equal(u.former, strncmp(u.prefix, "baton", 5) == 0
+            assert_string_equal(u.legacy, strncmp(u.prefix, "baton", 5) == 0
                                               ? path_of(all[i].url)
                                               : "");
         } else {
