@@ -1,9 +1,19 @@
+/* Stores what a tab says about itself in the group cache, and reads it back for
+ * Views. Capabilities are Baton's fixed set of numbers, such as the battery's
+ * charge. Features are names that the app chooses. cache_state.h has the
+ * structs and the contracts. */
+#include <stdlib.h>
 #include <string.h>
 
+#include "proto/feature.h"
 #include "relay/hub/presence/cache_state.h"
 
-/* Values outside of the registry's ranges are treated as unknown. */
-static bool put(struct cached_caps *caps, uint32_t key, int32_t value)
+/* --- capabilities --------------------------------------------------------- */
+
+/* Returns false for a key or value that the packed struct can't represent. The
+ * capability then counts as unknown. */
+static bool set_capability(struct cached_caps *caps, uint32_t key,
+                           int32_t value)
 {
     uint32_t u = (uint32_t)value;
     switch (key) {
@@ -39,7 +49,7 @@ static bool put(struct cached_caps *caps, uint32_t key, int32_t value)
     }
 }
 
-static int32_t get(const struct cached_caps *caps, uint32_t key)
+static int32_t get_capability(const struct cached_caps *caps, uint32_t key)
 {
     const int32_t values[CAPABILITIES_N + 1] = {
         [BATON_BATTERY] = caps->battery,
@@ -60,7 +70,7 @@ void caps_set(struct cached_caps *caps, Pb__Capability *const *all, size_t n)
     *caps = (struct cached_caps){.attached = caps->attached};
     for (size_t i = 0; i < n; i++) {
         uint32_t key = (uint32_t)all[i]->key;
-        if (put(caps, key, all[i]->value)) {
+        if (set_capability(caps, key, all[i]->value)) {
             caps->known |= (uint16_t)(1u << key);
         }
     }
@@ -74,7 +84,7 @@ size_t caps_get(const struct cached_caps *caps, Pb__Capability *out,
         if ((caps->known & (1u << key)) != 0) {
             pb__capability__init(&out[n]);
             out[n].key = (Pb__CapabilityKey)key;
-            out[n].value = get(caps, key);
+            out[n].value = get_capability(caps, key);
             out_list[n] = &out[n];
             n++;
         }
@@ -86,7 +96,8 @@ bool caps_same(const struct cached_caps *x, const struct cached_caps *y)
 {
     bool same = x->known == y->known;
     for (uint32_t key = 1; key <= CAPABILITIES_N && same; key++) {
-        same = (x->known & (1u << key)) == 0 || get(x, key) == get(y, key);
+        same = (x->known & (1u << key)) == 0 ||
+               get_capability(x, key) == get_capability(y, key);
     }
     return same;
 }
@@ -96,12 +107,14 @@ bool caps_hidden(const struct cached_caps *caps)
     return (caps->known & (1u << BATON_VISIBLE)) != 0 && !caps->visible;
 }
 
+/* For caps_fallback_session(): being attached outweighs being visible. */
 static int rank(const struct cached_session *s)
 {
     return 2 * s->caps.attached + !caps_hidden(&s->caps);
 }
 
-const struct cached_session *caps_stand_in(const struct cached_device *d)
+const struct cached_session *
+caps_fallback_session(const struct cached_device *d)
 {
     const struct cached_session *best = d->sessions;
     for (const struct cached_session *s = best; s != NULL; s = s->next) {
@@ -110,4 +123,85 @@ const struct cached_session *caps_stand_in(const struct cached_device *d)
         }
     }
     return best;
+}
+
+/* --- features ------------------------------------------------------------- */
+
+/* Returns the size of a stored list of names, without the empty name at its
+ * end. */
+static size_t bytes_of(const char *list)
+{
+    const char *at = list;
+    while (*at != '\0') {
+        at += strlen(at) + 1;
+    }
+    return (size_t)(at - list);
+}
+
+bool cached_features_set(struct cached_session *s, char *const *names, size_t n)
+{
+    struct group_cache *cache = s->device->group->ns->cache;
+    struct map *all = &cache->features[map_for(s->id)];
+    char list[FEATURES_BYTES_MAX];
+    size_t bytes = 0;
+    n = features_are_valid(names, n) ? n : 0;
+    for (size_t i = 0; i < n; i++) {
+        const size_t name_bytes = strlen(names[i]) + 1;
+        memcpy(list + bytes, names[i], name_bytes);
+        bytes += name_bytes;
+    }
+    char *was = map_get(all, s->id);
+    if (was == NULL ? bytes == 0
+                    : bytes_of(was) == bytes && memcmp(was, list, bytes) == 0) {
+        return false;
+    }
+    if (was != NULL) {
+        (void)map_take(all, s->id, was);
+        free(was);
+        cache->features_n--;
+    }
+    if (bytes > 0) {
+        map_put(all, s->id, memcpy(group_cache_alloc(bytes + 1), list, bytes));
+        cache->features_n++;
+    }
+    return true;
+}
+
+/* Adds a name to a sorted list, unless it is there already, and returns the new
+ * length. A full list loses its last name, so the result doesn't depend on the
+ * order of the sessions. */
+static size_t insert(char **sorted, size_t n, char *name)
+{
+    size_t at = 0;
+    while (at < n && strcmp(sorted[at], name) < 0) {
+        at++;
+    }
+    if (at == DEVICE_FEATURES_MAX ||
+        (at < n && strcmp(sorted[at], name) == 0)) {
+        return n;
+    }
+    n -= n == DEVICE_FEATURES_MAX;
+    memmove((void *)(sorted + at + 1), (void *)(sorted + at),
+            (n - at) * sizeof *sorted);
+    sorted[at] = name;
+    return n + 1;
+}
+
+size_t cached_features_get(const struct cached_device *d, char **out)
+{
+    const struct group_cache *cache = d->group->ns->cache;
+    size_t n = 0;
+    for (const struct cached_session *s = d->sessions;
+         s != NULL && cache->features_n > 0; s = s->next) {
+        for (char *at = map_get(&cache->features[map_for(s->id)], s->id);
+             at != NULL && *at != '\0'; at += strlen(at) + 1) {
+            n = insert(out, n, at);
+        }
+    }
+    return n;
+}
+
+bool group_tab_has_features(const struct cached_group *g, uint64_t session)
+{
+    return map_get(&g->ns->cache->features[map_for(session)], session) != NULL;
 }

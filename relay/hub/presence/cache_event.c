@@ -1,9 +1,22 @@
+/* Applies what the cluster's watch reports to the rows of the group cache
+ * (cache_state.h). The only entry is group_cache_event(), at the end.
+ *
+ * For each group, the watch sends:
+ *
+ *   a GroupMark with BATON_WATCH_RESET   state_begin()
+ *   the group's sessions and scopes      put_session(), scope_put()
+ *   a second GroupMark                   state_end()
+ *   events, from then on                 take_event()
+ *
+ * A watch that has missed events starts over. The old rows stay meanwhile, so
+ * devices keep their activities and grace periods. state_end() then removes the
+ * sessions that the new state didn't have. */
 #include <string.h>
 
 #include "relay/hub/presence/cache_state.h"
 
-/* A session as a row or an event describes it. */
-struct said {
+/* A session as the watch describes it, in a SessionInfo or in an Event. */
+struct session_report {
     uint64_t session;
     uint64_t lease;
     const char *device;
@@ -17,9 +30,10 @@ struct said {
     uint64_t now_ms;
 };
 
-/* The session may be a holder or backup that was reported before the session
- * itself. */
-static uint32_t announce(struct cached_session *s, uint64_t revision)
+/* The watch may name a holder or backup before its session, and only the
+ * session brings the names that a View needs. So a new session can count as a
+ * change of the holder. Returns the device's fields that change by that. */
+static uint32_t note_if_holder(struct cached_session *s, uint64_t revision)
 {
     struct cached_device *d = s->device;
     struct cached_group *g = d->group;
@@ -29,14 +43,15 @@ static uint32_t announce(struct cached_session *s, uint64_t revision)
     return d->holder.session == s->id ? PB__DEVICE_FIELD__DEVICE_LEADER : 0;
 }
 
-/* Then a change of any session may change the device's capabilities. */
+/* A device shows its holder's capabilities. Without a holder, a change of any
+ * session may change what the device shows (caps_fallback_session). */
 static bool lacks_holder(const struct cached_device *d)
 {
-    return session_find(d->group->ns->views, d->holder.session) == NULL;
+    return session_find(d->group->ns->cache, d->holder.session) == NULL;
 }
 
-void session_remove(struct cached_session *s, uint64_t revision,
-                    uint64_t now_ms)
+static void session_remove(struct cached_session *s, uint64_t revision,
+                           uint64_t now_ms)
 {
     struct cached_device *d = s->device;
     if (d->group->holder.session == s->id) {
@@ -48,103 +63,178 @@ void session_remove(struct cached_session *s, uint64_t revision,
     }
     session_drop(s);
     device_changed(d, PB__DEVICE_FIELD__DEVICE_TABS, revision);
-    device_place(d, revision, now_ms);
+    device_update_presence(d, revision, now_ms);
 }
 
-/* Finds the session's row. After a restart of the watch, an old row with this
- * id may belong to another cluster; then it isn't a match. */
+/* Finds the session's row; NULL: it needs a new row. After a restart of the
+ * watch, an old row with this id may come from another cluster. Such a row has
+ * other names, and is removed. */
 static struct cached_session *known_session(struct cached_group *g,
-                                            const struct said *said)
+                                            const struct session_report *report)
 {
-    struct cached_session *s = session_find(g->ns->views, said->session);
+    struct cached_session *s = session_find(g->ns->cache, report->session);
     if (s == NULL || (s->device->group == g &&
-                      (s->load == g->load ||
-                       (strcmp(s->tab, said->tab) == 0 &&
-                        strcmp(s->device->name, said->device) == 0)))) {
+                      (s->generation == g->generation ||
+                       (strcmp(s->tab, report->tab) == 0 &&
+                        strcmp(s->device->name, report->device) == 0)))) {
         return s;
     }
-    session_remove(s, said->revision, said->now_ms);
+    session_remove(s, report->revision, report->now_ms);
     return NULL;
 }
 
-static void put_session(struct cached_group *g, const struct said *said)
+/* Creates or updates a session's row, and records which fields of its device
+ * have changed for clients. */
+static void put_session(struct cached_group *g,
+                        const struct session_report *report)
 {
-    struct cached_session *s = known_session(g, said);
+    struct cached_session *s = known_session(g, report);
     const bool is_new = s == NULL;
     uint32_t mask = 0;
     if (is_new) {
-        struct cached_device *d = device_need(g, said->device);
-        s = session_make(d, said->session, said->tab);
-        mask = announce(s, said->revision) | PB__DEVICE_FIELD__DEVICE_TABS;
+        struct cached_device *d = device_ensure(g, report->device);
+        s = session_make(d, report->session, report->tab);
+        mask =
+            note_if_holder(s, report->revision) | PB__DEVICE_FIELD__DEVICE_TABS;
         if (d->presence == PB__PRESENCE__PRESENCE_OFFLINE) {
-            /* If the session is detached, its relay is restarting. */
+            /* Even a detached session shows its device for a grace period,
+             * since its relay may be restarting. */
             d->presence = PB__PRESENCE__PRESENCE_AWAY;
             mask = DEVICE_ALL;
         }
     }
     struct cached_device *d = s->device;
     const struct cached_caps was = s->caps;
-    const bool known = s->load == g->load;
+    const bool in_this_generation = s->generation == g->generation;
     session_tally(s, -1);
-    s->lost = s->lost && said->attached && said->lease == s->lease;
-    caps_set(&s->caps, said->capabilities, said->capabilities_n);
-    s->caps.attached = said->attached;
-    s->load = g->load;
-    s->lease = said->lease;
+    s->reported_gone =
+        s->reported_gone && report->attached && report->lease == s->lease;
+    caps_set(&s->caps, report->capabilities, report->capabilities_n);
+    s->caps.attached = report->attached;
+    s->generation = g->generation;
+    s->lease = report->lease;
     session_tally(s, 1);
     const bool same = !is_new && caps_same(&was, &s->caps);
-    const bool shown = lacks_holder(d) ? !same || was.attached != said->attached
-                                       : !same && d->holder.session == s->id;
-    if (cached_features_set(s, said->features, said->features_n) || shown) {
+    const bool caps_changed = lacks_holder(d)
+                                  ? !same || was.attached != report->attached
+                                  : !same && d->holder.session == s->id;
+    if (cached_features_set(s, report->features, report->features_n) ||
+        caps_changed) {
         mask |= PB__DEVICE_FIELD__DEVICE_CAPABILITIES;
     }
-    if (said->attached && !was.attached) {
-        away_wake(d, said->now_ms);
+    if (report->attached && !was.attached) {
+        device_attached(d, report->now_ms);
     }
-    device_changed(d, mask, said->revision);
-    device_place(d, said->revision, said->now_ms);
-    if (s->id == d->holder.session && !known) {
-        group_hurry(d->group);
+    device_changed(d, mask, report->revision);
+    device_update_presence(d, report->revision, report->now_ms);
+    if (s->id == d->holder.session && !in_this_generation) {
+        group_flush(d->group);
     }
 }
 
-static bool set_holder(struct holder *to, struct holder h)
+/* Returns true if *to has changed. */
+static bool set_holder(struct holder *to, struct holder holder)
 {
-    if (h.session == 0) {
-        h = (struct holder){.session = 0};
+    if (holder.session == 0) {
+        holder = (struct holder){.session = 0};
     }
-    bool same = to->session == h.session && to->epoch == h.epoch &&
-                to->backup == h.backup;
-    *to = h;
+    bool same = to->session == holder.session && to->epoch == holder.epoch &&
+                to->backup == holder.backup;
+    *to = holder;
     return !same;
 }
 
-void scope_put(struct cached_group *g, const char *device, struct holder h,
-               uint64_t revision)
+/* Sets the holder of a device, or of the group if `device` is empty. */
+static void scope_put(struct cached_group *g, const char *device,
+                      struct holder holder, uint64_t revision)
 {
     if (device[0] == '\0') {
         if (!group_ready(g)) {
-            /* even without a current holder */
-            g->lost = max_u64(g->lost, h.epoch);
-        } else if (h.session == 0 || h.epoch != g->holder.epoch) {
+            /* past_begin() needs the newest epoch, even if no tab leads now. */
+            g->recoverable_from = max_u64(g->recoverable_from, holder.epoch);
+        } else if (holder.session == 0 || holder.epoch != g->holder.epoch) {
             past_add(g);
         }
-        if (set_holder(&g->holder, h)) {
+        if (set_holder(&g->holder, holder)) {
             group_changed(g, revision);
         }
         return;
     }
-    struct cached_device *d = device_need(g, device);
+    struct cached_device *d = device_ensure(g, device);
     struct holder was = d->holder;
-    if (set_holder(&d->holder, h) &&
-        (was.session != h.session || was.epoch != h.epoch)) {
+    if (set_holder(&d->holder, holder) &&
+        (was.session != holder.session || was.epoch != holder.epoch)) {
         device_changed(d,
                        PB__DEVICE_FIELD__DEVICE_LEADER |
                            PB__DEVICE_FIELD__DEVICE_CAPABILITIES,
                        revision);
-        group_hurry(g);
+        group_flush(g);
     }
 }
+
+/* --- loading a group's state ---------------------------------------------- */
+
+/* The watch may miss events of the group from now on, so its Views stop. */
+static void state_invalidate(struct cached_group *g)
+{
+    g->phase = GROUP_UNKNOWN;
+    g->state_at = 0;
+    group_unqueue(g);
+}
+
+static void state_begin(struct cached_group *g)
+{
+    state_invalidate(g);
+    g->phase = GROUP_LOADING;
+    g->generation++;
+    past_clear(g);
+    g->recoverable_from = 0;
+}
+
+/* Removes the device's sessions that the new state didn't have. If its holder
+ * was among them, the device has no holder any more. */
+static void sweep_device(struct cached_device *d, uint64_t now_ms)
+{
+    struct cached_group *g = d->group;
+    bool holder_stays = false;
+    struct cached_session *next = NULL;
+    for (struct cached_session *s = d->sessions; s != NULL; s = next) {
+        next = s->next;
+        if (s->generation != g->generation) {
+            session_remove(s, g->state_at, now_ms);
+        } else {
+            holder_stays = holder_stays || s->id == d->holder.session;
+        }
+    }
+    if (d->holder.session != 0 && !holder_stays) {
+        scope_put(g, d->name, (struct holder){0}, g->state_at);
+    }
+    if (d->sessions_n == 0) {
+        device_update_presence(d, g->state_at, now_ms);
+    }
+}
+
+static void state_end(struct cached_group *g, const Pb__GroupMark *mark,
+                      uint64_t revision, uint64_t now_ms)
+{
+    ASSERT(g->phase == GROUP_LOADING);
+    g->state_at = revision;
+    for (struct cached_device *d = g->devices; d != NULL; d = d->next) {
+        sweep_device(d, now_ms);
+    }
+    struct group_tab holder;
+    if (g->holder.session != 0 &&
+        !group_find_tab(g, g->holder.session, &holder)) {
+        scope_put(g, "", (struct holder){0}, revision);
+    }
+    past_begin(g, mark);
+    g->unsent.holders_sent_to = revision;
+    g->whole_up_to = revision;
+    g->phase = GROUP_READY;
+    whole_only_begin(g, now_ms);
+}
+
+/* --- what the watch reports ----------------------------------------------- */
 
 static void take_event(struct cached_group *g, const Pb__Event *e,
                        uint64_t revision, uint64_t now_ms)
@@ -156,7 +246,7 @@ static void take_event(struct cached_group *g, const Pb__Event *e,
     case PB__EVENT_KIND__SESSION_ATTACHED:
     case PB__EVENT_KIND__SESSION_DETACHED:
         put_session(g,
-                    &(struct said){
+                    &(struct session_report){
                         .session = e->session,
                         .lease = e->lease,
                         .device = e->device,
@@ -171,7 +261,7 @@ static void take_event(struct cached_group *g, const Pb__Event *e,
                     });
         return;
     case PB__EVENT_KIND__SESSION_CLOSED:
-        s = session_find(g->ns->views, e->session);
+        s = session_find(g->ns->cache, e->session);
         if (s != NULL && s->device->group == g) {
             session_remove(s, revision, now_ms);
         }
@@ -193,7 +283,7 @@ static void take_event(struct cached_group *g, const Pb__Event *e,
 static void take_session(struct cached_group *g, const Pb__SessionInfo *row,
                          uint64_t revision, uint64_t now_ms)
 {
-    put_session(g, &(struct said){
+    put_session(g, &(struct session_report){
                        .session = row->session,
                        .lease = row->lease,
                        .device = row->device,
@@ -208,9 +298,10 @@ static void take_session(struct cached_group *g, const Pb__SessionInfo *row,
                    });
 }
 
-/* Takes a row or an event, if its group has begun to load. */
-static void take_news(struct namespace_view *ns, const ProtobufCMessage *raw,
-                      uint64_t revision, uint64_t now_ms)
+/* Takes a session, a scope or an event, if its group has begun to load. */
+static void take_row_or_event(struct cached_namespace *ns,
+                              const ProtobufCMessage *raw, uint64_t revision,
+                              uint64_t now_ms)
 {
     const Pb__Event *e = (const Pb__Event *)raw;
     const Pb__SessionInfo *session = (const Pb__SessionInfo *)raw;
@@ -236,8 +327,9 @@ static void take_news(struct namespace_view *ns, const ProtobufCMessage *raw,
     }
 }
 
-/* A mark with another number is for a row that was dropped. */
-static void take_mark(struct namespace_view *ns,
+/* A mark with another number belongs to an earlier row of the group, which the
+ * hub has released since. */
+static void take_mark(struct cached_namespace *ns,
                       const struct baton_event *event,
                       const Pb__GroupMark *mark, uint64_t now_ms)
 {
@@ -247,41 +339,42 @@ static void take_mark(struct namespace_view *ns,
     }
     if (event->type == BATON_WATCH_RESET) {
         state_begin(g);
-    } else if (g->phase == GROUP_LOADS) {
+    } else if (g->phase == GROUP_LOADING) {
         state_end(g, mark, event->revision, now_ms);
     }
 }
 
-static void lose_all(struct namespace_view *ns)
+static void invalidate_all(struct cached_namespace *ns)
 {
     for (struct list_node *n = list_first(&ns->groups); n != NULL;
          n = list_after(&ns->groups, n)) {
-        state_lose(LIST_OWNER(n, struct cached_group, in_namespace));
+        state_invalidate(LIST_OWNER(n, struct cached_group, in_namespace));
     }
-    ns->open = false;
+    ns->mid_revision = false;
 }
 
-void group_cache_event(struct group_cache *v, const char *namespace_name,
+void group_cache_event(struct group_cache *cache, const char *namespace_name,
                        const struct baton_event *event,
                        const ProtobufCMessage *raw, uint64_t now_ms)
 {
-    struct namespace_view *ns = namespace_need(v, namespace_name);
+    struct cached_namespace *ns = namespace_ensure(cache, namespace_name);
     const uint64_t revision = event->revision;
     if (raw != NULL && raw->descriptor == &pb__group_mark__descriptor) {
         take_mark(ns, event, (const Pb__GroupMark *)raw, now_ms);
     } else if (raw != NULL) {
-        take_news(ns, raw, revision, now_ms);
+        take_row_or_event(ns, raw, revision, now_ms);
     } else if (event->type == BATON_WATCH_SYNCED) {
         ns->revision = revision;
     } else {
-        lose_all(ns);
+        /* The whole watch was reset, or has failed. */
+        invalidate_all(ns);
     }
     if (event->type == BATON_WATCH_EVENT) {
         if (revision > ns->revision) {
-            doubts_end(ns, revision - 1, now_ms);
+            whole_only_expire(ns, revision - 1, now_ms);
         }
-        ns->open = event->more;
-        ns->revision = ns->open ? ns->revision : revision;
+        ns->mid_revision = event->more;
+        ns->revision = ns->mid_revision ? ns->revision : revision;
     }
-    away_forget(v, now_ms);
+    tombstones_trim(cache, now_ms);
 }

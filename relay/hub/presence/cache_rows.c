@@ -1,3 +1,7 @@
+/* Creates, finds and frees the rows of the group cache, and maintains every map
+ * and list that points to a row, so that a freed row leaves no pointer behind.
+ * The cache's other files decide when a row changes. cache_state.h has a
+ * picture of the rows, and the contracts of these functions. */
 #include <stdlib.h>
 #include <string.h>
 
@@ -5,13 +9,6 @@
 
 #include "proto/room.h"
 #include "relay/hub/presence/cache_state.h"
-
-void *group_cache_alloc(size_t n)
-{
-    void *at = calloc(1, n);
-    ASSERT(at != NULL);
-    return at;
-}
 
 uint32_t rows_in(const struct map maps[MAPS_N])
 {
@@ -33,48 +30,51 @@ static void row_take(struct map maps[MAPS_N], uint64_t key, const void *row)
     ASSERT(known);
 }
 
-/* The key of a group below its namespace, or of a device below its group. */
-static uint64_t key_of(const struct group_cache *v, const void *below,
+/* Returns the map key of a group in its namespace, or of a device in its group.
+ * The parent's address separates equal names under different parents. */
+static uint64_t key_of(const struct group_cache *cache, const void *parent,
                        const char *name)
 {
-    uint64_t seed =
-        v->options.seed ^ (uint64_t)(uintptr_t)below * 0x9E3779B97F4A7C15ull;
+    uint64_t seed = cache->options.seed ^
+                    (uint64_t)(uintptr_t)parent * 0x9E3779B97F4A7C15ull;
     return XXH3_64bits_withSeed(name, strlen(name), seed);
 }
 
 /* --- namespaces and groups ------------------------------------------------ */
-struct namespace_view *namespace_find(const struct group_cache *v,
-                                      const char *name)
+
+struct cached_namespace *namespace_find(const struct group_cache *cache,
+                                        const char *name)
 {
-    struct namespace_view *ns = v->namespaces;
+    struct cached_namespace *ns = cache->namespaces;
     while (ns != NULL && strcmp(ns->name, name) != 0) {
         ns = ns->next;
     }
     return ns;
 }
 
-struct namespace_view *namespace_need(struct group_cache *v, const char *name)
+struct cached_namespace *namespace_ensure(struct group_cache *cache,
+                                          const char *name)
 {
-    struct namespace_view *ns = namespace_find(v, name);
+    struct cached_namespace *ns = namespace_find(cache, name);
     if (ns == NULL) {
         size_t n = strnlen(name, NAME_BYTES_MAX);
         ns = group_cache_alloc(sizeof *ns);
         memcpy(ns->name, name, n);
-        ns->views = v;
+        ns->cache = cache;
         list_init(&ns->groups);
         list_init(&ns->changed);
-        list_init(&ns->doubted);
-        ns->next = v->namespaces;
-        v->namespaces = ns;
+        list_init(&ns->whole_only);
+        ns->next = cache->namespaces;
+        cache->namespaces = ns;
     }
     return ns;
 }
 
-struct cached_group *group_find(const struct namespace_view *ns,
+struct cached_group *group_find(const struct cached_namespace *ns,
                                 const char *name)
 {
-    const uint64_t key = key_of(ns->views, ns, name);
-    const struct map *groups = &ns->views->groups[map_for(key)];
+    const uint64_t key = key_of(ns->cache, ns, name);
+    const struct map *groups = &ns->cache->groups[map_for(key)];
     struct cached_group *g = map_get(groups, key);
     while (g != NULL && (g->ns != ns || strcmp(g->name, name) != 0)) {
         g = map_next(groups, key, g);
@@ -82,7 +82,7 @@ struct cached_group *group_find(const struct namespace_view *ns,
     return g;
 }
 
-struct cached_group *group_need(struct namespace_view *ns, const char *name)
+struct cached_group *group_ensure(struct cached_namespace *ns, const char *name)
 {
     struct cached_group *g = group_find(ns, name);
     if (g == NULL) {
@@ -90,10 +90,10 @@ struct cached_group *group_need(struct namespace_view *ns, const char *name)
         g = group_cache_alloc(offsetof(struct cached_group, name) + n);
         memcpy(g->name, name, n);
         g->ns = ns;
-        g->shared = room_of_group(name) != NULL;
+        g->is_room = room_of_group(name) != NULL;
         list_append(&ns->groups, &g->in_namespace);
-        g->number = ++ns->views->numbers;
-        row_put(ns->views->groups, key_of(ns->views, ns, name), g);
+        g->number = ++ns->cache->last_group_number;
+        row_put(ns->cache->groups, key_of(ns->cache, ns, name), g);
     }
     return g;
 }
@@ -118,20 +118,38 @@ void group_drop(struct cached_group *g)
     }
     past_clear(g);
     ASSERT(g->sessions_n == 0);
-    struct group_cache *v = g->ns->views;
-    row_take(v->groups, key_of(v, g->ns, g->name), g);
+    struct group_cache *cache = g->ns->cache;
+    row_take(cache->groups, key_of(cache, g->ns, g->name), g);
     list_remove(&g->in_namespace);
-    list_remove(&g->in_doubted);
+    list_remove(&g->in_whole_only);
     free((void *)g->unsent.devices);
     free(g);
 }
 
+void group_erase(struct cached_group *g, uint64_t revision)
+{
+    struct cached_device *next = NULL;
+    for (struct cached_device *d = g->devices; d != NULL; d = next) {
+        next = d->next;
+        if (d->sessions_n == 0) {
+            device_drop(d);
+        }
+    }
+    past_clear(g);
+    g->whole_up_to = revision;
+    g->recoverable_from = revision;
+    if (!g->unsent.leader && g->unsent.devices_n == 0) {
+        group_unqueue(g);
+    }
+}
+
 /* --- devices and sessions ------------------------------------------------- */
+
 struct cached_device *device_find(const struct cached_group *g,
                                   const char *name)
 {
-    const uint64_t key = key_of(g->ns->views, g, name);
-    const struct map *devices = &g->ns->views->devices[map_for(key)];
+    const uint64_t key = key_of(g->ns->cache, g, name);
+    const struct map *devices = &g->ns->cache->devices[map_for(key)];
     struct cached_device *d = map_get(devices, key);
     while (d != NULL && (d->group != g || strcmp(d->name, name) != 0)) {
         d = map_next(devices, key, d);
@@ -139,7 +157,7 @@ struct cached_device *device_find(const struct cached_group *g,
     return d;
 }
 
-struct cached_device *device_need(struct cached_group *g, const char *name)
+struct cached_device *device_ensure(struct cached_group *g, const char *name)
 {
     struct cached_device *d = device_find(g, name);
     if (d == NULL) {
@@ -150,11 +168,11 @@ struct cached_device *device_need(struct cached_group *g, const char *name)
         d->presence = PB__PRESENCE__PRESENCE_OFFLINE;
         d->next = g->devices;
         if (d->next != NULL) {
-            d->next->before = d;
+            d->next->prev = d;
         }
         g->devices = d;
-        struct group_cache *v = g->ns->views;
-        row_put(v->devices, key_of(v, g, name), d);
+        struct group_cache *cache = g->ns->cache;
+        row_put(cache->devices, key_of(cache, g, name), d);
     }
     return d;
 }
@@ -163,30 +181,31 @@ void device_drop(struct cached_device *d)
 {
     ASSERT(d->sessions == NULL);
     device_unqueue(d);
-    away_leave(d);
-    if (d->away != NULL) {
-        if (d->away->endings != 0) {
-            list_remove(&d->away->in_endings);
+    absence_end(d);
+    if (d->status != NULL) {
+        if (d->status->endings != 0) {
+            list_remove(&d->status->in_endings);
         }
-        free(d->away->activity);
-        free(d->away);
+        free(d->status->activity);
+        free(d->status);
     }
     if (d->next != NULL) {
-        d->next->before = d->before;
+        d->next->prev = d->prev;
     }
-    if (d->before != NULL) {
-        d->before->next = d->next;
+    if (d->prev != NULL) {
+        d->prev->next = d->next;
     } else {
         d->group->devices = d->next;
     }
-    struct group_cache *v = d->group->ns->views;
-    row_take(v->devices, key_of(v, d->group, d->name), d);
+    struct group_cache *cache = d->group->ns->cache;
+    row_take(cache->devices, key_of(cache, d->group, d->name), d);
     free(d);
 }
 
-struct cached_session *session_find(const struct group_cache *v, uint64_t id)
+struct cached_session *session_find(const struct group_cache *cache,
+                                    uint64_t id)
 {
-    return map_get(&v->sessions[map_for(id)], id);
+    return map_get(&cache->sessions[map_for(id)], id);
 }
 
 struct cached_session *session_make(struct cached_device *d, uint64_t id,
@@ -200,12 +219,12 @@ struct cached_session *session_make(struct cached_device *d, uint64_t id,
     s->device = d;
     s->next = d->sessions;
     if (s->next != NULL) {
-        s->next->before = s;
+        s->next->prev = s;
     }
     d->sessions = s;
     d->sessions_n++;
     d->group->sessions_n++;
-    row_put(d->group->ns->views->sessions, id, s);
+    row_put(d->group->ns->cache->sessions, id, s);
     return s;
 }
 
@@ -213,7 +232,7 @@ void session_tally(const struct cached_session *s, int by)
 {
     const struct cached_caps *caps = &s->caps;
     const bool hidden = caps_hidden(caps);
-    if (caps->attached && !s->lost) {
+    if (caps->attached && !s->reported_gone) {
         s->device->attached_n += (uint32_t)by;
         s->device->active_n += (uint32_t)(hidden ? 0 : by);
     }
@@ -224,16 +243,319 @@ void session_drop(struct cached_session *s)
     struct cached_device *d = s->device;
     (void)cached_features_set(s, NULL, 0);
     if (s->next != NULL) {
-        s->next->before = s->before;
+        s->next->prev = s->prev;
     }
-    if (s->before != NULL) {
-        s->before->next = s->next;
+    if (s->prev != NULL) {
+        s->prev->next = s->next;
     } else {
         d->sessions = s->next;
     }
     ASSERT(d->sessions_n > 0 && d->group->sessions_n > 0);
     d->sessions_n--;
     d->group->sessions_n--;
-    row_take(d->group->ns->views->sessions, s->id, s);
+    row_take(d->group->ns->cache->sessions, s->id, s);
     free(s);
+}
+
+/* --- queues of absent devices --------------------------------------------- */
+
+struct device_status *device_status_get(struct cached_device *d)
+{
+    if (d->status == NULL) {
+        d->status = group_cache_alloc(sizeof *d->status);
+        d->status->device = d;
+    }
+    return d->status;
+}
+
+void absence_end(struct cached_device *d)
+{
+    struct device_status *status = d->status;
+    if (status == NULL || status->absence == ABSENCE_NONE) {
+        return;
+    }
+    struct absence_queue *q = &d->group->ns->cache->absent[status->absence];
+    d->group->frozen_n -= status->absence == ABSENCE_FROZEN;
+    *(status->prev != NULL ? &status->prev->next : &q->first) = status->next;
+    *(status->next != NULL ? &status->next->prev : &q->last) = status->prev;
+    status->next = NULL;
+    status->prev = NULL;
+    status->absence = ABSENCE_NONE;
+    ASSERT(q->n > 0);
+    q->n--;
+}
+
+/* All entries of a queue have the same duration, so appending keeps the queue
+ * sorted by deadline. */
+void absence_begin(struct cached_device *d, enum absence absence,
+                   uint64_t now_ms)
+{
+    struct group_cache *cache = d->group->ns->cache;
+    struct device_status *status = device_status_get(d);
+    if (status->absence == absence) {
+        return;
+    }
+    absence_end(d);
+    struct absence_queue *q = &cache->absent[absence];
+    d->group->frozen_n += absence == ABSENCE_FROZEN;
+    status->absence = (uint8_t)absence;
+    const uint32_t grace_ms = absence == ABSENCE_CLOSED
+                                  ? cache->options.close_grace_ms
+                                  : cache->options.leave_grace_ms;
+    status->until_ms =
+        now_ms +
+        (absence == ABSENCE_FROZEN ? cache->options.frozen_ms : grace_ms);
+    status->prev = q->last;
+    *(q->last != NULL ? &q->last->next : &q->first) = status;
+    q->last = status;
+    q->n++;
+}
+
+/* --- changes to send ------------------------------------------------------ */
+
+/* A room shows a device to other users, who must see neither its capabilities
+ * nor its tabs' names. */
+uint32_t device_visible_fields(const struct cached_device *d, uint32_t mask)
+{
+    return d->group->is_room ? mask & (PB__DEVICE_FIELD__DEVICE_PRESENCE |
+                                       PB__DEVICE_FIELD__DEVICE_TABS |
+                                       PB__DEVICE_FIELD__DEVICE_ACTIVITY)
+                             : mask;
+}
+
+static void queue_group(struct cached_group *g)
+{
+    if (!list_is_in(&g->unsent.in_changed)) {
+        list_append(&g->ns->changed, &g->unsent.in_changed);
+    }
+}
+
+void group_unqueue(struct cached_group *g)
+{
+    struct unsent *u = &g->unsent;
+    while (u->devices_n > 0) {
+        u->devices[--u->devices_n]->mask = 0;
+    }
+    u->leader = false;
+    list_remove(&u->in_changed);
+}
+
+void group_changed(struct cached_group *g, uint64_t revision)
+{
+    g->changed = max_u64(g->changed, revision);
+    if (g->phase == GROUP_READY) {
+        g->unsent.leader = true;
+        queue_group(g);
+    }
+}
+
+void group_flush(struct cached_group *g)
+{
+    /* A room doesn't show its devices' holders. A View for each of them would
+     * make the cost of joins quadratic. */
+    if (g->unsent.devices_n > 0 && !(g->is_room && g->unsent.paused)) {
+        queue_group(g);
+    }
+}
+
+void group_pause(struct cached_group *g)
+{
+    g->unsent.paused = true;
+}
+
+void group_resume(struct cached_group *g)
+{
+    g->unsent.paused = false;
+    group_flush(g);
+}
+
+void device_changed(struct cached_device *d, uint32_t mask, uint64_t revision)
+{
+    mask = device_visible_fields(d, mask);
+    if (mask == 0) {
+        return;
+    }
+    d->changed = max_u64(d->changed, revision);
+    struct unsent *u = &d->group->unsent;
+    if (d->group->phase != GROUP_READY) {
+        return;
+    }
+    if (d->mask == 0) {
+        if (u->devices_n == u->devices_max) {
+            u->devices_max = u->devices_max * 2 + 4;
+            u->devices = realloc((void *)u->devices,
+                                 u->devices_max * sizeof u->devices[0]);
+            ASSERT(u->devices != NULL);
+        }
+        u->devices[u->devices_n++] = d;
+    }
+    d->mask |= (uint8_t)mask;
+    if (!u->paused) {
+        queue_group(d->group);
+    }
+}
+
+void device_unqueue(struct cached_device *d)
+{
+    struct unsent *u = &d->group->unsent;
+    if (d->mask == 0) {
+        return;
+    }
+    uint32_t i = 0;
+    while (u->devices[i] != d) {
+        i++;
+        ASSERT(i < u->devices_n);
+    }
+    u->devices[i] = u->devices[--u->devices_n];
+    d->mask = 0;
+}
+
+/* --- past holders --------------------------------------------------------- */
+
+/* Keeps a group whose holder changes often from evicting the past holders of
+ * all other groups. */
+#define PAST_PER_GROUP_MAX 32
+
+/* Drops the group's oldest past holder. Cursors from before its epoch can't be
+ * recovered any more. */
+static void forget_oldest(struct cached_group *g)
+{
+    struct past_holder **at = &g->past;
+    while ((*at)->older != NULL) {
+        at = &(*at)->older;
+    }
+    struct past_holder *p = *at;
+    *at = NULL;
+    g->recoverable_from = max_u64(g->recoverable_from, p->epoch);
+    list_remove(&p->in_past);
+    ASSERT(g->ns->cache->past_n > 0);
+    g->ns->cache->past_n--;
+    free(p);
+}
+
+static uint32_t count_past(const struct cached_group *g)
+{
+    uint32_t n = 0;
+    for (const struct past_holder *p = g->past; p != NULL; p = p->older) {
+        n++;
+    }
+    return n;
+}
+
+static void push_past(struct cached_group *g, const Pb__PastHolder *holder)
+{
+    struct group_cache *cache = g->ns->cache;
+    const size_t device_n = strlen(holder->device) + 1;
+    const size_t tab_n = strlen(holder->tab) + 1;
+    struct past_holder *p = group_cache_alloc(
+        offsetof(struct past_holder, names) + device_n + tab_n);
+    memcpy(p->names, holder->device, device_n);
+    memcpy(p->names + device_n, holder->tab, tab_n);
+    p->group = g;
+    p->session = holder->session;
+    p->epoch = holder->epoch;
+    p->older = g->past;
+    g->past = p;
+    list_append(&cache->past, &p->in_past);
+    cache->past_n++;
+    if (count_past(g) > PAST_PER_GROUP_MAX) {
+        forget_oldest(g);
+    }
+    if (cache->past_n > cache->options.past_max) {
+        forget_oldest(
+            LIST_OWNER(list_first(&cache->past), struct past_holder, in_past)
+                ->group);
+    }
+}
+
+/* The end of a session and the change of its scope may both report one holder;
+ * the comparison of epochs skips the repeat. A holder without a session's row
+ * has no names to show, so clients will miss it. */
+void past_add(struct cached_group *g)
+{
+    const struct holder *holder = &g->holder;
+    if (g->phase != GROUP_READY || holder->session == 0 ||
+        (g->past != NULL && g->past->epoch >= holder->epoch)) {
+        return;
+    }
+    struct cached_session *s = session_find(g->ns->cache, holder->session);
+    if (s == NULL) {
+        g->recoverable_from = max_u64(g->recoverable_from, holder->epoch);
+        return;
+    }
+    push_past(g, &(Pb__PastHolder){.session = s->id,
+                                   .epoch = holder->epoch,
+                                   .device = s->device->name,
+                                   .tab = s->tab});
+}
+
+const struct past_holder *past_after(const struct cached_group *g,
+                                     uint64_t epoch)
+{
+    const struct past_holder *next = NULL;
+    for (const struct past_holder *p = g->past; p != NULL && p->epoch > epoch;
+         p = p->older) {
+        next = p;
+    }
+    return next;
+}
+
+void past_clear(struct cached_group *g)
+{
+    while (g->past != NULL) {
+        forget_oldest(g);
+    }
+}
+
+/* A cursor from before the watch began can be recovered by either of two
+ * proofs, and the proof that reaches further back counts.
+ *
+ * First, the node sends all holders after mark->holders_since.
+ *
+ * Second, the state may show that no holder was elected since the cursor. A
+ * group keeps its newest epoch while it has sessions, and loading has put that
+ * epoch into recoverable_from. A session's id is the revision of its opening,
+ * so the group has had sessions at least since the lowest id. */
+void past_begin(struct cached_group *g, const Pb__GroupMark *mark)
+{
+    ASSERT(g->past == NULL);
+    uint64_t oldest = g->state_at;
+    for (const struct cached_device *d = g->devices; d != NULL; d = d->next) {
+        for (const struct cached_session *s = d->sessions; s != NULL;
+             s = s->next) {
+            oldest = min_u64(oldest, s->id);
+        }
+    }
+    g->recoverable_from =
+        min_u64(max_u64(g->recoverable_from, oldest), mark->holders_since);
+    for (size_t i = 0; i < mark->n_holders; i++) {
+        if (g->holder.session == 0 ||
+            mark->holders[i]->epoch != g->holder.epoch) {
+            push_past(g, mark->holders[i]);
+        }
+    }
+}
+
+/* --- groups that give only whole Views ------------------------------------ */
+
+void whole_only_begin(struct cached_group *g, uint64_t now_ms)
+{
+    g->whole_only_until_ms =
+        now_ms + 2 * (uint64_t)g->ns->cache->options.leave_grace_ms;
+    list_remove(&g->in_whole_only);
+    list_append(&g->ns->whole_only, &g->in_whole_only);
+}
+
+void whole_only_expire(struct cached_namespace *ns, uint64_t revision,
+                       uint64_t now_ms)
+{
+    for (struct list_node *n; (n = list_first(&ns->whole_only)) != NULL;) {
+        struct cached_group *g =
+            LIST_OWNER(n, struct cached_group, in_whole_only);
+        if (g->whole_only_until_ms > now_ms) {
+            return;
+        }
+        g->whole_up_to = max_u64(g->whole_up_to, revision);
+        list_remove(n);
+    }
 }

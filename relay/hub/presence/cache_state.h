@@ -1,43 +1,52 @@
-/* cache_state.h - the rows behind views.h.
+/* cache_state.h - the data of the group cache, for the cache's own files. Read
+ * group_cache.h first: it says what the cache promises.
  *
- *   cache_rows.c   find, make and drop rows
- *   cache_event.c  events of the watch into rows
- *   cache_start.c  a new state of a group replaces its old rows
- *   cache_away.c   devices without a session: grace, frozen, gone
- *   cache_presence.c  what relays report: freezes, activities, their ends
- *   cache_view.c   rows into Views
- *   cache_features.c  features of sessions
- *   cache_past.c   former holders
- *   cache_check.c  invariants
- *   views.c        open, hold, query
+ * The cache has one struct, a *row*, for each namespace, group, device and
+ * session that it knows. Each row owns the rows to its right:
  *
- *   namespace --< group --< device --< session   (all but namespaces also
- *                   |         |                   in maps, by name or id)
- *                   |         '-- away: list, frozen, activity
- *                   |-- unsent: changes to send
- *                   '-- past: former holders, newest first
+ *   namespace --< group --< device --< session
+ *                   |         '-- status: absence, freeze, activity
+ *                   |-- unsent: the changes for the next View
+ *                   '-- past: the group's past holders, newest first
+ *
+ * The files share these rows. Each file calls only files below it:
+ *
+ *   cache_check.c     asserts the invariants
+ *   cache_view.c      turns rows into Views
+ *   cache_event.c     applies what the cluster's watch reports
+ *   cache_presence.c  applies what relays report; ends grace periods
+ *   group_cache.c     opens the cache, counts references, answers queries
+ *   cache_rows.c      creates, finds, links and frees rows
+ *   cache_caps.c      stores a session's capabilities and features
  */
 #ifndef RELAY_HUB_PRESENCE_CACHE_STATE_H
 #define RELAY_HUB_PRESENCE_CACHE_STATE_H
+
+#include <stdlib.h>
 
 #include "host/growing.h"
 #include "proto/list.h"
 #include "relay/hub/presence/group_cache.h"
 
-#define PART_DEVICES        128 /* per View */
-#define CAPABILITIES_N      9
+/* A View has at most this many devices, so that it fits a fixed buffer. */
+#define VIEW_DEVICES_MAX 128
+/* The keys of enum baton_capability_key run from 1 to this number. */
+#define CAPABILITIES_N 9
+/* relay.proto promises this limit for DeviceView.features. */
 #define DEVICE_FEATURES_MAX 32
+/* The mask of all fields, for a client that doesn't know the device yet. */
 #define DEVICE_ALL                                                             \
     (PB__DEVICE_FIELD__DEVICE_PRESENCE | PB__DEVICE_FIELD__DEVICE_LEADER |     \
      PB__DEVICE_FIELD__DEVICE_TABS | PB__DEVICE_FIELD__DEVICE_ACTIVITY |       \
      PB__DEVICE_FIELD__DEVICE_CAPABILITIES)
 
-/* A session's capabilities in 14 bytes, since there are many. `known` has bit
- * (1 << key) for each known one. */
+/* A session's capabilities, packed because a relay caches many sessions. */
 struct cached_caps {
     uint32_t rtt_ms;
     uint32_t memory_mb;
     uint16_t cores;
+    /* Bit (1 << key) is set for each capability that the session has
+     * reported. */
     uint16_t known;
     uint8_t battery;
     int8_t priority;
@@ -45,134 +54,213 @@ struct cached_caps {
     uint8_t network : 4;
     bool charging : 1;
     bool visible : 1;
-    bool attached : 1; /* to a relay; not a capability, but there's room */
+    /* True if the session is attached to a relay's lease. This is no
+     * capability, but here the bit costs no memory. */
+    bool attached : 1;
 };
 
+/* A tab's session in the cluster. The tab may be connected to any relay. */
 struct cached_session {
     struct cached_session *next; /* in its device's list */
-    struct cached_session *before;
+    struct cached_session *prev;
     struct cached_device *device;
     uint64_t id;
+    /* The lease identifies the relay that serves the tab. */
     uint64_t lease;
     struct cached_caps caps;
-    uint32_t load; /* the last state that had it (cache_start.c) */
-    bool lost;     /* attached, but its relay has reported the device as gone */
+    /* The group's generation when the watch last reported this session. */
+    uint32_t generation;
+    /* True if the session's relay has reported the device as gone. The session
+     * is still attached, but no longer keeps the device online. */
+    bool reported_gone;
     char tab[];
 };
 
 struct cached_device {
     struct cached_device *next; /* in its group's list */
-    struct cached_device *before;
+    struct cached_device *prev;
     struct cached_group *group;
     struct cached_session *sessions;
-    /* NULL: it has a session on a relay, and the log has all its presence */
-    struct away *away;
+    /* NULL in the common case: the device has an attached session, and no relay
+     * has reported a presence for it. */
+    struct device_status *status;
+    /* The tab that leads this device. */
     struct holder holder;
-    uint64_t changed; /* revision of its last change */
+    /* The revision of the device's last change. A client with an older cursor
+     * needs the device again. */
+    uint64_t changed;
     uint32_t sessions_n;
-    uint32_t attached_n; /* without lost ones */
-    uint32_t active_n;   /* attached and not hidden */
-    uint8_t presence;    /* enum Presence; OFFLINE: not shown to clients */
-    uint8_t mask;        /* changes to send; if not 0, it's in unsent.devices */
+    /* Counts the attached sessions, without those that are reported gone. */
+    uint32_t attached_n;
+    /* Counts those of the attached sessions whose tabs aren't hidden. */
+    uint32_t active_n;
+    /* The Pb__Presence that Views show. Clients drop an OFFLINE device. */
+    uint8_t presence;
+    /* The Pb__DeviceField bits that changed since the last View. While any bit
+     * is set, the device is in its group's unsent.devices. */
+    uint8_t mask;
     char name[];
 };
 
-enum away_list {
-    AWAY_NONE = 0,
-    AWAY_LEAVING, /* shown unchanged until the grace ends */
-    AWAY_CLOSED,  /* the same without a session, for a shorter time */
-    AWAY_FROZEN,
-    AWAY_GONE, /* OFFLINE without a session; kept for clients that reconnect */
-    AWAY_LISTS,
+/* Why the cache keeps a device that has no attached session. Each kind has its
+ * own duration and its own queue. */
+enum absence {
+    ABSENCE_NONE = 0,
+    /* The device still has sessions, so its relay may be restarting. Views show
+     * the device unchanged for leave_grace_ms. */
+    ABSENCE_DETACHED,
+    /* The last session has closed, perhaps for a reload of the page. Views show
+     * the device unchanged for close_grace_ms. */
+    ABSENCE_CLOSED,
+    /* The browser has frozen the last tab. Views show FROZEN for frozen_ms. */
+    ABSENCE_FROZEN,
+    /* The device is OFFLINE and has no session. The row stays so that clients
+     * that reconnect learn of the removal. */
+    ABSENCE_TOMBSTONE,
+    ABSENCE_KINDS,
 };
 
+/* The reasons why group_cache_next_ending() returns a device. */
 enum ending {
     ENDING_FREEZE = 1,
     ENDING_ACTIVITY = 2,
-    ENDING_KNOWN = 4, /* another relay lacks what this one knows */
+    /* Another relay has sent an outdated presence, and needs the current
+     * one. */
+    ENDING_CORRECTION = 4,
 };
 
-struct away {
+/* What the cluster's log doesn't say about a device: how long its absence
+ * lasts, and what relays have reported. It is allocated on demand. */
+struct device_status {
     struct cached_device *device;
-    struct list_node in_endings; /* linked while `endings` isn't 0 */
-    struct away *next;           /* in its list, ordered by when they are due */
-    struct away *before;
-    uint64_t until_ms; /* GONE: keep it at least until then */
-    uint64_t number;   /* of the last presence */
-    char *activity;    /* NULL: none */
+    /* Links the status into the cache's `endings` while its own `endings` isn't
+     * 0. */
+    struct list_node in_endings;
+    /* The neighbours in the queue of its kind of absence. */
+    struct device_status *next;
+    struct device_status *prev;
+    /* When the absence ends. A tombstone stays at least until then. */
+    uint64_t until_ms;
+    /* The highest number of a presence for this device; 0: none has come. */
+    uint64_t number;
+    /* The app's text about the device; owned. NULL stands for the empty
+     * text. */
+    char *activity;
     struct activity_order activity_order;
     struct activity_stamp activity_stamp;
-    uint8_t list;
-    uint8_t endings; /* bits of enum ending */
+    /* An enum absence. */
+    uint8_t absence;
+    /* The bits of enum ending that the hub hasn't fetched yet. */
+    uint8_t endings;
+    /* True if a relay has reported a freeze. Views show the freeze only while
+     * the device has no attached session. */
     bool frozen;
 };
 
-struct away_queue {
-    struct away *first;
-    struct away *last;
+/* The devices with one kind of absence, in the order of until_ms. */
+struct absence_queue {
+    struct device_status *first;
+    struct device_status *last;
     uint32_t n;
 };
 
-/* A former holder of a group. */
-struct past {
-    struct past *before; /* the next older one of its group */
+/* A tab that has led the group, kept for clients that missed its epoch. */
+struct past_holder {
+    /* The previous holder of the same group. */
+    struct past_holder *older;
+    /* Links the holder into the cache's list over all groups. */
     struct list_node in_past;
     struct cached_group *group;
     uint64_t session;
     uint64_t epoch;
-    char names[]; /* of the device, then of the tab */
+    /* The device's name and then the tab's, each with its NUL. They are copies,
+     * because the session's row may be gone. */
+    char names[];
 };
 
-/* A group's changes to send. It has none unless it's ready. */
+/* A group's changes that no View has carried yet. Only a ready group collects
+ * changes. */
 struct unsent {
-    uint64_t led; /* holders up to this revision were sent */
+    /* Views have carried all holders up to this revision. An epoch is the
+     * revision of its grant, so the two can be compared. */
+    uint64_t holders_sent_to;
     uint32_t devices_n;
     uint32_t devices_max;
-    bool leader; /* the holder changed */
-    bool paused; /* changes wait for group_resume() or a new holder */
-    struct list_node in_changed;    /* of its namespace, while it has changes */
-    struct cached_device **devices; /* those with a mask */
+    /* True if the group's holder or backup has changed. */
+    bool leader;
+    /* While true, changes of devices wait for group_resume() or a new
+     * holder. */
+    bool paused;
+    /* Links the group into its namespace's `changed` while a View is due. */
+    struct list_node in_changed;
+    /* The devices_n devices whose mask isn't 0, with space for devices_max. */
+    struct cached_device **devices;
 };
 
 enum group_phase {
-    GROUP_UNKNOWN = 0, /* the watch's rows and events aren't for this row yet */
-    GROUP_LOADS,
+    /* The watch hasn't begun to send the group's state. Anything that it
+     * reports still belongs to an earlier addition of the group, and is
+     * ignored. */
+    GROUP_UNKNOWN = 0,
+    /* The watch is sending the group's sessions and holders. */
+    GROUP_LOADING,
+    /* The state is complete, and events keep it current. */
     GROUP_READY,
 };
 
 struct cached_group {
-    struct namespace_view *ns;
+    struct cached_namespace *ns;
     struct list_node in_namespace;
-    struct list_node in_doubted;
+    /* Linked while every cursor gets a whole View (whole_only_begin). */
+    struct list_node in_whole_only;
     struct cached_device *devices;
-    void *user;
+    /* The hub's object for this group. The cache never looks into it. */
+    void *context;
     struct unsent unsent;
-    struct past *past;
+    struct past_holder *past;
     struct holder holder;
+    /* Tells this row from earlier rows of the same group. The watch repeats the
+     * number in the GroupMarks before and after the group's state. */
     uint64_t number;
-    uint64_t state_at; /* revision of its state; 0: it has none */
-    uint64_t changed;  /* revision of the last change of holder or backup */
-    uint64_t since;    /* cursors up to here need a whole View */
-    /* cursors before this may have missed a holder that was dropped */
-    uint64_t lost;
-    uint64_t doubted_until_ms;
-    uint32_t holds;
+    /* The revision of the loaded state; 0 until the state is complete. */
+    uint64_t state_at;
+    /* The revision at which the holder or the backup last changed. */
+    uint64_t changed;
+    /* A cursor up to this revision gets a whole View, because its client may
+     * show devices of which the cache has no tombstone. */
+    uint64_t whole_up_to;
+    /* The cache knows all holders after this revision. A client with an older
+     * cursor may have missed a holder for good. */
+    uint64_t recoverable_from;
+    uint64_t whole_only_until_ms;
+    /* Counts the references from group_hold(). */
+    uint32_t refs;
     uint32_t sessions_n;
-    uint32_t frozen_n; /* devices in AWAY_FROZEN */
-    uint32_t load;     /* counts its states */
+    /* Counts the devices in ABSENCE_FROZEN, which frozen_max limits. */
+    uint32_t frozen_n;
+    /* Rises whenever the watch begins to send the state. A session that has an
+     * older generation at the end was closed while the watch was down. */
+    uint32_t generation;
+    /* An enum group_phase. */
     uint8_t phase;
-    bool shared; /* a room (proto/room.h) */
+    /* True if the devices belong to several users (proto/room.h). */
+    bool is_room;
     char name[];
 };
 
-struct namespace_view {
-    struct namespace_view *next;
-    struct group_cache *views;
+struct cached_namespace {
+    struct cached_namespace *next;
+    struct group_cache *cache;
     struct list groups;
-    struct list changed; /* of struct unsent */
-    struct list doubted; /* of groups, in the order of doubted_until_ms */
-    uint64_t revision;   /* the last complete revision */
-    bool open;           /* more events of the same revision follow */
+    /* The groups for which a View is due, linked by unsent.in_changed. */
+    struct list changed;
+    /* The groups that give only whole Views, ordered by whole_only_until_ms. */
+    struct list whole_only;
+    /* The watch has reported all events up to this revision. */
+    uint64_t revision;
+    /* True while more events of one revision follow. The changes wait
+     * meanwhile, so that no View shows half of a revision. */
+    bool mid_revision;
     char name[NAME_BYTES_MAX + 1];
 };
 
@@ -180,11 +268,11 @@ struct namespace_view {
 struct view_buffer {
     Pb__View view;
     Pb__GroupLeader leader;
-    Pb__DeviceView devices[PART_DEVICES];
-    Pb__DeviceView *device_list[PART_DEVICES];
-    Pb__Capability capabilities[PART_DEVICES][CAPABILITIES_N];
-    Pb__Capability *capability_lists[PART_DEVICES][CAPABILITIES_N];
-    char *features[PART_DEVICES][DEVICE_FEATURES_MAX];
+    Pb__DeviceView devices[VIEW_DEVICES_MAX];
+    Pb__DeviceView *device_list[VIEW_DEVICES_MAX];
+    Pb__Capability capabilities[VIEW_DEVICES_MAX][CAPABILITIES_N];
+    Pb__Capability *capability_lists[VIEW_DEVICES_MAX][CAPABILITIES_N];
+    char *features[VIEW_DEVICES_MAX][DEVICE_FEATURES_MAX];
 };
 
 /* A map moves all its entries when it grows: for 0.1 s with a million, while no
@@ -192,7 +280,8 @@ struct view_buffer {
  * times. */
 #define MAPS_N 256
 
-/* Mixes twice, or consecutive ids would fill all maps at the same pace. */
+/* Chooses the map for a key. It mixes twice, or consecutive ids would fill all
+ * maps at the same pace. */
 static inline uint32_t map_for(uint64_t key)
 {
     key *= 0x9E3779B97F4A7C15u;
@@ -202,131 +291,149 @@ static inline uint32_t map_for(uint64_t key)
 
 struct group_cache {
     struct group_cache_options options;
+    /* The id of the cluster whose revisions the cursors count. */
     uint64_t stream;
-    uint64_t numbers; /* of the newest group */
-    struct namespace_view *namespaces;
-    struct map sessions[MAPS_N]; /* by id */
-    struct map devices[MAPS_N];  /* by the hash of group and name */
+    uint64_t last_group_number; /* of the newest group */
+    struct cached_namespace *namespaces;
+    /* These maps find a session by its id, and a device or group by a hash of
+     * its parent row and its name. */
+    struct map sessions[MAPS_N];
+    struct map devices[MAPS_N];
     struct map groups[MAPS_N];
-    /* by session, for those that have any: names with their NULs, then "" */
+    /* Finds the features of a session by its id. A value holds the names, each
+     * with its NUL, and then an empty name. Few sessions have features, so a
+     * field in every row would waste memory. */
     struct map features[MAPS_N];
     uint32_t features_n;
-    struct away_queue away[AWAY_LISTS];
-    struct list endings; /* for group_cache_next_ending() */
-    struct list past;    /* in the order in which they stopped */
+    struct absence_queue absent[ABSENCE_KINDS];
+    /* The device_status structs that wait for group_cache_next_ending(). */
+    struct list endings;
+    /* The past holders of all groups, in the order in which past_max evicts
+     * them. */
+    struct list past;
     uint32_t past_n;
+    /* These three counters are for group_cache_count(). */
     uint64_t changes;
     uint64_t replays;
     uint64_t wholes;
-    struct view_buffer room;
+    /* Holds the View that the cache returned last. */
+    struct view_buffer buffer;
 };
 
-/* --- cache_rows.c --------------------------------------------------------- */
 /* Returns zeroed memory, never NULL. */
-void *group_cache_alloc(size_t n);
+static inline void *group_cache_alloc(size_t n)
+{
+    void *at = calloc(1, n);
+    ASSERT(at != NULL);
+    return at;
+}
+
+/* --- cache_caps.c --------------------------------------------------------- */
+/* Replaces all capabilities, and keeps `attached`. */
+void caps_set(struct cached_caps *caps, Pb__Capability *const *all, size_t n);
+/* Writes the known capabilities to `out` and pointers to them to `out_list`, as
+ * protobuf-c needs them. Returns their number, at most CAPABILITIES_N. */
+size_t caps_get(const struct cached_caps *caps, Pb__Capability *out,
+                Pb__Capability **out_list);
+/* A tab that hasn't reported its visibility counts as visible. */
+bool caps_hidden(const struct cached_caps *caps);
+bool caps_same(const struct cached_caps *x, const struct cached_caps *y);
+/* Returns the session whose capabilities a device without a holder shows:
+ * attached if possible, then visible, then the newest. The log alone decides,
+ * so all relays agree. NULL: the device has no session. */
+const struct cached_session *
+caps_fallback_session(const struct cached_device *d);
+/* Replaces the session's features. Returns true if they have changed. */
+bool cached_features_set(struct cached_session *s, char *const *names,
+                         size_t n);
+/* Lists the features of all the device's sessions, sorted and each once. `out`
+ * needs space for DEVICE_FEATURES_MAX. Returns their number. */
+size_t cached_features_get(const struct cached_device *d, char **out);
+
+/* --- cache_rows.c --------------------------------------------------------- */
 uint32_t rows_in(const struct map maps[MAPS_N]);
-struct namespace_view *namespace_find(const struct group_cache *v,
-                                      const char *name);
-struct namespace_view *namespace_need(struct group_cache *v, const char *name);
-struct cached_group *group_find(const struct namespace_view *ns,
+/* For an unknown row, x_find() returns NULL, and x_ensure() creates the row. */
+struct cached_namespace *namespace_find(const struct group_cache *cache,
+                                        const char *name);
+struct cached_namespace *namespace_ensure(struct group_cache *cache,
+                                          const char *name);
+struct cached_group *group_find(const struct cached_namespace *ns,
                                 const char *name);
-struct cached_group *group_need(struct namespace_view *ns, const char *name);
+struct cached_group *group_ensure(struct cached_namespace *ns,
+                                  const char *name);
+/* Frees the group with all its rows. */
+void group_drop(struct cached_group *g);
+/* Applies a Forget: drops the group's past holders and its devices without a
+ * session, so that no later View names them. */
+void group_erase(struct cached_group *g, uint64_t revision);
 struct cached_device *device_find(const struct cached_group *g,
                                   const char *name);
 /* A new device is OFFLINE. */
-struct cached_device *device_need(struct cached_group *g, const char *name);
+struct cached_device *device_ensure(struct cached_group *g, const char *name);
 void device_drop(struct cached_device *d);
-struct cached_session *session_find(const struct group_cache *v, uint64_t id);
+struct cached_session *session_find(const struct group_cache *cache,
+                                    uint64_t id);
 struct cached_session *session_make(struct cached_device *d, uint64_t id,
                                     const char *tab);
-/* The session must be out of its device's counts. */
+/* If the device stays, call session_tally(s, -1) first. */
 void session_drop(struct cached_session *s);
-/* Drops the group with all its rows. */
-void group_drop(struct cached_group *g);
-
-/* Adds the session to its device's counts (by 1), or takes it out (-1). */
+/* Adds the session to its device's attached_n and active_n (`by` is 1), or
+ * takes it out (-1). Surround each change of a session with both. */
 void session_tally(const struct cached_session *s, int by);
 
-/* --- cache_event.c -------------------------------------------------------- */
-void session_remove(struct cached_session *s, uint64_t revision,
-                    uint64_t now_ms);
-/* `device` is empty for the group's scope. */
-void scope_put(struct cached_group *g, const char *device, struct holder h,
-               uint64_t revision);
+/* Returns d->status, which it allocates on first use. */
+struct device_status *device_status_get(struct cached_device *d);
+/* Moves the device into that queue. A device that is there already keeps its
+ * deadline. */
+void absence_begin(struct cached_device *d, enum absence absence,
+                   uint64_t now_ms);
+/* Takes the device out of its queue, if it is in any. */
+void absence_end(struct cached_device *d);
 
-/* --- cache_start.c -------------------------------------------------------- */
-/* The watch may miss events of the group from now on. */
-void state_lose(struct cached_group *g);
-void state_begin(struct cached_group *g);
-void state_end(struct cached_group *g, const Pb__GroupMark *mark,
-               uint64_t revision, uint64_t now_ms);
-/* Other relays may show a device of which this one has no row, until its grace
- * ends there. So every cursor gets a whole View until doubts_end(). */
-void group_doubt(struct cached_group *g, uint64_t now_ms);
-/* No relay has given a cursor above `revision` so far. */
-void doubts_end(struct namespace_view *ns, uint64_t revision, uint64_t now_ms);
-
-/* --- cache_features.c ----------------------------------------------------- */
-/* Replaces the session's features. True: they have changed. */
-bool cached_features_set(struct cached_session *s, char *const *names,
-                         size_t n);
-/* Lists those of all the device's sessions, sorted, each once. `out` has room
- * for DEVICE_FEATURES_MAX. */
-size_t cached_features_get(const struct cached_device *d, char **out);
-
-/* --- cache_away.c --------------------------------------------------------- */
-struct away *device_away(struct cached_device *d); /* allocated on first use */
-/* Updates presence and list after a change of its sessions or state. */
-void device_place(struct cached_device *d, uint64_t revision, uint64_t now_ms);
-void away_leave(struct cached_device *d); /* leaves its list */
-/* A session of the device is on a relay again, which ends its absence. */
-void away_wake(struct cached_device *d, uint64_t now_ms);
-/* The device has no session and its grace is over: hide it. */
-void device_offline(struct cached_device *d, uint64_t now_ms);
-/* Ends grace periods. Returns when the next one ends; UINT64_MAX: never. */
-uint64_t away_tick(struct group_cache *v, uint64_t now_ms);
-/* Forgets removed devices that no client needs, and the oldest ones beyond the
- * limit. */
-void away_forget(struct group_cache *v, uint64_t now_ms);
-/* Drops the group's former holders, and its devices without a session. */
-void group_erase(struct cached_group *g, uint64_t revision);
-
-/* --- cache_presence.c ----------------------------------------------------- */
-/* Notes that the device's freeze or activity is over, if it has one. */
-void presence_end(struct cached_device *d, enum ending what);
-/* The same for an activity that has waited a grace period for a session. */
-void presence_expire(struct cached_device *d, uint64_t now_ms);
-
-/* --- cache_past.c --------------------------------------------------------- */
-/* Records the group's current holder. Call it before the holder or its session
- * is dropped. */
-void past_add(struct cached_group *g);
-/* Returns the first former holder with a higher epoch; NULL: none. */
-const struct past *past_after(const struct cached_group *g, uint64_t epoch);
-void past_clear(struct cached_group *g);
-/* The group's state is complete. Takes its former holders, and determines from
- * which cursor on none was missed. */
-void past_begin(struct cached_group *g, const Pb__GroupMark *mark);
-
-/* --- cache_view.c --------------------------------------------------------- */
-/* Record a change to send. `revision` is 0 if the change isn't from the log. */
+/* Returns the Pb__DeviceField bits of `mask` that the group's clients may
+ * see. */
+uint32_t device_visible_fields(const struct cached_device *d, uint32_t mask);
+/* Records changed fields for the next View. `revision` is 0 if the change isn't
+ * from the log. */
 void device_changed(struct cached_device *d, uint32_t mask, uint64_t revision);
+/* Records a change of the group's holder or backup, which no pause delays. */
 void group_changed(struct cached_group *g, uint64_t revision);
-/* Sends the changes without a pause, because a device has a new holder. */
-void group_hurry(struct cached_group *g);
-/* Drop a row's changes to send. */
+/* Makes a View of the recorded changes due, even during a pause, unless the
+ * group is a room. */
+void group_flush(struct cached_group *g);
+/* These two discard a row's recorded changes. */
 void device_unqueue(struct cached_device *d);
 void group_unqueue(struct cached_group *g);
 
-/* --- cache_caps.c --------------------------------------------------------- */
-void caps_set(struct cached_caps *caps, Pb__Capability *const *all, size_t n);
-size_t caps_get(const struct cached_caps *caps, Pb__Capability *out,
-                Pb__Capability **out_list);
-bool caps_hidden(const struct cached_caps *caps);
-/* The session whose capabilities a device without a holder shows: attached if
- * possible, then visible, then the newest. The log alone decides, so all relays
- * agree. NULL: it has none. */
-const struct cached_session *caps_stand_in(const struct cached_device *d);
-bool caps_same(const struct cached_caps *x, const struct cached_caps *y);
+/* Records the group's current holder as a past holder. Call it before the
+ * holder is replaced or its session is dropped. */
+void past_add(struct cached_group *g);
+/* Returns the oldest past holder with a higher epoch; NULL: none. */
+const struct past_holder *past_after(const struct cached_group *g,
+                                     uint64_t epoch);
+void past_clear(struct cached_group *g);
+/* Takes the past holders that come with the end of the group's state, and sets
+ * recoverable_from. */
+void past_begin(struct cached_group *g, const Pb__GroupMark *mark);
+
+/* Gives every cursor a whole View for a while. Other relays may still show a
+ * device of which this cache has no row, until its grace period ends there.
+ * Only a whole View removes that device from a client that comes from such a
+ * relay. */
+void whole_only_begin(struct cached_group *g, uint64_t now_ms);
+/* Ends that time where it is over. Cursors up to `revision` may date from that
+ * time, so they still get whole Views. */
+void whole_only_expire(struct cached_namespace *ns, uint64_t revision,
+                       uint64_t now_ms);
+
+/* --- cache_presence.c ----------------------------------------------------- */
+/* Derives the device's presence and absence from its sessions and its freeze.
+ * Call it after each change of these. */
+void device_update_presence(struct cached_device *d, uint64_t revision,
+                            uint64_t now_ms);
+/* Notes that a session of the device has attached, which ends a freeze. */
+void device_attached(struct cached_device *d, uint64_t now_ms);
+/* Frees the oldest tombstones beyond gone_max. */
+void tombstones_trim(struct group_cache *cache, uint64_t now_ms);
 
 #endif

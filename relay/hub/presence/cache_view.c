@@ -1,168 +1,79 @@
+/* Builds Views, the frames that show a group to its clients, from the rows of
+ * the group cache. group_cache_next_change() serves the clients that are up to
+ * date, and group_cache_since() a client that catches up from its cursor.
+ * group_cache.h has both contracts.
+ *
+ * All Views are built in one buffer, and their texts point into the rows. */
 #include <stdlib.h>
 #include <string.h>
 
 #include "relay/hub/presence/cache_state.h"
 
-#define TOLD_ALL 1u /* marks the end; no row has this address */
-
-/* Other users see neither a device's capabilities nor its tabs' names. */
-static uint32_t shown_of(const struct cached_device *d, uint32_t mask)
-{
-    return d->group->shared ? mask & (PB__DEVICE_FIELD__DEVICE_PRESENCE |
-                                      PB__DEVICE_FIELD__DEVICE_TABS |
-                                      PB__DEVICE_FIELD__DEVICE_ACTIVITY)
-                            : mask;
-}
-
-/* --- changes to send ------------------------------------------------------ */
-
-static void queue_group(struct cached_group *g)
-{
-    if (!list_is_in(&g->unsent.in_changed)) {
-        list_append(&g->ns->changed, &g->unsent.in_changed);
-    }
-}
-
-void group_unqueue(struct cached_group *g)
-{
-    struct unsent *u = &g->unsent;
-    while (u->devices_n > 0) {
-        u->devices[--u->devices_n]->mask = 0;
-    }
-    u->leader = false;
-    list_remove(&u->in_changed);
-}
-
-void group_changed(struct cached_group *g, uint64_t revision)
-{
-    g->changed = max_u64(g->changed, revision);
-    if (group_ready(g)) {
-        g->unsent.leader = true;
-        queue_group(g);
-    }
-}
-
-void group_hurry(struct cached_group *g)
-{
-    /* A room doesn't show its devices' holders. A View for each of them would
-     * make the cost of joins quadratic. */
-    if (g->unsent.devices_n > 0 && !(g->shared && g->unsent.paused)) {
-        queue_group(g);
-    }
-}
-
-void group_pause(struct cached_group *g)
-{
-    g->unsent.paused = true;
-}
-
-void group_resume(struct cached_group *g)
-{
-    g->unsent.paused = false;
-    group_hurry(g);
-}
-
-void device_changed(struct cached_device *d, uint32_t mask, uint64_t revision)
-{
-    mask = shown_of(d, mask);
-    if (mask == 0) {
-        return;
-    }
-    d->changed = max_u64(d->changed, revision);
-    struct unsent *u = &d->group->unsent;
-    if (!group_ready(d->group)) {
-        return;
-    }
-    if (d->mask == 0) {
-        if (u->devices_n == u->devices_max) {
-            u->devices_max = u->devices_max * 2 + 4;
-            u->devices = realloc((void *)u->devices,
-                                 u->devices_max * sizeof u->devices[0]);
-            ASSERT(u->devices != NULL);
-        }
-        u->devices[u->devices_n++] = d;
-    }
-    d->mask |= (uint8_t)mask;
-    if (!u->paused) {
-        queue_group(d->group);
-    }
-}
-
-void device_unqueue(struct cached_device *d)
-{
-    struct unsent *u = &d->group->unsent;
-    if (d->mask == 0) {
-        return;
-    }
-    uint32_t i = 0;
-    while (u->devices[i] != d) {
-        i++;
-        ASSERT(i < u->devices_n);
-    }
-    u->devices[i] = u->devices[--u->devices_n];
-    d->mask = 0;
-}
-
-/* --- Views ---------------------------------------------------------------- */
+/* view_cursor.next_device is 0 at the start, then the address of a device's
+ * row, and at the end this value, which is no row's address. */
+#define NO_MORE_DEVICES 1u
 
 static char *text(const char *t)
 {
     return (char *)(uintptr_t)t; /* Views are only read */
 }
 
-static void begin_view(struct group_cache *v)
+static void begin_view(struct group_cache *cache)
 {
-    struct view_buffer *r = &v->room;
-    pb__view__init(&r->view);
-    r->view.stream = v->stream;
-    r->view.devices = r->device_list;
+    struct view_buffer *buffer = &cache->buffer;
+    pb__view__init(&buffer->view);
+    buffer->view.stream = cache->stream;
+    buffer->view.devices = buffer->device_list;
 }
 
-static void add_leader(struct group_cache *v, const struct cached_group *g)
+/* Adds the group's holder. An empty GroupLeader says that no tab leads. */
+static void add_leader(struct group_cache *cache, const struct cached_group *g)
 {
-    struct view_buffer *r = &v->room;
-    pb__group_leader__init(&r->leader);
-    r->view.leader = &r->leader;
-    const struct cached_session *s = session_find(v, g->holder.session);
+    struct view_buffer *buffer = &cache->buffer;
+    pb__group_leader__init(&buffer->leader);
+    buffer->view.leader = &buffer->leader;
+    const struct cached_session *s = session_find(cache, g->holder.session);
     if (s == NULL) {
         return;
     }
-    r->leader.session = s->id;
-    r->leader.epoch = g->holder.epoch;
-    r->leader.tab = text(s->tab);
-    r->leader.device = text(s->device->name);
-    const struct cached_session *backup = session_find(v, g->holder.backup);
+    buffer->leader.session = s->id;
+    buffer->leader.epoch = g->holder.epoch;
+    buffer->leader.tab = text(s->tab);
+    buffer->leader.device = text(s->device->name);
+    const struct cached_session *backup = session_find(cache, g->holder.backup);
     if (backup != NULL) {
-        r->leader.backup_device = text(backup->device->name);
+        buffer->leader.backup_device = text(backup->device->name);
     }
 }
 
-/* Makes a View with one former holder. */
-static void tell_past(struct group_cache *v, const struct past *p)
+static void add_past_holder(struct group_cache *cache,
+                            const struct past_holder *p)
 {
-    struct view_buffer *r = &v->room;
-    pb__group_leader__init(&r->leader);
-    r->view.leader = &r->leader;
-    r->leader.session = p->session;
-    r->leader.epoch = p->epoch;
-    r->leader.device = text(p->names);
-    r->leader.tab = text(p->names + strlen(p->names) + 1);
+    struct view_buffer *buffer = &cache->buffer;
+    pb__group_leader__init(&buffer->leader);
+    buffer->view.leader = &buffer->leader;
+    buffer->leader.session = p->session;
+    buffer->leader.epoch = p->epoch;
+    buffer->leader.device = text(p->names);
+    buffer->leader.tab = text(p->names + strlen(p->names) + 1);
 }
 
-static void add_device(struct group_cache *v, const struct cached_device *d,
+/* Adds a DeviceView with the fields in `mask`. Clients drop an OFFLINE device,
+ * so it needs no other field. */
+static void add_device(struct group_cache *cache, const struct cached_device *d,
                        uint32_t mask)
 {
-    struct view_buffer *r = &v->room;
-    size_t i = r->view.n_devices++;
-    ASSERT(i < PART_DEVICES);
-    Pb__DeviceView *m = &r->devices[i];
-    r->device_list[i] = m;
+    struct view_buffer *buffer = &cache->buffer;
+    size_t i = buffer->view.n_devices++;
+    ASSERT(i < VIEW_DEVICES_MAX);
+    Pb__DeviceView *m = &buffer->devices[i];
+    buffer->device_list[i] = m;
     pb__device_view__init(m);
     m->device = text(d->name);
     if (d->presence == PB__PRESENCE__PRESENCE_OFFLINE) {
         mask = PB__DEVICE_FIELD__DEVICE_PRESENCE;
     }
-    mask = shown_of(d, mask);
+    mask = device_visible_fields(d, mask);
     m->mask = mask;
     if ((mask & PB__DEVICE_FIELD__DEVICE_PRESENCE) != 0) {
         m->presence = (Pb__Presence)d->presence;
@@ -170,11 +81,11 @@ static void add_device(struct group_cache *v, const struct cached_device *d,
     if ((mask & PB__DEVICE_FIELD__DEVICE_TABS) != 0) {
         m->tabs = d->sessions_n;
     }
-    if ((mask & PB__DEVICE_FIELD__DEVICE_ACTIVITY) != 0 && d->away != NULL &&
-        d->away->activity != NULL) {
-        m->activity = d->away->activity;
+    if ((mask & PB__DEVICE_FIELD__DEVICE_ACTIVITY) != 0 && d->status != NULL &&
+        d->status->activity != NULL) {
+        m->activity = d->status->activity;
     }
-    const struct cached_session *s = session_find(v, d->holder.session);
+    const struct cached_session *s = session_find(cache, d->holder.session);
     if ((mask & PB__DEVICE_FIELD__DEVICE_LEADER) != 0 && s != NULL) {
         m->tab = text(s->tab);
         m->session = s->id;
@@ -183,121 +94,130 @@ static void add_device(struct group_cache *v, const struct cached_device *d,
     if ((mask & PB__DEVICE_FIELD__DEVICE_CAPABILITIES) == 0) {
         return;
     }
-    m->features = r->features[i];
-    m->n_features = cached_features_get(d, r->features[i]);
-    s = s != NULL ? s : caps_stand_in(d);
+    m->features = buffer->features[i];
+    m->n_features = cached_features_get(d, buffer->features[i]);
+    s = s != NULL ? s : caps_fallback_session(d);
     if (s != NULL) {
-        m->capabilities = r->capability_lists[i];
-        m->n_capabilities =
-            caps_get(&s->caps, r->capabilities[i], r->capability_lists[i]);
+        m->capabilities = buffer->capability_lists[i];
+        m->n_capabilities = caps_get(&s->caps, buffer->capabilities[i],
+                                     buffer->capability_lists[i]);
     }
 }
 
-static void tell_changes(struct group_cache *v, struct cached_group *g)
+/* Builds the next View of the group's unsent changes. The group stays in the
+ * queue until its last View. Only that View has a revision, because a client
+ * must not resume from the middle. */
+static void build_changes(struct group_cache *cache, struct cached_group *g)
 {
     struct unsent *u = &g->unsent;
-    begin_view(v);
+    begin_view(cache);
     if (u->leader) {
-        const struct past *p = past_after(g, u->led);
+        const struct past_holder *p = past_after(g, u->holders_sent_to);
         if (p != NULL) {
-            tell_past(v, p);
-            u->led = p->epoch;
+            add_past_holder(cache, p);
+            u->holders_sent_to = p->epoch;
             return;
         }
-        add_leader(v, g);
+        add_leader(cache, g);
         u->leader = false;
-        u->led = group_revision(g);
+        u->holders_sent_to = group_revision(g);
     }
-    while (u->devices_n > 0 && v->room.view.n_devices < PART_DEVICES) {
+    while (u->devices_n > 0 &&
+           cache->buffer.view.n_devices < VIEW_DEVICES_MAX) {
         struct cached_device *d = u->devices[--u->devices_n];
-        add_device(v, d, d->mask);
+        add_device(cache, d, d->mask);
         d->mask = 0;
     }
     if (u->devices_n == 0) {
-        v->room.view.revision = group_revision(g);
+        cache->buffer.view.revision = group_revision(g);
         group_unqueue(g);
     }
 }
 
-bool group_cache_next_change(struct group_cache *v,
+bool group_cache_next_change(struct group_cache *cache,
                              struct cached_group **out_group,
                              const Pb__View **out)
 {
-    for (struct namespace_view *ns = v->namespaces; ns != NULL; ns = ns->next) {
+    for (struct cached_namespace *ns = cache->namespaces; ns != NULL;
+         ns = ns->next) {
         struct list_node *n = list_first(&ns->changed);
-        if (n != NULL && !ns->open) {
+        if (n != NULL && !ns->mid_revision) {
             struct cached_group *g =
                 LIST_OWNER(n, struct cached_group, unsent.in_changed);
-            tell_changes(v, g);
-            v->changes++;
+            build_changes(cache, g);
+            cache->changes++;
             *out_group = g;
-            *out = &v->room.view;
+            *out = &cache->buffer.view;
             return true;
         }
     }
     return false;
 }
 
-/* The fields of a device that a client with this cursor may not know. */
-static uint32_t news(const struct cached_device *d, bool whole,
-                     uint64_t revision)
+/* Returns the fields of a device that a client with the cursor `revision` may
+ * not know. */
+static uint32_t missed_fields(const struct cached_device *d, bool whole,
+                              uint64_t revision)
 {
     if (whole) {
         return d->presence == PB__PRESENCE__PRESENCE_OFFLINE ? 0 : DEVICE_ALL;
     }
     /* Changes that only a relay reported, such as frozen or activity, have no
      * revision; so send them again. */
-    return d->changed > revision || d->away != NULL ? DEVICE_ALL : 0;
+    return d->changed > revision || d->status != NULL ? DEVICE_ALL : 0;
 }
 
-bool group_cache_since(struct group_cache *v, struct cached_group *g,
+bool group_cache_since(struct group_cache *cache, struct cached_group *g,
                        struct view_cursor *at, const Pb__View **out)
 {
-    if (!group_ready(g) || at->told == TOLD_ALL) {
+    if (!group_ready(g) || at->next_device == NO_MORE_DEVICES) {
         return false;
     }
-    const bool recovered = at->stream == v->stream && at->revision >= g->lost;
+    const bool recovered =
+        at->stream == cache->stream && at->revision >= g->recoverable_from;
     /* A cursor from a relay ahead of us is valid too; the client gets those
      * changes again. */
-    const bool whole =
-        !recovered || at->revision <= g->since || list_is_in(&g->in_doubted);
-    begin_view(v);
-    if (recovered && at->told == 0) {
-        const struct past *p = past_after(g, max_u64(at->revision, at->past));
+    const bool whole = !recovered || at->revision <= g->whole_up_to ||
+                       list_is_in(&g->in_whole_only);
+    begin_view(cache);
+    if (recovered && at->next_device == 0) {
+        const struct past_holder *p =
+            past_after(g, max_u64(at->revision, at->past));
         if (p != NULL) {
-            tell_past(v, p);
+            add_past_holder(cache, p);
             at->past = p->epoch;
-            *out = &v->room.view;
+            *out = &cache->buffer.view;
             return true;
         }
     }
     const struct cached_device *d =
-        (const struct cached_device *)(uintptr_t)at->told;
-    if (at->told == 0) {
+        (const struct cached_device *)(uintptr_t)at->next_device;
+    if (at->next_device == 0) {
         d = g->devices;
-        v->room.view.whole = whole;
-        v->room.view.recovered = whole && recovered;
-        v->wholes += whole;
-        v->replays += !whole;
+        cache->buffer.view.whole = whole;
+        cache->buffer.view.recovered = whole && recovered;
+        cache->wholes += whole;
+        cache->replays += !whole;
         if (whole || g->changed > at->revision) {
-            add_leader(v, g);
+            add_leader(cache, g);
         }
     }
-    for (; d != NULL && v->room.view.n_devices < PART_DEVICES; d = d->next) {
-        uint32_t mask = news(d, whole, at->revision);
+    for (; d != NULL && cache->buffer.view.n_devices < VIEW_DEVICES_MAX;
+         d = d->next) {
+        uint32_t mask = missed_fields(d, whole, at->revision);
         if (mask != 0) {
-            add_device(v, d, mask);
+            add_device(cache, d, mask);
         }
     }
-    at->told = d != NULL ? (uint64_t)(uintptr_t)d : TOLD_ALL;
+    at->next_device = d != NULL ? (uint64_t)(uintptr_t)d : NO_MORE_DEVICES;
     if (d == NULL) {
         /* A cursor never moves back, even if it came from a relay ahead of
          * us. */
-        v->room.view.revision =
+        cache->buffer.view.revision =
             max_u64(group_revision(g), whole ? 0 : at->revision);
-        v->room.view.recovered = recovered;
+        cache->buffer.view.recovered = recovered;
     }
-    *out = &v->room.view;
+    *out = &cache->buffer.view;
     return true;
 }
 

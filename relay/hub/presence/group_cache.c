@@ -1,3 +1,6 @@
+/* Opens and closes the group cache, counts the references to its groups, and
+ * answers the hub's questions about tabs and holders. group_cache.h describes
+ * the cache, and cache_state.h its rows and its other files. */
 #include "relay/hub/presence/group_cache.h"
 
 #include <stdlib.h>
@@ -5,6 +8,7 @@
 
 #include "relay/hub/presence/cache_state.h"
 
+/* The defaults for struct group_cache_options. */
 #define GONE_MAX       65536
 #define PAST_MAX       65536
 #define LEAVE_GRACE_MS 12000
@@ -13,62 +17,62 @@
 
 struct group_cache *group_cache_open(const struct group_cache_options *options)
 {
-    struct group_cache *v = group_cache_alloc(sizeof *v);
-    v->options = *options;
+    struct group_cache *cache = group_cache_alloc(sizeof *cache);
+    cache->options = *options;
     if (options->gone_max == 0) {
-        v->options.gone_max = GONE_MAX;
+        cache->options.gone_max = GONE_MAX;
     }
     if (options->past_max == 0) {
-        v->options.past_max = PAST_MAX;
+        cache->options.past_max = PAST_MAX;
     }
     if (options->leave_grace_ms == 0) {
-        v->options.leave_grace_ms = LEAVE_GRACE_MS;
+        cache->options.leave_grace_ms = LEAVE_GRACE_MS;
     }
     if (options->close_grace_ms == 0) {
-        v->options.close_grace_ms = v->options.leave_grace_ms;
+        cache->options.close_grace_ms = cache->options.leave_grace_ms;
     }
     if (options->frozen_ms == 0) {
-        v->options.frozen_ms = FROZEN_MS;
+        cache->options.frozen_ms = FROZEN_MS;
     }
     if (options->frozen_max == 0) {
-        v->options.frozen_max = FROZEN_MAX;
+        cache->options.frozen_max = FROZEN_MAX;
     }
-    v->stream = 1;
-    list_init(&v->endings);
-    list_init(&v->past);
-    return v;
+    cache->stream = 1;
+    list_init(&cache->endings);
+    list_init(&cache->past);
+    return cache;
 }
 
-void group_cache_close(struct group_cache *v)
+void group_cache_close(struct group_cache *cache)
 {
-    if (v == NULL) {
+    if (cache == NULL) {
         return;
     }
-    while (v->namespaces != NULL) {
-        struct namespace_view *ns = v->namespaces;
+    while (cache->namespaces != NULL) {
+        struct cached_namespace *ns = cache->namespaces;
         while (list_first(&ns->groups) != NULL) {
             group_drop(LIST_OWNER(list_first(&ns->groups), struct cached_group,
                                   in_namespace));
         }
-        v->namespaces = ns->next;
+        cache->namespaces = ns->next;
         free(ns);
     }
     for (uint32_t i = 0; i < MAPS_N; i++) {
-        map_fini(&v->sessions[i]);
-        map_fini(&v->devices[i]);
-        map_fini(&v->groups[i]);
-        map_fini(&v->features[i]);
+        map_fini(&cache->sessions[i]);
+        map_fini(&cache->devices[i]);
+        map_fini(&cache->groups[i]);
+        map_fini(&cache->features[i]);
     }
-    free(v);
+    free(cache);
 }
 
-void group_cache_forget(struct group_cache *v, const char *namespace_name)
+void group_cache_forget(struct group_cache *cache, const char *namespace_name)
 {
-    struct namespace_view **at = &v->namespaces;
+    struct cached_namespace **at = &cache->namespaces;
     while (*at != NULL && strcmp((*at)->name, namespace_name) != 0) {
         at = &(*at)->next;
     }
-    struct namespace_view *ns = *at;
+    struct cached_namespace *ns = *at;
     if (ns != NULL) {
         ASSERT(list_first(&ns->groups) == NULL);
         *at = ns->next;
@@ -76,39 +80,45 @@ void group_cache_forget(struct group_cache *v, const char *namespace_name)
     }
 }
 
-uint64_t group_cache_tick(struct group_cache *v, uint64_t now_ms)
+void group_cache_erase(struct group_cache *cache, const char *namespace_name,
+                       uint64_t revision)
 {
-    return away_tick(v, now_ms);
+    struct list *groups = &namespace_ensure(cache, namespace_name)->groups;
+    struct list_node *next = NULL;
+    for (struct list_node *n = list_first(groups); n != NULL; n = next) {
+        next = list_after(groups, n);
+        group_erase(LIST_OWNER(n, struct cached_group, in_namespace), revision);
+    }
 }
 
-void group_cache_set_stream(struct group_cache *v, uint64_t stream)
+void group_cache_set_stream(struct group_cache *cache, uint64_t stream)
 {
-    v->stream = stream;
+    cache->stream = stream;
 }
 
-struct cached_group *group_hold(struct group_cache *v,
+struct cached_group *group_hold(struct group_cache *cache,
                                 const char *namespace_name, const char *group)
 {
     struct cached_group *g =
-        group_need(namespace_need(v, namespace_name), group);
-    g->holds++;
+        group_ensure(namespace_ensure(cache, namespace_name), group);
+    g->refs++;
     return g;
 }
 
-void group_release(struct group_cache *v, struct cached_group *g)
+void group_release(struct group_cache *cache, struct cached_group *g)
 {
-    ASSERT(g->ns->views == v);
-    ASSERT(g->holds > 0);
-    if (--g->holds == 0) {
+    ASSERT(g->ns->cache == cache);
+    ASSERT(g->refs > 0);
+    if (--g->refs == 0) {
         group_drop(g);
     }
 }
 
-struct cached_group *group_cache_find(const struct group_cache *v,
+struct cached_group *group_cache_find(const struct group_cache *cache,
                                       const char *namespace_name,
                                       const char *group)
 {
-    const struct namespace_view *ns = namespace_find(v, namespace_name);
+    const struct cached_namespace *ns = namespace_find(cache, namespace_name);
     return ns == NULL ? NULL : group_find(ns, group);
 }
 
@@ -124,12 +134,12 @@ bool group_ready(const struct cached_group *g)
 
 void *group_context(const struct cached_group *g)
 {
-    return g->user;
+    return g->context;
 }
 
-void group_set_context(struct cached_group *g, void *user)
+void group_set_context(struct cached_group *g, void *context)
 {
-    g->user = user;
+    g->context = context;
 }
 
 const char *group_name(const struct cached_group *g)
@@ -148,6 +158,7 @@ struct holder group_holder(const struct cached_group *g, const char *device)
     return d != NULL ? d->holder : (struct holder){.session = 0};
 }
 
+/* A state that has just loaded can be newer than the namespace's last event. */
 uint64_t group_revision(const struct cached_group *g)
 {
     return max_u64(g->ns->revision, g->state_at);
@@ -177,7 +188,7 @@ static void fill_tab(const struct cached_session *s, struct group_tab *out)
 bool group_find_tab(const struct cached_group *g, uint64_t session,
                     struct group_tab *out)
 {
-    const struct cached_session *s = session_find(g->ns->views, session);
+    const struct cached_session *s = session_find(g->ns->cache, session);
     if (s == NULL || s->device->group != g) {
         return false;
     }
@@ -185,6 +196,7 @@ bool group_find_tab(const struct cached_group *g, uint64_t session,
     return true;
 }
 
+/* The cursor is the address of the session that the last call returned. */
 bool group_next_tab(const struct cached_group *g, const char *device,
                     uint64_t *cursor, struct group_tab *out)
 {
@@ -209,14 +221,14 @@ bool group_next_tab(const struct cached_group *g, const char *device,
     return true;
 }
 
-struct group_cache_counts group_cache_count(const struct group_cache *v)
+struct group_cache_counts group_cache_count(const struct group_cache *cache)
 {
     return (struct group_cache_counts){
-        .groups = rows_in(v->groups),
-        .devices = rows_in(v->devices),
-        .sessions = rows_in(v->sessions),
-        .changes = v->changes,
-        .replays = v->replays,
-        .wholes = v->wholes,
+        .groups = rows_in(cache->groups),
+        .devices = rows_in(cache->devices),
+        .sessions = rows_in(cache->sessions),
+        .changes = cache->changes,
+        .replays = cache->replays,
+        .wholes = cache->wholes,
     };
 }
