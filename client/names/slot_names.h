@@ -1,4 +1,4 @@
-/* slot_names.h - the scopes of slots. The relay (relay/hub/sessions/hub_slot.c)
+/* slot_names.h - the scopes of slots. The relay (relay/hub/sessions/hub_tab.c)
  * uses these names, too, so that pages and programs can share a pool. */
 #ifndef CLIENT_NAMES_SLOT_NAMES_H
 #define CLIENT_NAMES_SLOT_NAMES_H

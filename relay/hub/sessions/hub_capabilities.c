@@ -1,27 +1,66 @@
-/* A tab's work: the scopes that it has work for, and its features.
- *
- * A cluster that isn't upgraded refuses both. The hub then leaves them out for
- * a while, and each tab that may lead is chosen for both scopes. */
+/* Records a tab's capabilities, idle scopes and features, and tracks which of
+ * them the cluster still lacks. hub_capabilities.h explains the three, and the
+ * fallback for an older cluster. */
 #include "relay/hub/sessions/hub_capabilities.h"
 
 #include <stdlib.h>
 #include <string.h>
 
+#include "proto/capability.h"
 #include "proto/feature.h"
 #include "relay/hub/hub_inner.h"
 
-#define PLAIN_MS 60000
+/* After an older cluster's refusal, the hub waits this long before it tries
+ * idle scopes and features again. Each try costs a refused call. */
+#define OLD_CLUSTER_MS 60000
 
-static bool is_plain(const struct hub *h)
+static bool cluster_is_old(const struct hub *h)
 {
     return h->now_ms < h->sessions.old_cluster_until_ms;
 }
 
+/* --- capabilities --------------------------------------------------------- */
+
+const char *hub_capabilities_error(struct hub *h, Pb__Capability *const *list,
+                                   size_t n)
+{
+    for (size_t i = 0; i < n; i++) {
+        int64_t detail = 0;
+        const enum baton_reason reason = capability_fault(list[i], &detail);
+        if (reason != REASON_NONE) {
+            (void)status_text(BATON_INVALID, reason, detail, h->text,
+                              sizeof h->text);
+            return h->text;
+        }
+        if (list[i]->key > HUB_CAPABILITIES) {
+            return "a tab's idle scopes aren't capabilities: set idle_device "
+                   "or idle_group";
+        }
+    }
+    return NULL;
+}
+
+void hub_capabilities_set(struct tab *t, Pb__Capability *const *list, size_t n)
+{
+    for (size_t i = 0; i < n; i++) {
+        uint32_t at = (uint32_t)list[i]->key - 1;
+        uint16_t bit = (uint16_t)(1u << at);
+        if (list[i]->key == PB__CAPABILITY_KEY__RTT_MS ||
+            ((t->capabilities.known & bit) != 0 &&
+             t->capabilities.values[at] == list[i]->value)) {
+            continue; /* the relay measures round trips itself */
+        }
+        t->capabilities.values[at] = list[i]->value;
+        t->capabilities.known |= bit;
+        t->capabilities.changed |= bit;
+    }
+}
+
 /* --- idle scopes ---------------------------------------------------------- */
 
-/* The client has stopped its work, and waits for a new grant before it works
- * again. The cluster makes one only if it has seen the tab idle, so even a
- * short pause is reported. */
+/* An idle client has stopped its work, and waits for a new grant before it
+ * works again. The cluster makes that grant only if it has seen the tab idle,
+ * so `paused` keeps even a short pause until it is reported. */
 static void set_idle(struct tab *t, enum hub_level level, bool idle)
 {
     struct lead *l = &t->lead[level];
@@ -41,8 +80,9 @@ void hub_idle_set(struct tab *t, bool device, bool group)
     set_idle(t, HUB_GROUP, group);
 }
 
-/* Without the cluster's new grant, the tab works under the one it has. */
-static void go_plain(struct hub *h, struct tab *t)
+/* Falls back for an older cluster, which makes no new grant after a pause. A
+ * tab that has work again gets its current epoch granted once more instead. */
+static void fall_back(struct hub *h, struct tab *t)
 {
     t->capabilities.withheld = true;
     for (int i = 0; i < HUB_LEVELS; i++) {
@@ -58,8 +98,8 @@ void hub_idle_fill(struct hub *h, struct pending_call *call,
                    struct hub_call *out)
 {
     struct tab *t = call->tab;
-    if (is_plain(h)) {
-        go_plain(h, t);
+    if (cluster_is_old(h)) {
+        fall_back(h, t);
         return;
     }
     for (int i = 0; i < HUB_LEVELS; i++) {
@@ -127,16 +167,18 @@ void hub_features_fill(struct hub *h, struct pending_call *call,
 void hub_capabilities_resend(struct tab *t)
 {
     const struct hub_group *g = t->device->group;
-    const uint32_t knows = t->conn == NULL ? 0 : t->conn->features;
-    /* Its former relay may have reported what the tab has taken back since. */
-    if ((knows & PB__FEATURE__FEATURE_IDLE_SCOPES) != 0) {
+    const uint32_t client_features = t->conn == NULL ? 0 : t->conn->features;
+    /* The previous relay may have reported idle scopes or features that the tab
+     * has dropped since. So even empty values are sent, if the client can have
+     * set any. */
+    if ((client_features & PB__FEATURE__FEATURE_IDLE_SCOPES) != 0) {
         t->capabilities.known |= HUB_IDLE;
     }
     t->capabilities.features_changed =
         t->capabilities.features != NULL ||
         group_tab_has_features(g->cached, t->state.session) ||
         (!group_ready(g->cached) &&
-         (knows & PB__FEATURE__FEATURE_APP_FEATURES) != 0);
+         (client_features & PB__FEATURE__FEATURE_APP_FEATURES) != 0);
     t->capabilities.changed = t->capabilities.known;
 }
 
@@ -146,11 +188,11 @@ bool hub_capabilities_done(struct hub *h, const struct pending_call *call,
     struct tab *t = call->tab;
     if (call->modern &&
         (r->status == BATON_INVALID || r->status == BATON_UNSUPPORTED)) {
-        h->sessions.old_cluster_until_ms = h->now_ms + PLAIN_MS;
+        h->sessions.old_cluster_until_ms = h->now_ms + OLD_CLUSTER_MS;
         t->capabilities.changed = t->capabilities.known;
         t->capabilities.features_changed =
             t->capabilities.features_changed || call->type == HUB_FEATURES;
-        go_plain(h, t);
+        fall_back(h, t);
         return true;
     }
     if (call->type == HUB_FEATURES && status_is_temporary(r->status)) {
@@ -160,6 +202,8 @@ bool hub_capabilities_done(struct hub *h, const struct pending_call *call,
         if (call->idle[i] && r->status == BATON_OK) {
             t->capabilities.paused[i] = false;
         }
+        /* The call has reported a pause that is over, so another must
+         * follow. */
         if (call->idle[i] && !t->capabilities.idle[i] &&
             (r->status == BATON_OK || status_is_temporary(r->status))) {
             t->capabilities.changed |= HUB_IDLE;
@@ -170,7 +214,7 @@ bool hub_capabilities_done(struct hub *h, const struct pending_call *call,
 
 void hub_capabilities_retry(struct hub *h, struct tab *t)
 {
-    if (t->capabilities.withheld && !is_plain(h)) {
+    if (t->capabilities.withheld && !cluster_is_old(h)) {
         t->capabilities.withheld = false;
         t->capabilities.changed |= t->capabilities.known & HUB_IDLE;
         hub_session_schedule(h, t);

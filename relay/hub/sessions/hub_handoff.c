@@ -1,10 +1,14 @@
-/* A client's part in a hand-off: it answers an offer, yields, or resigns. */
+/* Handles the frames by which a client takes part in a hand-off: it answers an
+ * offer (TabReady), yields to a waiting successor (TabYielded), or resigns
+ * (TabResign). A valid frame becomes a call to the cluster, whose answer
+ * hub_lead.c passes on. hub_lead.h shows the steps. */
 #include <stdlib.h>
 #include <string.h>
 
 #include "relay/hub/hub_inner.h"
 
-/* state kept for all tabs of a connection; as much as one hello can bring */
+/* Bounds the memory for the states of a connection's waiting resignations, at
+ * about as much as one hello can bring. */
 #define KEPT_STATE_BYTES 65536u
 
 /* --- resignations that come before the grant ------------------------------ */
@@ -34,9 +38,9 @@ static size_t kept_state_bytes(const struct browser_conn *c)
     return n;
 }
 
-/* Keeps the resignation if the tab may have been granted this epoch through
- * another relay, while our own event is still to come. False: that's
- * impossible. */
+/* Keeps a resignation until the grant of its epoch arrives. A tab that has
+ * moved here may know that epoch from its previous relay. False: no such grant
+ * can come, so nothing is kept. */
 static bool resign_when_granted(struct tab *t, const Pb__TabResign *r)
 {
     struct lead *l = hub_lead_of(t, r->level);
@@ -73,9 +77,10 @@ static struct tab *tab_of_request(struct hub *h, struct browser_conn *c,
     return t;
 }
 
-/* Makes `call` for a frame and answers the frame with its result. */
-static void ask(struct hub *h, const struct browser_conn *c,
-                const Pb__TabFrame *frame, struct pending_call *call)
+/* Queues `call`, with the frame as the reply address for the cluster's
+ * answer. */
+static void call_for_frame(struct hub *h, const struct browser_conn *c,
+                           const Pb__TabFrame *frame, struct pending_call *call)
 {
     call->conn = c->id;
     call->serial = c->serial;
@@ -99,13 +104,13 @@ void hub_ready(struct hub *h, struct browser_conn *c, const Pb__TabFrame *frame)
     struct pending_call call = hub_lead_call(t, HUB_ANSWER, ready->level);
     call.epoch = ready->offer;
     call.accept = ready->accept;
-    ask(h, c, frame, &call);
+    call_for_frame(h, c, frame, &call);
 }
 
-/* True if the client repeats a request whose answer was lost; it's answered
- * again. */
-static bool is_repeated(struct hub *h, struct browser_conn *c, uint32_t re,
-                        const struct lead *l)
+/* Answers with OK and returns true if the client has given up this baton
+ * already. A client repeats its request when the answer was lost. */
+static bool answer_if_repeated(struct hub *h, struct browser_conn *c,
+                               uint32_t re, const struct lead *l)
 {
     if (l->given_up) {
         hub_answer(h, c, re, BATON_OK, "");
@@ -113,8 +118,8 @@ static bool is_repeated(struct hub *h, struct browser_conn *c, uint32_t re,
     return l->given_up;
 }
 
-/* Refuses to give up a scope that the tab doesn't have. Until this answer, the
- * client ignores grants of that scope and below it, so they are repeated. */
+/* Refuses a yield or resignation. The client has ignored Grants for that scope
+ * while it waited for this answer, so the hub sends them again. */
 static void refuse(struct hub *h, struct tab *t, Pb__Level level,
                    const struct hub_refusal *r)
 {
@@ -133,7 +138,7 @@ void hub_yielded(struct hub *h, struct browser_conn *c,
         return;
     }
     struct lead *l = hub_lead_of(t, y->level);
-    if (is_repeated(h, c, frame->id, l)) {
+    if (answer_if_repeated(h, c, frame->id, l)) {
         return;
     }
     if (l->epoch == 0 || l->epoch != y->epoch) {
@@ -151,7 +156,7 @@ void hub_yielded(struct hub *h, struct browser_conn *c,
     hub_give_up(h, t, y->level);
     struct pending_call call = hub_lead_call(t, HUB_YIELD, y->level);
     call.state = codec_bytes(y->state);
-    ask(h, c, frame, &call);
+    call_for_frame(h, c, frame, &call);
 }
 
 /* The session of the named device's leader tab; 0: none. */
@@ -170,7 +175,7 @@ void hub_resign(struct hub *h, struct browser_conn *c,
         return;
     }
     struct lead *l = hub_lead_of(t, r->level);
-    if (is_repeated(h, c, frame->id, l)) {
+    if (answer_if_repeated(h, c, frame->id, l)) {
         return;
     }
     if (r->to_device[0] == '\0' && resign_when_granted(t, r)) {
@@ -188,6 +193,8 @@ void hub_resign(struct hub *h, struct browser_conn *c,
                    "the device named in the request has no leader");
         return;
     }
+    /* With a named successor, the tab leads on until the cluster asks it to
+     * yield. */
     struct pending_call call =
         hub_lead_call(t, to == 0 ? HUB_RESIGN : HUB_HANDOFF, r->level);
     if (to == 0) {
@@ -196,7 +203,7 @@ void hub_resign(struct hub *h, struct browser_conn *c,
     } else {
         call.session = to;
     }
-    ask(h, c, frame, &call);
+    call_for_frame(h, c, frame, &call);
 }
 
 void hub_resign_from_hello(struct hub *h, struct browser_conn *c,

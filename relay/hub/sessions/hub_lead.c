@@ -1,10 +1,11 @@
-/* A tab's part in the scopes of its device and its group:
+/* Turns the cluster's events about a tab's batons into Offer, Grant and Revoke
+ * frames for its client, and takes the answers to calls about batons.
+ * hub_lead.h shows the steps of a hand-off.
  *
- *   offered --TabReady--> granted --> Revoke: over
- *                 |                     ^
- *                 '- the holder first: -'
- *                    Revoke with a deadline, then TabYielded{state}
- */
+ * The two scopes nest: a tab that holds both batons starts to lead its device
+ * first, and stops leading its group first. The cluster reports each scope in
+ * an event of its own, so this file delays or adds frames to keep that
+ * order. */
 #include "relay/hub/sessions/hub_lead.h"
 
 #include <stdlib.h>
@@ -12,11 +13,14 @@
 
 #include "relay/hub/hub_inner.h"
 
-/* how long the cluster keeps a predecessor's state */
+/* The cluster keeps a predecessor's state for this long, so a later fetch is
+ * useless. */
 #define STATE_KEPT_MS 60000
-/* the longest time between two events of one entry */
+/* One log entry can change both scopes. The hub expects its second event within
+ * this time of the first. */
 #define SETTLING_MS 500
-/* ample time for the cluster to act on a hand-off's deadline */
+/* This long after a hand-off's deadline, the cluster has had ample time to act
+ * on it. */
 #define OVERDUE_MS 1000
 
 static Pb__Level level_of(const struct baton_event *e)
@@ -24,10 +28,51 @@ static Pb__Level level_of(const struct baton_event *e)
     return e->group_scope ? PB__LEVEL__LEVEL_GROUP : PB__LEVEL__LEVEL_DEVICE;
 }
 
+/* --- offers --------------------------------------------------------------- */
+
+/* Sends the pending offer, if there is one. A parked tab gets the offer when it
+ * reconnects before the deadline, because an unanswered offer costs the tab a
+ * cooldown. */
+static void send_offer(struct hub *h, const struct tab *t, Pb__Level level)
+{
+    const struct lead *l = &t->lead[level - 1];
+    if (t->conn == NULL || l->offer == 0 || h->now_ms >= l->offer_until_ms) {
+        return;
+    }
+    Pb__Offer offer = PB__OFFER__INIT;
+    offer.tab = t->number;
+    offer.level = level;
+    offer.offer = l->offer;
+    offer.deadline_ms =
+        (uint32_t)min_u64(l->offer_until_ms - h->now_ms, UINT32_MAX);
+    Pb__RelayFrame frame = PB__RELAY_FRAME__INIT;
+    frame.body_case = PB__RELAY_FRAME__BODY_OFFER;
+    frame.offer = &offer;
+    (void)hub_send(h, t->conn, HUB_CONTROL, &frame);
+}
+
+static void offered(struct hub *h, struct tab *t, Pb__Level level,
+                    const struct baton_event *e)
+{
+    struct lead *l = hub_lead_of(t, level);
+    l->offer = e->epoch;
+    l->offer_until_ms = h->now_ms + e->deadline_ms;
+    send_offer(h, t, level);
+}
+
+static void resend_offers(struct hub *h, const struct tab *t)
+{
+    send_offer(h, t, PB__LEVEL__LEVEL_DEVICE);
+    send_offer(h, t, PB__LEVEL__LEVEL_GROUP);
+}
+
 /* --- grants --------------------------------------------------------------- */
 
-static bool may_be_told(const struct hub *h, const struct tab *t,
-                        Pb__Level level)
+/* True if the order of the scopes allows a Grant at `level` now. The group's
+ * Grant needs a client that leads its device and isn't asked to yield it, or a
+ * tab that has settled without the device's baton. */
+static bool may_announce(const struct hub *h, const struct tab *t,
+                         Pb__Level level)
 {
     const struct lead *device = &t->lead[HUB_DEVICE];
     if (level == PB__LEVEL__LEVEL_DEVICE) {
@@ -37,11 +82,14 @@ static bool may_be_told(const struct hub *h, const struct tab *t,
                               : device->announced && device->yield_ms == 0;
 }
 
-static void begin(struct hub *h, struct tab *t, Pb__Level level);
+static void grant_if_due(struct hub *h, struct tab *t, Pb__Level level);
 static void ask_to_yield(struct hub *h, struct tab *t, Pb__Level level);
 
-static void grant(struct hub *h, struct tab *t, Pb__Level level,
-                  struct bytes state)
+/* Sends a Grant with a fresh right, and then the frame that had to wait for it.
+ * A tab that is reopening gets nothing yet, because a late goodbye could still
+ * close its session. */
+static void send_grant(struct hub *h, struct tab *t, Pb__Level level,
+                       struct bytes state)
 {
     struct lead *l = hub_lead_of(t, level);
     struct browser_conn *c = t->conn;
@@ -57,8 +105,9 @@ static void grant(struct hub *h, struct tab *t, Pb__Level level,
     grant.idle = l->idle;
     grant.right_ms = hub_right_extend(h, t);
     if (l->yield_ms != 0) {
-        /* The client counts the right from its own echo; the successor waits no
-         * longer than yield_ms. */
+        /* The right must end before the successor begins at yield_ms. The
+         * client counts from its last echo, and a quarter of the time is a
+         * margin. */
         const uint64_t left_ms =
             l->yield_ms - min_u64(l->yield_ms, t->liveness.heard_ms);
         grant.right_ms =
@@ -77,46 +126,47 @@ static void grant(struct hub *h, struct tab *t, Pb__Level level,
     if (l->yield_ms != 0) {
         ask_to_yield(h, t, level); /* the first request came before the grant */
     } else if (level == PB__LEVEL__LEVEL_DEVICE) {
-        begin(h, t, PB__LEVEL__LEVEL_GROUP);
+        grant_if_due(h, t, PB__LEVEL__LEVEL_GROUP);
     }
 }
 
-/* Grants leadership at `level`, after fetching the predecessor's state. If the
- * tab has both scopes, the group's grant follows the device's. */
-static void begin(struct hub *h, struct tab *t, Pb__Level level)
+/* Sends the Grant for `level` if one is due, or first fetches the predecessor's
+ * state for it. Callers try again whenever an obstacle may have gone. */
+static void grant_if_due(struct hub *h, struct tab *t, Pb__Level level)
 {
     struct lead *l = hub_lead_of(t, level);
     if (t->conn == NULL || l->epoch == 0 || l->announced || l->given_up ||
-        !may_be_told(h, t, level)) {
-        return; /* granted later, after a reconnect */
+        !may_announce(h, t, level)) {
+        return;
     }
     if (l->fetching) {
-        return; /* granted once the state is there */
+        return; /* hub_lead_done() sends the Grant */
     }
     if (h->now_ms < l->state_until_ms) {
         l->fetching = true;
         const struct pending_call c = hub_lead_call(t, HUB_STATE, level);
         (void)hub_call(h, &c);
     } else {
-        grant(h, t, level, (struct bytes){0});
+        send_grant(h, t, level, (struct bytes){0});
     }
 }
 
 void hub_grant_group_alone(struct hub *h, struct tab *t)
 {
     if (t->lead[HUB_DEVICE].epoch == 0) {
-        begin(h, t, PB__LEVEL__LEVEL_GROUP);
+        grant_if_due(h, t, PB__LEVEL__LEVEL_GROUP);
     }
 }
 
 void hub_lead_begin(struct hub *h, struct tab *t)
 {
-    begin(h, t, PB__LEVEL__LEVEL_DEVICE);
+    grant_if_due(h, t, PB__LEVEL__LEVEL_DEVICE);
     hub_grant_group_alone(h, t);
 }
 
-/* True if the tab's device can have its two batons at different tabs, as far as
- * this relay knows. */
+/* True if idle scopes explain why the tab holds the group without its device:
+ * this tab has no work for the device, or another of the device's tabs has none
+ * for the group. */
 static bool may_be_apart(const struct tab *t)
 {
     const struct tab *o = t->device->tabs;
@@ -126,8 +176,9 @@ static bool may_be_apart(const struct tab *t)
     return t->capabilities.idle[HUB_DEVICE] || o != NULL;
 }
 
-/* The tab has the group without its device, but the next event may change that.
- * Otherwise the echo of a ping ends the wait. */
+/* Delays the Grant for a tab that holds the group without its device, because
+ * the next event may change either. If no event comes, the echo of a ping at
+ * the end of the delay causes the Grant. */
 static void settle(struct hub *h, struct tab *t)
 {
     t->settling_ms = h->now_ms + SETTLING_MS;
@@ -137,7 +188,7 @@ static void settle(struct hub *h, struct tab *t)
     }
 }
 
-static void revoke(struct hub *h, const struct tab *t, Pb__Revoke *revoke)
+static void send_revoke(struct hub *h, const struct tab *t, Pb__Revoke *revoke)
 {
     if (t->conn == NULL) {
         return;
@@ -149,8 +200,8 @@ static void revoke(struct hub *h, const struct tab *t, Pb__Revoke *revoke)
     (void)hub_send(h, t->conn, HUB_CONTROL, &frame);
 }
 
-/* A tab that gives up its device gives up the group, too, and stops there
- * first. */
+/* Makes the client stop leading the group, because the tab is giving up its
+ * device. The epoch stays until the cluster reports the group's loss. */
 static void stop_group(struct hub *h, struct tab *t)
 {
     struct lead *group = hub_lead_of(t, PB__LEVEL__LEVEL_GROUP);
@@ -159,18 +210,20 @@ static void stop_group(struct hub *h, struct tab *t)
         over.level = PB__LEVEL__LEVEL_GROUP;
         over.epoch = group->epoch;
         over.reason = (char *)"the tab doesn't lead its device any more";
-        revoke(h, t, &over);
+        send_revoke(h, t, &over);
         group->announced = false;
     }
 }
 
+/* Ends the tab's epoch at `level`, and revokes the Grant if the client has
+ * one. */
 static void lose(struct hub *h, struct tab *t, Pb__Level level, const char *why)
 {
     struct lead *l = hub_lead_of(t, level);
     /* A tab without work for its device keeps the group. */
-    const bool both = level == PB__LEVEL__LEVEL_DEVICE && l->epoch != 0 &&
-                      (!l->idle || l->given_up || l->yield_ms != 0);
-    if (both && t->lead[HUB_GROUP].epoch != 0) {
+    const bool ends_group = level == PB__LEVEL__LEVEL_DEVICE && l->epoch != 0 &&
+                            (!l->idle || l->given_up || l->yield_ms != 0);
+    if (ends_group && t->lead[HUB_GROUP].epoch != 0) {
         stop_group(h, t);
         settle(h, t);
         t->lead[HUB_GROUP].stopped = l->given_up;
@@ -180,7 +233,7 @@ static void lose(struct hub *h, struct tab *t, Pb__Level level, const char *why)
         over.level = level;
         over.epoch = l->epoch;
         over.reason = (char *)why;
-        revoke(h, t, &over);
+        send_revoke(h, t, &over);
     }
     *l = (struct lead){.resign = l->resign,
                        .lost_epoch = max_u64(l->lost_epoch, l->epoch)};
@@ -194,6 +247,8 @@ void hub_lead_drop(struct hub *h, struct tab *t, const char *why)
 
 /* --- events of the cluster ------------------------------------------------ */
 
+/* Handles BATON_GRANTED. If the client has resigned this epoch already, the
+ * baton goes straight back to the cluster. */
 static void granted(struct hub *h, struct tab *t, const struct baton_event *e)
 {
     const Pb__Level level = level_of(e);
@@ -223,7 +278,7 @@ static void granted(struct hub *h, struct tab *t, const struct baton_event *e)
         c.state = resigned.state;
         (void)hub_call(h, &c);
     } else {
-        begin(h, t, level);
+        grant_if_due(h, t, level);
         hub_tab_shorten_parking(h, t);
     }
     free((void *)(uintptr_t)resigned.state.data);
@@ -239,17 +294,19 @@ static void ask_to_yield(struct hub *h, struct tab *t, Pb__Level level)
     Pb__Revoke ask = PB__REVOKE__INIT;
     ask.level = level;
     ask.epoch = l->epoch;
-    /* Reserve a part of the time for the network. */
+    /* A quarter of the time is reserved for the network. */
     ask.deadline_ms =
         (uint32_t)min_u64(max_u64(left_ms - left_ms / 4, 1), UINT32_MAX);
     ask.reason = (char *)"the next one is ready";
-    revoke(h, t, &ask);
+    send_revoke(h, t, &ask);
     if (level == PB__LEVEL__LEVEL_DEVICE) {
         stop_group(h, t);
     }
 }
 
-static void lead_again(struct hub *h, struct tab *t)
+/* Sends the frames for both scopes again, for a client that may have missed or
+ * ignored them. */
+static void resend_grants(struct hub *h, struct tab *t)
 {
     struct lead *device = &t->lead[HUB_DEVICE];
     struct lead *group = &t->lead[HUB_GROUP];
@@ -258,7 +315,7 @@ static void lead_again(struct hub *h, struct tab *t)
     }
     /* A client that was asked to hand over must not get a new grant. */
     if (device->announced && device->yield_ms != 0) {
-        /* the client may still believe that it leads */
+        /* The client may have missed the group's Revoke, too. */
         group->announced = group->epoch != 0;
         ask_to_yield(h, t, PB__LEVEL__LEVEL_DEVICE);
         return;
@@ -279,8 +336,8 @@ void hub_lead_resend(struct hub *h, const struct browser_conn *c,
 {
     struct tab *t = hub_tab_of(c, number);
     if (t != NULL) {
-        lead_again(h, t);
-        hub_offer_again(h, t);
+        resend_grants(h, t);
+        resend_offers(h, t);
     }
 }
 
@@ -290,12 +347,12 @@ void hub_level_resend(struct hub *h, struct tab *t, Pb__Level level)
     struct lead *group = &t->lead[HUB_GROUP];
     if (level == PB__LEVEL__LEVEL_DEVICE || !device->announced ||
         device->yield_ms != 0) {
-        lead_again(h, t);
+        resend_grants(h, t);
     } else if (group->announced && group->yield_ms != 0) {
         ask_to_yield(h, t, level);
     } else {
         group->announced = false;
-        begin(h, t, level);
+        grant_if_due(h, t, level);
     }
 }
 
@@ -303,8 +360,9 @@ void hub_handoff_lapsed(struct hub *h, struct tab *t)
 {
     for (int i = 0; i < HUB_LEVELS; i++) {
         struct lead *l = &t->lead[i];
-        /* A renewal's answer follows all news of our roles. So one that was
-         * sent after the deadline proves that the tab has kept the baton. */
+        /* The answer to a lease's renewal follows all earlier events of its
+         * sessions. So a renewal that was sent well after the deadline proves
+         * that the tab has kept the baton. */
         if (l->epoch != 0 && l->yield_ms != 0 && !l->given_up &&
             h->right_until_ms > l->yield_ms + OVERDUE_MS + h->o.ttl_ms) {
             l->yield_ms = 0;
@@ -313,14 +371,15 @@ void hub_handoff_lapsed(struct hub *h, struct tab *t)
     }
 }
 
+/* Handles BATON_YIELD: a successor is ready. */
 static void asked_to_yield(struct hub *h, struct tab *t,
                            const struct baton_event *e)
 {
     const Pb__Level level = level_of(e);
     hub_lead_of(t, level)->yield_ms = h->now_ms + e->deadline_ms;
     if (t->conn == NULL) {
-        /* No client to ask: close the session as soon as the tab can't believe
-         * any more that it leads. Then the successor gets the baton. */
+        /* A parked tab can't yield. Its session closes as soon as its right has
+         * run out, which passes the baton on. */
         uint64_t at_ms = max_u64(hub_rights_end_ms(t), h->now_ms) + h->grace_ms;
         heap_put(&h->timers, (struct heap_item){
                                  min_u64(heap_at(&h->timers, t->timer), at_ms),
@@ -330,8 +389,9 @@ static void asked_to_yield(struct hub *h, struct tab *t,
     ask_to_yield(h, t, level);
 }
 
-/* Without a role, the tab lost it to time, or its session has left this relay;
- * another event will tell which. */
+/* Returns the reason for a Revoke. An event without a role means that the right
+ * of the relay's lease has run out, or else that the session has left this
+ * relay. */
 static const char *why_lost(const struct hub *h, const struct baton_event *e)
 {
     if (e->role != BATON_ROLE_NONE) {
@@ -342,11 +402,15 @@ static const char *why_lost(const struct hub *h, const struct baton_event *e)
                : "the relay hasn't reached the cluster in time";
 }
 
+/* True if a successor waits until the hub confirms that the tab has stopped
+ * (hub_right.c). */
 static bool is_awaited(const struct baton_event *e)
 {
     return e->kind != NULL && strcmp(e->kind, "AWAITED") == 0;
 }
 
+/* Handles BATON_LOST, also for a tab that has left: a successor may wait for
+ * it. */
 static void lost(struct hub *h, struct tab *t, const struct baton_event *e)
 {
     struct lead *l = hub_lead_of(t, level_of(e));
@@ -355,8 +419,8 @@ static void lost(struct hub *h, struct tab *t, const struct baton_event *e)
                          l->stopped || t->lead[HUB_DEVICE].given_up;
     /* The client may still have an earlier Grant of this epoch. */
     l->announced = l->announced || (awaited && !stopped && l->epoch != 0);
-    /* A role that was lost only to time may be granted again, so a resignation
-     * stays in force. */
+    /* If only the lease's right has run out, the same epoch may be granted
+     * again. So a baton that the client has given up stays on record. */
     if (l->epoch != 0 && (!l->given_up || e->role != BATON_ROLE_NONE)) {
         lose(h, t, level_of(e), why_lost(h, e));
     }
@@ -368,9 +432,11 @@ static void lost(struct hub *h, struct tab *t, const struct baton_event *e)
 
 bool hub_lead_event(struct hub *h, struct tab *t, const struct baton_event *e)
 {
+    /* The cluster also elects a leader for a slot's hidden group. No client
+     * learns of that baton, so there is never any work to stop. */
     if (e->type == BATON_LOST && t->is_contender && e->group_scope &&
         is_awaited(e)) {
-        hub_stop_awaited(h, t, e, true); /* a slot's group is no right */
+        hub_stop_awaited(h, t, e, true);
     }
     if ((!tab_is_open(&t->state) && e->type != BATON_LOST) ||
         (t->is_contender && e->group_scope)) {
@@ -385,14 +451,14 @@ bool hub_lead_event(struct hub *h, struct tab *t, const struct baton_event *e)
         lost(h, t, e);
         break;
     case BATON_OFFERED:
-        hub_offered(h, t, level_of(e), e);
+        offered(h, t, level_of(e), e);
         break;
     case BATON_YIELD:
         asked_to_yield(h, t, e);
         break;
     case BATON_ROLE:
         if (l->epoch != 0) {
-            /* in the meantime */
+            /* The baton has moved without a BATON_LOST for this relay. */
             lose(h, t, level_of(e), "somebody else leads");
         }
         l->role = (uint8_t)e->role;
@@ -405,8 +471,10 @@ bool hub_lead_event(struct hub *h, struct tab *t, const struct baton_event *e)
 
 /* --- answers of the cluster ----------------------------------------------- */
 
-static void answer_asker(struct hub *h, const struct pending_call *call,
-                         const struct baton_reply *r)
+/* Passes the cluster's answer on to the client, unless its connection has
+ * ended. */
+static void answer_client(struct hub *h, const struct pending_call *call,
+                          const struct baton_reply *r)
 {
     struct browser_conn *c = hub_conn_of(h, call->conn);
     if (c == NULL || c->serial != call->serial) {
@@ -419,9 +487,12 @@ static void answer_asker(struct hub *h, const struct pending_call *call,
     }
 }
 
-/* The cluster refused a hand-off or resignation. */
-static void not_taken(struct hub *h, struct tab *t,
-                      const struct pending_call *call, enum baton_status why)
+/* The cluster has refused a YIELD or RESIGN, but the client has stopped
+ * already. Decides whether the tab loses the baton, tries again, or leads
+ * on. */
+static void give_up_refused(struct hub *h, struct tab *t,
+                            const struct pending_call *call,
+                            enum baton_status why)
 {
     struct lead *l = hub_lead_of(t, call->level);
     if (why == BATON_STALE_EPOCH || why == BATON_NOT_FOUND ||
@@ -444,8 +515,8 @@ static void not_taken(struct hub *h, struct tab *t,
      * its own state. */
     l->yield_ms = 0;
     l->given_up = false;
-    if (may_be_told(h, t, call->level)) {
-        grant(h, t, call->level, call->state);
+    if (may_announce(h, t, call->level)) {
+        send_grant(h, t, call->level, call->state);
     }
 }
 
@@ -457,9 +528,9 @@ void hub_lead_done(struct hub *h, const struct pending_call *call,
                          ? NULL
                          : hub_lead_of(t, call->level);
     const bool current = l != NULL && l->epoch == call->epoch && l->epoch != 0;
-    const bool gives = call->type == HUB_YIELD || call->type == HUB_RESIGN;
+    const bool gives_up = call->type == HUB_YIELD || call->type == HUB_RESIGN;
     if (current && status_is_temporary(r->status) &&
-        (gives || call->type == HUB_STATE)) {
+        (gives_up || call->type == HUB_STATE)) {
         (void)hub_call_again(h, call); /* retry until the result is certain */
         return;
     }
@@ -469,19 +540,20 @@ void hub_lead_done(struct hub *h, const struct pending_call *call,
     /* Answer first: a client ignores grants of a scope that it gave up until it
      * knows that this was refused. */
     if (call->re != 0) {
-        answer_asker(h, call, r);
+        answer_client(h, call, r);
     }
     if (current && call->type == HUB_STATE && !l->given_up && !l->announced) {
-        if (may_be_told(h, t, call->level)) {
-            grant(h, t, call->level,
-                  r->status == BATON_OK ? (struct bytes){r->state, r->state_n}
-                                        : (struct bytes){0});
+        if (may_announce(h, t, call->level)) {
+            send_grant(h, t, call->level,
+                       r->status == BATON_OK
+                           ? (struct bytes){r->state, r->state_n}
+                           : (struct bytes){0});
         }
-    } else if (current && gives && r->status != BATON_OK) {
-        not_taken(h, t, call, r->status);
-    } else if (!current && gives && t != NULL && t->conn != NULL) {
-        /* As in refuse(): the client may have ignored a grant while it
-         * waited. */
+    } else if (current && gives_up && r->status != BATON_OK) {
+        give_up_refused(h, t, call, r->status);
+    } else if (!current && gives_up && t != NULL && t->conn != NULL) {
+        /* The client may have ignored a newer Grant while it waited for this
+         * answer. */
         hub_level_resend(h, t, call->level);
     }
 }

@@ -1,4 +1,16 @@
-/* hub_lead.h - what a tab leads: grants, offers, hand-offs. */
+/* hub_lead.h - the batons of a tab. A tab can lead two scopes, its device and
+ * its group. The cluster chooses the holders, and the hub translates between
+ * the cluster's events and the client's frames. In a hand-off, that is:
+ *
+ *   tab        event      frame to the client    client's reply   call
+ *   successor  OFFERED    Offer                  TabReady         ANSWER
+ *   holder     YIELD      Revoke with deadline   TabYielded       YIELD
+ *   holder     LOST       (Revoke, if the client hasn't stopped)
+ *   successor  GRANTED    Grant, with the holder's state
+ *
+ * hub_lead.c handles the events and the calls' answers, and hub_handoff.c the
+ * client's replies. Both change struct lead. hub_sessions.h tells the whole
+ * story. */
 #ifndef RELAY_HUB_SESSIONS_HUB_LEAD_H
 #define RELAY_HUB_SESSIONS_HUB_LEAD_H
 
@@ -14,86 +26,96 @@ enum hub_level { /* the scope that a tab leads: Pb__Level - 1 */
     HUB_LEVELS
 };
 
-/* A resignation that came before the cluster's grant did. */
+/* A resignation for an epoch whose grant hasn't reached this relay yet. The
+ * client got that grant from its previous relay. */
 struct resignation {
     uint64_t epoch;     /* 0: none */
     struct bytes state; /* for the successor; owned */
 };
 
-/* One tab's part in one scope. */
+/* One tab's role and baton in one scope. */
 struct lead {
-    uint64_t epoch; /* under which it leads; 0: it doesn't lead */
-    uint64_t offer; /* epoch of an unanswered offer; 0: none */
+    /* The epoch under which the cluster has granted the baton; 0: the tab
+     * doesn't hold it. */
+    uint64_t epoch;
+    /* The epoch and the deadline of an offer that the client hasn't answered;
+     * 0: there is none. */
+    uint64_t offer;
     uint64_t offer_until_ms;
-    struct resignation resign; /* sent once the grant arrives */
-    /* the successor gets the baton then; 0: no successor waits */
+    /* The hub sends this resignation to the cluster once the grant arrives. */
+    struct resignation resign;
+    /* The deadline of a hand-off, when the successor gets the baton even
+     * without the tab's yield. 0: no successor waits. */
     uint64_t yield_ms;
-    /* until then, the predecessor's state can be fetched, and again after a
-     * reconnect; 0: there's none */
+    /* Until this time the cluster has the predecessor's state. The hub keeps no
+     * copy, and fetches it again after a reconnect. 0: there is no state. */
     uint64_t state_until_ms;
-    uint64_t lost_epoch; /* newest epoch that it lost */
-    /* A successor waits for the end of `over`, which the echo of this ping
-     * confirms; 0: none. */
+    /* The newest epoch that the tab has lost. */
+    uint64_t lost_epoch;
+    /* The echo of this ping proves to a waiting successor that the tab has
+     * stopped working under lost_epoch. 0: no echo is awaited. */
     uint32_t stop_ping;
-    uint8_t role;   /* enum baton_role */
-    bool idle;      /* the epoch is no right to work */
-    bool fetching;  /* the predecessor's state; Grant waits for it */
-    bool announced; /* Grant was sent: the client may believe that it leads */
-    bool given_up; /* the client gave it up; the cluster hasn't confirmed yet */
-    bool stopped;  /* the client gave up the group with its device */
+    /* An enum baton_role. */
+    uint8_t role;
+    /* The tab has been without work for the scope, so this epoch gives it no
+     * right to work (Grant.idle). */
+    bool idle;
+    /* The Grant waits for the call that fetches the predecessor's state. */
+    bool fetching;
+    /* The hub has sent the Grant, so the client may believe that it leads. */
+    bool announced;
+    /* The client has yielded or resigned, and the cluster hasn't confirmed that
+     * yet. */
+    bool given_up;
+    /* Only for the group: the client stopped leading it when it gave up the
+     * device's baton. */
+    bool stopped;
 };
 
-/* True: the event has only set a role, which the caller tells the client. */
+/* --- hub_lead.c ----------------------------------------------------------- */
+/* Handles an event about a role or baton of the tab. True: the event has set a
+ * role that no other frame reports, so the caller sends a TabState. */
 MUST_USE bool hub_lead_event(struct hub *h, struct tab *t,
                              const struct baton_event *e);
+/* Takes the answer to a call about a baton. The tab may be gone by now. */
 void hub_lead_done(struct hub *h, const struct pending_call *call,
                    const struct baton_reply *r);
-/* Tells the client of a reconnected tab what it leads, and what it's
- * offered. */
+/* Sends the grants and offers of tab `number` again, because they may have been
+ * lost with its last connection. */
 void hub_lead_resend(struct hub *h, const struct browser_conn *c,
                      uint32_t number);
-/* Tells the client again what it leads at `level`. For the group, the device's
- * right continues. */
+/* Sends the Grant, or the request to yield, for `level` again. The device's
+ * level includes the group's. The group's level leaves a running grant of the
+ * device alone. */
 void hub_level_resend(struct hub *h, struct tab *t, Pb__Level level);
-/* Grants the group to a tab that has it without its device, once that is
- * certain. */
+/* Sends the group's Grant to a tab that doesn't hold its device's baton, once
+ * tab.settling_ms has passed. */
 void hub_grant_group_alone(struct hub *h, struct tab *t);
 /* Grants a baton again if its hand-off has failed, and the tab never answered
  * the request to yield, as when it was frozen. */
 void hub_handoff_lapsed(struct hub *h, struct tab *t);
 /* Sends the grants that the tab hasn't got yet. */
 void hub_lead_begin(struct hub *h, struct tab *t);
-/* Ends all leadership of the tab and tells its client why. */
+/* Ends the tab's leadership of both scopes, and sends its client the reason. */
 void hub_lead_drop(struct hub *h, struct tab *t, const char *why);
-/* The client has stopped leading; the cluster is still to confirm. */
+/* Records that the client has stopped leading at `level`. The caller makes the
+ * call that reports this to the cluster. */
 void hub_give_up(struct hub *h, struct tab *t, Pb__Level level);
 
 /* --- hub_handoff.c -------------------------------------------------------- */
+/* These three handle a TabReady, a TabYielded and a TabResign. */
 void hub_ready(struct hub *h, struct browser_conn *c,
                const Pb__TabFrame *frame);
 void hub_yielded(struct hub *h, struct browser_conn *c,
                  const Pb__TabFrame *frame);
 void hub_resign(struct hub *h, struct browser_conn *c,
                 const Pb__TabFrame *frame);
-/* Takes what a client gave up while it was disconnected. Ignored if the epoch
- * is outdated. */
+/* Handles a resignation that the client made while it was disconnected. The
+ * client gets no answer, and an outdated epoch is ignored. */
 void hub_resign_from_hello(struct hub *h, struct browser_conn *c,
                            const Pb__TabResign *r);
-/* Frees what the tab keeps, without telling its client. */
+/* Clears both of the tab's leads and frees their memory. Sends the client
+ * nothing. */
 void hub_lead_forget(struct tab *t);
-
-/* --- hub_stop.c ----------------------------------------------------------- */
-/* The tab joins a connection. It may bring a right from another one. */
-void hub_right_inherit(struct hub *h, struct tab *t, bool resumes);
-/* The tab has lost the baton of `e`, and a successor waits for it to stop. */
-void hub_stop_awaited(struct hub *h, struct tab *t, const struct baton_event *e,
-                      bool stopped);
-void hub_stop_echoed(struct hub *h, struct tab *t, uint32_t seq);
-
-/* --- hub_offer.c ---------------------------------------------------------- */
-void hub_offered(struct hub *h, struct tab *t, Pb__Level level,
-                 const struct baton_event *e);
-/* Repeats a pending offer to a reconnected client. */
-void hub_offer_again(struct hub *h, const struct tab *t);
 
 #endif

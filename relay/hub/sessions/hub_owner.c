@@ -1,3 +1,6 @@
+/* Checks that the cursors and sessions that a client brings belong to its
+ * token's user, and buffers the client's frames until that is known.
+ * hub_owner.h explains the danger and the three checks. */
 #include "relay/hub/sessions/hub_owner.h"
 
 #include <stdio.h>
@@ -8,8 +11,8 @@
 #include "proto/text/canon.h"
 #include "relay/hub/hub_inner.h"
 
-/* A marked stream. A relay that has just started doesn't know the cluster's id,
- * so the user's part must be readable without it.
+/* The layout of a marked stream id. A relay that has just started doesn't know
+ * the cluster's id, so the user's hash has bits of its own.
  *
  *   | MARK: 20 bits | hash of the user: 24 | hash of the cluster's id: 20 | */
 #define MARK         0xba701ull
@@ -17,9 +20,10 @@
 #define USER_BITS    24
 #define CLUSTER_BITS 20
 
+/* Space for "NAMESPACE/GROUP". */
 #define USER_BYTES (2 * NAME_BYTES_MAX + 2)
-/* as many as a page lets wait */
-#define HELD_MAX 1000
+/* The buffer takes as many frames as a page's library queues. */
+#define BUFFERED_MAX 1000
 const char hub_other_user[] =
     "the token is for another user than this client's: connect with a new "
     "client";
@@ -50,6 +54,7 @@ bool hub_owner_hello(const struct hub *h, const struct hub_group *group,
     char user[USER_BYTES];
     name_user(group, user);
     const bool named = hello->user[0] != '\0';
+    /* A client sends "*" until its first Welcome has named the user. */
     const bool by_name = named && strcmp(hello->user, "*") != 0;
     const bool by_mark =
         hello->stream >> MARK_SHIFT == MARK && hello->stream != h->cluster;
@@ -84,15 +89,18 @@ bool hub_owner_unknown(const struct hub_device *d, uint64_t session)
             (group->is_room && strcmp(found.device, d->name) != 0));
 }
 
-/* The cluster may have a name in another spelling. */
-static bool are_alike(const char *a, const char *b)
+/* Compares names by their canonical forms, because the cluster may have stored
+ * another Unicode spelling. */
+static bool is_same_name(const char *a, const char *b)
 {
-    uint8_t rooms[2][NAME_BYTES_MAX + 1];
-    struct canon_fault fault;
-    const struct bytes x = canon_name(
-        codec_text(a), (struct canon_room){rooms[0], sizeof rooms[0]}, &fault);
-    const struct bytes y = canon_name(
-        codec_text(b), (struct canon_room){rooms[1], sizeof rooms[1]}, &fault);
+    uint8_t buffers[2][NAME_BYTES_MAX + 1];
+    struct canon_fault error;
+    const struct bytes x =
+        canon_name(codec_text(a),
+                   (struct canon_room){buffers[0], sizeof buffers[0]}, &error);
+    const struct bytes y =
+        canon_name(codec_text(b),
+                   (struct canon_room){buffers[1], sizeof buffers[1]}, &error);
     return x.data == NULL || y.data == NULL
                ? strcmp(a, b) == 0
                : x.n == y.n && memcmp(x.data, y.data, x.n) == 0;
@@ -110,19 +118,22 @@ bool hub_owner_learn(struct tab *t, const struct baton_reply *r)
     const struct hub_group *group = t->device->group;
     const struct baton_session *s =
         r->status == BATON_OK && r->sessions_n == 1 ? r->sessions : NULL;
-    /* In a shared room, the device says whose a session is. */
-    const bool own = s != NULL &&
-                     are_alike(s->namespace_name, group->ns->name) &&
-                     are_alike(s->group, group_name(group->cached)) &&
-                     (!group->is_room || are_alike(s->device, t->device->name));
+    /* A room has several users, so there the device must match, too. */
+    const bool own =
+        s != NULL && is_same_name(s->namespace_name, group->ns->name) &&
+        is_same_name(s->group, group_name(group->cached)) &&
+        (!group->is_room || is_same_name(s->device, t->device->name));
     tab_state_check(&t->state, own && !t->restricted);
-    /* A new cluster uses the old one's ids again, for unrelated tabs. */
-    return s != NULL && !own && are_alike(s->tab, t->name);
+    /* A new cluster reuses the old cluster's ids for unrelated tabs. So the
+     * session reveals another user only if it also has this tab's name. */
+    return s != NULL && !own && is_same_name(s->tab, t->name);
 }
 
 /* --- frames that wait ----------------------------------------------------- */
 
-static bool is_in_doubt(const struct browser_conn *c)
+/* True while the connection's user depends on a session that is still
+ * unchecked. */
+static bool awaits_check(const struct browser_conn *c)
 {
     const struct tab *t = c->owner.proven ? NULL : c->tabs;
     while (t != NULL && !tab_is_unchecked(&t->state)) {
@@ -151,7 +162,7 @@ static bool reaches_others(const Pb__TabFrame *frame)
 bool hub_owner_buffer(struct hub *h, struct browser_conn *c,
                       const Pb__TabFrame *frame)
 {
-    if (!reaches_others(frame) || !is_in_doubt(c)) {
+    if (!reaches_others(frame) || !awaits_check(c)) {
         return false;
     }
     uint64_t bytes = 0;
@@ -161,7 +172,7 @@ bool hub_owner_buffer(struct hub *h, struct browser_conn *c,
         bytes += (*at)->frame->n;
         n++;
     }
-    if (n >= HELD_MAX || bytes > h->o.queue_bytes) {
+    if (n >= BUFFERED_MAX || bytes > h->o.queue_bytes) {
         hub_answer(h, c, frame->id, BATON_BUSY,
                    "too many requests wait for the tab's session: try again");
         return true;
@@ -175,7 +186,7 @@ bool hub_owner_buffer(struct hub *h, struct browser_conn *c,
 
 bool hub_owner_can_release(const struct browser_conn *c)
 {
-    return c->owner.buffered != NULL && !is_in_doubt(c) &&
+    return c->owner.buffered != NULL && !awaits_check(c) &&
            c->closing == PB__CLOSE_CODE__CLOSE_NONE;
 }
 

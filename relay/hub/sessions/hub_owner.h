@@ -1,18 +1,20 @@
-/* hub_owner.h - keeps what a client has from one user off another user's
- * connection.
+/* hub_owner.h - keeps one user's data off another user's connection.
  *
- * A page can reconnect with the token of the next user, and still bring the
- * last one's sessions, cursors and waiting messages. Three things reveal that,
- * and the relay then closes the connection before any of it has an effect:
+ * When a person logs out and another logs in, a page can reconnect with the new
+ * user's token, and still bring the previous user's sessions, cursors and
+ * waiting messages. Three fields reveal that, and the relay then closes the
+ * connection before any of this data has an effect:
  *
- *   TabHello.user    the client names the user itself
- *   TabHello.stream  a client that doesn't gets Views whose stream has a mark
- *                    of the user. The mark outlives sessions and relays
- *   TabOpen.session  the cluster says whose it is
+ *   TabHello.user    The client names its user.
+ *   TabHello.stream  A client that names no user gets Views whose stream id
+ *                    is *marked* with a hash of the user, and sends that id
+ *                    back. The mark outlives sessions and relays.
+ *   TabOpen.session  The group cache or the cluster knows the session's user.
  *
- * The session's secret isn't enough: it proves the tab, but not the user. So no
- * session is attached before it's known as the user's. Unless the hello proves
- * the user, the connection's messages and writes wait for that, too. */
+ * The session's secret isn't enough: it proves the tab, but not the user. So
+ * the hub attaches no session before it has checked the owner. Unless the hello
+ * proves the user, the hub also buffers the connection's messages and writes
+ * until then. */
 #ifndef RELAY_HUB_SESSIONS_HUB_OWNER_H
 #define RELAY_HUB_SESSIONS_HUB_OWNER_H
 
@@ -23,6 +25,7 @@ struct hub_device;
 struct hub_group;
 struct tab;
 
+/* A frame that waits until the connection's sessions are checked. */
 struct buffered_frame {
     struct buffered_frame *next;
     struct packet *frame; /* a TabFrame */
@@ -30,35 +33,41 @@ struct buffered_frame {
     uint32_t re;
 };
 
+/* What the hub knows about the user whose data a connection brings. */
 struct conn_owner {
     struct buffered_frame *buffered; /* oldest first; owned */
     bool named;  /* the client names its user, so needs no mark */
-    bool proven; /* its hello was the user's */
+    bool proven; /* the hello's name or mark has matched the token */
 };
 
 extern const char hub_other_user[]; /* the reason of a refusal */
 
-/* Judges a hello with a token for the room's user. False: it's another's. */
+/* Compares a hello with the group that its token is for. False: the client
+ * belongs to another user. */
 MUST_USE bool hub_owner_hello(const struct hub *h,
                               const struct hub_group *group,
                               const Pb__TabHello *hello,
                               struct conn_owner *out);
-/* Returns the stream for Views to clients that don't name their user. */
+/* Returns the marked form of `stream`, for clients that don't name their
+ * user. */
 uint64_t hub_owner_mark(const struct hub_group *group, uint64_t stream);
 /* Turns marked streams of the connection's cursors into the cluster's id. */
 void hub_owner_unmark(const struct hub *h, struct browser_conn *c);
 
-/* True if the tab brings a session that the group's view doesn't have. */
+/* True if the group cache can't confirm that `session` belongs to the user of
+ * `d`, so that the hub must ask the cluster. False for session 0. */
 bool hub_owner_unknown(const struct hub_device *d, uint64_t session);
 /* Takes the answer to HUB_SESSION. True: the session is another user's. */
 MUST_USE bool hub_owner_learn(struct tab *t, const struct baton_reply *r);
 
-/* True if the frame has to wait; then this has copied or answered it. Of a
- * hello, only the messages wait. */
+/* True if the frame must wait for the check of a session. The frame is then
+ * buffered, or refused if the buffer is full. Of a hello, only the messages
+ * wait. */
 MUST_USE bool hub_owner_buffer(struct hub *h, struct browser_conn *c,
                                const Pb__TabFrame *frame);
-/* True if a frame has waited, and may be handled now. */
+/* True if a frame is buffered, and the caller may handle it now. */
 bool hub_owner_can_release(const struct browser_conn *c);
+/* Frees the oldest buffered frame. */
 void hub_owner_drop_first(struct browser_conn *c);
 /* Refuses the frames that wait, because their user will stay unknown. */
 void hub_owner_abandon(struct hub *h, struct browser_conn *c);

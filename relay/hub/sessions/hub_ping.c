@@ -1,14 +1,23 @@
-/* Pings a connection's tabs, takes their echoes, and ends silent tabs.
- * hub_right.c computes the times. */
+/* Pings a connection's tabs, takes their echoes, and ends the tabs that stay
+ * silent. One Ping serves all tabs of a connection, and a TabEcho lists the
+ * tabs that have answered.
+ *
+ * A Ping also extends the right of the tabs that lead; hub_right.c computes
+ * those times. An echo proves that the client has read all earlier control
+ * frames, so several kinds of work wait for one. hub_sessions.h tells the whole
+ * story. */
 #include "relay/hub/hub_inner.h"
 
-/* unanswered idle pings of all tabs until the connection is closed */
-#define SILENT_PINGS   3
+/* A connection is closed after this many idle ping periods without any echo. */
+#define SILENT_PINGS 3
+/* The cluster assumes this round trip for a tab that has reported none. */
 #define RTT_NEUTRAL_MS 256
-/* Other devices see within 10 s that one is cut off; the rest is a margin. */
-#define SHOWN_MS 9500
+/* A user's other devices must see within 10 s that a device is cut off. This is
+ * that time, less a margin. */
+#define OFFLINE_SHOWN_MS 9500
 
-/* Returns the round trip of the last ping, for a client that wants it. */
+/* Returns the round trip of the last ping; 0: it is unknown, or the client
+ * doesn't know Ping.rtt_ms. */
 static uint32_t last_rtt_ms(const struct browser_conn *c)
 {
     const uint64_t sent_ms = c->ping_ms[c->pings % HUB_PINGS];
@@ -24,6 +33,7 @@ void hub_ping(struct hub *h, struct browser_conn *c)
     hub_order_ping(c);
     c->ping_ms[c->pings % HUB_PINGS] = h->now_ms;
     c->next_ping_ms = h->now_ms + hub_ping_period_ms(h, c);
+    /* The frame has one right for all tabs, so the shortest counts. */
     uint32_t right_ms = UINT32_MAX;
     for (struct tab *t = c->tabs; t != NULL; t = t->conn_next) {
         if (t->liveness.unanswered_ms == 0) {
@@ -46,6 +56,8 @@ void hub_ping(struct hub *h, struct browser_conn *c)
     hub_conn_schedule(h, c);
 }
 
+/* Adds a round trip to the metrics' histogram, and to the tab's moving
+ * average. */
 static void count_echo(struct hub *h, struct tab *t, uint64_t took_ms)
 {
     uint32_t bucket = 0;
@@ -61,24 +73,25 @@ static void count_echo(struct hub *h, struct tab *t, uint64_t took_ms)
                              : (t->liveness.rtt_ms * 7 + rtt_ms) / 8;
 }
 
-/* Reports only bad round trips, since each report is an entry in the cluster's
- * log. An unknown one counts as 256 ms. The registry rounds to powers of two,
- * so small changes aren't reported. */
+/* Reports the tab's round trip as a capability, so that elections prefer
+ * well-connected tabs. Each report costs an entry in the cluster's log. So the
+ * value is a power of two from RTT_NEUTRAL_MS up, and changes only when the
+ * average is well outside its step. */
 static void report_rtt(struct hub *h, struct tab *t)
 {
     const uint32_t at = BATON_RTT_MS - 1;
     const bool known = (t->capabilities.known & (1u << at)) != 0;
-    const uint32_t told =
+    const uint32_t reported_ms =
         known ? (uint32_t)t->capabilities.values[at] : RTT_NEUTRAL_MS;
-    if (t->liveness.rtt_ms < told * 5 / 2 &&
-        t->liveness.rtt_ms * 4 > told * 3) {
+    if (t->liveness.rtt_ms < reported_ms * 5 / 2 &&
+        t->liveness.rtt_ms * 4 > reported_ms * 3) {
         return;
     }
     uint32_t step = RTT_NEUTRAL_MS;
     while (step * 2 <= t->liveness.rtt_ms) {
         step *= 2;
     }
-    if (step != told) {
+    if (step != reported_ms) {
         t->capabilities.values[at] = (int32_t)step;
         t->capabilities.known |= (uint16_t)(1u << at);
         t->capabilities.changed |= (uint16_t)(1u << at);
@@ -86,6 +99,7 @@ static void report_rtt(struct hub *h, struct tab *t)
     }
 }
 
+/* Handles one tab's echo of ping `seq`. */
 static void echoed(struct hub *h, const struct browser_conn *c, struct tab *t,
                    uint32_t seq)
 {
@@ -97,9 +111,9 @@ static void echoed(struct hub *h, const struct browser_conn *c, struct tab *t,
     }
     if (!tab_is_attached(&t->state) || t->attachment.since == 0 ||
         t->call.throttled) {
+        /* The tab's next call may have waited for this sign of life. */
         t->call.throttled = false;
-        hub_session_schedule(
-            h, t); /* its call may have waited for a sign of life */
+        hub_session_schedule(h, t);
     }
     hub_capabilities_retry(h, t);
     hub_stop_echoed(h, t, seq);
@@ -108,8 +122,9 @@ static void echoed(struct hub *h, const struct browser_conn *c, struct tab *t,
         report_rtt(h, t);
         t->liveness.unanswered_ms = 0;
     } else if (t->liveness.unanswered_ms != 0) {
-        /* Later pings are unanswered. The send times of the last two are
-         * known. */
+        /* Later pings are still unanswered. The hub knows the send times of
+         * only the last two, so it may give the tab more time, but never
+         * less. */
         uint32_t next = seq + 1 == c->pings ? c->pings : c->pings - 1;
         t->liveness.unanswered_ms =
             max_u64(t->liveness.unanswered_ms, c->ping_ms[next % HUB_PINGS]);
@@ -129,18 +144,19 @@ void hub_echo(struct hub *h, struct browser_conn *c, const Pb__TabEcho *echo)
     }
     hub_activity_echo(h, c, echo->seq);
     c->heard_ms = h->now_ms;
-    bool again = false;
-    /* Without a tab, contenders count as silent: see hub_slot.c. */
+    bool needs_ping = false;
+    /* Contenders may exist only beside an ordinary tab (hub_tab.c). Without one
+     * their echoes are ignored, so they end as silent. */
     for (size_t i = 0; c->tabs_n > c->slots_n && i < echo->n_tabs; i++) {
         struct tab *t = hub_tab_of(c, echo->tabs[i]);
         if (t != NULL) {
             echoed(h, c, t, echo->seq);
             hub_handoff_lapsed(h, t);
             hub_grant_group_alone(h, t);
-            again = again || hub_needs_ping(h, c, t);
+            needs_ping = needs_ping || hub_needs_ping(h, c, t);
         }
     }
-    if (again) {
+    if (needs_ping) {
         hub_ping(h, c);
     } else {
         hub_conn_schedule(h, c);
@@ -166,8 +182,11 @@ void hub_check_silence(struct hub *h, struct browser_conn *c)
                 "open it again");
         }
     }
+    /* The device's last tab has just ended. Views would show the device for a
+     * grace period more, unless that takes longer than OFFLINE_SHOWN_MS allows.
+     */
     if (had_tabs && !hub_device_has_tab_here(c->device) &&
-        h->now_ms + h->o.close_grace_ms > c->heard_ms + SHOWN_MS) {
+        h->now_ms + h->o.close_grace_ms > c->heard_ms + OFFLINE_SHOWN_MS) {
         hub_device_gone(h, c->device);
     }
 }

@@ -1,20 +1,11 @@
-/* Reserves a key for exactly one tab of a group, for some time. The cluster
- * decides: a tab's name is unique on its device, so the first tab to open the
- * key's session wins.
+/* Reserves a key for one tab of a group, by opening a session that is named
+ * after the key. hub_reserve.h explains the idea and shows the steps.
  *
- *   OPEN --ok--> won; closed when its time is over
- *     |
- *   taken
- *     '--> SESSION: its age, duration, owner?
- *            |--young-----------> lost; won if the same tab asked before
- *            |                    and its answer was lost
- *            '--past its time---> its relay is dead: ATTACH, CLOSE, OPEN again
- *
- * All relays know the secret of such a session. It leads nothing, so its
- * capabilities are free to describe the reservation. The round trip holds the
- * duration. The registry rounds it down to a power of two, so a reservation
- * that nobody closed may block others for up to twice its time. The other
- * capabilities hold the owner. */
+ * The session leads nothing, so its capabilities are free to describe the
+ * reservation to other relays. The round-trip capability holds the duration.
+ * The cluster rounds that down to a power of two, so a reservation whose relay
+ * has died may block the key for up to twice its time. The other capabilities
+ * hold a hash of the owning tab. */
 #include "relay/hub/sessions/hub_reserve.h"
 
 #include <stdio.h>
@@ -26,32 +17,46 @@
 #include "relay/hub/hub_inner.h"
 
 #define TTL_MAX_MS 600000
-#define ROUNDS_MAX 4 /* others may be as fast */
+/* Other relays may win each race for the key, so a request gives up after this
+ * many rounds. */
+#define ROUNDS_MAX 4
 
+/* One TabClaim, from its arrival until it has lost or its session is closed. */
 struct reservation {
     uint32_t timer; /* must be first: hub_reservation_due() casts it back */
     struct reservation *next;
     struct reservation **at;
-    struct hub_group *group; /* counts it, and stays meanwhile */
-    uint64_t key; /* in h->sessions.reservations from the win until the close */
+    /* The group counts its reservations, and isn't freed while it has any. */
+    struct hub_group *group;
+    /* The hash of the session's scope. A winner is in hub_sessions.reservations
+     * under this key. */
+    uint64_t key;
     uint64_t session;
     uint64_t asked_ms;
     uint64_t tab;    /* the asking tab: hash of its device and name */
     uint32_t ttl_ms; /* counted from asked_ms */
     uint32_t rounds;
+    /* The reply address: the connection, its serial, and the frame's id. */
     hub_conn conn;
     uint32_t serial;
     uint32_t re;
+    /* The reservation's time is over, and its own session is being closed. */
     bool ending;
+    /* That CLOSE was refused, and the one ATTACH to repair it has been
+     * tried. */
     bool attached;
     bool forgotten; /* its group was erased, so it has no time left */
+    /* The session's secret, group and device. Each relay derives the same
+     * values from the user and the key. */
     uint8_t secret[BATON_SECRET_BYTES];
     char group_name[NAME_BYTES_MAX + 1];
     char device[NAME_BYTES_MAX + 1];
     char owner[]; /* name of the asking device */
 };
 
-/* How many values of each capability the registry keeps without rounding. */
+/* The owner's hash is stored as a number with one digit in each capability. A
+ * digit uses only the values that the cluster keeps without rounding: `values`
+ * of them, from `first` on. */
 static const struct digit {
     enum baton_capability_key key;
     uint32_t values;
@@ -66,9 +71,9 @@ static const struct digit {
 _Static_assert(countof(digits) + 1 == HUB_CAPABILITIES,
                "all of them, with the round trip");
 
-/* Writes 27 bits of the tab's hash. Two tabs at different relays look the same
- * once in 160 million cases. */
-static void put_tab(uint64_t tab, struct baton_capability *out)
+/* Encodes 27 bits of the tab's hash as capabilities. Two tabs at different
+ * relays look the same once in 160 million cases. */
+static void encode_owner(uint64_t tab, struct baton_capability *out)
 {
     for (size_t i = 0; i < countof(digits); i++) {
         const struct digit *d = &digits[i];
@@ -79,10 +84,11 @@ static void put_tab(uint64_t tab, struct baton_capability *out)
     }
 }
 
-static bool is_by(const Pb__SessionInfo *s, uint64_t tab)
+/* True if the session's capabilities encode the hash `tab`. */
+static bool is_owned_by(const Pb__SessionInfo *s, uint64_t tab)
 {
     struct baton_capability own[countof(digits)];
-    put_tab(tab, own);
+    encode_owner(tab, own);
     size_t same = 0;
     for (size_t i = 0; i < s->n_capabilities; i++) {
         for (size_t j = 0; j < countof(own); j++) {
@@ -106,19 +112,21 @@ void hub_reservation_fill(struct hub *h, const struct reservation *reservation,
     out->session = reservation->session;
     h->sessions.shown_capabilities[0] =
         (struct baton_capability){BATON_RTT_MS, (int32_t)reservation->ttl_ms};
-    put_tab(reservation->tab, h->sessions.shown_capabilities + 1);
+    encode_owner(reservation->tab, h->sessions.shown_capabilities + 1);
     out->capabilities = h->sessions.shown_capabilities;
     out->capabilities_n = out->type == HUB_OPEN ? HUB_CAPABILITIES : 0;
 }
 
-static void step(struct hub *h, struct reservation *reservation,
-                 enum hub_call_type type)
+/* Queues the reservation's next call; hub_reservation_done() gets the
+ * answer. */
+static void queue_call(struct hub *h, struct reservation *reservation,
+                       enum hub_call_type type)
 {
     const struct pending_call c = {.type = type, .reservation = reservation};
     (void)hub_call(h, &c);
 }
 
-static void end(struct hub *h, struct reservation *reservation)
+static void free_reservation(struct hub *h, struct reservation *reservation)
 {
     heap_drop(&h->timers, &reservation->timer);
     (void)map_take(&h->sessions.reservations, reservation->key, reservation);
@@ -133,21 +141,21 @@ static void end(struct hub *h, struct reservation *reservation)
 void hub_reservations_fini(struct hub *h)
 {
     while (h->sessions.reservations_first != NULL) {
-        end(h, h->sessions.reservations_first);
+        free_reservation(h, h->sessions.reservations_first);
     }
     map_fini(&h->sessions.reservations);
 }
 
 /* --- names ---------------------------------------------------------------- */
 
-/* Writes `text` itself if it's a name and can't be mistaken for a hash; else
- * its hash. */
+/* Turns any text into a valid name: its canonical form if it has one that can't
+ * be mistaken for a hash, else "#" and the text's hash. */
 static void name_of(const char *text, char out[NAME_BYTES_MAX + 1])
 {
     const size_t n = strlen(text);
-    struct canon_fault fault;
-    const struct canon_room room = {(uint8_t *)out, NAME_BYTES_MAX + 1};
-    const struct bytes name = canon_name(codec_text(text), room, &fault);
+    struct canon_fault error;
+    const struct canon_room space = {(uint8_t *)out, NAME_BYTES_MAX + 1};
+    const struct bytes name = canon_name(codec_text(text), space, &error);
     if (name.data != NULL && text[0] != '#') {
         memmove(out, name.data, name.n);
         out[name.n] = '\0';
@@ -215,20 +223,20 @@ static uint64_t left_ms(const struct hub *h,
     return reservation->forgotten ? 0 : end_ms - min_u64(end_ms, h->now_ms);
 }
 
-/* Answers with the key's owner, or with NULL if this relay doesn't know it. A
- * tab that asks twice still has the key. */
-static void tell(struct hub *h, const struct reservation *asked,
-                 const struct reservation *has)
+/* Answers the request `asked`. `holder` is the reservation that holds the key,
+ * or NULL if this relay doesn't know it. A tab that asks twice wins twice. */
+static void send_claimed(struct hub *h, const struct reservation *asked,
+                         const struct reservation *holder)
 {
     struct browser_conn *c = reply_to(h, asked);
     if (c == NULL) {
         return;
     }
     Pb__Claimed claimed = PB__CLAIMED__INIT;
-    if (has != NULL) {
-        claimed.won = has->tab == asked->tab;
-        claimed.device = (char *)has->owner;
-        claimed.left_ms = (uint32_t)left_ms(h, has);
+    if (holder != NULL) {
+        claimed.won = holder->tab == asked->tab;
+        claimed.device = (char *)holder->owner;
+        claimed.left_ms = (uint32_t)left_ms(h, holder);
     }
     Pb__RelayFrame frame = PB__RELAY_FRAME__INIT;
     frame.re = asked->re;
@@ -240,14 +248,16 @@ static void tell(struct hub *h, const struct reservation *asked,
 /* Returns the owner on this relay; NULL: none, or its time is over. */
 static const struct reservation *holder_of(const struct hub *h, uint64_t key)
 {
-    const struct reservation *has = map_get(&h->sessions.reservations, key);
-    return has != NULL && left_ms(h, has) > 0 ? has : NULL;
+    const struct reservation *holder = map_get(&h->sessions.reservations, key);
+    return holder != NULL && left_ms(h, holder) > 0 ? holder : NULL;
 }
 
+/* Ends a request that gets no session of its own. The answer still says "won"
+ * if an earlier request of the same tab holds the key at this relay. */
 static void lose(struct hub *h, struct reservation *reservation)
 {
-    tell(h, reservation, holder_of(h, reservation->key));
-    end(h, reservation);
+    send_claimed(h, reservation, holder_of(h, reservation->key));
+    free_reservation(h, reservation);
 }
 
 static void set_timer(struct hub *h, struct reservation *reservation)
@@ -266,7 +276,7 @@ static void win(struct hub *h, struct reservation *reservation,
                    map_get(&h->sessions.reservations, key));
     map_put(&h->sessions.reservations, key, reservation);
     set_timer(h, reservation);
-    tell(h, reservation, reservation);
+    send_claimed(h, reservation, reservation);
 }
 
 static void refuse(struct hub *h, struct reservation *reservation,
@@ -276,29 +286,32 @@ static void refuse(struct hub *h, struct reservation *reservation,
     if (c != NULL) {
         hub_answer(h, c, reservation->re, r->status, r->message);
     }
-    end(h, reservation);
+    free_reservation(h, reservation);
 }
 
 /* --- steps ---------------------------------------------------------------- */
 
-static void opened(struct hub *h, struct reservation *reservation,
-                   const struct baton_reply *r)
+/* Takes the answer to OPEN. A lost answer is safe to retry: the retry then
+ * finds the session, and recognizes its own tab there. */
+static void open_done(struct hub *h, struct reservation *reservation,
+                      const struct baton_reply *r)
 {
     if (r->status == BATON_OK) {
         win(h, reservation, r->id);
     } else if (r->status == BATON_CONFLICT && r->detail > 0) {
         reservation->session = (uint64_t)r->detail;
-        step(h, reservation, HUB_SESSION);
+        queue_call(h, reservation, HUB_SESSION);
     } else if ((r->status == BATON_UNKNOWN || r->status == BATON_EXPIRED) &&
                reservation->rounds < ROUNDS_MAX) {
         reservation->rounds++;
-        step(h, reservation, HUB_OPEN);
+        queue_call(h, reservation, HUB_OPEN);
     } else {
         refuse(h, reservation, r);
     }
 }
 
-/* The longest time that it may have been reserved for. */
+/* Returns the longest duration that the session's rounded capability can stand
+ * for. */
 static uint64_t ttl_of(const Pb__SessionInfo *s)
 {
     for (size_t i = 0; i < s->n_capabilities; i++) {
@@ -309,9 +322,9 @@ static uint64_t ttl_of(const Pb__SessionInfo *s)
     return TTL_MAX_MS;
 }
 
-/* The tab already has the session: it asked twice, or the answer to this
- * relay's call was lost. Its time counts from the opening, as it does for
- * others. */
+/* The session belongs to the asking tab: the tab has asked twice, or the answer
+ * to this relay's OPEN was lost. Asking again must not extend a reservation, so
+ * the session's age (opened_ms) is deducted. */
 static void win_again(struct hub *h, struct reservation *reservation,
                       const Pb__SessionInfo *s)
 {
@@ -321,18 +334,21 @@ static void win_again(struct hub *h, struct reservation *reservation,
     reservation->ttl_ms = (uint32_t)(ttl_ms - min_u64(ttl_ms, s->opened_ms));
     if ((known != NULL && known->session == s->session) ||
         left_ms(h, reservation) == 0) {
-        lose(h,
-             reservation); /* unless the map shows that the tab still has it */
+        lose(h, reservation);
     } else if (s->lease == h->lease) {
         win(h, reservation, s->session);
     } else {
-        tell(h, reservation, reservation);
-        end(h, reservation); /* the relay that opened the session closes it */
+        send_claimed(h, reservation, reservation);
+        free_reservation(
+            h, reservation); /* the relay that opened the session closes it */
     }
 }
 
-static void looked(struct hub *h, struct reservation *reservation,
-                   const struct baton_reply *r, const ProtobufCMessage *raw)
+/* Takes the answer to HUB_SESSION, which describes the session that blocks the
+ * key. */
+static void lookup_done(struct hub *h, struct reservation *reservation,
+                        const struct baton_reply *r,
+                        const ProtobufCMessage *raw)
 {
     const Pb__ClientMessage *m = (const Pb__ClientMessage *)raw;
     const Pb__SessionInfo *s = NULL;
@@ -342,30 +358,30 @@ static void looked(struct hub *h, struct reservation *reservation,
         s = m->sessions->sessions[0];
     }
     reservation->rounds++;
-    /* others were faster each time */
-    const bool late = reservation->rounds >= ROUNDS_MAX;
-    const bool young = s != NULL && s->opened_ms < ttl_of(s);
+    const bool out_of_rounds = reservation->rounds >= ROUNDS_MAX;
+    const bool running = s != NULL && s->opened_ms < ttl_of(s);
     if (status_is_temporary(r->status)) {
         refuse(h, reservation, r);
-    } else if (s == NULL && !late) {
+    } else if (s == NULL && !out_of_rounds) {
         reservation->session = 0;
-        step(h, reservation, HUB_OPEN); /* it has just ended */
-    } else if (young && is_by(s, reservation->tab)) {
+        queue_call(h, reservation, HUB_OPEN); /* the session has just ended */
+    } else if (running && is_owned_by(s, reservation->tab)) {
         win_again(h, reservation, s);
-    } else if (late || young) {
+    } else if (out_of_rounds || running) {
         lose(h, reservation);
     } else {
-        step(h, reservation, HUB_ATTACH);
+        queue_call(h, reservation, HUB_ATTACH);
     }
 }
 
-/* The expired session is closed: open the next one. */
-static void closed(struct hub *h, struct reservation *reservation,
-                   const struct baton_reply *r)
+/* Takes the answer to CLOSE. The call was for an expired session that blocked
+ * the key, or, with `ending`, for the reservation's own session. */
+static void close_done(struct hub *h, struct reservation *reservation,
+                       const struct baton_reply *r)
 {
     if (!reservation->ending) {
         reservation->session = 0;
-        step(h, reservation, HUB_OPEN);
+        queue_call(h, reservation, HUB_OPEN);
     } else if (status_is_temporary(r->status)) {
         const struct pending_call c = {.type = HUB_CLOSE,
                                        .reservation = reservation};
@@ -373,9 +389,9 @@ static void closed(struct hub *h, struct reservation *reservation,
     } else if (r->status == BATON_NOT_ALLOWED && !reservation->attached) {
         /* The lease that the session was opened on is gone. */
         reservation->attached = true;
-        step(h, reservation, HUB_ATTACH);
+        queue_call(h, reservation, HUB_ATTACH);
     } else {
-        end(h, reservation);
+        free_reservation(h, reservation);
     }
 }
 
@@ -386,16 +402,16 @@ void hub_reservation_done(struct hub *h, struct reservation *reservation,
 {
     switch (call->type) {
     case HUB_OPEN:
-        opened(h, reservation, r);
+        open_done(h, reservation, r);
         break;
     case HUB_SESSION:
-        looked(h, reservation, r, raw);
+        lookup_done(h, reservation, r, raw);
         break;
     case HUB_ATTACH:
-        step(h, reservation, HUB_CLOSE);
+        queue_call(h, reservation, HUB_CLOSE);
         break;
     case HUB_CLOSE:
-        closed(h, reservation, r);
+        close_done(h, reservation, r);
         break;
     default:
         ASSERT(!"a call that no reservation makes");
@@ -406,7 +422,7 @@ void hub_reservation_due(struct hub *h, uint32_t *timer)
 {
     struct reservation *reservation = (struct reservation *)(void *)timer;
     reservation->ending = true;
-    step(h, reservation, HUB_CLOSE);
+    queue_call(h, reservation, HUB_CLOSE);
 }
 
 void hub_reservations_forget(struct hub *h, const char *namespace_name,
@@ -430,18 +446,21 @@ void hub_reservation_closed(struct hub *h, const struct baton_event *e)
 {
     struct reservation *r =
         map_get(&h->sessions.reservations, key_of(e->scope));
-    /* Without a revision the lease has ended, and the session is still there.
-     */
+    /* An event without a revision only reports the end of the relay's lease.
+     * The session then still exists, and still blocks the key. */
     if (r != NULL && r->session == e->session && !r->ending &&
         e->revision != 0) {
-        end(h, r);
+        free_reservation(h, r);
     }
 }
 
 /* --- requests ------------------------------------------------------------- */
 
-static const char *fault_of(const struct browser_conn *c,
-                            const Pb__TabClaim *ask, enum baton_status *status)
+/* Checks a TabClaim. Returns NULL, or the refusal's message with its
+ * *status. */
+static const char *request_error(const struct browser_conn *c,
+                                 const Pb__TabClaim *claim,
+                                 enum baton_status *status)
 {
     *status = BATON_UNSUPPORTED;
     if (c->group->is_room) {
@@ -452,10 +471,10 @@ static const char *fault_of(const struct browser_conn *c,
         return "the token doesn't allow claims";
     }
     *status = BATON_INVALID;
-    if (ask->key[0] == '\0' || strlen(ask->key) > HUB_KEY_BYTES_MAX) {
+    if (claim->key[0] == '\0' || strlen(claim->key) > HUB_KEY_BYTES_MAX) {
         return "a claim's key has 1 to 256 bytes";
     }
-    if (ask->ttl_ms == 0 || ask->ttl_ms > TTL_MAX_MS) {
+    if (claim->ttl_ms == 0 || claim->ttl_ms > TTL_MAX_MS) {
         return "a claim lasts for 1 to 600,000 ms";
     }
     return NULL;
@@ -464,16 +483,16 @@ static const char *fault_of(const struct browser_conn *c,
 void hub_reserve(struct hub *h, struct browser_conn *c,
                  const Pb__TabFrame *frame)
 {
-    const Pb__TabClaim *ask = frame->claim;
-    const struct tab *t = hub_tab_of(c, ask->tab);
+    const Pb__TabClaim *claim = frame->claim;
+    const struct tab *t = hub_tab_of(c, claim->tab);
     enum baton_status status;
-    const char *fault = fault_of(c, ask, &status);
-    if (fault == NULL && ask->tab != 0 && t == NULL) {
+    const char *error = request_error(c, claim, &status);
+    if (error == NULL && claim->tab != 0 && t == NULL) {
         status = BATON_NOT_FOUND;
-        fault = hub_no_tab;
+        error = hub_no_tab;
     }
-    if (fault != NULL) {
-        hub_answer(h, c, frame->id, status, fault);
+    if (error != NULL) {
+        hub_answer(h, c, frame->id, status, error);
         return;
     }
     const size_t n = strlen(c->device->name) + 1;
@@ -481,13 +500,13 @@ void hub_reserve(struct hub *h, struct browser_conn *c,
     memcpy(reservation->owner, c->device->name, n);
     reservation->asked_ms = h->now_ms;
     reservation->tab = tab_hash(c->device, t);
-    reservation->ttl_ms = ask->ttl_ms;
+    reservation->ttl_ms = claim->ttl_ms;
     reservation->conn = c->id;
     reservation->serial = c->serial;
     reservation->re = frame->id;
     reservation->group = c->group;
     c->group->reservations_n++;
-    name_reservation(reservation, c->group, ask->key);
+    name_reservation(reservation, c->group, claim->key);
     reservation->next = h->sessions.reservations_first;
     reservation->at = &h->sessions.reservations_first;
     if (reservation->next != NULL) {
@@ -497,6 +516,6 @@ void hub_reserve(struct hub *h, struct browser_conn *c,
     if (holder_of(h, reservation->key) != NULL) {
         lose(h, reservation);
     } else {
-        step(h, reservation, HUB_OPEN);
+        queue_call(h, reservation, HUB_OPEN);
     }
 }

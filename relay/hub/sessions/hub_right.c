@@ -1,29 +1,37 @@
-/* Computes how long a tab may lead, and sets the timers of pings and silence.
+/* Computes a tab's *right*: how long its client may act as a leader without
+ * further news. The deadlines for pings and silence follow from the right, so
+ * they are set here, too. hub_sessions.h tells the whole story.
  *
  * Only an echo by a tab's own JavaScript counts as a sign of life: the browser
  * answers WebSocket pings even while the page is frozen or hangs.
  *
- *   relay  ping 1 -------------- ping 2 --- (timeout) --- (grace) --- closes
- *      \      echo 1         /       \ right_ms                  the session
- *   tab '-------*-----------'         '-> leads until here
- *               counted from here, before the relay gets the echo
+ *   relay  ping 1 ---------- ping 2 --- timeout ---+--- grace --- CLOSE
+ *             |        ^        | right_ms         :
+ *             v        |        v                  :
+ *   tab       '---- echo 1 ======================| the right has ended
  *
- * Another tab can lead only after the session is closed, the lease has ended,
- * or hub_stop.c has confirmed the end of the right. */
+ * The tab counts its right from when it sent the echo, and the relay from when
+ * the echo arrived. So the right ends earlier for the tab, however slow the
+ * network is. Another tab can lead only after the session is closed, the lease
+ * has ended, or the hub has confirmed that this tab has stopped. */
 #include "relay/hub/hub_inner.h"
 
-/* how much slower than ours a browser's clock may run, in thousandths */
+/* A browser's clock may run this many thousandths slower than the relay's, so
+ * each right is shortened by as much. */
 #define DRIFT_PERMILLE 10
 /* Browsers run the timers of a hidden page once a second. A tab without other
  * timers stops leading this much earlier, so its right must be longer. To keep
  * that right within the usual bounds, the tab is pinged more often. */
 #define LATE_MS      1500
 #define LATE_PING_MS 1000
-/* Other devices see within 10 s that one is cut off. That takes the time to its
- * next ping, the timeout and the grace. */
+/* A user's other devices must see within 10 s that a device is cut off. That
+ * takes this ping period, plus the timeout and the grace. */
 #define WATCHED_PING_MS 6000
-/* margin for a busy machine in the times that clients rely on */
+/* A busy relay handles its timers late, so the time that it promises to clients
+ * has this margin. */
 #define BUSY_MS 1000
+
+/* --- rights --------------------------------------------------------------- */
 
 bool hub_leads(const struct tab *t)
 {
@@ -32,17 +40,19 @@ bool hub_leads(const struct tab *t)
 
 bool hub_leads_under(const struct tab *t, enum hub_level level, uint64_t epoch)
 {
-    const struct holder now = group_holder(
+    const struct holder cached_holder = group_holder(
         t->device->group->cached, level == HUB_GROUP ? NULL : t->device->name);
     const struct lead *l = &t->lead[level];
     ASSERT(tab_is_attached(&t->state));
-    if (l->epoch == epoch && !l->given_up && now.epoch <= epoch) {
+    if (l->epoch == epoch && !l->given_up && cached_holder.epoch <= epoch) {
         return true;
     }
-    /* The tab may have led at another relay before, and its grant may be on the
-     * way to us. The view of the group may also be behind. */
-    return now.epoch == epoch && now.session == t->state.session &&
-           l->epoch == 0 && l->lost_epoch < epoch;
+    /* The tab may have got this epoch at another relay, while the grant's event
+     * is still on its way here. Then the group cache decides, unless the hub
+     * has seen the tab lose the epoch: the cache can be behind, too. */
+    return cached_holder.epoch == epoch &&
+           cached_holder.session == t->state.session && l->epoch == 0 &&
+           l->lost_epoch < epoch;
 }
 
 /* The interval of pings while the tab leads or is next. */
@@ -92,6 +102,20 @@ uint64_t hub_rights_end_ms(const struct tab *t)
     return max_u64(t->right.until_ms, t->right.inherited_until_ms);
 }
 
+void hub_right_inherit(struct hub *h, struct tab *t, bool resumes)
+{
+    /* The hub assumes that another relay grants no longer rights than this
+     * one. */
+    const uint64_t foreign_ms = resumes ? h->now_ms + hub_right_max_ms(h) : 0;
+    t->right.inherited_until_ms = max_u64(hub_rights_end_ms(t), foreign_ms);
+    /* An echo on this connection says nothing about an earlier Revoke. */
+    for (int i = 0; i < HUB_LEVELS; i++) {
+        t->lead[i].stop_ping = 0;
+    }
+}
+
+/* --- deadlines ------------------------------------------------------------ */
+
 uint64_t hub_silent_at(const struct hub *h, const struct tab *t)
 {
     return t->liveness.unanswered_ms == 0
@@ -119,11 +143,11 @@ uint32_t hub_ping_period_ms(const struct hub *h, const struct browser_conn *c)
 bool hub_needs_ping(const struct hub *h, const struct browser_conn *c,
                     const struct tab *t)
 {
-    uint64_t most_ms = timeout_ms(h, t);
-    uint64_t could_ms = min_u64(h->right_until_ms, h->now_ms + most_ms);
-    uint64_t slack_ms = (most_ms - min_u64(most_ms, ping_ms(h, t))) / 2;
+    uint64_t longest_ms = timeout_ms(h, t);
+    uint64_t extended_ms = min_u64(h->right_until_ms, h->now_ms + longest_ms);
+    uint64_t slack_ms = (longest_ms - min_u64(longest_ms, ping_ms(h, t))) / 2;
     return hub_leads(t) && t->right.until_ms < c->next_ping_ms + slack_ms &&
-           could_ms > t->right.until_ms + h->o.ping_ms / 4;
+           extended_ms > t->right.until_ms + h->o.ping_ms / 4;
 }
 
 void hub_conn_schedule(struct hub *h, struct browser_conn *c)
@@ -154,4 +178,59 @@ void hub_tab_shorten_parking(struct hub *h, struct tab *t)
     heap_put(&h->timers,
              (struct heap_item){min_u64(heap_at(&h->timers, t->timer), at_ms),
                                 HUB_TIMER_TAB, &t->timer});
+}
+
+/* --- confirming that a tab has stopped ------------------------------------ */
+
+/* The cluster can take a baton away while its tab still has a right. The
+ * successor then waits until the hub confirms that the tab has stopped (ADR
+ * 33). The hub pings right after the Revoke. A client handles frames in order,
+ * so the echo of that ping proves the stop. Without an echo, the hub waits
+ * until the right has run out. */
+
+/* Reports to the cluster that the tab has stopped, once a right that ends at
+ * end_ms is over for certain. 0: no right is left to wait for. */
+static void confirm_stop(struct hub *h, const struct tab *t, Pb__Level level,
+                         uint64_t end_ms)
+{
+    const uint64_t at_ms = end_ms == 0 ? 0 : end_ms + h->grace_ms;
+    struct pending_call call = hub_lead_call(t, HUB_STOPPED, level);
+    call.epoch = t->lead[level - 1].lost_epoch;
+    if (at_ms > h->now_ms) {
+        (void)hub_call_later(h, &call, (uint32_t)(at_ms - h->now_ms));
+    } else {
+        (void)hub_call(h, &call);
+    }
+}
+
+void hub_stop_awaited(struct hub *h, struct tab *t, const struct baton_event *e,
+                      bool stopped)
+{
+    const Pb__Level level =
+        e->group_scope ? PB__LEVEL__LEVEL_GROUP : PB__LEVEL__LEVEL_DEVICE;
+    struct lead *l = hub_lead_of(t, level);
+    struct browser_conn *c = t->conn;
+    const uint64_t end_ms = stopped ? 0 : hub_rights_end_ms(t);
+    l->lost_epoch = max_u64(l->lost_epoch, e->epoch);
+    /* The echo may never come, so a confirmation for the end of the right is
+     * scheduled in any case. A second confirmation has no effect. */
+    confirm_stop(h, t, level, end_ms);
+    if (c != NULL && end_ms > h->now_ms) {
+        l->stop_ping = c->pings + 1;
+        c->next_ping_ms = h->now_ms;
+        hub_conn_schedule(h, c);
+    }
+}
+
+void hub_stop_echoed(struct hub *h, struct tab *t, uint32_t seq)
+{
+    for (int i = HUB_LEVELS - 1; i >= 0; i--) {
+        struct lead *l = &t->lead[i];
+        if (l->stop_ping != 0 && seq >= l->stop_ping) {
+            /* An inherited right may be for another epoch than the Revoke,
+             * which then doesn't end it. So that right must run out. */
+            confirm_stop(h, t, (Pb__Level)(i + 1), t->right.inherited_until_ms);
+            l->stop_ping = 0;
+        }
+    }
 }

@@ -1,20 +1,28 @@
-/* Finds the next call that a tab's session needs, and marks the tab as due:
+/* Chooses the next call to the cluster that a tab's session needs, and queues
+ * the tab for it. The choice follows from the tab's state (tab_state.h):
  *
- *   an unknown session   SESSION, to learn whose it is (hub_owner.h)
- *   wanted, none held    OPEN, or ATTACH to its former session
- *   wanted, reconnected  ATTACH, though we hold it
- *   wanted, held         UPDATE or FEATURES if something changed
- *   not wanted, unsure   OPEN again, to learn what there is to close
- *   not wanted, held     CLOSE
- *   said goodbye         ATTACH to its former session, to close it
- */
+ *   An open tab
+ *     UNCHECKED           SESSION, to learn whose the session is
+ *     DETACHED, IN_DOUBT  ATTACH if the session's id is known, else OPEN
+ *     ATTACHED            ATTACH after a reconnect, else UPDATE or FEATURES
+ *                         if something has changed
+ *   A tab that has left
+ *     ATTACHED            CLOSE
+ *     IN_DOUBT            CLOSE if the id is known, else OPEN to learn it
+ *   Only after a goodbye, also
+ *     UNCHECKED           SESSION
+ *     DETACHED            ATTACH if the id is known, so that a CLOSE works
+ *
+ * hub_dispatch.c asks again when the tab's turn has come, so one call covers
+ * all that happened during the wait. hub_session_result.c takes the answer.
+ * hub_sessions.h tells the whole story. */
 #include <string.h>
 
 #include "relay/hub/hub_inner.h"
 
-/* True while a tab that left has the same name and its session isn't closed
- * yet. */
-static bool must_wait(const struct tab *t)
+/* True while a tab that has left still has a session under this tab's name. The
+ * cluster allows a name only once on a device. */
+static bool name_is_closing(const struct tab *t)
 {
     if (t->device->left_n == 0) {
         return false;
@@ -28,12 +36,13 @@ static bool must_wait(const struct tab *t)
     return false;
 }
 
-/* After a relay was paused or cut off for longer than its lease, its
+/* True if the tab's sign of life is newer than every reason to doubt it.
+ *
+ * After a relay was paused or cut off for longer than its lease, its
  * connections may be dead without its knowledge, and other relays may have
- * their sessions. So it asks for a session only after a new sign of life from
- * the tab, one that can't have waited in a buffer. The same holds for retries
- * after the cluster was away. */
-static bool is_here(const struct hub *h, const struct tab *t)
+ * their sessions. An ATTACH would take such a session back. So the hub first
+ * wants the echo of a new ping, which can't have waited in a buffer. */
+static bool has_sign_of_life(const struct hub *h, const struct tab *t)
 {
     return t->liveness.alive_ms != 0 &&
            t->liveness.alive_ms >=
@@ -47,7 +56,7 @@ void hub_session_ping_if_needed(struct hub *h, const struct tab *t)
         max_u64(h->sessions.doubt_ms, t->liveness.doubt_ms);
     if (c != NULL &&
         (!tab_is_attached(&t->state) || t->attachment.since == 0) &&
-        !is_here(h, t) &&
+        !has_sign_of_life(h, t) &&
         (t->liveness.unanswered_ms == 0 ||
          c->ping_ms[c->pings % HUB_PINGS] < doubt_ms)) {
         c->next_ping_ms =
@@ -61,8 +70,8 @@ static enum hub_call_type call_to_attach(const struct tab *t)
     return tab_is_unchecked(&t->state) ? HUB_SESSION : HUB_ATTACH;
 }
 
-/* Picks the call that ends the session of a tab without a client. The session
- * may be unknown, ours, or another relay's. */
+/* Chooses the next call towards closing the session of a tab that has left.
+ * False: this relay has nothing to close. */
 static bool next_to_end(const struct hub *h, const struct tab *t,
                         enum hub_call_type *out)
 {
@@ -73,10 +82,11 @@ static bool next_to_end(const struct hub *h, const struct tab *t,
     *out = tab_is_in_doubt(&t->state) ? HUB_OPEN : call_to_attach(t);
     return tab_is_in_doubt(&t->state) ||
            (tab_said_goodbye(&t->state) && t->state.session != 0 &&
-            is_here(h, t));
+            has_sign_of_life(h, t));
 }
 
-/* True if a tab of the connection has a session, so its contenders may, too. */
+/* True if an ordinary tab of the connection has a session. That shows that the
+ * policy's limits admit the device, so its contenders may get sessions, too. */
 static bool admits_contenders(const struct browser_conn *c)
 {
     const struct tab *t = c->tabs;
@@ -96,7 +106,7 @@ bool hub_session_next(const struct hub *h, const struct tab *t,
         return t->timer == 0 && next_to_end(h, t, out);
     }
     if (tab_is_attached(&t->state) && t->attachment.since == 0 &&
-        t->conn != NULL && is_here(h, t)) {
+        t->conn != NULL && has_sign_of_life(h, t)) {
         *out = HUB_ATTACH;
         return true;
     }
@@ -107,7 +117,7 @@ bool hub_session_next(const struct hub *h, const struct tab *t,
     }
     *out = t->state.session != 0 ? call_to_attach(t) : HUB_OPEN;
     /* A disconnected client may be at another relay by now. */
-    return t->conn != NULL && is_here(h, t) && !must_wait(t) &&
+    return t->conn != NULL && has_sign_of_life(h, t) && !name_is_closing(t) &&
            (!t->is_contender || admits_contenders(t->conn));
 }
 
@@ -127,7 +137,8 @@ void hub_session_schedule(struct hub *h, struct tab *t)
     }
     if (!hub_session_next(h, t, &type)) {
         hub_session_ping_if_needed(h, t);
-        /* The frame led to no call, unless one is still pending. */
+        /* Keep the frame's id only if a call may still follow from that
+         * frame. */
         t->call.correlation.known =
             t->call.correlation.known &&
             (t->call.tag != 0 || !tab_is_attached(&t->state));

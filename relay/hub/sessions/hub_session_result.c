@@ -1,18 +1,11 @@
-/* Brings a tab's session in the cluster to the state that its client wants, by
- * one call at a time. hub_session_call.c chooses the call, and this file takes
- * the answers and the session's events.
+/* Takes the cluster's answers and events about a tab's session, and moves the
+ * tab to its next state (tab_state.h). hub_session_call.c then chooses the next
+ * call. Events about batons go on to hub_lead.c.
  *
- * A hello or an ATTACH can be late, and must not take the session from a later
- * connection. So each connection attaches the session, and names the attachment
- * that it replaces. If that's wrong, the answer has the right one. We use it
- * only after the tab has answered another ping, so it was still here then.
- *
- * A goodbye can be late, too, and closes its session without a wait for the
- * tab's right. By then, the tab may have *reopened* that session by its name
- * and secret alone. The cluster marks such a session before the tab gets a
- * grant. From then on, a goodbye closes it only if it comes over the connection
- * that is known to be the tab's newest. Otherwise the tab's silence ends the
- * session. */
+ * An answer can be lost, and a session's events can arrive before the answer
+ * that names the session. So either may be the first news that a session is
+ * attached. hub_sessions.h tells the whole story, with the rules for late
+ * frames. */
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
@@ -20,19 +13,25 @@
 #include "relay/hub/hub_inner.h"
 #include "relay/hub/sessions/hub_reserve.h"
 
-/* after a lost answer, events may be for an unknown session for this long */
-#define UNSURE_MS 60000
+/* For this long after a lost answer, the hub searches for the tab of an event
+ * whose session it doesn't know. The limit spares that search in normal
+ * operation. */
+#define LOST_ANSWER_MS 60000
 
-/* --- holding -------------------------------------------------------------- */
+/* --- attaching and detaching ---------------------------------------------- */
 
-/* Pings of this millisecond may have left before the cluster's answer came. */
-static void doubt_tab(const struct hub *h, struct tab *t, uint32_t attachment)
+/* Sets the attachment that the next ATTACH replaces. A newer connection may
+ * have made that attachment, so the ATTACH waits for the echo of a new ping. A
+ * ping of this millisecond doesn't count: it may have left before the cluster's
+ * answer came. */
+static void require_echo(const struct hub *h, struct tab *t,
+                         uint32_t attachment)
 {
     t->attachment.number = attachment;
     t->liveness.doubt_ms = h->now_ms + 1;
 }
 
-static void let_go(struct hub *h, struct tab *t)
+static void detach_session(struct hub *h, struct tab *t)
 {
     if (tab_is_attached(&t->state)) {
         tab_state_detach(&t->state);
@@ -40,14 +39,17 @@ static void let_go(struct hub *h, struct tab *t)
     }
 }
 
-static void hold(struct hub *h, struct tab *t, uint64_t session)
+/* Records that `session` is on this relay's lease and belongs to `t`. A session
+ * has one tab, so any other tab loses it. */
+static void attach_session(struct hub *h, struct tab *t, uint64_t session)
 {
-    let_go(h, t);
+    detach_session(h, t);
     struct tab *other = map_get(&h->sessions.by_id, session);
     if (other != NULL) {
-        /* It had our secret, so both are the same tab. */
+        /* Both records have the session's secret, so they are for the same
+         * page. */
         hub_lead_drop(h, other, "another tab took over the session");
-        let_go(h, other);
+        detach_session(h, other);
         tab_state_forget_session(&other->state);
         if (tab_is_open(&other->state)) {
             hub_tab_end(h, other, BATON_CONFLICT,
@@ -58,9 +60,9 @@ static void hold(struct hub *h, struct tab *t, uint64_t session)
     map_put(&h->sessions.by_id, session, t);
 }
 
-/* Tells the client about its session, then sends the messages that waited for
- * it. */
-static void tell_held(struct hub *h, struct tab *t)
+/* Sends the client its session, and then passes on the client's messages that
+ * have waited for a session. */
+static void announce_session(struct hub *h, struct tab *t)
 {
     hub_tab_send_state(h, t);
     if (t->conn != NULL) {
@@ -96,11 +98,11 @@ static void open_conflicted(struct hub *h, struct tab *t,
         out->message = hub_name_in_use;
     } else if (tab_is_open(&t->state) && existing != 0) {
         tab_state_begin_conflict(&t->state, existing);
-        doubt_tab(h, t, HUB_FIRST_ATTACHMENT);
+        require_echo(h, t, HUB_FIRST_ATTACHMENT);
     } else if (existing != 0 && map_get(&h->sessions.by_id, existing) == NULL) {
         /* The tab has left, so a CLOSE follows. That is safe even for another
          * relay's session, because the cluster then refuses the CLOSE. */
-        hold(h, t, existing);
+        attach_session(h, t, existing);
     } else {
         tab_state_resolve(&t->state);
         out->status = r->status;
@@ -110,8 +112,8 @@ static void open_conflicted(struct hub *h, struct tab *t,
 
 /* Takes the answer to an OPEN, and sets *out if the tab must end. EXPIRED is
  * about the relay's lease, so the call is retried on the next lease. */
-static void opened(struct hub *h, struct tab *t, const struct baton_reply *r,
-                   struct hub_refusal *out)
+static void open_done(struct hub *h, struct tab *t, const struct baton_reply *r,
+                      struct hub_refusal *out)
 {
     if (r->status == BATON_CONFLICT) {
         open_conflicted(h, t, r, out);
@@ -121,37 +123,40 @@ static void opened(struct hub *h, struct tab *t, const struct baton_reply *r,
     if (r->status == BATON_OK) {
         h->counts.opened++;
         t->resumed = false;
-        hold(h, t, r->id);
-        tell_held(h, t);
+        attach_session(h, t, r->id);
+        announce_session(h, t);
     } else if (!status_is_temporary(r->status) && r->status != BATON_EXPIRED) {
         out->status = r->status;
         out->message = r->message;
     }
 }
 
+/* The session that the tab has asked for is attached now. */
 static void resume(struct hub *h, struct tab *t)
 {
-    hold(h, t, t->state.session);
+    attach_session(h, t, t->state.session);
     t->resumed = true;
     tab_state_end_conflict(&t->state);
     hub_capabilities_resend(t);
     h->counts.resumed++;
-    tell_held(h, t);
+    announce_session(h, t);
 }
 
-static void attached(struct hub *h, struct tab *t, const struct baton_reply *r,
-                     struct hub_refusal *out)
+/* Takes the answer to an ATTACH, and sets *out if the tab must end. */
+static void attach_done(struct hub *h, struct tab *t,
+                        const struct baton_reply *r, struct hub_refusal *out)
 {
     if (r->status == BATON_CONFLICT && r->reason == REASON_ATTACHMENT) {
-        doubt_tab(h, t, (uint32_t)r->detail);
+        require_echo(h, t, (uint32_t)r->detail);
         return;
     }
-    /* Its events came first, or it only has a new connection. */
+    /* The tab is attached already if the session's events came first, or if the
+     * call was only for a new connection. */
     if (tab_is_attached(&t->state) && r->status != BATON_OK) {
         t->liveness.alive_ms = 0; /* the next sign of life repeats the call */
     } else if (tab_is_attached(&t->state) && t->liveness.doubt_ms != 0) {
-        hub_capabilities_resend(
-            t); /* another relay may have had it meanwhile */
+        /* Another relay may have had the session meanwhile. */
+        hub_capabilities_resend(t);
     }
     if (tab_is_attached(&t->state)) {
         return;
@@ -160,12 +165,13 @@ static void attached(struct hub *h, struct tab *t, const struct baton_reply *r,
     if (r->status == BATON_OK) {
         resume(h, t);
     } else if (status_is_temporary(r->status) || r->status == BATON_EXPIRED) {
-        /* After a goodbye, close the session wherever it is; otherwise wait for
-         * a new sign of life. */
+        /* An open tab may move to another relay, so its retry waits for a new
+         * sign of life. A tab that has left can give none, and needs none. */
         t->liveness.alive_ms =
             tab_is_open(&t->state) ? 0 : t->liveness.alive_ms;
     } else if (tab_is_found_by_name(&t->state) &&
                r->status == BATON_NOT_ALLOWED) {
+        /* The secret is wrong, so the name is another tab's. */
         out->status = BATON_CONFLICT;
         out->message = hub_name_in_use;
     } else {
@@ -175,8 +181,9 @@ static void attached(struct hub *h, struct tab *t, const struct baton_reply *r,
     }
 }
 
-/* Ends a tab that has brought another user's session, and its connection unless
- * that serves the token's user. */
+/* Ends a tab that has brought another user's session. The connection is closed,
+ * too, unless one of its tabs is attached and thus belongs to the token's
+ * user. */
 static void refuse_foreign(struct hub *h, struct tab *t)
 {
     struct browser_conn *c = t->conn;
@@ -184,7 +191,8 @@ static void refuse_foreign(struct hub *h, struct tab *t)
     while (other != NULL && !tab_is_attached(&other->state)) {
         other = other->conn_next;
     }
-    /* A later page may only want to say the last user's goodbye. */
+    /* The new user's page may only be delivering the last user's goodbye, and
+     * must then keep its connection. */
     if (c != NULL && other == NULL) {
         hub_owner_abandon(h, c);
         hub_conn_close(h, c, PB__CLOSE_CODE__CLOSE_FORBIDDEN, hub_other_user);
@@ -195,7 +203,10 @@ static void refuse_foreign(struct hub *h, struct tab *t)
     }
 }
 
-static void checked(struct hub *h, struct tab *t, const struct baton_reply *r)
+/* Takes the answer to HUB_SESSION, which says whose session the tab has brought
+ * (hub_owner.h). */
+static void check_done(struct hub *h, struct tab *t,
+                       const struct baton_reply *r)
 {
     const bool foreign = hub_owner_learn(t, r);
     if (!tab_is_open(&t->state)) {
@@ -210,7 +221,9 @@ static void checked(struct hub *h, struct tab *t, const struct baton_reply *r)
     }
 }
 
-/* An open or attach has succeeded. The tab may have reconnected meanwhile. */
+/* Records the attachment that a successful OPEN or ATTACH has made. If the tab
+ * has reconnected during the call, `since` stays 0, so that the new connection
+ * gets an ATTACH of its own. */
 static void note_attachment(struct hub *h, struct tab *t,
                             const struct pending_call *call,
                             const struct baton_reply *r)
@@ -234,12 +247,12 @@ static void note_attachment(struct hub *h, struct tab *t,
     }
 }
 
-/* The namespace is throttled, and the call had no effect. It says nothing about
- * earlier calls. No retry waits in a queue, where it would hold up the tab's
- * CLOSE. */
-static void throttled(struct hub *h, struct tab *t,
-                      const struct pending_call *call,
-                      const struct baton_reply *r)
+/* The namespace's quota has refused the call. The call had no effect, and says
+ * nothing about earlier calls. The retry waits for an echo or a timer, because
+ * in a queue it would hold up the tab's CLOSE. */
+static void call_throttled(struct hub *h, struct tab *t,
+                           const struct pending_call *call,
+                           const struct baton_reply *r)
 {
     static const struct baton_reply busy = {.status = BATON_BUSY};
     (void)hub_capabilities_done(h, call, &busy);
@@ -263,46 +276,47 @@ void hub_session_done(struct hub *h, struct tab *t,
                       const struct baton_reply *r)
 {
     if (call->type == HUB_SESSION) {
-        checked(h, t, r);
+        check_done(h, t, r);
         return;
     }
     if (r->status == BATON_LIMIT && reason_is_throttle(r->reason)) {
-        throttled(h, t, call, r);
+        call_throttled(h, t, call, r);
         return;
     }
     if (r->status == BATON_UNKNOWN) {
-        h->sessions.lost_answer_until_ms = h->now_ms + UNSURE_MS;
+        h->sessions.lost_answer_until_ms = h->now_ms + LOST_ANSWER_MS;
     }
     if (r->status == BATON_OK &&
         (call->type == HUB_OPEN || call->type == HUB_ATTACH)) {
         note_attachment(h, t, call, r);
     }
     struct hub_refusal refusal = {.re = t->re, .status = BATON_OK};
-    const bool away = status_is_temporary(r->status);
-    /* Nothing happened if an older cluster refused the call. */
+    const bool temporary = status_is_temporary(r->status);
+    /* A call that an older cluster has refused had no effect. Like FEATURES, it
+     * needs nothing beyond hub_capabilities_done(). */
     switch (hub_capabilities_done(h, call, r) ? HUB_FEATURES : call->type) {
     case HUB_FEATURES:
         break;
     case HUB_OPEN:
-        opened(h, t, r, &refusal);
+        open_done(h, t, r, &refusal);
         break;
     case HUB_ATTACH:
-        attached(h, t, r, &refusal);
+        attach_done(h, t, r, &refusal);
         break;
     case HUB_UPDATE:
         /* Don't repeat a refused update. If the session is gone, an event
          * reports that. */
         t->capabilities.changed =
-            away ? t->capabilities.known : t->capabilities.changed;
+            temporary ? t->capabilities.known : t->capabilities.changed;
         break;
     case HUB_CLOSE:
-        if (t->last_will.state.n > 0 && !away && r->status != BATON_OK) {
+        if (t->last_will.state.n > 0 && !temporary && r->status != BATON_OK) {
             /* The state may exceed the policy's limit. Close the session
              * without it. */
             free((void *)(uintptr_t)t->last_will.state.data);
             t->last_will.state = (struct bytes){0};
-        } else if (!away) {
-            let_go(h, t);
+        } else if (!temporary) {
+            detach_session(h, t);
             tab_state_forget_session(&t->state);
             tab_state_resolve(&t->state);
         }
@@ -322,11 +336,25 @@ void hub_session_done(struct hub *h, struct tab *t,
     }
 }
 
-/* Finds the tab of a session whose answer was lost or is still to come. NULL:
- * none waits for it. */
+/* --- events --------------------------------------------------------------- */
+
+/* True if the session of `e` can be the result of the tab's unanswered call:
+ * the tab is in doubt, or its ATTACH of that session is under way. */
+static bool awaits_session(const struct tab *t, const struct baton_event *e)
+{
+    if (tab_is_attached(&t->state) || tab_is_unchecked(&t->state) ||
+        strcmp(t->name, e->tab) != 0) {
+        return false;
+    }
+    return tab_is_in_doubt(&t->state) ||
+           (t->call.tag != 0 && t->state.session == e->session);
+}
+
+/* Finds the tab for an event of an unknown session; NULL: there is none. */
 static struct tab *find_waiting(struct hub *h, const struct baton_event *e)
 {
     char name[2 * NAME_BYTES_MAX + 2];
+    /* The scope is "NAMESPACE/GROUP" or "NAMESPACE/GROUP/DEVICE". */
     const char *slash = strchr(e->scope, '/');
     const char *end = slash == NULL ? NULL : strchrnul(slash + 1, '/');
     if (slash == NULL || (size_t)(end - e->scope) >= sizeof name) {
@@ -340,17 +368,16 @@ static struct tab *find_waiting(struct hub *h, const struct baton_event *e)
     const struct hub_device *d =
         group == NULL ? NULL : hub_device_find(h, group, e->device);
     struct tab *t = d == NULL ? NULL : d->tabs;
-    while (t != NULL &&
-           (tab_is_attached(&t->state) || tab_is_unchecked(&t->state) ||
-            strcmp(t->name, e->tab) != 0 ||
-            (!tab_is_in_doubt(&t->state) &&
-             (t->call.tag == 0 || t->state.session != e->session)))) {
+    while (t != NULL && !awaits_session(t, e)) {
         t = t->device_next;
     }
     return t;
 }
 
-static struct tab *hold_early(struct hub *h, const struct baton_event *e)
+/* Only sessions on this relay's lease have events here, so an event proves what
+ * the missing answer would have said. Returns the tab that is attached now, or
+ * NULL. */
+static struct tab *attach_by_event(struct hub *h, const struct baton_event *e)
 {
     struct tab *t = find_waiting(h, e);
     if (t == NULL) {
@@ -359,8 +386,8 @@ static struct tab *hold_early(struct hub *h, const struct baton_event *e)
     if (t->state.session == e->session) {
         resume(h, t);
     } else {
-        hold(h, t, e->session);
-        tell_held(h, t);
+        attach_session(h, t, e->session);
+        announce_session(h, t);
     }
     hub_session_schedule(h, t);
     return t;
@@ -374,7 +401,7 @@ void hub_session_event(struct hub *h, const struct baton_event *e)
     if (t == NULL && !ends &&
         (h->classes[CALLS_SESSIONS].out > 0 ||
          h->now_ms < h->sessions.lost_answer_until_ms)) {
-        t = hold_early(h, e);
+        t = attach_by_event(h, e);
     }
     if (t == NULL) {
         if (e->type == BATON_SESSION_CLOSED) {
@@ -388,7 +415,7 @@ void hub_session_event(struct hub *h, const struct baton_event *e)
         }
         return;
     }
-    let_go(h, t);
+    detach_session(h, t);
     if (!tab_is_open(&t->state)) {
         tab_state_resolve(&t->state);
         heap_drop(&h->timers, &t->timer);
@@ -398,14 +425,14 @@ void hub_session_event(struct hub *h, const struct baton_event *e)
     hub_lead_drop(h, t, "the session has ended");
     if (e->type == BATON_SESSION_TAKEN && t->conn != NULL &&
         (t->attachment.since == 0 || t->attachment.since > e->revision)) {
-        /* An earlier connection's attach may have come just before ours. If
-         * ours has succeeded, the session's grants follow without another call.
-         */
+        /* A late ATTACH for an earlier connection may have taken the session
+         * just before this connection's ATTACH. If the latter has succeeded,
+         * the session is back, and its grants follow without another call. */
         if (t->attachment.since != 0) {
             tab_state_doubt(&t->state);
-            h->sessions.lost_answer_until_ms = h->now_ms + UNSURE_MS;
+            h->sessions.lost_answer_until_ms = h->now_ms + LOST_ANSWER_MS;
         }
-        doubt_tab(h, t, t->attachment.number);
+        require_echo(h, t, t->attachment.number);
         hub_session_schedule(h, t);
         return;
     }
@@ -414,8 +441,9 @@ void hub_session_event(struct hub *h, const struct baton_event *e)
         hub_tab_end(h, t, BATON_CONFLICT, "the tab moved to another relay");
         return;
     }
-    /* The lease's end only detached the session; the tab can attach it again
-     * and keep its roles. */
+    /* If the relay's lease has ended, the session is only detached: the tab can
+     * attach it again and keep its roles. If the session is gone, that ATTACH
+     * fails and an OPEN follows. */
     h->sessions.doubt_ms = h->now_ms;
     hub_session_schedule(h, t);
 }

@@ -1,15 +1,21 @@
-/* A tab as its client sees it: open, disconnected, closed. hub_session_result.c
- * handles its session in the cluster. */
+/* Opens, parks and ends tabs, as their clients' frames and timers demand. This
+ * file owns a tab's memory and its links to device and connection. It leaves
+ * the calls about the tab's session to hub_session_call.c. hub_sessions.h tells
+ * the whole story. */
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
 
-#include "proto/capability.h"
+#include "client/names/slot_names.h"
 #include "proto/text/utf8.h"
 #include "relay/hub/hub_inner.h"
 
+/* Bounds the sessions that one client can make for slots, which the policy's
+ * limit on tabs doesn't count. */
 #define SLOTS_PER_CONNECTION 256
-/* A page that stays this long after its deposit didn't close after all. */
+/* A page sends its last will when it expects to close. If the page stays
+ * connected for this long, it has gone on working and that state is
+ * outdated. */
 #define LAST_WILL_MS 15000
 
 const char hub_name_in_use[] =
@@ -17,7 +23,9 @@ const char hub_name_in_use[] =
 
 /* --- ending --------------------------------------------------------------- */
 
-static void detach(struct hub *h, struct tab *t)
+/* Takes the tab off its connection. If the tab's session is still unchecked,
+ * the connection's user stays unknown, so the buffered frames are refused. */
+static void leave_conn(struct hub *h, struct tab *t)
 {
     struct browser_conn *c = t->conn;
     if (c == NULL) {
@@ -57,6 +65,7 @@ void hub_tab_free_if_idle(struct hub *h, struct tab *t)
     }
     *at = t->device_next;
     d->left_n--;
+    /* A new tab with this name has waited until the cluster freed the name. */
     for (struct tab *o = d->tabs; o != NULL; o = o->device_next) {
         if (tab_is_open(&o->state) && strcmp(o->name, t->name) == 0) {
             hub_session_schedule(h, o);
@@ -69,22 +78,25 @@ void hub_tab_free_if_idle(struct hub *h, struct tab *t)
     hub_device_trim(h, d);
 }
 
-/* `state` may be the tab's own. */
-static void set_state(struct tab *t, struct bytes state)
+/* Copies before it frees, because `state` may be the tab's current last
+ * will. */
+static void set_last_will(struct tab *t, struct bytes state)
 {
     const struct bytes old = t->last_will.state;
     t->last_will.state = hub_copy(state);
     free((void *)(uintptr_t)old.data);
 }
 
+/* Starts to end the tab's session. May free the tab. */
 static void leave(struct hub *h, struct tab *t, enum tab_intent intent,
                   struct bytes state)
 {
     hub_correlate(h, t);
-    detach(h, t);
+    leave_conn(h, t);
     heap_drop(&h->timers, &t->timer);
     hub_lead_forget(t);
-    /* A close lets the successor begin, so it waits for the tab's right. */
+    /* A CLOSE lets the successor begin at once. Without a goodbye the client
+     * may still be working, so the CLOSE waits until its right has run out. */
     const uint64_t stopped_ms = hub_rights_end_ms(t) + h->grace_ms;
     if (tab_is_attached(&t->state) && intent == TAB_INTENT_DROPPED &&
         stopped_ms > max_u64(h->now_ms, h->grace_ms)) {
@@ -93,7 +105,7 @@ static void leave(struct hub *h, struct tab *t, enum tab_intent intent,
     }
     tab_state_leave(&t->state, intent);
     t->device->left_n++;
-    set_state(t, state);
+    set_last_will(t, state);
     hub_tab_free_if_idle(h, t);
 }
 
@@ -102,7 +114,8 @@ void hub_tab_leave(struct hub *h, struct tab *t, struct bytes state)
     leave(h, t, TAB_INTENT_DROPPED, state);
 }
 
-static void tell_ended(struct hub *h, struct browser_conn *c, uint32_t number,
+/* Sends a TabState without a session, which means that the tab isn't open. */
+static void send_ended(struct hub *h, struct browser_conn *c, uint32_t number,
                        const struct hub_refusal *r)
 {
     Pb__TabState state = PB__TAB_STATE__INIT;
@@ -121,7 +134,7 @@ void hub_tab_end(struct hub *h, struct tab *t, enum baton_status status,
 {
     if (t->conn != NULL) {
         const struct hub_refusal r = {t->re, status, message};
-        tell_ended(h, t->conn, t->number, &r);
+        send_ended(h, t->conn, t->number, &r);
     }
     hub_tab_leave(h, t, (struct bytes){0});
 }
@@ -130,7 +143,7 @@ void hub_tab_end(struct hub *h, struct tab *t, enum baton_status status,
 
 void hub_tab_park(struct hub *h, struct tab *t)
 {
-    detach(h, t);
+    leave_conn(h, t);
     t->parked_ms = h->now_ms;
     heap_put(&h->timers, (struct heap_item){h->now_ms + h->o.idle_ping_ms,
                                             HUB_TIMER_TAB, &t->timer});
@@ -143,8 +156,9 @@ void hub_tab_goodbye(struct hub *h, struct tab *t, struct bytes state)
         leave(h, t, TAB_INTENT_SAID_GOODBYE, state);
         return;
     }
-    /* A later tab may still have a right, and return. */
-    set_state(t, state);
+    /* The goodbye may be an earlier page's. A later page with the same name and
+     * secret may still have a right, and may reconnect. */
+    set_last_will(t, state);
     t->last_will.set_ms = h->now_ms;
     hub_tab_park(h, t);
 }
@@ -165,53 +179,52 @@ void hub_tab_due(struct hub *h, struct tab *t)
     hub_tab_leave(h, t, hub_tab_last_will(t, t->parked_ms));
 }
 
+/* --- slots ---------------------------------------------------------------- */
+
+/* Finds or makes the device of a contender, and writes the contender's name on
+ * that device to out_tab.
+ *
+ * A *slot* is a further baton of a user, with a name that the app chooses. A
+ * tab competes for it by opening a *contender*. For the cluster, the slot is
+ * the only device of a group of its own, and the contenders are that device's
+ * tabs:
+ *
+ *   acme/alice, slot "uploads/3"  -->  acme/#slot-HASH/slot
+ *   device laptop, tab inbox      -->  the tab #HASH
+ *
+ * So no relay shows contenders in the user's presence. The user's group is
+ * their parent, so erasing the user reaches them. The policy's limits for
+ * devices and tabs don't see slots. Therefore a contender gets a session only
+ * beside an ordinary tab that has one, and ends without such a tab. */
+static struct hub_device *get_slot_device(struct hub *h,
+                                          const struct browser_conn *c,
+                                          const Pb__TabOpen *open,
+                                          char out_tab[NAME_BYTES_MAX + 1])
+{
+    char group[NAME_BYTES_MAX + 1];
+    const char *const slot[] = {group_name(c->group->cached), open->slot};
+    const char *const tab[] = {c->device->name, open->name};
+    slot_names_hash(SLOT_GROUP_PREFIX, slot, group);
+    slot_names_hash("#", tab, out_tab);
+    struct hub_group *g = hub_group_get(h, c->group->ns->name, group);
+    struct hub_device *d = hub_device_get(h, g, SLOT_DEVICE);
+    hub_group_drop(h, g);
+    if (d->parent == NULL) {
+        const size_t n = strlen(slot[0]) + 1;
+        d->parent = memcpy(hub_alloc(n), slot[0], n);
+    }
+    return d;
+}
+
 /* --- opening -------------------------------------------------------------- */
-
-/* Returns the fault of the first capability that the cluster would refuse,
- * because it would refuse the others too. NULL: all are valid. */
-static const char *capabilities_fault(struct hub *h,
-                                      Pb__Capability *const *list, size_t n)
-{
-    for (size_t i = 0; i < n; i++) {
-        int64_t detail = 0;
-        const enum baton_reason reason = capability_fault(list[i], &detail);
-        if (reason != REASON_NONE) {
-            (void)status_text(BATON_INVALID, reason, detail, h->text,
-                              sizeof h->text);
-            return h->text;
-        }
-        if (list[i]->key > HUB_CAPABILITIES) {
-            return "a tab's idle scopes aren't capabilities: set idle_device "
-                   "or idle_group";
-        }
-    }
-    return NULL;
-}
-
-static void take_capabilities(struct tab *t, Pb__Capability *const *list,
-                              size_t n)
-{
-    for (size_t i = 0; i < n; i++) {
-        uint32_t at = (uint32_t)list[i]->key - 1;
-        uint16_t bit = (uint16_t)(1u << at);
-        if (list[i]->key == PB__CAPABILITY_KEY__RTT_MS ||
-            ((t->capabilities.known & bit) != 0 &&
-             t->capabilities.values[at] == list[i]->value)) {
-            continue; /* the relay measures round trips itself */
-        }
-        t->capabilities.values[at] = list[i]->value;
-        t->capabilities.known |= bit;
-        t->capabilities.changed |= bit;
-    }
-}
 
 static bool is_restricted(const struct browser_conn *c)
 {
     return (c->scopes & TOKEN_SCOPE_LEAD) == 0;
 }
 
-/* A tab whose token doesn't let it lead stays an observer, whatever its client
- * asks for. */
+/* A tab whose token doesn't allow leading stays an observer, whatever its
+ * client asks for. */
 static void set_observer(struct tab *t, bool observer)
 {
     observer = observer || t->restricted;
@@ -221,8 +234,10 @@ static void set_observer(struct tab *t, bool observer)
     }
 }
 
-static void join(struct hub *h, struct browser_conn *c, struct tab *t,
-                 uint32_t number)
+/* Puts the tab on a connection. The TabOpen counts as a sign of life. On a new
+ * connection `since` becomes 0, which causes an ATTACH. */
+static void join_conn(struct hub *h, struct browser_conn *c, struct tab *t,
+                      uint32_t number)
 {
     t->conn = c;
     t->conn_next = c->tabs;
@@ -241,8 +256,8 @@ static void join(struct hub *h, struct browser_conn *c, struct tab *t,
     heap_drop(&h->timers, &t->timer);
 }
 
-static struct tab *make(const struct browser_conn *c, struct hub_device *d,
-                        const Pb__TabOpen *open)
+static struct tab *make_tab(const struct browser_conn *c, struct hub_device *d,
+                            const Pb__TabOpen *open)
 {
     size_t n = strlen(open->name) + 1;
     struct tab *t = hub_alloc(sizeof *t + n);
@@ -265,44 +280,47 @@ static struct tab *make(const struct browser_conn *c, struct hub_device *d,
     return t;
 }
 
-/* True if a goodbye behind `open` can't be that of an earlier tab with the same
- * name and secret. */
-static bool is_same_for_sure(const struct tab *t, const Pb__TabOpen *open)
+/* True if `open` certainly comes from the page that uses the session now.
+ * Otherwise `open`, and a goodbye behind it, may be late frames of an earlier
+ * page with the same name and secret. */
+static bool is_current_page(const struct tab *t, const Pb__TabOpen *open)
 {
     return open->session == t->state.session && t->attachment.since != 0 &&
            !tab_is_reopened(&t->state);
 }
 
-/* True if a goodbye by HTTP must leave the tab alone. */
+/* A goodbye by HTTP arrives as a connection of its own, which opens the tab
+ * only to close it. True if that goodbye may be an earlier page's, and must
+ * leave the tab alone. */
 static bool outlasts_goodbye(const struct tab *t, const Pb__TabOpen *open)
 {
     return open->session != t->state.session ||
-           (t->conn != NULL && !is_same_for_sure(t, open));
+           (t->conn != NULL && !is_current_page(t, open));
 }
 
-/* The same tab opens again over another connection before its session was
- * closed. */
+/* Moves an existing tab to `c`, whose client has opened it with the same name
+ * and secret. The tab keeps its session, roles and epochs. */
 static void take_over(struct hub *h, struct browser_conn *c, struct tab *t,
                       const Pb__TabOpen *open)
 {
     struct browser_conn *old = t->conn;
     if (old != c) {
-        t->liveness.awaits_echo = !is_same_for_sure(t, open);
+        t->liveness.awaits_echo = !is_current_page(t, open);
     }
     if (old == c) {
-        detach(h, t); /* the page woke up and starts again */
+        leave_conn(h, t); /* the page woke up and starts again */
     } else if (old != NULL) {
         const struct hub_refusal r = {0, BATON_CONFLICT,
                                       "the tab moved to another connection"};
-        tell_ended(h, old, t->number, &r);
-        detach(h, t);
+        send_ended(h, old, t->number, &r);
+        leave_conn(h, t);
         if (old->tabs == NULL && !c->only_leaves) {
             hub_conn_close(h, old, PB__CLOSE_CODE__CLOSE_REPLACED,
                            "the device connected again");
         }
     }
     hub_copies_tab_reconnected(c, t);
-    join(h, c, t, open->tab);
+    join_conn(h, c, t, open->tab);
     if (t->state.session != 0 && open->session != t->state.session) {
         tab_state_begin_reopening(&t->state);
         t->attachment.since = 0;
@@ -315,8 +333,11 @@ static void take_over(struct hub *h, struct browser_conn *c, struct tab *t,
 static const char number_in_use[] =
     "a tab's number must not be 0 or in use on its connection";
 
-static const char *fault_of(struct hub *h, const struct browser_conn *c,
-                            const Pb__TabOpen *open, enum baton_status *status)
+/* Checks a TabOpen's fields and the token's permission. Returns NULL, or the
+ * refusal's message with its *status. */
+static const char *request_error(struct hub *h, const struct browser_conn *c,
+                                 const Pb__TabOpen *open,
+                                 enum baton_status *status)
 {
     *status = BATON_INVALID;
     if (open->tab == 0) {
@@ -325,19 +346,19 @@ static const char *fault_of(struct hub *h, const struct browser_conn *c,
     if (!utf8_is_text(codec_text(open->slot), NAME_BYTES_MAX)) {
         return "a slot's name has at most 128 bytes of text";
     }
-    const char *fault = hub_name_error(h, "tab", open->name);
-    if (fault != NULL) {
-        return fault;
+    const char *error = hub_name_error(h, "tab", open->name);
+    if (error != NULL) {
+        return error;
     }
     if (open->secret.len != BATON_SECRET_BYTES) {
         return "a tab's secret has 16 bytes";
     }
-    fault = capabilities_fault(h, open->capabilities, open->n_capabilities);
-    if (fault == NULL) {
-        fault = hub_features_error(open->features, open->n_features);
+    error = hub_capabilities_error(h, open->capabilities, open->n_capabilities);
+    if (error == NULL) {
+        error = hub_features_error(open->features, open->n_features);
     }
-    if (fault != NULL) {
-        return fault;
+    if (error != NULL) {
+        return error;
     }
     *status = BATON_UNSUPPORTED;
     if (open->slot[0] != '\0' && c->group->is_room) {
@@ -352,7 +373,8 @@ static const char *fault_of(struct hub *h, const struct browser_conn *c,
     return NULL;
 }
 
-static struct tab *namesake(const struct hub_device *d, const char *name)
+/* Returns the device's open tab with that name, or NULL. */
+static struct tab *find_by_name(const struct hub_device *d, const char *name)
 {
     struct tab *t = d->tabs;
     while (t != NULL &&
@@ -362,11 +384,13 @@ static struct tab *namesake(const struct hub_device *d, const char *name)
     return t;
 }
 
-/* `t` is the tab that has the name already, or NULL. */
-static const char *place_fault(const struct hub *h,
-                               const struct browser_conn *c,
-                               const struct tab *t, const Pb__TabOpen *open,
-                               enum baton_status *status)
+/* Checks a TabOpen against the existing tabs and the connection's limits. `t`
+ * is the open tab that has the name already, or NULL. Returns NULL, or the
+ * refusal's message with its *status. */
+static const char *admission_error(const struct hub *h,
+                                   const struct browser_conn *c,
+                                   const struct tab *t, const Pb__TabOpen *open,
+                                   enum baton_status *status)
 {
     const struct tab *same = hub_tab_of(c, open->tab);
     *status = BATON_INVALID;
@@ -396,7 +420,7 @@ static const char *place_fault(const struct hub *h,
 
 static void take_settings(struct tab *t, const Pb__TabOpen *open)
 {
-    take_capabilities(t, open->capabilities, open->n_capabilities);
+    hub_capabilities_set(t, open->capabilities, open->n_capabilities);
     set_observer(t, open->observer || open->idle);
     hub_idle_set(t, open->idle_device, open->idle_group);
     hub_features_set(t, open->features, open->n_features);
@@ -407,28 +431,29 @@ bool hub_tab_open(struct hub *h, struct browser_conn *c,
                   const Pb__TabOpen *open, uint32_t re)
 {
     struct hub_refusal r = {.re = re};
-    r.message = fault_of(h, c, open, &r.status);
+    r.message = request_error(h, c, open, &r.status);
     if (r.message != NULL) {
-        tell_ended(h, c, open->tab, &r);
+        send_ended(h, c, open->tab, &r);
         return false;
     }
     char name[NAME_BYTES_MAX + 1];
-    Pb__TabOpen as = *open;
+    Pb__TabOpen named = *open;
     struct hub_device *d = c->device;
     if (open->slot[0] != '\0') {
-        d = hub_slot_get(h, c, open, name);
-        as.name = name;
+        d = get_slot_device(h, c, open, name);
+        named.name = name;
     }
-    struct tab *t = namesake(d, as.name);
-    r.message = place_fault(h, c, t, open, &r.status);
+    struct tab *t = find_by_name(d, named.name);
+    r.message = admission_error(h, c, t, open, &r.status);
     if (r.message != NULL) {
-        tell_ended(h, c, open->tab, &r);
+        send_ended(h, c, open->tab, &r);
         hub_device_trim(h, d);
         return false;
     }
     if (t != NULL && (int32_t)(c->serial - t->attachment.conn_serial) < 0) {
-        /* The frame may have been under way while the tab went on. If the
-         * client still uses this connection, it makes a newer one. */
+        /* The tab has moved on to a newer connection, so this frame may be
+         * late. If the client does still use this connection, the close makes
+         * it reconnect. */
         hub_conn_close(h, c, PB__CLOSE_CODE__CLOSE_REPLACED,
                        "the device connected again");
         return false;
@@ -436,8 +461,8 @@ bool hub_tab_open(struct hub *h, struct browser_conn *c,
     if (t != NULL) {
         take_over(h, c, t, open);
     } else {
-        t = make(c, d, &as);
-        join(h, c, t, open->tab);
+        t = make_tab(c, d, &named);
+        join_conn(h, c, t, open->tab);
     }
     hub_right_inherit(h, t, open->session != 0 || t->resumed);
     t->re = re;
@@ -452,18 +477,18 @@ bool hub_tab_open(struct hub *h, struct browser_conn *c,
 const char *hub_tab_update(struct hub *h, struct tab *t,
                            const Pb__TabUpdate *update)
 {
-    const char *fault =
-        capabilities_fault(h, update->capabilities, update->n_capabilities);
-    if (fault == NULL) {
-        take_capabilities(t, update->capabilities, update->n_capabilities);
+    const char *error =
+        hub_capabilities_error(h, update->capabilities, update->n_capabilities);
+    if (error == NULL) {
+        hub_capabilities_set(t, update->capabilities, update->n_capabilities);
     }
     if (update->set_features) {
-        const char *wrong =
+        const char *features_error =
             hub_features_error(update->features, update->n_features);
-        if (wrong == NULL) {
+        if (features_error == NULL) {
             hub_features_set(t, update->features, update->n_features);
         }
-        fault = fault != NULL ? fault : wrong;
+        error = error != NULL ? error : features_error;
     }
     if (update->set_idle) {
         hub_idle_set(t, update->idle_device, update->idle_group);
@@ -473,13 +498,13 @@ const char *hub_tab_update(struct hub *h, struct tab *t,
     }
     if (update->state.len > 0 &&
         (t->lead[HUB_DEVICE].epoch != 0 || t->lead[HUB_GROUP].epoch != 0)) {
-        set_state(t, codec_bytes(update->state));
+        set_last_will(t, codec_bytes(update->state));
         t->last_will.set_ms = h->now_ms;
     }
     t->liveness.late_timers =
         update->set_late ? update->late : t->liveness.late_timers;
     hub_session_schedule(h, t);
-    return fault;
+    return error;
 }
 
 void hub_tab_send_state(struct hub *h, struct tab *t)

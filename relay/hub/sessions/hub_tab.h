@@ -1,4 +1,11 @@
-/* hub_tab.h - a tab, and the life of its session. */
+/* hub_tab.h - the hub's record of one browser tab, and the functions that open
+ * and end it. hub_sessions.h tells a tab's story, and tab_state.h names its
+ * states.
+ *
+ * A tab belongs to its device, and outlives its connection. Without a
+ * connection it is *parked*: it keeps its session for a while, in case the
+ * client reconnects. A tab that has *left* stays in memory until its session is
+ * closed for certain. */
 #ifndef RELAY_HUB_SESSIONS_HUB_TAB_H
 #define RELAY_HUB_SESSIONS_HUB_TAB_H
 
@@ -8,12 +15,13 @@
 
 struct hub_device;
 
+/* A tab's capabilities have the keys 1 to 9 of enum baton_capability_key. */
 #define HUB_CAPABILITIES 9
-/* the bit behind the capabilities': whether the tab may lead */
+/* Two more bits in the masks of struct tab_capabilities, for its fields
+ * `observer` and `idle`. */
 #define HUB_OBSERVER (1u << HUB_CAPABILITIES)
-/* and the one for the scopes that it has no work for */
-#define HUB_IDLE (HUB_OBSERVER << 1)
-/* of a session that has never moved */
+#define HUB_IDLE     (HUB_OBSERVER << 1)
+/* The attachment number that the cluster gives a new session. */
 #define HUB_FIRST_ATTACHMENT 1
 
 /* Ties the session to the tab's newest connection. Each connection attaches the
@@ -141,30 +149,40 @@ struct tab {
 
 /* --- hub_tab.c ------------------------------------------------------------ */
 extern const char hub_name_in_use[]; /* the message of a name conflict */
-/* False: refused, and the client has its answer. hub_lead_resend() later
- * reports what the tab leads. */
+/* Handles a TabOpen from the frame with the id `re`. False: the hub has refused
+ * the tab, and has answered or closed the connection. After true, the caller
+ * uses hub_lead_resend() to send what the tab leads. */
 bool hub_tab_open(struct hub *h, struct browser_conn *c,
                   const Pb__TabOpen *open, uint32_t re);
-/* Returns NULL, or the fault in the capabilities. Then none of them is taken,
- * but the rest of the update is. */
+/* Handles a TabUpdate. Returns NULL, or the error in its capabilities or
+ * features. A list with an error is ignored as a whole, but the rest of the
+ * update counts. */
 const char *hub_tab_update(struct hub *h, struct tab *t,
                            const Pb__TabUpdate *update);
-/* The client has closed the tab. `state` is for its successor. May free the
- * tab. */
+/* Ends an open tab without a goodbye, and sends its client nothing. The session
+ * closes once the tab's right has run out, and the successor gets `state`. May
+ * free the tab. */
 void hub_tab_leave(struct hub *h, struct tab *t, struct bytes state);
-/* The same for a TabLeave. If that may be late, the tab is only parked. */
+/* Handles a TabLeave: the client has stopped, so the session closes at once. If
+ * the frame may be an earlier page's, the tab is only parked. May free the
+ * tab. */
 void hub_tab_goodbye(struct hub *h, struct tab *t, struct bytes state);
-/* The state that a page deposited shortly before it ended; empty: none. */
+/* Returns the state that the page sent in advance, if it did so shortly before
+ * ended_ms; else an empty state. */
 struct bytes hub_tab_last_will(const struct tab *t, uint64_t ended_ms);
-/* Ends the tab in the same way and tells its client why. */
+/* Like hub_tab_leave() without a state, but sends the client the reason. */
 void hub_tab_end(struct hub *h, struct tab *t, enum baton_status status,
                  const char *message);
-/* Keeps a tab whose connection is gone, for a while. */
+/* Takes the tab off its connection, and starts the wait for a reconnect. */
 void hub_tab_park(struct hub *h, struct tab *t);
+/* Handles the tab's timer. May free the tab. */
 void hub_tab_due(struct hub *h, struct tab *t);
+/* Sends the client its session and roles in a TabState, which also answers the
+ * TabOpen. Does nothing unless the tab is connected and attached. */
 void hub_tab_send_state(struct hub *h, struct tab *t);
-/* Continues to close the session of a tab that has left, or frees the tab if it
- * has none. */
+/* For a tab that has left and waits for nothing: queues the next call that ends
+ * its session, or frees the tab if no call is needed. Leaves all other tabs
+ * alone. */
 void hub_tab_free_if_idle(struct hub *h, struct tab *t);
 
 #endif
