@@ -247,7 +247,7 @@ static enum baton_status watch(struct baton *b, const struct hub_call *h)
 }
 
 /* Starts one call of the hub. Its answer arrives as an event with its tag. */
-static enum baton_status start_call(struct baton *b, const struct hub_call *h)
+static enum baton_status carry_out(struct baton *b, const struct hub_call *h)
 {
     struct baton_call call = {.tag = h->tag};
     const struct baton_handover handover = {.scope = h->scope,
@@ -340,7 +340,7 @@ static bool send_calls(struct cluster *c, uint64_t now_ms)
     while ((c->o.revocations == NULL || c->o.revocations->in_force) &&
            hub_next_call(c->o.hub, &call)) {
         ASSERT(call.tag < CLUSTER_TAG_OWN);
-        enum baton_status status = start_call(c->o.baton, &call);
+        enum baton_status status = carry_out(c->o.baton, &call);
         if (status != BATON_OK) {
             refuse(c, &call, status, now_ms);
         } else {

@@ -20,8 +20,8 @@
 
 /* Begins zeroed. */
 struct mapping {
-    uint64_t
-        read_n; /* revocations_map.read_n of the last map that was handled */
+    /* The revocations_map.read_n of the last map that was handled. */
+    uint64_t read_n;
     uint64_t retry_ms;    /* when to try again to open an uplink; 0: no need */
     bool setting_checked; /* the setting was compared with the stored map */
     struct cluster_map stored;
