@@ -1,3 +1,7 @@
+/* Opens and closes the hub, and routes its inputs to the files that handle
+ * them: frames from browsers, events from the cluster, mail from other relays,
+ * and timers. It also sends clients away when the relay stops or has lost the
+ * cluster. hub.h has the contracts, and a map of the other files. */
 #include "relay/hub/hub.h"
 
 #include <stdlib.h>
@@ -6,19 +10,24 @@
 #include "relay/hub/hub_inner.h"
 #include "relay/hub/messages/hub_upcall.h"
 
+/* The first size of the memory for decoding; hub_unpack() enlarges it on
+ * demand. */
 #define ARENA_BYTES (64u << 10)
-/* the time in which clients of a relay without the cluster spread to others */
+/* A relay without the cluster asks its clients to move within a window of time,
+ * so that they don't reach the other relays all at once. */
 #define ELSEWHERE_MIN_MS 2000u
 #define ELSEWHERE_MAX_MS 60000u
-/* If no relay has the cluster, the moves repeat in vain. So that time grows to
- * this much, or to ELSEWHERE_EACH_MS for each connection if that is more. */
+/* If no relay has the cluster, the moves repeat in vain. So the window grows
+ * with the outage: up to this much, or to ELSEWHERE_EACH_MS for each connection
+ * if that is more. */
 #define ELSEWHERE_FEW_MS  5000u
 #define ELSEWHERE_EACH_MS 4u
-/* The work of one tick, in timers. A connection's timer also counts for each of
- * its tabs, and for closing it. */
+/* One tick handles at most this many timers, so that sockets are served in
+ * between. A connection's timer counts once more for each tab, and CLOSE_WORK
+ * more if it closes the connection. */
 #define TICK_WORK_MAX 128u
 #define CLOSE_WORK    8u
-/* the object that has the timer */
+/* Returns the object whose field `timer` a heap item points to. */
 #define OF_TIMER(type, item)                                                   \
     ((type *)(void *)((char *)(item).place - offsetof(type, timer)))
 
@@ -27,7 +36,7 @@ static void take_default(uint32_t *field, uint32_t value)
     *field = *field == 0 ? value : *field;
 }
 
-static struct hub_options filled(const struct hub_options *options)
+static struct hub_options with_defaults(const struct hub_options *options)
 {
     struct hub_options o = *options;
     take_default(&o.connections_max, 65536);
@@ -59,18 +68,19 @@ static struct hub_options filled(const struct hub_options *options)
 struct hub *hub_open(const struct hub_options *options)
 {
     struct hub *h = hub_alloc(sizeof *h);
-    h->o = filled(options);
+    h->o = with_defaults(options);
     h->label = strdup(options->label == NULL ? "" : options->label);
     ASSERT(h->label != NULL);
     h->grace_ms = h->o.timeout_ms / 4;
-    const struct group_cache_options v = {.leave_grace_ms = h->o.leave_grace_ms,
-                                          .close_grace_ms = h->o.close_grace_ms,
-                                          .frozen_max =
-                                              h->o.user_connections_max,
-                                          .seed = h->o.seed};
-    h->cache = group_cache_open(&v);
+    const struct group_cache_options cache = {
+        .leave_grace_ms = h->o.leave_grace_ms,
+        .close_grace_ms = h->o.close_grace_ms,
+        .frozen_max = h->o.user_connections_max,
+        .seed = h->o.seed};
+    h->cache = group_cache_open(&cache);
     ASSERT(h->cache != NULL);
-    /* The places of memberships take memory only once they are used. */
+    /* The entries for memberships cost no physical memory until they are
+     * used. */
     resource_init(&h->rooms.memberships,
                   share_among_namespaces(h->o.memberships_max));
     const uint64_t members_max = share_capacity(h->rooms.memberships.limits);
@@ -91,6 +101,8 @@ struct hub *hub_open(const struct hub_options *options)
     return h;
 }
 
+/* hub_call_free() expects a call that is out. So delayed calls first enter
+ * their queues, and queued calls are taken. */
 static void free_calls(struct hub *h)
 {
     for (uint32_t i = h->timers.n; i > 0; i--) {
@@ -108,8 +120,8 @@ static void free_calls(struct hub *h)
         }
     }
     map_fini(&h->calls);
-    if (h->shown != NULL) {
-        hub_call_free(h, h->shown);
+    if (h->one_way_call != NULL) {
+        hub_call_free(h, h->one_way_call);
     }
     h->failures = 0; /* so that no call waits for a probe */
     for (struct pending_call *c; (c = hub_call_take(h)) != NULL;) {
@@ -143,8 +155,8 @@ static void free_tabs(struct hub *h)
     }
 }
 
-/* Only empty rooms have timers left. */
-static void free_rooms(struct hub *h)
+/* By now all groups are idle, and no other object has a timer. */
+static void free_groups(struct hub *h)
 {
     struct heap_item timer;
     while (heap_take(&h->timers, UINT64_MAX, &timer)) {
@@ -158,8 +170,8 @@ void hub_close(struct hub *h)
     if (h == NULL) {
         return;
     }
-    for (struct hub_namespace *s = h->namespaces; s != NULL; s = s->next) {
-        s->watch = 0; /* so that freed rooms make no calls */
+    for (struct hub_namespace *ns = h->namespaces; ns != NULL; ns = ns->next) {
+        ns->watch = 0; /* so that freed groups make no calls */
     }
     for (hub_conn id = 1; id <= h->o.connections_max; id++) {
         hub_disconnect(h, id, h->now_ms);
@@ -171,11 +183,11 @@ void hub_close(struct hub *h)
     hub_mail_fini(h);
     free_tabs(h);
     hub_reservations_fini(h);
-    free_rooms(h);
+    free_groups(h);
     while (h->namespaces != NULL) {
-        struct hub_namespace *s = h->namespaces;
-        h->namespaces = s->next;
-        free(s);
+        struct hub_namespace *ns = h->namespaces;
+        h->namespaces = ns->next;
+        free(ns);
     }
     if (h->packet != NULL) {
         hub_packet_drop(h->packet);
@@ -283,10 +295,10 @@ void hub_mail(struct hub *h, const Pb__RelayMail *mail, uint64_t now_ms)
     h->now_ms = now_ms;
     const struct hub_group *g =
         hub_group_find(h, mail->namespace_, mail->group);
-    const bool elsewhere =
+    const bool other_cluster =
         mail->cluster != 0 && h->cluster != 0 && mail->cluster != h->cluster;
-    if (g == NULL || elsewhere) {
-        return; /* no client of that group is here any more */
+    if (g == NULL || other_cluster) {
+        return; /* this relay has no client that the mail is for */
     }
     switch (mail->mail_case) {
     case PB__RELAY_MAIL__MAIL_DELIVERY:
@@ -329,7 +341,8 @@ void hub_wall(struct hub *h, int64_t unix_ms, uint64_t now_ms)
 
 /* --- time ----------------------------------------------------------------- */
 
-/* Returns the work beyond that of a timer. */
+/* Handles a connection's timer, and returns its extra work for
+ * TICK_WORK_MAX. */
 static uint32_t serve_conn(struct hub *h, struct browser_conn *c)
 {
     const uint32_t tabs_n = c->tabs_n;
@@ -368,7 +381,8 @@ uint64_t hub_tick(struct hub *h, uint64_t now_ms)
     const bool was_stale = h->stale;
     hub_check_stale(h);
     if (was_stale && !h->stale) {
-        /* Nothing tells when the watch has caught up with the removals. */
+        /* The backend may have removed users from rooms during the outage, and
+         * the hub can't see when the watch has caught up with that. */
         hub_admission_ask_all(h);
     }
     uint64_t next_ms = hub_upcalls_tick(h);
@@ -387,7 +401,7 @@ bool hub_wants_turn(struct hub *h)
     return wants_turn;
 }
 
-static void send_away(struct hub *h, uint32_t window_ms, const char *reason)
+static void send_go_away(struct hub *h, uint32_t window_ms, const char *reason)
 {
     Pb__GoAway go = PB__GO_AWAY__INIT;
     go.window_ms = window_ms;
@@ -405,7 +419,7 @@ void hub_drain(struct hub *h, uint64_t now_ms)
         return;
     }
     h->drain_ms = now_ms + h->o.drain_window_ms;
-    send_away(h, h->o.drain_window_ms, "this relay stops");
+    send_go_away(h, h->o.drain_window_ms, "this relay stops");
 }
 
 void hub_send_elsewhere(struct hub *h)
@@ -417,15 +431,15 @@ void hub_send_elsewhere(struct hub *h)
     const uint64_t longest_ms = min_u64(
         max_u64((uint64_t)h->conns_n * ELSEWHERE_EACH_MS, ELSEWHERE_FEW_MS),
         ELSEWHERE_MAX_MS);
-    const uint64_t away_ms =
+    const uint64_t outage_ms =
         h->stale ? max_u64(h->now_ms - h->answered_ms, h->watch_age_ms)
                  : h->now_ms - h->short_first_ms;
     const uint64_t window_ms =
-        min_u64(max_u64(away_ms / 2, ELSEWHERE_MIN_MS), longest_ms);
+        min_u64(max_u64(outage_ms / 2, ELSEWHERE_MIN_MS), longest_ms);
     h->elsewhere_ms = h->now_ms + 2 * window_ms;
-    send_away(h, (uint32_t)window_ms,
-              h->stale ? "this relay has lost the cluster"
-                       : "the cluster answers this relay too slowly");
+    send_go_away(h, (uint32_t)window_ms,
+                 h->stale ? "this relay has lost the cluster"
+                          : "the cluster answers this relay too slowly");
 }
 
 static uint64_t count_leaders(const struct hub *h)

@@ -1,6 +1,6 @@
 /* hub.h - decides everything a relay does for browsers: connections, tabs,
- * leadership, and the order of sending. A state machine without sockets,
- * threads or clock.
+ * leadership, and the order of sending. The hub is a state machine without
+ * sockets, threads or clock, so tests and the simulator can drive it.
  *
  *   edge (WebSocket)                +-----+               cluster (libbaton)
  *    hub_connect, hub_frame, ---->  |     |  ---->  hub_next_call
@@ -9,12 +9,28 @@
  *    hub_next_frame                 |     |  ---->  hub_next_mail
  *                                   +-----+  <----  hub_mail
  *
- * Inputs return at once. Their results wait in queues, which the caller empties
- * after each round of inputs.
+ * A *frame* is a message from or to a browser, a *call* is a request to the
+ * cluster, and a *mail* is a RelayMail between relays. Inputs return at once.
+ * Their results wait in queues, which the caller empties after each round of
+ * inputs. This header declares the left side, and hub_uplink.h the right side.
  *
- * hub_uplink.h declares the right side of the picture, and hub_state.h the
- * objects. The files never call each other in a circle (tests/directions.py).
- */
+ * Each feature has a folder, with a header that tells its story:
+ *
+ *   sessions/  hub_sessions.h  tabs, their sessions, leading, hand-offs
+ *   messages/  hub_messages.h  messages between tabs, and with the backend
+ *   state/     hub_shared.h    shared state: writes and catch-up reads
+ *   presence/  hub_presence.h  which devices are online; the group cache
+ *   rooms/     hub_member.h    groups of several users, and their rights
+ *
+ * The files of this folder carry data to and from the features:
+ *
+ *   frames in   hub_conn.c, then hub_hello.c or hub_frame.c
+ *   frames out  hub_queue.c, then hub_output.c
+ *   calls       hub_call.c, then hub_dispatch.c, which also routes answers
+ *   events      hub_watch.c; hub_stale.c notices a silent cluster
+ *   objects     hub_state.h and hub_group.h
+ *
+ * The files never call each other in a circle (tests/directions.py). */
 #ifndef RELAY_HUB_HUB_H
 #define RELAY_HUB_HUB_H
 
@@ -24,18 +40,19 @@
 #include "relay/token/token.h"
 
 struct hub;
-/* length of a key that a tab reserves */
+/* The longest key that a tab may reserve. */
 #define HUB_KEY_BYTES_MAX 256
-/* the most for hub_options.message_bytes, and for a key's value */
+/* The limit for hub_options.message_bytes, and for a key's value. */
 #define HUB_DATA_BYTES_MAX 65536
-/* a client's frame: the longest data, with all names beside it */
+/* A client's frame must hold the longest data, with all names beside it. */
 #define HUB_FRAME_BYTES_MAX (HUB_DATA_BYTES_MAX + 10240)
-/* keys that begin with this are the relays' own, and hidden from tabs */
+/* Keys with this prefix belong to the relays, and are hidden from tabs. */
 #define HUB_OWN_KEYS ".baton/"
-/* length of a message's kind */
+/* The longest TabSend.kind. */
 #define HUB_KIND_BYTES_MAX 64
 typedef uint32_t hub_conn; /* 0: none; reused after hub_disconnect() */
 
+/* "0: N" means that a field left at 0 gets the default N. */
 struct hub_options {
     const char *label;            /* the relay's name in Welcome */
     uint32_t connections_max;     /* 0: 65,536 */
@@ -53,36 +70,39 @@ struct hub_options {
      * 1,000 */
     uint32_t user_messages_per_second;
     uint32_t user_connections_max; /* per group; 0: 64 */
-    uint32_t memberships_max;      /* in all shared rooms; 0: 262,144 */
-    uint32_t room_connections_max; /* per shared room; 0: 2,000 */
-    /* direct messages per shared room; burst as above; 0: 5,000 */
+    uint32_t memberships_max;      /* in all rooms; 0: 262,144 */
+    uint32_t room_connections_max; /* per room; 0: 2,000 */
+    /* direct messages per room; burst as above; 0: 5,000 */
     uint32_t room_messages_per_second;
     /* how long a device stays in Views after its relay has gone; 0: 12,000 */
     uint32_t leave_grace_ms;
     /* the same after its last tab or connection has ended; 0: 2,500 */
     uint32_t close_grace_ms;
-    uint32_t ttl_ms;         /* of the relay's lease; 0: 5,000 */
-    uint32_t message_bytes;  /* data of a message; 0: 65,536, the most */
-    uint32_t upcalls_max;    /* at once; 0: there is no backend to call */
-    uint32_t upcall_wait_ms; /* for its turn; 0: 10,000 */
-    bool reports_kept;       /* hub_next_kept_report() has a reader */
-    bool reports_steps;      /* hub_next_step_report() has one */
-    bool probes;             /* the caller follows hub_wants_probe() */
-    uint64_t seed;           /* random */
+    uint32_t ttl_ms;        /* of the relay's lease; 0: 5,000 */
+    uint32_t message_bytes; /* data of a message; 0: 65,536, the most */
+    /* backend calls (upcalls) at once; 0: there is no backend to call */
+    uint32_t upcalls_max;
+    /* how long a backend call may wait for its turn; 0: 10,000 */
+    uint32_t upcall_wait_ms;
+    bool reports_kept;  /* hub_next_kept_report() has a reader */
+    bool reports_steps; /* hub_next_step_report() has a reader */
+    bool probes;        /* the caller follows hub_wants_probe() */
+    uint64_t seed;      /* random */
 };
 struct hub *hub_open(const struct hub_options *options);
 void hub_close(struct hub *h);
-/* Replaces the option upcalls_max. Upcalls that run go on. */
+/* Replaces the option upcalls_max. Backend calls that have begun continue. */
 void hub_limit_upcalls(struct hub *h, uint32_t upcalls_max);
 
 /* --- browsers ------------------------------------------------------------- */
 /* Returns 0 if the hub is full; close the connection with CLOSE_BUSY. */
 hub_conn hub_connect(struct hub *h, uint64_t now_ms);
-/* The connection only brings a tab's goodbye, so it replaces no other. */
+/* Marks a connection that only carries a closing page's goodbye by HTTP. Such a
+ * connection doesn't replace the device's real connection. */
 void hub_only_leaves(struct hub *h, hub_conn c);
-/* All names but a hello's device must have their canonical form
- * (relay/cluster/canonical_names.h). `grant` is the verified token of a hello
- * or TabToken; NULL with other frames. */
+/* Handles a frame from the client. All names but a hello's device must have
+ * their canonical form (relay/cluster/canonical_names.h). `grant` is the
+ * verified token of a hello or TabToken, and NULL with other frames. */
 void hub_frame(struct hub *h, hub_conn c, const Pb__TabFrame *frame,
                const struct token_grant *grant, uint64_t now_ms);
 void hub_disconnect(struct hub *h, hub_conn c, uint64_t now_ms);
@@ -103,19 +123,21 @@ hub_conn hub_next_ready(struct hub *h);
 bool hub_next_frame(struct hub *h, hub_conn c, const Pb__RelayFrame **out);
 /* The same frame encoded, for binary connections. */
 bool hub_next_bytes(struct hub *h, hub_conn c, struct bytes *out);
-/* The connection's link is slow, so the caller would rather leave its frames
- * here. They get more room, and presence merges. True: the next frame must go
- * all the same, because it is urgent or that room runs out. */
+/* Reports that the connection's link is slow, so the caller would rather leave
+ * its frames in the hub. The queue then gets more space, and its Views merge.
+ * Returns true if the next frame must be sent all the same, because it is
+ * urgent or that space runs out. */
 bool hub_hold_back(struct hub *h, hub_conn c);
 /* Bytes of the frames that wait for the connection. */
 uint32_t hub_waiting_bytes(const struct hub *h, hub_conn c);
 /* Makes hub_next_ready() return the connection. */
 void hub_wake(struct hub *h, hub_conn c);
-/* False for echoes, goodbyes and hand-offs: they are cheap, and leadership
- * depends on them. All other frames also count against the limits of user and
- * address. */
+/* True if the frame also counts against the rate limits of its user and
+ * address. Echoes, goodbyes and hand-offs don't: they are cheap, and leadership
+ * depends on them. */
 bool hub_is_work(const Pb__TabFrame *frame);
-/* Writes PostMessage.receiver for a message in that group. */
+/* Writes PostMessage.receiver for a kept message in that group: the user of a
+ * room whom the message addresses, or "" if it addresses no single user. */
 void hub_receiver_of(const char *group, const Pb__KeptMessage *m,
                      char out[NAME_BYTES_MAX + 1]);
 /* NULL: there is no such connection, or it has sent no hello. */
@@ -125,7 +147,8 @@ const char *hub_connection_namespace(const struct hub *h, hub_conn c);
 Pb__CloseCode hub_closing(const struct hub *h, hub_conn c, const char **reason);
 void hub_close_connection(struct hub *h, hub_conn c, Pb__CloseCode code,
                           const char *reason);
-/* The same for a revoked token. Its writes that haven't begun are dropped. */
+/* Closes a connection whose token was revoked, and drops those of its writes
+ * that haven't begun. */
 void hub_revoke_connection(struct hub *h, hub_conn id, const char *reason);
 /* Sets the valid signing keys (token_grant.key). A connection with another key
  * is closed within 5 s unless it sends a new token; the closes are spread over
@@ -140,8 +163,9 @@ uint64_t hub_tick(struct hub *h, uint64_t now_ms);
 /* Sets the wall clock, by which tokens expire: at the start, then about every
  * minute. Until the first call, tokens don't expire. */
 void hub_wall(struct hub *h, int64_t unix_ms, uint64_t now_ms);
-/* True once after work began to wait for room in a queue. Writing the frames
- * may make room, so the next turn should follow without a wait. */
+/* Returns true once after work began to wait for space in a queue. Writing the
+ * frames may free that space, so the caller shouldn't sleep before its next
+ * turn. */
 bool hub_wants_turn(struct hub *h);
 /* Sends GoAway to all clients and accepts no new ones. The caller leaves the
  * cluster with BATON_LEAVE_RUNNING when hub_connections() is 0 or the window
@@ -169,7 +193,7 @@ struct hub_counts {
     uint64_t writes_late;               /* also messages */
     uint64_t upcalls_waiting, upcalls_running; /* now */
     uint64_t upcalls, upcalls_failed; /* ended; those without 2xx or 4xx */
-    uint64_t upcalls_busy;            /* refused for lack of room or time */
+    uint64_t upcalls_busy;            /* refused for lack of space or time */
     uint64_t echo_ms_le[16];          /* [i]: echo round trips up to 2^i ms */
     uint64_t echo_ms;                 /* sum of all round trips */
     bool stale;                       /* no majority answers */

@@ -1,3 +1,6 @@
+/* Queues the hub's calls to the cluster, and decides which call may start next,
+ * so that no user and no kind of work delays the others for long. hub_call.h
+ * describes the classes and the turns. */
 #include "relay/hub/hub_call.h"
 
 #include <stdlib.h>
@@ -5,16 +8,19 @@
 
 #include "relay/hub/hub_inner.h"
 
-/* The cluster takes a relay's commands in order, so each one waits for the
- * bytes before it. */
+/* Limits the bytes of the writes that are out. The cluster takes a relay's
+ * commands in order, so even a hand-off waits for the bytes before it. */
 #define OUT_BYTES_MAX (1u << 20)
-/* A small write needs no room, or one user's large ones could hold it up. All
- * small writes that are out have at most OUT_BYTES_MAX more. */
+/* A small write is exempt from that limit, or one user's large writes could
+ * delay it. At most 256 writes are out, so small writes add at most
+ * OUT_BYTES_MAX. */
 #define SMALL_BYTES_MAX (OUT_BYTES_MAX / 256)
-/* the cost of a call without its data: about its names and its answer */
+/* The cost of a call without its data: roughly its names and its answer. */
 #define CALL_BYTES 256
 
-/* Calls that are out at once. A read or write can have a page of memory. */
+/* The most calls of each class that are out at once. Reads and writes have a
+ * lower limit, because each can occupy the memory of a whole page of
+ * results. */
 static const uint32_t out_max[CALL_CLASSES] = {[CALLS_URGENT] = UINT32_MAX,
                                                [CALLS_SESSIONS] = 2048,
                                                [CALLS_WRITES] = 256,
@@ -23,34 +29,34 @@ static const uint32_t out_max[CALL_CLASSES] = {[CALLS_URGENT] = UINT32_MAX,
 static struct pending_call *copy_call(struct hub *h,
                                       const struct pending_call *c)
 {
-    struct pending_call *made = hub_alloc(sizeof *made);
-    *made = *c;
-    made->next = NULL;
-    made->state = hub_copy(c->state);
+    struct pending_call *copy = hub_alloc(sizeof *copy);
+    *copy = *c;
+    copy->next = NULL;
+    copy->state = hub_copy(c->state);
     if (!c->correlation.known) {
-        made->correlation = h->correlation;
+        copy->correlation = h->correlation;
     }
     if (c->device != NULL) {
-        made->device = strdup(c->device);
-        ASSERT(made->device != NULL);
+        copy->device = strdup(c->device);
+        ASSERT(copy->device != NULL);
     }
     if (c->group_name != NULL) {
-        made->group_name = strdup(c->group_name);
-        ASSERT(made->group_name != NULL);
+        copy->group_name = strdup(c->group_name);
+        ASSERT(copy->group_name != NULL);
     }
     if (c->group != NULL) {
         hub_group_hold(c->group);
     }
     h->tag++;
-    made->tag = h->tag;
-    return made;
+    copy->tag = h->tag;
+    return copy;
 }
 
 struct pending_call *hub_call(struct hub *h, const struct pending_call *c)
 {
-    struct pending_call *made = copy_call(h, c);
-    hub_call_due(h, made);
-    return made;
+    struct pending_call *copy = copy_call(h, c);
+    hub_call_due(h, copy);
+    return copy;
 }
 
 struct pending_call *hub_call_again(struct hub *h, const struct pending_call *c)
@@ -61,11 +67,11 @@ struct pending_call *hub_call_again(struct hub *h, const struct pending_call *c)
 struct pending_call *hub_call_later(struct hub *h, const struct pending_call *c,
                                     uint32_t delay_ms)
 {
-    struct pending_call *made = copy_call(h, c);
-    made->timer = 0;
+    struct pending_call *copy = copy_call(h, c);
+    copy->timer = 0;
     heap_put(&h->timers, (struct heap_item){h->now_ms + delay_ms,
-                                            HUB_TIMER_CALL, &made->timer});
-    return made;
+                                            HUB_TIMER_CALL, &copy->timer});
+    return copy;
 }
 
 struct pending_call hub_lead_call(const struct tab *t, enum hub_call_type type,
@@ -89,54 +95,55 @@ static struct user_calls *user_of(struct hub *h, const struct pending_call *c)
                                     : &c->group->calls[c->class - 1];
 }
 
-/* Gives the user a turn if it has a call and may start it. */
-static void offer_turn(struct hub *h, struct user_calls *u)
+/* Lets the user wait for a turn, if the user has a call and may start it. */
+static void offer_turn(struct hub *h, struct user_calls *user)
 {
-    const struct pending_call *c = u->first;
-    if (c != NULL && u->position == 0 &&
-        (c->class != CALLS_SESSIONS || u->out < USER_JOBS_OUT_MAX)) {
-        (void)fair_put(&h->classes[c->class].users, &u->position,
+    const struct pending_call *c = user->first;
+    if (c != NULL && user->position == 0 &&
+        (c->class != CALLS_SESSIONS || user->out < USER_JOBS_OUT_MAX)) {
+        (void)fair_put(&h->classes[c->class].users, &user->position,
                        CALL_BYTES + c->write_bytes, 0);
     }
 }
 
 void hub_call_due(struct hub *h, struct pending_call *c)
 {
-    struct user_calls *u = user_of(h, c);
-    *(u->first == NULL ? &u->first : &u->last->next) = c;
-    u->last = c;
-    offer_turn(h, u);
+    struct user_calls *user = user_of(h, c);
+    *(user->first == NULL ? &user->first : &user->last->next) = c;
+    user->last = c;
+    offer_turn(h, user);
 }
 
-/* While the cluster doesn't answer, one call for a session probes it. */
+/* While the cluster doesn't answer, a single call for a session probes it,
+ * instead of one for each tab. */
 static bool may_start(const struct hub *h, const struct pending_call *c)
 {
-    const struct class_calls *k = &h->classes[c->class];
+    const struct class_calls *calls = &h->classes[c->class];
     if (c->class == CALLS_SESSIONS && h->failures > 0) {
-        return k->out == 0 && h->now_ms >= h->probe_ms;
+        return calls->out == 0 && h->now_ms >= h->probe_ms;
     }
-    return k->out < out_max[c->class] &&
+    return calls->out < out_max[c->class] &&
            (c->write_bytes <= SMALL_BYTES_MAX ||
-            k->out_bytes + c->write_bytes <= OUT_BYTES_MAX);
+            calls->out_bytes + c->write_bytes <= OUT_BYTES_MAX);
 }
 
 struct pending_call *hub_call_take(struct hub *h)
 {
-    for (struct class_calls *k = h->classes; k < h->classes + CALL_CLASSES;
-         k++) {
-        uint32_t *position = fair_first(&k->users);
-        struct user_calls *u =
+    for (struct class_calls *calls = h->classes;
+         calls < h->classes + CALL_CLASSES; calls++) {
+        uint32_t *position = fair_first(&calls->users);
+        struct user_calls *user =
             position == NULL
                 ? NULL
                 : LIST_OWNER(position, struct user_calls, position);
-        if (u != NULL && may_start(h, u->first)) {
-            struct pending_call *c = u->first;
-            fair_take(&k->users);
-            u->first = c->next;
-            u->out++;
-            k->out++;
-            k->out_bytes += c->write_bytes;
-            offer_turn(h, u);
+        if (user != NULL && may_start(h, user->first)) {
+            struct pending_call *c = user->first;
+            fair_take(&calls->users);
+            user->first = c->next;
+            user->out++;
+            calls->out++;
+            calls->out_bytes += c->write_bytes;
+            offer_turn(h, user);
             return c;
         }
     }
@@ -145,10 +152,10 @@ struct pending_call *hub_call_take(struct hub *h)
 
 void hub_call_end(struct hub *h, const struct pending_call *c)
 {
-    struct user_calls *u = user_of(h, c);
-    ASSERT(u->out > 0);
-    u->out--;
+    struct user_calls *user = user_of(h, c);
+    ASSERT(user->out > 0);
+    user->out--;
     h->classes[c->class].out--;
     h->classes[c->class].out_bytes -= c->write_bytes;
-    offer_turn(h, u);
+    offer_turn(h, user);
 }

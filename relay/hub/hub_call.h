@@ -1,4 +1,10 @@
-/* hub_call.h - calls that wait for their way to the cluster.
+/* hub_call.h - the queues of the hub's *calls*, its requests to the cluster.
+ *
+ *   hub_call() --> its user's queue --> hub_call_take() --> hub_call_end()
+ *                         ^             the call is *out*   it was answered
+ *   hub_call_later() --> timer
+ *
+ * The features queue calls. hub_dispatch.c takes them, and routes the answers.
  *
  * Each class has its own limit on the calls that are out, so shared data can't
  * crowd out sessions and leaders. Within a class, users take turns by bytes
@@ -15,83 +21,123 @@ struct hub_namespace;
 struct reservation;
 struct tab;
 
-/* the wait before a call is repeated, and before the first probe */
+/* The wait before a failed call is repeated, and before the first probe. */
 #define HUB_AGAIN_MS 250
-/* one user's calls for sessions at once: others wait behind their events */
+/* One user has at most this many calls for sessions out, because other users
+ * wait behind the events that these calls cause. */
 #define USER_JOBS_OUT_MAX 64
 
-enum call_class { /* in the order of giving out */
-    CALLS_URGENT, /* all others, such as hand-offs; they count as one user's */
+/* An earlier class is served first. */
+enum call_class {
+    /* The default, for hand-offs, watches and all else. It has no limit. */
+    CALLS_URGENT,
+    /* Opens, attaches, updates or closes the session of pending_call.tab. */
     CALLS_SESSIONS,
     CALLS_WRITES,
     CALLS_READS,
     CALL_CLASSES
 };
-struct user_calls { /* of one class */
+/* One user's calls of one class. A room counts as one user. */
+struct user_calls {
     struct pending_call *first;
     struct pending_call *last;
-    uint32_t position; /* in the class's `users`, while it may start a call */
+    /* The user's position in class_calls.users; 0 while the user has no call
+     * that may start. */
+    uint32_t position;
+    /* Counts the user's calls that are out. They are no longer in the list. */
     uint32_t out;
 };
 struct class_calls {
+    /* The users who wait for a turn. */
     struct fair users;
+    /* The number of the class's calls that are out, and the sum of their
+     * write_bytes. */
     uint32_t out;
     uint32_t out_bytes;
 };
 
-/* The client's id for an action; nodes log it, so that one can find the action
- * there. */
+/* The client's id for an action. Relays and nodes log the id, so that an
+ * operator can follow the action through their logs. */
 struct correlation {
     bool known;
     uint8_t id[16];
 };
 
-/* A call to the cluster. Its tab waits for the answer to OPEN, ATTACH, UPDATE,
- * FEATURES and CLOSE. */
+/* A call, from its queueing until its answer. Each type uses only some fields
+ * (enum hub_call_type). `tab`, `reservation`, `writer` and `conn` decide which
+ * feature gets the answer. */
 struct pending_call {
     struct pending_call *next;
-    uint32_t timer; /* runs until the retry */
+    /* Runs while a delayed call waits to enter its queue. */
+    uint32_t timer;
+    /* In CALLS_SESSIONS, the type is chosen only when the call's turn comes. */
     enum hub_call_type type;
     enum call_class class;
+    /* Says whether a call about leading is for the device or for the group. */
     Pb__Level level;
+    /* A unique number, which comes back with the answer. */
     uint64_t tag;
-    struct tab *tab;                 /* NULL: no tab waits */
-    struct hub_namespace *ns;        /* for HUB_WATCH */
-    struct reservation *reservation; /* the reservation that it's a step of */
-    /* READ and WRITE: for this writer. Without one, for the admission of
-     * `conn`, else for the room's feed. */
+    /* In CALLS_SESSIONS, the tab that waits for the answer; else NULL. */
+    struct tab *tab;
+    /* The namespace of a HUB_WATCH. */
+    struct hub_namespace *ns;
+    /* Not NULL if the call is a step in reserving a key (hub_reserve.c). */
+    struct reservation *reservation;
+    /* The writer that a HUB_READ or HUB_WRITE serves. A read without a writer
+     * fetches the admission of `conn` to its room. Without `conn` as well, it
+     * is the group's catch-up read of the kind `catchup`. */
     struct writer *writer;
-    uint32_t write_bytes; /* the size of the writer's job */
+    /* The size of the writer's request, for the limits and the users' turns. */
+    uint32_t write_bytes;
     enum catchup_kind catchup;
-    struct hub_group *group; /* a reference; the user, unless it's urgent */
-    char *device;            /* NULL: the group's scope */
-    char *group_name;        /* for HUB_GROUP_SET, whose room may be gone */
+    /* A reference to the group that the call is about, or NULL. Unless the call
+     * is urgent, it waits in this group's queue. */
+    struct hub_group *group;
+    /* The device whose scope is meant; owned. NULL means the group's scope. */
+    char *device;
+    /* A HUB_GROUP_SET owns a copy of the name, because its group may be freed
+     * first. */
+    char *group_name;
     uint64_t session;
     uint64_t epoch;
-    struct bytes state; /* owned */
-    hub_conn conn;      /* the client to answer; 0: none */
+    /* The data that a leader leaves to its successor; owned. */
+    struct bytes state;
+    /* The connection that waits for the result; 0: none. Ids are reused, so
+     * `serial` must match, too. */
+    hub_conn conn;
     uint32_t serial;
+    /* The id of the client's frame, which the answer repeats in
+     * RelayFrame.re. */
     uint32_t re;
+    /* In a HUB_ANSWER, true if the tab accepts the offered baton. */
     bool accept;
-    bool reopens;          /* as in AttachSession */
-    bool modern;           /* an older cluster refuses it */
-    bool idle[HUB_LEVELS]; /* it reports the tab as idle */
+    /* The value of AttachSession.reopens that a HUB_ATTACH has sent. */
+    bool reopens;
+    /* True if the call has idle scopes or features, which an older cluster
+     * refuses. */
+    bool modern;
+    /* True for each level at which the call reports that the tab has no
+     * work. */
+    bool idle[HUB_LEVELS];
     struct correlation correlation;
 };
 
-/* Queues a copy of `c`, with its own room reference, names and state. */
+/* Queues a copy of `c` and returns it. The copy has a new tag, its own
+ * reference to the group, and its own names and state. */
 struct pending_call *hub_call(struct hub *h, const struct pending_call *c);
-/* Queues the call again after a delay. */
+/* These two queue the copy only after a delay: HUB_AGAIN_MS, or delay_ms. */
 struct pending_call *hub_call_again(struct hub *h,
                                     const struct pending_call *c);
 struct pending_call *hub_call_later(struct hub *h, const struct pending_call *c,
                                     uint32_t delay_ms);
+/* Appends a call whose delay is over to its user's queue. */
 void hub_call_due(struct hub *h, struct pending_call *c);
 /* Takes the next call that the limits allow; NULL: none. The call counts as out
  * until hub_call_end(). */
 struct pending_call *hub_call_take(struct hub *h);
 void hub_call_end(struct hub *h, const struct pending_call *c);
-/* Makes a call about the tab's scope at `level`, with no request to answer. */
+/* Returns a call about the tab's scope at `level`, for the caller to complete
+ * and queue. */
 struct pending_call hub_lead_call(const struct tab *t, enum hub_call_type type,
                                   Pb__Level level);
 

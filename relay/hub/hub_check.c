@@ -1,3 +1,6 @@
+/* Asserts the invariants of the hub's objects (hub_state.h). hub_check() walks
+ * all connections, devices, tabs and calls, and compares what it finds with the
+ * stored counts. That is slow, and meant for tests and the simulator. */
 #include <string.h>
 
 #include "relay/hub/hub_inner.h"
@@ -29,9 +32,10 @@ static void check_tab(const struct hub *h, const struct tab *t)
                    (t->timer != 0) == (t->conn == NULL));
     enum hub_call_type type;
     ASSERT_IMPLIES(hub_session_next(h, t, &type), t->call.queued);
-    const struct user_calls *jobs = &t->user->calls[CALLS_SESSIONS - 1];
-    ASSERT_IMPLIES(t->call.queued,
-                   jobs->position != 0 || jobs->out == USER_JOBS_OUT_MAX);
+    const struct user_calls *session_calls =
+        &t->user->calls[CALLS_SESSIONS - 1];
+    ASSERT_IMPLIES(t->call.queued, session_calls->position != 0 ||
+                                       session_calls->out == USER_JOBS_OUT_MAX);
     if (t->call.tag != 0) {
         const struct pending_call *c = map_get(&h->calls, t->call.tag);
         ASSERT(c != NULL && c->tab == t);
@@ -41,6 +45,7 @@ static void check_tab(const struct hub *h, const struct tab *t)
            t->timer != 0);
 }
 
+/* Returns the number of the device's tabs that have a connection. */
 static uint32_t check_device(const struct hub *h, const struct hub_device *d)
 {
     uint32_t n = 0;
@@ -56,6 +61,7 @@ static uint32_t check_device(const struct hub *h, const struct hub_device *d)
     return n;
 }
 
+/* Returns the number of the connection's tabs. */
 static uint32_t check_conn(const struct hub *h, const struct browser_conn *c)
 {
     uint32_t n = 0;
@@ -80,6 +86,7 @@ static uint32_t check_conn(const struct hub *h, const struct browser_conn *c)
     return n;
 }
 
+/* Returns the number of the connection's memberships in rooms. */
 static uint32_t check_members(const struct hub *h, const struct browser_conn *c)
 {
     uint32_t n = 0;
@@ -89,7 +96,8 @@ static uint32_t check_members(const struct hub *h, const struct browser_conn *c)
         ASSERT(m->outer == c && m->inner->member == m);
         ASSERT_IMPLIES(m->inner->group != NULL, (m->rights & ROOM_READ) != 0);
         ASSERT_IMPLIES(c->closing != 0, m->inner->closing != 0);
-        /* hub_next_ready() ends it. */
+        /* Only hub_next_ready() ends a closing membership, so it must find
+         * it. */
         ASSERT_IMPLIES(m->inner->closing != 0, m->inner->ready);
         n++;
     }

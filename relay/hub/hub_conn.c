@@ -1,15 +1,28 @@
-/* A connection as the edge sees it: its start, its frames, and its end. */
+/* The life of a browser's connection (struct browser_conn in hub_state.h):
+ *
+ *   hub_conn_make()   gives it an id, and a deadline for its hello
+ *   hub_conn_frame()  checks the rate and order of each frame, and passes it
+ *                     to hub_hello.c or hub_frame.c
+ *   hub_conn_due()    handles its deadlines, and sends its pings
+ *   hub_conn_end()    frees it; its tabs stay and wait for a reconnect
+ *
+ * The same code serves the inner connection of a membership in a room
+ * (rooms/hub_member.h). */
 #include <stdlib.h>
 #include <string.h>
 
 #include "relay/hub/hub_inner.h"
 #include "relay/hub/messages/hub_upcall.h"
 
+/* Returns the height of the stack rooms.member_ids. */
 static uint32_t free_member_ids(const struct hub *h)
 {
     return h->ids_n - h->o.connections_max - h->rooms.members_n;
 }
 
+/* Inner connections have ids above connections_max, so they use up none of the
+ * edge's. Their range grows only on demand, which keeps loops over all ids
+ * short. */
 static hub_conn take_id(struct hub *h, bool is_member)
 {
     if (!is_member) {
@@ -91,7 +104,7 @@ void hub_conn_end(struct hub *h, struct browser_conn *c)
     }
     free(c->activity.text);
     free(c->map);
-    free(c->why);
+    free(c->close_reason);
     free(c->spelling);
     free(c);
 }
@@ -141,14 +154,15 @@ const char *hub_connection_namespace(const struct hub *h, hub_conn id)
 Pb__CloseCode hub_closing(const struct hub *h, hub_conn id, const char **reason)
 {
     const struct browser_conn *c = hub_conn_of(h, id);
-    *reason = c == NULL || c->why == NULL ? "" : c->why;
+    *reason = c == NULL || c->close_reason == NULL ? "" : c->close_reason;
     return c == NULL ? PB__CLOSE_CODE__CLOSE_NONE : (Pb__CloseCode)c->closing;
 }
 
 /* --- tokens --------------------------------------------------------------- */
 
-/* Devices whose key was withdrawn are closed over this time, since each one
- * needs a new token and connection. */
+/* When a signing key is withdrawn, the closes of its connections are spread
+ * over this time, since each device then needs a new token and a new
+ * connection. */
 #define KEY_GONE_MS 5000
 
 void hub_challenge(struct hub *h, hub_conn c, Pb__Challenge *challenge)
@@ -175,11 +189,11 @@ uint32_t hub_keys(struct hub *h, const uint64_t *keys, size_t n,
         }
         gone_n++;
         c->key = 0;
-        /* Multiples of the golden ratio spread evenly for any number of
-         * devices. */
-        const uint64_t part = (uint32_t)(c->serial * 2654435769u);
+        /* The factor is 2^32 divided by the golden ratio. Its multiples spread
+         * evenly for any number of devices. */
+        const uint64_t fraction = (uint32_t)(c->serial * 2654435769u);
         c->token_until_ms =
-            min_u64(c->token_until_ms, now_ms + (part * KEY_GONE_MS >> 32));
+            min_u64(c->token_until_ms, now_ms + (fraction * KEY_GONE_MS >> 32));
         hub_conn_schedule(h, c);
     }
     return gone_n;
@@ -203,13 +217,16 @@ bool hub_is_work(const Pb__TabFrame *frame)
     }
 }
 
-static bool is_allowed(struct hub *h, struct browser_conn *c,
-                       const Pb__TabFrame *frame)
+/* False: the frame exceeds a rate limit, and the connection is closing. */
+static bool charge_frame(struct hub *h, struct browser_conn *c,
+                         const Pb__TabFrame *frame)
 {
     return hub_charge_device(h, c) &&
            (c->group == NULL || !hub_is_work(frame) || hub_charge_user(h, c));
 }
 
+/* The hello must be the first frame, and come only once. A connection has a
+ * group exactly if its hello was accepted. */
 static void take_frame(struct hub *h, struct browser_conn *c,
                        const Pb__TabFrame *frame,
                        const struct token_grant *grant)
@@ -234,7 +251,8 @@ static void take_frame(struct hub *h, struct browser_conn *c,
 void hub_conn_frame(struct hub *h, struct browser_conn *c,
                     const Pb__TabFrame *frame, const struct token_grant *grant)
 {
-    if (c->closing != PB__CLOSE_CODE__CLOSE_NONE || !is_allowed(h, c, frame)) {
+    if (c->closing != PB__CLOSE_CODE__CLOSE_NONE ||
+        !charge_frame(h, c, frame)) {
         return;
     }
     if (frame->correlation_id.len == sizeof h->correlation.id) {

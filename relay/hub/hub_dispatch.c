@@ -1,10 +1,16 @@
-/* Completes each call when its turn has come, and passes the answer to the file
- * that made the call. */
+/* Gives the hub's queued calls (hub_call.h) to the code that sends them to the
+ * cluster, and routes each answer to the feature that made the call.
+ *
+ * hub_next_call() turns a pending_call into the struct hub_call of
+ * hub_uplink.h. The pending_call then waits in hub.calls, until hub_call_done()
+ * finds it by the tag of the answer. */
 #include <stdlib.h>
 
 #include "proto/backoff.h"
 #include "relay/hub/hub_inner.h"
 
+/* The longest wait between two probes, so that tabs get their sessions soon
+ * after an outage. */
 #define PROBE_MAX_MS 2000
 
 void hub_call_free(struct hub *h, struct pending_call *c)
@@ -21,8 +27,8 @@ void hub_call_free(struct hub *h, struct pending_call *c)
 
 /* --- giving out ----------------------------------------------------------- */
 
-static void fill(struct hub *h, const struct pending_call *c,
-                 struct hub_call *out)
+static void fill_call(struct hub *h, const struct pending_call *c,
+                      struct hub_call *out)
 {
     *out = (struct hub_call){
         .type = c->type,
@@ -46,6 +52,8 @@ static void fill(struct hub *h, const struct pending_call *c,
     }
 }
 
+/* Adds the tab's capabilities whose bits are in `which`. They count as sent
+ * from now on, so that a later change causes another call. */
 static void fill_capabilities(struct hub *h, struct pending_call *c,
                               uint16_t which, struct hub_call *out)
 {
@@ -66,8 +74,9 @@ static void fill_capabilities(struct hub *h, struct pending_call *c,
     }
 }
 
-static void fill_job(struct hub *h, struct pending_call *c,
-                     struct hub_call *out)
+/* Fills a call from the tab's current state, and lets the tab wait for it. */
+static void fill_session_call(struct hub *h, struct pending_call *c,
+                              struct hub_call *out)
 {
     struct tab *t = c->tab;
     c->session = t->state.session;
@@ -75,7 +84,7 @@ static void fill_job(struct hub *h, struct pending_call *c,
     c->correlation = t->call.correlation;
     t->call.correlation.known = false;
     t->call.tag = c->tag;
-    fill(h, c, out);
+    fill_call(h, c, out);
     out->scope = (struct baton_scope){t->device->group->ns->name,
                                       group_name(t->device->group->cached),
                                       t->device->name};
@@ -111,21 +120,23 @@ static void fill_job(struct hub *h, struct pending_call *c,
     }
 }
 
-/* A job or an operation on shared data is chosen only now, so that one call
- * covers all that happened while it waited. False: no call is needed. */
-static bool begin(struct hub *h, struct pending_call *c, struct hub_call *out)
+/* The content of a call for a session or for shared data is chosen only now, so
+ * that one call covers all that happened while it waited. False: the call is no
+ * longer needed. */
+static bool begin_call(struct hub *h, struct pending_call *c,
+                       struct hub_call *out)
 {
     if (c->class == CALLS_SESSIONS) {
         c->tab->call.queued = false;
         if (hub_session_next(h, c->tab, &c->type)) {
-            fill_job(h, c, out);
+            fill_session_call(h, c, out);
             return true;
         }
         hub_session_ping_if_needed(h, c->tab);
         hub_tab_free_if_idle(h, c->tab);
         return false;
     }
-    fill(h, c, out);
+    fill_call(h, c, out);
     if (c->class != CALLS_URGENT) {
         out->op = c->writer != NULL ? hub_write_begin(h, c->writer)
                   : c->conn != 0    ? hub_admission_begin(h, c)
@@ -136,12 +147,12 @@ static bool begin(struct hub *h, struct pending_call *c, struct hub_call *out)
 
 bool hub_next_call(struct hub *h, struct hub_call *out)
 {
-    if (h->shown != NULL) {
-        hub_call_free(h, h->shown);
-        h->shown = NULL;
+    if (h->one_way_call != NULL) {
+        hub_call_free(h, h->one_way_call);
+        h->one_way_call = NULL;
     }
     struct pending_call *c;
-    while ((c = hub_call_take(h)) != NULL && !begin(h, c, out)) {
+    while ((c = hub_call_take(h)) != NULL && !begin_call(h, c, out)) {
         hub_call_free(h, c);
     }
     if (c == NULL) {
@@ -149,7 +160,8 @@ bool hub_next_call(struct hub *h, struct hub_call *out)
     }
     if (c->type == HUB_WATCH || c->type == HUB_UNWATCH ||
         c->type == HUB_GROUP_SET) {
-        h->shown = c;
+        /* No answer will come, but *out still points into the call. */
+        h->one_way_call = c;
     } else {
         map_put(&h->calls, c->tag, c);
     }
@@ -159,6 +171,8 @@ bool hub_next_call(struct hub *h, struct hub_call *out)
 
 /* --- answers -------------------------------------------------------------- */
 
+/* Even a refusal proves that the cluster works. Only temporary failures make
+ * the calls for sessions back off. */
 static void count_outcome(struct hub *h, enum baton_status status)
 {
     if (!status_is_temporary(status)) {
@@ -172,7 +186,8 @@ static void count_outcome(struct hub *h, enum baton_status status)
     h->probe_ms = h->now_ms + backoff_ms(probe, ++h->failures);
 }
 
-/* A failure here doesn't slow down the calls for sessions. */
+/* Routes the answer to a read or write. It skips count_outcome(), because a
+ * failure here must not slow down the calls for sessions. */
 static void shared_done(struct hub *h, const struct pending_call *c,
                         const struct baton_reply *r,
                         const ProtobufCMessage *raw)
@@ -211,8 +226,8 @@ void hub_call_done(struct hub *h, const struct baton_event *e,
         ASSERT(t->call.tag == c->tag);
         count_outcome(h, e->reply->status);
         if (!t->call.correlation.known) {
-            t->call.correlation =
-                c->correlation; /* the tab may have to ask again */
+            /* A retry of the call belongs to the same action. */
+            t->call.correlation = c->correlation;
         }
         t->call.tag = 0;
         hub_session_done(h, t, c, e->reply);

@@ -1,14 +1,21 @@
-/* Handles one frame of a browser, when it arrives or after it has waited. */
+/* Routes each frame of a browser to the feature that handles it: hub_op() has a
+ * case for each operation of TabFrame (relay.proto). TabUpdate and TabLeave
+ * concern both a session and presence, so their handlers are here.
+ *
+ * hub_conn.c has already checked the rate limits, and has taken hellos and
+ * tokens. A handler checks the client's permissions itself, and answers with
+ * hub_answer() or hub_send(). */
 #include <stdlib.h>
 #include <string.h>
 
 #include "proto/text/utf8.h"
 #include "relay/hub/hub_inner.h"
 
+/* relay.proto promises this limit. Every client of the group gets the text. */
 #define ACTIVITY_BYTES_MAX 1024
 
-static void leave(struct hub *h, struct browser_conn *c,
-                  const Pb__TabFrame *frame)
+static void handle_leave(struct hub *h, struct browser_conn *c,
+                         const Pb__TabFrame *frame)
 {
     const Pb__TabLeave *leave = frame->leave;
     struct tab *t = hub_tab_of(c, leave->tab);
@@ -17,14 +24,17 @@ static void leave(struct hub *h, struct browser_conn *c,
         return;
     }
     struct hub_device *d = c->device;
-    /* A goodbye by HTTP lacks the state if the browser had no room for it. */
+    /* Browsers limit what a closing page may send, so a goodbye by HTTP may
+     * lack the state for the successor. The tab's last will then replaces
+     * it. */
     hub_tab_goodbye(h, t,
                     c->only_leaves && leave->state.len == 0
                         ? hub_tab_last_will(t, h->now_ms)
                         : codec_bytes(leave->state));
     if (leave->frozen && !c->group->is_room && !hub_device_has_tab_here(d)) {
-        /* The last tab that was awake froze: keep showing the device. A shared
-         * room doesn't, because no relay would see that user's removal. */
+        /* The last tab that was awake froze, so Views keep showing the device.
+         * A room doesn't show it, because no relay would notice that user's
+         * removal. */
         d->frozen = true;
         hub_presence_publish(h, d);
     }
@@ -32,6 +42,7 @@ static void leave(struct hub *h, struct browser_conn *c,
     hub_conn_schedule(h, c);
 }
 
+/* False: the activity is too long, or isn't valid text. */
 static bool set_activity(struct hub *h, struct browser_conn *c,
                          const Pb__TabFrame *frame)
 {
@@ -47,8 +58,8 @@ static bool set_activity(struct hub *h, struct browser_conn *c,
     return true;
 }
 
-static void update(struct hub *h, struct browser_conn *c,
-                   const Pb__TabFrame *frame)
+static void handle_update(struct hub *h, struct browser_conn *c,
+                          const Pb__TabFrame *frame)
 {
     struct tab *t = hub_tab_of(c, frame->update->tab);
     if (t == NULL) {
@@ -57,16 +68,16 @@ static void update(struct hub *h, struct browser_conn *c,
     }
     /* Each part is applied on its own. Clients send a change only once, so a
      * too long activity must not keep a tab from leading. */
-    const char *fault = hub_tab_update(h, t, frame->update);
+    const char *error = hub_tab_update(h, t, frame->update);
     if (frame->update->set_activity && !set_activity(h, c, frame)) {
-        fault = "an activity has at most 1,024 bytes of text";
+        error = "an activity has at most 1,024 bytes of text";
         if (strlen(frame->update->activity) > ACTIVITY_BYTES_MAX) {
-            hub_answer_too_long(h, c, frame->id, BATON_INVALID, fault);
+            hub_answer_too_long(h, c, frame->id, BATON_INVALID, error);
             return;
         }
     }
-    hub_answer(h, c, frame->id, fault == NULL ? BATON_OK : BATON_INVALID,
-               fault == NULL ? "" : fault);
+    hub_answer(h, c, frame->id, error == NULL ? BATON_OK : BATON_INVALID,
+               error == NULL ? "" : error);
 }
 
 void hub_op(struct hub *h, struct browser_conn *c, const Pb__TabFrame *frame)
@@ -80,16 +91,17 @@ void hub_op(struct hub *h, struct browser_conn *c, const Pb__TabFrame *frame)
             hub_lead_resend(h, c, frame->open->tab);
         }
         if (c->kept.client_has_cursor) {
-            hub_copies_forget(c); /* the new tab needs them from the first on */
+            /* The new tab needs the early copies from the first on. */
+            hub_copies_forget(c);
         }
         hub_catchup_wake(h, c);
         hub_conn_schedule(h, c);
         return;
     case PB__TAB_FRAME__OP_UPDATE:
-        update(h, c, frame);
+        handle_update(h, c, frame);
         return;
     case PB__TAB_FRAME__OP_LEAVE:
-        leave(h, c, frame);
+        handle_leave(h, c, frame);
         return;
     case PB__TAB_FRAME__OP_READY:
         hub_ready(h, c, frame);
@@ -126,8 +138,10 @@ void hub_op(struct hub *h, struct browser_conn *c, const Pb__TabFrame *frame)
 
 /* --- frames that waited --------------------------------------------------- */
 
-static void handle(struct hub *h, struct browser_conn *c,
-                   const struct buffered_frame *f)
+/* Handles a frame that waited until the connection's sessions proved to be its
+ * user's (sessions/hub_owner.h). Of a hello, only the messages have waited. */
+static void handle_buffered(struct hub *h, struct browser_conn *c,
+                            const struct buffered_frame *f)
 {
     void *memory = NULL;
     const Pb__TabFrame *frame = hub_unpack_buffered(f->frame, &memory);
@@ -148,7 +162,7 @@ static void handle(struct hub *h, struct browser_conn *c,
 void hub_op_buffered(struct hub *h, struct browser_conn *c)
 {
     while (hub_owner_can_release(c)) {
-        handle(h, c, c->owner.buffered);
+        handle_buffered(h, c, c->owner.buffered);
         hub_owner_drop_first(c);
     }
 }

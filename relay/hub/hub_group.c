@@ -1,3 +1,6 @@
+/* Creates, finds and frees the hub's namespaces, groups and devices, and keeps
+ * the set of each namespace's watch equal to its groups. hub_group.h describes
+ * the objects; hub_watch.c handles what the watches report. */
 #include "relay/hub/hub_group.h"
 
 #include <stdlib.h>
@@ -6,27 +9,31 @@
 
 #include "relay/hub/hub_inner.h"
 
-/* how long an empty namespace stays watched; the number of watches is limited
- * (baton_watch) */
+/* An empty namespace loses its watch after this time, because the number of
+ * watches is limited (baton_watch). */
 #define NAMESPACE_IDLE_MS 60000
-/* how long an empty room stays: a reload, or a short loss of the network */
+/* An idle group stays long enough for a reload, or a short loss of the
+ * network. */
 #define GROUP_IDLE_MS 15000
 
 /* --- namespaces ----------------------------------------------------------- */
 
+/* A call that is still queued will do. A call that has left may bring the
+ * previous cluster's id, so a new call replaces it. */
 void hub_ask_cluster(struct hub *h)
 {
-    const bool waits =
+    const bool still_queued =
         h->cluster_call != 0 && map_get(&h->calls, h->cluster_call) == NULL;
-    if (!waits) {
+    if (!still_queued) {
         const struct pending_call c = {.type = HUB_CLUSTER};
         h->cluster_call = hub_call(h, &c)->tag;
     }
 }
 
-/* Adds the group to the watch under that number, or drops it with 0. */
-static void tell_watch(struct hub *h, const struct hub_group *g,
-                       uint64_t number)
+/* Adds the group to the watch under that number, or drops it with 0. Without a
+ * watch, the next hub_namespace_watch() adds the groups that exist then. */
+static void update_watch(struct hub *h, const struct hub_group *g,
+                         uint64_t number)
 {
     const struct pending_call c = {.type = HUB_GROUP_SET,
                                    .group_name = (char *)group_name(g->cached),
@@ -37,60 +44,61 @@ static void tell_watch(struct hub *h, const struct hub_group *g,
     }
 }
 
-void hub_namespace_watch(struct hub *h, struct hub_namespace *s)
+void hub_namespace_watch(struct hub *h, struct hub_namespace *ns)
 {
     const struct pending_call c = {.type = HUB_WATCH};
     struct pending_call *made = hub_call(h, &c);
-    made->ns = s;
-    s->watch = made->tag;
-    map_put(&h->watches, made->tag, s);
-    for (struct list_node *n = list_first(&s->groups); n != NULL;
-         n = list_after(&s->groups, n)) {
+    made->ns = ns;
+    ns->watch = made->tag;
+    map_put(&h->watches, made->tag, ns);
+    for (struct list_node *n = list_first(&ns->groups); n != NULL;
+         n = list_after(&ns->groups, n)) {
         const struct hub_group *g =
             LIST_OWNER(n, struct hub_group, in_namespace);
-        tell_watch(h, g, group_number(g->cached));
+        update_watch(h, g, group_number(g->cached));
     }
 }
 
 static struct hub_namespace *namespace_get(struct hub *h, const char *name)
 {
-    for (struct hub_namespace *s = h->namespaces; s != NULL; s = s->next) {
-        if (strcmp(s->name, name) == 0) {
-            return s;
+    for (struct hub_namespace *ns = h->namespaces; ns != NULL; ns = ns->next) {
+        if (strcmp(ns->name, name) == 0) {
+            return ns;
         }
     }
     size_t n = strlen(name) + 1;
-    struct hub_namespace *s = hub_alloc(sizeof *s + n);
-    memcpy(s->name, name, n);
-    list_init(&s->groups);
-    s->next = h->namespaces;
-    h->namespaces = s;
+    struct hub_namespace *ns = hub_alloc(sizeof *ns + n);
+    memcpy(ns->name, name, n);
+    list_init(&ns->groups);
+    ns->next = h->namespaces;
+    h->namespaces = ns;
     if (h->cluster == 0) {
         hub_ask_cluster(h);
     }
-    hub_namespace_watch(h, s);
-    return s;
+    hub_namespace_watch(h, ns);
+    return ns;
 }
 
-static bool is_asked_for(const struct hub *h, const struct hub_namespace *s)
+/* A queued HUB_WATCH points to its namespace, which must not be freed yet. */
+static bool watch_is_queued(const struct hub *h, const struct hub_namespace *ns)
 {
     const struct pending_call *c = h->urgent.first;
-    while (c != NULL && c->ns != s) {
+    while (c != NULL && c->ns != ns) {
         c = c->next;
     }
     return c != NULL;
 }
 
-static void forget(struct hub *h, struct hub_namespace *s)
+static void namespace_free(struct hub *h, struct hub_namespace *ns)
 {
-    if (s->watch != 0) {
+    if (ns->watch != 0) {
         const struct pending_call c = {.type = HUB_UNWATCH,
-                                       .session = s->watch};
+                                       .session = ns->watch};
         (void)hub_call(h, &c);
-        (void)map_take(&h->watches, s->watch, s);
+        (void)map_take(&h->watches, ns->watch, ns);
     }
-    group_cache_forget(h->cache, s->name);
-    free(s);
+    group_cache_forget(h->cache, ns->name);
+    free(ns);
 }
 
 uint64_t hub_namespaces_trim(struct hub *h)
@@ -98,16 +106,16 @@ uint64_t hub_namespaces_trim(struct hub *h)
     uint64_t next_ms = UINT64_MAX;
     struct hub_namespace **at = &h->namespaces;
     while (*at != NULL) {
-        struct hub_namespace *s = *at;
-        const uint64_t due_ms = list_first(&s->groups) != NULL
+        struct hub_namespace *ns = *at;
+        const uint64_t due_ms = list_first(&ns->groups) != NULL
                                     ? UINT64_MAX
-                                    : s->idle_ms + NAMESPACE_IDLE_MS;
-        if (h->now_ms >= due_ms && !is_asked_for(h, s)) {
-            *at = s->next;
-            forget(h, s);
+                                    : ns->idle_ms + NAMESPACE_IDLE_MS;
+        if (h->now_ms >= due_ms && !watch_is_queued(h, ns)) {
+            *at = ns->next;
+            namespace_free(h, ns);
         } else {
             next_ms = min_u64(next_ms, max_u64(due_ms, h->now_ms + 1));
-            at = &s->next;
+            at = &ns->next;
         }
     }
     return next_ms;
@@ -118,34 +126,36 @@ uint64_t hub_namespaces_trim(struct hub *h)
 struct hub_group *hub_group_get(struct hub *h, const char *namespace_name,
                                 const char *group)
 {
-    struct hub_namespace *s = namespace_get(h, namespace_name);
-    struct cached_group *g = group_hold(h->cache, namespace_name, group);
-    struct hub_group *r = group_context(g);
-    if (r != NULL) {
-        r->kept_at = r->refs == 0 ? group_revision(g) : r->kept_at;
-        h->idle_groups_n -= r->refs == 0;
-        group_release(h->cache, g);
-        r->refs++;
-        return r;
+    struct hub_namespace *ns = namespace_get(h, namespace_name);
+    struct cached_group *cached = group_hold(h->cache, namespace_name, group);
+    struct hub_group *g = group_context(cached);
+    if (g != NULL) {
+        /* An idle group has ignored its events, so a message may have been kept
+         * at any revision so far. */
+        g->kept_at = g->refs == 0 ? group_revision(cached) : g->kept_at;
+        h->idle_groups_n -= g->refs == 0;
+        group_release(h->cache, cached);
+        g->refs++;
+        return g;
     }
-    r = hub_alloc(sizeof *r);
-    r->cached = g;
-    r->ns = s;
-    r->refs = 1;
-    r->is_room = room_of_group(group) != NULL;
-    list_append(&s->groups, &r->in_namespace);
-    group_set_context(g, r);
-    tell_watch(h, r, group_number(g));
-    return r;
+    g = hub_alloc(sizeof *g);
+    g->cached = cached;
+    g->ns = ns;
+    g->refs = 1;
+    g->is_room = room_of_group(group) != NULL;
+    list_append(&ns->groups, &g->in_namespace);
+    group_set_context(cached, g);
+    update_watch(h, g, group_number(cached));
+    return g;
 }
 
 struct hub_group *hub_group_find(struct hub *h, const char *namespace_name,
                                  const char *group)
 {
-    const struct cached_group *g =
+    const struct cached_group *cached =
         group_cache_find(h->cache, namespace_name, group);
-    struct hub_group *r = g == NULL ? NULL : group_context(g);
-    return r != NULL && r->refs > 0 ? r : NULL;
+    struct hub_group *g = cached == NULL ? NULL : group_context(cached);
+    return g != NULL && g->refs > 0 ? g : NULL;
 }
 
 void hub_group_free(struct hub *h, struct hub_group *g)
@@ -153,7 +163,7 @@ void hub_group_free(struct hub *h, struct hub_group *g)
     ASSERT(g->refs == 0);
     ASSERT(h->idle_groups_n > 0);
     h->idle_groups_n--;
-    tell_watch(h, g, 0);
+    update_watch(h, g, 0);
     list_remove(&g->in_namespace);
     g->ns->idle_ms = h->now_ms;
     heap_drop(&h->timers, &g->timer);
@@ -161,9 +171,9 @@ void hub_group_free(struct hub *h, struct hub_group *g)
     free(g);
 }
 
-/* Only relays know of a freeze, and the device has no session that would keep
- * the room. A reservation must end when the watch reports its group's Forget.
- */
+/* Two things keep an idle group. Only relays know of a frozen device, so the
+ * cluster couldn't restore it. And a reservation must end when the watch
+ * reports that its group was erased. */
 void hub_group_expire(struct hub *h, struct hub_group *g)
 {
     if (group_has_frozen(g->cached) || g->reservations_n > 0) {
@@ -182,13 +192,13 @@ void hub_group_drop(struct hub *h, struct hub_group *g)
         return;
     }
     ASSERT(g->conns == NULL);
-    /* A backend may subscription many more users than the relay has
-     * connections. */
+    /* Idle groups need a limit, because a backend may address many more users
+     * than the relay has connections. */
     const bool stays = ++h->idle_groups_n <= h->o.connections_max;
     const uint64_t over_ms =
         max_u64(rate_over_ms(g->paid), h->now_ms + (stays ? GROUP_IDLE_MS : 0));
-    /* The room keeps its rate limit, so reconnecting doesn't reset it. Other
-     * relays don't send presence to an empty room; it asks again later. */
+    /* An idle group gets no presence from other relays, so it must ask again
+     * later. Its pause ends here, because the timer now serves its expiry. */
     g->presence_exchanged = false;
     group_resume(g->cached);
     heap_put(&h->timers,

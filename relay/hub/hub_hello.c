@@ -1,19 +1,29 @@
-/* Admits a connection by its hello, and takes its later tokens. */
+/* Handles a connection's first frame, the hello, and the tokens that later
+ * renew its access. The edge has verified each token, and passes its claims as
+ * a token_grant.
+ *
+ * hub_hello() checks the hello and the limits, puts the connection into its
+ * group and device, and answers with a Welcome. A hello also brings all that a
+ * client needs to resume: its tabs, its cursors, and the requests that it
+ * queued while offline. These go to the features (hub.h). */
 #include <string.h>
 
 #include "client/names/slot_names.h"
 #include "proto/text/canon.h"
 #include "relay/hub/hub_inner.h"
 
-/* Blanks around a name can make it longer than its own canonical form. Then the
- * client sees the canonical form. */
+/* Blanks can make a device's name much longer than its canonical form. The hub
+ * doesn't store a longer spelling than this; the client then sees the canonical
+ * form. */
 #define SPELLING_BYTES_MAX 1024
-/* all bits of enum Feature */
+/* The bits of enum Feature that a connection keeps from its hello: all up to
+ * FEATURE_ROOMS, and FEATURE_MARKS. */
 #define FEATURES                                                               \
     ((2u * PB__FEATURE__FEATURE_ROOMS - 1) | PB__FEATURE__FEATURE_MARKS)
-/* messages in one hello */
+/* Limits the messages in a hello, and so the work that one frame can cause. */
 #define HELLO_SENDS_MAX 100
 
+/* Stores what the token allows, and converts its expiry to the hub's clock. */
 static void set_token(struct hub *h, struct browser_conn *c,
                       const struct token_grant *grant)
 {
@@ -41,13 +51,15 @@ static void set_device_key(struct hub *h, const struct browser_conn *c,
     }
 }
 
-static void welcome(struct hub *h, struct browser_conn *c, uint32_t re)
+/* `re` is the id of the TabToken to answer, or 0 after a hello. A new client
+ * also learns if the relay is stale, since it has missed that broadcast. */
+static void send_welcome(struct hub *h, struct browser_conn *c, uint32_t re)
 {
     Pb__Welcome w = PB__WELCOME__INIT;
     w.version = PROTOCOL_VERSION;
     w.features =
         FEATURES | PB__FEATURE__FEATURE_PROOFS | PB__FEATURE__FEATURE_REFUSALS;
-    /* While the hub asks again, the cluster may be another one. */
+    /* While the hub asks for the cluster's id, the known id may be wrong. */
     w.stream = h->cluster_call == 0 ? h->cluster : 0;
     w.message_bytes = h->o.message_bytes;
     w.frame_bytes = HUB_FRAME_BYTES_MAX;
@@ -72,10 +84,10 @@ static void welcome(struct hub *h, struct browser_conn *c, uint32_t re)
         Pb__Cluster cluster = PB__CLUSTER__INIT;
         cluster.stale = true;
         cluster.age_ms = h->now_ms - h->answered_ms;
-        Pb__RelayFrame also = PB__RELAY_FRAME__INIT;
-        also.body_case = PB__RELAY_FRAME__BODY_CLUSTER;
-        also.cluster = &cluster;
-        (void)hub_send(h, c, HUB_CONTROL, &also);
+        Pb__RelayFrame notice = PB__RELAY_FRAME__INIT;
+        notice.body_case = PB__RELAY_FRAME__BODY_CLUSTER;
+        notice.cluster = &cluster;
+        (void)hub_send(h, c, HUB_CONTROL, &notice);
     }
 }
 
@@ -86,9 +98,9 @@ Pb__CloseCode hub_hello_error(struct hub *h, const Pb__TabHello *hello,
         *why = "this relay speaks version 1 of the protocol";
         return PB__CLOSE_CODE__CLOSE_VERSION;
     }
-    const char *fault = hub_name_error(h, "device", hello->device);
-    if (fault != NULL) {
-        *why = fault;
+    const char *error = hub_name_error(h, "device", hello->device);
+    if (error != NULL) {
+        *why = error;
         return PB__CLOSE_CODE__CLOSE_PROTOCOL;
     }
     if (hello->n_sends > HELLO_SENDS_MAX) {
@@ -99,8 +111,9 @@ Pb__CloseCode hub_hello_error(struct hub *h, const Pb__TabHello *hello,
 }
 
 /* Returns a reason to refuse the connection; CLOSE_NONE: accept it. */
-static Pb__CloseCode refusal(const struct hub *h, const char *device,
-                             const struct token_grant *grant, const char **why)
+static Pb__CloseCode check_grant(const struct hub *h, const char *device,
+                                 const struct token_grant *grant,
+                                 const char **why)
 {
     if (grant->device[0] != '\0' && strcmp(grant->device, device) != 0) {
         *why = "the token is for another device";
@@ -118,19 +131,20 @@ static Pb__CloseCode refusal(const struct hub *h, const char *device,
 }
 
 /* Writes the canonical form of a name that was checked before. */
-static void set_form(const char *name, char out[NAME_BYTES_MAX + 1])
+static void write_canonical(const char *name, char out[NAME_BYTES_MAX + 1])
 {
-    struct canon_fault fault;
-    const struct canon_room room = {(uint8_t *)out, NAME_BYTES_MAX + 1};
-    const struct bytes form = canon_name(codec_text(name), room, &fault);
+    struct canon_fault error;
+    const struct canon_room buffer = {(uint8_t *)out, NAME_BYTES_MAX + 1};
+    const struct bytes form = canon_name(codec_text(name), buffer, &error);
     ASSERT(form.data != NULL);
     memmove(out, form.data, form.n);
     out[form.n] = '\0';
 }
 
-/* A goodbye by HTTP may name a shared room. It then becomes that of the user's
- * device there. It needs no right, because it can only end a session of that
- * device. Returns the grant that counts: `grant` or `derived`. */
+/* A goodbye by HTTP may name a room. The connection then acts as the user's
+ * device in that room, whose name replaces `device`. It needs no right in the
+ * room, because it can only end a session of that device. Returns the grant
+ * that counts: `grant` or `derived`. */
 static const struct token_grant *goodbye_grant(const Pb__TabHello *hello,
                                                const struct token_grant *grant,
                                                struct token_grant *derived,
@@ -149,9 +163,10 @@ static const struct token_grant *goodbye_grant(const Pb__TabHello *hello,
     return derived;
 }
 
-/* Counts the memberships of that connection's user. */
-static uint32_t count_user(const struct hub_group *group,
-                           const struct browser_conn *c)
+/* Counts the room's connections that have the same user as `c`. Returns 0 if
+ * `c` is no inner connection. */
+static uint32_t count_user_memberships(const struct hub_group *group,
+                                       const struct browser_conn *c)
 {
     uint32_t n = 0;
     for (const struct browser_conn *o = group->conns; c->is_member && o != NULL;
@@ -161,7 +176,8 @@ static uint32_t count_user(const struct hub_group *group,
     return n;
 }
 
-/* Tokens that allow nothing must not lock out the user's other devices. */
+/* Connections whose tokens allow nothing must not lock out the user's other
+ * devices. So they count only against further tokens of that kind. */
 static bool user_is_full(const struct hub *h, const struct hub_group *group,
                          const struct token_grant *grant)
 {
@@ -173,7 +189,8 @@ static bool user_is_full(const struct hub *h, const struct hub_group *group,
     return n >= h->o.user_connections_max;
 }
 
-/* Returns the user's room, or NULL if it refuses the connection. */
+/* Returns a reference to the token's group. NULL: the connection is refused,
+ * and closing. */
 static struct hub_group *admit(struct hub *h, struct browser_conn *c,
                                const Pb__TabHello *hello,
                                const struct token_grant *grant)
@@ -186,7 +203,7 @@ static struct hub_group *admit(struct hub *h, struct browser_conn *c,
         hub_conn_close(h, c, PB__CLOSE_CODE__CLOSE_ROOMS,
                        "the room has too many devices at this relay "
                        "(room-connections-max)");
-    } else if (count_user(group, c) >= h->o.user_connections_max) {
+    } else if (count_user_memberships(group, c) >= h->o.user_connections_max) {
         hub_conn_close(h, c, PB__CLOSE_CODE__CLOSE_ROOMS,
                        "the user has too many devices in this room "
                        "(user-connections-max)");
@@ -200,8 +217,8 @@ static struct hub_group *admit(struct hub *h, struct browser_conn *c,
     return NULL;
 }
 
-/* A member's sessions have its user as their parent, so they end with the
- * user's Forget. */
+/* Finds or creates the device. In a room, its sessions get the user's own group
+ * as their parent, so that they end when the user is erased. */
 static struct hub_device *device_of(struct hub *h, struct hub_group *group,
                                     const char *name)
 {
@@ -221,8 +238,8 @@ void hub_hello(struct hub *h, struct browser_conn *c, const Pb__TabFrame *frame,
     char device[NAME_BYTES_MAX + 1] = "";
     Pb__CloseCode code = hub_hello_error(h, hello, &why);
     if (code == PB__CLOSE_CODE__CLOSE_NONE) {
-        set_form(hello->device, device);
-        code = refusal(h, device, grant, &why);
+        write_canonical(hello->device, device);
+        code = check_grant(h, device, grant, &why);
     }
     if (code != PB__CLOSE_CODE__CLOSE_NONE) {
         hub_conn_close(h, c, code, why);
@@ -245,7 +262,7 @@ void hub_hello(struct hub *h, struct browser_conn *c, const Pb__TabFrame *frame,
     hub_group_join(group, c);
     c->stream = hello->stream;
     c->revision = hello->revision;
-    c->read = hello->revision;
+    c->written_revision = hello->revision;
     c->features = (uint16_t)(hello->features & FEATURES);
     if (hello->kept != NULL) {
         c->kept.client_has_cursor = true;
@@ -256,7 +273,7 @@ void hub_hello(struct hub *h, struct browser_conn *c, const Pb__TabFrame *frame,
     set_device_key(h, c, grant);
     hub_order_hello(c, hello);
     hub_activity_hello(h, c, hello);
-    welcome(h, c, 0);
+    send_welcome(h, c, 0);
     for (size_t i = 0; i < hello->n_tabs; i++) {
         (void)hub_tab_open(h, c, hello->tabs[i], 0);
     }
@@ -274,6 +291,8 @@ void hub_hello(struct hub *h, struct browser_conn *c, const Pb__TabFrame *frame,
     hub_ping(h, c);
 }
 
+/* A new token extends the connection's time, and may change its rights in
+ * rooms. Any other change needs a new connection. */
 void hub_token(struct hub *h, struct browser_conn *c,
                const struct token_grant *grant, uint32_t re)
 {
@@ -302,6 +321,6 @@ void hub_token(struct hub *h, struct browser_conn *c,
     set_token(h, c, grant);
     hub_conn_schedule(h, c);
     if (re != 0) {
-        welcome(h, c, re);
+        send_welcome(h, c, re);
     }
 }

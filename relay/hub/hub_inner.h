@@ -1,5 +1,6 @@
-/* hub_inner.h - functions that the hub's own files offer each other and the
- * features. */
+/* hub_inner.h - the header that the hub's own files include. It brings in the
+ * hub's objects, and declares the functions of those files in this folder that
+ * have no header of their own. hub.h has a map of the files. */
 #ifndef RELAY_HUB_HUB_INNER_H
 #define RELAY_HUB_HUB_INNER_H
 
@@ -10,8 +11,8 @@
 #include "relay/hub/sessions/hub_capabilities.h"
 
 /* --- hub_conn.c ----------------------------------------------------------- */
-/* `member`: the membership of an inner connection, else NULL. The hub must have
- * room for it. */
+/* Creates a connection. `member` is the membership of an inner connection, else
+ * NULL. The caller has checked the limit on connections or memberships. */
 struct browser_conn *hub_conn_make(struct hub *h, struct membership *member);
 /* As hub_frame(), for all frames but a TabRoom. */
 void hub_conn_frame(struct hub *h, struct browser_conn *c,
@@ -23,30 +24,37 @@ void hub_conn_end(struct hub *h, struct browser_conn *c);
 void hub_conn_due(struct hub *h, struct browser_conn *c);
 
 /* --- hub_dispatch.c ------------------------------------------------------- */
+/* Routes the cluster's answer to the feature that made the call, and frees the
+ * call. */
 void hub_call_done(struct hub *h, const struct baton_event *e,
                    const ProtobufCMessage *raw);
 /* Ends and frees a call that hub_call_take() has returned. */
 void hub_call_free(struct hub *h, struct pending_call *c);
 
 /* --- hub_hello.c ---------------------------------------------------------- */
+/* Accepts the connection into its group and sends a Welcome, or closes it. */
 void hub_hello(struct hub *h, struct browser_conn *c, const Pb__TabFrame *frame,
                const struct token_grant *grant);
+/* Takes a renewed token. `re` is the id of its frame. */
 void hub_token(struct hub *h, struct browser_conn *c,
                const struct token_grant *grant, uint32_t re);
 
 /* --- hub_watch.c ---------------------------------------------------------- */
+/* Takes a BATON_WATCH_* event, with its message or NULL. */
 void hub_watch_event(struct hub *h, const struct baton_event *e,
                      const ProtobufCMessage *raw);
 /* Takes the cluster's id, which says whose revisions the watches report. */
 void hub_cluster_done(struct hub *h, const struct pending_call *call,
                       const struct baton_reply *r, const ProtobufCMessage *raw);
+/* Ends grace periods, retries failed watches, and frees empty namespaces.
+ * Returns when to call again. */
 uint64_t hub_groups_tick(struct hub *h);
 
 /* --- hub_frame.c ---------------------------------------------------------- */
 /* Handles all frames but hellos and tokens. */
 void hub_op(struct hub *h, struct browser_conn *c, const Pb__TabFrame *frame);
-/* Handles the frames that waited, if all sessions are known now (hub_owner.h).
- */
+/* Handles the connection's buffered frames, if all its sessions have proved to
+ * be its user's (sessions/hub_owner.h). */
 void hub_op_buffered(struct hub *h, struct browser_conn *c);
 
 /* --- hub_stale.c ---------------------------------------------------------- */
@@ -58,22 +66,24 @@ void hub_check_right(struct hub *h);
 void hub_check_stale(struct hub *h);
 
 /* --- hub_query.c ---------------------------------------------------------- */
+/* NULL: no connection has that id. */
 struct browser_conn *hub_conn_of(const struct hub *h, hub_conn id);
 /* NULL: the connection has no memberships. */
 struct membership *hub_first_member(const struct browser_conn *c);
 /* Returns the user of a connection that has had its hello, also in a room. */
 struct share_owner hub_user_of(const struct browser_conn *c);
+/* Finds a tab by the client's number for it; NULL: none. */
 struct tab *hub_tab_of(const struct browser_conn *c, uint32_t number);
 /* NULL: `level` is invalid. */
 struct lead *hub_lead_of(struct tab *t, Pb__Level level);
 /* The wall clock, in Unix ms. */
 uint64_t hub_wall_ms(const struct hub *h);
-/* Returns the fault in a name, in h->text, or NULL. `whose` is "device" or
- * "tab". */
+/* Returns NULL for a valid name, or else a sentence for the client, in h->text.
+ * `whose` is a noun for that sentence, such as "device". */
 const char *hub_name_error(struct hub *h, const char *whose, const char *name);
 bool hub_name_is_canonical(const char *name);
 /* Returns the cluster's number for a client's writer, or for its message's id.
- * In a shared room it depends on the device, so that no member can make
+ * In a room it depends on the device, so that no member can make
  * another's writes look late, or another's messages repeated. */
 uint64_t hub_writer_number(const struct hub_group *g, const char *device,
                            uint64_t writer);
@@ -90,8 +100,9 @@ struct packet *hub_packet(const ProtobufCMessage *m);
 void hub_packet_drop(struct packet *p);
 /* Returns a new packet: a RelayFrame with `p` in its RoomFrame. */
 struct packet *hub_packet_in_room(const struct packet *p, uint32_t number);
-/* Decodes a TabFrame outside the hub's arena, which its handler may use. The
- * caller frees *out_memory. NULL: it has too many fields. */
+/* Decodes a TabFrame outside the hub's arena, because the frame's handler may
+ * use the arena. The caller frees *out_memory. NULL: the frame has too many
+ * fields. */
 const Pb__TabFrame *hub_unpack_buffered(const struct packet *p,
                                         void **out_memory);
 /* Decodes a packet. The result lasts until the next call. */

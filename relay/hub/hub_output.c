@@ -1,5 +1,10 @@
-/* Gives the waiting frames to the edge, and refills a queue that has room
- * again. */
+/* Gives the queued frames (hub_queue.h) to the edge, which writes them to the
+ * sockets. The edge asks hub_next_ready() for a connection, and
+ * hub_next_bytes() or hub_next_frame() for its frames; hub.h has the contracts.
+ *
+ * On the way out, this file merges the queues of a device's rooms into its one
+ * connection (rooms/hub_member.h), and wakes the features that waited for space
+ * in a queue. */
 #include <string.h>
 
 #include "relay/hub/hub_inner.h"
@@ -18,6 +23,8 @@ static void pass_outward(struct hub *h, struct membership *m)
     hub_make_ready(h, m->outer);
 }
 
+/* Views are built only here, after a round of inputs, so that one View covers
+ * all changes of the round. */
 hub_conn hub_next_ready(struct hub *h)
 {
     hub_view_send_changes(h);
@@ -38,18 +45,18 @@ hub_conn hub_next_ready(struct hub *h)
     return 0;
 }
 
-static void call(char **device, const struct browser_conn *c)
+static void respell_name(char **device, const struct browser_conn *c)
 {
     if (strcmp(*device, c->device->name) == 0) {
         *device = c->spelling;
     }
 }
 
-static void call_writers(Pb__KeyState *const *keys, size_t n,
-                         const struct browser_conn *c)
+static void respell_writers(Pb__KeyState *const *keys, size_t n,
+                            const struct browser_conn *c)
 {
     for (size_t i = 0; i < n; i++) {
-        call(&keys[i]->writer, c);
+        respell_name(&keys[i]->writer, c);
     }
 }
 
@@ -61,22 +68,22 @@ static struct packet *respell(struct hub *h, const struct browser_conn *c,
     const Pb__RelayFrame *f = (const Pb__RelayFrame *)hub_unpack(
         h, &pb__relay_frame__descriptor, (struct bytes){p->data, p->n});
     if (f->body_case == PB__RELAY_FRAME__BODY_WELCOME) {
-        call(&f->welcome->device, c);
+        respell_name(&f->welcome->device, c);
     } else if (f->body_case == PB__RELAY_FRAME__BODY_DELIVERY) {
-        call(&f->delivery->device, c);
+        respell_name(&f->delivery->device, c);
     } else if (f->body_case == PB__RELAY_FRAME__BODY_CLAIMED) {
-        call(&f->claimed->device, c);
+        respell_name(&f->claimed->device, c);
     } else if (f->body_case == PB__RELAY_FRAME__BODY_SHARED) {
-        call_writers(f->shared->keys, f->shared->n_keys, c);
+        respell_writers(f->shared->keys, f->shared->n_keys, c);
     } else if (f->body_case == PB__RELAY_FRAME__BODY_VERSIONS) {
-        call_writers(f->versions->versions, f->versions->n_versions, c);
+        respell_writers(f->versions->versions, f->versions->n_versions, c);
     } else if (f->body_case == PB__RELAY_FRAME__BODY_VIEW) {
         for (size_t i = 0; i < f->view->n_devices; i++) {
-            call(&f->view->devices[i]->device, c);
+            respell_name(&f->view->devices[i]->device, c);
         }
         if (f->view->leader != NULL) {
-            call(&f->view->leader->device, c);
-            call(&f->view->leader->backup_device, c);
+            respell_name(&f->view->leader->device, c);
+            respell_name(&f->view->leader->backup_device, c);
         }
     }
     struct packet *made = hub_packet(&f->base);
@@ -84,7 +91,9 @@ static struct packet *respell(struct hub *h, const struct browser_conn *c,
     return made;
 }
 
-/* The caller drops the packet. NULL: the connection has none. */
+/* Takes the next frame of the connection's own queue; NULL: it has none. The
+ * caller drops the packet. A client whose Views were dropped catches up here,
+ * once it has read everything else. */
 static struct packet *take_packet(struct hub *h, struct browser_conn *c)
 {
     if (c->out == NULL && c->group != NULL && !c->has_view) {
@@ -139,6 +148,8 @@ static struct membership *next_turn(struct browser_conn *outer)
     return outer->rooms->own_turn ? NULL : best;
 }
 
+/* Takes the next frame of the connection or of any of its memberships. A
+ * membership that had its turn moves to the end of the list. */
 static struct packet *take_any(struct hub *h, struct browser_conn *outer)
 {
     /* A closing connection needs only its own last answers. */
@@ -178,11 +189,12 @@ bool hub_next_bytes(struct hub *h, hub_conn id, struct bytes *out)
     return true;
 }
 
+/* Does hub_hold_back() for one queue. */
 static bool hold_back(struct hub *h, struct browser_conn *c)
 {
     const bool merges = c->out != NULL && hub_queue_merge_views(c);
-    /* Not only when the queue is empty, since the client's own messages wait
-     * for the View. */
+    /* Unlike take_packet(), this doesn't wait for an empty queue, because the
+     * client's own messages wait until it has a View. */
     if (c->group != NULL && !c->has_view &&
         (c->out == NULL || c->out->first[HUB_PRESENCE] == NULL)) {
         hub_view_catch_up(h, c);
@@ -191,24 +203,26 @@ static bool hold_back(struct hub *h, struct browser_conn *c)
         return false;
     }
     if (merges && c->out->frames[HUB_PRESENCE] == 1) {
-        /* It can merge again, even if it is whole. */
-        c->out->first[HUB_PRESENCE]->packet->update = true;
+        /* The View that replaced the others may be replaced in turn, even if it
+         * is whole. */
+        c->out->first[HUB_PRESENCE]->packet->replaceable = true;
     }
-    c->out->held = true;
+    c->out->held_back = true;
     return hub_queue_must_send(h, c);
 }
 
 bool hub_hold_back(struct hub *h, hub_conn id)
 {
     struct browser_conn *c = hub_conn_of(h, id);
-    bool presses = hold_back(h, c);
+    bool must_send = hold_back(h, c);
     for (struct membership *m = hub_first_member(c); m != NULL; m = m->next) {
-        /* Another one has no frames, or is about to become ready. */
+        /* A membership outside the list has no frames, or is about to become
+         * ready. */
         if (list_is_in(&m->in_ready)) {
-            presses = hold_back(h, m->inner) || presses;
+            must_send = hold_back(h, m->inner) || must_send;
         }
     }
-    return presses;
+    return must_send;
 }
 
 static uint32_t waiting_bytes(const struct browser_conn *c)

@@ -1,13 +1,19 @@
-/* The hub's memory: copies of bytes, and encoded messages. */
+/* Allocates the hub's memory, and converts between protobuf messages and
+ * *packets*. A packet (hub_queue.h) is an encoded message with a count of
+ * references, so that many queues can share it. hub_inner.h has the
+ * contracts. */
 #include <stdlib.h>
 #include <string.h>
 
 #include "relay/hub/hub_inner.h"
 
+/* No message of the hub needs this much memory; reaching it is a bug. */
 #define ARENA_MAX (256u << 20)
-/* room to decode a frame, even a hello full of empty tabs and messages */
-#define HELD_ARENA_BYTES    65536
-#define HELD_ARENA_PER_BYTE 16
+/* The space for decoding a client's frame: a fixed part, and a part for each
+ * encoded byte. It suffices even for a hello full of empty tabs and
+ * messages. */
+#define FRAME_ARENA_BYTES    65536
+#define FRAME_ARENA_PER_BYTE 16
 
 void *hub_alloc(size_t n)
 {
@@ -46,7 +52,9 @@ static uint8_t *put_varint(uint8_t *at, uint32_t value)
     return at + 1;
 }
 
-/* The receivers of a message share its packet, so it isn't encoded again. */
+/* Writes the protobuf encoding of RelayFrame{room: RoomFrame{number, frame}} by
+ * hand around the bytes of `p`. Each receiver has its own number, and
+ * protobuf-c would encode the whole inner frame again for each of them. */
 struct packet *hub_packet_in_room(const struct packet *p, uint32_t number)
 {
     enum {
@@ -73,7 +81,7 @@ struct packet *hub_packet_in_room(const struct packet *p, uint32_t number)
 const Pb__TabFrame *hub_unpack_buffered(const struct packet *p,
                                         void **out_memory)
 {
-    const size_t n = HELD_ARENA_BYTES + HELD_ARENA_PER_BYTE * (size_t)p->n;
+    const size_t n = FRAME_ARENA_BYTES + FRAME_ARENA_PER_BYTE * (size_t)p->n;
     struct arena a;
     *out_memory = malloc(n);
     ASSERT(*out_memory != NULL);
@@ -91,6 +99,8 @@ void hub_packet_drop(struct packet *p)
     }
 }
 
+/* The hub has encoded `in` itself, so decoding can fail only for lack of
+ * space. */
 const ProtobufCMessage *hub_unpack(struct hub *h,
                                    const ProtobufCMessageDescriptor *type,
                                    struct bytes in)

@@ -1,4 +1,7 @@
-/* Answers small questions about the hub's objects and inputs. */
+/* Look-ups and checks of names that all features of the hub need, such as a
+ * connection by its id or a tab by its number. They call no other file of the
+ * hub, so any file can use them without making a circle. hub_inner.h and hub.h
+ * have the contracts. */
 #include <openssl/sha.h>
 #include <stdio.h>
 #include <string.h>
@@ -46,17 +49,17 @@ uint64_t hub_wall_ms(const struct hub *h)
 
 const char *hub_name_error(struct hub *h, const char *whose, const char *name)
 {
-    uint8_t room[NAME_BYTES_MAX + 1];
-    char has[CANON_FAULT_BYTES];
-    struct canon_fault fault;
-    if (canon_name(codec_text(name), (struct canon_room){room, sizeof room},
-                   &fault)
+    uint8_t buffer[NAME_BYTES_MAX + 1];
+    char detail[CANON_FAULT_BYTES];
+    struct canon_fault error;
+    if (canon_name(codec_text(name), (struct canon_room){buffer, sizeof buffer},
+                   &error)
             .data != NULL) {
         return NULL;
     }
-    if (canon_fault_text(fault, has, sizeof has) > 0) {
+    if (canon_fault_text(error, detail, sizeof detail) > 0) {
         (void)snprintf(h->text, sizeof h->text, "a %s's name has %s", whose,
-                       has);
+                       detail);
     } else {
         (void)snprintf(h->text, sizeof h->text,
                        "a %s's name has 1 to 128 bytes, without / and control "
@@ -68,13 +71,16 @@ const char *hub_name_error(struct hub *h, const char *whose, const char *name)
 
 bool hub_name_is_canonical(const char *name)
 {
-    uint8_t room[NAME_BYTES_MAX + 1];
-    struct canon_fault fault;
+    uint8_t buffer[NAME_BYTES_MAX + 1];
+    struct canon_fault error;
     const struct bytes form = canon_name(
-        codec_text(name), (struct canon_room){room, sizeof room}, &fault);
+        codec_text(name), (struct canon_room){buffer, sizeof buffer}, &error);
     return form.data != NULL && bytes_same(form, codec_text(name));
 }
 
+/* The hash is cryptographic, because a member chooses `writer` and could
+ * otherwise aim at another member's number. The lowest bit is set, since 0
+ * means "none". */
 uint64_t hub_writer_number(const struct hub_group *g, const char *device,
                            uint64_t writer)
 {

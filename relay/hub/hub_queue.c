@@ -1,3 +1,6 @@
+/* Keeps each connection's outgoing frames within their limits, and chooses the
+ * frame to send next. It also closes connections that read too slowly or send
+ * too fast. hub_queue.h describes the classes of frames and their limits. */
 #include "relay/hub/hub_queue.h"
 
 #include <stdlib.h>
@@ -5,23 +8,25 @@
 
 #include "relay/hub/hub_inner.h"
 
-/* A share may hold only one long message, so a few of them may exceed it. */
+/* One long message can fill a class's whole share. So a few messages may exceed
+ * the share if their average size is above LONG_BYTES. */
 #define LONG_BYTES        8192
 #define LONG_MESSAGES_MAX 4
-/* Direct messages of one urgency are held back up to so many times queue_bytes,
- * and a user's up to its share of HELD_BYTES. A quarter more is accepted,
- * for the time until the edge takes them. */
-#define HELD_QUEUES 4
-#define HELD_BYTES  (128u << 20)
-/* So many Views wait before they merge. In a large group they are more, since
- * the View that replaces them may have all its devices. */
+/* The edge may hold back direct messages of one urgency up to this many times
+ * queue_bytes, and a user's messages up to the user's share of HOLD_BACK_BYTES.
+ * The queue accepts a quarter more, for the time until the edge takes them. */
+#define HOLD_BACK_QUEUES 4
+#define HOLD_BACK_BYTES  (128u << 20)
+/* This many Views may wait before they merge, and one more for every
+ * TABS_PER_VIEW tabs. In a large group, merging pays later, since the replacing
+ * View may have all its devices. */
 #define VIEWS_MIN     4
 #define TABS_PER_VIEW 4
 
 void hub_queues_init(struct hub *h)
 {
     resource_init(&h->direct_bytes,
-                  share_among_users(HELD_BYTES + HELD_BYTES / 4));
+                  share_among_users(HOLD_BACK_BYTES + HOLD_BACK_BYTES / 4));
 }
 
 void hub_make_ready(struct hub *h, struct browser_conn *c)
@@ -69,6 +74,8 @@ uint64_t hub_queue_direct_bytes(const struct outbox *o)
                            o->bytes[HUB_BULK];
 }
 
+/* Updates the connection's part of its user's share after the queue has
+ * changed. */
 static void count_direct(struct hub *h, struct browser_conn *c)
 {
     const uint64_t bytes = hub_queue_direct_bytes(c->out);
@@ -112,16 +119,16 @@ void hub_queue_drop_updates(struct browser_conn *c)
     }
     o->last[HUB_SHARED] = NULL;
     for (struct outgoing **at = &o->first[HUB_SHARED]; *at != NULL;) {
-        struct outgoing *one = *at;
-        if (one->packet->update) {
-            *at = one->next;
-            o->bytes[HUB_SHARED] -= one->packet->n;
+        struct outgoing *entry = *at;
+        if (entry->packet->replaceable) {
+            *at = entry->next;
+            o->bytes[HUB_SHARED] -= entry->packet->n;
             o->frames[HUB_SHARED]--;
-            hub_packet_drop(one->packet);
-            free(one);
+            hub_packet_drop(entry->packet);
+            free(entry);
         } else {
-            o->last[HUB_SHARED] = one;
-            at = &one->next;
+            o->last[HUB_SHARED] = entry;
+            at = &entry->next;
         }
     }
     drop_if_empty(c);
@@ -141,13 +148,13 @@ bool hub_has_space(const struct hub *h, const struct browser_conn *c,
     return c->out == NULL || c->out->bytes[class] < hub_share_of(h, class);
 }
 
-/* An incomplete list of changes is useless. The client gets the group's state
- * when it reads again. */
+/* Drops all queued Views, since an incomplete list of changes is useless. When
+ * the client reads again, it catches up from the last View that it got. */
 static void drop_views(struct browser_conn *c)
 {
     clear_class(c->out, HUB_PRESENCE);
     c->has_view = false;
-    c->revision = c->read;
+    c->revision = c->written_revision;
     drop_if_empty(c);
 }
 
@@ -158,24 +165,26 @@ bool hub_queue_merge_views(struct browser_conn *c)
             VIEWS_MIN + group_tabs_n(c->group->cached) / TABS_PER_VIEW) {
         return false;
     }
-    const struct outgoing *one = c->out->first[HUB_PRESENCE];
-    while (one != NULL && one->packet->update) {
-        one = one->next;
+    const struct outgoing *entry = c->out->first[HUB_PRESENCE];
+    while (entry != NULL && entry->packet->replaceable) {
+        entry = entry->next;
     }
-    if (one == NULL) {
+    if (entry == NULL) {
         drop_views(c);
     }
-    return one == NULL;
+    return entry == NULL;
 }
 
-/* True if a class of so many bytes is within so many quarters of the limits for
- * held messages. */
+/* Compares a class of `bytes`, and its user's total, with the limits for
+ * holding back. `quarters` is 4 for the limits themselves, and 5 to include the
+ * extra quarter. */
 static bool is_within(const struct hub *h, const struct browser_conn *c,
                       uint64_t bytes, uint64_t quarters)
 {
-    return bytes <= (uint64_t)h->o.queue_bytes * HELD_QUEUES / 4 * quarters &&
+    return bytes <=
+               (uint64_t)h->o.queue_bytes * HOLD_BACK_QUEUES / 4 * quarters &&
            resource_allows(&h->direct_bytes, hub_user_of(c),
-                           HELD_BYTES / 4 * (5 - quarters));
+                           HOLD_BACK_BYTES / 4 * (5 - quarters));
 }
 
 bool hub_queue_must_send(const struct hub *h, const struct browser_conn *c)
@@ -187,15 +196,19 @@ bool hub_queue_must_send(const struct hub *h, const struct browser_conn *c)
            (most > 0 && !is_within(h, c, most, 4));
 }
 
-/* False: don't queue the frame. */
-static bool make_room(struct hub *h, struct browser_conn *c,
-                      enum hub_class class, uint32_t n)
+/* True if the class takes a frame of `n` bytes; an empty class takes any. If
+ * the class is full, this applies its rule (hub_queue.h), which may free the
+ * outbox. */
+static bool accepts_frame(struct hub *h, struct browser_conn *c,
+                          enum hub_class class, uint32_t n)
 {
     struct outbox *o = c->out;
     const uint32_t share = hub_share_of(h, class);
-    /* A burst may come in one turn, before the edge can hold it back. */
+    /* The edge paces a client that knows marks. Such a client gets the extra
+     * space at once, because a burst may come before the edge can hold it
+     * back. */
     const bool paced =
-        o->held || (c->features & PB__FEATURE__FEATURE_MARKS) != 0;
+        o->held_back || (c->features & PB__FEATURE__FEATURE_MARKS) != 0;
     if (o->first[class] == NULL || o->bytes[class] + n <= share ||
         (paced && is_direct(class) &&
          is_within(h, c, o->bytes[class] + n, 5))) {
@@ -210,7 +223,7 @@ static bool make_room(struct hub *h, struct browser_conn *c,
         break;
     case HUB_PRESENCE:
         if (!c->has_view) {
-            return true; /* a full View is being sent */
+            return true; /* a client that catches up needs all parts */
         }
         h->counts.dropped_presence++;
         drop_views(c);
@@ -241,19 +254,19 @@ bool hub_send_packet(struct hub *h, struct browser_conn *c,
     if (c->out == NULL) {
         c->out = hub_alloc(sizeof *c->out);
     }
-    if (!make_room(h, c, class, p->n)) {
+    if (!accepts_frame(h, c, class, p->n)) {
         return false;
     }
-    struct outgoing *add = hub_alloc(sizeof *add);
-    add->packet = p;
+    struct outgoing *entry = hub_alloc(sizeof *entry);
+    entry->packet = p;
     p->refs++;
     struct outbox *o = c->out;
     if (o->last[class] == NULL) {
-        o->first[class] = add;
+        o->first[class] = entry;
     } else {
-        o->last[class]->next = add;
+        o->last[class]->next = entry;
     }
-    o->last[class] = add;
+    o->last[class] = entry;
     o->bytes[class] += p->n;
     o->frames[class]++;
     count_direct(h, c);
@@ -269,7 +282,7 @@ bool hub_send(struct hub *h, struct browser_conn *c, enum hub_class class,
               const Pb__RelayFrame *frame)
 {
     struct packet *p = hub_packet(&frame->base);
-    p->update = frame->body_case == PB__RELAY_FRAME__BODY_SHARED;
+    p->replaceable = frame->body_case == PB__RELAY_FRAME__BODY_SHARED;
     bool sent = hub_send_packet(h, c, class, p);
     hub_packet_drop(p);
     return sent;
@@ -318,7 +331,8 @@ bool hub_reply_is_too_long(const struct baton_reply *r)
 
 void hub_broadcast(struct hub *h, const Pb__RelayFrame *frame)
 {
-    /* Memberships move with their outer connection. */
+    /* Inner connections need no GoAway: they move with their outer
+     * connection. */
     const hub_conn last = frame->body_case == PB__RELAY_FRAME__BODY_GO_AWAY
                               ? h->o.connections_max
                               : h->ids_n;
@@ -331,6 +345,8 @@ void hub_broadcast(struct hub *h, const Pb__RelayFrame *frame)
     hub_packet_drop(p);
 }
 
+/* Returns the first class with a frame. The kept messages rank directly behind
+ * the direct messages of the highest urgency that any of them has. */
 static enum hub_class next_class(const struct outbox *o)
 {
     enum hub_class kept_after = HUB_BULK;
@@ -365,7 +381,7 @@ struct packet *hub_queue_take(struct hub *h, struct browser_conn *c,
         o->kept_bulk -= p->urgency == PB__URGENCY__URGENCY_BULK;
     }
     free(first);
-    c->read = p->revision != 0 ? p->revision : c->read;
+    c->written_revision = p->revision != 0 ? p->revision : c->written_revision;
     drop_if_empty(c);
     *out_made_space = !had_space && hub_has_space(h, c, class);
     return p;
@@ -378,7 +394,7 @@ static void close_one(struct hub *h, struct browser_conn *c, Pb__CloseCode code,
 {
     if (c->closing == PB__CLOSE_CODE__CLOSE_NONE) {
         c->closing = (uint16_t)code;
-        c->why = strdup(why);
+        c->close_reason = strdup(why);
         heap_drop(&h->timers, &c->timer);
         hub_make_ready(h, c);
     }
@@ -406,6 +422,8 @@ bool hub_charge_device(struct hub *h, struct browser_conn *c)
     return false;
 }
 
+/* A frame in a room counts for the member's own user, so that joining rooms
+ * doesn't multiply the limit. */
 bool hub_charge_user(struct hub *h, struct browser_conn *c)
 {
     struct hub_group *user = c->is_member ? c->member->outer->group : c->group;

@@ -1,18 +1,20 @@
-/* hub_queue.h - frames that wait for a connection, by class.
+/* hub_queue.h - the frames that wait for a connection. The features queue
+ * frames with hub_send() and hub_answer(); hub_output.c gives them to the edge.
  *
- * Control (answers, leadership, pings) comes first and is never dropped; a
- * client that doesn't read it is closed. New presence replaces unsent presence.
- * Direct messages are bounded; when their class is full, the sender gets an
- * error. Shared state and kept messages wait in the cluster until there is
- * room.
+ * Each class of frames has its own list and its own share of queue_bytes. When
+ * a client reads too slowly and a share is full:
  *
- * For a slow link, the edge holds frames back, so that urgent ones can pass
- * them. The kernel would have taken megabytes of them. So that no sender is
- * refused sooner, such a queue has more room for direct messages, and they go
- * to the link when that runs out, too. An HTTP link needs that room for urgent
- * ones as well, since no kernel takes them between two reads.
+ *   control (answers, leading, pings)  the hub closes the connection
+ *   presence (Views)                   the latest state replaces the Views
+ *   direct messages                    the queue refuses the message
+ *   shared state, kept messages        the data waits in the cluster
  *
- * A packet is encoded once and shared by its receivers. */
+ * For a slow link, the edge *holds frames back* in this queue, so that urgent
+ * frames can overtake them. The kernel would otherwise have buffered megabytes
+ * of them. To refuse no sender sooner, such a queue has extra space for direct
+ * messages, and they go to the link when that runs out, too. An HTTP link needs
+ * the extra space even for urgent messages, since no kernel takes them between
+ * two of the client's reads. */
 #ifndef RELAY_HUB_HUB_QUEUE_H
 #define RELAY_HUB_HUB_QUEUE_H
 
@@ -20,11 +22,13 @@
 
 struct browser_conn;
 
-/* in an answer that says "try again" */
+/* An answer with a temporary status asks the client to retry after this
+ * time. */
 #define HUB_RETRY_MS 1000
 
-/* In the order of sending. Kept messages can't overtake each other, so all of
- * them go as early as the most urgent one. */
+/* The classes in the order of sending. URGENT, NORMAL and BULK are direct
+ * messages. Kept messages can't overtake each other, so all of them go as early
+ * as the most urgent among them. */
 enum hub_class {
     HUB_CONTROL,
     HUB_URGENT,
@@ -36,39 +40,51 @@ enum hub_class {
     HUB_CLASSES
 };
 
-struct packet {        /* an encoded frame, shared by its receivers */
-    uint64_t revision; /* set if the packet is a View that serves as a cursor */
+/* A message that is encoded once, in the `n` bytes of `data`, and shared by all
+ * its receivers. */
+struct packet {
+    /* The revision of a View from which a client can resume; else 0. */
+    uint64_t revision;
     uint32_t refs;
     uint32_t n;
-    uint8_t urgency; /* of a Delivery: Pb__Urgency */
-    bool update;     /* it's a Shared, or a View that a later one can replace */
+    /* The Pb__Urgency of a Delivery. */
+    uint8_t urgency;
+    /* True for a Shared frame or a View that a later state can replace. */
+    bool replaceable;
     uint8_t data[];
 };
 struct outgoing {
     struct outgoing *next;
     struct packet *packet;
 };
-struct outbox { /* exists only while it has frames */
+/* A connection's queue. It exists only while it has frames, since most
+ * connections are quiet. */
+struct outbox {
     struct outgoing *first[HUB_CLASSES];
     struct outgoing *last[HUB_CLASSES];
     uint32_t bytes[HUB_CLASSES];
     uint32_t frames[HUB_CLASSES];
-    uint32_t kept_urgent; /* frames in HUB_KEPT that are urgent */
+    /* These two count the urgent and the bulk frames in HUB_KEPT. */
+    uint32_t kept_urgent;
     uint32_t kept_bulk;
-    bool held; /* see hub_hold_back() */
+    /* True once the edge has called hub_hold_back(). */
+    bool held_back;
 };
 
 void hub_queues_init(struct hub *h);
 /* Queues a frame for one connection; `frame` stays the caller's. False: the
- * queue is full, which only happens to direct messages. */
+ * frame wasn't queued, because the connection is closing or the class is
+ * full. */
 bool hub_send(struct hub *h, struct browser_conn *c, enum hub_class class,
               const Pb__RelayFrame *frame);
+/* The same for an encoded frame, to which the queue takes its own reference. */
 bool hub_send_packet(struct hub *h, struct browser_conn *c,
                      enum hub_class class, struct packet *p);
 /* The message for a request of an unknown tab. hub_answer() adds REFUSAL_NO_TAB
  * to it. The library of 0.4.0 matches its words. */
 extern const char hub_no_tab[];
-/* Answers a request; does nothing if `re` is 0. */
+/* Answers the client's frame with the id `re` by a status. Does nothing if `re`
+ * is 0, since the client wants no answer then. */
 void hub_answer(struct hub *h, struct browser_conn *c, uint32_t re,
                 enum baton_status status, const char *message);
 /* The same, with REFUSAL_BYTES. */
@@ -76,9 +92,10 @@ void hub_answer_too_long(struct hub *h, struct browser_conn *c, uint32_t re,
                          enum baton_status status, const char *message);
 /* True if the cluster has refused a client's data for its size. */
 bool hub_reply_is_too_long(const struct baton_reply *r);
-/* The part of the queue that a class may fill. */
+/* Returns the bytes that a class may fill in a connection's queue. */
 uint32_t hub_share_of(const struct hub *h, enum hub_class class);
-/* HUB_SHARED and HUB_KEPT take any frame; ask this before you read a page. */
+/* HUB_SHARED and HUB_KEPT never refuse a frame, so ask this before you read
+ * more data from the cluster. */
 bool hub_has_space(const struct hub *h, const struct browser_conn *c,
                    enum hub_class class);
 /* Drops the Shared frames that wait. */
@@ -88,21 +105,24 @@ void hub_queue_drop_updates(struct browser_conn *c);
 bool hub_queue_merge_views(struct browser_conn *c);
 /* True if the queue's next frame shouldn't be held back. */
 bool hub_queue_must_send(const struct hub *h, const struct browser_conn *c);
-/* Accepts NULL. */
+/* Returns the size of the queued direct messages. `o` may be NULL. */
 uint64_t hub_queue_direct_bytes(const struct outbox *o);
 void hub_queue_clear(struct browser_conn *c);
+/* Makes hub_next_ready() return the connection. */
 void hub_make_ready(struct hub *h, struct browser_conn *c);
+/* Sends a control frame to all connections that have had their hello. */
 void hub_broadcast(struct hub *h, const Pb__RelayFrame *frame);
-/* Takes the next frame of a queue that isn't empty; the caller drops it.
- * *out_made_space: the frame's class was full, and has room now. */
+/* Takes the next frame of a queue that isn't empty; the caller drops the
+ * packet. *out_made_space: the frame's class was full, and has space now. */
 struct packet *hub_queue_take(struct hub *h, struct browser_conn *c,
                               bool *out_made_space);
 
-/* The queue takes no more frames, and the edge closes the connection. */
+/* Marks the connection and its memberships as closing; the first reason counts.
+ * Nothing is freed yet, so the caller's pointers stay valid. */
 void hub_conn_close(struct hub *h, struct browser_conn *c, Pb__CloseCode code,
                     const char *why);
-/* Charge one message to the device, or to its user. False: too many; the
- * connection is being closed. */
+/* These two count a frame against the rate limit of the device, or of its user.
+ * False: the limit is exceeded, and the connection is closing. */
 MUST_USE bool hub_charge_device(struct hub *h, struct browser_conn *c);
 MUST_USE bool hub_charge_user(struct hub *h, struct browser_conn *c);
 

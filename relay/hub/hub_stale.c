@@ -1,7 +1,13 @@
-/* Notes whether the cluster answers, and tells the clients when that changes.
- */
+/* Judges the relay's contact with the cluster. The hub is *stale* if no
+ * majority has answered for some seconds, or if its watches lag. It is *slow*
+ * if the cluster answers, but keeps renewing the relay's lease too late for
+ * tabs to lead without gaps.
+ *
+ * Clients get a Cluster frame whenever `stale` changes. In both conditions,
+ * hub_send_elsewhere() (hub.h) asks them to try another relay. */
 #include "relay/hub/hub_inner.h"
 
+/* A shorter silence may be just an election in the cluster. */
 #define STALE_MS 4000
 /* libbaton needs about half of this to move a watch to a better node. */
 #define WATCH_STALE_MS 10000
@@ -13,14 +19,17 @@ void hub_answered(struct hub *h)
     h->answered_ms = h->now_ms;
 }
 
-/* An idle relay sees the cluster only through lease renewals. One is sent each
- * third of the TTL; if it's lost, the next follows a tenth of the TTL later. */
+/* Returns how long the cluster may be silent before the hub is stale. Unless a
+ * call has failed, a long TTL extends that time, because an idle relay sees the
+ * cluster only through lease renewals. A renewal is sent each third of the TTL;
+ * if it's lost, the next follows a tenth of the TTL later. */
 static uint64_t silence_ms(const struct hub *h)
 {
     return h->failed_ms > h->answered_ms ? STALE_MS
                                          : max_u64(STALE_MS, h->o.ttl_ms / 2);
 }
 
+/* Asks at half time, so that the answer can come before the hub turns stale. */
 bool hub_wants_probe(const struct hub *h)
 {
     return h->now_ms >= h->answered_ms + STALE_MS / 2;
@@ -43,12 +52,13 @@ void hub_watch_age(struct hub *h, uint64_t age_ms)
 
 void hub_check_stale(struct hub *h)
 {
-    bool asks = h->o.probes || h->sessions.by_id.n > 0 || h->calls.n > 0 ||
-                h->classes[CALLS_SESSIONS].users.members.n > 0 ||
-                h->cluster_call != 0 ||
-                /* A failed call is retried once its tab answers a ping. */
-                (h->failures > 0 && h->counts.tabs > 0);
-    if (!asks || h->answered_ms == 0) {
+    bool expects_answers =
+        h->o.probes || h->sessions.by_id.n > 0 || h->calls.n > 0 ||
+        h->classes[CALLS_SESSIONS].users.members.n > 0 ||
+        h->cluster_call != 0 ||
+        /* A failed call is retried once its tab answers a ping. */
+        (h->failures > 0 && h->counts.tabs > 0);
+    if (!expects_answers || h->answered_ms == 0) {
         hub_answered(h); /* nothing was asked: silence proves nothing */
     }
     const bool lags = h->watch_age_ms > WATCH_STALE_MS;
@@ -72,6 +82,8 @@ bool hub_is_stale(const struct hub *h)
     return h->stale;
 }
 
+/* Tracks a series of late renewals. A whole TTL without a late renewal ends the
+ * series, and so does becoming stale. */
 void hub_check_right(struct hub *h)
 {
     if (h->stale || h->now_ms > h->short_last_ms + h->o.ttl_ms) {

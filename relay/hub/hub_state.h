@@ -1,21 +1,22 @@
-/* hub_state.h - the hub's objects, for its own files alone.
+/* hub_state.h - the hub and its connections, for the files in relay/hub/. hub.h
+ * has a map of these files. Each arrow here is a pointer:
  *
- *   namespace <- room (group) <- device <- tab -> connection -> outbox
- *                                           '---> session of the cluster
+ *   namespace <- group <- device <- tab -> connection -> outbox
+ *                                    '---> session of the cluster
  *
- * A tab outlives its connection. Its client may reconnect within a few seconds,
- * here or at another relay, and keeps session, roles and epochs. A tab that
- * left stays until its session is closed for certain. Rooms count references; a
- * device lives while it has tabs or connections.
+ * A tab (sessions/hub_tab.h) outlives its connection. Its client may reconnect
+ * within a few seconds, here or at another relay, and keeps session, roles and
+ * epochs. A tab that left stays until its session is closed for certain. A
+ * device lives while it has tabs or connections, and a group counts its
+ * references (hub_group.h).
  *
- * Each tab gets a session of the cluster: a new one, or the one it had before.
- * While the cluster doesn't answer, the hub tells its clients (Cluster.stale)
- * and retries with one probe at a time. A session that opens after its tab has
- * left is closed again. A tab that stops echoing pings loses its session.
+ * All sessions of a relay depend on one *lease*, which libbaton renews at the
+ * cluster. No tab gets a right to lead that lasts beyond that lease, or beyond
+ * the time when the relay would close the tab's session.
  *
- * Invariants (hub_check): `sessions` has each tab whose session we hold. A tab
- * waits for at most one call. No tab gets a right to lead that lasts beyond the
- * relay's lease, or beyond the time when the relay would close its session. */
+ * A feature's header defines the feature's part of these structs. Times are on
+ * the clock of `now_ms`. A field named `timer` is the object's position in
+ * hub.timers, or 0 while no timer runs. */
 #ifndef RELAY_HUB_HUB_STATE_H
 #define RELAY_HUB_HUB_STATE_H
 
@@ -35,13 +36,17 @@
 #include "relay/hub/sessions/hub_sessions.h"
 #include "relay/hub/state/hub_shared.h"
 
+/* A connection remembers when it sent this many pings, since an echo may arrive
+ * after the next ping has left. */
 #define HUB_PINGS 2
-/* JavaScript's numbers have this many bits */
+/* An id for clients has at most the bits that a JavaScript number holds
+ * exactly. */
 #define HUB_ID_BITS 53
-/* the precision of hub_right(): smaller changes are rounding */
+/* The precision of hub_right(): smaller changes come from rounding. */
 #define RIGHT_STEP_MS 10
 
-enum hub_timer { /* the type of object that has the timer */
+/* Says which type of object contains the `timer` of an item in hub.timers. */
+enum hub_timer {
     HUB_TIMER_CONN,
     HUB_TIMER_TAB,
     HUB_TIMER_CALL,
@@ -50,32 +55,58 @@ enum hub_timer { /* the type of object that has the timer */
     HUB_TIMER_DEVICE
 };
 
+/* The connection of one device, which carries the frames of its tabs. A
+ * membership in a room is a further, *inner* connection
+ * (rooms/hub_member.h). */
 struct browser_conn {
-    struct hub_group *group; /* NULL before the hello */
+    /* The connection has a reference to its group. Both `group` and `device`
+     * are NULL until the hello is accepted. */
+    struct hub_group *group;
     struct browser_conn *group_next;
-    /* the pointer to this connection in the room's list */
+    /* Points to the link that leads to this connection in the group's list, so
+     * that leaving needs no search. */
     struct browser_conn **group_at;
     struct hub_device *device;
-    /* the client's own form of the device's name, if it differs; else NULL */
+    /* The device's name as the client wrote it, if that isn't the canonical
+     * form; else NULL. Frames to this client use this spelling. Owned. */
     char *spelling;
     struct tab *tabs;
+    /* The frames that wait for the edge; NULL while there are none. */
     struct outbox *out;
-    struct share_hold direct_bytes; /* held from its first direct message on */
+    /* Counts the queued direct messages against the user's share of
+     * hub.direct_bytes. */
+    struct share_hold direct_bytes;
+    /* Runs until the next deadline (hub_conn_due), unless the connection is
+     * closing. */
     uint32_t timer;
-    uint64_t heard_ms;           /* time of the last TabEcho for any tab */
-    uint64_t ping_ms[HUB_PINGS]; /* [n % HUB_PINGS]: when ping n was sent */
+    /* When the last TabEcho came, or the connection began. */
+    uint64_t heard_ms;
+    /* Ping number n was sent at ping_ms[n % HUB_PINGS]. */
+    uint64_t ping_ms[HUB_PINGS];
     uint64_t next_ping_ms;
-    uint64_t token_until_ms; /* UINT64_MAX: never */
-    uint64_t key;            /* key that signed the token; 0: withdrawn */
-    uint64_t stream;         /* cursor of the newest View: its stream */
+    /* The hub closes the connection then, unless a new token comes. UINT64_MAX:
+     * never. */
+    uint64_t token_until_ms;
+    /* Identifies the key that signed the token; 0 after that key was
+     * withdrawn. */
+    uint64_t key;
+    /* `stream` and `revision` are the client's cursor, once it has received all
+     * Views that are queued for it. */
+    uint64_t stream;
     uint64_t revision;
-    uint64_t read; /* newest revision written to the socket */
-    /* cursor in the hello; holders up to it were reported on an earlier
-     * connection */
-    uint64_t seen;
-    rate_mark paid; /* messages */
-    char *why;
-    struct deferred_message *deferred; /* oldest first */
+    /* The revision of the newest View that the edge has taken. The cursor falls
+     * back to it when queued Views are dropped. */
+    uint64_t written_revision;
+    /* The client knows the group's holders up to this revision, perhaps from a
+     * relay that is ahead of this relay. It must not get them twice. */
+    uint64_t holders_seen_to;
+    /* The state of the connection's rate limit, messages_per_second. */
+    rate_mark paid;
+    /* The sentence that goes with `closing`; owned. */
+    char *close_reason;
+    /* Messages that can't be routed yet, oldest first (hub_deferred.c). */
+    struct deferred_message *deferred;
+    /* The next six fields belong to the features that define their types. */
     struct conn_owner owner;
     struct conn_activity activity;
     struct conn_order order;
@@ -83,99 +114,158 @@ struct browser_conn {
     struct map_cursor *map; /* NULL: not subscribed */
     struct writer *writer;  /* NULL: no write waits */
     union {
-        struct memberships *rooms; /* NULL: none */
-        struct membership *member; /* if `is_member` */
+        /* An outer connection's memberships; NULL if it has needed none. */
+        struct memberships *rooms;
+        /* The membership that an inner connection serves, if `is_member`. */
+        struct membership *member;
     };
+    /* The hub_conn by which the edge names the connection. Ids are reused. */
     uint32_t id;
-    uint32_t serial; /* tells it apart from earlier users of `id` */
+    /* Tells the connection from earlier users of its id, so that a late answer
+     * can't reach the wrong client. */
+    uint32_t serial;
+    /* These two count the Pings sent and the TabEchoes received. */
     uint32_t pings;
     uint32_t echoes;
+    /* The TOKEN_SCOPE_* bits, which say what the client may do. */
     uint32_t scopes;
-    uint16_t features; /* enum Feature, of its hello */
+    /* The Pb__Feature bits that both the client and this relay know. */
+    uint16_t features;
     uint16_t tabs_n;
-    uint16_t slots_n; /* the contenders among its tabs */
-    uint16_t closing; /* Pb__CloseCode */
+    /* This many of the tabs_n tabs are contenders for slots (TabOpen.slot). */
+    uint16_t slots_n;
+    /* A Pb__CloseCode once the hub has decided to close the connection. From
+     * then on, it neither handles nor queues frames. */
+    uint16_t closing;
+    /* True while the connection waits in hub.ready. */
     bool ready;
-    bool is_member;   /* an inner connection (hub_member.h) */
-    bool only_leaves; /* see hub_only_leaves() */
-    bool has_view;    /* it has had a full View, so changes may follow */
+    /* True for an inner connection. */
+    bool is_member;
+    /* True if the connection only carries a goodbye (hub_only_leaves). */
+    bool only_leaves;
+    /* True if the client has caught up with its group, so that Views with mere
+     * changes make sense to it. hub_view_catch_up() sets this. */
+    bool has_view;
 };
 
 struct hub {
+    /* The options, with their defaults filled in. */
     struct hub_options o;
     char *label;
-    /* a margin between the end of a right and the next holder's start */
+    /* A safety margin between the end of a tab's right to lead and the moment
+     * when the hub lets another tab take over. */
     uint64_t grace_ms;
     struct group_cache *cache;
+    /* The time that came with the latest input. */
     uint64_t now_ms;
-    int64_t wall_offset_ms; /* wall clock in Unix ms, minus now_ms */
+    /* Added to now_ms, this gives Unix time, once `wall_known` is true. */
+    int64_t wall_offset_ms;
     bool wall_known;
 
-    struct browser_conn **conns; /* by id */
+    /* The connections by id. Ids up to connections_max are for the edge, and
+     * higher ids for inner connections. */
+    struct browser_conn **conns;
+    /* A stack of the free_n ids that hub_connect() can still give out. */
     uint32_t *free_ids;
     uint32_t free_n;
-    uint32_t conns_n; /* without the inner ones */
-    hub_conn ids_n;   /* no connection has a higher id */
+    /* Counts the edge's connections, without inner connections. */
+    uint32_t conns_n;
+    /* No connection has a higher id. */
+    hub_conn ids_n;
+    /* The serial of the newest connection. */
     uint32_t serial;
-    /* queue of ids in [ready_at .. ready_n); skip those that aren't `ready` any
-     * more */
+    /* The queue for hub_next_ready() is ready[ready_at .. ready_n). A
+     * connection that ends leaves its id in the queue, where it is skipped. */
     hub_conn *ready;
     uint32_t ready_at;
     uint32_t ready_n;
     uint32_t ready_size;
-    struct resource direct_bytes; /* of the direct messages in all queues */
+    /* Divides the memory for queued direct messages among the users. */
+    struct resource direct_bytes;
 
-    hub_conn catch_up_next; /* the next id that show_more() visits; 0: none */
+    /* When the cluster's id arrives, all connections may need Views. That work
+     * is spread over ticks, and continues at this id; 0: it is done. */
+    hub_conn catch_up_next;
 
     struct hub_namespace *namespaces;
-    uint32_t idle_groups_n; /* those without references */
-    struct map devices;     /* by hash */
-    struct map watches;     /* namespaces by tag */
-    /* thumbprints by connection, since most connections have none; owned */
+    /* Counts the groups without references, which stay for a while. */
+    uint32_t idle_groups_n;
+    /* Finds a hub_device by its `hash`. */
+    struct map devices;
+    /* Finds a hub_namespace by the tag of its watch. */
+    struct map watches;
+    /* Finds the thumbprint of a device's key by its connection's id; owned.
+     * Most connections have no key, so a field in each would waste memory. */
     struct map device_keys;
-    /* id of the cluster that numbers the Views' revisions; 0: unknown */
+    /* The cluster's id, which cursors call their stream; 0: unknown. Revisions
+     * of different clusters can't be compared. */
     uint64_t cluster;
-    uint64_t cluster_call; /* tag of the call that asks for it; 0: none */
+    /* The tag of the call that asks for that id; 0: none. Views wait for it. */
+    uint64_t cluster_call;
     struct heap timers;
 
-    struct map calls; /* pending ones, by tag */
+    /* The calls that wait for their answers, by tag (hub_call.h). */
+    struct map calls;
     struct class_calls classes[CALL_CLASSES];
+    /* The one queue of all urgent calls. Other calls wait in their groups. */
     struct user_calls urgent;
+    /* The next result of hub_wants_turn(). */
     bool wants_turn;
+    /* The tag of the newest call. */
     uint64_t tag;
-    uint32_t failures; /* in a row */
-    /* after failures: earliest time of the next call for a session */
+    /* Counts the calls in a row that failed with a temporary status, without
+     * reads and writes. While it isn't 0, calls for sessions start one at a
+     * time, and not before probe_ms. */
+    uint32_t failures;
     uint64_t probe_ms;
 
-    uint64_t right_until_ms; /* of the lease */
-    uint64_t answered_ms;    /* last sign that the cluster answers */
-    uint64_t failed_ms;      /* last call without an answer */
-    uint64_t watch_age_ms;   /* see hub_watch_age() */
-    uint64_t drain_ms;       /* 0: not draining */
+    /* Until then, the lease lets this relay's sessions lead. */
+    uint64_t right_until_ms;
+    /* When a majority of the cluster last gave a sign of life. */
+    uint64_t answered_ms;
+    /* When a call or probe last failed to get an answer. */
+    uint64_t failed_ms;
+    /* How far the watches lag, as hub_watch_age() has reported. */
+    uint64_t watch_age_ms;
+    /* The end of the time in which clients should leave; 0 before
+     * hub_drain(). */
+    uint64_t drain_ms;
+    /* True while the relay has lost the cluster (hub_stale.c). */
     bool stale;
-    /* The first and last time of a series in which the lease's right was too
-     * short for tabs; 0: none. */
+    /* The first and the last time in a series of late renewals, when the lease
+     * left tabs too short a right; 0: none. A long series makes the hub
+     * slow. */
     uint64_t short_first_ms;
     uint64_t short_last_ms;
-    /* while stale or slow: when to send clients to other relays */
+    /* A stale or slow hub sends its next GoAway no earlier than this. */
     uint64_t elsewhere_ms;
 
-    uint64_t lease; /* 0: none */
+    /* The id of the relay's lease, which is also its address for mail; 0:
+     * none. */
+    uint64_t lease;
 
+    /* Each feature's folder owns one of these five. */
     struct hub_sessions sessions;
     struct hub_messages messages;
     struct hub_shared shared;
     struct hub_presence presence;
     struct hub_rooms rooms;
 
-    struct correlation correlation; /* of the current frame or answer */
-    /* backs the pointers in the last call or frame given out */
-    struct pending_call *shown;
+    /* The id of the frame or answer that the hub is handling. New calls inherit
+     * it. */
+    struct correlation correlation;
+    /* The last call given out, if it gets no answer, and the last frame given
+     * out. The caller still points into both, so each is freed only when the
+     * next is fetched. */
+    struct pending_call *one_way_call;
     struct packet *packet;
+    /* Holds the message that hub_unpack() decoded last. */
     struct arena arena;
     uint8_t *arena_memory;
-    uint64_t random; /* counts the ids drawn */
-    char text[256];  /* scratch: the message of a refusal */
+    /* The hub draws a random id by hashing this counter with its seed. */
+    uint64_t random;
+    /* A buffer for the sentence of a refusal, valid until the next refusal. */
+    char text[256];
     struct hub_counts counts;
 };
 

@@ -1,11 +1,15 @@
 /* hub_uplink.h - the hub's side towards the cluster, other relays and the log.
- * hub.h has the picture, and the side towards browsers. */
+ * The hub does no I/O: its caller (relay/cluster/) fetches each request here,
+ * carries it out, and reports the result. hub.h has the picture, and the side
+ * towards browsers. */
 #ifndef RELAY_HUB_HUB_UPLINK_H
 #define RELAY_HUB_HUB_UPLINK_H
 
 #include "relay/hub/hub.h"
 
 /* --- cluster -------------------------------------------------------------- */
+/* The requests to the cluster. Each comment lists the fields of struct hub_call
+ * that the type uses, besides `tag` and `scope`. */
 enum hub_call_type {
     HUB_OPEN = 1, /* tab, secret, capabilities, observer, parent */
     HUB_ATTACH,   /* session, secret, attachment, reopens, to_close */
@@ -54,7 +58,8 @@ struct hub_call {
     ProtobufCMessage *op;
     const uint8_t *correlation; /* 16 bytes, or NULL */
 };
-/* Gets the next call; it lasts until the next call for the hub. False: none. */
+/* Gets the next request to the cluster. Its pointers last until the next
+ * function of the hub is called. False: none may start now. */
 bool hub_next_call(struct hub *h, struct hub_call *out);
 /* Takes each event of baton_poll(), with its message if it has one. Report a
  * call that can't be made as BATON_DONE with the reason. */
@@ -73,6 +78,8 @@ void hub_probed(struct hub *h, bool answered, uint64_t now_ms);
 void hub_watch_age(struct hub *h, uint64_t age_ms);
 
 /* --- other relays --------------------------------------------------------- */
+/* Gets the next *mail*, a message for the relay with the lease *out_lease.
+ * False: none waits. */
 bool hub_next_mail(struct hub *h, uint64_t *out_lease,
                    const Pb__RelayMail **out);
 /* Reports the result of the last mail, before the next one is taken. OK: sent;
@@ -85,6 +92,7 @@ void hub_mail_waits(struct hub *h);
  * waiting mail is lost. */
 void hub_link_changed(struct hub *h, uint64_t lease, bool open,
                       uint64_t now_ms);
+/* Takes a mail that another relay has sent. */
 void hub_mail(struct hub *h, const Pb__RelayMail *mail, uint64_t now_ms);
 
 /* --- messages ------------------------------------------------------------- */

@@ -1,19 +1,30 @@
-/* Takes the events of the namespaces' watches, and shows a group to its
- * connections once its state is known. */
+/* Handles what the cluster reports through the watch of each namespace
+ * (hub_group.h). hub_watch_event() first gives each event to the group cache,
+ * and then acts on the group's connections:
+ *
+ *   the group's state is complete   its clients catch up with Views
+ *   the watch restarts or fails     Views stop until the state is back
+ *   a key or kept message is new    a catch-up read fetches it
+ *   an admission to a room changes  the membership's rights are read again
+ *   a user or room is erased        its connections close
+ */
 #include <string.h>
 
 #include "relay/hub/hub_inner.h"
 #include "relay/hub/messages/hub_subscription.h"
 #include "relay/hub/sessions/hub_reserve.h"
 
+/* A failed watch waits this long, so that a lasting refusal causes no busy
+ * loop. */
 #define WATCH_RETRY_MS 1000
-/* first Views of one step, with the messages that waited for them */
-#define SHOWS_MAX 32
+/* One step serves about this many connections and deferred messages, so that
+ * pings and sockets are served in between. */
+#define CATCH_UPS_MAX 32
 
-/* Goes on with the connections that waited for the cluster's id. */
-static void show_more(struct hub *h)
+/* Sends Views to the next few connections that waited for the cluster's id. */
+static void catch_up_some(struct hub *h)
 {
-    for (uint32_t n = 0; n < SHOWS_MAX && h->catch_up_next != 0;) {
+    for (uint32_t n = 0; n < CATCH_UPS_MAX && h->catch_up_next != 0;) {
         struct browser_conn *c = h->conns[h->catch_up_next];
         h->catch_up_next =
             h->catch_up_next < h->ids_n ? h->catch_up_next + 1 : 0;
@@ -38,22 +49,22 @@ void hub_cluster_done(struct hub *h, const struct pending_call *call,
         h->cluster_call = hub_call_again(h, call)->tag;
         return;
     }
-    const bool other = h->cluster != m->status_result->cluster;
+    const bool other_cluster = h->cluster != m->status_result->cluster;
     h->cluster = m->status_result->cluster;
     h->cluster_call = 0;
     group_cache_set_stream(h->cache, h->cluster);
-    for (hub_conn i = 1; other && i <= h->ids_n; i++) {
+    for (hub_conn i = 1; other_cluster && i <= h->ids_n; i++) {
         if (h->conns[i] != NULL) {
             h->conns[i]->has_view = false;
         }
     }
     h->catch_up_next = 1;
-    show_more(h);
+    catch_up_some(h);
 }
 
-/* Events may be missed from now on. When the state is known again, each client
- * gets its group from its own cursor. */
-static void hide(struct hub *h, struct hub_group *g)
+/* Events may be missed from now on. When the group's state is known again, each
+ * client catches up from its own cursor. */
+static void stop_views(struct hub *h, struct hub_group *g)
 {
     g->presence_exchanged = false;
     for (struct browser_conn *c = g->conns; c != NULL; c = c->group_next) {
@@ -62,25 +73,26 @@ static void hide(struct hub *h, struct hub_group *g)
     }
 }
 
-static void hide_all(struct hub *h, struct hub_namespace *s)
+static void stop_all_views(struct hub *h, struct hub_namespace *ns)
 {
-    s->synced = false;
-    for (struct list_node *n = list_first(&s->groups); n != NULL;
-         n = list_after(&s->groups, n)) {
-        hide(h, LIST_OWNER(n, struct hub_group, in_namespace));
+    ns->synced = false;
+    for (struct list_node *n = list_first(&ns->groups); n != NULL;
+         n = list_after(&ns->groups, n)) {
+        stop_views(h, LIST_OWNER(n, struct hub_group, in_namespace));
     }
 }
 
-/* The group's state begins, or is complete. */
-static void take_mark(struct hub *h, const struct hub_namespace *s,
+/* A GroupMark comes before and after a group's state. A mark with another
+ * number belongs to an earlier addition of the group to the watch. */
+static void take_mark(struct hub *h, const struct hub_namespace *ns,
                       const Pb__GroupMark *mark)
 {
-    struct hub_group *g = hub_group_find(h, s->name, mark->group);
+    struct hub_group *g = hub_group_find(h, ns->name, mark->group);
     if (g == NULL || group_number(g->cached) != mark->number) {
         return;
     }
     if (!group_ready(g->cached)) {
-        hide(h, g);
+        stop_views(h, g);
         return;
     }
     g->kept_at = group_revision(g->cached);
@@ -91,8 +103,10 @@ static void take_mark(struct hub *h, const struct hub_namespace *s,
     hub_admission_changed(h, g, NULL);
 }
 
-/* The tabs end, so that none opens a new session under the erased name. */
-static void erase(struct hub *h, struct hub_group *g)
+/* Closes the connections of an erased user or room. Their tabs and waiting
+ * writes end as well, so that nothing brings the erased name back into the
+ * cluster. */
+static void erase_group(struct hub *h, struct hub_group *g)
 {
     hub_group_hold(g);
     for (struct browser_conn *c = g->conns; c != NULL; c = c->group_next) {
@@ -113,8 +127,8 @@ static void erase(struct hub *h, struct hub_group *g)
     hub_group_drop(h, g);
 }
 
-/* In a shared room, a session also ends with the Forget of its user, which must
- * not end the other members. */
+/* In a room, a session also ends when its user is erased. That must close only
+ * this device, and not the other members. */
 static void erase_member(struct hub *h, const struct hub_group *g,
                          const char *device)
 {
@@ -128,23 +142,25 @@ static void erase_member(struct hub *h, const struct hub_group *g,
     }
 }
 
-/* A group without sessions and data got no event of its own. */
-static void erase_namespace(struct hub *h, const struct hub_namespace *s,
+/* A group without sessions and data got no event of its own. So this erases
+ * each group of the namespace, when the loop meets the group's first
+ * connection. */
+static void erase_namespace(struct hub *h, const struct hub_namespace *ns,
                             uint64_t revision)
 {
-    group_cache_erase(h->cache, s->name, revision);
+    group_cache_erase(h->cache, ns->name, revision);
     for (hub_conn i = 1; i <= h->ids_n; i++) {
         const struct browser_conn *c = h->conns[i];
-        if (c != NULL && c->group != NULL && c->group->ns == s &&
+        if (c != NULL && c->group != NULL && c->group->ns == ns &&
             c->group->conns == c) {
-            erase(h, c->group);
+            erase_group(h, c->group);
         }
     }
 }
 
 /* Disconnected tabs of an erased group make no calls, and end by their timers
  * unless their client returns. */
-static void take_event(struct hub *h, const struct hub_namespace *s,
+static void take_event(struct hub *h, const struct hub_namespace *ns,
                        const Pb__Event *e)
 {
     const bool erased = e->kind == PB__EVENT_KIND__GROUP_FORGOTTEN ||
@@ -154,11 +170,11 @@ static void take_event(struct hub *h, const struct hub_namespace *s,
                         e->kind == PB__EVENT_KIND__KEY_DELETED ||
                         e->kind == PB__EVENT_KIND__MESSAGE_KEPT;
     struct hub_group *g =
-        erased || shared ? hub_group_find(h, s->name, e->group) : NULL;
+        erased || shared ? hub_group_find(h, ns->name, e->group) : NULL;
     if (e->kind == PB__EVENT_KIND__GROUP_FORGOTTEN) {
-        hub_reservations_forget(h, s->name, e->group);
+        hub_reservations_forget(h, ns->name, e->group);
     } else if (e->kind == PB__EVENT_KIND__NAMESPACE_FORGOTTEN) {
-        erase_namespace(h, s, e->revision);
+        erase_namespace(h, ns, e->revision);
     }
     if (g == NULL) {
         return;
@@ -166,7 +182,7 @@ static void take_event(struct hub *h, const struct hub_namespace *s,
     if (g->is_room && e->kind == PB__EVENT_KIND__SESSION_CLOSED) {
         erase_member(h, g, e->device);
     } else if (erased) {
-        erase(h, g);
+        erase_group(h, g);
     } else if (strncmp(e->text, ROOM_ADMISSION_PREFIX,
                        strlen(ROOM_ADMISSION_PREFIX)) == 0) {
         hub_admission_changed(h, g, e->text);
@@ -178,29 +194,29 @@ static void take_event(struct hub *h, const struct hub_namespace *s,
 void hub_watch_event(struct hub *h, const struct baton_event *e,
                      const ProtobufCMessage *raw)
 {
-    struct hub_namespace *s = map_get(&h->watches, e->tag);
-    if (s == NULL) {
+    struct hub_namespace *ns = map_get(&h->watches, e->tag);
+    if (ns == NULL) {
         return;
     }
-    group_cache_event(h->cache, s->name, e, raw, h->now_ms);
+    group_cache_event(h->cache, ns->name, e, raw, h->now_ms);
     if (e->type == BATON_WATCH_EVENT) {
-        hub_presence_note_relay(h, s, (const Pb__Event *)raw);
-        take_event(h, s, (const Pb__Event *)raw);
+        hub_presence_note_relay(h, ns, (const Pb__Event *)raw);
+        take_event(h, ns, (const Pb__Event *)raw);
     } else if (raw != NULL && raw->descriptor == &pb__group_mark__descriptor) {
-        take_mark(h, s, (const Pb__GroupMark *)raw);
+        take_mark(h, ns, (const Pb__GroupMark *)raw);
     } else if (e->type == BATON_WATCH_SYNCED) {
-        s->synced = true;
+        ns->synced = true;
     } else if (e->type == BATON_WATCH_RESET) {
         hub_ask_cluster(h);
-        hide_all(h, s);
+        stop_all_views(h, ns);
     } else if (e->type == BATON_WATCH_FAILED) {
         hub_ask_cluster(h);
-        (void)map_take(&h->watches, e->tag, s);
-        s->watch = 0;
-        s->retry_ms = h->now_ms + WATCH_RETRY_MS;
-        hide_all(h, s);
+        (void)map_take(&h->watches, e->tag, ns);
+        ns->watch = 0;
+        ns->retry_ms = h->now_ms + WATCH_RETRY_MS;
+        stop_all_views(h, ns);
         if (e->status == BATON_NOT_ALLOWED) {
-            hub_subscriptions_refused(h, s, e->message);
+            hub_subscriptions_refused(h, ns, e->message);
         }
     }
 }
@@ -210,13 +226,13 @@ uint64_t hub_groups_tick(struct hub *h)
     uint64_t next_ms = hub_namespaces_trim(h);
     next_ms = min_u64(next_ms, group_cache_tick(h->cache, h->now_ms));
     hub_presence_endings(h);
-    for (struct hub_namespace *s = h->namespaces; s != NULL; s = s->next) {
-        if (s->watch == 0 && h->now_ms >= s->retry_ms) {
-            hub_namespace_watch(h, s);
-        } else if (s->watch == 0) {
-            next_ms = min_u64(next_ms, s->retry_ms);
+    for (struct hub_namespace *ns = h->namespaces; ns != NULL; ns = ns->next) {
+        if (ns->watch == 0 && h->now_ms >= ns->retry_ms) {
+            hub_namespace_watch(h, ns);
+        } else if (ns->watch == 0) {
+            next_ms = min_u64(next_ms, ns->retry_ms);
         }
     }
-    show_more(h);
+    catch_up_some(h);
     return h->catch_up_next != 0 ? h->now_ms : next_ms;
 }

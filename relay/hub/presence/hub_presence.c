@@ -1,23 +1,27 @@
-/* Shares presence that the cluster's log doesn't hold: a device's activity, and
- * whether it's frozen. Each relay sends it to the other relays of the group and
- * asks for theirs. It also shares the ends that it sees
- * (relay/hub/presence/group_cache.h).
+/* Shares the presence that the cluster's log doesn't hold with the group's
+ * other relays: a device's activity, and whether the device is frozen or gone.
+ * hub_presence.h tells the whole story.
  *
- * A relay can't tell how long a frame has waited. So an activity is ordered by
- * a revision at which its connection was still in use: that of a tab's open or
- * attach, or one that was known before an answered ping (hub_order.h). A later
- * connection attaches after the device has left the earlier one, so its
- * activity wins.
+ * The hard part is the order of activities. A device may set activity A,
+ * reconnect to another relay and set B, while A is still on its way. B must
+ * win, but a relay can't tell how long a frame has travelled. So an activity is
+ * ordered by a revision at which its connection was still in use: that of a
+ * tab's open or attach, or a revision that was known before an answered ping
+ * (state/hub_order.h). The later connection attaches after the device has left
+ * the earlier connection, so B gets the higher revision.
  *
- * Without the cluster, it begins at its hello's cursor, since its relay may
- * lag. The time of the last answered ping decides between equal revisions.
- * Both are estimates, so the client's own stamp overrules them (views.h). */
+ * While the cluster is unreachable, no tab attaches. The revision is then at
+ * least the cursor in the client's hello, since this relay may lag. The time of
+ * the last answered ping decides between equal revisions. Both are estimates,
+ * so the client's own stamp overrules them (group_cache.h). */
 #include <stdlib.h>
 #include <string.h>
 
 #include "relay/hub/hub_inner.h"
 
-static Pb__MailPresence presence_of(const struct hub_device *d)
+/* Returns this relay's report about its own device. activity_number is at least
+ * 1, because 0 marks the mail of an older release. */
+static Pb__MailPresence mail_of_device(const struct hub_device *d)
 {
     Pb__MailPresence p = PB__MAIL_PRESENCE__INIT;
     p.device = (char *)d->name;
@@ -32,9 +36,11 @@ static Pb__MailPresence presence_of(const struct hub_device *d)
     return p;
 }
 
-/* The same for what this relay knows of any device. */
-static Pb__MailPresence known_of(const struct hub *h, const struct hub_group *g,
-                                 const struct presence *known)
+/* Returns a report of what the cache knows about any device. `gone` refers to
+ * the sender's sessions, so a relay never passes on another relay's `gone`. */
+static Pb__MailPresence mail_of_cached(const struct hub *h,
+                                       const struct hub_group *g,
+                                       const struct presence *known)
 {
     const struct hub_device *d = hub_device_find(h, g, known->device);
     Pb__MailPresence p = PB__MAIL_PRESENCE__INIT;
@@ -57,8 +63,8 @@ static Pb__MailPresence known_of(const struct hub *h, const struct hub_group *g,
 }
 
 /* `to`: a relay's lease; 0: all relays of the group. */
-static void post(struct hub *h, const struct hub_group *g, Pb__MailPresence p,
-                 uint64_t to)
+static void send_presence(struct hub *h, const struct hub_group *g,
+                          Pb__MailPresence p, uint64_t to)
 {
     Pb__RelayMail mail = hub_mail_about(h, g);
     mail.mail_case = PB__RELAY_MAIL__MAIL_PRESENCE;
@@ -72,11 +78,12 @@ static void post(struct hub *h, const struct hub_group *g, Pb__MailPresence p,
     hub_packet_drop(packet);
 }
 
-/* Returns the device if `p` ends its activity, although it is connected here.
- * A relay took it for offline, so the activity needs a later order. */
-static struct hub_device *outlives(const struct hub *h,
-                                   const struct hub_group *g,
-                                   const struct presence *p)
+/* Returns the device if `p` ends its activity although it is connected here;
+ * else NULL. Some relay took the device for offline, so the activity must be
+ * published again with a later order. */
+static struct hub_device *wrongly_ended(const struct hub *h,
+                                        const struct hub_group *g,
+                                        const struct presence *p)
 {
     struct hub_device *d = hub_device_find(h, g, p->device);
     const bool ended = d != NULL && p->activity != NULL &&
@@ -89,7 +96,9 @@ static struct hub_device *outlives(const struct hub *h,
                : NULL;
 }
 
-static struct presence told_by(const Pb__MailPresence *p, uint64_t from)
+/* `from` is the lease of the reporting relay. */
+static struct presence presence_of_mail(const Pb__MailPresence *p,
+                                        uint64_t from)
 {
     const bool lacks_activity =
         p->activity_number != 0 && p->activity_since == 0;
@@ -99,7 +108,7 @@ static struct presence told_by(const Pb__MailPresence *p, uint64_t from)
         .frozen = p->frozen,
         .gone = p->gone,
         .lease = from,
-        /* It may have a newer one at another relay. */
+        /* A device that is gone may have a newer activity at another relay. */
         .activity = p->gone || lacks_activity ? NULL : p->activity,
         .activity_order = {p->activity_since, p->activity_number},
         .activity_stamp = {p->activity_writer, p->activity_sequence},
@@ -113,32 +122,36 @@ void hub_presence_publish(struct hub *h, struct hub_device *d)
     const uint64_t wall_ms = hub_wall_ms(h);
     const uint64_t known = group_presence_number(d->group->cached, d->name);
     d->number = max_u64(max_u64(d->number, known) + 1, wall_ms);
-    const Pb__MailPresence p = presence_of(d);
-    const struct presence told = told_by(&p, h->lease);
-    group_presence(h->cache, d->group->cached, &told, h->now_ms);
-    post(h, d->group, p, 0);
+    const Pb__MailPresence p = mail_of_device(d);
+    const struct presence reported = presence_of_mail(&p, h->lease);
+    group_presence(h->cache, d->group->cached, &reported, h->now_ms);
+    send_presence(h, d->group, p, 0);
 }
 
-/* `r`: NULL if this relay has no client in the group. */
-static void take(struct hub *h, struct cached_group *g,
-                 const struct hub_group *group, const struct presence *p)
+/* Gives a presence to the cache, and keeps this relay's own device in step with
+ * the result. `group` is the hub's object for `g`, or NULL. */
+static void apply_presence(struct hub *h, struct cached_group *g,
+                           const struct hub_group *group,
+                           const struct presence *p)
 {
-    struct hub_device *d = group == NULL ? NULL : outlives(h, group, p);
+    struct hub_device *d = group == NULL ? NULL : wrongly_ended(h, group, p);
     group_presence(h->cache, g, p, h->now_ms);
     if (d != NULL) {
         d->activity_order.number++;
         hub_presence_publish(h, d);
     }
-    /* Our device's activity may have moved above an older one. */
+    /* The cache may have raised the order of our activity, if it won by its
+     * stamp. */
     d = group == NULL ? NULL : hub_device_find(h, group, p->device);
     if (d != NULL && group_activity_has(g, d->name, d->activity_stamp)) {
         d->activity_order = group_activity_order(g, d->name);
     }
 }
 
-/* Asks for an echo, which shows that the connection has outlasted `rival`. */
-static void contest(struct hub *h, struct browser_conn *c,
-                    struct activity_order rival)
+/* Schedules a ping for now. Its echo proves that the device still used this
+ * connection after the activity with the order `rival` was set. */
+static void ping_against(struct hub *h, struct browser_conn *c,
+                         struct activity_order rival)
 {
     struct conn_activity *a = &c->activity;
     if (activity_is_before(a->rival, rival)) {
@@ -149,23 +162,26 @@ static void contest(struct hub *h, struct browser_conn *c,
     }
 }
 
-/* An earlier connection may have had a revision that neither its client nor
- * this relay has seen. So if the clocks call its activity older, it waits for
- * the echo or the end of a connection that hasn't attached yet. */
+/* True if another relay's activity must stay out of the cache for now. That
+ * activity would win by its revision, but the clocks call it older than the
+ * activity of a connection here, whose order isn't final. An earlier connection
+ * may have had a revision that neither its client nor this relay has seen. So
+ * the echo or the end of our connection decides. */
 static bool withhold(struct hub *h, const struct hub_group *g,
                      const struct presence *p)
 {
     const struct hub_device *d = hub_device_find(h, g, p->device);
-    const struct activity_order told = p->activity_order;
+    const struct activity_order reported = p->activity_order;
     if (d == NULL || p->activity == NULL ||
-        told.number >= d->activity_order.number ||
-        !activity_is_before(group_activity_order(g->cached, d->name), told)) {
+        reported.number >= d->activity_order.number ||
+        !activity_is_before(group_activity_order(g->cached, d->name),
+                            reported)) {
         return false;
     }
     for (struct browser_conn *c = g->conns; c != NULL; c = c->group_next) {
         struct conn_activity *a = &c->activity;
         if (c->device == d && a->text != NULL) {
-            contest(h, c, told);
+            ping_against(h, c, reported);
             a->withholds = a->ping != 0;
             return a->withholds;
         }
@@ -176,11 +192,11 @@ static bool withhold(struct hub *h, const struct hub_group *g,
 void hub_presence_take(struct hub *h, const struct hub_group *g,
                        const Pb__MailPresence *p, uint64_t from)
 {
-    struct presence told = told_by(p, from);
-    if (withhold(h, g, &told)) {
-        told.activity = NULL;
+    struct presence reported = presence_of_mail(p, from);
+    if (withhold(h, g, &reported)) {
+        reported.activity = NULL;
     }
-    take(h, g->cached, g, &told);
+    apply_presence(h, g->cached, g, &reported);
 }
 
 void hub_presence_endings(struct hub *h)
@@ -189,17 +205,18 @@ void hub_presence_endings(struct hub *h)
     struct presence ending;
     while (group_cache_next_ending(h->cache, &g, &ending)) {
         const struct hub_group *group = group_context(g);
-        /* Without a room, its next greeting tells the others. */
+        /* An idle group sends the ending with its next exchange of presence. */
         if (group != NULL && group->refs > 0 &&
-            outlives(h, group, &ending) == NULL) {
-            post(h, group, known_of(h, group, &ending), 0);
+            wrongly_ended(h, group, &ending) == NULL) {
+            send_presence(h, group, mail_of_cached(h, group, &ending), 0);
         }
-        take(h, g, group, &ending);
+        apply_presence(h, g, group, &ending);
     }
 }
 
 /* --- activity ------------------------------------------------------------- */
 
+/* True if the cluster has opened or attached a session for this connection. */
 static bool has_session(const struct browser_conn *c)
 {
     const struct tab *t = c->tabs;
@@ -209,6 +226,9 @@ static bool has_session(const struct browser_conn *c)
     return t != NULL;
 }
 
+/* Publishes the connection's waiting activity, if its order is known and no
+ * rival stands against it. Otherwise it asks for an echo, after which it is
+ * called again. */
 static void publish_activity(struct hub *h, struct browser_conn *c)
 {
     struct conn_activity *a = &c->activity;
@@ -221,7 +241,7 @@ static void publish_activity(struct hub *h, struct browser_conn *c)
     const bool is_ours = known.since == d->activity_order.since &&
                          known.number == d->activity_order.number;
     if (known.since > a->since || (known.since == a->since && !is_ours)) {
-        contest(h, c, known);
+        ping_against(h, c, known);
     }
     if (a->since == 0) {
         hub_order_request_echo(h, c, 0);
@@ -239,7 +259,8 @@ static void publish_activity(struct hub *h, struct browser_conn *c)
     d->activity_stamp =
         (struct activity_stamp){a->frame_id == 0 ? 0 : a->writer, a->frame_id};
     hub_presence_publish(h, d);
-    /* Without a session, the previous connection's revision may be higher. */
+    /* Without a session, the previous connection's revision may be higher. The
+     * text then stays, to be published again with a better revision. */
     if (has_session(c)) {
         free(a->text);
         a->text = NULL;
@@ -296,7 +317,8 @@ void hub_activity_echo(struct hub *h, struct browser_conn *c, uint32_t seq)
     if (seq + HUB_PINGS > c->pings) {
         a->used_ms = max_u64(a->used_ms, c->ping_ms[seq % HUB_PINGS]);
     }
-    /* Without need, it stays low: the next connection has to exceed it. */
+    /* Later echoes don't raise the revision, because the device's next
+     * connection has to exceed it. */
     if (a->since == 0) {
         a->since = max_u64(c->order.since, 1);
     }
@@ -337,7 +359,8 @@ void hub_device_disconnected(struct hub *h, struct hub_device *d)
     }
 }
 
-/* Without the cluster, a device that moved to another relay can't show it. */
+/* A stale relay reports no device as gone. The device may have moved to another
+ * relay, and without the cluster no session there would show that. */
 void hub_device_gone(struct hub *h, struct hub_device *d)
 {
     if (!d->gone && !d->frozen && !h->stale) {
@@ -362,7 +385,7 @@ void hub_presence_send_known(struct hub *h, const struct hub_group *g,
     struct presence known;
     uint64_t cursor = 0;
     while (group_next_presence(g->cached, &cursor, &known)) {
-        post(h, g, known_of(h, g, &known), to);
+        send_presence(h, g, mail_of_cached(h, g, &known), to);
     }
 }
 
@@ -384,7 +407,7 @@ void hub_presence_exchange_once(struct hub *h, struct hub_group *g)
     }
 }
 
-void hub_presence_note_relay(struct hub *h, const struct hub_namespace *s,
+void hub_presence_note_relay(struct hub *h, const struct hub_namespace *ns,
                              const Pb__Event *e)
 {
     const bool came = e->kind == PB__EVENT_KIND__SESSION_OPENED ||
@@ -392,26 +415,27 @@ void hub_presence_note_relay(struct hub *h, const struct hub_namespace *s,
     if (!came || e->lease == h->lease) {
         return;
     }
-    const struct hub_group *g = hub_group_find(h, s->name, e->group);
+    const struct hub_group *g = hub_group_find(h, ns->name, e->group);
     if (g == NULL || !g->presence_exchanged) {
         return;
     }
-    struct group_tab m;
+    struct group_tab tab;
     uint64_t cursor = 0;
-    while (group_next_tab(g->cached, NULL, &cursor, &m)) {
-        if (m.lease == e->lease && m.attached && m.session != e->session) {
+    while (group_next_tab(g->cached, NULL, &cursor, &tab)) {
+        if (tab.lease == e->lease && tab.attached &&
+            tab.session != e->session) {
             return; /* that relay has it already */
         }
     }
     hub_presence_send_known(h, g, e->lease);
 }
 
-static bool has_part_at(const struct hub_group *g, uint64_t lease)
+static bool has_tab_at(const struct hub_group *g, uint64_t lease)
 {
-    struct group_tab m;
+    struct group_tab tab;
     uint64_t cursor = 0;
-    while (group_next_tab(g->cached, NULL, &cursor, &m)) {
-        if (m.lease == lease && m.attached) {
+    while (group_next_tab(g->cached, NULL, &cursor, &tab)) {
+        if (tab.lease == lease && tab.attached) {
             return true;
         }
     }
@@ -423,9 +447,9 @@ void hub_presence_resend(struct hub *h, uint64_t lease)
     for (hub_conn i = 1; i <= h->ids_n; i++) {
         const struct browser_conn *c = h->conns[i];
         const struct hub_group *g = c == NULL ? NULL : c->group;
-        /* Handle each room once, at its first connection. */
+        /* Handle each group once, at its first connection. */
         if (g != NULL && g->conns == c && g->presence_exchanged &&
-            has_part_at(g, lease)) {
+            has_tab_at(g, lease)) {
             hub_presence_send_known(h, g, lease);
         }
     }

@@ -1,57 +1,64 @@
-/* Decides which changes of a group its clients see, and when:
+/* Sends Views, the frames that show a group's devices and holder, to the
+ * group's connections. The group cache builds the Views (hub_presence.h). This
+ * file removes what a client's token may not see, and paces the rest:
  *
- *   changes:   x     x x x x      x     x         x: presence
- *   Views:     V     |   V        V     V         L: a new holder
- *              '-----'   '-----'        a pause, longer under load
+ *   changes:   x x x x       x            x: a change of presence
+ *   Views:     V       V        V         after each View comes a pause,
+ *              '-------'--------'         in which changes are collected
  *
- *   changes:   x   x x L x
- *   Views:     V       V                a new holder is sent at once,
- *                                       with the presence that waited
+ *   changes:   x   x x L                  L: a new holder, which is sent at
+ *   Views:     V       V                  once, with the changes that waited
  */
 #include "relay/hub/hub_inner.h"
 #include "relay/hub/messages/hub_delivery.h"
 
-/* The pause after a View with presence. It grows with the number of receivers,
- * and with the Views that the relay sent in the last second. */
+/* Each change goes to every connection, so large groups and busy relays need
+ * longer pauses. A pause grows by 1 ms for each receiver, and by 1 ms for every
+ * VIEWS_PER_MS Views that the relay sent in the last second. */
 #define PAUSE_MIN_MS   20
 #define PAUSE_MAX_MS   500
 #define VIEWS_PER_MS   100
 #define LOAD_WINDOW_MS 1000
 
-/* a View has both presence and holders; each needs its scope */
-#define SEES (TOKEN_SCOPE_PRESENCE | TOKEN_SCOPE_READ)
+/* A token needs `presence` to see the devices, and `read` to see the holder. */
+#define VIEW_SCOPES (TOKEN_SCOPE_PRESENCE | TOKEN_SCOPE_READ)
 
-/* NULL: these scopes allow no part of the View. */
+/* Encodes the part of the View that `scopes` allow; NULL: nothing is left to
+ * send. A client that doesn't name its user gets a stream with the user's mark
+ * (sessions/hub_owner.h). */
 static struct packet *pack_view(const Pb__View *view,
                                 const struct browser_conn *c, uint32_t scopes)
 {
-    Pb__View seen = *view;
+    Pb__View visible = *view;
     if (!c->owner.named && view->stream != 0) {
-        seen.stream = hub_owner_mark(c->group, view->stream);
+        visible.stream = hub_owner_mark(c->group, view->stream);
     }
     if ((scopes & TOKEN_SCOPE_PRESENCE) == 0) {
-        seen.n_devices = 0;
+        visible.n_devices = 0;
     }
     if ((scopes & TOKEN_SCOPE_READ) == 0) {
-        seen.leader = NULL;
+        visible.leader = NULL;
     }
-    const bool cut =
-        seen.n_devices != view->n_devices || seen.leader != view->leader;
-    if ((scopes & SEES) == 0 ||
-        (cut && seen.n_devices == 0 && seen.leader == NULL && !seen.whole)) {
+    const bool filtered =
+        visible.n_devices != view->n_devices || visible.leader != view->leader;
+    if ((scopes & VIEW_SCOPES) == 0 ||
+        (filtered && visible.n_devices == 0 && visible.leader == NULL &&
+         !visible.whole)) {
         return NULL;
     }
     Pb__RelayFrame frame = PB__RELAY_FRAME__INIT;
     frame.body_case = PB__RELAY_FRAME__BODY_VIEW;
-    frame.view = &seen;
+    frame.view = &visible;
     struct packet *p = hub_packet(&frame.base);
-    p->revision = seen.revision;
-    p->update = seen.revision != 0 && seen.leader == NULL && !seen.whole;
+    p->revision = visible.revision;
+    p->replaceable =
+        visible.revision != 0 && visible.leader == NULL && !visible.whole;
     return p;
 }
 
-static void show(struct hub *h, struct browser_conn *c, const Pb__View *view,
-                 struct packet *p)
+/* Queues `p`, which may be NULL, and advances the connection's cursor. */
+static void queue_view(struct hub *h, struct browser_conn *c,
+                       const Pb__View *view, struct packet *p)
 {
     if (p != NULL && hub_send_packet(h, c, HUB_PRESENCE, p) &&
         view->revision != 0) {
@@ -81,20 +88,20 @@ void hub_view_catch_up(struct hub *h, struct browser_conn *c)
     hub_owner_unmark(h, c);
     struct view_cursor at = {.stream = c->stream, .revision = c->revision};
     if (c->stream != h->cluster) {
-        c->read = 0;
-        c->seen = 0;
+        c->written_revision = 0;
+        c->holders_seen_to = 0;
     } else {
-        c->seen = max_u64(c->seen, c->revision);
+        c->holders_seen_to = max_u64(c->holders_seen_to, c->revision);
     }
     while (group_cache_since(h->cache, c->group->cached, &at, &view)) {
         any = true;
         struct packet *p = pack_view(view, c, c->scopes);
-        show(h, c, view, p);
+        queue_view(h, c, view, p);
         drop(p);
     }
     c->has_view = any;
     if (any) {
-        c->seen = max_u64(c->seen, c->revision);
+        c->holders_seen_to = max_u64(c->holders_seen_to, c->revision);
         hub_presence_exchange_once(h, c->group);
         hub_catchup_join(h, c);
     }
@@ -103,7 +110,8 @@ void hub_view_catch_up(struct hub *h, struct browser_conn *c)
 
 /* --- pauses --------------------------------------------------------------- */
 
-/* Views sent in the last full second, or in the current one if that's more. */
+/* Counts `more` Views. Returns the number sent in the last full second, or in
+ * the current second if that is higher. */
 static uint32_t count_views(struct hub *h, uint32_t more)
 {
     const uint64_t age_ms = h->now_ms - h->presence.views_since_ms;
@@ -119,7 +127,7 @@ static uint32_t count_views(struct hub *h, uint32_t more)
                : h->presence.views_before;
 }
 
-static void pause(struct hub *h, struct hub_group *g)
+static void pause_group(struct hub *h, struct hub_group *g)
 {
     const uint64_t ms = PAUSE_MIN_MS + (uint64_t)g->conns_n +
                         count_views(h, g->conns_n) / VIEWS_PER_MS;
@@ -140,31 +148,33 @@ void hub_group_due(struct hub *h, struct hub_group *g)
 
 /* --- changes -------------------------------------------------------------- */
 
-/* Most clients see the whole View, so that one is encoded once with the
- * user's mark, and once without. */
-static void tell_change(struct hub *h, const struct hub_group *g,
+/* Most clients may see all of the View, so they share two packets: one with the
+ * user's mark and one without. A client that already knows the View's holder
+ * gets the View as if it lacked `read`. */
+static void send_change(struct hub *h, const struct hub_group *g,
                         const Pb__View *view)
 {
-    struct packet *wholes[2] = {NULL, NULL};
+    struct packet *unfiltered[2] = {NULL, NULL};
     for (struct browser_conn *c = g->conns; c != NULL; c = c->group_next) {
         if (!c->has_view) {
             continue;
         }
-        const uint32_t scopes = view_leader_is_old(view, c->seen)
+        const uint32_t scopes = view_leader_is_old(view, c->holders_seen_to)
                                     ? c->scopes & ~(uint32_t)TOKEN_SCOPE_READ
                                     : c->scopes;
-        if ((scopes & SEES) == SEES) {
-            struct packet **whole = &wholes[c->owner.named];
-            *whole = *whole == NULL ? pack_view(view, c, SEES) : *whole;
-            show(h, c, view, *whole);
+        if ((scopes & VIEW_SCOPES) == VIEW_SCOPES) {
+            struct packet **shared = &unfiltered[c->owner.named];
+            *shared =
+                *shared == NULL ? pack_view(view, c, VIEW_SCOPES) : *shared;
+            queue_view(h, c, view, *shared);
         } else {
-            struct packet *part = pack_view(view, c, scopes);
-            show(h, c, view, part);
-            drop(part);
+            struct packet *filtered = pack_view(view, c, scopes);
+            queue_view(h, c, view, filtered);
+            drop(filtered);
         }
     }
-    drop(wholes[0]);
-    drop(wholes[1]);
+    drop(unfiltered[0]);
+    drop(unfiltered[1]);
 }
 
 void hub_view_send_changes(struct hub *h)
@@ -177,8 +187,8 @@ void hub_view_send_changes(struct hub *h)
     while (group_cache_next_change(h->cache, &g, &view)) {
         struct hub_group *group = group_context(g);
         if (group != NULL && group->conns != NULL) {
-            tell_change(h, group, view);
-            pause(h, group);
+            send_change(h, group, view);
+            pause_group(h, group);
         }
     }
 }

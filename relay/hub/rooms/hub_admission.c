@@ -1,6 +1,9 @@
-/* Finds a membership's rights, and takes them away again. The backend's
- * admission (client/names/room_names.h) decides if there is one, else the
- * claim. */
+/* Decides what a user may do in a room, and expels a member who has lost the
+ * right to be there. hub_member.h tells the story.
+ *
+ * Rights have two sources. The *admission* is a key that the app's backend
+ * writes into the user's shared state (client/names/room_names.h). If that key
+ * doesn't exist, the *claim* baton_rooms in the user's token decides. */
 #include <stdlib.h>
 #include <string.h>
 
@@ -27,7 +30,9 @@ uint32_t hub_admission_scopes(uint32_t rights)
            ((rights & ROOM_LEAD) != 0 ? TOKEN_SCOPE_LEAD : 0);
 }
 
-/* An admission is for the user, so it must not widen a restricted token. */
+/* Returns the rights that match a token's scopes. An admission is for all of a
+ * user's tokens, so it must not give a restricted token more than these and its
+ * claim. */
 static uint32_t rights_within(uint32_t scopes)
 {
     const uint32_t sends = ROOM_READ | ROOM_WRITE | ROOM_SEND;
@@ -45,7 +50,8 @@ static uint32_t rights_of(const struct membership *m)
                : claimed;
 }
 
-/* A session is closed only when the tab's right to lead has run out. */
+/* This is safe for a tab that leads: hub_tab_leave() closes its session only
+ * when its right to lead has run out. */
 static void end_tabs(struct hub *h, struct browser_conn *c)
 {
     while (c->tabs != NULL) {
@@ -114,7 +120,8 @@ void hub_admission_claim(struct hub *h, struct browser_conn *outer,
 
 /* --- reading the admission ------------------------------------------------ */
 
-/* The user's group must be watched first, or a later change could be missed. */
+/* The user's group must be watched before the read, or a change just after the
+ * read could be missed. hub_watch.c asks again when the group is ready. */
 void hub_admission_ask(struct hub *h, struct membership *m)
 {
     m->behind = true;

@@ -1,5 +1,7 @@
-/* Starts and ends memberships, and passes their frames to the inner
- * connections. */
+/* Starts and ends a device's memberships in rooms, and passes the frame inside
+ * each TabRoom to the membership's inner connection. Frames are buffered until
+ * the user's rights are known. hub_member.h tells the story; its entry is
+ * hub_member_frame(), at the end of this file. */
 #include "relay/hub/rooms/hub_member.h"
 
 #include <stdlib.h>
@@ -8,14 +10,17 @@
 #include "proto/text/canon.h"
 #include "relay/hub/hub_inner.h"
 
-/* frames that wait for admissions, in units of the outer connection's queue */
-#define HELD_QUEUES 4
-/* the cost of a held frame beyond its bytes */
-#define HELD_FRAME_BYTES 256u
+/* A connection may buffer this many times queue_bytes for all its rooms.
+ * Buffered frames haven't passed the rate limit yet, so they need a bound of
+ * their own. */
+#define BUFFERED_QUEUES 4
+/* Each buffered frame costs this much more, which also bounds the number of
+ * tiny frames. */
+#define FRAME_OVERHEAD_BYTES 256u
 
 /* --- ending --------------------------------------------------------------- */
 
-static void tell_closed(struct hub *h, struct browser_conn *outer,
+static void send_closed(struct hub *h, struct browser_conn *outer,
                         uint32_t number, Pb__CloseCode code, const char *why)
 {
     Pb__RoomFrame room = PB__ROOM_FRAME__INIT;
@@ -28,20 +33,20 @@ static void tell_closed(struct hub *h, struct browser_conn *outer,
     (void)hub_send(h, outer, HUB_CONTROL, &frame);
 }
 
-static void drop_held(struct membership *m)
+static void drop_first_buffered(struct membership *m)
 {
-    struct buffered_frame *f = m->held;
-    m->held = f->next;
-    m->outer->rooms->held_bytes -= HELD_FRAME_BYTES + f->frame->n;
+    struct buffered_frame *f = m->buffered;
+    m->buffered = f->next;
+    m->outer->rooms->buffered_bytes -= FRAME_OVERHEAD_BYTES + f->frame->n;
     hub_packet_drop(f->frame);
     free(f);
 }
 
-static void end(struct hub *h, struct membership *m)
+static void end_membership(struct hub *h, struct membership *m)
 {
     struct memberships *all = m->outer->rooms;
-    while (m->held != NULL) {
-        drop_held(m);
+    while (m->buffered != NULL) {
+        drop_first_buffered(m);
     }
     hub_conn_end(h, m->inner);
     struct membership **at = &all->first;
@@ -50,14 +55,15 @@ static void end(struct hub *h, struct membership *m)
     }
     *at = m->next;
     all->n--;
-    resource_release(&m->place);
+    resource_release(&m->share);
     list_remove(&m->in_ready);
     free(m);
 }
 
-/* The tabs must not wait for a slow reader, because a closing connection has no
- * timer. So its answers move to the outer queue, and the rest is lost as with
- * any connection. */
+/* The membership ends at once, even if its client reads slowly: a closing
+ * connection has no timer that would end its silent tabs. So its control frames
+ * move to the outer queue, and its other frames are lost as with any
+ * connection. */
 void hub_member_close(struct hub *h, struct membership *m)
 {
     const struct browser_conn *c = m->inner;
@@ -69,9 +75,9 @@ void hub_member_close(struct hub *h, struct membership *m)
         (void)hub_send_packet(h, m->outer, HUB_CONTROL, p);
         hub_packet_drop(p);
     }
-    tell_closed(h, m->outer, m->number, (Pb__CloseCode)c->closing,
-                c->why == NULL ? "" : c->why);
-    end(h, m);
+    send_closed(h, m->outer, m->number, (Pb__CloseCode)c->closing,
+                c->close_reason == NULL ? "" : c->close_reason);
+    end_membership(h, m);
 }
 
 void hub_members_end(struct hub *h, struct browser_conn *outer)
@@ -81,7 +87,7 @@ void hub_members_end(struct hub *h, struct browser_conn *outer)
         return;
     }
     while (all->first != NULL) {
-        end(h, all->first);
+        end_membership(h, all->first);
     }
     free((void *)(uintptr_t)all->claim.data);
     free(all);
@@ -90,8 +96,11 @@ void hub_members_end(struct hub *h, struct browser_conn *outer)
 
 /* --- frames --------------------------------------------------------------- */
 
-static void greet(struct hub *h, struct membership *m,
-                  const Pb__TabFrame *frame)
+/* A membership's hello has no token, so this makes a grant from the rights in
+ * the room. The device's name is made from the verified user, so that no member
+ * can pose as another. */
+static void pass_hello(struct hub *h, struct membership *m,
+                       const Pb__TabFrame *frame)
 {
     const struct browser_conn *outer = m->outer;
     const struct room_member member = {room_of_group(m->group),
@@ -110,10 +119,11 @@ static void greet(struct hub *h, struct membership *m,
     hub_conn_frame(h, m->inner, &named, &grant);
 }
 
-static void pass(struct hub *h, struct membership *m, const Pb__TabFrame *frame)
+static void pass_frame(struct hub *h, struct membership *m,
+                       const Pb__TabFrame *frame)
 {
     if (frame->op_case == PB__TAB_FRAME__OP_HELLO) {
-        greet(h, m, frame);
+        pass_hello(h, m, frame);
     } else if (frame->op_case == PB__TAB_FRAME__OP_TOKEN) {
         hub_conn_close(h, m->inner, PB__CLOSE_CODE__CLOSE_PROTOCOL,
                        "a membership has no token of its own");
@@ -122,37 +132,39 @@ static void pass(struct hub *h, struct membership *m, const Pb__TabFrame *frame)
     }
 }
 
-static void hold(struct hub *h, struct membership *m, const Pb__TabFrame *frame)
+static void buffer_frame(struct hub *h, struct membership *m,
+                         const Pb__TabFrame *frame)
 {
     struct memberships *all = m->outer->rooms;
-    if (all->held_bytes >= (uint64_t)HELD_QUEUES * h->o.queue_bytes) {
+    if (all->buffered_bytes >= (uint64_t)BUFFERED_QUEUES * h->o.queue_bytes) {
         hub_conn_close(h, m->inner, PB__CLOSE_CODE__CLOSE_BUSY,
                        "too many frames wait for rooms: join again later");
         return;
     }
-    struct buffered_frame **at = &m->held;
+    struct buffered_frame **at = &m->buffered;
     while (*at != NULL) {
         at = &(*at)->next;
     }
     *at = hub_alloc(sizeof **at);
     (*at)->frame = hub_packet(&frame->base);
-    all->held_bytes += HELD_FRAME_BYTES + (*at)->frame->n;
+    all->buffered_bytes += FRAME_OVERHEAD_BYTES + (*at)->frame->n;
 }
 
-static void pass_held(struct hub *h, struct membership *m)
+static void pass_buffered(struct hub *h, struct membership *m)
 {
-    while (m->held != NULL && m->inner->closing == PB__CLOSE_CODE__CLOSE_NONE) {
+    while (m->buffered != NULL &&
+           m->inner->closing == PB__CLOSE_CODE__CLOSE_NONE) {
         void *memory = NULL;
         const Pb__TabFrame *frame =
-            hub_unpack_buffered(m->held->frame, &memory);
+            hub_unpack_buffered(m->buffered->frame, &memory);
         if (frame == NULL) {
             hub_conn_close(h, m->inner, PB__CLOSE_CODE__CLOSE_PROTOCOL,
                            "the frame has too many fields");
         } else {
-            pass(h, m, frame);
+            pass_frame(h, m, frame);
         }
         free(memory);
-        drop_held(m);
+        drop_first_buffered(m);
     }
 }
 
@@ -180,7 +192,7 @@ void hub_member_read(struct hub *h, const struct pending_call *call,
             (uint8_t)room_rights_read(codec_bytes(page->keys[0]->value));
     }
     hub_admission_judge(h, m);
-    pass_held(h, m);
+    pass_buffered(h, m);
     if (m->behind) {
         hub_admission_ask(h, m);
     }
@@ -189,7 +201,8 @@ void hub_member_read(struct hub *h, const struct pending_call *call,
 
 /* --- joining -------------------------------------------------------------- */
 
-/* Returns why the connection can't join; CLOSE_NONE: `group` is set. */
+/* Returns why the connection can't join the room. With CLOSE_NONE it can, and
+ * `group` has the name of the room's group. */
 static Pb__CloseCode refusal(struct hub *h, const struct browser_conn *outer,
                              const char *room, char group[NAME_BYTES_MAX + 1],
                              const char **why)
@@ -219,7 +232,8 @@ static Pb__CloseCode refusal(struct hub *h, const struct browser_conn *outer,
                : PB__CLOSE_CODE__CLOSE_BUSY;
 }
 
-/* NULL: refused, and the client has its answer. */
+/* Creates the membership, and asks for its admission. NULL: the join is
+ * refused, and the client has its answer. */
 static struct membership *join(struct hub *h, struct browser_conn *outer,
                                const Pb__TabRoom *room)
 {
@@ -227,7 +241,7 @@ static struct membership *join(struct hub *h, struct browser_conn *outer,
     const char *why = "";
     const Pb__CloseCode code = refusal(h, outer, room->join, group, &why);
     if (code != PB__CLOSE_CODE__CLOSE_NONE) {
-        tell_closed(h, outer, room->number, code, why);
+        send_closed(h, outer, room->number, code, why);
         return NULL;
     }
     struct memberships *all = hub_memberships(outer);
@@ -243,7 +257,7 @@ static struct membership *join(struct hub *h, struct browser_conn *outer,
     m->next = all->first;
     all->first = m;
     all->n++;
-    resource_hold(&h->rooms.memberships, hub_user_of(outer), 1, &m->place);
+    resource_hold(&h->rooms.memberships, hub_user_of(outer), 1, &m->share);
     hub_admission_ask(h, m);
     return m;
 }
@@ -261,7 +275,8 @@ void hub_member_frame(struct hub *h, struct browser_conn *outer,
                        "a membership's number must not be 0 or in use");
         return;
     }
-    /* An inner connection pays for its own frames. */
+    /* The inner connection counts the frames that reach it against the rate
+     * limits. Joins and all other TabRooms are counted here. */
     const bool passes = m != NULL && room->frame != NULL;
     if ((joins && !hub_charge_device(h, outer)) ||
         (!passes && !hub_charge_user(h, outer))) {
@@ -269,9 +284,13 @@ void hub_member_frame(struct hub *h, struct browser_conn *outer,
     }
     m = joins ? join(h, outer, room) : m;
     if (m != NULL && room->frame != NULL) {
-        (m->rights == 0 ? hold : pass)(h, m, room->frame);
+        if (m->rights == 0) {
+            buffer_frame(h, m, room->frame);
+        } else {
+            pass_frame(h, m, room->frame);
+        }
     }
     if (m != NULL && room->leave) {
-        end(h, m);
+        end_membership(h, m);
     }
 }

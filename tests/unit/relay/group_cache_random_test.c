@@ -76,7 +76,7 @@ static bool is_ready(const struct relay *r, uint32_t at)
     return r->held[at] != NULL && group_ready(r->held[at]);
 }
 
-/* The node needs room for its answer. */
+/* The node needs space for its answer. */
 static void tell_node(struct run *run, uint32_t relay, uint32_t at)
 {
     const struct relay *r = &run->relays[relay];
@@ -546,7 +546,7 @@ static void step(struct run *run)
         watches_reset(run->rig->ws);
     }
     if (noise_one_in(&run->noise, 3)) {
-        /* room for one part */
+        /* space for one part */
         told->room = WATCH_ROOM_BYTES + noise_below(&run->noise, 4096);
     }
     (void)rig_pump(run->rig);

@@ -598,17 +598,17 @@ static void test_maps_grow_at_different_times(void **state)
     row.group = "alice";
     row.device = "phone";
     row.tab = "tab";
-    uint32_t room = 0;
+    uint32_t capacity = 0;
     for (uint32_t turn = 0; turn < 600; turn++) {
         for (uint32_t i = 0; i < 512; i++, row.session++) {
             group_cache_event(s.v, "acme", &e, &row.base, s.now_ms);
         }
-        const uint32_t before = room;
-        room = 0;
+        const uint32_t before = capacity;
+        capacity = 0;
         for (uint32_t i = 0; i < MAPS_N; i++) {
-            room += s.v->sessions[i].size;
+            capacity += s.v->sessions[i].size;
         }
-        assert_true(turn < 400 || room - before < before / 10);
+        assert_true(turn < 400 || capacity - before < before / 10);
     }
     end(&s);
 }

@@ -34,7 +34,7 @@ static void finish(struct resource *s, struct share_hold holds[OWNERS_N])
     resource_fini(s);
 }
 
-static void each_owner_leaves_room(void **state)
+static void each_owner_leaves_space(void **state)
 {
     (void)state;
     const struct {
@@ -118,7 +118,7 @@ static void namespaces_and_users_take_turns(void **state)
 int main(void)
 {
     const struct CMUnitTest tests[] = {
-        cmocka_unit_test(each_owner_leaves_room),
+        cmocka_unit_test(each_owner_leaves_space),
         cmocka_unit_test(a_late_namespace_catches_up),
         cmocka_unit_test(namespaces_and_users_take_turns),
     };

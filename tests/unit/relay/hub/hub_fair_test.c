@@ -268,8 +268,8 @@ static void small_writes_pass_large_ones(void **state)
     assert_int_equal(g->n, DEVICES + 1);
 }
 
-/* Alice's writes leave less room than Bob's needs. */
-static void small_writes_need_no_room(void **state)
+/* Alice's writes leave less space than Bob's needs. */
+static void small_writes_need_no_space(void **state)
 {
     struct kit *k = *state;
     const struct given *g = k->arg;
@@ -288,7 +288,7 @@ static void small_writes_need_no_room(void **state)
     }
 }
 
-static void one_user_leaves_room_for_writes(void **state)
+static void one_user_leaves_space_for_writes(void **state)
 {
     struct kit *k = *state;
     const struct given *g = k->arg;
@@ -321,8 +321,8 @@ int main(void)
         FLOW(views_follow_the_clusters_id_in_steps),
         FLOW(users_take_turns_with_writes),
         FLOW(small_writes_pass_large_ones),
-        FLOW(small_writes_need_no_room),
-        FLOW(one_user_leaves_room_for_writes),
+        FLOW(small_writes_need_no_space),
+        FLOW(one_user_leaves_space_for_writes),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

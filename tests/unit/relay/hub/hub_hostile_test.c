@@ -123,7 +123,7 @@ static ProtobufCMessage *nonsense(struct kit *k, struct arena *a,
         }
         if (f->label == PROTOBUF_C_LABEL_REPEATED) {
             const size_t n = kit_random(k, 20) == 0 ? 300 : kit_random(k, 3);
-            /* Elements of scalars need less room than this. */
+            /* Elements of scalars need less space than this. */
             uint8_t *list = arena_alloc(a, (n + 1) * size_of(f));
             const size_t step = f->type == PROTOBUF_C_TYPE_UINT32
                                     ? sizeof(uint32_t)

@@ -136,7 +136,7 @@ static void a_burst_may_exceed_its_share(void **state)
         for (int i = 0; i < 10; i++) {
             assert_true(is_taken(k, u, 500));
         }
-        /* Five times queue_bytes have room. */
+        /* Five times queue_bytes fit. */
         for (int i = 0; i < 20; i++) {
             assert_true(is_taken(k, u, 65000));
         }

@@ -325,7 +325,7 @@ static bool never_answer(struct kit *k, const struct hub_call *call)
     return true;
 }
 
-static void dropped_updates_make_room_for_answers(void **state)
+static void dropped_updates_make_space_for_answers(void **state)
 {
     struct kit *k = *state;
     static char text[HUB_DATA_BYTES_MAX + 1];
@@ -374,7 +374,7 @@ int main(void)
         FLOW(a_user_has_all_places_again_after_a_crowd),
         FLOW(users_take_turns),
         FLOW(unread_answers_hold_later_upcalls),
-        FLOW(dropped_updates_make_room_for_answers),
+        FLOW(dropped_updates_make_space_for_answers),
         cmocka_unit_test_setup_teardown(without_a_backend, say_set_up_two,
                                         say_tear_down),
     };

@@ -243,7 +243,7 @@ static void test_odd_keys(void **state)
     free(good);
 }
 
-/* Replaces the n characters at `at` by `with`. The buffer must have room for
+/* Replaces the n characters at `at` by `with`. The buffer must have space for
  * the result. */
 static void replace(char *at, size_t n, const char *with)
 {

@@ -55,7 +55,7 @@ const char *token_kit_jwks(void);
 char *token_kit_jwk(enum kit_by by);
 
 /* Writes base64url without padding and returns its length. `out` must also have
- * room for OpenSSL's padding. */
+ * space for OpenSSL's padding. */
 size_t token_kit_base64(const void *data, size_t n, char *out);
 
 struct kit_text {
