@@ -66,8 +66,7 @@ struct hub_options {
     uint32_t drain_window_ms; /* sent in GoAway; 0: 5,000 */
     /* per connection; a burst may have ten times as many; 0: 100 */
     uint32_t messages_per_second;
-    /* per group, without cheap frames (hub_is_work); burst as above; 0:
-     * 1,000 */
+    /* per user, for frames with hub_is_work(); burst as above; 0: 1,000 */
     uint32_t user_messages_per_second;
     uint32_t user_connections_max; /* per group; 0: 64 */
     uint32_t memberships_max;      /* in all rooms; 0: 262,144 */
@@ -111,15 +110,15 @@ void hub_challenge(struct hub *h, hub_conn c, Pb__Challenge *challenge);
 /* Returns token_grant.device_key of the connection's hello; "": none. */
 const char *hub_device_key(const struct hub *h, hub_conn c);
 /* Checks a hello before its token is verified; hub_frame() repeats the check.
- * CLOSE_NONE: valid. *why lasts until the next call for the hub. */
+ * CLOSE_NONE: valid. *why lasts until the hub is used again. */
 Pb__CloseCode hub_hello_error(struct hub *h, const Pb__TabHello *hello,
                               const char **why);
 
 /* Returns a connection that has frames to write or must be closed; 0: none.
  * Each is returned once until the caller has read its frames. */
 hub_conn hub_next_ready(struct hub *h);
-/* Gets the connection's next frame, by class; it lasts until the next call for
- * the hub. False: nothing to send. */
+/* Gets the connection's next frame, by class; it lasts until the hub is used
+ * again. False: nothing to send. */
 bool hub_next_frame(struct hub *h, hub_conn c, const Pb__RelayFrame **out);
 /* The same frame encoded, for binary connections. */
 bool hub_next_bytes(struct hub *h, hub_conn c, struct bytes *out);

@@ -83,8 +83,8 @@ uint64_t hub_wall_ms(const struct hub *h);
 const char *hub_name_error(struct hub *h, const char *whose, const char *name);
 bool hub_name_is_canonical(const char *name);
 /* Returns the cluster's number for a client's writer, or for its message's id.
- * In a room it depends on the device, so that no member can make
- * another's writes look late, or another's messages repeated. */
+ * In a room the number depends on the device, so that no member can make
+ * another's writes look late, or another's messages look repeated. */
 uint64_t hub_writer_number(const struct hub_group *g, const char *device,
                            uint64_t writer);
 

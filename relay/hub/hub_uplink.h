@@ -110,7 +110,7 @@ struct hub_kept_report {
     uint64_t revision;
     const Pb__KeptMessage *message;
 };
-/* Gets the next one; it lasts until the next call for the hub. False: none. */
+/* Gets the next one; it lasts until the hub is used again. False: none. */
 bool hub_next_kept_report(struct hub *h, struct hub_kept_report *out);
 
 #endif

@@ -43,7 +43,7 @@
 #include "proto/codec.h"
 
 struct group_cache;
-struct cached_group; /* valid while it is held (group_hold) */
+struct cached_group; /* valid while it has references (group_hold) */
 
 struct group_cache_options {
     uint32_t gone_max;       /* tombstones to keep; 0: 65,536 */
