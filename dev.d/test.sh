@@ -36,6 +36,7 @@ run_tests() {
     ! grep -q '^cluster/redis_test$' <<<"$chosen" || need_valkey
     ! grep -q '^cluster/nng_versions_test$' <<<"$chosen" || need_nng_versions
     ! grep -Eq '^web/|^browser/' <<<"$chosen" || need_modules web
+    ! grep -q '^check/api-types$' <<<"$chosen" || need_modules tests/api_types
     ! grep -q '^sdk/socket.io$' <<<"$chosen" || need_socket_io
     ! grep -Eq '^check/sdk$|^cluster/(sdk|faults_run)_' <<<"$chosen" ||
         need_sdk

@@ -33,10 +33,11 @@ def git(*arguments: str) -> str | None:
 
 
 def sources_of(folders: list[str]) -> list[str]:
-    """Returns the C and protobuf files, relative to the root."""
+    """Returns the C files and those that C is generated from, relative to the
+    root."""
     return sorted(os.path.relpath(path, ROOT) for folder in folders
-                  for kind in ('c', 'h', 'proto')
-                  for path in glob.glob('%s/%s/**/*.%s' % (ROOT, folder, kind),
+                  for kind in ('*.c', '*.h', '*.proto', 'openapi.json')
+                  for path in glob.glob('%s/%s/**/%s' % (ROOT, folder, kind),
                                         recursive=True))
 
 

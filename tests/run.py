@@ -33,6 +33,7 @@ import sys
 import threading
 import time
 
+import api_checks
 import checks
 import directions
 import mutants
@@ -345,6 +346,8 @@ def all_tests():
         check('directions', directions.check, ['bin']),
         check('format', checks.clang_format),
         check('python', lambda: python_checks.check(checks.tidy.tree())),
+        check('api-manual', api_checks.manual),
+        check('api-types', api_checks.types),
         check('sdk', sdk_checks.check),
         check('shellcheck', checks.shellcheck),
         check('mutants', mutants.check),

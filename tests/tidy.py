@@ -13,6 +13,7 @@ import sys
 
 ROOT = os.path.dirname(os.path.dirname(os.path.abspath(__file__)))
 sys.path.append(os.path.join(ROOT, 'site_scons'))
+import api_tables  # noqa: E402
 import catalog  # noqa: E402
 import mutants  # noqa: E402
 
@@ -191,6 +192,8 @@ def rule_includes(sources):
             if generated:
                 path = 'proto/' + path[:-len('.pb-c.h')] + '.proto'
                 owner = 'proto'
+            elif path == api_tables.HEADER:
+                path, owner = api_tables.SOURCE, 'relay'
             if not os.path.exists(os.path.join(ROOT, path)):
                 yield (source.path, number, 'includes %s, which is not there '
                        '(paths start at the root)' % path)

@@ -10,6 +10,7 @@ QUICK = '''
     unit/* script/* fuzz/*
     check/tidy check/pure check/directions check/format check/mutants
     check/settings check/run check/needs check/snippets
+    check/api-manual check/api-types
     sim/few sim/kept sim/queued sim/alone sim/again
     web/quick
     cluster/access_test cluster/admin_test cluster/catchup_test

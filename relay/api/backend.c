@@ -1,3 +1,6 @@
+/* The entry points of the HTTP API: it turns a request into a job, starts the
+ * job's route, drives all jobs in each turn of the relay's loop, and hands out
+ * their answers. backend.h tells the story. */
 #include "relay/api/backend.h"
 
 #include <stdio.h>
@@ -11,7 +14,8 @@
 #include "relay/api/request_body.h"
 #include "relay/api/routes/routes.h"
 
-/* of one client, so that browsers get their turn */
+/* A turn takes at most so many events from one libbaton client, so that a busy
+ * backend can't starve the browsers' connections. */
 #define EVENTS_A_TURN 1024
 
 struct backend *backend_open(const struct uplinks *uplinks, char *error,
@@ -61,6 +65,9 @@ struct backend *backend_open(const struct uplinks *uplinks, char *error,
     return b;
 }
 
+/* Dispatches a client's events. A finished call's tag is its struct waiter. Any
+ * other event with a tag comes from a watch, and only forgotten.c has watches
+ * here. The rest is about the lease and its sessions. */
 static void take_events(struct backend_client *c)
 {
     struct baton_event e;
@@ -114,6 +121,8 @@ uint64_t backend_turn(struct backend *b, uint64_t now_ms)
 
 /* --- jobs ----------------------------------------------------------------- */
 
+/* Jobs are freed only here, so a route may still use a job that it has just
+ * ended. */
 bool backend_next_answer(struct backend *b, struct backend_answer *out)
 {
     struct list_node *next = NULL;
@@ -139,61 +148,12 @@ bool backend_next_answer(struct backend *b, struct backend_answer *out)
     return false;
 }
 
-static void run(struct backend_job *job)
-{
-    switch (job->request.op) {
-    case OP_SEND:
-        (job->request.role != PB__TARGET__TARGET_NONE ||
-                 job->request.wait_ms != 0
-             ? ask_page
-             : shared_send)(job);
-        break;
-    case OP_LEADER:
-        ask_leader(job);
-        break;
-    case OP_VERIFY:
-        ask_verify(job);
-        break;
-    case OP_PRESENCE:
-        ask_presence(job);
-        break;
-    case OP_HANDOFF:
-        ask_handoff(job);
-        break;
-    case OP_DEMOTE:
-        ask_demote(job);
-        break;
-    case OP_FORGET:
-        ask_forget(job);
-        break;
-    case OP_GET:
-    case OP_LIST:
-    case OP_VERSIONS:
-        shared_read(job);
-        break;
-    case OP_SET:
-    case OP_DELETE:
-    case OP_ADMIT:
-    case OP_REMOVE:
-        shared_write(job);
-        break;
-    case OP_OPEN:
-    case OP_RENEW:
-    case OP_UPDATE:
-    case OP_YIELD:
-    case OP_CLOSE:
-        sessions_start(job);
-        break;
-    case OP_REVOKE:
-        revoke_start(job);
-        break;
-    }
-}
-
-static void refuse_route(struct backend_job *job, uint32_t lacking)
+/* `lacking` has the permissions that the token lacks. The error names one. */
+static void refuse_permission(struct backend_job *job, uint32_t lacking)
 {
     char why[128];
-    const char *word = token_scope_name((enum token_scope)lacking);
+    const uint32_t lowest_bit = lacking & ~(lacking - 1);
+    const char *word = token_scope_name((enum token_scope)lowest_bit);
     (void)snprintf(why, sizeof why,
                    "this route needs %s in baton_scope: baton-token sign "
                    "--backend --scope %s",
@@ -202,32 +162,35 @@ static void refuse_route(struct backend_job *job, uint32_t lacking)
 }
 
 struct backend_job *backend_start(struct backend *b,
-                                  const struct backend_request *q)
+                                  const struct backend_request *request)
 {
     char error[REQUEST_ERROR_BYTES];
     struct request_body body;
-    const uint32_t lacking = request_permission(q->path) & ~q->grant->scopes;
-    const uint32_t refused =
-        request_body_read(q->body, q->encoding, &body, error);
+    const struct api_route *route = &api_routes[request->path];
+    const uint32_t lacking = route->permissions & ~request->grant->scopes;
+    const uint32_t body_status =
+        request_body_read(request->body, request->encoding, &body, error);
     struct backend_job *job = calloc(1, sizeof *job + body.text.n);
     ASSERT(job != NULL);
-    ASSERT((q->grant->scopes & TOKEN_SCOPE_BACKEND) != 0);
+    ASSERT((request->grant->scopes & TOKEN_SCOPE_BACKEND) != 0);
     b->counts.jobs++;
     job->backend = b;
-    job->caller = q->caller;
-    job->look = q->look;
-    memcpy(job->namespace_name, q->grant->namespace_name,
+    job->caller = request->caller;
+    job->look = request->look;
+    memcpy(job->namespace_name, request->grant->namespace_name,
            sizeof job->namespace_name);
-    memcpy(job->writer, q->grant->user, sizeof job->writer);
+    memcpy(job->writer, request->grant->user, sizeof job->writer);
     memcpy(job->body, body.text.data, body.text.n);
     free(body.inflated);
     if (lacking != 0) {
-        refuse_route(job, lacking);
-    } else if (refused != 0) {
+        refuse_permission(job, lacking);
+    } else if (body_status != 0) {
         job_finish(
-            job, refused,
-            backend_error(refused == 413 ? BATON_LIMIT : BATON_INVALID, error));
-    } else if (!request_read(q->path, (struct bytes){job->body, body.text.n},
+            job, body_status,
+            backend_error(body_status == 413 ? BATON_LIMIT : BATON_INVALID,
+                          error));
+    } else if (!request_read(request->path,
+                             (struct bytes){job->body, body.text.n},
                              &job->request, error)) {
         job_fail(job, BATON_INVALID, error);
     } else if (!resource_take(&b->shares.requests, job_owner(job), 1,
@@ -238,14 +201,14 @@ struct backend_job *backend_start(struct backend *b,
                (job->client = backend_client(b, job->namespace_name)) == NULL) {
         job_fail(job, BATON_UNAVAILABLE, BACKEND_NO_CLIENT);
     } else {
-        run(job);
+        route->start(job);
     }
     return job;
 }
 
 bool backend_job_waits(const struct backend_job *job)
 {
-    return job->ask.admitted || sessions_may_wait(job);
+    return job->wait.admitted || sessions_may_wait(job);
 }
 
 void backend_abandon(struct backend_job *job)
@@ -254,7 +217,7 @@ void backend_abandon(struct backend_job *job)
     sessions_abandon(job);
 }
 
-/* --- the rest ------------------------------------------------------------- */
+/* --- for the relay's main loop -------------------------------------------- */
 
 int backend_fd(const struct backend *b)
 {

@@ -1,22 +1,31 @@
-/* backend.h - what a relay does for the app's servers (docs/build/backend.md):
- * their requests over HTTP, the webhook for devices that aren't connected, and
- * the pages' messages for them.
+/* backend.h - the relay's HTTP API for the app's servers, its *backend*
+ * (docs/reference/backend-api.md).
  *
- *   edge --backend_start()--------> +---------+ <--> a libbaton client for
- *        <--backend_next_answer()-- | backend |      each cluster
- *        --backend_seen()---------> |         |
- *   hubs --hub_next_kept_report()------> |         |
- *        --hub_next_upcall()------> +---------+ ---> webhook.h
+ * The story of a POST:
  *
- * The clients are its own, and open at their first use. So the hubs see its
- * sessions and messages like those of any other program. Only presence and
- * direct messages go through a hub (relay/hub/messages/hub_subscription.h). No
- * function blocks.
+ *   1. The edge (relay/edge/edge_api.c) finds the route with request_path(),
+ *      checks the token, reads the body, and calls backend_start().
+ *   2. backend_start() makes a *job*, which holds the request until its answer
+ *      is taken. It checks the route's permission, and inflates the body.
+ *   3. request_read() checks the fields against the tables that the build makes
+ *      of openapi.json (schema.h), and calls the route's route_X_read().
+ *   4. The job takes a share of the relay's capacity, and route_X_start()
+ * begins the work (routes/routes.h). Most routes call the cluster through
+ *      libbaton. Presence and direct messages use the hub (backend_wait.c).
+ *   5. backend_turn() passes the cluster's reply to the route's callback. That
+ *      makes another call, or ends the job with job_answer() or job_fail().
+ *   6. The edge takes the JSON with backend_next_answer(), and sends it.
  *
- * The files never call each other in a circle (tests/directions.py).
- * Only the callbacks that a caller passes along lead upwards: a call's
- * completion (struct waiter, struct order_steps, wait_step) and webhook_each().
- */
+ * An error in steps 2 to 4 ends the job at once, and step 6 follows. All of
+ * this runs in the relay's main loop, and no function blocks.
+ *
+ * sessions/ has the route /v1/sessions. watch/ has GET /v1/watch, which is a
+ * stream and not a job. struct backend also drives the calls in the other
+ * direction, from the relay to the app's servers (relay/webhook/outbound.h).
+ *
+ * The API has libbaton clients of its own, which open at their first use. So
+ * the hubs see its sessions and messages like those of any other program.
+ * backend_inner.h has the state. */
 #ifndef RELAY_API_BACKEND_H
 #define RELAY_API_BACKEND_H
 
@@ -24,46 +33,52 @@
 #include "relay/cluster/uplinks.h"
 #include "relay/webhook/webhook.h"
 
-/* Requests between the end of their body and their answer, without those that
- * may wait for long. */
+/* The limit for jobs at once. A job that may wait for long counts against
+ * another limit instead. */
 #define BACKEND_REQUESTS_MAX  512
 #define BACKEND_REQUESTS_TEXT "too many requests are under way: try again later"
 
 struct backend;
 struct backend_job;
 
-/* The uplinks must outlive it, like all of the process: it has no end. NULL:
+/* The result lasts as long as the process, and so must the uplinks. NULL:
  * `error` has a sentence. */
 struct backend *backend_open(const struct uplinks *uplinks, char *error,
                              size_t error_bytes);
-/* Readable when backend_turn() has work. */
+/* Returns a descriptor that is readable when a libbaton client has events for
+ * backend_turn(). */
 int backend_fd(const struct backend *b);
 /* Call it after uplinks_turn(). Returns the latest time for the next call. */
 uint64_t backend_turn(struct backend *b, uint64_t now_ms);
-/* True if frames that were written since have made more work for a turn. */
+/* True if a backend call (upcall) has become due since the last turn, so the
+ * main loop must not sleep. */
 bool backend_has_work(const struct backend *b);
-/* The relay stops at until_ms, so the webhook's work can't wait any longer. */
+/* Announces that the relay exits at until_ms. Waiting jobs end, and the
+ * webhook's calls no longer wait for their time. */
 void backend_stop(struct backend *b, uint64_t until_ms);
 /* After backend_stop(): true if exiting now would cut off no request, and no
  * call of the webhook that can be made in time. */
 bool backend_is_idle(struct backend *b);
 /* Logs how many calls of the webhook end with the process, if any do. */
 void backend_log_lost(struct backend *b);
-/* Opens another client of an uplink's cluster, whose events make backend_fd()
- * readable. The caller fetches them. NULL: it failed, and has logged why. */
-struct baton *backend_connect(const struct backend *b, uint32_t at);
-/* NULL: none is set. */
+/* Opens another client for the cluster of the uplink with that index. The
+ * client's events make backend_fd() readable, but the caller must fetch them.
+ * NULL: opening failed, and the log says why. */
+struct baton *backend_connect(const struct backend *b, uint32_t uplink);
+/* Returns the sender for webhook-url, or NULL without that setting. */
 struct webhook *backend_webhook(const struct backend *b);
 /* As webhook_read_secret(), for webhook-url and backend-url. */
 MUST_USE bool backend_read_secret(struct backend *b, char *error,
                                   size_t error_bytes);
 
-/* The state of a caller's connection at this moment. */
+/* The state of an HTTP caller's connection at this moment. It shows whether the
+ * caller still waits for its answer. */
 struct caller_state {
-    bool closed;        /* the caller's side is */
+    bool closed;        /* the caller has closed its side */
     uint64_t waited_ms; /* since the request's last byte reached this machine */
-    /* It has reset the connection, or closed its side after waiting. A caller
-     * that half-closes does so with its request, and still reads the answer. */
+    /* The caller has reset the connection, or closed its side after waiting. A
+     * caller that half-closes does so with its request, and still reads the
+     * answer. */
     bool hung_up;
 };
 
@@ -71,15 +86,18 @@ struct backend_request {
     enum request_path path;
     const struct token_grant *grant; /* has TOKEN_SCOPE_BACKEND */
     struct bytes body;
-    void *caller; /* returned with the answer */
+    void *caller; /* the edge's object; returned with the answer */
+    /* Returns the current state of the caller's connection. */
     struct caller_state (*look)(void *caller);
     const char *encoding; /* the header Content-Encoding; NULL: none */
 };
-/* Copies what it keeps. The job lasts until its answer is taken. */
+/* Starts a job, and copies what it needs of the request. Each job gets an
+ * answer, also for a wrong request. The job lasts until that answer is
+ * taken. */
 struct backend_job *backend_start(struct backend *b,
-                                  const struct backend_request *q);
-/* True if a job that has just started may wait for long, so that its token may
- * lapse meanwhile. */
+                                  const struct backend_request *request);
+/* True if a job that has just started may wait for long. The edge must then
+ * watch whether its token expires or is revoked. */
 bool backend_job_waits(const struct backend_job *job);
 /* The caller is gone. The job goes on, but its answer is dropped. */
 void backend_abandon(struct backend_job *job);
@@ -89,22 +107,25 @@ struct backend_answer {
     uint32_t status; /* of HTTP */
     char *json;      /* the receiver frees it */
 };
-/* False: none. */
+/* Takes the oldest answer, and frees its job. False: no answer is ready. */
 bool backend_next_answer(struct backend *b, struct backend_answer *out);
 /* Returns the JSON of an error; the caller frees it. */
 char *backend_error(enum baton_status status, const char *message);
 
-/* A device has connected; the webhook will name it while it's away. */
+/* Records that a device has connected, so that the webhook can name the device
+ * when a later message finds it absent. */
 void backend_seen(struct backend *b, const struct token_grant *grant,
                   const char *device);
 
+/* For the relay's metrics. The first three are current numbers, and the others
+ * are totals. */
 struct backend_counts {
-    uint64_t jobs, sessions;   /* now */
-    uint64_t renewals_waiting; /* of those jobs */
+    uint64_t jobs, sessions;
+    uint64_t renewals_waiting; /* a part of `jobs` */
     uint64_t sent, writes, reads, sessions_expired;
     uint64_t direct; /* messages and requests that the cluster doesn't keep */
     uint64_t late;   /* writes and messages that waited too long */
-    uint64_t lookups_dropped;
+    uint64_t lookups_dropped; /* searches for absent devices */
 };
 struct backend_counts backend_count(const struct backend *b);
 

@@ -1,28 +1,37 @@
-/* The parts that all jobs share: a client, its calls, and an answer. */
+/* The tools that all routes of the HTTP API use for a job: libbaton clients,
+ * calls to the cluster, and JSON answers. backend_inner.h has their contracts,
+ * and backend.h tells a request's story. */
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
 #include <sys/epoll.h>
 
+#include <openssl/evp.h>
+
 #include "client/client.h"
+#include "client/events.h"
+#include "client/names/names.h"
 #include "client/system.h"
 #include "host/log/log.h"
 #include "proto/text/digits.h"
 #include "relay/api/backend_inner.h"
+#include "relay/common/json_scan.h"
 
-/* The lease limits how long a session's leadership is certain. */
+/* An HTTP session's right to lead ends with its client's lease. So the lease
+ * has at least this TTL, even if the setting ttl-ms is shorter. */
 #define LEASE_MIN_MS 10000
-/* Before its next heartbeat, a lease has less than two thirds of its TTL. */
+/* Just before a heartbeat, a lease has somewhat less than two thirds of its TTL
+ * left. A TTL of twice the right still covers a whole right then. */
 #define LEASE_PER_RIGHT 2
-/* for the names and numbers of any answer, and a session's handle */
+/* Enough for the keys and numbers of any answer, and a session's handle. */
 #define ANSWER_BYTES 512
 
 /* --- clients -------------------------------------------------------------- */
 
-static void tell_not_opened(const char *why)
+static void log_not_opened(const char *why)
 {
-    static uint64_t told_ms;
-    if (log_is_due(&told_ms, client_now_ms())) {
+    static uint64_t log_due_ms;
+    if (log_is_due(&log_due_ms, client_now_ms())) {
         log_write(LOG_ERROR,
                   "client_not_opened why=\"%s\" action=\"backends get 503; "
                   "raise the relay's limits, or correct the file\"",
@@ -30,56 +39,59 @@ static void tell_not_opened(const char *why)
     }
 }
 
-static struct baton *open_baton(const struct backend *b, uint32_t at,
+static struct baton *open_baton(const struct backend *b, uint32_t uplink,
                                 uint32_t ttl_ms)
 {
     const struct relay_config *c = b->config;
     const struct baton_options o = {
-        .endpoints = at == CLUSTER_MAP_DEFAULT
+        .endpoints = uplink == CLUSTER_MAP_DEFAULT
                          ? setting_given(c->endpoints)
-                         : b->uplinks->map.clusters[at].endpoints,
+                         : b->uplinks->map.clusters[uplink].endpoints,
         .label = b->uplinks->o.label,
         .ttl_ms = (uint32_t)max_u64(c->ttl_ms, ttl_ms),
         .without_json = true,
         .tls_ca_file = setting_given(c->cluster_tls_ca),
         .tls_cert_key_file = setting_given(c->cluster_tls_cert_key),
     };
+    /* The relay has chosen the cluster already, so libbaton must use no map. */
     const struct baton_place without_map = {
         .cluster_map = "", .token_file = c->cluster_token_file};
     struct baton *baton = NULL;
     struct epoll_event readable = {.events = EPOLLIN};
     char why[512] = "";
     if (baton_open_for(&o, &without_map, &baton, why, sizeof why) != BATON_OK) {
-        tell_not_opened(why);
+        log_not_opened(why);
         return NULL;
     }
     client_share(baton);
     if (epoll_ctl(b->epoll_fd, EPOLL_CTL_ADD, baton_fd(baton), &readable) !=
         0) {
-        tell_not_opened("out of memory");
+        log_not_opened("out of memory");
         (void)baton_close(baton, BATON_LEAVE_ABANDON, 0);
         return NULL;
     }
     return baton;
 }
 
-struct baton *backend_connect(const struct backend *b, uint32_t at)
+struct baton *backend_connect(const struct backend *b, uint32_t uplink)
 {
-    return open_baton(b, at, LEASE_MIN_MS);
+    return open_baton(b, uplink, LEASE_MIN_MS);
 }
 
 struct backend_client *backend_client(struct backend *b,
                                       const char *namespace_name)
 {
-    const uint32_t at = uplinks_find(b->uplinks, namespace_name);
-    struct backend_client *c = &b->clients[at];
+    const uint32_t uplink = uplinks_find(b->uplinks, namespace_name);
+    struct backend_client *c = &b->clients[uplink];
     if (c->baton == NULL) {
-        c->baton = backend_connect(b, at);
+        c->baton = backend_connect(b, uplink);
         c->right_max_ms = LEASE_MIN_MS / LEASE_PER_RIGHT;
     }
     return c->baton != NULL ? c : NULL;
 }
 
+/* Chooses the shortest lease that covers the right, because a successor must
+ * wait for the whole lease if this relay dies. */
 struct backend_client *backend_client_for_right(struct backend *b,
                                                 const char *namespace_name,
                                                 uint64_t right_ms)
@@ -94,14 +106,16 @@ struct backend_client *backend_client_for_right(struct backend *b,
     while (i + 1 < countof(rights_ms) && rights_ms[i] < right_ms) {
         i++;
     }
-    const uint32_t at = uplinks_find(b->uplinks, namespace_name);
-    struct backend_client *c = &b->long_clients[at][i];
+    const uint32_t uplink = uplinks_find(b->uplinks, namespace_name);
+    struct backend_client *c = &b->long_clients[uplink][i];
     if (c->baton == NULL) {
-        c->baton = open_baton(b, at, LEASE_PER_RIGHT * rights_ms[i]);
+        c->baton = open_baton(b, uplink, LEASE_PER_RIGHT * rights_ms[i]);
         c->right_max_ms = rights_ms[i];
     }
     return c->baton != NULL ? c : NULL;
 }
+
+/* --- calls ---------------------------------------------------------------- */
 
 struct baton_call waiter_call(struct waiter *w,
                               void (*done)(struct waiter *w,
@@ -133,6 +147,25 @@ struct baton_call job_call(struct backend_job *job,
     return call;
 }
 
+const Pb__EventsResult *job_reply_events(const struct backend_job *job)
+{
+    static const Pb__EventsResult none = PB__EVENTS_RESULT__INIT;
+    const Pb__ClientMessage *m =
+        (const Pb__ClientMessage *)client_polled(job->client->baton);
+    return m != NULL && m->result_case == PB__CLIENT_MESSAGE__RESULT_EVENTS
+               ? m->events
+               : &none;
+}
+
+bool job_matches_event(const struct backend_job *job, const Pb__Event *e)
+{
+    const bool group = job->request.device[0] == 0;
+    return e->group_scope == group &&
+           names_same(e->namespace_, job->namespace_name) &&
+           names_same(e->group, job->request.user) &&
+           (group || names_same(e->device, job->request.device));
+}
+
 struct correlation_text backend_correlation(const Pb__Delivery *d)
 {
     struct correlation_text text = {""};
@@ -155,7 +188,7 @@ char *backend_dump(json_t *value)
 
 static json_t *error_of(enum baton_status status, const char *message)
 {
-    /* A message that was cut may end within a character. */
+    /* A truncated message may end within a character, which jansson refuses. */
     json_t *text = json_string(message);
     return json_pack("{s:s, s:o}", "error", status_name(status), "message",
                      text != NULL ? text : json_string("refused"));
@@ -166,7 +199,7 @@ char *backend_error(enum baton_status status, const char *message)
     return backend_dump(error_of(status, message));
 }
 
-/* As at the nodes (docs/reference/protocol.md). */
+/* The nodes' own HTTP API uses the same codes (docs/reference/protocol.md). */
 static uint32_t http_status(enum baton_status status)
 {
     static const uint16_t codes[] = {
@@ -212,6 +245,22 @@ void job_put_member(const struct backend_job *job, struct json_writer *w,
     }
 }
 
+void message_put_data(struct json_writer *w, const Pb__Delivery *d)
+{
+    const struct bytes data = {d->data.data, d->data.len};
+    const bool binary = strcmp(d->kind, BYTES_KIND) == 0;
+    if (!binary && (data.n == 0 || json_scan_is_value(data))) {
+        json_key(w, "data");
+        json_raw(w, data.n == 0 ? codec_text("null") : data);
+        return;
+    }
+    uint8_t *text = malloc(data.n / 3 * 4 + 5);
+    ASSERT(text != NULL);
+    (void)EVP_EncodeBlock(text, data.data, (int)data.n);
+    json_put_text(w, "data_base64", (const char *)text);
+    free(text);
+}
+
 void job_answer(struct backend_job *job, struct json_writer *w)
 {
     job_finish(job, 200, answer_end(w));
@@ -221,6 +270,16 @@ void job_fail(struct backend_job *job, enum baton_status status,
               const char *message)
 {
     job_finish(job, http_status(status), backend_error(status, message));
+}
+
+void job_fail_with_code(struct backend_job *job, uint32_t code,
+                        const char *error, const char *message)
+{
+    /* An escape takes up to 6 bytes. */
+    struct json_writer w = answer_begin(6 * strlen(message));
+    json_put_text(&w, "error", error);
+    json_put_text(&w, "message", message);
+    job_finish(job, code, answer_end(&w));
 }
 
 void job_too_long(struct backend_job *job, const char *message)
@@ -238,7 +297,8 @@ bool job_refused(struct backend_job *job, const struct baton_reply *reply)
         job_too_long(job, reply->message);
         return true;
     }
-    /* The end of this relay's lease isn't the caller's matter. */
+    /* This relay's own lease has ended. The caller would take a 410 for the end
+     * of its session, but only needs to retry. */
     if (reply->status == BATON_EXPIRED || reply->reason == REASON_NO_LEASE) {
         job_fail(job, BATON_UNAVAILABLE,
                  "this relay had lost the cluster: try again");

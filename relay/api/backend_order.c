@@ -1,12 +1,25 @@
-/* Keeps a request whose caller has given up from undoing that caller's later
- * writes (docs/internals/adr/0034-write-order.md).
+/* Sends the writes and kept messages of the HTTP API to the cluster, so that a
+ * late one can't undo a newer one (docs/internals/adr/0034-write-order.md).
  *
- * A caller without `writer` is unknown, so all such callers count as one writer
- * for each key, and one for the messages. The cluster then lets a write pass
- * another relay's only if its caller still waited after that one. */
+ * The danger: a caller times out at this relay, and writes a newer value
+ * through another relay. Then the old write arrives. So each write carries a
+ * WriteOrder, by which the cluster judges it:
+ *
+ * If the request has `writer` and `sequence`, the caller's numbers decide.
+ *
+ * All other callers count as one writer for each key, and one for the messages.
+ * This relay is a *source* that numbers their writes. It also states `since`, a
+ * revision at which the caller still waited. The cluster refuses the write as
+ * late if another source has written after `since`. The relay then retries with
+ * a newer revision, but only if the caller still waits. */
+#include <string.h>
+
+#include <xxhash.h>
+
 #include "client/calls/calls.h"
 #include "client/system.h"
 #include "relay/api/backend_inner.h"
+#include "relay/common/json_hash.h"
 
 /* A caller may give up without closing its connection, and a proxy may keep it
  * open. So an open connection shows a waiting caller only for this long. */
@@ -36,7 +49,8 @@ static uint64_t writer_of(const struct backend_job *job)
 
 static void on_answer(struct waiter *w, const struct baton_reply *reply);
 
-/* Sends the job's write or message. The caller has waited at `since`. */
+/* Sends the job's write or message. The caller was still waiting when the
+ * cluster had the revision `since`. */
 static void attempt(struct backend_job *job, uint64_t source, uint64_t since)
 {
     struct backend_client *c = job->client;
@@ -48,7 +62,8 @@ static void attempt(struct backend_job *job, uint64_t source, uint64_t since)
         is_numbered(job) ? job->request.sequence : ++c->order.sequence;
     order.contend_until_ms = job->order.lateness.contend_until_ms;
     const struct baton_call call = job_call(job, on_answer);
-    waiter_submitted(&job->waiter, job->order.steps->ask(job, &call, &order));
+    waiter_submitted(&job->waiter,
+                     job->order.steps->submit(job, &call, &order));
 }
 
 static void fail_late(struct backend_job *job)
@@ -80,7 +95,7 @@ static void on_answer(struct waiter *w, const struct baton_reply *reply)
     attempt(job, c->order.source, c->order.revision);
 }
 
-/* Returns a source that no other write has. */
+/* Returns a random source, which is never 0. */
 static uint64_t new_source(void)
 {
     uint64_t source = 0;
@@ -102,10 +117,27 @@ void order_run(struct backend_job *job, const struct order_steps *steps)
     } else if (caller.closed) {
         fail_late(job);
     } else {
-        /* The relay was paused. The request must pass no write since its
-         * arrival, not even one that this relay has made. */
+        /* The request is old, as after a pause of this relay, and its caller
+         * may have given up. It must not overwrite anything since its arrival,
+         * not even a write of this relay. So it gets a source of its own, and a
+         * revision from before its arrival. */
         const bool known_before =
             client_now_ms() - c->order.revision_ms > caller.waited_ms;
         attempt(job, new_source(), known_before ? c->order.revision : 0);
     }
+}
+
+/* A retry may compute its times and conditions again, so the hash leaves those
+ * out. Clusters store fingerprints, so the hash must never change. */
+uint64_t order_fingerprint(const struct api_request *r)
+{
+    const char *const texts[] = {r->kind, r->member, r->device, r->tab};
+    uint64_t hash = r->id;
+    if (r->id == 0) {
+        return 0;
+    }
+    for (size_t i = 0; i < countof(texts); i++) {
+        hash = XXH3_64bits_withSeed(texts[i], strlen(texts[i]), hash);
+    }
+    return json_hash(r->data, hash) | 1;
 }

@@ -1,155 +1,81 @@
+/* Splits a request's JSON object into fields, and converts their values
+ * (fields.h). This file walks the outer object itself, because a JSON parser
+ * would lose the exact text of the app's data. */
 #include "relay/api/fields.h"
 
+#include <inttypes.h>
 #include <stdarg.h>
 #include <stdio.h>
+#include <stdlib.h>
 #include <string.h>
+
+#include <xxhash.h>
 
 #include "proto/room.h"
 #include "proto/text/canon.h"
 #include "proto/text/digits.h"
 #include "proto/text/utf8.h"
 #include "relay/common/json_scan.h"
+#include "relay/token/token_base64.h"
 
-_Static_assert(OP_END <= 64, "a bit for each operation");
-#define BIT(op)    (UINT64_C(1) << (op))
-#define WRITES     (BIT(OP_SET) | BIT(OP_DELETE))
-#define KEYED      (WRITES | BIT(OP_GET) | BIT(OP_VERSIONS))
-#define HELD       (BIT(OP_RENEW) | BIT(OP_UPDATE) | BIT(OP_YIELD) | BIT(OP_CLOSE))
-#define DESCRIBED  (BIT(OP_OPEN) | BIT(OP_UPDATE))
-#define HANDED     (BIT(OP_YIELD) | BIT(OP_CLOSE))
-#define MOVES      (BIT(OP_HANDOFF) | BIT(OP_DEMOTE))
-#define SCOPED     (MOVES | BIT(OP_LEADER) | BIT(OP_VERIFY))
-#define ADMISSIONS (BIT(OP_ADMIT) | BIT(OP_REMOVE))
-#define ORDERED    (BIT(OP_SEND) | WRITES | ADMISSIONS)
-#define OF_USERS   (BIT(OP_OPEN) | BIT(OP_REVOKE))
+/* The limit for the texts of `id` and `writer`. */
+#define ID_BYTES_MAX 128
 
-static const struct {
-    const char *name;
-    uint64_t allowed; /* bits of operations */
-    uint64_t required;
-} fields[F_END] = {
-    [F_OP] = {"op", KEYED | BIT(OP_LIST) | BIT(OP_OPEN) | HELD, 0},
-    [F_USER] = {"user", ~HELD, OF_USERS | ADMISSIONS},
-    [F_ROOM] = {"room", ~(HELD | OF_USERS), ADMISSIONS},
-    [F_RIGHTS] = {"rights", BIT(OP_ADMIT), BIT(OP_ADMIT)},
-    [F_DEVICE] = {"device",
-                  SCOPED | BIT(OP_SEND) | BIT(OP_OPEN) | BIT(OP_REVOKE), 0},
-    [F_TAB] = {"tab", BIT(OP_SEND) | BIT(OP_OPEN), 0},
-    [F_DATA] = {"data", BIT(OP_SEND), 0},
-    [F_DATA_BASE64] = {"data_base64", BIT(OP_SEND), 0},
-    [F_TO] = {"to", BIT(OP_SEND) | BIT(OP_HANDOFF), 0},
-    [F_WAIT_MS] = {"wait_ms", BIT(OP_SEND) | BIT(OP_RENEW), 0},
-    [F_USERS] = {"users", BIT(OP_LEADER), 0},
-    [F_CONSISTENCY] = {"consistency", BIT(OP_LEADER), 0},
-    [F_REASON] = {"reason", BIT(OP_DEMOTE), BIT(OP_DEMOTE)},
-    [F_KIND] = {"kind", BIT(OP_SEND), 0},
-    [F_URGENCY] = {"urgency", BIT(OP_SEND), 0},
-    [F_ID] = {"id", ORDERED | BIT(OP_OPEN), 0},
-    [F_WRITER] = {"writer", ORDERED, 0},
-    [F_SEQUENCE] = {"sequence", ORDERED, 0},
-    [F_KEY] = {"key", KEYED, KEYED},
-    [F_PREFIX] = {"prefix", BIT(OP_LIST), 0},
-    [F_VALUE] = {"value", BIT(OP_SET), 0},
-    [F_VALUE_BASE64] = {"value_base64", BIT(OP_SET), 0},
-    [F_IF_REVISION] = {"if_revision", WRITES, 0},
-    [F_TTL_MS] = {"ttl_ms", BIT(OP_SET) | OF_USERS | ADMISSIONS, 0},
-    [F_EPOCH] = {"epoch", WRITES | MOVES | BIT(OP_YIELD) | BIT(OP_VERIFY),
-                 BIT(OP_VERIFY)},
-    [F_LEADER_ONLY] = {"leader_only", BIT(OP_SET), 0},
-    [F_PRIORITY] = {"priority", DESCRIBED, 0},
-    [F_SESSION] = {"session", HELD, 0},
-    [F_SESSIONS] = {"sessions", HELD & ~BIT(OP_YIELD), 0},
-    [F_SEEN] = {"seen", HELD & ~BIT(OP_CLOSE), 0},
-    [F_CAPABILITIES] = {"capabilities", DESCRIBED, 0},
-    [F_FEATURES] = {"features", DESCRIBED, 0},
-    [F_OBSERVER] = {"observer", DESCRIBED, 0},
-    [F_LONG_RIGHT] = {"long_right", BIT(OP_OPEN), 0},
-    [F_DEVICE_BATON] = {"device_baton", BIT(OP_OPEN), 0},
-    [F_DEVICE_EPOCH] = {"device_epoch", BIT(OP_YIELD), 0},
-    [F_SLOTS] = {"slots", BIT(OP_OPEN), 0},
-    [F_POOL] = {"pool", BIT(OP_OPEN), 0},
-    [F_PARTITIONS] = {"partitions", BIT(OP_OPEN), 0},
-    [F_WEIGHT] = {"weight", DESCRIBED, 0},
-    [F_PARTITION] = {"partition", BIT(OP_RENEW) | BIT(OP_YIELD), 0},
-    [F_DETACH] = {"detach", BIT(OP_CLOSE), 0},
-    [F_STATE] = {"state", HANDED, 0},
-    [F_STATE_BASE64] = {"state_base64", HANDED, 0},
-};
-
-static const char *const op_names[OP_END] = {
-    [OP_SEND] = "send",         [OP_GET] = "get",
-    [OP_LIST] = "list",         [OP_VERSIONS] = "versions",
-    [OP_SET] = "set",           [OP_DELETE] = "delete",
-    [OP_OPEN] = "open",         [OP_RENEW] = "renew",
-    [OP_UPDATE] = "update",     [OP_YIELD] = "yield",
-    [OP_CLOSE] = "close",       [OP_REVOKE] = "revoke",
-    [OP_LEADER] = "leader",     [OP_VERIFY] = "verify",
-    [OP_PRESENCE] = "presence", [OP_HANDOFF] = "handoff",
-    [OP_DEMOTE] = "demote",     [OP_FORGET] = "forget",
-    [OP_ADMIT] = "admit",       [OP_REMOVE] = "remove",
-};
-
-const char *fields_op_word(enum request_op op)
-{
-    return op_names[op];
-}
-
-const char *field_word(enum field f)
-{
-    return fields[f].name;
-}
-
-bool fields_wrong(const struct request_reading *g, const char *format, ...)
+/* The sentence may quote the request, so utf8_show() makes it printable. */
+bool fields_refuse(const struct request_fields *in, const char *format, ...)
 {
     char text[2 * REQUEST_ERROR_BYTES];
     va_list args;
     va_start(args, format);
     (void)vsnprintf(text, sizeof text, format, args);
     va_end(args);
-    utf8_show(codec_text(text), g->error, REQUEST_ERROR_BYTES);
+    utf8_show(codec_text(text), in->error, REQUEST_ERROR_BYTES);
     return false;
 }
 
 /* --- the object ----------------------------------------------------------- */
 
-static void skip_blanks(struct request_reading *g)
+static void skip_blanks(struct request_fields *in)
 {
-    while (g->at < g->body.n && json_scan_is_blank(g->body.data[g->at])) {
-        g->at++;
+    while (in->at < in->body.n && json_scan_is_blank(in->body.data[in->at])) {
+        in->at++;
     }
 }
 
-static bool take_char(struct request_reading *g, char c)
+static bool take_char(struct request_fields *in, char c)
 {
-    skip_blanks(g);
-    const bool found = g->at < g->body.n && g->body.data[g->at] == (uint8_t)c;
-    g->at += found;
+    skip_blanks(in);
+    const bool found =
+        in->at < in->body.n && in->body.data[in->at] == (uint8_t)c;
+    in->at += found;
     return found;
 }
 
-static bool expect(struct request_reading *g, char c)
+static bool expect(struct request_fields *in, char c)
 {
-    return take_char(g, c) ||
-           fields_wrong(
-               g, "the body isn't a JSON object: expected '%c' at byte %zu", c,
-               g->at + 1);
+    return take_char(in, c) ||
+           fields_refuse(
+               in, "the body isn't a JSON object: expected '%c' at byte %zu", c,
+               in->at + 1);
 }
 
-static bool take_value(struct request_reading *g, struct bytes *out_text)
+/* Checks the syntax of the next JSON value, and returns its text. */
+static bool take_value(struct request_fields *in, struct bytes *out_text)
 {
     size_t n = 0;
-    skip_blanks(g);
-    const struct bytes rest = {g->body.data + g->at, g->body.n - g->at};
-    const char *fault = json_scan_value(rest, &n);
+    skip_blanks(in);
+    const struct bytes rest = {in->body.data + in->at, in->body.n - in->at};
+    const char *error = json_scan_value(rest, &n);
     *out_text = (struct bytes){rest.data, n};
-    g->at += n;
-    return fault == NULL ||
-           fields_wrong(g, "the body isn't JSON: %s, at byte %zu", fault,
-                        g->at + 1);
+    in->at += n;
+    return error == NULL ||
+           fields_refuse(in, "the body isn't JSON: %s, at byte %zu", error,
+                         in->at + 1);
 }
 
-/* Takes a value from take_value(). NULL: a number beyond a double's range. */
-static json_t *load(struct bytes text, enum json_half half)
+/* Parses a text from take_value(). Returns NULL if jansson can't represent the
+ * value, such as a number beyond a double's range. */
+static json_t *parse_value(struct bytes text, enum json_half half)
 {
     /* Most values are strings without escapes, which need no parser. */
     if (text.data[0] == '"' && memchr(text.data, '\\', text.n) == NULL) {
@@ -180,105 +106,116 @@ bool value_is_word(const json_t *value, const char *word)
     return is_same(value_string(value), word);
 }
 
-static bool take_member(struct request_reading *g)
+/* Reads the next `"name": value`. An unknown field may be null, because some
+ * serializers write null for each unset member of a class. */
+static bool take_field(struct request_fields *in)
 {
-    struct bytes written;
+    struct bytes quoted_name;
     struct bytes text;
-    if (!take_value(g, &written) || !expect(g, ':') || !take_value(g, &text)) {
+    if (!take_value(in, &quoted_name) || !expect(in, ':') ||
+        !take_value(in, &text)) {
         return false;
     }
-    json_t *name = load(written, JSON_HALF_SHOWN);
+    json_t *name = parse_value(quoted_name, JSON_HALF_SHOWN);
     const bool named = json_is_string(name);
     const struct bytes spelled = value_string(name);
     size_t f = 0;
-    while (f < F_END && !is_same(spelled, fields[f].name)) {
+    while (f < F_END && !is_same(spelled, api_fields[f].name)) {
         f++;
     }
     json_decref(name);
     if (f == F_END && named && is_null(text)) {
         return true;
     }
-    if (f == F_END || g->texts[f].data != NULL) {
-        return fields_wrong(
-            g, "the field %.*s is %s", (int)min_u64(written.n, 64),
-            (const char *)written.data, f == F_END ? "unknown" : "repeated");
+    if (f == F_END || in->texts[f].data != NULL) {
+        return fields_refuse(in, "the field %.*s is %s",
+                             (int)min_u64(quoted_name.n, 64),
+                             (const char *)quoted_name.data,
+                             f == F_END ? "unknown" : "repeated");
     }
-    g->texts[f] = text;
-    if (f != F_DATA && f != F_VALUE && f != F_STATE) {
-        g->values[f] = load(text, f == F_USER || f == F_USERS || f == F_ROOM
-                                      ? JSON_HALF_REFUSED
-                                      : JSON_HALF_SHOWN);
+    in->texts[f] = text;
+    /* A group's name must not have half of a surrogate pair. Replacing it could
+     * turn two users into one. */
+    if (!api_fields[f].raw) {
+        in->values[f] = parse_value(
+            text, f == F_USER || f == F_USERS || f == F_ROOM ? JSON_HALF_REFUSED
+                                                             : JSON_HALF_SHOWN);
     }
     return true;
 }
 
-bool fields_take(struct request_reading *g)
+bool fields_split(struct request_fields *in)
 {
     /* Only UTF-16 has a NUL this early, or begins with 0xfe or 0xff. */
-    if (g->body.n >= 2 && (g->body.data[0] >= 0xfe ||
-                           (g->body.data[0] == 0) != (g->body.data[1] == 0))) {
-        return fields_wrong(g, "the body is in UTF-16: expected UTF-8");
+    if (in->body.n >= 2 &&
+        (in->body.data[0] >= 0xfe ||
+         (in->body.data[0] == 0) != (in->body.data[1] == 0))) {
+        return fields_refuse(in, "the body is in UTF-16: expected UTF-8");
     }
-    g->at = g->body.n - json_scan_unmarked(g->body).n;
-    if (!expect(g, '{')) {
+    in->at = in->body.n - json_scan_unmarked(in->body).n;
+    if (!expect(in, '{')) {
         return false;
     }
-    if (!take_char(g, '}')) {
-        bool good = take_member(g);
-        while (good && take_char(g, ',')) {
-            good = take_member(g);
+    if (!take_char(in, '}')) {
+        bool good = take_field(in);
+        while (good && take_char(in, ',')) {
+            good = take_field(in);
         }
-        if (!good || !expect(g, '}')) {
+        if (!good || !expect(in, '}')) {
             return false;
         }
     }
-    skip_blanks(g);
-    return g->at == g->body.n ||
-           fields_wrong(g, "the body goes on after its object, at byte %zu",
-                        g->at + 1);
+    skip_blanks(in);
+    return in->at == in->body.n ||
+           fields_refuse(in, "the body goes on after its object, at byte %zu",
+                         in->at + 1);
 }
 
 /* --- fields --------------------------------------------------------------- */
 
-bool field_given(const struct request_reading *g, enum field f)
+bool field_given(const struct request_fields *in, enum field f)
 {
-    return g->texts[f].data != NULL && !is_null(g->texts[f]);
+    return in->texts[f].data != NULL && !is_null(in->texts[f]);
 }
 
-bool fields_check(const struct request_reading *g, enum request_op op)
+bool fields_check(const struct request_fields *in, enum request_op op)
 {
-    if ((BIT(op) & (HELD | OF_USERS | ADMISSIONS | BIT(OP_LEADER))) == 0 &&
-        !field_given(g, F_USER) && !field_given(g, F_ROOM)) {
-        return fields_wrong(g, "%s needs user or room", op_names[op]);
+    if (in->operation->needs_group && !field_given(in, F_USER) &&
+        !field_given(in, F_ROOM)) {
+        return fields_refuse(in, "%s needs user or room", in->operation->name);
     }
     for (enum field f = 0; f < F_END; f++) {
-        if (field_given(g, f) && (fields[f].allowed & BIT(op)) == 0) {
-            return fields_wrong(g, "%s takes no %s", op_names[op],
-                                fields[f].name);
+        const struct api_rule *rule = in->operation->rules[f];
+        if (field_given(in, f) && rule == NULL) {
+            return fields_refuse(in, "%s takes no %s", in->operation->name,
+                                 api_fields[f].name);
         }
-        if (!field_given(g, f) && (fields[f].required & BIT(op)) != 0) {
-            return fields_wrong(g, "%s needs %s", op_names[op], fields[f].name);
+        if (!field_given(in, f) && rule != NULL && rule->required) {
+            return fields_refuse(in, "%s needs %s", in->operation->name,
+                                 api_fields[f].name);
         }
     }
-    return !field_given(g, F_TAB) || field_given(g, F_DEVICE) ||
-           op == OP_OPEN || fields_wrong(g, "tab needs device");
+    /* A tab's name is unique only on its device. `open` has a default
+     * device. */
+    return !field_given(in, F_TAB) || field_given(in, F_DEVICE) ||
+           op == OP_OPEN || fields_refuse(in, "tab needs device");
 }
 
-bool value_name(const struct request_reading *g, const char *label,
-                const json_t *value, char out[NAME_BYTES_MAX + 1])
+static bool value_name(const struct request_fields *in, const char *label,
+                       const json_t *value, char out[NAME_BYTES_MAX + 1])
 {
-    struct canon_fault fault = {0};
+    struct canon_fault error = {0};
     char found[CANON_FAULT_BYTES];
     char digits[JSON_DIGITS_BYTES];
     struct bytes name = json_scan_id(value, digits);
     if (name.data != NULL) {
-        const struct canon_room room = {(uint8_t *)out, NAME_BYTES_MAX + 1};
-        name = canon_name(name, room, &fault);
+        const struct canon_room space = {(uint8_t *)out, NAME_BYTES_MAX + 1};
+        name = canon_name(name, space, &error);
     }
     if (name.data == NULL) {
-        const bool known = canon_fault_text(fault, found, sizeof found) > 0;
-        return fields_wrong(
-            g,
+        const bool known = canon_fault_text(error, found, sizeof found) > 0;
+        return fields_refuse(
+            in,
             "%s: expected a string of 1 to 128 bytes without /, or a "
             "whole number%s%s",
             label, known ? ": it has " : "", found);
@@ -288,62 +225,70 @@ bool value_name(const struct request_reading *g, const char *label,
     return true;
 }
 
-bool field_name(const struct request_reading *g, enum field f,
+bool field_name(const struct request_fields *in, enum field f,
                 char out[NAME_BYTES_MAX + 1])
 {
-    return !field_given(g, f) ||
-           value_name(g, fields[f].name, g->values[f], out);
+    return !field_given(in, f) ||
+           value_name(in, api_fields[f].name, in->values[f], out);
 }
 
-bool value_user(const struct request_reading *g, const char *label,
+bool value_user(const struct request_fields *in, const char *label,
                 const json_t *value, char out[NAME_BYTES_MAX + 1])
 {
-    return value_name(g, label, value, out) &&
+    return value_name(in, label, value, out) &&
            (room_of_group(out) == NULL ||
-            fields_wrong(
-                g,
+            fields_refuse(
+                in,
                 "%s: expected a name that doesn't begin with " ROOM_GROUP_PREFIX
                 "; a room has the field room",
                 label));
 }
 
-bool fields_of_group(const struct request_reading *g, struct api_request *r)
+/* True if the operation takes `user` beside `room`, as a member of that room. A
+ * message may name a member, and an operation that requires `user` must. */
+static bool names_member(const struct request_fields *in, enum request_op op)
+{
+    return op == OP_SEND || in->operation->rules[F_USER]->required;
+}
+
+bool fields_read_group(const struct request_fields *in, struct api_request *r)
 {
     char room[NAME_BYTES_MAX + 1];
-    const bool in_room = field_given(g, F_ROOM);
-    if (field_given(g, F_USER) && !value_user(g, "user", g->values[F_USER],
-                                              in_room ? r->member : r->user)) {
+    const bool in_room = field_given(in, F_ROOM);
+    if (field_given(in, F_USER) && !value_user(in, "user", in->values[F_USER],
+                                               in_room ? r->member : r->user)) {
         return false;
     }
     if (!in_room) {
         return true;
     }
-    if (r->member[0] != 0 && (BIT(r->op) & (BIT(OP_SEND) | ADMISSIONS)) == 0) {
-        return fields_wrong(g, "%s takes either user or room", op_names[r->op]);
+    if (r->member[0] != 0 && !names_member(in, r->op)) {
+        return fields_refuse(in, "%s takes either user or room",
+                             in->operation->name);
     }
     if (strlen(r->member) > ROOM_USER_BYTES_MAX) {
-        return fields_wrong(g, "user: a member's name has at most %d bytes",
-                            (int)ROOM_USER_BYTES_MAX);
+        return fields_refuse(in, "user: a member's name has at most %d bytes",
+                             (int)ROOM_USER_BYTES_MAX);
     }
-    return field_name(g, F_ROOM, room) &&
+    return field_name(in, F_ROOM, room) &&
            (room_group(room, r->user) ||
-            fields_wrong(g, "room: a room's name has at most %d bytes",
-                         (int)ROOM_NAME_BYTES_MAX));
+            fields_refuse(in, "room: a room's name has at most %d bytes",
+                          (int)ROOM_NAME_BYTES_MAX));
 }
 
-bool field_text(const struct request_reading *g, enum field f, char *out,
+bool field_text(const struct request_fields *in, enum field f, char *out,
                 size_t bytes)
 {
-    if (!field_given(g, f)) {
+    if (!field_given(in, f)) {
         return true;
     }
-    const struct bytes text = value_string(g->values[f]);
+    const struct bytes text = value_string(in->values[f]);
     if (text.data == NULL || !utf8_is_text(text, bytes - 1)) {
-        return fields_wrong(
-            g,
+        return fields_refuse(
+            in,
             "%s: expected a string of at most %zu bytes without "
             "control characters",
-            fields[f].name, bytes - 1);
+            api_fields[f].name, bytes - 1);
     }
     memcpy(out, text.data, text.n + 1);
     return true;
@@ -351,13 +296,150 @@ bool field_text(const struct request_reading *g, enum field f, char *out,
 
 bool value_is_number(const json_t *value, uint64_t *out)
 {
-    char room[JSON_DIGITS_BYTES];
-    return decimal_read_bytes(json_scan_id(value, room), UINT64_MAX, out);
+    char digits[JSON_DIGITS_BYTES];
+    return decimal_read_bytes(json_scan_id(value, digits), UINT64_MAX, out);
 }
 
-bool field_number(const struct request_reading *g, enum field f, uint64_t *out)
+bool field_number(const struct request_fields *in, enum field f, uint64_t *out)
 {
-    return !field_given(g, f) || value_is_number(g->values[f], out) ||
-           fields_wrong(g, "%s: expected a whole number, 0 or more",
-                        fields[f].name);
+    return !field_given(in, f) || value_is_number(in->values[f], out) ||
+           fields_refuse(in, "%s: expected a whole number, 0 or more",
+                         api_fields[f].name);
+}
+
+bool field_in_range(const struct request_fields *in, enum field f,
+                    uint64_t *out)
+{
+    const struct api_rule *rule = in->operation->rules[f];
+    if (!field_given(in, f)) {
+        return true;
+    }
+    ASSERT(rule->min >= 0);
+    if (value_is_number(in->values[f], out) && *out >= (uint64_t)rule->min &&
+        *out <= (uint64_t)rule->max) {
+        return true;
+    }
+    if (rule->min == 0) {
+        return fields_refuse(in, "%s: expected a whole number up to %" PRId64,
+                             rule->name, rule->max);
+    }
+    return fields_refuse(in, "%s: expected %" PRId64 " to %" PRId64, rule->name,
+                         rule->min, rule->max);
+}
+
+bool field_in_enum(const struct request_fields *in, enum field f)
+{
+    const struct api_rule *rule = in->operation->rules[f];
+    if (!field_given(in, f)) {
+        return true;
+    }
+    ASSERT(rule->words != NULL);
+    for (int64_t i = 0; i < rule->max; i++) {
+        if (value_is_word(in->values[f], rule->words[i])) {
+            return true;
+        }
+    }
+    return fields_refuse(in, "%s: expected %s", rule->name, rule->words_text);
+}
+
+bool field_flag(const struct request_fields *in, enum field f, bool *out)
+{
+    if (!field_given(in, f)) {
+        return true;
+    }
+    *out = json_is_true(in->values[f]);
+    return json_is_boolean(in->values[f]) ||
+           fields_refuse(in, "%s: expected true or false", api_fields[f].name);
+}
+
+/* --- the fields of writes and messages ------------------------------------ */
+
+/* The cluster's ids are 64-bit numbers. Any text other than such a number in
+ * its shortest form is hashed, so that an app can use its own ids. */
+bool field_id(const struct request_fields *in, uint64_t *out)
+{
+    char digits[JSON_DIGITS_BYTES];
+    const struct bytes text = json_scan_id(in->values[F_ID], digits);
+    const bool padded = text.n > 0 && text.data[0] == '0';
+    if (!field_given(in, F_ID) ||
+        (!padded && value_is_number(in->values[F_ID], out) && *out != 0)) {
+        return true;
+    }
+    if (text.n == 0 || text.n > ID_BYTES_MAX) {
+        return fields_refuse(
+            in, "id: expected a string or whole number of 1 to %d bytes",
+            ID_BYTES_MAX);
+    }
+    *out = max_u64(XXH3_64bits(text.data, text.n), 1);
+    return true;
+}
+
+bool fields_read_order(const struct request_fields *in, struct api_request *r)
+{
+    char digits[JSON_DIGITS_BYTES];
+    const struct bytes name = json_scan_id(in->values[F_WRITER], digits);
+    if (field_given(in, F_WRITER) != field_given(in, F_SEQUENCE)) {
+        return fields_refuse(in, "writer and sequence need each other");
+    }
+    if (!field_given(in, F_WRITER)) {
+        return true;
+    }
+    if (name.n == 0 || name.n > ID_BYTES_MAX) {
+        return fields_refuse(
+            in, "writer: expected a string or whole number of 1 to %d bytes",
+            ID_BYTES_MAX);
+    }
+    r->writer = max_u64(XXH3_64bits(name.data, name.n), 1);
+    return (value_is_number(in->values[F_SEQUENCE], &r->sequence) &&
+            r->sequence > 0 && r->sequence <= INT64_MAX) ||
+           fields_refuse(
+               in, "sequence: expected a whole number from 1 to 2^63 - 1");
+}
+
+/* Takes both alphabets of RFC 4648, with or without padding. */
+static bool decode_base64(struct bytes text, struct api_request *r)
+{
+    for (int i = 0; i < 2 && text.n > 0 && text.data[text.n - 1] == '='; i++) {
+        text.n--;
+    }
+    uint8_t *url = malloc(text.n + 1);
+    r->decoded = malloc(TOKEN_BYTES_OF(text.n));
+    ASSERT(url != NULL && r->decoded != NULL);
+    for (size_t i = 0; i < text.n; i++) {
+        const uint8_t c = text.data[i];
+        url[i] = c == '+' ? '-' : c == '/' ? '_' : c;
+    }
+    r->data.data = r->decoded;
+    const bool good =
+        token_base64_decode((struct bytes){url, text.n}, r->decoded,
+                            TOKEN_BYTES_OF(text.n), &r->data.n);
+    free(url);
+    return good;
+}
+
+bool field_base64(const struct request_fields *in, enum field f,
+                  struct api_request *r)
+{
+    const struct bytes text = value_string(in->values[f]);
+    return !field_given(in, f) ||
+           (text.data != NULL && decode_base64(text, r)) ||
+           fields_refuse(in, "%s: expected a string in base64",
+                         api_fields[f].name);
+}
+
+bool fields_read_data(const struct request_fields *in, enum field plain,
+                      enum field coded, struct api_request *r)
+{
+    /* null is the data itself, unless the other field has some. */
+    if (field_given(in, coded) ? field_given(in, plain)
+                               : in->texts[plain].data == NULL) {
+        return fields_refuse(in, "%s needs either %s or %s",
+                             in->operation->name, api_fields[plain].name,
+                             api_fields[coded].name);
+    }
+    if (!field_given(in, coded)) {
+        r->data = in->texts[plain];
+        return true;
+    }
+    return field_base64(in, coded, r);
 }

@@ -1,9 +1,10 @@
-/* fields.h - the fields of a request's JSON object, for request.c and the files
- * here that check one route's fields. No I/O; safe for any bytes.
+/* fields.h - splits the JSON object of a request to the HTTP API into its
+ * fields, and converts their values. request.c does the first steps; then each
+ * route's route_X_read() fetches its own fields with the field_*() functions.
+ * No I/O; safe for any bytes.
  *
- * A new field needs a name below, a row in fields.c, a reader in its route's
- * file, and its place in ../openapi.json. A function that returns false has
- * written the sentence for the caller. */
+ * A function that takes `in` and fails has written a sentence for the HTTP
+ * caller into in->error. So readers chain with &&, and the first error wins. */
 #ifndef RELAY_API_FIELDS_H
 #define RELAY_API_FIELDS_H
 
@@ -11,109 +12,79 @@
 
 #include "relay/api/request.h"
 
-enum field {
-    F_OP,
-    F_USER,
-    F_ROOM,
-    F_RIGHTS,
-    F_DEVICE,
-    F_TAB,
-    F_DATA,
-    F_DATA_BASE64,
-    F_TO,
-    F_WAIT_MS,
-    F_USERS,
-    F_CONSISTENCY,
-    F_REASON,
-    F_KIND,
-    F_URGENCY,
-    F_ID,
-    F_WRITER,
-    F_SEQUENCE,
-    F_KEY,
-    F_PREFIX,
-    F_VALUE,
-    F_VALUE_BASE64,
-    F_IF_REVISION,
-    F_TTL_MS,
-    F_EPOCH,
-    F_LEADER_ONLY,
-    F_PRIORITY,
-    F_SESSION,
-    F_SESSIONS,
-    F_SEEN,
-    F_CAPABILITIES,
-    F_FEATURES,
-    F_OBSERVER,
-    F_LONG_RIGHT,
-    F_DEVICE_BATON,
-    F_DEVICE_EPOCH,
-    F_SLOTS,
-    F_POOL,
-    F_PARTITIONS,
-    F_WEIGHT,
-    F_PARTITION,
-    F_DETACH,
-    F_STATE,
-    F_STATE_BASE64,
-    F_END,
-};
-
-struct request_reading {
+struct request_fields {
     struct bytes body;
-    size_t at;
-    struct bytes texts[F_END]; /* as written; no data: missing */
-    json_t *values[F_END];     /* NULL: missing, or a message's or key's data */
-    char *error;
+    size_t at; /* the next byte that fields_split() reads */
+    /* The request's operation. request.c sets it after fields_split(). */
+    const struct api_operation *operation;
+    /* Each field's JSON text within the body. A missing field has no data. */
+    struct bytes texts[F_END];
+    /* Each field's parsed value. NULL for a missing or raw field (schema.h),
+     * and for a value that jansson can't represent. */
+    json_t *values[F_END];
+    char *error; /* has REQUEST_ERROR_BYTES */
 };
 
-/* --- fields.c ------------------------------------------------------------- */
-/* Splits g->body into its fields. The caller frees g->values, in any case. */
-bool fields_take(struct request_reading *g);
+/* --- for request.c -------------------------------------------------------- */
+
+/* Fills in->texts and in->values from in->body. The caller frees the values,
+ * also after an error. */
+bool fields_split(struct request_fields *in);
 /* Checks that the operation has the fields that it needs, and no others. */
-bool fields_check(const struct request_reading *g, enum request_op op);
-/* Writes the sentence, and returns false. */
-bool fields_wrong(const struct request_reading *g, const char *format, ...)
-    __attribute__((format(printf, 2, 3)));
-const char *fields_op_word(enum request_op op);
-
-const char *field_word(enum field f);
-bool field_given(const struct request_reading *g, enum field f);
-/* A missing field leaves the result of these unchanged. */
-bool field_name(const struct request_reading *g, enum field f,
-                char out[NAME_BYTES_MAX + 1]);
-bool field_text(const struct request_reading *g, enum field f, char *out,
-                size_t bytes);
-bool field_number(const struct request_reading *g, enum field f, uint64_t *out);
-/* Reads any value as a name. `label` begins the sentence. */
-bool value_name(const struct request_reading *g, const char *label,
-                const json_t *value, char out[NAME_BYTES_MAX + 1]);
-/* The same for a user, whose name must not be a room's group. */
-bool value_user(const struct request_reading *g, const char *label,
-                const json_t *value, char out[NAME_BYTES_MAX + 1]);
+bool fields_check(const struct request_fields *in, enum request_op op);
 /* Reads `user` and `room` into r->user and r->member. */
-bool fields_of_group(const struct request_reading *g, struct api_request *r);
+bool fields_read_group(const struct request_fields *in, struct api_request *r);
 
-/* These accept NULL, and write no sentence. No data: it isn't a string. */
+/* --- for the routes ------------------------------------------------------- */
+
+/* Writes the error's sentence, and returns false. */
+bool fields_refuse(const struct request_fields *in, const char *format, ...)
+    __attribute__((format(printf, 2, 3)));
+/* True if the request has the field, and its value isn't null. */
+bool field_given(const struct request_fields *in, enum field f);
+
+/* The field_*() functions below accept a missing field, and then leave their
+ * result unchanged. */
+
+/* Reads a name in its canonical form. */
+bool field_name(const struct request_fields *in, enum field f,
+                char out[NAME_BYTES_MAX + 1]);
+/* Reads a string without control characters. `bytes` includes the NUL. */
+bool field_text(const struct request_fields *in, enum field f, char *out,
+                size_t bytes);
+bool field_flag(const struct request_fields *in, enum field f, bool *out);
+/* Reads any whole number of 0 or more. */
+bool field_number(const struct request_fields *in, enum field f, uint64_t *out);
+/* Reads a whole number between the field's `minimum` and `maximum` in
+ * openapi.json. The minimum must not be negative. */
+bool field_in_range(const struct request_fields *in, enum field f,
+                    uint64_t *out);
+/* Checks that the value is a word of the field's `enum` in openapi.json. */
+bool field_in_enum(const struct request_fields *in, enum field f);
+/* Reads the field `id`. The result is never 0. */
+bool field_id(const struct request_fields *in, uint64_t *out);
+/* Decodes the field into r->decoded, and points r->data there. */
+bool field_base64(const struct request_fields *in, enum field f,
+                  struct api_request *r);
+
+/* Reads `writer` and `sequence`, which are optional but need each other. */
+bool fields_read_order(const struct request_fields *in, struct api_request *r);
+/* Reads r->data from either the raw field `plain` or its twin in base64,
+ * `coded`. The request must have exactly one of them. */
+bool fields_read_data(const struct request_fields *in, enum field plain,
+                      enum field coded, struct api_request *r);
+
+/* --- single values, such as the items of a list --------------------------- */
+
+/* Reads a user's name, which must not be that of a room's group. `label` begins
+ * the error's sentence. */
+bool value_user(const struct request_fields *in, const char *label,
+                const json_t *value, char out[NAME_BYTES_MAX + 1]);
+/* The result has no data unless the value is a string. This function and the
+ * next two accept NULL. */
 struct bytes value_string(const json_t *value);
 bool value_is_word(const json_t *value, const char *word);
 /* Reads a whole number, or its digits as a string. */
 bool value_is_number(const json_t *value, uint64_t *out);
-
-/* --- a file for each kind of route ---------------------------------------- */
-bool field_id(const struct request_reading *g, uint64_t *out);
-/* Decodes the field into r->data. */
-bool field_base64(const struct request_reading *g, enum field f,
-                  struct api_request *r);
-bool fields_of_send(const struct request_reading *g, struct api_request *r);
-bool fields_of_leader(const struct request_reading *g, struct api_request *r);
-bool fields_of_verify(const struct request_reading *g, struct api_request *r);
-/* For /v1/handoff and /v1/demote. */
-bool fields_of_move(const struct request_reading *g, struct api_request *r);
-bool fields_of_state(const struct request_reading *g, struct api_request *r);
-/* Makes /v1/admit and /v1/remove a write of the user's key for that room. */
-bool fields_of_admission(const struct request_reading *g,
-                         struct api_request *r);
-bool fields_of_session(const struct request_reading *g, struct api_request *r);
 
 #endif

@@ -1,5 +1,6 @@
-/* request.h - reads the JSON body of a request to the backend's API
- * (docs/reference/backend-api.md). No I/O; safe for any bytes.
+/* request.h - turns the JSON body of a request to the HTTP API into a struct
+ * api_request (docs/reference/backend-api.md). No I/O; safe for any bytes.
+ * backend.h tells a request's whole story.
  *
  * A message's data and a key's value stay the text that the caller wrote, so
  * that no number loses digits and no string changes. A field with null counts
@@ -8,94 +9,69 @@
 #ifndef RELAY_API_REQUEST_H
 #define RELAY_API_REQUEST_H
 
+#include "relay/api/schema.h"
 #include "relay/api/sessions/session_request.h"
 #include "relay/hub/hub.h"
 
-/* the longest data in base64, with room for escapes and the other fields */
+/* Enough for the longest data in base64, its escapes, and the other fields. */
 #define REQUEST_BYTES_MAX   (256u << 10)
 #define REQUEST_ERROR_BYTES 320
-#define REQUEST_USERS_MAX   1000
-/* the registry's limit for texts */
+/* The cluster's registry stores no longer text. */
 #define REQUEST_REASON_BYTES_MAX 256
 
-enum request_path {
-    PATH_NONE,
-    PATH_SEND,
-    PATH_STATE,
-    PATH_SESSIONS,
-    PATH_REVOKE,
-    PATH_LEADER,
-    PATH_VERIFY,
-    PATH_PRESENCE,
-    PATH_HANDOFF,
-    PATH_DEMOTE,
-    PATH_FORGET,
-    PATH_ADMIT,
-    PATH_REMOVE,
-    PATH_END,
-};
-
-/* A route's operations are neighbours. */
-enum request_op {
-    OP_SEND,
-    OP_GET,
-    OP_LIST,
-    OP_VERSIONS,
-    OP_SET,
-    OP_DELETE,
-    OP_OPEN,
-    OP_RENEW,
-    OP_UPDATE,
-    OP_YIELD,
-    OP_CLOSE,
-    OP_LEADER,
-    OP_VERIFY,
-    OP_PRESENCE,
-    OP_HANDOFF,
-    OP_DEMOTE,
-    OP_FORGET,
-    OP_ADMIT,
-    OP_REMOVE,
-    OP_REVOKE,
-};
-#define OP_END (OP_REVOKE + 1)
-
-/* Names have their canonical form. Missing fields are empty or 0. */
+/* The checked fields of a request to any route. Names have their canonical
+ * form. Missing fields are empty or 0. */
 struct api_request {
     enum request_op op;
-    char user[NAME_BYTES_MAX + 1];   /* the group; perhaps a room's */
-    char member[NAME_BYTES_MAX + 1]; /* a message's `user` in a room */
+    /* The group that the request is about: the user's name, or with the field
+     * `room` the name of that room's group (proto/room.h). */
+    char user[NAME_BYTES_MAX + 1];
+    char member[NAME_BYTES_MAX + 1]; /* the field `user`, beside `room` */
     char device[NAME_BYTES_MAX + 1];
     char tab[NAME_BYTES_MAX + 1];
-    char key[BATON_KEY_BYTES_MAX + 1]; /* OP_LIST: the prefix */
-    char kind[HUB_KIND_BYTES_MAX + 1];
-    struct bytes data; /* or the value; in the body, or in `decoded` */
-    uint8_t *decoded;
-    Pb__Urgency urgency;
-    Pb__Target role; /* a message's `to`: the leader, the backup, or none */
+    uint64_t ttl_ms;
     uint64_t wait_ms;
+    uint64_t epoch;
+
+    /* A message's data, a key's value, or a hand-off's state. It points into
+     * the body, or into `decoded`, which the request owns. */
+    struct bytes data;
+    uint8_t *decoded;
+
+    /* These let the cluster recognize a repeated or outdated request. */
+    uint64_t id;
+    uint64_t writer; /* a hash of the writer's name */
+    uint64_t sequence;
+
+    /* /v1/send */
+    char kind[HUB_KIND_BYTES_MAX + 1];
+    Pb__Urgency urgency;
+    Pb__Target role; /* the field `to`: the leader, the backup, or none */
+
+    /* /v1/state */
+    char key[BATON_KEY_BYTES_MAX + 1]; /* OP_LIST: the prefix */
+    bool conditional;                  /* if_revision was given, perhaps as 0 */
+    uint64_t if_revision;
+    bool leader_only;
+
+    /* /v1/leader */
     char (*users)[NAME_BYTES_MAX + 1]; /* NULL: missing */
     uint32_t users_n;
     bool stale;
-    uint64_t successor; /* a hand-off's `to` */
+
+    /* /v1/handoff and /v1/demote */
+    uint64_t successor; /* the field `to`: a session's id */
     char reason[REQUEST_REASON_BYTES_MAX + 1];
-    uint64_t id;
-    uint64_t writer; /* a hash of its name */
-    uint64_t sequence;
-    bool conditional;
-    uint64_t if_revision;
-    uint64_t ttl_ms;
-    uint64_t epoch;
-    bool leader_only;
+
+    /* /v1/sessions */
     struct session_request sessions;
 };
 
+/* Finds the route for a POST to a URL's path. PATH_NONE: there is none. */
 enum request_path request_path(const char *path);
-/* The permission that a route needs beside TOKEN_SCOPE_BACKEND; 0: none. */
-uint32_t request_permission(enum request_path path);
 
 /* False: `error` has a sentence that names the field. In both cases, free *out
- * with request_fini(). The body must outlive it. */
+ * with request_fini(). The body must outlive *out. */
 MUST_USE bool request_read(enum request_path path, struct bytes body,
                            struct api_request *out,
                            char error[REQUEST_ERROR_BYTES]);

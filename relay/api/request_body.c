@@ -1,3 +1,5 @@
+/* Inflates the compressed body of a request to the HTTP API
+ * (request_body.h). */
 #include "relay/api/request_body.h"
 
 #include <stdio.h>
@@ -11,10 +13,14 @@
 #include "proto/text/utf8.h"
 #include "relay/common/json_scan.h"
 
-/* zlib's codes for the three wrappers */
+/* zlib's parameter windowBits also selects the wrapper around the deflated
+ * data: gzip's, zlib's, or none. */
 #define GZIP_BITS (MAX_WBITS + 16)
 #define ZLIB_BITS MAX_WBITS
 #define RAW_BITS  (-MAX_WBITS)
+
+#define GZIP_MAGIC "\x1f\x8b"
+#define ZSTD_MAGIC "\x28\xb5\x2f\xfd"
 
 static bool begins(struct bytes body, const char *start)
 {
@@ -22,7 +28,8 @@ static bool begins(struct bytes body, const char *start)
     return body.n >= n && memcmp(body.data, start, n) == 0;
 }
 
-/* RFC 1950, 2.2: deflate, with any window. No JSON object begins like that. */
+/* True if the body begins with a zlib header (RFC 1950, 2.2). No JSON object
+ * begins like that. */
 static bool is_zlib(struct bytes body)
 {
     return body.n >= 2 && (body.data[0] & 0x8f) == 0x08 &&
@@ -34,7 +41,7 @@ static uint32_t inflate_body(struct bytes body, int bits,
                              char error[REQUEST_ERROR_BYTES])
 {
     const char *name = bits == GZIP_BITS ? "gzip" : "deflate";
-    /* One more byte shows an excess. */
+    /* The buffer has a spare byte, so only a text that is too long fills it. */
     out->inflated = malloc(REQUEST_BYTES_MAX + 1);
     z_stream z = {.next_in = body.data,
                   .avail_in = (uInt)body.n,
@@ -42,7 +49,7 @@ static uint32_t inflate_body(struct bytes body, int bits,
                   .avail_out = REQUEST_BYTES_MAX + 1};
     int result = inflateInit2(&z, bits);
     ASSERT(out->inflated != NULL && result == Z_OK);
-    /* gzip may have several members. */
+    /* A gzip file may consist of several streams in a row. */
     do {
         result = inflate(&z, Z_FINISH);
     } while (result == Z_STREAM_END && bits == GZIP_BITS && z.avail_in > 0 &&
@@ -81,14 +88,15 @@ uint32_t request_body_read(struct bytes body, const char *encoding,
                            char error[REQUEST_ERROR_BYTES])
 {
     *out = (struct request_body){.text = body};
-    if (begins(body, "\x1f\x8b") || is_zlib(body)) {
+    if (begins(body, GZIP_MAGIC) || is_zlib(body)) {
         return inflate_body(body, is_zlib(body) ? ZLIB_BITS : GZIP_BITS, out,
                             error);
     }
-    if (begins(body, "\x28\xb5\x2f\xfd")) {
+    if (begins(body, ZSTD_MAGIC)) {
         return refuse_encoding("zstd", error);
     }
-    /* Some clients give their character set here. */
+    /* Some clients put their character set into Content-Encoding. And a body
+     * that is valid JSON isn't compressed, whatever the header says. */
     if (encoding == NULL || encoding[0] == 0 ||
         strcasecmp(encoding, "identity") == 0 ||
         strcasecmp(encoding, "utf-8") == 0 ||

@@ -27,8 +27,8 @@ RULES = {
     'const': (object, lambda value, word: value == word),
 }
 OTHERS = {'$ref', 'type', 'allOf', 'anyOf', 'oneOf', 'items', 'properties',
-          'additionalProperties', 'discriminator', 'description', 'default',
-          'contentEncoding'}
+          'additionalProperties', 'discriminator', 'description', 'x-default',
+          'x-values', 'x-checked-by-route', 'contentEncoding'}
 
 
 class Description:

@@ -11,6 +11,7 @@ from openapi import DescribedGateway
 from sse import Stream
 
 RELAY = os.path.join(os.path.dirname(os.path.abspath(__file__)), '../../relay')
+OF_GROUP = {'$ref': '#/components/schemas/OfGroup'}
 WRONG = [[]]  # as a name or a handle, so that no probe is carried out
 
 
@@ -32,8 +33,10 @@ def token(words):
 def check_fields(refusal, schema, words):
     fields = schema['properties']
     needed = schema.get('required', [])
-    either = schema['anyOf'][0]['required'] if 'anyOf' in schema else []
-    group = ['user'] if 'allOf' in schema else []
+    rules = schema.get('allOf', [])
+    either = [rule['anyOf'][0]['required'][0] for rule in rules
+              if 'anyOf' in rule]
+    group = ['user'] if OF_GROUP in rules else []
     least = dict.fromkeys(needed + either + group, WRONG)
     if 'op' in fields:
         least['op'] = fields['op']['const']
@@ -80,8 +83,12 @@ def what_it_accepts(lab):
     paths = relay.description.paths
     equal('type', relay.get('/v1/openapi.json')[1]['content-type'],
           'application/json')
-    equal('routes', set(paths), in_sources('**/*.[ch]', r'"(/v1/[\w.]+)"'))
-    words = in_sources('api/fields.c', r'\[F_\w+\] =\s+\{"(\w+)"')
+    # The build generates the routes for POST; the sources name the others.
+    equal('routes', set(paths), in_sources('**/*.[ch]', r'"(/v1/[\w.]+)"')
+          | {path for path in paths if 'post' in paths[path]})
+    schemas = relay.description.whole['components']['schemas'].values()
+    words = {word for one in schemas if 'additionalProperties' in one
+             for word in one['properties']}
     for path, methods in paths.items():
         served = {method for method in ('get', 'post', 'put', 'delete')
                   if relay.get(path, method.upper())[0] not in (404, 405)}

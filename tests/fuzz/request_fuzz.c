@@ -18,7 +18,7 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size);
 static void check(const struct api_request *r)
 {
     const bool by_handle = r->op >= OP_RENEW && r->op <= OP_CLOSE;
-    ASSERT(r->users_n <= REQUEST_USERS_MAX);
+    ASSERT(r->users_n <= API_LEADER_USERS_MAX);
     for (uint32_t i = 0; i < r->users_n; i++) {
         ASSERT(utf8_is_name(codec_text(r->users[i]), NAME_BYTES_MAX));
     }
@@ -75,7 +75,7 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
         check_scanner((struct bytes){data, size});
         check_body((struct bytes){data, size});
     }
-    for (enum request_path path = PATH_SEND;
+    for (enum request_path path = PATH_NONE + 1;
          path < PATH_END && size <= REQUEST_BYTES_MAX; path++) {
         struct api_request r;
         char error[REQUEST_ERROR_BYTES] = "";

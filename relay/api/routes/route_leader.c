@@ -1,14 +1,23 @@
-/* /v1/leader. Each user takes a read for its holder, and one for its backup's
- * names. A few lanes work through the users at once. */
+/* POST /v1/leader: reports the holder of a baton and its backup, for one user
+ * or a list (routes.h explains a route's functions).
+ *
+ * Each user takes one read for the holder, and a second one for the names of
+ * the backup. Several readers work through the list in parallel:
+ *
+ *   take_next_user() --> on_holder() --> on_backup() --> end_user() --> repeat
+ *
+ * The last reader that finishes ends the job. */
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
 
 #include "relay/api/routes/routes.h"
 
-/* With a call in each, all jobs together stay below libbaton's CALLS_MAX. */
-#define LANES_MAX 64
-/* seven names; an escape takes up to 6 bytes */
+/* Each reader has one call in flight. With this limit for a job, all jobs
+ * together stay below libbaton's CALLS_MAX. */
+#define READERS_MAX 64
+/* One user's answer has up to seven names, and JSON's escape for a byte takes
+ * up to 6 bytes. */
 #define ROW_BYTES (7 * 6 * NAME_BYTES_MAX)
 
 struct named_session {
@@ -17,10 +26,11 @@ struct named_session {
     char tab[NAME_BYTES_MAX + 1];
 };
 
-struct lane {
+/* Reads one user at a time, and keeps the results until the row is written. */
+struct user_reader {
     struct waiter waiter;
     struct leader_lookup *lookup;
-    uint32_t at; /* its user's place in the request */
+    uint32_t user_index; /* in the request's list */
     struct named_session holder;
     struct named_session backup;
     uint64_t epoch;
@@ -30,25 +40,67 @@ struct lane {
     bool handing_over;
 };
 
+/* The state of one request. */
 struct leader_lookup {
     struct backend_job *job;
-    char **rows; /* each user's answer */
+    char **rows; /* each user's answer, as JSON */
     uint32_t rows_n;
-    uint32_t begun_n;
-    uint32_t running_n;
-    struct baton_reply failure; /* the first one, without its memory */
-    struct lane lanes[];
+    uint32_t begun_n;      /* the users that readers have taken so far */
+    uint32_t references_n; /* one for each reader that still works */
+    /* The status, reason and message of the first read that failed. Such a read
+     * fails the whole request. */
+    struct baton_reply failure;
+    struct user_reader readers[];
 };
 
-static const char *user_of(const struct lane *l)
+static const char *user_of(const struct user_reader *reader)
 {
-    const struct api_request *r = &l->lookup->job->request;
-    return r->users != NULL ? r->users[l->at] : r->user;
+    const struct api_request *r = &reader->lookup->job->request;
+    return r->users != NULL ? r->users[reader->user_index] : r->user;
+}
+
+/* --- fields --------------------------------------------------------------- */
+
+static bool read_users(const struct request_fields *in, struct api_request *r)
+{
+    const json_t *list = in->values[F_USERS];
+    const size_t n = json_array_size(list);
+    if (!json_is_array(list) || n > API_LEADER_USERS_MAX) {
+        return fields_refuse(in, "users: expected a list of at most %d names",
+                             API_LEADER_USERS_MAX);
+    }
+    r->users = calloc(n + 1, sizeof *r->users);
+    ASSERT(r->users != NULL);
+    for (; r->users_n < n; r->users_n++) {
+        if (!value_user(in, "users", json_array_get(list, r->users_n),
+                        r->users[r->users_n])) {
+            return false;
+        }
+    }
+    return true;
+}
+
+bool route_leader_read(const struct request_fields *in, struct api_request *r)
+{
+    if (!field_in_enum(in, F_CONSISTENCY)) {
+        return false;
+    }
+    r->stale = value_is_word(in->values[F_CONSISTENCY], "stale");
+    const bool single = r->user[0] != 0;
+    if (single == field_given(in, F_USERS)) {
+        return fields_refuse(in, "leader needs either user, room or users");
+    }
+    if (single) {
+        return true;
+    }
+    return field_given(in, F_DEVICE)
+               ? fields_refuse(in, "device needs user or room")
+               : read_users(in, r);
 }
 
 /* --- answers -------------------------------------------------------------- */
 
-static void put_session(const struct lane *l, struct json_writer *w,
+static void put_session(const struct user_reader *reader, struct json_writer *w,
                         const char *key, const struct named_session *s)
 {
     json_key(w, key);
@@ -58,116 +110,124 @@ static void put_session(const struct lane *l, struct json_writer *w,
     }
     json_object_begin(w);
     json_put_text(w, "device", s->device);
-    job_put_member(l->lookup->job, w, s->device);
+    job_put_member(reader->lookup->job, w, s->device);
     json_put_text(w, "tab", s->tab);
     json_put_number(w, "session", s->session);
     json_object_end(w);
 }
 
-static char *row_of(const struct lane *l)
+/* Returns the answer about the reader's user; the caller frees it. The text is
+ * copied out of its worst-case buffer, because a job may keep many rows. */
+static char *row_of(const struct user_reader *reader)
 {
     struct json_writer w = answer_begin(ROW_BYTES);
-    const char *room = room_of_group(user_of(l));
+    const char *room = room_of_group(user_of(reader));
     json_put_text(&w, room != NULL ? "room" : "user",
-                  room != NULL ? room : user_of(l));
-    put_session(l, &w, "holder", &l->holder);
-    json_put_number(&w, "epoch", l->epoch);
-    put_session(l, &w, "backup", &l->backup);
-    json_put_number(&w, "since_ms", l->since_ms);
-    json_put_flag(&w, "handing_over", l->handing_over);
-    if (l->lookup->job->request.stale) {
-        json_put_number(&w, "age_ms", l->age_ms);
-        json_put_flag(&w, "age_unknown", l->age_unknown);
+                  room != NULL ? room : user_of(reader));
+    put_session(reader, &w, "holder", &reader->holder);
+    json_put_number(&w, "epoch", reader->epoch);
+    put_session(reader, &w, "backup", &reader->backup);
+    json_put_number(&w, "since_ms", reader->since_ms);
+    json_put_flag(&w, "handing_over", reader->handing_over);
+    if (reader->lookup->job->request.stale) {
+        json_put_number(&w, "age_ms", reader->age_ms);
+        json_put_flag(&w, "age_unknown", reader->age_unknown);
     }
-    char *roomy = answer_end(&w);
-    char *row = strdup(roomy);
+    char *buffer = answer_end(&w);
+    char *row = strdup(buffer);
     ASSERT(row != NULL);
-    free(roomy);
+    free(buffer);
     return row;
 }
 
-static void answer_list(const struct leader_lookup *k)
+static void answer_list(const struct leader_lookup *lookup)
 {
     size_t bytes = 0;
-    for (uint32_t i = 0; i < k->rows_n; i++) {
-        bytes += strlen(k->rows[i]) + 1;
+    for (uint32_t i = 0; i < lookup->rows_n; i++) {
+        bytes += strlen(lookup->rows[i]) + 1;
     }
     struct json_writer w = answer_begin(bytes);
     json_key(&w, "leaders");
     json_array_begin(&w);
-    for (uint32_t i = 0; i < k->rows_n; i++) {
-        json_raw(&w, codec_text(k->rows[i]));
+    for (uint32_t i = 0; i < lookup->rows_n; i++) {
+        json_raw(&w, codec_text(lookup->rows[i]));
     }
     json_array_end(&w);
-    job_answer(k->job, &w);
+    job_answer(lookup->job, &w);
 }
 
-static void leave(struct leader_lookup *k)
+/* Drops a reference. The last one ends the job, and frees the lookup. */
+static void release_lookup(struct leader_lookup *lookup)
 {
-    if (--k->running_n > 0) {
+    if (--lookup->references_n > 0) {
         return;
     }
-    if (k->failure.status != BATON_OK) {
-        (void)job_refused(k->job, &k->failure);
-    } else if (k->job->request.users != NULL) {
-        answer_list(k);
+    if (lookup->failure.status != BATON_OK) {
+        (void)job_refused(lookup->job, &lookup->failure);
+    } else if (lookup->job->request.users != NULL) {
+        answer_list(lookup);
     } else {
-        job_finish(k->job, 200, k->rows[0]);
-        k->rows[0] = NULL;
+        job_finish(lookup->job, 200, lookup->rows[0]);
+        lookup->rows[0] = NULL;
     }
-    for (uint32_t i = 0; i < k->rows_n; i++) {
-        free(k->rows[i]);
+    for (uint32_t i = 0; i < lookup->rows_n; i++) {
+        free(lookup->rows[i]);
     }
-    free((void *)k->rows);
-    free(k);
+    free((void *)lookup->rows);
+    free(lookup);
 }
 
-/* --- lanes ---------------------------------------------------------------- */
+/* --- readers -------------------------------------------------------------- */
 
 static void on_holder(struct waiter *w, const struct baton_reply *reply);
 
-static struct baton_query query_of(const struct lane *l)
+static struct baton_query query_of(const struct user_reader *reader)
 {
-    const struct backend_job *job = l->lookup->job;
+    const struct backend_job *job = reader->lookup->job;
     return (struct baton_query){
-        .scope = {job->namespace_name, user_of(l), job->request.device},
+        .scope = {job->namespace_name, user_of(reader), job->request.device},
         .consistency = job->request.stale ? BATON_STALE : BATON_LINEARIZABLE};
 }
 
-static bool goes_on(const struct leader_lookup *k)
+static bool has_more_users(const struct leader_lookup *lookup)
 {
-    return k->begun_n < k->rows_n && k->failure.status == BATON_OK;
+    return lookup->begun_n < lookup->rows_n &&
+           lookup->failure.status == BATON_OK;
 }
 
-static void take_next_user(struct lane *l, struct leader_lookup *k)
+static void take_next_user(struct user_reader *reader,
+                           struct leader_lookup *lookup)
 {
-    *l = (struct lane){.lookup = k, .at = k->begun_n++};
-    const struct baton_query q = query_of(l);
-    const struct baton_call call = waiter_call(&l->waiter, on_holder);
-    waiter_submitted(&l->waiter,
-                     baton_leader(k->job->client->baton, &call, &q, NULL));
+    *reader =
+        (struct user_reader){.lookup = lookup, .user_index = lookup->begun_n++};
+    const struct baton_query q = query_of(reader);
+    const struct baton_call call = waiter_call(&reader->waiter, on_holder);
+    waiter_submitted(&reader->waiter,
+                     baton_leader(lookup->job->client->baton, &call, &q, NULL));
 }
 
-/* Ends the lane's user with the last reply about it. */
-static void end_user(struct lane *l, const struct baton_reply *reply)
+/* Takes the last reply about the reader's user. NOT_FOUND isn't an error here:
+ * the user has no holder, or no backup. */
+static void end_user(struct user_reader *reader,
+                     const struct baton_reply *reply)
 {
-    struct leader_lookup *k = l->lookup;
+    struct leader_lookup *lookup = reader->lookup;
     if (reply->status == BATON_OK || reply->status == BATON_NOT_FOUND) {
-        k->rows[l->at] = row_of(l);
-    } else if (k->failure.status == BATON_OK) {
-        k->failure.status = reply->status;
-        k->failure.reason = reply->reason;
-        memcpy(k->failure.message, reply->message, sizeof reply->message);
+        lookup->rows[reader->user_index] = row_of(reader);
+    } else if (lookup->failure.status == BATON_OK) {
+        lookup->failure.status = reply->status;
+        lookup->failure.reason = reply->reason;
+        memcpy(lookup->failure.message, reply->message, sizeof reply->message);
     }
-    if (goes_on(k)) {
-        take_next_user(l, k);
+    if (has_more_users(lookup)) {
+        take_next_user(reader, lookup);
     } else {
-        leave(k);
+        release_lookup(lookup);
     }
 }
 
-static void name(struct named_session *s, uint64_t session, const char *device,
-                 const char *tab)
+static void set_session(struct named_session *s, uint64_t session,
+                        const char *device, const char *tab)
 {
     s->session = session;
     (void)snprintf(s->device, sizeof s->device, "%s", device);
@@ -177,52 +237,55 @@ static void name(struct named_session *s, uint64_t session, const char *device,
 /* A backup that has closed since the first read counts as none. */
 static void on_backup(struct waiter *w, const struct baton_reply *reply)
 {
-    struct lane *l = LIST_OWNER(w, struct lane, waiter);
+    struct user_reader *reader = LIST_OWNER(w, struct user_reader, waiter);
     if (reply->status == BATON_OK && reply->sessions_n == 1) {
         const struct baton_session *s = reply->sessions;
-        name(&l->backup, s->session, s->device, s->tab);
+        set_session(&reader->backup, s->session, s->device, s->tab);
     }
-    end_user(l, reply);
+    end_user(reader, reply);
 }
 
 static void on_holder(struct waiter *w, const struct baton_reply *reply)
 {
-    struct lane *l = LIST_OWNER(w, struct lane, waiter);
-    const bool held = reply->status == BATON_OK && reply->session != 0;
-    l->age_ms = reply->age_ms;
-    l->age_unknown = reply->age_unknown;
-    if (held) {
-        name(&l->holder, reply->session, reply->device, reply->tab);
-        l->epoch = reply->epoch;
-        l->since_ms = reply->since_ms;
-        l->handing_over = reply->handing_over;
+    struct user_reader *reader = LIST_OWNER(w, struct user_reader, waiter);
+    const bool has_holder = reply->status == BATON_OK && reply->session != 0;
+    reader->age_ms = reply->age_ms;
+    reader->age_unknown = reply->age_unknown;
+    if (has_holder) {
+        set_session(&reader->holder, reply->session, reply->device, reply->tab);
+        reader->epoch = reply->epoch;
+        reader->since_ms = reply->since_ms;
+        reader->handing_over = reply->handing_over;
     }
-    if (!held || reply->backup == 0) {
-        end_user(l, reply);
+    if (!has_holder || reply->backup == 0) {
+        end_user(reader, reply);
         return;
     }
-    struct baton_query q = query_of(l);
+    struct baton_query q = query_of(reader);
     q.session = reply->backup;
     const struct baton_call call = waiter_call(w, on_backup);
     waiter_submitted(
-        w, baton_sessions(l->lookup->job->client->baton, &call, &q, NULL));
+        w, baton_sessions(reader->lookup->job->client->baton, &call, &q, NULL));
 }
 
-void ask_leader(struct backend_job *job)
+void route_leader_start(struct backend_job *job)
 {
     const struct api_request *r = &job->request;
     const uint32_t rows_n = r->users != NULL ? r->users_n : 1;
-    const uint32_t lanes_n = (uint32_t)min_u64(rows_n, LANES_MAX);
-    struct leader_lookup *k = calloc(1, sizeof *k + lanes_n * sizeof *k->lanes);
-    ASSERT(k != NULL);
-    k->job = job;
-    k->rows_n = rows_n;
-    k->rows = (char **)calloc(rows_n + 1, sizeof *k->rows);
-    ASSERT(k->rows != NULL);
-    k->running_n = 1; /* one for this function */
-    for (uint32_t i = 0; i < lanes_n && goes_on(k); i++) {
-        k->running_n++;
-        take_next_user(&k->lanes[i], k);
+    const uint32_t readers_n = (uint32_t)min_u64(rows_n, READERS_MAX);
+    struct leader_lookup *lookup =
+        calloc(1, sizeof *lookup + readers_n * sizeof *lookup->readers);
+    ASSERT(lookup != NULL);
+    lookup->job = job;
+    lookup->rows_n = rows_n;
+    lookup->rows = (char **)calloc(rows_n + 1, sizeof *lookup->rows);
+    ASSERT(lookup->rows != NULL);
+    /* A refused call completes at once. This function's own reference keeps the
+     * lookup alive until the loop is over. */
+    lookup->references_n = 1;
+    for (uint32_t i = 0; i < readers_n && has_more_users(lookup); i++) {
+        lookup->references_n++;
+        take_next_user(&lookup->readers[i], lookup);
     }
-    leave(k);
+    release_lookup(lookup);
 }

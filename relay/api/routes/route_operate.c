@@ -1,36 +1,63 @@
-/* /v1/handoff, /v1/demote and /v1/forget. Like the command line's verbs, each
- * answers when its work is over. */
+/* POST /v1/handoff, /v1/demote and /v1/forget: an operator's verbs, for the
+ * app's backend (routes.h explains a route's functions).
+ *
+ * Each route sends one command, and answers when the work is over, like the
+ * command line's verbs. A demotion is over with the command's reply. A hand-off
+ * or an erasure may go on after it, so those jobs poll the cluster
+ * (job->poll). */
 #include <stdio.h>
 
 #include "client/calls/calls.h"
 #include "client/system.h"
 #include "relay/api/routes/routes.h"
 
-/* between two reads of how far the cluster is */
-#define LOOK_MS 50
+/* The pause between two reads of the work's progress. */
+#define POLL_MS 50
 
-static void command(struct backend_job *job, ProtobufCMessage *op,
-                    void (*done)(struct waiter *w,
-                                 const struct baton_reply *reply))
+static void submit_command(struct backend_job *job, ProtobufCMessage *op,
+                           void (*done)(struct waiter *w,
+                                        const struct baton_reply *reply))
 {
     const struct baton_call call = job_call(job, done);
     waiter_submitted(&job->waiter,
                      ops_command(job->client->baton, &call, op, NULL));
 }
 
-/* Runs `look` after a pause, or ends the job with `late`. */
-static void look_again(struct backend_job *job, wait_step look,
-                       const char *late)
+/* Runs `step` after a pause. If the job can't wait any longer, it ends with
+ * 504. */
+static void poll_again(struct backend_job *job, wait_step step,
+                       const char *timeout_message)
 {
     const uint64_t now_ms = client_now_ms();
-    if (now_ms >= job->ask.until_ms || wait_is_cut(job)) {
-        ask_fail(job, 504, status_name(BATON_UNKNOWN), late);
+    if (now_ms >= job->poll.until_ms || wait_is_cancelled(job)) {
+        job_fail_with_code(job, 504, status_name(BATON_UNKNOWN),
+                           timeout_message);
     } else {
-        wait_for(job, look, now_ms + LOOK_MS);
+        wait_for(job, step, now_ms + POLL_MS);
     }
 }
 
+/* Refuses 0, because the cluster would take it for a missing field. */
+static bool read_nonzero(const struct request_fields *in, enum field f,
+                         const char *what, uint64_t *out)
+{
+    return !field_given(in, f) ||
+           (value_is_number(in->values[f], out) && *out != 0) ||
+           fields_refuse(in, "%s: expected %s", api_fields[f].name, what);
+}
+
+static bool read_epoch(const struct request_fields *in, struct api_request *r)
+{
+    return read_nonzero(in, F_EPOCH, "the epoch of a leader", &r->epoch);
+}
+
 /* --- hand-offs ------------------------------------------------------------ */
+
+bool route_handoff_read(const struct request_fields *in, struct api_request *r)
+{
+    return read_epoch(in, r) &&
+           read_nonzero(in, F_TO, "the number of a session", &r->successor);
+}
 
 static void fail_handoff(struct backend_job *job, const Pb__Event *e)
 {
@@ -45,7 +72,7 @@ static void fail_handoff(struct backend_job *job, const Pb__Event *e)
 
 static void end_handoff(struct backend_job *job, const Pb__Event *granted)
 {
-    if (granted->session != job->ask.successor) {
+    if (granted->session != job->poll.successor) {
         job_fail(job, BATON_CONFLICT,
                  "overtaken: another session has the baton now");
         return;
@@ -57,15 +84,17 @@ static void end_handoff(struct backend_job *job, const Pb__Event *granted)
     job_answer(job, &w);
 }
 
-/* True: the event has ended the job. */
+/* Follows the hand-off by one event of its scope. The offer and the acceptance
+ * each set a deadline in the cluster, and the job waits beyond that. Returns
+ * true if the event has ended the job. */
 static bool take_event(struct backend_job *job, const Pb__Event *e)
 {
     switch (e->kind) {
     case PB__EVENT_KIND__OFFERED:
     case PB__EVENT_KIND__ACCEPTED:
-        job->ask.successor = e->session;
-        job->ask.until_ms = client_now_ms() + ASK_PATIENCE_MS +
-                            (max_u64(e->deadline_ms, e->time_ms) - e->time_ms);
+        job->poll.successor = e->session;
+        job->poll.until_ms = client_now_ms() + WAIT_TIMEOUT_MS +
+                             (max_u64(e->deadline_ms, e->time_ms) - e->time_ms);
         return false;
     case PB__EVENT_KIND__GRANTED:
         end_handoff(job, e);
@@ -82,70 +111,82 @@ static bool take_event(struct backend_job *job, const Pb__Event *e)
     }
 }
 
-static bool read_handoff(struct backend_job *job, uint64_t now_ms);
+static bool poll_handoff(struct backend_job *job, uint64_t now_ms);
 
 static void on_events(struct waiter *w, const struct baton_reply *reply)
 {
     struct backend_job *job = job_of(w);
     const Pb__EventsResult *history =
-        reply->status == BATON_OK ? ask_events(job) : NULL;
-    /* Without the verb `read`, a later look would fail, too. */
+        reply->status == BATON_OK ? job_reply_events(job) : NULL;
+    /* The relay's role lacks the verb `read`, so further polls would fail,
+     * too. */
     if (reply->status == BATON_NOT_ALLOWED) {
-        job->ask.until_ms = 0;
+        job->poll.until_ms = 0;
     }
     for (size_t i = 0; history != NULL && i < history->n_batches; i++) {
         const Pb__EventBatch *batch = history->batches[i];
-        job->ask.from = batch->revision + 1;
+        job->poll.revision = batch->revision + 1;
         for (size_t j = 0; j < batch->n_events; j++) {
-            if (ask_is_about(job, batch->events[j]) &&
+            if (job_matches_event(job, batch->events[j]) &&
                 take_event(job, batch->events[j])) {
                 return;
             }
         }
     }
-    job->ask.from = max_u64(job->ask.from, history != NULL ? history->next : 0);
-    look_again(job, read_handoff,
+    job->poll.revision =
+        max_u64(job->poll.revision, history != NULL ? history->next : 0);
+    poll_again(job, poll_handoff,
                "the baton was offered, but the result didn't arrive: see "
                "/v1/leader");
 }
 
-static bool read_handoff(struct backend_job *job, uint64_t now_ms)
+static bool poll_handoff(struct backend_job *job, uint64_t now_ms)
 {
-    if (now_ms < job->ask.due_ms) {
+    if (now_ms < job->wait.due_ms) {
         return false;
     }
     const struct baton_query q = {.scope = job_group(job),
-                                  .from = job->ask.from};
+                                  .from = job->poll.revision};
     const struct baton_call call = job_call(job, on_events);
     waiter_submitted(&job->waiter,
                      baton_events(job->client->baton, &call, &q, NULL));
     return true;
 }
 
+/* The cluster has offered the baton to a successor. The hand-off's events begin
+ * at the revision in reply->id. */
 static void on_offered(struct waiter *w, const struct baton_reply *reply)
 {
     struct backend_job *job = job_of(w);
     if (!job_refused(job, reply)) {
-        job->ask.from = reply->id;
-        job->ask.until_ms = client_now_ms() + ASK_PATIENCE_MS;
-        wait_for(job, read_handoff, 0);
+        job->poll.revision = reply->id;
+        job->poll.until_ms = client_now_ms() + WAIT_TIMEOUT_MS;
+        wait_for(job, poll_handoff, 0);
     }
 }
 
-void ask_handoff(struct backend_job *job)
+void route_handoff_start(struct backend_job *job)
 {
-    const struct baton_scope scope = ask_scope(job);
+    const struct baton_scope scope = job_scope(job);
     Pb__Path path = path_of(&scope);
     Pb__Handoff op = PB__HANDOFF__INIT;
     op.scope = &path;
     op.to = job->request.successor;
     op.epoch = job->request.epoch;
     if (wait_admit(job)) {
-        command(job, &op.base, on_offered);
+        submit_command(job, &op.base, on_offered);
     }
 }
 
 /* --- demotions ------------------------------------------------------------ */
+
+bool route_demote_read(const struct request_fields *in, struct api_request *r)
+{
+    return read_epoch(in, r) &&
+           field_text(in, F_REASON, r->reason, sizeof r->reason) &&
+           (r->reason[0] != 0 ||
+            fields_refuse(in, "reason: expected a string that isn't empty"));
+}
 
 static void on_demoted(struct waiter *w, const struct baton_reply *reply)
 {
@@ -159,15 +200,15 @@ static void on_demoted(struct waiter *w, const struct baton_reply *reply)
     }
 }
 
-void ask_demote(struct backend_job *job)
+void route_demote_start(struct backend_job *job)
 {
-    const struct baton_scope scope = ask_scope(job);
+    const struct baton_scope scope = job_scope(job);
     Pb__Path path = path_of(&scope);
     Pb__Demote op = PB__DEMOTE__INIT;
     op.scope = &path;
     op.epoch = job->request.epoch;
     op.reason = job->request.reason;
-    command(job, &op.base, on_demoted);
+    submit_command(job, &op.base, on_demoted);
 }
 
 /* --- forgetting ----------------------------------------------------------- */
@@ -175,11 +216,11 @@ void ask_demote(struct backend_job *job)
 static void answer_forgotten(struct backend_job *job)
 {
     struct json_writer w = answer_begin(0);
-    json_put_number(&w, "revision", job->ask.from);
+    json_put_number(&w, "revision", job->poll.revision);
     job_answer(job, &w);
 }
 
-static bool read_forgetting(struct backend_job *job, uint64_t now_ms);
+static bool poll_forgetting(struct backend_job *job, uint64_t now_ms);
 
 static void on_changes(struct waiter *w, const struct baton_reply *reply)
 {
@@ -187,14 +228,16 @@ static void on_changes(struct waiter *w, const struct baton_reply *reply)
     if (reply->status == BATON_OK && !baton_shared_of(reply)->forgetting) {
         answer_forgotten(job);
     } else {
-        look_again(job, read_forgetting,
+        poll_again(job, poll_forgetting,
                    "the cluster has begun, and will finish by itself");
     }
 }
 
-static bool read_forgetting(struct backend_job *job, uint64_t now_ms)
+/* Each read of a group's changes says whether its erasure goes on. The job
+ * needs only that flag, so it reads as little as it can. */
+static bool poll_forgetting(struct backend_job *job, uint64_t now_ms)
 {
-    if (now_ms < job->ask.due_ms) {
+    if (now_ms < job->wait.due_ms) {
         return false;
     }
     const struct baton_read read = {.scope = job_group(job), .limit_bytes = 1};
@@ -204,23 +247,24 @@ static bool read_forgetting(struct backend_job *job, uint64_t now_ms)
     return true;
 }
 
-/* The cluster closes a large group's sessions in parts. */
+/* The cluster closes a large group's sessions in several steps. reply->detail
+ * is 0 if no step is left. */
 static void on_forgotten(struct waiter *w, const struct baton_reply *reply)
 {
     struct backend_job *job = job_of(w);
     if (job_refused(job, reply)) {
         return;
     }
-    job->ask.from = reply->revision;
-    job->ask.until_ms = client_now_ms() + ASK_PATIENCE_MS;
+    job->poll.revision = reply->revision;
+    job->poll.until_ms = client_now_ms() + WAIT_TIMEOUT_MS;
     if (reply->detail == 0) {
         answer_forgotten(job);
     } else {
-        wait_for(job, read_forgetting, 0);
+        wait_for(job, poll_forgetting, 0);
     }
 }
 
-void ask_forget(struct backend_job *job)
+void route_forget_start(struct backend_job *job)
 {
     const struct baton_scope group = job_group(job);
     if (wait_admit(job)) {

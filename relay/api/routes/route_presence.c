@@ -1,23 +1,31 @@
-/* /v1/presence: the View that a page of the group would get at this relay. */
+/* POST /v1/presence: lists a group's devices as a page at this relay would see
+ * them (routes.h explains a route's functions).
+ *
+ * The job subscribes to the group at the hub. Activities and frozen devices
+ * aren't in the cluster's log, so the hub then gathers them from the group's
+ * other relays. The answer is the hub's View of the group, as JSON. */
 #include <stdlib.h>
 
 #include "client/system.h"
 #include "relay/api/routes/routes.h"
 #include "relay/api/sessions/capability.h"
 
-/* A silent relay delays the answer by this long. */
-#define GATHER_MS        1000
+/* The longest wait for the other relays. After it, the answer goes without the
+ * facts of a silent relay. */
+#define GATHER_MS 1000
+/* An answer's size isn't known in advance. So it's written into ever larger
+ * buffers, between these two sizes, until it fits. */
 #define FIRST_BYTES      (16u << 10)
 #define ANSWER_BYTES_MAX (8u << 20)
 
-static void put_sessions(struct json_writer *w, const struct cached_group *g,
-                         const char *device)
+static void put_sessions(struct json_writer *w,
+                         const struct cached_group *group, const char *device)
 {
     struct group_tab tab;
     uint64_t cursor = 0;
     json_key(w, "sessions");
     json_array_begin(w);
-    while (group_next_tab(g, device, &cursor, &tab)) {
+    while (group_next_tab(group, device, &cursor, &tab)) {
         json_object_begin(w);
         json_put_text(w, "tab", tab.tab);
         json_put_number(w, "session", tab.session);
@@ -39,7 +47,7 @@ static void put_device(struct json_writer *w, const struct backend_job *job,
     json_put_text(w, "tab", d->tab);
     json_put_number(w, "epoch", d->epoch);
     json_put_number(w, "tabs", d->tabs);
-    put_sessions(w, hub_subscription_group(job->ask.subscription), d->device);
+    put_sessions(w, hub_subscription_group(job->wait.subscription), d->device);
     json_put_text(w, "activity", d->activity);
     json_key(w, "capabilities");
     json_object_begin(w);
@@ -58,16 +66,17 @@ static void put_device(struct json_writer *w, const struct backend_job *job,
     json_object_end(w);
 }
 
-/* NULL: it needs more room. */
+/* Returns the answer's JSON, which the caller frees. NULL: it needs more
+ * bytes. */
 static char *presence_text(const struct backend_job *job, size_t bytes)
 {
     struct hub *hub = wait_hub(job);
-    struct view_cursor at = {0};
+    struct view_cursor cursor = {0};
     const Pb__View *view = NULL;
     struct json_writer w = answer_begin(bytes);
     json_key(&w, "devices");
     json_array_begin(&w);
-    while (hub_subscription_view(hub, job->ask.subscription, &at, &view)) {
+    while (hub_subscription_view(hub, job->wait.subscription, &cursor, &view)) {
         for (size_t i = 0; i < view->n_devices; i++) {
             put_device(&w, job, view->devices[i]);
         }
@@ -84,11 +93,11 @@ static char *presence_text(const struct backend_job *job, size_t bytes)
 
 static bool await_relays(struct backend_job *job, uint64_t now_ms)
 {
-    if (job->ask.subscription->awaited_n > 0 && now_ms < job->ask.due_ms &&
-        !wait_is_cut(job)) {
+    if (job->wait.subscription->awaited_n > 0 && now_ms < job->wait.due_ms &&
+        !wait_is_cancelled(job)) {
         return false;
     }
-    if (hub_subscription_group(job->ask.subscription) == NULL) {
+    if (hub_subscription_group(job->wait.subscription) == NULL) {
         job_fail(job, BATON_UNAVAILABLE,
                  "this relay is reading the namespace again: try again");
         return true;
@@ -106,11 +115,11 @@ static bool await_relays(struct backend_job *job, uint64_t now_ms)
 
 static void gather(struct backend_job *job)
 {
-    hub_subscription_gather(wait_hub(job), job->ask.subscription);
+    hub_subscription_gather(wait_hub(job), job->wait.subscription);
     wait_for(job, await_relays, client_now_ms() + GATHER_MS);
 }
 
-void ask_presence(struct backend_job *job)
+void route_presence_start(struct backend_job *job)
 {
     wait_subscribe(job, gather);
 }

@@ -1,11 +1,15 @@
-/* /v1/revoke. The answer waits until the revocation has settled
- * (proto/revocation.h). */
+/* POST /v1/revoke: revokes the tokens of a user or a device (routes.h explains
+ * a route's functions).
+ *
+ * The cluster stores the revocation, and each relay polls for it. So after the
+ * cluster's reply, the job waits in backend->settling until all relays refuse
+ * the old tokens, and would accept a new one (proto/revocation.h). */
 #include "client/calls/calls.h"
 #include "client/system.h"
 #include "proto/revocation.h"
-#include "relay/api/backend_inner.h"
+#include "relay/api/routes/routes.h"
 
-static void revoked(struct waiter *w, const struct baton_reply *reply)
+static void on_revoked(struct waiter *w, const struct baton_reply *reply)
 {
     struct backend_job *job = job_of(w);
     /* An older node only says that it doesn't know the request. */
@@ -17,6 +21,7 @@ static void revoked(struct waiter *w, const struct baton_reply *reply)
     if (job_refused(job, reply)) {
         return;
     }
+    /* This command's reply carries its two times in `id` and `detail`. */
     job->revoked.revision = reply->revision;
     job->revoked.before_ms = reply->id;
     job->revoked.until_ms = (uint64_t)reply->detail;
@@ -24,7 +29,7 @@ static void revoked(struct waiter *w, const struct baton_reply *reply)
     list_append(&job->backend->settling, &job->node);
 }
 
-void revoke_start(struct backend_job *job)
+void route_revoke_start(struct backend_job *job)
 {
     Pb__Path whose = PB__PATH__INIT;
     whose.namespace_ = job->namespace_name;
@@ -33,7 +38,7 @@ void revoke_start(struct backend_job *job)
     Pb__RevokeTokens op = PB__REVOKE_TOKENS__INIT;
     op.whose = &whose;
     op.keep_ms = job->request.ttl_ms;
-    const struct baton_call call = job_call(job, revoked);
+    const struct baton_call call = job_call(job, on_revoked);
     waiter_submitted(&job->waiter,
                      ops_command(job->client->baton, &call, &op.base, NULL));
 }

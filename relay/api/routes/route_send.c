@@ -1,33 +1,230 @@
-/* /v1/send to one tab that is connected now: a message for a leader or backup,
- * or a request.
+/* POST /v1/send: a message from the app's backend to pages (routes.h explains a
+ * route's functions). A message takes one of two ways.
  *
- *   find the tab --> spend the id --> send --> left, or answered
+ * A *kept* message goes into the cluster's log. The relays of its receivers
+ * read it from there, so a device that reconnects in time gets it, too.
+ *
+ * A *direct* message has the field `to` or `wait_ms`. This relay's hub sends it
+ * to one tab that is connected now. With `wait_ms` it's a *request*, and the
+ * job waits for the page's answer.
+ *
+ *   find_tab() --> record_id() --> send_now() --> await_page()
  *
  * A retry may reach another relay, and find another leader. So only the cluster
- * can recognize it: the id is spent as that of a write to one hidden key. */
+ * can recognize a repeated direct message: record_id() uses the message's id as
+ * that of a write to a hidden key. */
+#include <inttypes.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
+
+#include <xxhash.h>
 
 #include "client/calls/calls.h"
 #include "client/system.h"
 #include "relay/api/routes/routes.h"
 
+/* The hidden key for record_id(). It expires, so that it doesn't count against
+ * an idle user's limits forever. */
 #define SENT_KEY    HUB_OWN_KEYS "sent"
 #define SENT_KEY_MS 3600000
-/* of a handler's error, as the library cuts it */
+/* The browser's library cuts the text of a handler's error to this length. */
 #define REASON_BYTES 1000
+
+/* --- fields --------------------------------------------------------------- */
+
+static bool read_message(const struct request_fields *in, struct api_request *r)
+{
+    const json_t *urgency = in->values[F_URGENCY];
+    if (value_is_word(urgency, "urgent")) {
+        r->urgency = PB__URGENCY__URGENCY_URGENT;
+    } else if (value_is_word(urgency, "bulk")) {
+        r->urgency = PB__URGENCY__URGENCY_BULK;
+    }
+    return field_in_enum(in, F_URGENCY) && field_name(in, F_TAB, r->tab) &&
+           field_text(in, F_KIND, r->kind, sizeof r->kind);
+}
+
+/* Reads the fields that make a message direct. */
+static bool read_receiver(const struct request_fields *in,
+                          struct api_request *r)
+{
+    if (value_is_word(in->values[F_TO], "leader")) {
+        r->role = PB__TARGET__TARGET_LEADER;
+    } else if (value_is_word(in->values[F_TO], "backup")) {
+        r->role = PB__TARGET__TARGET_BACKUP;
+    }
+    if (!field_in_enum(in, F_TO) ||
+        !field_in_range(in, F_WAIT_MS, &r->wait_ms)) {
+        return false;
+    }
+    const bool waits = field_given(in, F_WAIT_MS);
+    if (field_given(in, F_TO) && field_given(in, F_TAB)) {
+        return fields_refuse(in, "send takes either to or tab");
+    }
+    if (r->member[0] != 0 &&
+        (waits || field_given(in, F_TO) || field_given(in, F_DEVICE))) {
+        return fields_refuse(in,
+                             "user in a room means all of that user's devices: "
+                             "it goes with none of to, device and wait_ms");
+    }
+    if (waits && !field_given(in, F_TO) && !field_given(in, F_DEVICE)) {
+        return fields_refuse(in, "wait_ms needs one receiver: to or device");
+    }
+    return r->writer == 0 || (!waits && !field_given(in, F_TO)) ||
+           fields_refuse(in, "writer orders only kept messages: it goes with "
+                             "neither to nor wait_ms");
+}
+
+bool route_send_read(const struct request_fields *in, struct api_request *r)
+{
+    return field_id(in, &r->id) && fields_read_order(in, r) &&
+           fields_read_data(in, F_DATA, F_DATA_BASE64, r) &&
+           read_message(in, r) && read_receiver(in, r);
+}
+
+/* --- the message, for both ways ------------------------------------------- */
+
+/* Derives the correlation id from the message's id, so that a repeat reports
+ * the same one as the message that the cluster has kept. */
+static void correlate(struct backend_job *job)
+{
+    const struct api_request *r = &job->request;
+    const XXH128_hash_t hash =
+        XXH3_128bits_withSeed(r->user, strlen(r->user), r->id);
+    XXH128_canonical_t bytes;
+    XXH128_canonicalFromHash(&bytes, hash);
+    memcpy(job->correlation_id, bytes.digest, sizeof job->correlation_id);
+}
+
+/* Builds the wire message. Its texts and bytes point into the job. */
+static void fill_message(struct backend_job *job, Pb__KeptMessage *m,
+                         Pb__Delivery *delivery)
+{
+    struct api_request *r = &job->request;
+    pb__delivery__init(delivery);
+    delivery->data = codec_binary(r->data);
+    delivery->id = r->id;
+    delivery->kind = r->kind;
+    delivery->urgency = r->urgency;
+    delivery->correlation_id = codec_binary(
+        (struct bytes){job->correlation_id, sizeof job->correlation_id});
+    delivery->backend = true;
+    pb__kept_message__init(m);
+    m->target = r->tab[0] != 0      ? PB__TARGET__TARGET_TAB
+                : r->device[0] != 0 ? PB__TARGET__TARGET_DEVICE
+                                    : PB__TARGET__TARGET_ALL;
+    m->to_device = r->device;
+    m->to_tab = r->tab;
+    m->delivery = delivery;
+    if (r->member[0] != 0) {
+        m->target = PB__TARGET__TARGET_USER;
+        m->to_device = r->member;
+    }
+}
+
+/* Makes an id for a message that came without one. The same `writer` and
+ * `sequence` give the same id, because the answer and the webhook show it for a
+ * repeat, too. Otherwise the id is random, and never 0. */
+static uint64_t message_id_of(const struct backend_job *job)
+{
+    const struct api_request *r = &job->request;
+    uint64_t id = 0;
+    if (r->writer != 0) {
+        char sequence[24];
+        (void)snprintf(sequence, sizeof sequence, "%" PRIu64, r->sequence);
+        return order_name(r->writer, sequence);
+    }
+    memcpy(&id, job->correlation_id, sizeof id);
+    return id | 1;
+}
+
+/* Gives the message its ids. False: the data is too long, and the job has
+ * ended. */
+static bool prepare_message(struct backend_job *job)
+{
+    struct api_request *r = &job->request;
+    const uint64_t bytes_max = job->backend->config->payload_kb << 10;
+    if (r->data.n > bytes_max) {
+        char why[128];
+        (void)snprintf(why, sizeof why,
+                       "data has %zu bytes, and payload-kb allows %" PRIu64
+                       ": send where to find it",
+                       r->data.n, bytes_max);
+        job_too_long(job, why);
+        return false;
+    }
+    if (r->id == 0) {
+        r->id = message_id_of(job);
+    }
+    correlate(job);
+    return true;
+}
+
+/* --- kept messages -------------------------------------------------------- */
+
+static void on_kept(struct backend_job *job, const struct baton_reply *reply)
+{
+    Pb__KeptMessage m;
+    Pb__Delivery delivery;
+    if (job_refused(job, reply)) {
+        return;
+    }
+    const bool repeated = reply->detail == 1;
+    job->backend->counts.sent += !repeated;
+    fill_message(job, &m, &delivery);
+    /* A repeat triggers the webhook for absent devices, too: the first
+     * attempt's relay may have died before it called the webhook. */
+    if (job->backend->webhook != NULL) {
+        const struct hub_kept_report posted = {
+            job->namespace_name, job->request.user, reply->id, &m};
+        absent_posted(job->backend, &posted);
+    }
+    struct json_writer w = answer_begin(0);
+    json_put_id(&w, "id", job->request.id);
+    json_put_text(&w, "correlation", backend_correlation(&delivery).hex);
+    json_put_number(&w, "revision", reply->id);
+    json_put_flag(&w, "repeated", repeated);
+    job_answer(job, &w);
+}
+
+static enum baton_status submit_message(struct backend_job *job,
+                                        const struct baton_call *call,
+                                        Pb__WriteOrder *order)
+{
+    Pb__KeptMessage m;
+    Pb__Delivery delivery;
+    fill_message(job, &m, &delivery);
+    const size_t n = codec_size(&m.base);
+    uint8_t *payload = malloc(n);
+    ASSERT(payload != NULL);
+    const struct baton_post post = {job_group(job), payload,
+                                    codec_encode(&m.base, payload, n),
+                                    job->request.id};
+    ASSERT(post.payload_n == n);
+    char receiver[NAME_BYTES_MAX + 1];
+    hub_receiver_of(job->request.user, &m, receiver);
+    const struct ops_ordered how = {
+        call,          order,    job->writer,
+        delivery.kind, receiver, order_fingerprint(&job->request)};
+    const enum baton_status status =
+        ops_post(job->client->baton, how, &post, NULL);
+    free(payload);
+    return status;
+}
+
+/* --- direct messages: answers --------------------------------------------- */
 
 static bool is_request(const struct backend_job *job)
 {
     return job->request.wait_ms != 0;
 }
 
-static Pb__KeptMessage message_of(struct backend_job *job, Pb__Delivery *d)
+static Pb__KeptMessage direct_message(struct backend_job *job, Pb__Delivery *d)
 {
     const struct api_request *r = &job->request;
     Pb__KeptMessage m;
-    job_message(job, &m, d);
+    fill_message(job, &m, d);
     /* For a request, the hub chooses one tab of a device. */
     m.target =
         r->role != PB__TARGET__TARGET_NONE ? r->role : PB__TARGET__TARGET_TAB;
@@ -37,12 +234,10 @@ static Pb__KeptMessage message_of(struct backend_job *job, Pb__Delivery *d)
     return m;
 }
 
-/* --- answers -------------------------------------------------------------- */
-
 static struct json_writer begin_answer(struct backend_job *job, size_t bytes)
 {
     Pb__Delivery d;
-    (void)message_of(job, &d);
+    (void)direct_message(job, &d);
     struct json_writer w = answer_begin(bytes);
     json_put_id(&w, "id", job->request.id);
     json_put_text(&w, "correlation", backend_correlation(&d).hex);
@@ -57,21 +252,23 @@ static void answer_sent(struct backend_job *job, bool repeated)
     job_answer(job, &w);
 }
 
-/* The library sends its reason as a JSON string, other clients as any text. */
+/* The page's handler has thrown an error. The browser's library sends the
+ * reason as a JSON string; other clients may send any text. */
 static void answer_thrown(struct backend_job *job, const Pb__Delivery *d)
 {
     char why[REASON_BYTES + 32];
-    struct bytes said = {d->data.data, d->data.len};
+    struct bytes reason = {d->data.data, d->data.len};
     json_t *text =
-        json_loadb((const char *)said.data, said.n, JSON_DECODE_ANY, NULL);
-    const char *string = said.n == 0 ? "" : json_string_value(text);
+        json_loadb((const char *)reason.data, reason.n, JSON_DECODE_ANY, NULL);
+    const char *string = reason.n == 0 ? "" : json_string_value(text);
     if (string != NULL) {
-        said = codec_text(string);
+        reason = codec_text(string);
     }
     (void)snprintf(why, sizeof why, "the page's handler failed: %.*s",
-                   (int)min_u64(said.n, REASON_BYTES), (const char *)said.data);
+                   (int)min_u64(reason.n, REASON_BYTES),
+                   (const char *)reason.data);
     json_decref(text);
-    ask_fail(job, 502, "FAILED", why);
+    job_fail_with_code(job, 502, "FAILED", why);
 }
 
 static void answer_of_page(struct backend_job *job, const Pb__Delivery *d)
@@ -87,34 +284,41 @@ static void answer_of_page(struct backend_job *job, const Pb__Delivery *d)
         message_put_data(&w, d);
         job_answer(job, &w);
     } else if (d->failed == PB__FAILURE__FAILURE_NO_HANDLER) {
-        ask_fail(job, 502, status_name(BATON_UNSUPPORTED),
-                 "the page takes no requests: call respond() there");
+        job_fail_with_code(job, 502, status_name(BATON_UNSUPPORTED),
+                           "the page takes no requests: call respond() there");
     } else if (d->failed == PB__FAILURE__FAILURE_UNDELIVERED) {
-        ask_fail(job, 502, status_name(BATON_UNAVAILABLE),
-                 "the page didn't get the request: it's away or busy, or its "
-                 "library is too old for requests");
+        job_fail_with_code(
+            job, 502, status_name(BATON_UNAVAILABLE),
+            "the page didn't get the request: it's away or busy, or its "
+            "library is too old for requests");
     } else {
         answer_thrown(job, d);
     }
 }
 
-/* --- steps ---------------------------------------------------------------- */
+/* --- direct messages: steps, the last one first --------------------------- */
 
+/* Waits until the message has left this relay, or until the page has answered
+ * the request. */
 static bool await_page(struct backend_job *job, uint64_t now_ms)
 {
-    const struct hub_subscription *v = job->ask.subscription;
-    const Pb__Delivery *answer = hub_subscription_answer(wait_hub(job), v);
+    const struct hub_subscription *subscription = job->wait.subscription;
+    const Pb__Delivery *answer =
+        hub_subscription_answer(wait_hub(job), subscription);
     if (answer != NULL) {
         answer_of_page(job, answer);
-    } else if (v->awaited_n == 0 && v->status != BATON_OK) {
-        ask_fail(job, 502, status_name(v->status), v->message);
-    } else if (v->awaited_n == 0) {
+    } else if (subscription->awaited_n == 0 &&
+               subscription->status != BATON_OK) {
+        job_fail_with_code(job, 502, status_name(subscription->status),
+                           subscription->message);
+    } else if (subscription->awaited_n == 0) {
         answer_sent(job, false);
-    } else if (now_ms >= job->ask.due_ms || wait_is_cut(job)) {
-        ask_fail(job, 504, status_name(BATON_UNKNOWN),
-                 job->backend->stopping
-                     ? "this relay is stopping: the page may have got it"
-                     : "no answer came in time: the page may have got it");
+    } else if (now_ms >= job->wait.due_ms || wait_is_cancelled(job)) {
+        job_fail_with_code(
+            job, 504, status_name(BATON_UNKNOWN),
+            job->backend->stopping
+                ? "this relay is stopping: the page may have got it"
+                : "no answer came in time: the page may have got it");
     } else {
         return false;
     }
@@ -125,32 +329,37 @@ static void send_now(struct backend_job *job)
 {
     Pb__Delivery d;
     job->backend->counts.direct++;
-    hub_subscription_send(wait_hub(job), job->ask.subscription,
-                          message_of(job, &d), is_request(job));
+    hub_subscription_send(wait_hub(job), job->wait.subscription,
+                          direct_message(job, &d), is_request(job));
     wait_for(job, await_page,
              client_now_ms() +
-                 (is_request(job) ? job->request.wait_ms : ASK_PATIENCE_MS));
+                 (is_request(job) ? job->request.wait_ms : WAIT_TIMEOUT_MS));
 }
 
-static bool send_spent(struct backend_job *job, uint64_t now_ms)
+/* The hub may have dropped the group while the cluster recorded the id. A retry
+ * would count as a repeat now, so the error isn't 503. */
+static bool send_recorded(struct backend_job *job, uint64_t now_ms)
 {
     (void)now_ms;
-    if (hub_subscription_group(job->ask.subscription) == NULL) {
-        ask_fail(job, 502, status_name(BATON_UNAVAILABLE),
-                 "this relay is reading the namespace again: nothing was sent");
+    if (hub_subscription_group(job->wait.subscription) == NULL) {
+        job_fail_with_code(
+            job, 502, status_name(BATON_UNAVAILABLE),
+            "this relay is reading the namespace again: nothing was sent");
     } else {
         send_now(job);
     }
     return true;
 }
 
-static void on_spent(struct backend_job *job, const struct baton_reply *reply)
+static void on_id_recorded(struct backend_job *job,
+                           const struct baton_reply *reply)
 {
     if (job_refused(job, reply)) {
         return;
     }
-    if (reply->detail != 1) {
-        wait_for(job, send_spent, 0);
+    const bool repeated = reply->detail == 1;
+    if (!repeated) {
+        wait_for(job, send_recorded, 0);
     } else if (is_request(job)) {
         job_fail(job, BATON_CONFLICT,
                  "a request had this id before, and may have been done; its "
@@ -160,7 +369,7 @@ static void on_spent(struct backend_job *job, const struct baton_reply *reply)
     }
 }
 
-static enum baton_status ask_spend(struct backend_job *job,
+static enum baton_status submit_id(struct backend_job *job,
                                    const struct baton_call *call,
                                    Pb__WriteOrder *order)
 {
@@ -174,32 +383,42 @@ static enum baton_status ask_spend(struct backend_job *job,
                    NULL);
 }
 
-/* The cluster remembers an id beyond the key's few versions only if its write
- * has an order. */
-static void spend_id(struct backend_job *job)
+/* The cluster remembers an id beyond the key's few versions only if the write
+ * has a WriteOrder, so this write goes through order_run(). */
+static void record_id(struct backend_job *job)
 {
-    static const struct order_steps steps = {ask_spend, on_spent};
+    static const struct order_steps steps = {submit_id, on_id_recorded};
     memcpy(job->request.key, SENT_KEY, sizeof SENT_KEY);
     order_run(job, &steps);
 }
 
+/* Looks for the receiver before the id is recorded, so that the caller can
+ * retry with the same id after a 404. */
 static void find_tab(struct backend_job *job)
 {
     Pb__Delivery d;
-    if (!hub_subscription_reaches(wait_hub(job), job->ask.subscription,
-                                  message_of(job, &d), is_request(job))) {
+    if (!hub_subscription_reaches(wait_hub(job), job->wait.subscription,
+                                  direct_message(job, &d), is_request(job))) {
         job_fail(job, BATON_NOT_FOUND, "no recipient is connected");
-    } else if (job->ask.named) {
-        spend_id(job);
+    } else if (job->send.caller_gave_id) {
+        record_id(job);
     } else {
         send_now(job);
     }
 }
 
-void ask_page(struct backend_job *job)
+/* --- the choice of the way ------------------------------------------------ */
+
+void route_send_start(struct backend_job *job)
 {
-    job->ask.named = job->request.id != 0;
-    if (job_prepare_message(job)) {
+    static const struct order_steps kept = {submit_message, on_kept};
+    job->send.caller_gave_id = job->request.id != 0;
+    if (!prepare_message(job)) {
+        return;
+    }
+    if (job->request.role != PB__TARGET__TARGET_NONE || is_request(job)) {
         wait_subscribe(job, find_tab);
+    } else {
+        order_run(job, &kept);
     }
 }

@@ -1,4 +1,9 @@
-/* Messages and keys for the app's servers. */
+/* POST /v1/state: reads and writes a group's shared keys for the app's backend
+ * (routes.h explains a route's functions).
+ *
+ * `set` and `delete` go through backend_order.c, which keeps a late write from
+ * undoing a newer one. `get` is a single read. `list` and `versions` read the
+ * cluster's result in pages, collect them in job->found, and answer once. */
 #include <inttypes.h>
 #include <stdio.h>
 #include <stdlib.h>
@@ -8,89 +13,52 @@
 #include <xxhash.h>
 
 #include "client/calls/calls.h"
-#include "client/system.h"
-#include "relay/api/backend_inner.h"
-#include "relay/common/json_hash.h"
+#include "relay/api/routes/routes.h"
 #include "relay/common/json_scan.h"
 
-/* of the versions in one answer, as JSON */
+/* The relay builds a whole answer in memory, so it limits the JSON of the
+ * collected versions. */
 #define FOUND_BYTES_MAX (8u << 20)
-#define PAGE_BYTES      (512u << 10)
+/* The size of one read from the cluster. */
+#define PAGE_BYTES (512u << 10)
 
-/* Returns the hash that tells a repeat from another request with its id. A
- * retry may compute times and conditions again, so those don't count. Clusters
- * store fingerprints, so the hash must never change. */
-static uint64_t fingerprint_of(const struct api_request *r)
+/* --- fields --------------------------------------------------------------- */
+
+static bool read_key_and_conditions(const struct request_fields *in,
+                                    struct api_request *r)
 {
-    const char *const texts[] = {r->kind, r->member, r->device, r->tab};
-    uint64_t hash = r->id;
-    if (r->id == 0) {
-        return 0;
+    r->conditional = field_given(in, F_IF_REVISION);
+    if (!field_text(in, r->op == OP_LIST ? F_PREFIX : F_KEY, r->key,
+                    sizeof r->key) ||
+        !field_number(in, F_IF_REVISION, &r->if_revision) ||
+        !field_number(in, F_EPOCH, &r->epoch)) {
+        return false;
     }
-    for (size_t i = 0; i < countof(texts); i++) {
-        hash = XXH3_64bits_withSeed(texts[i], strlen(texts[i]), hash);
+    if (field_given(in, F_KEY) &&
+        (r->key[0] == 0 ||
+         strncmp(r->key, HUB_OWN_KEYS, strlen(HUB_OWN_KEYS)) == 0)) {
+        return fields_refuse(
+            in, "key: expected one that isn't empty and doesn't begin "
+                "with " HUB_OWN_KEYS);
     }
-    return json_hash(r->data, hash) | 1;
+    /* The cluster would take 0 for a write without an epoch. */
+    if (field_given(in, F_EPOCH) && r->epoch == 0) {
+        return fields_refuse(in,
+                             "epoch: expected the epoch of a leader, not 0");
+    }
+    if (!field_flag(in, F_LEADER_ONLY, &r->leader_only)) {
+        return false;
+    }
+    return !r->leader_only || r->epoch != 0 ||
+           fields_refuse(in, "leader_only needs epoch");
 }
 
-/* --- messages ------------------------------------------------------------- */
-
-static void on_posted(struct backend_job *job, const struct baton_reply *reply)
+bool route_state_read(const struct request_fields *in, struct api_request *r)
 {
-    Pb__KeptMessage m;
-    Pb__Delivery delivery;
-    if (job_refused(job, reply)) {
-        return;
-    }
-    const bool repeated = reply->detail == 1;
-    job->backend->counts.sent += !repeated;
-    job_message(job, &m, &delivery);
-    /* Also for a repeat: the first attempt's relay may have died before it
-     * called the webhook. */
-    if (job->backend->webhook != NULL) {
-        const struct hub_kept_report posted = {
-            job->namespace_name, job->request.user, reply->id, &m};
-        absent_posted(job->backend, &posted);
-    }
-    struct json_writer w = answer_begin(0);
-    json_put_id(&w, "id", job->request.id);
-    json_put_text(&w, "correlation", backend_correlation(&delivery).hex);
-    json_put_number(&w, "revision", reply->id);
-    json_put_flag(&w, "repeated", repeated);
-    job_answer(job, &w);
-}
-
-static enum baton_status ask_post(struct backend_job *job,
-                                  const struct baton_call *call,
-                                  Pb__WriteOrder *order)
-{
-    Pb__KeptMessage m;
-    Pb__Delivery delivery;
-    job_message(job, &m, &delivery);
-    const size_t n = codec_size(&m.base);
-    uint8_t *payload = malloc(n);
-    ASSERT(payload != NULL);
-    const struct baton_post post = {job_group(job), payload,
-                                    codec_encode(&m.base, payload, n),
-                                    job->request.id};
-    ASSERT(post.payload_n == n);
-    char receiver[NAME_BYTES_MAX + 1];
-    hub_receiver_of(job->request.user, &m, receiver);
-    const struct ops_ordered how = {call,        order,
-                                    job->writer, delivery.kind,
-                                    receiver,    fingerprint_of(&job->request)};
-    const enum baton_status status =
-        ops_post(job->client->baton, how, &post, NULL);
-    free(payload);
-    return status;
-}
-
-void shared_send(struct backend_job *job)
-{
-    static const struct order_steps steps = {ask_post, on_posted};
-    if (job_prepare_message(job)) {
-        order_run(job, &steps);
-    }
+    return field_id(in, &r->id) && fields_read_order(in, r) &&
+           (r->op != OP_SET ||
+            fields_read_data(in, F_VALUE, F_VALUE_BASE64, r)) &&
+           read_key_and_conditions(in, r);
 }
 
 /* --- writes --------------------------------------------------------------- */
@@ -106,9 +74,9 @@ static void on_written(struct backend_job *job, const struct baton_reply *reply)
     }
 }
 
-/* While a version is kept, its key and id alone make a repeat. So a delete or a
- * removal gets another id than a set or an admission that the app has given the
- * same one. */
+/* While the cluster keeps a version, it takes any write with that key and id
+ * for a repeat. An app may use one id for a set and for the later delete. So
+ * the id of a delete or a removal is hashed into another one. */
 static uint64_t write_id_of(const struct api_request *r)
 {
     static const char op[] = "delete";
@@ -117,9 +85,9 @@ static uint64_t write_id_of(const struct api_request *r)
                : XXH3_64bits_withSeed(op, sizeof op - 1, r->id) | 1;
 }
 
-static enum baton_status ask_write(struct backend_job *job,
-                                   const struct baton_call *call,
-                                   Pb__WriteOrder *order)
+static enum baton_status submit_write(struct backend_job *job,
+                                      const struct baton_call *call,
+                                      Pb__WriteOrder *order)
 {
     const struct api_request *r = &job->request;
     const struct baton_write write = {
@@ -137,14 +105,14 @@ static enum baton_status ask_write(struct backend_job *job,
         .write_id = write_id_of(r),
     };
     const struct ops_ordered how = {
-        .call = call, .order = order, .fingerprint = fingerprint_of(r)};
+        .call = call, .order = order, .fingerprint = order_fingerprint(r)};
     return (r->op == OP_DELETE ? ops_delete : ops_set)(job->client->baton, how,
                                                        &write, NULL);
 }
 
-void shared_write(struct backend_job *job)
+void route_state_write(struct backend_job *job)
 {
-    static const struct order_steps steps = {ask_write, on_written};
+    static const struct order_steps steps = {submit_write, on_written};
     if (job->request.data.n > BATON_VALUE_BYTES_MAX) {
         job_too_long(job, "a value has at most 65536 bytes");
     } else {
@@ -168,7 +136,7 @@ static void put_value(struct json_writer *w, struct bytes value)
     free(text);
 }
 
-/* The caller frees the text. */
+/* Returns a version as a JSON object. The caller frees the text. */
 static char *version_text(const struct backend_job *job,
                           const struct baton_version *v)
 {
@@ -214,16 +182,18 @@ static void on_key(struct waiter *w, const struct baton_reply *reply)
     job_finish(job, 200, version_text(job, &page->versions[0]));
 }
 
-/* job->found has [revision, text] under each key, or with OP_VERSIONS under
- * each revision. */
+/* Adds a version to job->found, as [revision, JSON text]. `list` files it under
+ * its key, so that it replaces an older version from an earlier page.
+ * `versions` files it under its revision. The relay's hidden keys are left
+ * out. */
 static void collect(struct backend_job *job, const struct baton_version *v)
 {
     char revision[24];
-    const bool all = job->request.op == OP_VERSIONS;
+    const bool all_versions = job->request.op == OP_VERSIONS;
     (void)snprintf(revision, sizeof revision, "%" PRIu64, v->revision);
-    const char *name = all ? revision : v->key;
+    const char *name = all_versions ? revision : v->key;
     (void)json_object_del(job->found, name);
-    if ((v->deleted && !all) ||
+    if ((v->deleted && !all_versions) ||
         strncmp(v->key, HUB_OWN_KEYS, strlen(HUB_OWN_KEYS)) == 0) {
         return;
     }
@@ -235,6 +205,9 @@ static void collect(struct backend_job *job, const struct baton_version *v)
     free(text);
 }
 
+/* False if a collected key has been deleted since. When the cluster can't
+ * report each deletion, its last page has `prune` and lists the revisions that
+ * still exist. */
 static bool is_live(const struct baton_shared *last, const json_t *item)
 {
     const uint64_t revision =
@@ -246,22 +219,24 @@ static bool is_live(const struct baton_shared *last, const json_t *item)
     return !last->prune || i < last->live_n;
 }
 
+/* The pages have the oldest version first, and jansson keeps that order. The
+ * answer has the newest first. */
 static void answer_found(struct backend_job *job,
                          const struct baton_reply *last)
 {
-    const bool all = job->request.op == OP_VERSIONS;
+    const bool all_versions = job->request.op == OP_VERSIONS;
     json_t *texts = json_array();
     const char *name = NULL;
     json_t *item = NULL;
     json_object_foreach(job->found, name, item)
     {
-        if (all || is_live(baton_shared_of(last), item)) {
+        if (all_versions || is_live(baton_shared_of(last), item)) {
             (void)json_array_append(texts, json_array_get(item, 1));
         }
     }
     const size_t n = json_array_size(texts);
     struct json_writer w = answer_begin(job->found_bytes + n);
-    json_key(&w, all ? "versions" : "keys");
+    json_key(&w, all_versions ? "versions" : "keys");
     json_array_begin(&w);
     for (size_t i = n; i > 0; i--) {
         json_raw(&w,
@@ -273,7 +248,7 @@ static void answer_found(struct backend_job *job,
 }
 
 static void read_page(struct backend_job *job,
-                      const struct baton_reply *before);
+                      const struct baton_reply *previous);
 
 static void on_page(struct waiter *w, const struct baton_reply *reply)
 {
@@ -294,16 +269,17 @@ static void on_page(struct waiter *w, const struct baton_reply *reply)
     }
 }
 
-/* `before`: the previous page, or NULL. */
-static void read_page(struct backend_job *job, const struct baton_reply *before)
+/* `previous` is the reply with the page before, or NULL for the first page. */
+static void read_page(struct backend_job *job,
+                      const struct baton_reply *previous)
 {
     const struct api_request *r = &job->request;
     const struct baton_read read = {
         .scope = job_group(job),
         .key = r->key,
         .prefix = r->op == OP_LIST && r->key[0] != 0,
-        .cursor = before != NULL ? before->next : 0,
-        .seen = before != NULL ? before->revision : 0,
+        .cursor = previous != NULL ? previous->next : 0,
+        .seen = previous != NULL ? previous->revision : 0,
         .limit_bytes = PAGE_BYTES,
     };
     const struct baton_call call = job_call(job, on_page);
@@ -312,7 +288,7 @@ static void read_page(struct backend_job *job, const struct baton_reply *before)
                          job->client->baton, &call, &read, NULL));
 }
 
-void shared_read(struct backend_job *job)
+static void start_read(struct backend_job *job)
 {
     job->backend->counts.reads++;
     if (job->request.op != OP_GET) {
@@ -325,4 +301,13 @@ void shared_read(struct backend_job *job)
     const struct baton_call call = job_call(job, on_key);
     waiter_submitted(&job->waiter,
                      baton_key_get(job->client->baton, &call, &read, NULL));
+}
+
+void route_state_start(struct backend_job *job)
+{
+    if (job->request.op == OP_SET || job->request.op == OP_DELETE) {
+        route_state_write(job);
+    } else {
+        start_read(job);
+    }
 }

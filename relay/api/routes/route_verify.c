@@ -1,8 +1,11 @@
-/* /v1/verify. A read decides, so a true claim costs no entry in the log. A
- * false one is then put before the cluster, in the name of the session that had
- * the epoch:
+/* POST /v1/verify: checks whether an epoch is the current one (routes.h
+ * explains a route's functions).
  *
- *   verify --false--> the history at that epoch --> claim --> answer
+ * A read decides, so a true claim costs no entry in the log. A false claim is
+ * then reported to the cluster, which records it as an event. That event should
+ * name the session that once had the epoch, so the relay looks it up first:
+ *
+ *   on_verified() --false--> on_history() --> on_claimed() --> answer()
  */
 #include "client/calls/calls.h"
 #include "relay/api/routes/routes.h"
@@ -11,26 +14,31 @@
  * and a log's first entry never opens a session. */
 #define NOBODY 1
 
+bool route_verify_read(const struct request_fields *in, struct api_request *r)
+{
+    return field_number(in, F_EPOCH, &r->epoch);
+}
+
 static void answer(struct backend_job *job, bool valid)
 {
     struct json_writer w = answer_begin(0);
     json_put_flag(&w, "valid", valid);
-    json_put_number(&w, "epoch", job->ask.epoch);
+    json_put_number(&w, "epoch", job->verify.current_epoch);
     job_answer(job, &w);
 }
 
-/* The claim is false, even if it couldn't be recorded. */
+/* The answer is the same whether or not the cluster has recorded the claim. */
 static void on_claimed(struct waiter *w, const struct baton_reply *reply)
 {
     (void)reply;
     answer(job_of(w), false);
 }
 
-/* Not baton_claim(), whose record would name this relay's lease as the
+/* This avoids baton_claim(), whose record would name this relay's lease as the
  * claimant's. */
-static void claim(struct backend_job *job, uint64_t session)
+static void report_false_claim(struct backend_job *job, uint64_t session)
 {
-    const struct baton_scope scope = ask_scope(job);
+    const struct baton_scope scope = job_scope(job);
     Pb__Path path = path_of(&scope);
     Pb__Claim op = PB__CLAIM__INIT;
     op.scope = &path;
@@ -41,6 +49,7 @@ static void claim(struct backend_job *job, uint64_t session)
                      ops_query(job->client->baton, &call, &op.base, NULL));
 }
 
+/* Returns the session that was granted the request's epoch. */
 static uint64_t holder_in(const struct backend_job *job,
                           const Pb__EventsResult *history)
 {
@@ -49,7 +58,7 @@ static uint64_t holder_in(const struct backend_job *job,
             const Pb__Event *e = history->batches[i]->events[j];
             if ((e->kind == PB__EVENT_KIND__GRANTED ||
                  e->kind == PB__EVENT_KIND__PARTITION_GRANTED) &&
-                ask_is_about(job, e) && e->epoch == job->request.epoch) {
+                job_matches_event(job, e) && e->epoch == job->request.epoch) {
                 return e->session;
             }
         }
@@ -60,8 +69,9 @@ static uint64_t holder_in(const struct backend_job *job,
 static void on_history(struct waiter *w, const struct baton_reply *reply)
 {
     struct backend_job *job = job_of(w);
-    claim(job,
-          reply->status == BATON_OK ? holder_in(job, ask_events(job)) : NOBODY);
+    report_false_claim(job, reply->status == BATON_OK
+                                ? holder_in(job, job_reply_events(job))
+                                : NOBODY);
 }
 
 static void on_verified(struct waiter *w, const struct baton_reply *reply)
@@ -71,12 +81,14 @@ static void on_verified(struct waiter *w, const struct baton_reply *reply)
     if (job_refused(job, reply)) {
         return;
     }
-    job->ask.epoch = reply->epoch;
-    /* Epoch 0 claims nothing. */
+    job->verify.current_epoch = reply->epoch;
+    /* Epoch 0 claims nothing. Any other epoch is the revision of its grant, so
+     * the history has the holder there, unless that revision is still to
+     * come. */
     if (reply->valid || epoch == 0) {
         answer(job, reply->valid);
     } else if (epoch > reply->revision) {
-        claim(job, NOBODY);
+        report_false_claim(job, NOBODY);
     } else {
         const struct baton_query q = {
             .scope = job_group(job), .from = epoch, .to = epoch};
@@ -85,9 +97,9 @@ static void on_verified(struct waiter *w, const struct baton_reply *reply)
     }
 }
 
-void ask_verify(struct backend_job *job)
+void route_verify_start(struct backend_job *job)
 {
-    const struct baton_query q = {.scope = ask_scope(job),
+    const struct baton_query q = {.scope = job_scope(job),
                                   .epoch = job->request.epoch};
     const struct baton_call call = job_call(job, on_verified);
     waiter_submitted(&job->waiter,

@@ -1,64 +1,36 @@
-/* routes.h - the routes that ask about a user's batons and pages, or act on
- * them. Each function takes a job, and ends it now or later. */
+/* routes.h - what the routes of the HTTP API have in common. backend.h tells
+ * how a request gets here.
+ *
+ * A route is a path in ../openapi.json, and up to two functions in a file of
+ * this folder. The build declares them, with the path's operationId as X:
+ *
+ *   bool route_X_read(const struct request_fields *in, struct api_request *r);
+ *   void route_X_start(struct backend_job *job);
+ *
+ * route_X_read() copies the route's own fields into `r`, with the functions of
+ * fields.h, and checks the rules between fields. It does no I/O. Missing and
+ * unknown fields have been refused before. request.c has also read op, user,
+ * room, device and ttl_ms; a route without other fields has no such function.
+ *
+ * route_X_start() begins the work, usually by a call to the cluster. It or a
+ * later callback must end the job exactly once, as with job_answer() or
+ * job_fail() (backend_inner.h).
+ *
+ * /v1/demote in route_operate.c is a short example. After a change of
+ * openapi.json, ./dev fmt updates the manual's tables. */
 #ifndef RELAY_API_ROUTES_ROUTES_H
 #define RELAY_API_ROUTES_ROUTES_H
 
 #include "relay/api/backend_inner.h"
+#include "relay/api/fields.h"
 #include "relay/hub/messages/hub_subscription.h"
 
-/* --- route_leader.c, route_verify.c, route_presence.c
- * --------------------------- */
-void ask_leader(struct backend_job *job);
-void ask_verify(struct backend_job *job);
-void ask_presence(struct backend_job *job);
+/* route_state.c: sets the request's key, or deletes it for OP_DELETE, and ends
+ * the job with the result. */
+void route_state_write(struct backend_job *job);
 
-/* --- route_send.c -----------------------------------------------------------
- */
-/* Sends a message that the cluster doesn't keep, or a request. */
-void ask_page(struct backend_job *job);
-
-/* --- route_operate.c --------------------------------------------------------
- */
-void ask_handoff(struct backend_job *job);
-void ask_demote(struct backend_job *job);
-void ask_forget(struct backend_job *job);
-
-/* --- backend_wait.c
- * ----------------------------------------------------------- */
-void wait_init(struct backend *b);
-/* How long a job waits for the cluster or the hub; like a call of libbaton. */
-#define ASK_PATIENCE_MS 5000
-
-/* Gives the job one of the places for those that wait, until it ends. False:
- * there's none, and the job has ended. */
-MUST_USE bool wait_admit(struct backend_job *job);
-/* Runs `step` in each turn, at the latest at job->ask.due_ms, until it returns
- * true. Then it has ended the job, or begun the job's next part. */
-void wait_for(struct backend_job *job, wait_step step, uint64_t due_ms);
-/* Opens a subscription to the job's group, and calls `ready` once the hub knows
- * the group. Otherwise it ends the job. */
-void wait_subscribe(struct backend_job *job,
-                    void (*ready)(struct backend_job *));
-struct hub *wait_hub(const struct backend_job *job);
-/* True if the job should end now: its caller has left, or the relay stops. */
-bool wait_is_cut(const struct backend_job *job);
-/* Frees what an ended job has from here. */
-void wait_fini(struct backend_job *job);
-/* Returns the time of the next call. */
-uint64_t wait_tick(struct backend *b, uint64_t now_ms);
-
-/* Ends a job whose work may have begun. Such an error isn't 503, which asks for
- * a retry. */
-void ask_fail(struct backend_job *job, uint32_t code, const char *error,
-              const char *message);
-/* Gets the events in the reply that libbaton has just given. */
-const Pb__EventsResult *ask_events(const struct backend_job *job);
-/* True if the event is about the job's user and device. */
-bool ask_is_about(const struct backend_job *job, const Pb__Event *e);
-static inline struct baton_scope ask_scope(const struct backend_job *job)
-{
-    return (struct baton_scope){job->namespace_name, job->request.user,
-                                job->request.device};
-}
+/* route_revoke.c: answers the jobs whose revocation has reached all relays.
+ * Returns the time of the next call. */
+uint64_t revoke_tick(struct backend *b, uint64_t now_ms);
 
 #endif

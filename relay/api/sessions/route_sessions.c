@@ -104,7 +104,9 @@ static bool make_ops(struct session_job *request,
     return true;
 }
 
-void sessions_start(struct backend_job *job)
+/* Unless the request is refused at once, a later sessions_turn() ends the
+ * job. */
+void route_sessions_start(struct backend_job *job)
 {
     const struct api_request *r = &job->request;
     const uint32_t n = r->op == OP_OPEN

@@ -1,85 +1,108 @@
-/* session_request.h - a request to /v1/sessions; a part of request.h. */
+/* session_request.h - the checked fields of a request to /v1/sessions, as a
+ * part of struct api_request (relay/api/request.h). sessions.h tells the story
+ * of an HTTP session.
+ *
+ * Any relay serves any session, so the caller carries two strings from each
+ * answer to its next request. The *handle* (the field `session`) identifies the
+ * session and proves access to it. The field `seen` has the roles that the
+ * caller knows of. */
 #ifndef RELAY_API_SESSIONS_SESSION_REQUEST_H
 #define RELAY_API_SESSIONS_SESSION_REQUEST_H
 
 #include "client/baton.h"
 #include "proto/feature.h"
+#include "relay/api/schema.h"
 
-/* in one request */
-#define REQUEST_SESSIONS_MAX 1024
-/* ID.SECRET, and for a sealed session .TTL.TRAITS */
+/* A handle is ID.SECRET, followed by .TTL.TRAITS unless the session is
+ * plain. */
 #define REQUEST_HANDLE_BYTES (20 + 1 + 2 * BATON_SECRET_BYTES + 11 + 11 + 1)
-/* EPOCH.EPOCH.YIELDS */
+/* `seen` is EPOCH.EPOCH.YIELDS, the three numbers of struct seen_roles. */
 #define REQUEST_SEEN_BYTES (3 * (20 + 1))
-/* The name of a plain session's tab begins with it. */
+/* The relay names a plain session's tab with this prefix, so callers must not
+ * use it. */
 #define PLAIN_TAB_PREFIX "backend-"
-/* A contender's tab ends in '#' and 64 bits in hex. */
+/* The tab of a contender for a slot ends in '#' and 64 bits in hex. */
 #define TAB_SUFFIX_BYTES 17
 
-/* A session without traits is plain: each relay since the first release serves
- * it. Older relays can't keep the promises to a sealed one, and refuse its
- * handle. */
+/* The options of `open` that each later relay must know, as bits in the handle.
+ * A session without any is *plain*: each relay since the first release serves
+ * it. */
 enum session_trait {
+    /* Every session that isn't plain has this bit. Older relays can't keep the
+     * promises to such a session, and refuse its longer handle. */
     TRAIT_SEALED = 1,
-    TRAIT_LONG_RIGHT = 2,
-    TRAIT_DEVICE_BATON = 4,
-    TRAIT_SLOT = 8,
-    TRAIT_WORKER = 16,
+    TRAIT_LONG_RIGHT = 2,   /* opened with `long_right` */
+    TRAIT_DEVICE_BATON = 4, /* opened with `device_baton` */
+    TRAIT_SLOT = 8,         /* opened with `slots` */
+    TRAIT_WORKER = 16,      /* opened with `partitions` */
     TRAITS_ALL = 31,
 };
 
-/* The parts of a handle. */
+/* A parsed handle. */
 struct session_key {
     uint64_t id;
     uint8_t secret[BATON_SECRET_BYTES];
-    uint32_t ttl_ms; /* a plain handle has none */
-    uint32_t traits;
+    uint32_t ttl_ms; /* a plain session's handle doesn't have it */
+    uint32_t traits; /* bits of enum session_trait */
 };
 
+/* The two batons that a session can hold, as an index. */
 enum session_baton {
     OF_GROUP,
     OF_DEVICE,
     BATONS_N
 };
 
-/* The roles that an answer has shown. All 0: it led nothing. A worker has a
- * hash of all its partitions as its group's epoch. */
+/* The roles that an answer has shown to the caller. A waiting renewal ends when
+ * the session's roles differ from these. */
 struct seen_roles {
+    /* The epoch of each baton, or 0 if the session didn't hold it. A worker has
+     * a hash of all its partitions instead of the group's epoch. */
     uint64_t epochs[BATONS_N];
-    uint64_t yields; /* a bit for each baton */
+    uint64_t yields; /* a bit for each baton that the session had to yield */
 };
 
+/* One existing session that a request names. */
 struct session_named {
     struct session_key key;
     struct seen_roles seen;
 };
 
 struct session_request {
-    struct session_named *named; /* none for OP_OPEN */
+    struct session_named *named; /* NULL for OP_OPEN */
     uint32_t named_n;
-    bool many;     /* the answer is a list */
-    bool detailed; /* it has a field that the first release lacked */
-    size_t body_bytes;
-    uint64_t device_epoch;
+    bool many; /* the answer is a list */
+    /* The request uses something that the first release lacked. Otherwise
+     * `open` makes a plain session, whose answers keep that release's form. */
+    bool detailed;
+    size_t body_bytes; /* counts against the memory for waiting renewals */
+
+    /* For `open`. */
     uint32_t traits;
     uint32_t slots;
     char pool[NAME_BYTES_MAX + 1];
     uint32_t partitions;
+
+    /* For `open` and `update`. Each set_x says that the request has the field
+     * x, because an update leaves the other properties as they are. */
+    struct baton_capability capabilities[API_CAPABILITIES_N];
+    size_t capabilities_n;
     bool set_weight;
     uint32_t weight;
-    uint32_t partition;
-    char partition_name[BATON_PARTITION_NAME_BYTES]; /* "": it names none */
-    bool detach;
-    struct baton_capability capabilities[BATON_IDLE_GROUP];
-    size_t capabilities_n;
     bool set_observer;
     bool observer;
     bool set_features;
-    char features[FEATURES_BYTES_MAX]; /* each with a NUL after it */
+    char features[FEATURES_BYTES_MAX]; /* the names, each with its NUL */
     size_t features_bytes;
+
+    /* For `renew`, `yield` and `close`. */
+    uint64_t device_epoch;
+    uint32_t partition;
+    char partition_name[BATON_PARTITION_NAME_BYTES]; /* "": no `partition` */
+    bool detach;
 };
 
-/* These write the fields `session` and `seen`. */
+/* These write the values of an answer's fields `session` and `seen`. */
 void request_handle(const struct session_key *key,
                     char out[REQUEST_HANDLE_BYTES]);
 void request_seen(const struct seen_roles *seen, char out[REQUEST_SEEN_BYTES]);

@@ -84,9 +84,6 @@ struct sessions_route {
 /* --- route_sessions.c ----------------------------------------------------- */
 
 void sessions_init(struct backend *b);
-/* Starts a parsed request. Unless it's refused at once, a later sessions_turn()
- * ends the job. */
-void sessions_start(struct backend_job *job);
 /* True if the job is a renewal that was admitted to wait for news. */
 bool sessions_may_wait(const struct backend_job *job);
 /* Ends the wait of a renewal whose caller is gone. Ignores other routes' jobs.
