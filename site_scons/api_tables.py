@@ -83,8 +83,7 @@ def either(words: Iterable[str]) -> str:
 
 
 def has_reader(route: Route) -> bool:
-    return any(name not in COMMON or 'maximum' in field
-               for op in route.operations for name, field in op.fields.items())
+    return any(op.fields.keys() - COMMON for op in route.operations)
 
 
 def enum(tag: str, prefix: str, names: Iterable[str]) -> str:

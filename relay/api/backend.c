@@ -176,7 +176,7 @@ struct backend_job *backend_start(struct backend *b,
     b->counts.jobs++;
     job->backend = b;
     job->caller = request->caller;
-    job->look = request->look;
+    job->caller_state = request->caller_state;
     memcpy(job->namespace_name, request->grant->namespace_name,
            sizeof job->namespace_name);
     memcpy(job->writer, request->grant->user, sizeof job->writer);

@@ -10,7 +10,7 @@
  *   3. request_read() checks the fields against the tables that the build makes
  *      of openapi.json (schema.h), and calls the route's route_X_read().
  *   4. The job takes a share of the relay's capacity, and route_X_start()
- * begins the work (routes/routes.h). Most routes call the cluster through
+ *      begins the work (routes/routes.h). Most routes call the cluster through
  *      libbaton. Presence and direct messages use the hub (backend_wait.c).
  *   5. backend_turn() passes the cluster's reply to the route's callback. That
  *      makes another call, or ends the job with job_answer() or job_fail().
@@ -88,7 +88,7 @@ struct backend_request {
     struct bytes body;
     void *caller; /* the edge's object; returned with the answer */
     /* Returns the current state of the caller's connection. */
-    struct caller_state (*look)(void *caller);
+    struct caller_state (*caller_state)(void *caller);
     const char *encoding; /* the header Content-Encoding; NULL: none */
 };
 /* Starts a job, and copies what it needs of the request. Each job gets an

@@ -61,7 +61,7 @@ struct backend_job {
     /* As in struct backend_request. `caller` is NULL after
      * backend_abandon(). */
     void *caller;
-    struct caller_state (*look)(void *caller);
+    struct caller_state (*caller_state)(void *caller);
     char namespace_name[NAME_BYTES_MAX + 1]; /* from the token */
     /* The token's subject, which the cluster stores as the author of a
      * write. */

@@ -36,7 +36,7 @@ static bool is_numbered(const struct backend_job *job)
 static struct caller_state caller_of(const struct backend_job *job)
 {
     return job->caller != NULL
-               ? job->look(job->caller)
+               ? job->caller_state(job->caller)
                : (struct caller_state){.closed = true, .waited_ms = UINT64_MAX};
 }
 

@@ -274,7 +274,7 @@ static void start(struct edge *e, struct edge_call *call, struct bytes body)
                                       .grant = &call->grant,
                                       .body = body,
                                       .caller = call,
-                                      .look = caller_state_of,
+                                      .caller_state = caller_state_of,
                                       .encoding = call->encoding};
     call->job = backend_start(e->o.backend, &q);
     if (backend_job_waits(call->job)) {

@@ -138,7 +138,7 @@ static void take_request(struct edge *e, const struct process_input *in,
                                           .grant = grant,
                                           .body = codec_text(body),
                                           .caller = c,
-                                          .look = look_at};
+                                          .caller_state = look_at};
         c->job = backend_start(e->o.backend, &q);
     }
     free(target);

@@ -16,8 +16,9 @@
  * later callback must end the job exactly once, as with job_answer() or
  * job_fail() (backend_inner.h).
  *
- * /v1/demote in route_operate.c is a short example. After a change of
- * openapi.json, ./dev fmt updates the manual's tables. */
+ * A new field needs a member in struct api_request (request.h). ./dev fmt
+ * updates the manual's tables. /v1/demote in route_operate.c is a short
+ * example. */
 #ifndef RELAY_API_ROUTES_ROUTES_H
 #define RELAY_API_ROUTES_ROUTES_H
 

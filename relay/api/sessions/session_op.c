@@ -195,13 +195,13 @@ static bool was_given_up(const struct backend_job *job)
     if (job->caller == NULL) {
         return true;
     }
-    const struct caller_state caller = job->look(job->caller);
+    const struct caller_state caller = job->caller_state(job->caller);
     return caller.closed && caller.waited_ms >= GIVEN_UP_MS;
 }
 
 static bool has_hung_up(const struct backend_job *job)
 {
-    return job->caller == NULL || job->look(job->caller).hung_up;
+    return job->caller == NULL || job->caller_state(job->caller).hung_up;
 }
 
 static void fail_late(struct session_op *op)

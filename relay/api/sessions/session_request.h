@@ -28,8 +28,9 @@
  * A session without any is *plain*: each relay since the first release serves
  * it. */
 enum session_trait {
-    /* Every session that isn't plain has this bit. Older relays can't keep the
-     * promises to such a session, and refuse its longer handle. */
+    /* Every session that isn't plain is *sealed*: its secret in the cluster is
+     * a hash of its handle, so a caller can't alter the TTL or these bits.
+     * Older relays can't keep the promises to it, and refuse its handle. */
     TRAIT_SEALED = 1,
     TRAIT_LONG_RIGHT = 2,   /* opened with `long_right` */
     TRAIT_DEVICE_BATON = 4, /* opened with `device_baton` */
