@@ -33,8 +33,8 @@ def values(field: Schema) -> str:
         return 'a list of up to {:,}'.format(field['maxItems'])
     if 'enum' in field.get('items', {}):
         return 'a list of ' + values(field['items'])
-    return (field.get('x-values') or field.get('contentEncoding')
-            or TYPES.get(str(field.get('type')), 'any JSON'))
+    return str(field.get('x-values') or field.get('contentEncoding')
+               or TYPES.get(str(field.get('type')), 'any JSON'))
 
 
 def meaning(field: Schema, required: bool) -> str:

@@ -97,7 +97,8 @@ def what_it_accepts(lab):
             check_route(relay, path, words)
     parameters = paths['/v1/watch']['get']['parameters']
     equal('query', {one['name'] for one in parameters if one['in'] == 'query'},
-          in_sources('api/watch/change_query.c', r'http_is_word\(name, "(\w+)"'))
+          in_sources('api/watch/change_query.c',
+                     r'http_is_word\(name, "(\w+)"'))
 
 
 def what_it_answers(lab):
