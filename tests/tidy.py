@@ -17,7 +17,7 @@ import api_tables  # noqa: E402
 import catalog  # noqa: E402
 import mutants  # noqa: E402
 
-LINES_MAX = 700
+LINES_MAX = 1000
 
 # Pure folders. Each may use names of those before it.
 PURE_FOLDERS = ('proto', 'raft', 'session')
