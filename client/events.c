@@ -30,14 +30,14 @@ static size_t put(char *out, size_t out_bytes, size_t n, const char *text)
 void event_set_scope(struct event_node *n, const char *namespace_name,
                      const char *group, const char *device)
 {
-    const size_t room = sizeof n->scope;
-    size_t used = put(n->scope, room, 0, namespace_name);
-    used = put(n->scope, room, used, "/");
-    used = put(n->scope, room, used, group);
+    const size_t space = sizeof n->scope;
+    size_t used = put(n->scope, space, 0, namespace_name);
+    used = put(n->scope, space, used, "/");
+    used = put(n->scope, space, used, group);
     n->event.group_scope = device == NULL || device[0] == '\0';
     if (!n->event.group_scope) {
-        used = put(n->scope, room, used, "/");
-        (void)put(n->scope, room, used, device);
+        used = put(n->scope, space, used, "/");
+        (void)put(n->scope, space, used, device);
     }
 }
 

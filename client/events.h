@@ -9,7 +9,7 @@
 #include "proto/list.h"
 
 /* Events that wait for baton_poll(); at this limit, watches pause. */
-#define EVENTS_HELD_MAX 65536
+#define EVENTS_QUEUED_MAX 65536
 /* From this many on, a client that only watches reads on in steps. They
  * grow with the queue, up to EVENTS_STEP. */
 #define EVENTS_AHEAD    4096
@@ -51,8 +51,9 @@ struct event_buffer {
 
 struct events {
     struct list queue;
-    struct list held; /* wait for the answer that names their session */
-    uint32_t n;       /* in `queue` */
+    /* These events wait for the answer that names their session. */
+    struct list buffered;
+    uint32_t n; /* in `queue` */
     uint64_t pushed_n;
     uint64_t step_n; /* pushed since events_await_fetching() */
     int fd; /* readable while n > 0, once the application asked for it */

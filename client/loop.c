@@ -254,7 +254,7 @@ int loop_work(struct baton *b)
 static bool is_ahead(struct baton *b)
 {
     const uint64_t step_n =
-        min_u64(b->events.n / (EVENTS_HELD_MAX / EVENTS_STEP), EVENTS_STEP);
+        min_u64(b->events.n / (EVENTS_QUEUED_MAX / EVENTS_STEP), EVENTS_STEP);
     return b->events.n >= EVENTS_AHEAD && b->events.step_n >= step_n &&
            b->lease.id == 0 && list_first(&b->calls.all) == NULL;
 }

@@ -1,4 +1,4 @@
-/* descriptors.h - makes room for a server's connections. */
+/* descriptors.h - makes space for a server's connections. */
 #ifndef HOST_DESCRIPTORS_H
 #define HOST_DESCRIPTORS_H
 

@@ -82,7 +82,7 @@ struct node_options {
     char data_key[17]; /* for display: the id of the store's key; "": none */
     struct node_first first;
     struct registry_limits registry_limits;
-    /* Memory for the registry: see node_room.h. 0: no end. */
+    /* Memory for the registry: see node_capacity.h. 0: no end. */
     uint64_t registry_bytes_max;
     /* The size to which the database's map can grow. Log and history give way
      * to stay within it. 0: no end. */
@@ -103,8 +103,8 @@ struct node_options {
     uint32_t reads_max;    /* limit for waiting reads; a power of two */
     uint32_t watches_max;
     uint32_t watches_per_connection_max;
-    /* see watch_env.room_bytes; also the size of a page of events or rows */
-    uint64_t watch_room_bytes;
+    /* see watch_env.space_bytes; also the size of a page of events or rows */
+    uint64_t watch_space_bytes;
     int log_level; /* 0 error .. 3 debug; lines above it aren't formatted */
     void (*log)(void *arg, int level,
                 const char *line); /* see transport_options.log */
@@ -164,7 +164,7 @@ uint64_t turn_deadline_ms(const struct node *n);
  * for it. */
 bool node_expects_soon(const struct node *n);
 /* False: queues are full. Take no more client input in this turn. */
-bool turn_has_room(const struct node *n);
+bool turn_has_space(const struct node *n);
 
 /* Gives back the memory that only a peak of work has needed. Call it now and
  * then, between turns. */

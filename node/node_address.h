@@ -41,7 +41,7 @@ const struct node_member *node_member_find(const struct node *n, raft_id id);
 /* Returns the address that is dialled now. */
 const char *node_member_dialled(const struct node *n,
                                 const struct node_member *m);
-/* Stores a member's addresses. False: no room, or invalid. */
+/* Stores a member's addresses. False: no space, or invalid. */
 bool node_member_learn(struct node *n, const Pb__Member *member);
 /* Learns addresses of unknown nodes from a configuration. */
 void node_members_learn(struct node *n, const Pb__ConfigData *config);

@@ -2,7 +2,7 @@
 
 #include "node/node_state.h"
 #include "raft/config.h"
-#include "session/room/offer.h"
+#include "session/capacity/offer.h"
 #include "session/shared/read.h"
 
 #define LOOK_MS 250u
@@ -101,7 +101,7 @@ static bool is_beyond_hold(const struct node *n)
 
 /* --- memory --------------------------------------------------------------- */
 
-static bool has_less_room(const struct node *n)
+static bool has_less_capacity(const struct node *n)
 {
     const uint32_t percent = n->options.registry_limits.room_percent;
     return percent != 0 && percent != 100;
@@ -109,7 +109,8 @@ static bool has_less_room(const struct node *n)
 
 bool node_has_capacity(struct node *n)
 {
-    const char *what = has_less_room(n) ? registry_outgrown(n->registry) : NULL;
+    const char *what =
+        has_less_capacity(n) ? registry_outgrown(n->registry) : NULL;
     if (what != NULL) {
         node_die(n,
                  "the cluster has more %s than capacity-percent = %u has room "
@@ -120,17 +121,17 @@ bool node_has_capacity(struct node *n)
 }
 
 /* A new cluster takes a moment to learn that all its nodes know SetRoom. */
-static bool knows_room(const struct node *n)
+static bool knows_capacity(const struct node *n)
 {
     return registry_command_version(n->registry) >= COMMAND_VERSION_TENANTS ||
            (node_commands_offered(n) >= COMMAND_VERSION_TENANTS &&
             n->now_ms < n->started_ms + VERSION_KNOWN_MS);
 }
 
-/* Older commands can't lower the limits to this node's room. */
+/* Older commands can't lower the limits to this node's capacity. */
 static void compare_limits(struct node *n, uint64_t until_ms)
 {
-    const struct registry_limits room =
+    const struct registry_limits capacity =
         registry_room(&n->options.registry_limits);
     struct registry_counts counts;
     struct shared_counts shared;
@@ -141,8 +142,8 @@ static void compare_limits(struct node *n, uint64_t until_ms)
     const uint64_t asked[] = {counts.sessions_max, counts.leases_max,
                               counts.namespaces_max,
                               has_shared ? shared.bytes_max : 0};
-    const uint64_t fits[] = {room.sessions_n / 2, room.leases_n / 2,
-                             room.namespaces_n / 2, room.shared_bytes};
+    const uint64_t fits[] = {capacity.sessions_n / 2, capacity.leases_n / 2,
+                             capacity.namespaces_n / 2, capacity.shared_bytes};
     static const char *const names[] = {"sessions_max", "leases_max",
                                         "namespaces_max", "shared_bytes_max"};
     char words[160] = "";
@@ -158,7 +159,7 @@ static void compare_limits(struct node *n, uint64_t until_ms)
                          "the cluster's limits exceed capacity-percent = %u, "
                          "so node %u may have to stop: raise it, or run baton "
                          "limits set%s",
-                         room.room_percent, n->options.id, words);
+                         capacity.room_percent, n->options.id, words);
     }
 }
 
@@ -199,10 +200,11 @@ void node_advice_tick(struct node *n)
     /* Before that, the node may not know the cluster's limits. */
     n->advice.caught_up |=
         raft_contacted(n->raft) && n->applied == raft_commit(n->raft);
-    if (has_less_room(n) && n->advice.caught_up && !knows_room(n)) {
+    if (has_less_capacity(n) && n->advice.caught_up && !knows_capacity(n)) {
         compare_limits(n, until_ms);
     }
-    const struct room_size memory = {.bytes = n->options.registry_bytes_max};
+    const struct capacity_size memory = {.bytes =
+                                             n->options.registry_bytes_max};
     if (!offer_holds_data(n->registry, memory)) {
         node_alarm_until(n, 0, until_ms,
                          "the cluster has more data than node %u has memory "

@@ -18,7 +18,7 @@ static struct alarm *alarm_like(struct node *n, const struct alarm *alarm)
     return NULL;
 }
 
-/* Makes room by dropping the oldest alarm about a node. Alarms with about == 0
+/* Makes space by dropping the oldest alarm about a node. Alarms with about == 0
  * concern Raft itself, or us. */
 static struct alarm *alarm_place(struct node *n)
 {

@@ -260,20 +260,20 @@ static void expire_leases(struct node *n)
     for (uint32_t i = 0; i < d->expiring_n; i++) {
         swept_n += d->expiring[i].swept_n;
     }
-    uint32_t room = 0;
+    uint32_t space = 0;
     uint32_t count = 0;
     do {
-        room = swept_n >= DUE_SESSIONS_MAX
-                   ? 0
-                   : (uint32_t)min_u64(countof(slots),
-                                       countof(d->expiring) - d->expiring_n);
-        count = deadlines_expired(n->deadlines, n->now_ms, slots, room);
+        space = swept_n >= DUE_SESSIONS_MAX
+                    ? 0
+                    : (uint32_t)min_u64(countof(slots),
+                                        countof(d->expiring) - d->expiring_n);
+        count = deadlines_expired(n->deadlines, n->now_ms, slots, space);
         for (uint32_t i = 0; i < count; i++) {
             swept_n += propose_expire(n, slots[i]);
         }
-    } while (count == room && room > 0);
-    d->expire_more = count == room ? d->expiring_n > 0
-                                   : deadlines_behind(n->deadlines, n->now_ms);
+    } while (count == space && space > 0);
+    d->expire_more = count == space ? d->expiring_n > 0
+                                    : deadlines_behind(n->deadlines, n->now_ms);
 }
 
 /* When a network fails, many leases expire together. Proposes the next ones as
@@ -403,7 +403,7 @@ static void propose_due(struct node *n)
     }
     const uint64_t now = node_cluster_ms(n);
     const uint32_t sessions_n = due_sessions(n);
-    /* If the log has no room, the next try waits for the next regular turn. */
+    /* If the log has no space, the next try waits for the next regular turn. */
     n->duties.due_blocked = true;
     n->duties.due_ms = n->now_ms;
     Pb__Command *due = n->duties.due;
@@ -494,7 +494,7 @@ void node_duties(struct node *n)
     if (!node_leads(n) || n->stopping) {
         return;
     }
-    node_room_keep(n);
+    node_capacity_keep(n);
     node_access_found(n);
     propose_due(n);
     if (expires_more(n)) {
@@ -540,9 +540,9 @@ static Pb__ClaimEvidence evidence_of(struct node *n, uint64_t session,
 
 static void forget_records(struct false_claims *of, uint64_t now_ms)
 {
-    uint64_t room = (now_ms - of->since_ms) / CLAIMS_MS;
-    of->n = room < of->n ? of->n - (uint32_t)room : 0;
-    of->since_ms = of->n == 0 ? now_ms : of->since_ms + room * CLAIMS_MS;
+    uint64_t space = (now_ms - of->since_ms) / CLAIMS_MS;
+    of->n = space < of->n ? of->n - (uint32_t)space : 0;
+    of->since_ms = of->n == 0 ? now_ms : of->since_ms + space * CLAIMS_MS;
 }
 
 /* Limits records for each scope: two clients with false claims in turns would

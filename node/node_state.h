@@ -34,11 +34,11 @@
 #include "node/node_alarms.h"
 #include "node/node_backup.h"
 #include "node/node_boot.h"
+#include "node/node_capacity.h"
 #include "node/node_duty.h"
 #include "node/node_lag.h"
 #include "node/node_member.h"
 #include "node/node_prefer.h"
-#include "node/node_room.h"
 #include "node/node_status.h"
 #include "node/overview/node_overview.h"
 #include "node/reads/node_read.h"
@@ -165,13 +165,13 @@ struct node {
     struct lag lag;                      /* node_lag.c */
     struct preference preference;        /* node_prefer.c */
     struct backups backups;              /* node_backup.c */
-    struct rooms rooms;                  /* node_room.c */
+    struct capacities capacities;        /* node_capacity.c */
     struct advice advice;                /* node_advice.c */
     struct alarms alarms;                /* node_alarms.c */
     struct trend trend;                  /* node_trend.c */
-    struct event_feed feed;              /* node_feed.c */
+    struct recent_events recent;         /* recent_events.c */
     struct survey survey;                /* node_fullest.c */
-    struct outlooks outlooks;            /* node_outlook.c */
+    struct member_status member_status;  /* member_status.c */
 };
 
 /* PeerFrame types besides the core's. */

@@ -167,21 +167,21 @@ static void fill_batons(struct node *n, struct arena *a, Pb__StatusResult *out)
 static void fill_lowered(const struct registry *r, struct arena *a,
                          Pb__StatusResult *out)
 {
-    struct room binding = {.sizes_n = 0};
-    for (enum room_kind kind = 0; kind < ROOM_KINDS; kind++) {
-        if (room_binding(r, kind) != NULL) {
-            binding.limits[kind] = *room_binding(r, kind);
+    struct capacity binding = {.sizes_n = 0};
+    for (enum capacity_kind kind = 0; kind < CAPACITY_KINDS; kind++) {
+        if (capacity_binding(r, kind) != NULL) {
+            binding.limits[kind] = *capacity_binding(r, kind);
         }
     }
-    struct room_message *memory = arena_alloc(a, sizeof *memory);
+    struct capacity_message *memory = arena_alloc(a, sizeof *memory);
     Pb__SetLimits *set = arena_alloc(a, sizeof *set);
     ASSERT(memory != NULL && set != NULL);
-    const Pb__Room *m = room_encode(&binding, memory);
+    const Pb__Room *m = capacity_encode(&binding, memory);
     pb__set_limits__init(set);
-    set->sessions_max = room_configured(r, ROOM_SESSIONS);
-    set->leases_max = room_configured(r, ROOM_LEASES);
-    set->namespaces_max = room_configured(r, ROOM_NAMESPACES);
-    set->shared_bytes_max = room_configured(r, ROOM_SHARED);
+    set->sessions_max = capacity_configured(r, CAPACITY_SESSIONS);
+    set->leases_max = capacity_configured(r, CAPACITY_LEASES);
+    set->namespaces_max = capacity_configured(r, CAPACITY_NAMESPACES);
+    set->shared_bytes_max = capacity_configured(r, CAPACITY_SHARED);
     out->lowered = m->limits;
     out->n_lowered = m->n_limits;
     out->limits_set = m->n_limits > 0 ? set : NULL;

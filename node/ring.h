@@ -37,7 +37,7 @@ static inline void *ring_at(const struct ring *r, uint64_t position)
     return r->items + ring_offset(r, position) * r->item_bytes;
 }
 
-/* Makes room for more items, and keeps those from `first` to before `end`.
+/* Makes space for more items, and keeps those from `first` to before `end`.
  * Pointers to them are invalid then. False: it has its full size. */
 MUST_USE bool ring_grow(struct ring *r, uint64_t first, uint64_t end);
 

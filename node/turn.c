@@ -34,7 +34,7 @@ void node_options_default(struct node_options *out)
     out->reads_max = 1u << 16;
     out->watches_max = 1u << 16;
     out->watches_per_connection_max = 1024;
-    out->watch_room_bytes = WATCH_ROOM_BYTES;
+    out->watch_space_bytes = WATCH_SPACE_BYTES;
     out->log_level = 2;
 }
 
@@ -452,7 +452,7 @@ uint64_t turn_deadline_ms(const struct node *n)
     return at;
 }
 
-bool turn_has_room(const struct node *n)
+bool turn_has_space(const struct node *n)
 {
     return store_room(n->store) > (4u << 20) &&
            entries_fits(n->entries, 1, 1u << 20, n->applied) &&

@@ -12,7 +12,7 @@
 enum work_price {
     WORK_BYTE = 1,     /* received, sent or searched; two applied */
     WORK_REPLAYED = 2, /* a byte of past events, decoded for watches */
-    WORK_MATCH = 4,    /* a convoy compares a watch with an event */
+    WORK_MATCH = 4,    /* a catch-up batch compares a watch with an event */
     WORK_LOOK = 16,    /* any other comparison, or a slot that a search skips */
     WORK_ROW = 64,     /* a session is listed, or an event copied */
     WORK_CHANGE = 128, /* an entry's event, or a checkpoint's row */
@@ -31,8 +31,9 @@ enum work_price {
 #define BUDGET_APPLY  ((uint64_t)4096 * WORK_STEP)
 /* Costly reads; again for lagging watches, and for quiet ones. */
 #define BUDGET_BACKGROUND ((uint64_t)4096 * WORK_STEP)
-/* Each convoy must catch up while the node applies at its full speed. */
-#define BUDGET_CONVOY (2 * BUDGET_APPLY)
+/* Each catch-up batch must catch up while the node applies at its full
+ * speed. */
+#define BUDGET_CATCHUP (2 * BUDGET_APPLY)
 
 /* The work for one connection's queue in a row, or for a new watch. It is
  * enough for dozens of small answers, which then share a write. */

@@ -30,7 +30,7 @@
 #define READ_ROUNDS_FLYING 4
 /* Entries that the leader may propose ahead of the commit index. */
 #define UNCOMMITTED_MAX 1048576
-/* A node campaigns only while `terms` has room for this many more runs. */
+/* A node campaigns only while `terms` has space for this many more runs. */
 #define TERMS_ROOM_MIN 64
 /* With room for fewer runs than this, the log should be trimmed. Hundreds of
  * elections still fit. */
@@ -108,7 +108,7 @@ struct raft {
     bool reads_open; /* a read holds `ticket`, and no round carries it yet */
     struct read_round reads[RAFT_READS_MAX];
     uint32_t reads_n;
-    bool flush_pending; /* the last flush ran out of room in `out` */
+    bool flush_pending; /* the last flush ran out of space in `out` */
     struct transfer transfer;
 
     struct progress peers[RAFT_PEERS_MAX];

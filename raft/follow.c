@@ -49,8 +49,8 @@ static void truncate(struct raft *r, raft_index from, raft_term theirs,
     /* Committed entries are never dropped. A leader that asks for it has lost
      * them. */
     ASSERT(from > r->commit);
-    /* The shell has carried out all earlier log changes: `out` has room for one
-     * range. */
+    /* The shell has carried out all earlier log changes: `out` has space for
+     * one range. */
     ASSERT(out->append_n == 0);
     ASSERT(out->truncate_from == 0);
     raft_note(out, "%u drops %llu..%llu: has %llu^%llu, leader %llu^%llu",

@@ -5,8 +5,8 @@ void raft_append_own(struct raft *r, const struct raft_in *in, uint32_t n,
 {
     ASSERT(r->role == RAFT_LEADER);
     const raft_index first = r->terms.last + 1;
-    /* There is room for our term's run: a campaign requires TERMS_ROOM_MIN free
-     * runs, and only a leader's first entry takes one. */
+    /* There is space for our term's run: a campaign requires TERMS_ROOM_MIN
+     * free runs, and only a leader's first entry takes one. */
     ASSERT(terms_append(&r->terms, n, r->term));
     if (out->append_n == 0) {
         out->append_first = first;

@@ -38,7 +38,7 @@ void terms_truncate(struct terms *t, raft_index from);
 /* Drops entries up to `index` (base.index .. last), which becomes the base. */
 void terms_compact(struct terms *t, raft_index index);
 
-/* Drops the oldest run to make room at boot. Returns the new base index. */
+/* Drops the oldest run to make space at boot. Returns the new base index. */
 raft_index terms_drop_oldest(struct terms *t);
 
 /* Returns the term at `index`, or 0 if that isn't in base.index .. last. */

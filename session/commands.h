@@ -22,8 +22,8 @@ void lease_alive(struct apply *a, slot lease);
 /* A session has left the lease. An ended lease is removed with its window after
  * its last session. */
 void lease_left(struct apply *a, slot lease);
-/* Detaches one session, although its lease goes on. False: there is no room for
- * that, and nothing changed. */
+/* Detaches one session, although its lease goes on. False: there is no space
+ * for that, and nothing changed. */
 bool lease_part_with(struct apply *a, slot session);
 
 /* --- sessions.c ----------------------------------------------------------- */

@@ -4,8 +4,8 @@
 
 #include "session/election/election.h"
 #include "session/forgetting.h"
+#include "session/shared/group_data.h"
 #include "session/shared/shared.h"
-#include "session/shared/shelf.h"
 #include "session/table/extras.h"
 #include "session/table/find.h"
 
@@ -379,7 +379,7 @@ static bool batch_add(struct due_batch *b, const struct registry *r,
     } else if (kind == DUE_NAMESPACE) {
         more = due_namespace(r, s, room, &work);
     } else if (kind == DUE_FORGETTING) {
-        /* Half of what is left, so that a batch has room for all others. */
+        /* Half of what is left, so that a batch has space for all others. */
         work = (b->named_max - b->named + 1) / 2;
         more = forgetting_due(r, s,
                               (struct due_room){room.commands,

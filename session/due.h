@@ -22,7 +22,7 @@ enum due_kind {
     DUE_DEVICE = 3,
     DUE_GROUP = 4,
     DUE_NAMESPACE = 5,  /* sessions to rescore under a new policy */
-    DUE_RECORD = 6,     /* shared data: a key's time to live, or a shelf */
+    DUE_RECORD = 6,     /* shared data: a key's time to live, or group data */
     DUE_FORGETTING = 7, /* a namespace that is being erased */
 };
 

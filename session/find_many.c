@@ -3,8 +3,8 @@
  * any takes the next. */
 #include <string.h>
 
-#include "session/table/alike.h"
 #include "session/table/find.h"
+#include "session/table/spelling.h"
 #include "session/views.h"
 
 struct warming {
@@ -78,7 +78,7 @@ void registry_find_groups(const struct registry *r, struct bytes namespace_name,
         return;
     }
     for (uint32_t i = 0; i < n; i++) {
-        all[i] = (struct warming){.hash = alike_hash(r, groups[i], ns)};
+        all[i] = (struct warming){.hash = spelling_hash(r, groups[i], ns)};
     }
     for (uint32_t i = 0; i < n; i++) {
         to_group(r, &all[i]);

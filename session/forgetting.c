@@ -2,19 +2,19 @@
 
 #include <string.h>
 
+#include "session/capacity/capacity.h"
 #include "session/check.h"
 #include "session/commands.h"
 #include "session/due.h"
 #include "session/election/election.h"
 #include "session/emit.h"
 #include "session/namespaces.h"
-#include "session/room/room.h"
 #include "session/shared/family.h"
 #include "session/shared/order.h"
 #include "session/shared/shared.h"
 #include "session/shared/tally.h"
-#include "session/table/alike.h"
 #include "session/table/find.h"
+#include "session/table/spelling.h"
 
 /* One step of the search for reservations looks at so many sessions. That
  * takes about as long as closing SWEEP_MAX. */
@@ -197,7 +197,7 @@ void forgetting_sweep(struct apply *a, const Pb__Command *command)
     if (check_name(c->group)) {
         shared_forget_part(a, name_of(r, s), check_bytes(c->group));
     } else if (c->done && namespace_at(r, s)->groups_n == 0 &&
-               tally_of(r, name_of(r, s))->shelves.n == 0) {
+               tally_of(r, name_of(r, s))->groups.n == 0) {
         end(a, s);
     } else {
         struct reservation_search search = search_of(r, s);
@@ -217,7 +217,7 @@ struct sweep_batch {
     uint32_t work_max;
 };
 
-/* Adds a command with room for so many sessions. NULL: the batch is full. */
+/* Adds a command with space for so many sessions. NULL: the batch is full. */
 static Pb__SweepNamespace *step_add(struct sweep_batch *s, const char *group,
                                     uint32_t sessions_max)
 {
@@ -264,21 +264,21 @@ static bool add_group(struct sweep_batch *s, slot group)
         }
         s->work += (uint32_t)m->n_sessions;
     }
-    s->work += p.shelf == 0 ? 0 : shared_erase_work(r, p.shelf);
+    s->work += p.group_data == 0 ? 0 : shared_erase_work(r, p.group_data);
     return true;
 }
 
-/* A shelf whose own Forget runs is left to that. */
-static void add_shelves(struct sweep_batch *s)
+/* A group whose own Forget runs is left to that. */
+static void add_group_data(struct sweep_batch *s)
 {
     const struct registry *r = s->r;
-    char names[SHELF_NAME_BYTES_MAX + 1];
-    for (slot at = tally_of(r, name_of(r, s->namespace_))->shelves.first;
+    char names[GROUP_DATA_NAME_BYTES_MAX + 1];
+    for (slot at = tally_of(r, name_of(r, s->namespace_))->groups.first;
          at != 0; at = record_at(r, at)->next) {
-        if (shelf_at(r, at)->forgetting != 0) {
+        if (group_data_at(r, at)->forgetting != 0) {
             continue;
         }
-        if (step_add(s, shelf_names(r, at, names), 1) == NULL) {
+        if (step_add(s, group_data_names(r, at, names), 1) == NULL) {
             return;
         }
         s->work += shared_erase_work(r, at);
@@ -307,7 +307,7 @@ uint32_t forgetting_due(const struct registry *r, slot namespace_,
     slot group = namespace_at(r, namespace_)->groups;
     ASSERT(room.max > 0 && s.work_max > 0);
     if (group == 0) {
-        add_shelves(&s);
+        add_group_data(&s);
     }
     while (group != 0 && add_group(&s, group)) {
         group = group_at(r, group)->next;
@@ -328,6 +328,6 @@ void registry_forgetting(const struct registry *r, const char *namespace_name,
     if (s != 0) {
         out->forgetting = namespace_at(r, s)->forgetting.began;
         out->groups_left = namespace_at(r, s)->groups_n;
-        out->shelves_left = tally_of(r, name_of(r, s))->shelves.n;
+        out->shelves_left = tally_of(r, name_of(r, s))->groups.n;
     }
 }

@@ -28,7 +28,7 @@ void lease_open(struct apply *a, const Pb__Command *command)
         a->out->reply.revision = l->id;
         return;
     }
-    const uint64_t max = room_max(r, ROOM_LEASES);
+    const uint64_t max = capacity_max(r, CAPACITY_LEASES);
     if (r->objects_n[OBJECT_LEASE] >= max) {
         apply_refuse(a, BATON_LIMIT, REASON_LEASES_CLUSTER, (int64_t)max);
         return;
@@ -146,7 +146,7 @@ bool lease_part_with(struct apply *a, slot session)
     struct registry *r = a->r;
     const struct session *s = session_at(r, session);
     const struct lease *old = lease_at(r, s->lease);
-    const uint64_t max = room_max(r, ROOM_LEASES);
+    const uint64_t max = capacity_max(r, CAPACITY_LEASES);
     if (r->objects_n[OBJECT_LEASE] >= max - max / 4 ||
         find_nonce(r, s->secret) != 0) {
         return false;

@@ -14,7 +14,7 @@
 #include "session/forgetting.h"
 #include "session/placement.h"
 #include "session/shared/shared.h"
-#include "session/table/alike.h"
+#include "session/table/spelling.h"
 
 /* --- names ---------------------------------------------------------------- */
 
@@ -437,11 +437,11 @@ static enum baton_status check_set_quota(const Pb__Command *command,
 /* sender, names, check, apply, since, traits */
 static const struct op ops[] = {
     OP(OPEN_LEASE) = {OP_CLIENT, NULL, check_open_lease, lease_open, 1,
-                      OP_TAKES_ROOM},
+                      OP_TAKES_SPACE},
     OP(CLOSE_LEASE) = {OP_CLIENT, NULL, NULL, lease_close, 1, 0},
     OP(OPEN_SESSION) = {OP_CLIENT, open_session_names, check_open_session,
                         session_open, 1,
-                        OP_TAKES_ROOM | OP_ROUTINE | OP_METERED},
+                        OP_TAKES_SPACE | OP_ROUTINE | OP_METERED},
     OP(UPDATE_SESSION) = {OP_CLIENT, update_names, check_update_session,
                           session_update, 1, OP_ROUTINE | OP_METERED},
     OP(CLOSE_SESSION) = {OP_CLIENT, close_names, check_close_session,
@@ -461,8 +461,8 @@ static const struct op ops[] = {
     OP(SET_POLICY) = {OP_CLIENT, set_policy_names, check_set_policy,
                       settings_policy, 1, OP_METERED},
     OP(SET_LIMITS) = {OP_EITHER, NULL, NULL, settings_limits, 1, 0},
-    OP(SET_ROOM) = {OP_LEADER, NULL, NULL, room_apply, COMMAND_VERSION_TENANTS,
-                    0},
+    OP(SET_ROOM) = {OP_LEADER, NULL, NULL, capacity_apply,
+                    COMMAND_VERSION_TENANTS, 0},
     OP(SET_QUOTA) = {OP_CLIENT, set_quota_names, check_set_quota,
                      settings_quota, COMMAND_VERSION_TENANTS, 0},
     OP(TERM_START) = {OP_LEADER, NULL, NULL, settings_term_start, 1, 0},
@@ -475,23 +475,23 @@ static const struct op ops[] = {
     OP(RECORD_CLAIM) = {OP_LEADER, NULL, NULL, election_record_claim, 1, 0},
     OP(RESCORE) = {OP_LEADER, NULL, NULL, election_rescore, 1, 0},
     OP(PUT_KEY) = {OP_CLIENT, put_key_names, shared_check_put, shared_put, 4,
-                   OP_TAKES_ROOM | OP_METERED},
+                   OP_TAKES_SPACE | OP_METERED},
     OP(POST_MESSAGE) = {OP_CLIENT, post_names, shared_check_post, shared_post,
-                        4, OP_TAKES_ROOM | OP_METERED},
+                        4, OP_TAKES_SPACE | OP_METERED},
     OP(FORGET) = {OP_CLIENT, forget_names, shared_check_forget, shared_forget,
                   4, 0},
     OP(EXPIRE_SHARED) = {OP_LEADER, NULL, NULL, shared_expire, 4, 0},
     OP(SWEEP_GROUP) = {OP_LEADER, NULL, NULL, shared_sweep, 4, 0},
     OP(FORGET_NAMESPACE) = {OP_CLIENT, forget_namespace_names,
                             forgetting_check_command, forgetting_begin,
-                            COMMAND_VERSION_TENANTS, OP_TAKES_ROOM},
+                            COMMAND_VERSION_TENANTS, OP_TAKES_SPACE},
     OP(SWEEP_NAMESPACE) = {OP_LEADER, NULL, NULL, forgetting_sweep,
                            COMMAND_VERSION_TENANTS, 0},
     OP(CHANGE_ACCESS) = {OP_EITHER, NULL, access_check_change, access_change, 5,
                          0},
     OP(RECORD_ACTION) = {OP_LEADER, NULL, NULL, access_record_action, 5, 0},
     OP(REVOKE) = {OP_CLIENT, revoke_names, revoked_check_command, revoked_apply,
-                  COMMAND_VERSION_REVOKE, OP_TAKES_ROOM},
+                  COMMAND_VERSION_REVOKE, OP_TAKES_SPACE},
     OP(SET_CLUSTER_MAP) = {OP_CLIENT, NULL, placement_check, placement_set,
                            COMMAND_VERSION_TENANTS, 0},
 };

@@ -8,7 +8,7 @@
 #define SESSION_OPS_H
 
 #include "session/apply.h"
-#include "session/table/alike.h"
+#include "session/table/spelling.h"
 #include "session/table/state.h"
 
 enum op_sender {
@@ -21,7 +21,7 @@ enum op_sender {
 enum op_trait {
     /* It creates an object, for which the registry may have to free the slot of
      * a deleted one first. */
-    OP_TAKES_ROOM = 1,
+    OP_TAKES_SPACE = 1,
     /* It is frequent. For a client without an identity, it doesn't repeat the
      * certificate's name as its actor: the lease has that name. */
     OP_ROUTINE = 2,

@@ -8,8 +8,8 @@
 #include "session/commands.h"
 #include "session/emit.h"
 #include "session/shared/usage.h"
-#include "session/table/alike.h"
 #include "session/table/find.h"
+#include "session/table/spelling.h"
 
 /* --- a map's text --------------------------------------------------------- */
 
@@ -69,8 +69,8 @@ static bool is_everywhere(struct bytes key)
 
 static uint32_t owner_in(const Pb__ClusterMap *m, struct bytes name)
 {
-    uint8_t room[NAME_BYTES_MAX + 1];
-    const struct bytes key = name.n == 0 ? name : alike_key(name, room);
+    uint8_t buffer[NAME_BYTES_MAX + 1];
+    const struct bytes key = name.n == 0 ? name : spelling_key(name, buffer);
     if (is_everywhere(key)) {
         return m->own;
     }
@@ -273,14 +273,14 @@ bool placement_obstacle(const struct registry *r, const Pb__SetClusterMap *c,
     const slot stranded = next_stranded(r, c, 0);
     const slot s = stranded != 0 ? stranded : leaving_quota(r, c);
     if (s != 0) {
-        alike_copy(name_get(&r->names, namespace_at(r, s)->name), out);
+        spelling_copy(name_get(&r->names, namespace_at(r, s)->name), out);
         return true;
     }
     for (uint32_t at = 1; at <= registry_shared_slots(r); at++) {
         struct shared_namespace ns;
         if (registry_shared_at(r, at, &ns) &&
             is_leaving(r, c, codec_text(ns.name))) {
-            alike_copy(codec_text(ns.name), out);
+            spelling_copy(codec_text(ns.name), out);
             return true;
         }
     }

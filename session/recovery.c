@@ -109,7 +109,7 @@ void registry_recover(struct registry *r, struct registry_jump jump,
     r->applied = jump.index;
     apply_version(r, COMMAND_VERSION);
     r->nodes_n = 0;
-    room_load(r, NULL);
+    capacity_load(r, NULL);
     wall_settle(r, r->wall.undated_offset_ms);
     wall_set(r, jump.wall_ms);
     r->cluster_dirty = true;

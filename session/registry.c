@@ -97,10 +97,10 @@ static void carve_indexes(struct carve *c, struct registry *r)
 /* Returns the pages for the data, and for the records that cost nothing. */
 static uint32_t shared_pages(const struct registry *r, uint64_t bytes)
 {
-    /* A new trace is added before the oldest one gives way. */
+    /* A new tombstone is added before the oldest one gives way. */
     const uint64_t free_bytes =
-        (traces_max(r->limits.shared_bytes) + 1ull) * TRACE_BYTES +
-        marks_max(r->limits.shared_bytes) * (uint64_t)MARK_BYTES +
+        (tombstones_max(r->limits.shared_bytes) + 1ull) * TOMBSTONE_BYTES +
+        dedups_max(r->limits.shared_bytes) * (uint64_t)DEDUP_BYTES +
         deleted_bytes_max(r->room.shared_bytes);
     return (uint32_t)((bytes + free_bytes + free_bytes / 16) / CELL_PAGE_BYTES +
                       CELL_BINS);
@@ -109,13 +109,14 @@ static uint32_t shared_pages(const struct registry *r, uint64_t bytes)
 static void carve_shared(struct carve *c, struct registry *r)
 {
     struct shared_data *shared = &r->shared;
-    /* The last entry before registry_outgrown() may exceed a smaller room. */
+    /* The last entry before registry_outgrown() may exceed a smaller
+     * capacity. */
     const uint32_t spares_n =
         r->room.shared_bytes < r->limits.shared_bytes ? 2 : 1;
     const uint64_t bytes =
         cost_max(r->room.shared_bytes) + spares_n * SHARED_SPARE_BYTES;
     const uint32_t items_n = (uint32_t)(bytes / ITEM_COST);
-    const uint32_t shelves_n = (uint32_t)(bytes / SHELF_COST);
+    const uint32_t groups_n = (uint32_t)(bytes / GROUP_DATA_COST);
     carve_pool(c, &shared->cells.pages, CELL_PAGE_BYTES,
                shared_pages(r, bytes));
     r->pools[OBJECT_RECORD] = (struct pool){
@@ -124,23 +125,24 @@ static void carve_shared(struct carve *c, struct registry *r)
         .capacity = (shared->cells.pages.capacity + 1) * CELLS_PER_PAGE,
     };
     carve_table(c, &shared->table,
-                items_n + traces_max(r->limits.shared_bytes) +
-                    marks_max(r->limits.shared_bytes),
+                items_n + tombstones_max(r->limits.shared_bytes) +
+                    dedups_max(r->limits.shared_bytes),
                 offsetof(struct object, hash),
                 offsetof(struct object, hash_next));
     carve_heap(c, &shared->due, (uint32_t)(bytes / (ITEM_COST + EXPIRY_COST)));
-    carve_heap(c, &shared->old, shelves_n);
-    /* A deleted shelf keeps its id. Any number may come before a checkpoint. */
-    carve_pool(c, &shared->shelf_ids, sizeof(struct shelf_id),
+    carve_heap(c, &shared->old, groups_n);
+    /* Deleted group data keeps its id. Any number may come before a
+     * checkpoint. */
+    carve_pool(c, &shared->group_data_ids, sizeof(struct group_data_id),
                (uint32_t)(shared->cells.pages.capacity *
-                          (CELL_PAGE_BYTES / sizeof(struct shelf))));
-    carve_pool(c, &shared->tallies, sizeof(struct shared_tally), shelves_n);
-    carve_table(c, &shared->tally_table, shelves_n,
+                          (CELL_PAGE_BYTES / sizeof(struct group_data))));
+    carve_pool(c, &shared->tallies, sizeof(struct shared_tally), groups_n);
+    carve_table(c, &shared->tally_table, groups_n,
                 offsetof(struct shared_tally, hash),
                 offsetof(struct shared_tally, hash_next));
 }
 
-/* Its size is a limit, so it can't follow this node's room. */
+/* Its size is a limit, so it can't follow this node's capacity. */
 static void carve_revoked(struct carve *c, struct registry *r)
 {
     const uint32_t slots_n =
@@ -160,30 +162,31 @@ static uint32_t share(uint32_t n, uint32_t percent)
 
 struct registry_limits registry_room(const struct registry_limits *limits)
 {
-    struct registry_limits room = *limits;
+    struct registry_limits capacity = *limits;
     const uint32_t percent = limits->room_percent;
     ASSERT(percent <= 100);
     if (percent == 0) {
-        return room;
+        return capacity;
     }
-    /* No limit that an operator can lower covers states, traces and marks, so
-     * they keep their size. Windows keep enough for a few thousand leases with
-     * many requests under way, beside the blocks of each lease. */
-    uint32_t *const scaled[] = {&room.namespaces_n,     &room.groups_n,
-                                &room.devices_n,        &room.sessions_n,
-                                &room.leases_n,         &room.scope_extras_n,
-                                &room.session_extras_n, &room.shared_bytes};
+    /* No limit that an operator can lower covers states, tombstones and dedup
+     * records, so they keep their size. Windows keep enough for a few thousand
+     * leases with many requests under way, beside the blocks of each lease. */
+    uint32_t *const scaled[] = {
+        &capacity.namespaces_n,     &capacity.groups_n,
+        &capacity.devices_n,        &capacity.sessions_n,
+        &capacity.leases_n,         &capacity.scope_extras_n,
+        &capacity.session_extras_n, &capacity.shared_bytes};
     for (size_t i = 0; i < countof(scaled); i++) {
         *scaled[i] = share(*scaled[i], percent);
     }
     /* One entry can take an extra for each of its events. */
-    room.scope_extras_n += percent < 100 ? EVENTS_MAX : 0;
-    room.window_blocks_n = (uint32_t)min_u64(
-        room.window_blocks_n,
-        share(room.window_blocks_n,
+    capacity.scope_extras_n += percent < 100 ? EVENTS_MAX : 0;
+    capacity.window_blocks_n = (uint32_t)min_u64(
+        capacity.window_blocks_n,
+        share(capacity.window_blocks_n,
               (uint32_t)max_u64(percent, WINDOW_PERCENT_MIN)) +
-            ROOM_BLOCKS_A_LEASE * room.leases_n);
-    return room;
+            CAPACITY_BLOCKS_A_LEASE * capacity.leases_n);
+    return capacity;
 }
 
 const char *registry_outgrown(const struct registry *r)
@@ -225,7 +228,7 @@ static void carve_all(struct carve *c, struct registry *r)
     carve_pool(c, &pools[OBJECT_LEASE], sizeof(struct lease), l->leases_n);
     carve_pool(c, &pools[OBJECT_WINDOW], sizeof(struct window),
                l->window_blocks_n);
-    /* Its size is a limit, so it can't follow this node's room. */
+    /* Its size is a limit, so it can't follow this node's capacity. */
     carve_pool(c, &pools[OBJECT_ACCESS], sizeof(struct access_record),
                r->limits.namespaces_n >= ACCESS_SLOTS ? ACCESS_SLOTS
                                                       : ACCESS_SLOTS_SMALL);
@@ -324,9 +327,9 @@ void registry_counts(const struct registry *r, struct registry_counts *out)
         .detached = r->detached_n,
         .leases = r->leases_live,
         .batons = r->batons_n,
-        .sessions_max = room_max(r, ROOM_SESSIONS),
-        .leases_max = room_max(r, ROOM_LEASES),
-        .namespaces_max = room_max(r, ROOM_NAMESPACES),
+        .sessions_max = capacity_max(r, CAPACITY_SESSIONS),
+        .leases_max = capacity_max(r, CAPACITY_LEASES),
+        .namespaces_max = capacity_max(r, CAPACITY_NAMESPACES),
     };
 }
 

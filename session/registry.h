@@ -212,7 +212,7 @@ struct registry_counts {
     uint64_t detached;
     uint64_t leases; /* not ended */
     uint64_t batons; /* scopes that are held */
-    /* in force: see room/room.h */
+    /* in force: see capacity/capacity.h */
     uint64_t sessions_max;
     uint64_t leases_max;
     uint64_t namespaces_max;

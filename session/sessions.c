@@ -91,7 +91,7 @@ static bool is_within_quota(struct apply *a, slot namespace_, uint32_t made_n)
 /* Half of each pool is for deleted objects that wait for a checkpoint.
  * Partitions count as sessions, because operators bound a tenant and a node's
  * memory by those. */
-static bool has_room(struct apply *a, const struct session_place *p)
+static bool has_space(struct apply *a, const struct session_place *p)
 {
     const struct registry *r = a->r;
     struct policy none;
@@ -108,13 +108,13 @@ static bool has_room(struct apply *a, const struct session_place *p)
     const uint32_t made_n = p->device == 0 ? p->partitions_n : 0;
     const struct ceiling ceilings[] = {
         {r->sessions_live + r->partitions_n + made_n,
-         room_max(r, ROOM_SESSIONS), REASON_SESSIONS_CLUSTER},
+         capacity_max(r, CAPACITY_SESSIONS), REASON_SESSIONS_CLUSTER},
         {in_namespace + made_n, policy->sessions_max,
          REASON_SESSIONS_NAMESPACE},
         {lease_at(r, a->lease)->sessions_n, policy->sessions_per_lease_max,
          REASON_SESSIONS_LEASE},
         {p->namespace_ != 0 ? 0 : r->objects_n[OBJECT_NAMESPACE],
-         room_max(r, ROOM_NAMESPACES), REASON_NAMESPACES_CLUSTER},
+         capacity_max(r, CAPACITY_NAMESPACES), REASON_NAMESPACES_CLUSTER},
         {p->group != 0 ? 0 : r->objects_n[OBJECT_GROUP], r->limits.groups_n / 2,
          REASON_GROUPS_CLUSTER},
         {p->device != 0 ? 0 : r->objects_n[OBJECT_DEVICE] + made_n,
@@ -209,7 +209,7 @@ static bool may_open(struct apply *a, const Pb__OpenSession *c,
         return false;
     }
     if (p->tab_session == 0) {
-        return has_room(a, p);
+        return has_space(a, p);
     }
     const struct session *old = session_at(r, find_session(r, p->tab_session));
     if (p->partitions_n == 0 || !c->replace ||

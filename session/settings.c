@@ -6,7 +6,7 @@
 #include "session/commands.h"
 #include "session/election/election.h"
 #include "session/emit.h"
-#include "session/shared/shelf.h"
+#include "session/shared/group_data.h"
 #include "session/table/find.h"
 
 void settings_term_start(struct apply *a, const Pb__Command *command)
@@ -79,7 +79,7 @@ bool registry_node(const struct registry *r, uint32_t node,
 static slot add_namespace(struct apply *a, const char *name)
 {
     struct registry *r = a->r;
-    const uint64_t max = room_max(r, ROOM_NAMESPACES);
+    const uint64_t max = capacity_max(r, CAPACITY_NAMESPACES);
     if (r->objects_n[OBJECT_NAMESPACE] >= max) {
         apply_refuse(a, BATON_LIMIT, REASON_NAMESPACES_CLUSTER, (int64_t)max);
         return 0;
@@ -177,9 +177,9 @@ void settings_limits(struct apply *a, const Pb__Command *command)
         return;
     }
     if (a->version >= COMMAND_VERSION_SHARED && c->shared_bytes_max != 0) {
-        if (c->shared_bytes_max > shelf_bytes_highest(r)) {
+        if (c->shared_bytes_max > shared_bytes_highest(r)) {
             apply_refuse(a, BATON_INVALID, REASON_SHARED_CLUSTER,
-                         (int64_t)shelf_bytes_highest(r));
+                         (int64_t)shared_bytes_highest(r));
             return;
         }
         r->shared.bytes_max = c->shared_bytes_max;

@@ -4,18 +4,18 @@
 
 #include "proto/codec.h"
 #include "proto/share.h"
+#include "session/capacity/capacity.h"
 #include "session/namespaces.h"
-#include "session/room/room.h"
-#include "session/shared/shelf.h"
+#include "session/shared/group_data.h"
 #include "session/shared/usage.h"
-#include "session/table/alike.h"
 #include "session/table/find.h"
+#include "session/table/spelling.h"
 
 /* Each may miss the processor's cache. So many take about a millisecond. */
-#define PAGE_LOOKS_N  16384u
-#define SHELF_LOOKS_N 4u /* a shelf costs as much as so many groups */
-/* The cursor is among the groups. Later it has a shelf's `born`, which is
- * higher: the first entry has no command. */
+#define PAGE_LOOKS_N       16384u
+#define GROUP_DATA_LOOKS_N 4u /* group data costs as much as so many groups */
+/* The cursor is among the groups. Later it has the `born` of group data, which
+ * is higher: the first entry has no command. */
 #define AT_GROUPS 1u
 
 struct quota registry_quota(const struct registry *r, struct bytes name)
@@ -35,7 +35,7 @@ static struct share_use sessions_use(const struct registry *r, slot s)
 {
     return (struct share_use){sessions_of(r, s),
                               r->sessions_live + r->partitions_n,
-                              room_max(r, ROOM_SESSIONS)};
+                              capacity_max(r, CAPACITY_SESSIONS)};
 }
 
 uint64_t usage_sessions_max(const struct registry *r, slot s)
@@ -68,7 +68,7 @@ struct usage registry_usage(const struct registry *r, struct bytes name)
         reachable(usage_sessions_max(r, s), sessions_use(r, s));
     u.limit.of[QUOTA_SHARED_BYTES] = reachable(
         data.bytes_max, (struct share_use){data.bytes, r->shared.kept_bytes,
-                                           shelf_bytes_max(r)});
+                                           shared_bytes_limit(r)});
     return u;
 }
 
@@ -88,13 +88,13 @@ bool registry_usage_name(const struct registry *r, uint32_t at,
     struct shared_namespace data;
     if (at % 2 == 1 && s <= registry_namespace_slots(r) &&
         registry_namespace_at(r, s, &ns)) {
-        alike_copy(ns.name, out);
+        spelling_copy(ns.name, out);
         return true;
     }
     if (at % 2 == 0 && s <= registry_shared_slots(r) &&
         registry_shared_at(r, s, &data) &&
         find_namespace(r, codec_text(data.name)) == 0) {
-        alike_copy(codec_text(data.name), out);
+        spelling_copy(codec_text(data.name), out);
         return true;
     }
     return false;
@@ -115,7 +115,7 @@ static void add_large(struct largest *l, struct bytes name, uint64_t amount)
         l->groups[at] = l->groups[at - 1];
     }
     l->groups[at].amount = amount;
-    alike_copy(name, l->groups[at].name);
+    spelling_copy(name, l->groups[at].name);
 }
 
 /* Goes by slots, since a group of the namespace's list may leave it between two
@@ -146,9 +146,9 @@ static slot look_at_groups(const struct registry *r, slot namespace_,
     return after < high ? after : 0;
 }
 
-static void look_at_shelves(const struct registry *r, struct bytes name,
-                            struct shared_cursor cursor,
-                            struct largest_page *out)
+static void look_at_group_data(const struct registry *r, struct bytes name,
+                               struct shared_cursor cursor,
+                               struct largest_page *out)
 {
     struct shared_group group;
     while (registry_shared_next(r, name, &cursor, &group)) {
@@ -156,7 +156,7 @@ static void look_at_shelves(const struct registry *r, struct bytes name,
             add_large(&out->by_shared_bytes, codec_text(group.name),
                       group.bytes);
         }
-        out->looked_n += SHELF_LOOKS_N;
+        out->looked_n += GROUP_DATA_LOOKS_N;
         if (out->looked_n >= PAGE_LOOKS_N) {
             out->next = (struct largest_cursor){cursor.born, cursor.hint};
             return;
@@ -169,8 +169,8 @@ void registry_largest(const struct registry *r, struct bytes name,
 {
     memset(out, 0, sizeof *out);
     if (from.at > AT_GROUPS) {
-        look_at_shelves(r, name, (struct shared_cursor){from.at, from.place},
-                        out);
+        look_at_group_data(r, name, (struct shared_cursor){from.at, from.place},
+                           out);
         return;
     }
     const slot last =
@@ -178,6 +178,6 @@ void registry_largest(const struct registry *r, struct bytes name,
     if (last != 0) {
         out->next = (struct largest_cursor){AT_GROUPS, last};
     } else {
-        look_at_shelves(r, name, (struct shared_cursor){.born = 0}, out);
+        look_at_group_data(r, name, (struct shared_cursor){.born = 0}, out);
     }
 }

@@ -31,9 +31,8 @@ bool registry_usage_name(const struct registry *r, uint32_t at,
 /* The limit for sessions of the namespace in that slot; 0: of a new one. */
 uint64_t usage_sessions_max(const struct registry *r, uint32_t namespace_);
 
-/* True if a checked command is a write of shared data that its namespace has
- * no room for now. Only applying it can be sure: it may repeat an earlier one.
- */
+/* True if a checked command is a write of shared data that its namespace has no
+ * space for now. Only applying it can be sure: it may repeat an earlier one. */
 bool registry_write_exceeds(const struct registry *r,
                             const Pb__Command *command);
 

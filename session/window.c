@@ -107,7 +107,7 @@ enum baton_status window_admit(struct registry *r, slot lease,
     }
     /* On a small node, only clients with many requests under way wait. */
     if (sequence - l->sequence_min >= WINDOW_BLOCK &&
-        r->objects_n[OBJECT_WINDOW] >= room_max(r, ROOM_REPLIES)) {
+        r->objects_n[OBJECT_WINDOW] >= capacity_max(r, CAPACITY_REPLIES)) {
         return BATON_BUSY;
     }
     return BATON_OK;

@@ -126,28 +126,28 @@ static int item_get(const struct store_cursor *c, MDB_cursor_op op,
 
 /* `head` is the value up to the end of the first key. */
 static struct bytes place_of(struct store_table table, struct bytes head,
-                             struct bytes key, uint8_t room[PLACE_BYTES])
+                             struct bytes key, uint8_t buffer[PLACE_BYTES])
 {
     const size_t n = head.n - VALUE_RECORDS_N;
     ASSERT(1 + n + key.n <= PLACE_BYTES);
-    room[0] = table.letter;
-    store_copy(room + 1, head.data + VALUE_RECORDS_N, n);
-    store_copy(room + 1 + n, key.data, key.n);
-    return (struct bytes){room, 1 + n + key.n};
+    buffer[0] = table.letter;
+    store_copy(buffer + 1, head.data + VALUE_RECORDS_N, n);
+    store_copy(buffer + 1 + n, key.data, key.n);
+    return (struct bytes){buffer, 1 + n + key.n};
 }
 
 /* Gets a bundle's LZ4 block, which is valid until the cursor's next one. */
 static int block_of(struct store_cursor *c, const struct table_item *item,
                     struct bytes *out)
 {
-    uint8_t room[PLACE_BYTES];
+    uint8_t buffer[PLACE_BYTES];
     const struct bytes head = {item->value.data, VALUE_FIRST + item->first.n};
     *out = (struct bytes){head.data + head.n, item->value.n - head.n};
     if (c->table.cipher == NULL) {
         return 0;
     }
     return store_decrypt(c->table.cipher,
-                         place_of(c->table, head, item->key, room),
+                         place_of(c->table, head, item->key, buffer),
                          &c->decrypted, out);
 }
 
@@ -287,15 +287,15 @@ static int write_part(struct store_bundle *b, size_t from, size_t last)
     const bool encrypts = b->table.cipher != NULL;
     const size_t added = encrypts ? CIPHER_ADDED_BYTES : 0;
     ASSERT(n <= LZ4_MAX_INPUT_SIZE);
-    const int room = LZ4_compressBound((int)n);
-    int rc = store_buffer_reserve(&b->value, head_n + (size_t)room + added);
+    const int space = LZ4_compressBound((int)n);
+    int rc = store_buffer_reserve(&b->value, head_n + (size_t)space + added);
     if (rc != 0) {
         return rc;
     }
     uint8_t *head = b->value.data;
     uint8_t *block = head + head_n + (encrypts ? CIPHER_NONCE_BYTES : 0);
     const int packed_n = LZ4_compress_default(
-        (const char *)b->records.data + from, (char *)block, (int)n, room);
+        (const char *)b->records.data + from, (char *)block, (int)n, space);
     ASSERT(packed_n > 0);
     const struct bytes value = {head, head_n + (size_t)packed_n + added};
     memset(head, 0, VALUE_CHECKSUM);
@@ -322,7 +322,7 @@ static int write_part(struct store_bundle *b, size_t from, size_t last)
 }
 
 /* A bundle that is too long goes in parts of about equal length, so that each
- * has room again. */
+ * has space again. */
 static int write_parts(struct store_bundle *b)
 {
     const size_t parts = (b->records_n - 1) / STORE_BUNDLE_BYTES + 1;
@@ -376,7 +376,7 @@ void store_bundle_fini(struct store_bundle *b)
 
 static const struct bytes no_key = {NULL, 0};
 
-static bool has_room(const struct table_item *item, size_t bytes)
+static bool has_space(const struct table_item *item, size_t bytes)
 {
     return item->records_n > 0 && item->records_n + bytes <= STORE_BUNDLE_BYTES;
 }
@@ -406,10 +406,10 @@ static int choose(const struct store_cursor *c, struct bytes key, size_t bytes,
         (at.records_n == 0 || store_key_compare(key, at.first) < 0)) {
         *out_behind = at;
         rc = item_get(c, at.first.n > 0 ? MDB_PREV : MDB_LAST, no_key, out);
-        if (rc != 0 || has_room(out, bytes)) {
+        if (rc != 0 || has_space(out, bytes)) {
             return rc;
         }
-        if (!has_room(&at, bytes)) {
+        if (!has_space(&at, bytes)) {
             *out = (struct table_item){.records_n = 0};
             return 0;
         }
@@ -541,7 +541,7 @@ int store_bundle_put(struct store_bundle *b, struct store_table table,
     return b->records_n > STORE_BUNDLE_BYTES ? store_bundle_flush(b) : 0;
 }
 
-/* No neighbour has room for this, so only a bundle with the key is opened. */
+/* No neighbour has space for this, so only a bundle with the key is opened. */
 #define NO_RECORD STORE_BUNDLE_BYTES
 
 int store_bundle_delete(struct store_bundle *b, struct store_table table,

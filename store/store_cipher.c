@@ -53,12 +53,12 @@ int store_cipher_label(struct store *s, MDB_txn *txn, struct cipher_label *out)
 }
 
 static struct bytes place_of(const struct store_mark *mark,
-                             uint8_t room[PLACE_BYTES])
+                             uint8_t scratch[PLACE_BYTES])
 {
-    room[0] = STORE_LETTER_JOURNAL;
-    store_pack_u64(room + 1, mark->salt);
-    store_pack_u64(room + 9, mark->number);
-    return (struct bytes){room, PLACE_BYTES};
+    scratch[0] = STORE_LETTER_JOURNAL;
+    store_pack_u64(scratch + 1, mark->salt);
+    store_pack_u64(scratch + 9, mark->number);
+    return (struct bytes){scratch, PLACE_BYTES};
 }
 
 int store_cipher_encrypt_next(const struct store_cipher *c,
@@ -68,13 +68,13 @@ int store_cipher_encrypt_next(const struct store_cipher *c,
     const struct store_mark next = {.salt = last->salt,
                                     .number = last->number + 1};
     const size_t n = data->n + CIPHER_ADDED_BYTES;
-    uint8_t room[PLACE_BYTES];
+    uint8_t scratch[PLACE_BYTES];
     if (c->journal == NULL) {
         return 0;
     }
     int rc = store_buffer_reserve(buffer, n);
     if (rc == 0) {
-        rc = cipher_encrypt(c->journal, place_of(&next, room), *data,
+        rc = cipher_encrypt(c->journal, place_of(&next, scratch), *data,
                             buffer->data);
     }
     if (rc == 0) {
@@ -87,8 +87,9 @@ int store_cipher_decrypt(const struct store_cipher *c,
                          const struct store_mark *mark,
                          struct store_buffer *buffer, struct bytes *data)
 {
-    uint8_t room[PLACE_BYTES];
+    uint8_t scratch[PLACE_BYTES];
     return c->journal == NULL
                ? 0
-               : store_decrypt(c->journal, place_of(mark, room), buffer, data);
+               : store_decrypt(c->journal, place_of(mark, scratch), buffer,
+                               data);
 }

@@ -26,13 +26,13 @@ struct bytes store_compress(struct bytes batches, struct store_buffer *buffer)
         return batches;
     }
     const struct head head = {.zero = 0, .bytes = batches.n};
-    const int room = LZ4_compressBound((int)batches.n);
-    if (store_buffer_reserve(buffer, sizeof(head) + (size_t)room) != 0) {
+    const int space = LZ4_compressBound((int)batches.n);
+    if (store_buffer_reserve(buffer, sizeof(head) + (size_t)space) != 0) {
         return batches;
     }
     const int n = LZ4_compress_default((const char *)batches.data,
                                        (char *)buffer->data + sizeof(head),
-                                       (int)batches.n, room);
+                                       (int)batches.n, space);
     ASSERT(n > 0);
     const struct bytes out = {buffer->data, sizeof(head) + (size_t)n};
     if (out.n >= batches.n) {

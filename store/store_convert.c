@@ -68,7 +68,7 @@ static int begin(struct store_txn *t, uint64_t bytes)
     return rc != 0 ? rc : mdb_txn_begin(t->s->env, NULL, 0, &t->txn);
 }
 
-/* Counts a record, and makes room for it in the copy. */
+/* Counts a record, and makes space for it in the copy. */
 static int pass(struct copying *c, struct bytes key, struct bytes value)
 {
     const uint64_t bytes = STORE_LOG_HEAD_BYTES + key.n + value.n;

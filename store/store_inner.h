@@ -525,7 +525,7 @@ uint64_t store_now_us(void);
 uint64_t store_used_bytes(struct store *s);
 
 /* --- store_map.c: only between the writer's transactions, or at a start. */
-/* These two wait until no walk is open. The second makes room for `more`. */
+/* These two wait until no walk is open. The second makes space for `more`. */
 int store_map_set(struct store *s, size_t bytes);
 int store_map_grow(struct store *s, uint64_t more);
 /* Drops the map's pages if that is due. True: it released the lock meanwhile,

@@ -14,14 +14,14 @@ static int compare(const void *one, const void *other)
                       : (a->number < b->number) - (a->number > b->number);
 }
 
-/* Returns the record's key, in `room`. */
+/* Returns the record's key, in `buffer`. */
 static struct bytes key_in_layer(uint64_t number, struct bytes key,
-                                 uint8_t room[STORE_ROW_KEY_BYTES_MAX])
+                                 uint8_t buffer[STORE_ROW_KEY_BYTES_MAX])
 {
     ASSERT(key.n <= STORE_LAYER_KEY_BYTES_MAX);
-    store_pack_u64(room, number);
-    store_copy(room + STORE_KEY_BYTES, key.data, key.n);
-    return (struct bytes){room, STORE_KEY_BYTES + key.n};
+    store_pack_u64(buffer, number);
+    store_copy(buffer + STORE_KEY_BYTES, key.data, key.n);
+    return (struct bytes){buffer, STORE_KEY_BYTES + key.n};
 }
 
 /* Returns the array with room for one more item; NULL: memory is short. */
@@ -55,7 +55,7 @@ int store_changes_add(struct store_changes *c,
 int store_changes_write(struct store_changes *c, struct store_bundle *b,
                         struct store_table table, uint64_t number)
 {
-    uint8_t room[STORE_ROW_KEY_BYTES_MAX];
+    uint8_t buffer[STORE_ROW_KEY_BYTES_MAX];
     int rc = 0;
     ASSERT(c->n > 0);
     qsort(c->all, c->n, sizeof *c->all, compare);
@@ -65,7 +65,7 @@ int store_changes_write(struct store_changes *c, struct store_bundle *b,
         if (i == 0 || store_key_compare(change[-1].key, change->key) != 0) {
             rc = store_bundle_put(
                 b, table,
-                &(struct store_put){key_in_layer(number, change->key, room),
+                &(struct store_put){key_in_layer(number, change->key, buffer),
                                     {&kind, sizeof kind},
                                     change->value});
         }
@@ -112,10 +112,10 @@ static int cursor_get(struct layer_cursor *c, MDB_cursor_op op,
 static int cursor_seek(struct layer_cursor *c, uint64_t number,
                        struct bytes from)
 {
-    uint8_t room[STORE_ROW_KEY_BYTES_MAX];
+    uint8_t buffer[STORE_ROW_KEY_BYTES_MAX];
     const struct bytes fits = {from.data,
                                min_u64(from.n, STORE_LAYER_KEY_BYTES_MAX)};
-    int rc = cursor_get(c, MDB_SET_RANGE, key_in_layer(number, fits, room));
+    int rc = cursor_get(c, MDB_SET_RANGE, key_in_layer(number, fits, buffer));
     if (rc == 0 && c->change.number == number &&
         store_key_compare(c->change.key, from) < 0) {
         rc = cursor_get(c, MDB_NEXT, fits);

@@ -21,7 +21,7 @@ enum read_room {
     ROOM_MEMORY,
 };
 
-static enum read_room make_room(struct store_read *read, uint64_t bytes)
+static enum read_room make_space(struct store_read *read, uint64_t bytes)
 {
     uint64_t cost = bytes + RECORD_BYTES;
     uint64_t limit = min_u64(read->bytes_max, READ_BYTES_MAX);
@@ -103,7 +103,7 @@ static int read_log(struct store *s, struct store_cursor *cursor,
         if (rc != 0) {
             return rc;
         }
-        enum read_room room = make_room(read, entry.data.n);
+        enum read_room room = make_space(read, entry.data.n);
         if (room != ROOM_YES) {
             return room == ROOM_NO ? 0 : ENOMEM;
         }
@@ -139,7 +139,7 @@ static int read_events(struct store *s, struct store_cursor *cursor,
         if (rc != 0) {
             return rc;
         }
-        enum read_room room = make_room(read, found.value.n);
+        enum read_room room = make_space(read, found.value.n);
         if (room != ROOM_YES) {
             return room == ROOM_NO ? 0 : ENOMEM;
         }
@@ -180,7 +180,7 @@ static int read_checkpoint(struct store *s, MDB_txn *txn,
 static int add_row(struct store_read *read, struct bytes k, struct bytes v,
                    bool *out_full)
 {
-    enum read_room room = make_room(read, k.n + v.n);
+    enum read_room room = make_space(read, k.n + v.n);
     if (room == ROOM_MEMORY) {
         return ENOMEM;
     }
@@ -255,7 +255,7 @@ static int read_incoming(struct store *s, struct store_cursor *cursor,
         return rc;
     }
     struct bytes last = {key.mv_data, rc == 0 ? key.mv_size : 0};
-    if (make_room(read, last.n) != ROOM_YES) {
+    if (make_space(read, last.n) != ROOM_YES) {
         return ENOMEM;
     }
     struct store_record *record = add(read);

@@ -174,7 +174,7 @@ int store_file_wipe(int fd)
                                : errno;
 }
 
-/* A small disk gets a small journal, so that the database has room. */
+/* A small disk gets a small journal, so that the database has space. */
 static uint64_t wanted_bytes(const struct store *s)
 {
     uint64_t bytes = s->options.journal_bytes != 0 ? s->options.journal_bytes

@@ -97,7 +97,7 @@ static bool waited(struct store *s)
     return ok;
 }
 
-/* Waits for the writer until there is room for `bytes`. The record's batches
+/* Waits for the writer until there is space for `bytes`. The record's batches
  * stay in memory until LMDB has them, so they count as well. False: the store
  * ends. */
 static bool wait_room(struct store *s, const struct record *r, uint64_t bytes,

@@ -280,26 +280,27 @@ int store_meta_get_clear(struct store *s, MDB_txn *txn, const char *name,
     return 0;
 }
 
-static struct bytes meta_place(const char *name, uint8_t room[META_PLACE_BYTES])
+static struct bytes meta_place(const char *name,
+                               uint8_t buffer[META_PLACE_BYTES])
 {
     const size_t n = strlen(name);
     ASSERT(n < META_PLACE_BYTES);
-    room[0] = STORE_LETTER_META;
-    store_copy(room + 1, (const uint8_t *)name, n);
-    return (struct bytes){room, 1 + n};
+    buffer[0] = STORE_LETTER_META;
+    store_copy(buffer + 1, (const uint8_t *)name, n);
+    return (struct bytes){buffer, 1 + n};
 }
 
 int store_meta_put(struct store *s, MDB_txn *txn, const char *name,
                    struct bytes payload)
 {
-    uint8_t room[META_PLACE_BYTES];
+    uint8_t buffer[META_PLACE_BYTES];
     if (s->cipher.tables == NULL) {
         return store_meta_put_clear(s, txn, name, payload);
     }
     const size_t n = payload.n + CIPHER_ADDED_BYTES;
     int rc = store_buffer_reserve(&s->cipher.meta, n);
     if (rc == 0) {
-        rc = cipher_encrypt(s->cipher.tables, meta_place(name, room), payload,
+        rc = cipher_encrypt(s->cipher.tables, meta_place(name, buffer), payload,
                             s->cipher.meta.data);
     }
     return rc != 0 ? rc
@@ -310,12 +311,12 @@ int store_meta_put(struct store *s, MDB_txn *txn, const char *name,
 int store_meta_get(struct store *s, MDB_txn *txn, const char *name,
                    struct bytes *out)
 {
-    uint8_t room[META_PLACE_BYTES];
+    uint8_t buffer[META_PLACE_BYTES];
     const int rc = store_meta_get_clear(s, txn, name, out);
     if (rc != 0 || s->cipher.tables == NULL) {
         return rc;
     }
-    return store_decrypt(s->cipher.tables, meta_place(name, room),
+    return store_decrypt(s->cipher.tables, meta_place(name, buffer),
                          &s->cipher.meta, out);
 }
 

@@ -116,7 +116,7 @@ const struct store_op *store_tape_op(struct store_tape_walk *walk,
                                      struct bytes *out_key,
                                      struct bytes *out_data);
 
-/* Copies whole batches without their derived operations. `out` has room for
+/* Copies whole batches without their derived operations. `out` has space for
  * all. Returns the bytes copied; 0 if no operation is left. */
 size_t store_tape_lasting(struct bytes batches, uint8_t *out);
 /* The size of such a copy of one batch, with its head. */

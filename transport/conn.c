@@ -339,7 +339,7 @@ void conn_took(struct conn *c, enum inbox_kind kind)
     }
 }
 
-/* Returns inputs about the connection itself: it is open, or has room. */
+/* Returns inputs about the connection itself: it is open, or has space. */
 static bool tell(struct conn *c, struct transport_input *out)
 {
     if (c->twin) {

@@ -244,7 +244,7 @@ static int shown_status(enum baton_status status)
     return (int)(shown ? status : BATON_UNAVAILABLE);
 }
 
-/* A link that has no room for it would go on under the old token. */
+/* A link that has no space for it would go on under the old token. */
 static void send_token(struct link *l)
 {
     const struct bytes body = {l->loop->authenticate, l->loop->authenticate_n};

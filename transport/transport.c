@@ -347,12 +347,13 @@ uint64_t transport_room(const struct transport *t, uint64_t conn)
     if (c == NULL) {
         return 0;
     }
-    uint64_t room = stream_room(&c->stream);
+    uint64_t space = stream_room(&c->stream);
     if (c->kind != CONN_CLIENT || stream_queued(&c->stream) == 0) {
-        return room;
+        return space;
     }
     uint64_t max = t->o.clients_queue_bytes;
-    return min_u64(room, max > t->clients_queued ? max - t->clients_queued : 0);
+    return min_u64(space,
+                   max > t->clients_queued ? max - t->clients_queued : 0);
 }
 
 struct transport_output transport_output(const struct transport *t,

@@ -7,7 +7,7 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
-#include "cli/status/cli_view.h"
+#include "cli/status/cluster_status.h"
 #include "host/log/log.h"
 #include "proto/frame.h"
 #include "transport/dial.h"
@@ -180,17 +180,17 @@ static int admin_status(struct admin_call *a)
     if (s == NULL || s->self == NULL) {
         return unreachable(a, "the answer has no status");
     }
-    struct view v = {
+    struct cluster_status cs = {
         .nodes_n = 1, .reached_n = 1, .best = s, .leader = s->leader};
-    v.nodes[0].status = s;
-    v.nodes[0].id = s->node;
-    (void)snprintf(v.nodes[0].address, sizeof v.nodes[0].address, "%s",
+    cs.nodes[0].status = s;
+    cs.nodes[0].id = s->node;
+    (void)snprintf(cs.nodes[0].address, sizeof cs.nodes[0].address, "%s",
                    s->self->endpoint);
     if (a->c->json) {
-        view_print_json(&v);
+        cluster_status_print_json(&cs);
         return CLI_DONE;
     }
-    view_print(&v, stdout);
+    cluster_status_print(&cs, stdout);
     (void)printf("\nversion %s, up for %s", s->self->version,
                  cli_span(s->self->uptime_ms));
     if (s->self->disk_ms >= 1000) {
@@ -198,8 +198,8 @@ static int admin_status(struct admin_call *a)
                      cli_span(s->self->disk_ms));
     }
     (void)printf("\n");
-    if (view_age(&v).kind != CLI_AGE_UNTOLD) {
-        cli_one_view(a->c, view_age(&v));
+    if (cluster_status_age(&cs).kind != CLI_AGE_UNTOLD) {
+        cli_one_view(a->c, cluster_status_age(&cs));
     }
     return CLI_DONE;
 }

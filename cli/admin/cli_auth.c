@@ -68,9 +68,9 @@ static int take_verbs(const struct cli *c, const char *text, uint32_t *out)
     }
 }
 
-/* Reads NS=VERB,VERB. The pattern goes into `room`. */
+/* Reads NS=VERB,VERB. The pattern goes into `buffer`. */
 static int take_grant(const struct cli *c, const char *text,
-                      char room[NAME_BYTES_MAX + 1], Pb__AccessGrant *out)
+                      char buffer[NAME_BYTES_MAX + 1], Pb__AccessGrant *out)
 {
     uint8_t canonical[NAME_BYTES_MAX + 1];
     struct canon_fault fault;
@@ -85,9 +85,9 @@ static int take_grant(const struct cli *c, const char *text,
         return cli_usage(c, "--allow needs NAMESPACE=VERB,..., not \"%s\"",
                          text);
     }
-    (void)snprintf(room, NAME_BYTES_MAX + 1, "%.*s", (int)name.n, name.data);
+    (void)snprintf(buffer, NAME_BYTES_MAX + 1, "%.*s", (int)name.n, name.data);
     pb__access_grant__init(out);
-    out->namespaces = room;
+    out->namespaces = buffer;
     const int rc = take_verbs(c, equals + 1, &out->verbs);
     if (rc == CLI_DONE && !access_is_grant(out)) {
         return cli_usage(c,

@@ -2,7 +2,7 @@
 #include <string.h>
 
 #include "cli/admin/cli_replace.h"
-#include "cli/status/cli_view.h"
+#include "cli/status/cluster_status.h"
 #include "proto/text/digits.h"
 
 #define REPLACE_WAIT_MS 1800000u
@@ -127,17 +127,17 @@ static void list_member(struct cli *c, struct cli_table *t,
 
 static int list(struct cli *c)
 {
-    struct view v;
-    view_take(c, c->timeout_ms, &v);
-    const struct view_node *leader = view_leader(&v);
+    struct cluster_status cs;
+    cluster_status_take(c, c->timeout_ms, &cs);
+    const struct status_node *leader = cluster_status_leader(&cs);
     if (leader == NULL) {
         const int rc =
-            view_refusal(&v) != NULL
-                ? cli_fail(c, BATON_NOT_ALLOWED, view_refusal(&v))
+            cluster_status_refusal(&cs) != NULL
+                ? cli_fail(c, BATON_NOT_ALLOWED, cluster_status_refusal(&cs))
                 : cli_fail(
                       c, BATON_NO_QUORUM,
                       "the leader, which knows the members, didn't answer");
-        view_free(&v);
+        cluster_status_free(&cs);
         return rc;
     }
     static const char *const heads[] = {"NODE", "ENDPOINT", "ROLE", "HTTP"};
@@ -152,7 +152,7 @@ static int list(struct cli *c)
         (void)printf("\nconfiguration %llu\n", (unsigned long long)s->config);
     }
     cli_table_free(t);
-    view_free(&v);
+    cluster_status_free(&cs);
     return CLI_DONE;
 }
 

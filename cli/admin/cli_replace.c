@@ -21,10 +21,10 @@
 struct replacing {
     struct cli *c;
     const struct replace_order *order;
-    struct view v;
-    const struct view_node *fresh; /* the new node in `v` */
-    bool began;                    /* this run has asked for a change */
-    bool added;                    /* and for the new node's addition */
+    struct cluster_status cs;
+    const struct status_node *fresh; /* the new node in `cs` */
+    bool began;                      /* this run has asked for a change */
+    bool added;                      /* and for the new node's addition */
     uint64_t start_ms;
     uint64_t led_ms;  /* when the leader last answered */
     uint64_t told_ms; /* when we last printed a line */
@@ -73,7 +73,7 @@ static void tell(struct replacing *r, const char *step, uint32_t node,
 /* --- requests ------------------------------------------------------------- */
 
 /* Returns CLI_DONE, AGAIN for a refusal that may pass, or an exit code. */
-static int ask_node(struct replacing *r, const struct view_node *to,
+static int ask_node(struct replacing *r, const struct status_node *to,
                     ProtobufCMessage *op)
 {
     Pb__ClientRequest request = request_of(op);
@@ -81,7 +81,7 @@ static int ask_node(struct replacing *r, const struct view_node *to,
     struct answer answer;
     void *memory = NULL;
     ask.place = PLACE_NODE;
-    ask.endpoint = (uint32_t)(to - r->v.nodes);
+    ask.endpoint = (uint32_t)(to - r->cs.nodes);
     r->began = true;
     const enum baton_status status = client_ask(r->c->b, &ask, &answer);
     const Pb__ClientMessage *m = answer_decode(&answer, &memory);
@@ -98,8 +98,8 @@ static int ask_node(struct replacing *r, const struct view_node *to,
 
 static int change(struct replacing *r, Pb__ChangeMembers *op)
 {
-    op->expected = r->v.best->config;
-    const int rc = ask_node(r, view_leader(&r->v), &op->base);
+    op->expected = r->cs.best->config;
+    const int rc = ask_node(r, cluster_status_leader(&r->cs), &op->base);
     if (rc != CLI_DONE) {
         return rc;
     }
@@ -129,14 +129,14 @@ static int remove_node(struct replacing *r, uint32_t node)
 /* Every other member must drop its log, so it must answer and know how. */
 static int check_number(struct replacing *r)
 {
-    const Pb__Overview *o = r->v.overview;
+    const Pb__Overview *o = r->cs.overview;
     for (size_t i = 0; i < o->n_members; i++) {
         const Pb__MemberState *m = o->members[i];
-        const struct view_node *n = view_find(&r->v, m->node);
+        const struct status_node *n = cluster_status_find(&r->cs, m->node);
         if (m->node == r->fresh->id || (n != NULL && health_is_empty(n))) {
             continue;
         }
-        if (n == NULL || !health_is_up(health_fault(&r->v, m))) {
+        if (n == NULL || !health_is_up(health_fault(&r->cs, m))) {
             return refuse(r,
                           "node %u must learn that the number %u gets a new "
                           "owner, but is down or cut off: start or remove it, "
@@ -157,16 +157,16 @@ static int check_number(struct replacing *r)
  */
 static int free_number(struct replacing *r)
 {
-    const Pb__StatusResult *leader = r->v.best;
-    const struct view_node *holders[VIEW_NODES_MAX];
+    const Pb__StatusResult *leader = r->cs.best;
+    const struct status_node *holders[STATUS_NODES_MAX];
     size_t holders_n = 0;
     Pb__DropLog op = PB__DROP_LOG__INIT;
     /* The entry after a removal's configuration forgets the node. */
     op.through = min_u64(leader->config + 1, leader->self->log_last);
-    for (size_t i = 0; i < r->v.nodes_n; i++) {
-        const struct view_node *n = &r->v.nodes[i];
+    for (size_t i = 0; i < r->cs.nodes_n; i++) {
+        const struct status_node *n = &r->cs.nodes[i];
         if (n->status == NULL || n->hidden || health_is_empty(n) ||
-            health_member(&r->v, n->id) == NULL) {
+            health_member(&r->cs, n->id) == NULL) {
             continue;
         }
         /* Otherwise it would need a snapshot. */
@@ -220,12 +220,12 @@ static int check_fresh(struct replacing *r)
 static bool has_just_begun(const struct replacing *r)
 {
     return client_now_ms() <
-           r->start_ms + SILENT_ELECTIONS * r->v.overview->election_ms;
+           r->start_ms + SILENT_ELECTIONS * r->cs.overview->election_ms;
 }
 
 static int remove_lost(struct replacing *r, const Pb__MemberState *old)
 {
-    const uint64_t election_ms = r->v.overview->election_ms;
+    const uint64_t election_ms = r->cs.overview->election_ms;
     if (!old->connected || old->silent_ms > election_ms ||
         strcmp(old->role, "quarantined") == 0) {
         return remove_node(r, old->node);
@@ -270,28 +270,29 @@ static int step_stranger(struct replacing *r, const Pb__MemberState *old)
 static int step_learner(struct replacing *r, const Pb__MemberState *old,
                         const Pb__MemberState *learner)
 {
-    const enum finding_kind fault = health_fault(&r->v, learner);
+    const enum finding_kind fault = health_fault(&r->cs, learner);
     uint32_t ids[] = {learner->node, r->order->node};
     /* It may have lost its data again after an earlier run had added it. */
     if (fault == FINDING_NO_DATA && !r->added &&
-        learner->silent_ms > SILENT_ELECTIONS * r->v.overview->election_ms) {
+        learner->silent_ms > SILENT_ELECTIONS * r->cs.overview->election_ms) {
         const int rc = check_fresh(r);
         return rc == CLI_DONE ? remove_node(r, learner->node) : rc;
     }
     if (fault != FINDING_NONE ||
-        r->fresh->status->self->applied < r->v.best->config) {
+        r->fresh->status->self->applied < r->cs.best->config) {
         return wait_for(r, "node %u hasn't caught up; baton doctor shows why",
                         learner->node);
     }
-    if (health_unlinked(&r->v, learner) != 0) {
+    if (health_unlinked(&r->cs, learner) != 0) {
         return wait_for(r, "nodes %u and %u don't reach each other",
-                        learner->node, health_unlinked(&r->v, learner));
+                        learner->node, health_unlinked(&r->cs, learner));
     }
     /* The others would notice a removed leader only after a timeout. */
-    if (old != NULL && old->node == r->v.leader &&
-        health_judge(&r->v).up_n > 1) {
+    if (old != NULL && old->node == r->cs.leader &&
+        health_judge(&r->cs).up_n > 1) {
         Pb__Transfer transfer = PB__TRANSFER__INIT;
-        const int rc = ask_node(r, view_leader(&r->v), &transfer.base);
+        const int rc =
+            ask_node(r, cluster_status_leader(&r->cs), &transfer.base);
         return rc == CLI_DONE ? wait_for(r, "the next step is due") : rc;
     }
     Pb__ChangeMembers op = PB__CHANGE_MEMBERS__INIT;
@@ -313,7 +314,7 @@ static int step_voter(struct replacing *r, const Pb__MemberState *old,
     }
     if (old != NULL && !r->added &&
         (health_is_empty(r->fresh) ||
-         !health_is_up(health_fault(&r->v, voter)))) {
+         !health_is_up(health_fault(&r->cs, voter)))) {
         const int rc = check_fresh(r);
         return rc == CLI_DONE ? remove_lost(r, old) : rc;
     }
@@ -326,26 +327,29 @@ static int step_voter(struct replacing *r, const Pb__MemberState *old,
     return CLI_DONE;
 }
 
-static const struct view_node *find_fresh(const struct replacing *r)
+static const struct status_node *find_fresh(const struct replacing *r)
 {
-    for (size_t i = 0; r->order->client != NULL && i < r->v.nodes_n; i++) {
-        const struct view_node *n = &r->v.nodes[i];
+    for (size_t i = 0; r->order->client != NULL && i < r->cs.nodes_n; i++) {
+        const struct status_node *n = &r->cs.nodes[i];
         if (strcmp(n->address, r->order->client) == 0) {
             return n->status != NULL ? n : NULL;
         }
     }
-    return r->order->client == NULL ? view_find(&r->v, r->order->node) : NULL;
+    return r->order->client == NULL
+               ? cluster_status_find(&r->cs, r->order->node)
+               : NULL;
 }
 
 static int step(struct replacing *r)
 {
-    const struct view *v = &r->v;
+    const struct cluster_status *cs = &r->cs;
     const bool patient =
         client_now_ms() < r->led_ms + r->c->timeout_ms || r->began;
-    if (view_refusal(v) != NULL || (v->best == NULL && !patient)) {
-        return cli_status_exit(r->c, v);
+    if (cluster_status_refusal(cs) != NULL || (cs->best == NULL && !patient)) {
+        return cli_status_exit(r->c, cs);
     }
-    if (v->best == NULL || v->overview == NULL || v->best->node != v->leader) {
+    if (cs->best == NULL || cs->overview == NULL ||
+        cs->best->node != cs->leader) {
         return patient
                    ? wait_for(r, "no leader answers")
                    : cli_fail(r->c, BATON_NO_QUORUM,
@@ -353,17 +357,17 @@ static int step(struct replacing *r)
                               "majority of the nodes: see baton doctor");
     }
     r->led_ms = client_now_ms();
-    if (health_is_changing(v)) {
+    if (health_is_changing(cs)) {
         return wait_for(r, "a change of the members is under way");
     }
-    const Pb__MemberState *old = health_member(v, r->order->node);
+    const Pb__MemberState *old = health_member(cs, r->order->node);
     r->fresh = find_fresh(r);
     /* It may have been started a moment ago. */
     if (r->fresh == NULL && has_just_begun(r)) {
         return wait_for(r, "no new node answers in place of node %u",
                         r->order->node);
     }
-    if (r->fresh == NULL || r->fresh->status->cluster != v->best->cluster) {
+    if (r->fresh == NULL || r->fresh->status->cluster != cs->best->cluster) {
         return refuse(
             r,
             "no new node of this cluster answers in place of node %u. "
@@ -372,7 +376,7 @@ static int step(struct replacing *r)
             "name it with --client HOST:PORT",
             r->order->node);
     }
-    const Pb__MemberState *member = health_member(v, r->fresh->id);
+    const Pb__MemberState *member = health_member(cs, r->fresh->id);
     if (old != NULL && old != member && !old->voter) {
         return refuse(r, "node %u has no vote: run baton member remove %u",
                       old->node, old->node);
@@ -384,7 +388,7 @@ static int step(struct replacing *r)
 
 int cli_replace(struct cli *c, const struct replace_order *order)
 {
-    const struct view_question question = {.timeout_ms = c->timeout_ms};
+    const struct status_question question = {.timeout_ms = c->timeout_ms};
     const uint64_t start_ms = client_now_ms();
     struct replacing r = {.c = c,
                           .order = order,
@@ -392,13 +396,13 @@ int cli_replace(struct cli *c, const struct replace_order *order)
                           .led_ms = start_ms,
                           .told_ms = start_ms};
     char text[sizeof r.waits_for + 64];
-    if (order->client != NULL && !view_add(c, order->client)) {
+    if (order->client != NULL && !cluster_status_add(c, order->client)) {
         return cli_usage(c, "--client is one endpoint too many");
     }
     for (;;) {
-        view_take_overview(c, question, &r.v);
+        cluster_status_take_overview(c, question, &r.cs);
         const int rc = step(&r);
-        view_free(&r.v);
+        cluster_status_free(&r.cs);
         if (rc != AGAIN) {
             return rc;
         }

@@ -4,9 +4,10 @@
  *    same addresses:   remove --> add --> catch up --> promote
  *    same number:      remove --> free the number --> add --> ... promote
  *
- * Each step follows from a new view of the cluster, and names the configuration
- * that it has seen. So the command keeps nothing that an interruption could
- * lose. A node that is up is removed only as its successor gets the vote. */
+ * Each step follows from a new status of the cluster, and names the
+ * configuration that it has seen. So the command keeps nothing that an
+ * interruption could lose. A node that is up is removed only as its successor
+ * gets the vote. */
 #ifndef CLI_ADMIN_CLI_REPLACE_H
 #define CLI_ADMIN_CLI_REPLACE_H
 

@@ -4,14 +4,14 @@
 #include <time.h>
 
 #include "cli/cli_signals.h"
-#include "cli/status/cli_view.h"
+#include "cli/status/cluster_status.h"
 #include "client/calls/calls.h"
 #include "client/client.h"
 #include "client/system.h"
 #include "host/snapshot/snapshot_fetch.h"
 
-#define VIEW_MS  1000u /* a dead node delays the save by this much */
-#define PAUSE_MS 50
+#define STATUS_MS 1000u /* a dead node delays the save by this much */
+#define PAUSE_MS  50
 /* A follower learns of a commit with the next heartbeat. */
 #define NODE_TRIES 10
 /* Saves that may break off after their first page. */
@@ -114,10 +114,11 @@ static bool is_not_ready(const struct save *s)
 }
 
 /* Returns true if the file has all rows of that endpoint's node. */
-static bool save_rows(struct save *s, const struct view *v, uint32_t at)
+static bool save_rows(struct save *s, const struct cluster_status *cs,
+                      uint32_t at)
 {
     Pb__GetSnapshot op = PB__GET_SNAPSHOT__INIT;
-    op.seen = s->stale ? v->nodes[at].status->self->applied : s->seen;
+    op.seen = s->stale ? cs->nodes[at].status->self->applied : s->seen;
     (void)ask_for(s, &op, PLACE_NODE, at);
     for (int i = 1; i < NODE_TRIES && is_not_ready(s); i++) {
         client_sleep_ms(PAUSE_MS);
@@ -126,7 +127,7 @@ static bool save_rows(struct save *s, const struct view *v, uint32_t at)
     if (!has_result(s, PB__CLIENT_MESSAGE__RESULT_SNAPSHOT) || !goes_on(s)) {
         return false;
     }
-    write_head(s, v->nodes[at].status);
+    write_head(s, cs->nodes[at].status);
     s->endpoint = at;
     return snapshot_fetch_rows(
         &s->writer, (struct snapshot_source){next_page, s}, s->m->snapshot);
@@ -142,42 +143,42 @@ static bool is_better(const struct save *s, const Pb__StatusResult *x,
     return x->self->applied > y->self->applied;
 }
 
-/* Returns the best endpoint that isn't in `tried`; VIEW_NODES_MAX: none. */
-static uint32_t choose(const struct save *s, const struct view *v,
-                       const bool tried[VIEW_NODES_MAX])
+/* Returns the best endpoint that isn't in `tried`; STATUS_NODES_MAX: none. */
+static uint32_t choose(const struct save *s, const struct cluster_status *cs,
+                       const bool tried[STATUS_NODES_MAX])
 {
-    uint32_t best = VIEW_NODES_MAX;
-    for (uint32_t i = 0; i < v->nodes_n; i++) {
-        const Pb__StatusResult *node = v->nodes[i].status;
+    uint32_t best = STATUS_NODES_MAX;
+    for (uint32_t i = 0; i < cs->nodes_n; i++) {
+        const Pb__StatusResult *node = cs->nodes[i].status;
         if (node != NULL && !tried[i] && !node->self->quarantined &&
-            (best == VIEW_NODES_MAX ||
-             is_better(s, node, v->nodes[best].status))) {
+            (best == STATUS_NODES_MAX ||
+             is_better(s, node, cs->nodes[best].status))) {
             best = i;
         }
     }
     return best;
 }
 
-static bool try_nodes(struct save *s, uint32_t view_ms)
+static bool try_nodes(struct save *s, uint32_t status_ms)
 {
-    bool tried[VIEW_NODES_MAX] = {false};
+    bool tried[STATUS_NODES_MAX] = {false};
     bool done = false;
-    struct view v;
-    view_take(s->c, view_ms, &v);
-    s->needs_key = s->file.keys == NULL && view_is_encrypted(&v);
+    struct cluster_status cs;
+    cluster_status_take(s->c, status_ms, &cs);
+    s->needs_key = s->file.keys == NULL && cluster_status_is_encrypted(&cs);
     if (s->stale) {
         s->cluster = client_cluster(s->c->b);
     }
     answer_set(&s->answer, BATON_NO_QUORUM,
                "no node answered: is the cluster running, and are the "
                "endpoints right (--endpoints, BATON_ENDPOINTS)?");
-    for (uint32_t at = choose(s, &v, tried);
-         !done && at != VIEW_NODES_MAX && goes_on(s);
-         at = choose(s, &v, tried)) {
+    for (uint32_t at = choose(s, &cs, tried);
+         !done && at != STATUS_NODES_MAX && goes_on(s);
+         at = choose(s, &cs, tried)) {
         tried[at] = true;
-        done = save_rows(s, &v, at);
+        done = save_rows(s, &cs, at);
     }
-    view_free(&v);
+    cluster_status_free(&cs);
     return done;
 }
 
@@ -185,8 +186,8 @@ static bool save_any_rows(struct save *s)
 {
     const uint32_t timeout_ms = s->c->timeout_ms;
     uint64_t until_ms = client_now_ms() + timeout_ms;
-    uint32_t view_ms = (uint32_t)min_u64(VIEW_MS, timeout_ms);
-    for (uint32_t begins_n = 0; !try_nodes(s, view_ms);
+    uint32_t status_ms = (uint32_t)min_u64(STATUS_MS, timeout_ms);
+    for (uint32_t begins_n = 0; !try_nodes(s, status_ms);
          begins_n = s->begins_n) {
         if (s->begins_n > begins_n) {
             until_ms = client_now_ms() + timeout_ms;
@@ -197,7 +198,7 @@ static bool save_any_rows(struct save *s)
             s->answer.status == BATON_UNSUPPORTED) {
             return false;
         }
-        view_ms = timeout_ms;
+        status_ms = timeout_ms;
         client_sleep_ms(PAUSE_MS);
     }
     return true;

@@ -4,7 +4,7 @@
 
 #include "cli/bench/cli_bench.h"
 #include "cli/cli_signals.h"
-#include "cli/status/cli_view.h"
+#include "cli/status/cluster_status.h"
 #include "client/calls/token.h"
 #include "client/client.h"
 #include "client/logic/logic_route.h"
@@ -61,25 +61,25 @@ static int take_args(struct cli *c, struct bench *b)
 
 static int find_leader(struct bench *b)
 {
-    struct view v;
-    view_take(b->c, b->c->timeout_ms, &v);
-    const struct view_node *leader = view_leader(&v);
+    struct cluster_status cs;
+    cluster_status_take(b->c, b->c->timeout_ms, &cs);
+    const struct status_node *leader = cluster_status_leader(&cs);
     if (leader != NULL) {
         memcpy(b->endpoint, leader->address, ROUTE_ADDRESS_BYTES);
     }
     bool found = leader != NULL;
-    view_free(&v);
+    cluster_status_free(&cs);
     return found ? CLI_DONE
                  : cli_fail(b->c, BATON_NO_QUORUM, "there is no leader");
 }
 
 uint64_t bench_commit(struct bench *b)
 {
-    struct view v;
-    view_take(b->c, b->c->timeout_ms, &v);
-    const struct view_node *leader = view_leader(&v);
+    struct cluster_status cs;
+    cluster_status_take(b->c, b->c->timeout_ms, &cs);
+    const struct status_node *leader = cluster_status_leader(&cs);
     uint64_t commit = leader != NULL ? leader->status->self->commit : 0;
-    view_free(&v);
+    cluster_status_free(&cs);
     return commit;
 }
 

@@ -1,10 +1,10 @@
 /* baton dev - nodes, relays and the demo on loopback, for one developer.
  *
  *    dev_site      finds the programs, locks the folder, holds the ports
- *    dev_parts     starts the nodes; when one leads, the relays
+ *    dev_children  starts the nodes; when one leads, the relays
  *    dev_greet     prints how to use them
  *    dev_control   serves the demo until a signal comes
- *    dev_parts     stops the relays, then the nodes */
+ *    dev_children  stops the relays, then the nodes */
 #include <errno.h>
 #include <poll.h>
 #include <stdlib.h>
@@ -36,7 +36,7 @@ static const char playground[] =
 struct dev {
     const struct cli *cli;
     struct dev_site site;
-    struct dev_parts parts;
+    struct dev_children children;
     struct dev_control control;
     bool ends_with_input;
     bool stopping; /* by the user's wish */
@@ -90,8 +90,8 @@ static bool begins(const char *text, const char *prefix)
     return strncmp(text, prefix, strlen(prefix)) == 0;
 }
 
-/* A shell may have variables for a real cluster, and neither the parts nor our
- * own client must follow them. A relay's settings about the app stay. */
+/* A shell may have variables for a real cluster, and neither the children nor
+ * our own client must follow them. A relay's settings about the app stay. */
 static bool is_foreign(const char *variable)
 {
     static const char *const ours[] = {
@@ -140,21 +140,21 @@ static bool input_has_ended(void)
            read(STDIN_FILENO, bytes, sizeof bytes) <= 0;
 }
 
-/* Returns a part that has ended by itself, or NULL. */
-static const struct dev_part *turn(struct dev *d, uint32_t wait_ms)
+/* Returns a child that has ended by itself, or NULL. */
+static const struct dev_child *turn(struct dev *d, uint32_t wait_ms)
 {
     dev_control_turn(&d->control, wait_ms);
     d->stopping = d->stopping || cli_signalled() != 0 ||
                   (d->ends_with_input && input_has_ended());
-    return dev_parts_step(&d->parts, host_now_ms());
+    return dev_children_step(&d->children, host_now_ms());
 }
 
 /* Quotes the log, because a temporary folder is gone when the user reads it. */
-static void explain_end(struct dev *d, const struct dev_part *part)
+static void explain_end(struct dev *d, const struct dev_child *child)
 {
     char path[PATH_MAX];
     char tail[LOG_TAIL_BYTES + 1] = "";
-    FILE *log = fopen(dev_part_log(&d->parts, part, path), "re");
+    FILE *log = fopen(dev_child_log(&d->children, child, path), "re");
     if (log != NULL) {
         (void)fseek(log, -LOG_TAIL_BYTES, SEEK_END);
         const size_t n = fread(tail, 1, LOG_TAIL_BYTES, log);
@@ -168,16 +168,16 @@ static void explain_end(struct dev *d, const struct dev_part *part)
         last = strrchr(tail, '\n');
     }
     (void)snprintf(d->error, sizeof d->error, "%s ended; %.2000s says: %s",
-                   part->name, path, last != NULL ? last + 1 : tail);
+                   child->name, path, last != NULL ? last + 1 : tail);
 }
 
-/* Waits for the nodes, or for all parts. False: `error` or `stopping`. */
+/* Waits for the nodes, or for all children. False: `error` or `stopping`. */
 static bool await(struct dev *d, bool relays)
 {
     const uint64_t deadline_ms = host_now_ms() + START_MS;
     while (!dev_probes_ready(&d->control.probes, relays)) {
         dev_probes_ask(&d->control.probes, host_now_ms(), START_POLL_MS);
-        const struct dev_part *ended = turn(d, START_POLL_MS);
+        const struct dev_child *ended = turn(d, START_POLL_MS);
         if (d->stopping) {
             return false;
         }
@@ -222,15 +222,15 @@ static bool set_policy(struct dev *d)
 /* False: `error` or `stopping`. */
 static bool start(struct dev *d, const char *data)
 {
-    if (!dev_control_open(&d->control, &d->parts, d->error)) {
+    if (!dev_control_open(&d->control, &d->children, d->error)) {
         return false;
     }
     const bool watched = httpd_watch(d->control.httpd, cli_signal_fd());
     ASSERT(watched);
     watch_input(d);
     /* A relay that found no leader would pause before its next try. */
-    if (!dev_parts_start(&d->parts, true, d->error) || !await(d, false) ||
-        !dev_parts_start(&d->parts, false, d->error) || !set_policy(d) ||
+    if (!dev_children_start(&d->children, true, d->error) || !await(d, false) ||
+        !dev_children_start(&d->children, false, d->error) || !set_policy(d) ||
         !await(d, true)) {
         return false;
     }
@@ -242,11 +242,11 @@ static bool start(struct dev *d, const char *data)
     return true;
 }
 
-/* The other parts go on after one has ended: users kill them to see that. */
+/* The other children go on after one has ended: users kill them to see that. */
 static void serve(struct dev *d, const char *data)
 {
     while (!d->stopping) {
-        const struct dev_part *ended = turn(d, IDLE_MS);
+        const struct dev_child *ended = turn(d, IDLE_MS);
         if (ended != NULL && !d->stopping) {
             char text[DEV_ERROR_BYTES];
             (void)snprintf(text, sizeof text,
@@ -260,13 +260,13 @@ static void serve(struct dev *d, const char *data)
 /* False: `error`. */
 static bool run(struct dev *d, const char *data)
 {
-    dev_parts_init(&d->parts, &d->site);
+    dev_children_init(&d->children, &d->site);
     data = data != NULL ? data : d->site.data;
     if (start(d, data)) {
         serve(d, data);
     }
     dev_control_close(&d->control);
-    if (!dev_parts_stop(&d->parts) && d->stopping) {
+    if (!dev_children_stop(&d->children) && d->stopping) {
         (void)snprintf(d->error, sizeof d->error,
                        "a node or relay didn't stop in time, and was killed");
         return false;

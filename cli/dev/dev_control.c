@@ -102,7 +102,7 @@ static const char *get_token(struct dev_control *c, struct dev_call *call,
         .user = text_of(fields, "user", "alice"),
         .rooms = text_of(fields, "room", NULL),
         .seconds = past ? -(int64_t)n : (int64_t)n};
-    if (!dev_token(c->parts->site, &claims, token)) {
+    if (!dev_token(c->children->site, &claims, token)) {
         return "the names are too long";
     }
     answer_text(call, 200, token);
@@ -223,15 +223,15 @@ static void serve_waiting(struct dev_control *c, uint64_t now_ms)
 static const char *post_fault(struct dev_control *c, struct dev_call *call,
                               const json_t *fields)
 {
-    struct dev_part *part =
-        dev_parts_find(c->parts, text_of(fields, "name", ""));
-    if (part == NULL) {
+    struct dev_child *child =
+        dev_children_find(c->children, text_of(fields, "name", ""));
+    if (child == NULL) {
         return "no node or relay of this name is running";
     }
     if (strcmp(call->route->path, "/kill") == 0) {
-        dev_part_kill(part, host_now_ms());
+        dev_child_kill(child, host_now_ms());
     } else {
-        dev_part_stall(part, host_now_ms());
+        dev_child_stall(child, host_now_ms());
     }
     return answer_json(call, json_object());
 }
@@ -391,7 +391,7 @@ static void take_request(struct dev_control *c, const struct http_event *asked)
 {
     const struct http_request *r = asked->request;
     const char *fault = http_target_fault(r->target);
-    if (!is_admitted(c->parts->site, r)) {
+    if (!is_admitted(c->children->site, r)) {
         http_refuse(asked->conn, 403, "only the demo's page may ask this");
         return;
     }
@@ -432,21 +432,21 @@ static void take_event(struct dev_control *c, const struct http_event *event)
 
 /* --- the loop ------------------------------------------------------------- */
 
-bool dev_control_open(struct dev_control *c, struct dev_parts *parts,
+bool dev_control_open(struct dev_control *c, struct dev_children *children,
                       char error[DEV_ERROR_BYTES])
 {
     char address[DEV_LIST_BYTES];
     const struct httpd_options options = {
-        .listen = dev_addresses(parts->site, DEV_PORT_CONTROL, "", address),
+        .listen = dev_addresses(children->site, DEV_PORT_CONTROL, "", address),
         .connections_max = DEV_CALLS_MAX,
         .answer_ms = 30000,
         .idle_ms = 600000};
-    c->parts = parts;
+    c->children = children;
     c->httpd = httpd_open(&options, error, DEV_ERROR_BYTES);
-    if (c->httpd == NULL || !dev_links_open(&c->links, parts->site, error)) {
+    if (c->httpd == NULL || !dev_links_open(&c->links, children->site, error)) {
         return false;
     }
-    dev_probes_init(&c->probes, parts, c->httpd);
+    dev_probes_init(&c->probes, children, c->httpd);
     const bool watched = httpd_watch(c->httpd, c->links.fd);
     ASSERT(watched);
     return true;

@@ -1,5 +1,5 @@
 /* dev_control.h - the HTTP routes behind the demo's page: tokens, the fenced
- * counter, the parts' states, and faults. docs/reference/dev.md lists them.
+ * counter, the children's states, and faults. docs/reference/dev.md lists them.
  *
  * They sign any token and kill processes, and a browser lets any site send
  * requests to loopback. So a request must pass two checks:
@@ -20,7 +20,7 @@ struct dev_call;
 
 /* Begins as zeroed memory. */
 struct dev_control {
-    struct dev_parts *parts;
+    struct dev_children *children;
     struct httpd *httpd;
     struct dev_probes probes;
     struct dev_links links;
@@ -31,7 +31,8 @@ struct dev_control {
 };
 
 /* False: `error` has a sentence. Call dev_control_close() in both cases. */
-MUST_USE bool dev_control_open(struct dev_control *c, struct dev_parts *parts,
+MUST_USE bool dev_control_open(struct dev_control *c,
+                               struct dev_children *children,
                                char error[DEV_ERROR_BYTES]);
 void dev_control_close(struct dev_control *c);
 

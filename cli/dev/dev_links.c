@@ -37,7 +37,7 @@ static void drop(struct dev_links *l, struct dev_link *link)
 {
     const int fds[] = {link->browser.fd, link->relay.fd};
     for (size_t i = 0; i < countof(fds) && fds[i] >= 0; i++) {
-        /* close() isn't enough while a starting part has a copy. */
+        /* close() isn't enough while a starting child has a copy. */
         (void)epoll_ctl(l->fd, EPOLL_CTL_DEL, fds[i], NULL);
         (void)close(fds[i]);
     }

@@ -9,11 +9,11 @@
 
 #define ROUND_MS 400
 
-void dev_probes_init(struct dev_probes *p, const struct dev_parts *parts,
+void dev_probes_init(struct dev_probes *p, const struct dev_children *children,
                      struct httpd *loop)
 {
-    *p = (struct dev_probes){.parts = parts, .loop = loop};
-    for (size_t i = 0; i < DEV_PARTS_MAX; i++) {
+    *p = (struct dev_probes){.children = children, .loop = loop};
+    for (size_t i = 0; i < DEV_CHILDREN_MAX; i++) {
         p->all[i].fd = -1;
     }
 }
@@ -33,8 +33,8 @@ static void read_status(struct dev_probe *probe, const char *body)
     json_decref(status);
 }
 
-/* Judges the part by as much of its answer as has arrived. */
-static void conclude(struct dev_probe *probe, const struct dev_part *part)
+/* Judges the child by as much of its answer as has arrived. */
+static void conclude(struct dev_probe *probe, const struct dev_child *child)
 {
     if (probe->fd >= 0) {
         (void)close(probe->fd);
@@ -46,7 +46,7 @@ static void conclude(struct dev_probe *probe, const struct dev_part *part)
     probe->leads = false;
     probe->term = 0;
     const char *body = strstr(probe->answer, "\r\n\r\n");
-    if (body != NULL && part->is_node) {
+    if (body != NULL && child->is_node) {
         read_status(probe, body);
     } else if (body != NULL) {
         const bool ready = strncmp(probe->answer, "HTTP/1.1 200", 12) == 0;
@@ -54,9 +54,9 @@ static void conclude(struct dev_probe *probe, const struct dev_part *part)
     }
 }
 
-static bool can_answer(const struct dev_part *part)
+static bool can_answer(const struct dev_child *child)
 {
-    return dev_part_runs(part) && part->resume_ms == 0;
+    return dev_child_runs(child) && child->resume_ms == 0;
 }
 
 void dev_probes_ask(struct dev_probes *p, uint64_t now_ms, uint32_t pause_ms)
@@ -66,19 +66,19 @@ void dev_probes_ask(struct dev_probes *p, uint64_t now_ms, uint32_t pause_ms)
     }
     p->begun_n++;
     p->begun_ms = now_ms;
-    for (size_t i = 0; i < p->parts->n; i++) {
-        const struct dev_part *part = &p->parts->all[i];
+    for (size_t i = 0; i < p->children->n; i++) {
+        const struct dev_child *child = &p->children->all[i];
         struct dev_probe *probe = &p->all[i];
-        const char *question = part->is_node ? "GET /status HTTP/1.0\r\n\r\n"
-                                             : "GET /readyz HTTP/1.0\r\n\r\n";
-        const uint16_t port =
-            dev_port(p->parts->site,
-                     part->is_node ? DEV_PORT_HTTP : DEV_PORT_RELAY, part->at);
-        probe->fd = can_answer(part) ? dev_dial(port) : -1;
+        const char *question = child->is_node ? "GET /status HTTP/1.0\r\n\r\n"
+                                              : "GET /readyz HTTP/1.0\r\n\r\n";
+        const uint16_t port = dev_port(
+            p->children->site, child->is_node ? DEV_PORT_HTTP : DEV_PORT_RELAY,
+            child->at);
+        probe->fd = can_answer(child) ? dev_dial(port) : -1;
         if (probe->fd < 0 ||
             send(probe->fd, question, strlen(question), 0) < 0 ||
             !httpd_watch(p->loop, probe->fd)) {
-            conclude(probe, part);
+            conclude(probe, child);
         }
     }
 }
@@ -95,15 +95,15 @@ static bool read_more(struct dev_probe *probe)
 void dev_probes_step(struct dev_probes *p, uint64_t now_ms)
 {
     bool open = false;
-    for (size_t i = 0; i < p->parts->n; i++) {
+    for (size_t i = 0; i < p->children->n; i++) {
         struct dev_probe *probe = &p->all[i];
-        const struct dev_part *part = &p->parts->all[i];
-        if (!can_answer(part)) {
+        const struct dev_child *child = &p->children->all[i];
+        if (!can_answer(child)) {
             probe->answer_n = 0;
-            conclude(probe, part);
+            conclude(probe, child);
         } else if (probe->fd >= 0 &&
                    (!read_more(probe) || now_ms >= p->begun_ms + ROUND_MS)) {
-            conclude(probe, part);
+            conclude(probe, child);
         }
         open = open || probe->fd >= 0;
     }
@@ -113,8 +113,8 @@ void dev_probes_step(struct dev_probes *p, uint64_t now_ms)
 bool dev_probes_ready(const struct dev_probes *p, bool relays)
 {
     bool led = false;
-    for (size_t i = 0; i < (relays ? p->parts->n : p->parts->site->nodes_n);
-         i++) {
+    for (size_t i = 0;
+         i < (relays ? p->children->n : p->children->site->nodes_n); i++) {
         if (p->all[i].health != DEV_UP) {
             return false;
         }
@@ -129,15 +129,15 @@ json_t *dev_probes_json(const struct dev_probes *p)
                                         [DEV_WAITING] = "waits for the cluster",
                                         [DEV_UP] = "up"};
     json_t *all = json_array();
-    for (size_t i = 0; i < p->parts->n; i++) {
-        const struct dev_part *part = &p->parts->all[i];
+    for (size_t i = 0; i < p->children->n; i++) {
+        const struct dev_child *child = &p->children->all[i];
         const struct dev_probe *probe = &p->all[i];
-        const char *state = !dev_part_runs(part) ? "down"
-                            : !can_answer(part)  ? "cut off"
-                                                 : words[probe->health];
+        const char *state = !dev_child_runs(child) ? "down"
+                            : !can_answer(child)   ? "cut off"
+                                                   : words[probe->health];
         (void)json_array_append_new(
             all,
-            json_pack("{s:s,s:s,s:b,s:I}", "name", part->name, "state", state,
+            json_pack("{s:s,s:s,s:b,s:I}", "name", child->name, "state", state,
                       "leads", probe->leads, "term", (json_int_t)probe->term));
     }
     return all;

@@ -1,4 +1,4 @@
-/* dev_probes.h - asks the parts for their state, over HTTP and in rounds.
+/* dev_probes.h - asks the children for their state, over HTTP and in rounds.
  *
  * A round asks each node for /status and each relay for /readyz. Nothing waits
  * for an answer, because the same loop carries the demo's links. */
@@ -7,7 +7,7 @@
 
 #include <jansson.h>
 
-#include "cli/dev/dev_parts.h"
+#include "cli/dev/dev_children.h"
 #include "transport/http/httpd.h"
 
 #define DEV_ANSWER_BYTES 65536
@@ -29,15 +29,15 @@ struct dev_probe {
 };
 
 struct dev_probes {
-    const struct dev_parts *parts;
-    struct httpd *loop;                  /* an answer ends its wait */
-    struct dev_probe all[DEV_PARTS_MAX]; /* in the order of the parts */
-    uint64_t begun_n;                    /* rounds */
+    const struct dev_children *children;
+    struct httpd *loop;                     /* an answer ends its wait */
+    struct dev_probe all[DEV_CHILDREN_MAX]; /* in the order of the children */
+    uint64_t begun_n;                       /* rounds */
     uint64_t ended_n;
     uint64_t begun_ms; /* of the last round */
 };
 
-void dev_probes_init(struct dev_probes *p, const struct dev_parts *parts,
+void dev_probes_init(struct dev_probes *p, const struct dev_children *children,
                      struct httpd *loop);
 /* Begins a round, unless one is open or began less than `pause_ms` ago. */
 void dev_probes_ask(struct dev_probes *p, uint64_t now_ms, uint32_t pause_ms);

@@ -23,10 +23,10 @@
 #define FREE_OFFSET_MIN 3000
 #define FREE_OFFSETS    21000
 #define FREE_TRIES      200
-/* After kill -9 of an earlier run, its parts need a moment to end. */
+/* After kill -9 of an earlier run, its children need a moment to end. */
 #define LEFTOVER_TRIES 100
 #define LEFTOVER_MS    20
-/* Loopback connects at once, unless a stalled part's backlog is full. */
+/* Loopback connects at once, unless a stalled child's backlog is full. */
 #define DIAL_US 100000
 /* room behind DATA for the longest name in it */
 #define NAME_ROOM 64
@@ -312,7 +312,7 @@ int dev_dial(uint16_t port)
     return -1;
 }
 
-/* With SO_REUSEADDR on both sockets, a part can listen at a port that we hold.
+/* With SO_REUSEADDR on both sockets, a child can listen at a port that we hold.
  * `alone` sets it only after bind(), which then also fails if another `baton
  * dev` holds the port. False: errno. */
 static bool hold_port(struct dev_site *s, uint16_t port, bool alone)

@@ -4,7 +4,7 @@
  *    DATA/pid                   of `baton dev`, which locks it
  *    DATA/secret                signs the tokens
  *    DATA/env                   variables for a shell
- *    DATA/n1 n2 n3 r1 r2        a part's pid, log, and data or settings
+ *    DATA/n1 n2 n3 r1 r2        a child's pid, log, and data or settings
  *    DATA/single                the same for the node that runs alone
  *
  * A node's data name its cluster's members. So the single node has a folder of
@@ -57,7 +57,7 @@ struct dev_site {
     bool temporary;
     int lock_fd; /* of DATA/pid */
     /* Bound but not listening, so that the kernel gives these ports to no other
-     * socket while a part starts or is down. */
+     * socket while a child starts or is down. */
     int port_fds[DEV_PORTS_MAX];
     size_t ports_n;
     char secret[DEV_SECRET_BYTES];

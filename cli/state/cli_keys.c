@@ -174,13 +174,13 @@ void cli_version_print(const struct baton_version *v)
     }
     /* Any page of the group may have written it, so the terminal gets no
      * control characters but line ends. */
-    const size_t room = 4 * v->value_n + 64;
-    char *shown = client_alloc(room);
+    const size_t space = 4 * v->value_n + 64;
+    char *shown = client_alloc(space);
     for (size_t at = 0; at < v->value_n;) {
         const uint8_t *from = v->value + at;
         const uint8_t *end = memchr(from, '\n', v->value_n - at);
         const size_t n = end != NULL ? (size_t)(end - from) : v->value_n - at;
-        utf8_show((struct bytes){from, n}, shown, room);
+        utf8_show((struct bytes){from, n}, shown, space);
         (void)puts(shown);
         at += n + 1;
     }

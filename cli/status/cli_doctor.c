@@ -25,7 +25,7 @@
 #define UNKNOWN         UINT64_MAX
 
 /* Returns UNKNOWN if the node doesn't tell, or has no such setting. */
-static uint64_t setting_of(const struct view_node *n, const char *name)
+static uint64_t setting_of(const struct status_node *n, const char *name)
 {
     const Pb__Checkup *c = n->status->checkup;
     const size_t name_n = strlen(name);
@@ -40,13 +40,13 @@ static uint64_t setting_of(const struct view_node *n, const char *name)
 
 /* The members that have answered. */
 struct examined {
-    const struct view_node *nodes[VIEW_NODES_MAX];
+    const struct status_node *nodes[STATUS_NODES_MAX];
     uint32_t n;
 };
 
 /* --- each node ------------------------------------------------------------ */
 
-static void examine_settings(const struct view_node *n, struct findings *f)
+static void examine_settings(const struct status_node *n, struct findings *f)
 {
     static const struct {
         const char *setting;
@@ -86,8 +86,9 @@ static void examine_settings(const struct view_node *n, struct findings *f)
     }
 }
 
-static void examine_certificate(const struct view_node *n, const char *setting,
-                                uint64_t ends_ms, struct findings *f)
+static void examine_certificate(const struct status_node *n,
+                                const char *setting, uint64_t ends_ms,
+                                struct findings *f)
 {
     const uint64_t wall_ms = n->status->checkup->wall_ms;
     if (ends_ms == 0) {
@@ -106,7 +107,7 @@ static void examine_certificate(const struct view_node *n, const char *setting,
     }
 }
 
-static void examine_disk(const struct view_node *n, struct findings *f)
+static void examine_disk(const struct status_node *n, struct findings *f)
 {
     const Pb__Checkup *c = n->status->checkup;
     if (n->status->self->data_key[0] == '\0') {
@@ -132,7 +133,7 @@ static void examine_disk(const struct view_node *n, struct findings *f)
     }
 }
 
-static void examine_backup(const struct view_node *n, struct findings *f)
+static void examine_backup(const struct status_node *n, struct findings *f)
 {
     const Pb__BackupStatus *b = n->status->backup;
     if (b == NULL) {
@@ -153,7 +154,7 @@ static void examine_backup(const struct view_node *n, struct findings *f)
     }
 }
 
-static void examine_node(const struct view_node *n, struct findings *f)
+static void examine_node(const struct status_node *n, struct findings *f)
 {
     const Pb__StatusResult *s = n->status;
     for (size_t i = 0; i < s->n_alarms; i++) {
@@ -262,10 +263,10 @@ static double apart_from_most(const struct clock_bounds *all, uint32_t n,
 
 static void compare_dates(const struct examined *e, struct findings *f)
 {
-    struct clock_bounds all[VIEW_NODES_MAX];
+    struct clock_bounds all[STATUS_NODES_MAX];
     uint32_t n = 0;
     for (uint32_t i = 0; i < e->n; i++) {
-        const struct view_node *one = e->nodes[i];
+        const struct status_node *one = e->nodes[i];
         if (one->status->checkup != NULL) {
             const double wall_ms = (double)one->status->checkup->wall_ms;
             all[n++] = (struct clock_bounds){one->id,
@@ -285,7 +286,7 @@ static void compare_dates(const struct examined *e, struct findings *f)
 }
 
 /* Each reading is rounded to a millisecond. False: the node restarted. */
-static bool rate_of(const struct view_node *a, const struct view_node *b,
+static bool rate_of(const struct status_node *a, const struct status_node *b,
                     struct clock_bounds *out)
 {
     const double passed =
@@ -300,20 +301,22 @@ static bool rate_of(const struct view_node *a, const struct view_node *b,
 static void compare_rates(struct cli *c, const struct examined *e,
                           struct findings *f)
 {
-    struct view before;
-    struct view after;
-    struct clock_bounds all[VIEW_NODES_MAX];
+    struct cluster_status before;
+    struct cluster_status after;
+    struct clock_bounds all[STATUS_NODES_MAX];
     uint32_t n = 0;
     uint64_t allowed_ppm = 10000; /* the default, for older nodes */
     if (e->n < 2 || f->skipped[FINDING_CLOCK_RATE]) {
         return;
     }
-    view_take(c, RATE_TIMEOUT_MS, &before);
+    cluster_status_take(c, RATE_TIMEOUT_MS, &before);
     client_sleep_ms(RATE_MS);
-    view_take(c, RATE_TIMEOUT_MS, &after);
+    cluster_status_take(c, RATE_TIMEOUT_MS, &after);
     for (uint32_t i = 0; i < e->n; i++) {
-        const struct view_node *a = view_find(&before, e->nodes[i]->id);
-        const struct view_node *b = view_find(&after, e->nodes[i]->id);
+        const struct status_node *a =
+            cluster_status_find(&before, e->nodes[i]->id);
+        const struct status_node *b =
+            cluster_status_find(&after, e->nodes[i]->id);
         const Pb__Checkup *checkup = e->nodes[i]->status->checkup;
         allowed_ppm = checkup != NULL ? checkup->clock_drift_ppm : allowed_ppm;
         n += a != NULL && b != NULL && b->asked_ms > a->answered_ms + 1 &&
@@ -329,8 +332,8 @@ static void compare_rates(struct cli *c, const struct examined *e,
                          by > 0 ? "faster" : "slower");
         }
     }
-    view_free(&before);
-    view_free(&after);
+    cluster_status_free(&before);
+    cluster_status_free(&after);
 }
 
 /* --- the cluster ---------------------------------------------------------- */
@@ -361,23 +364,23 @@ static void examine_limits(const Pb__StatusResult *s, struct findings *f)
     }
 }
 
-static void examine_cluster(const struct view *v, struct findings *f)
+static void examine_cluster(const struct cluster_status *cs, struct findings *f)
 {
-    const uint32_t voters_n = health_judge(v).voters_n;
-    const Pb__Checkup *c = v->best->checkup;
+    const uint32_t voters_n = health_judge(cs).voters_n;
+    const Pb__Checkup *c = cs->best->checkup;
     bool saves = false;
-    for (size_t i = 0; i < v->nodes_n; i++) {
-        const struct view_node *n = &v->nodes[i];
+    for (size_t i = 0; i < cs->nodes_n; i++) {
+        const struct status_node *n = &cs->nodes[i];
         /* A member that doesn't answer may be the one. */
-        saves |= health_member(v, n->id) != NULL &&
+        saves |= health_member(cs, n->id) != NULL &&
                  (n->status == NULL || n->status->backup != NULL);
     }
-    if (!saves && v->overview != NULL) {
+    if (!saves && cs->overview != NULL) {
         findings_add(f, FINDING_NO_BACKUP, 0,
                      "No node saves backups, so nothing could undo a mistake "
                      "or the loss of all disks.");
     }
-    examine_limits(v->best, f);
+    examine_limits(cs->best, f);
     if (voters_n > 2 && voters_n % 2 == 0) {
         findings_add(
             f, FINDING_EVEN_VOTERS, 0,
@@ -385,29 +388,30 @@ static void examine_cluster(const struct view *v, struct findings *f)
             voters_n, voters_n - 1);
     }
     /* Without a leader, a node may not have applied the rules yet. */
-    if (v->leader != 0 && c != NULL && c->n_settings > 0 && !c->access_on) {
+    if (cs->leader != 0 && c != NULL && c->n_settings > 0 && !c->access_on) {
         findings_add(
             f, FINDING_NO_ACCESS, 0,
             "Every client may change every namespace, and remove nodes.");
     }
 }
 
-static void examine(struct cli *c, const struct view *v, struct findings *f)
+static void examine(struct cli *c, const struct cluster_status *cs,
+                    struct findings *f)
 {
     struct examined e = {.n = 0};
-    health_findings(v, f);
-    for (size_t i = 0; i < v->nodes_n; i++) {
-        const struct view_node *n = &v->nodes[i];
-        const Pb__MemberState *m = health_member(v, n->id);
+    health_findings(cs, f);
+    for (size_t i = 0; i < cs->nodes_n; i++) {
+        const struct status_node *n = &cs->nodes[i];
+        const Pb__MemberState *m = health_member(cs, n->id);
         if (n->status == NULL || n->hidden) {
             continue;
         }
-        if (m == NULL && v->overview != NULL && view_has_data(v)) {
+        if (m == NULL && cs->overview != NULL && cluster_status_has_data(cs)) {
             findings_add(f, FINDING_STRANGER, n->id,
                          "It runs, but isn't a member of the cluster.");
             continue;
         }
-        if (m != NULL && !m->voter && v->leader != 0) {
+        if (m != NULL && !m->voter && cs->leader != 0) {
             findings_add(f, FINDING_LEARNER, n->id,
                          "It copies the data but has no vote, so it can't make "
                          "up for a node that fails.");
@@ -419,7 +423,7 @@ static void examine(struct cli *c, const struct view *v, struct findings *f)
     compare_settings(&e, f);
     compare_dates(&e, f);
     compare_rates(c, &e, f);
-    examine_cluster(v, f);
+    examine_cluster(cs, f);
 }
 
 /* --- the verb ------------------------------------------------------------- */
@@ -443,13 +447,13 @@ static int take_skipped(const struct cli *c, const struct cli_list *skip,
     return CLI_DONE;
 }
 
-static void print(const struct cli *c, const struct view *v,
+static void print(const struct cli *c, const struct cluster_status *cs,
                   const struct findings *f)
 {
-    const struct health h = health_judge(v);
+    const struct health h = health_judge(cs);
     /* No finding, because an upgrade must not change the exit code. */
     const bool erases =
-        v->best->checkup == NULL || !v->best->checkup->keeps_state;
+        cs->best->checkup == NULL || !cs->best->checkup->keeps_state;
     if (c->json) {
         struct json_writer *w = cli_json_begin();
         health_json(w, &h);
@@ -483,7 +487,7 @@ int cli_doctor(struct cli *c)
                                          {NULL, OPTION_FLAG, NULL}};
     const char *args[CLI_POSITIONAL_MAX];
     struct findings findings = {.n = 0};
-    struct view v;
+    struct cluster_status cs;
     int n = 0;
     int rc = cli_parse(c, options, 0, args, &n);
     rc = rc == CLI_DONE ? take_skipped(c, &skip, &findings) : rc;
@@ -491,15 +495,15 @@ int cli_doctor(struct cli *c)
     if (rc != CLI_DONE) {
         return rc;
     }
-    view_take_overview(c, (struct view_question){.timeout_ms = c->timeout_ms},
-                       &v);
-    if (v.best != NULL && view_refusal(&v) == NULL) {
-        examine(c, &v, &findings);
-        print(c, &v, &findings);
+    cluster_status_take_overview(
+        c, (struct status_question){.timeout_ms = c->timeout_ms}, &cs);
+    if (cs.best != NULL && cluster_status_refusal(&cs) == NULL) {
+        examine(c, &cs, &findings);
+        print(c, &cs, &findings);
     }
-    rc = cli_status_exit(c, &v);
+    rc = cli_status_exit(c, &cs);
     rc = rc == CLI_DONE && findings.n > 0 ? CLI_REFUSED : rc;
     findings_free(&findings);
-    view_free(&v);
+    cluster_status_free(&cs);
     return rc;
 }

@@ -5,7 +5,7 @@
 #ifndef CLI_STATUS_CLI_FINDING_H
 #define CLI_STATUS_CLI_FINDING_H
 
-#include "cli/status/cli_view.h"
+#include "cli/status/cluster_status.h"
 
 /* In the order of the report. */
 enum finding_kind {
@@ -53,7 +53,7 @@ enum finding_kind {
 
 struct finding {
     enum finding_kind kind;
-    uint32_t nodes[VIEW_NODES_MAX];
+    uint32_t nodes[STATUS_NODES_MAX];
     uint32_t nodes_n; /* 0: it is about the cluster */
     char text[448];
 };

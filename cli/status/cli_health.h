@@ -1,5 +1,5 @@
-/* cli_health.h - judges a view of the cluster, so that status, top, health,
- * doctor and member replace agree. node/page/health.js has the same limits.
+/* cli_health.h - judges a cluster's status, so that status, top, health, doctor
+ * and member replace agree. node/page/health.js has the same limits.
  *
  * A node that answers us may still be cut off from the others. So the Raft
  * leader's overview decides which members are up. A member is *fit* if it is
@@ -33,23 +33,27 @@ struct health {
     char text[384];    /* the sentences after it */
 };
 
-/* The view should have its overview: view_take_overview(). */
-struct health health_judge(const struct view *v);
+/* The cluster status should have its overview:
+ * cluster_status_take_overview(). */
+struct health health_judge(const struct cluster_status *cs);
 /* Writes the fields health, voters, voters_up and may_fail. */
 void health_json(struct json_writer *w, const struct health *h);
 /* Adds the reasons why fewer nodes may fail than with three fit voters. */
-void health_findings(const struct view *v, struct findings *out);
+void health_findings(const struct cluster_status *cs, struct findings *out);
 
-/* NULL: the overview doesn't list this node, or the view has none. */
-const Pb__MemberState *health_member(const struct view *v, uint32_t id);
+/* NULL: the overview doesn't list this node, or the cluster status has none. */
+const Pb__MemberState *health_member(const struct cluster_status *cs,
+                                     uint32_t id);
 /* FINDING_NONE: the member is fit. */
-enum finding_kind health_fault(const struct view *v, const Pb__MemberState *m);
+enum finding_kind health_fault(const struct cluster_status *cs,
+                               const Pb__MemberState *m);
 /* False for a fault with which a member takes no part at all. */
 bool health_is_up(enum finding_kind fault);
 /* Returns a fit member that has no working stream to or from `m`; 0: none. */
-uint32_t health_unlinked(const struct view *v, const Pb__MemberState *m);
+uint32_t health_unlinked(const struct cluster_status *cs,
+                         const Pb__MemberState *m);
 /* True until the last change of the members is complete. */
-bool health_is_changing(const struct view *v);
+bool health_is_changing(const struct cluster_status *cs);
 
 /* The rest is for a node that has answered. */
 struct health_note {
@@ -57,10 +61,12 @@ struct health_note {
     char trouble[128]; /* "cut off from node 1"; "": none */
     const char *note;  /* the node's own, or the leader's about it */
 };
-struct health_note health_note(const struct view *v, const struct view_node *n);
+struct health_note health_note(const struct cluster_status *cs,
+                               const struct status_node *n);
 /* True if it has never been a part of the cluster with its present disk. */
-bool health_is_empty(const struct view_node *n);
+bool health_is_empty(const struct status_node *n);
 /* Returns how many committed entries it hasn't applied. */
-uint64_t health_lag(const struct view *v, const Pb__NodeStatus *node);
+uint64_t health_lag(const struct cluster_status *cs,
+                    const Pb__NodeStatus *node);
 
 #endif

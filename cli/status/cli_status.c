@@ -6,7 +6,7 @@
 
 #include "cli/cli_signals.h"
 #include "cli/status/cli_health.h"
-#include "cli/status/cli_view.h"
+#include "cli/status/cluster_status.h"
 #include "client/system.h"
 #include "transport/dial.h"
 
@@ -14,31 +14,31 @@
 #define RETRY_MS   100
 #define NO_WAIT    UINT32_MAX /* above all durations */
 
-int cli_status_exit(const struct cli *c, const struct view *v)
+int cli_status_exit(const struct cli *c, const struct cluster_status *cs)
 {
-    if (view_refusal(v) != NULL) {
-        return cli_fail(c, BATON_NOT_ALLOWED, view_refusal(v));
+    if (cluster_status_refusal(cs) != NULL) {
+        return cli_fail(c, BATON_NOT_ALLOWED, cluster_status_refusal(cs));
     }
-    for (size_t i = 0; v->reached_n == 0 && i < v->nodes_n; i++) {
-        if (strstr(v->nodes[i].why, LINK_NO_TLS) != NULL) {
-            return cli_fail(c, BATON_NO_QUORUM, v->nodes[i].why);
+    for (size_t i = 0; cs->reached_n == 0 && i < cs->nodes_n; i++) {
+        if (strstr(cs->nodes[i].why, LINK_NO_TLS) != NULL) {
+            return cli_fail(c, BATON_NO_QUORUM, cs->nodes[i].why);
         }
     }
-    if (v->reached_n == 0) {
-        char text[sizeof v->nodes[0].why + 128];
+    if (cs->reached_n == 0) {
+        char text[sizeof cs->nodes[0].why + 128];
         (void)snprintf(text, sizeof text,
                        "no node answered (%s): is the cluster running, and are "
                        "the endpoints right? baton context show has them",
-                       v->nodes[0].why);
+                       cs->nodes[0].why);
         return cli_fail(c, BATON_NO_QUORUM, text);
     }
-    if (v->leader == 0 && !view_has_data(v)) {
+    if (cs->leader == 0 && !cluster_status_has_data(cs)) {
         return cli_fail(c, BATON_NO_QUORUM,
                         "there is no leader: start all nodes. If the cluster "
                         "has run before, mount their disks; if those are lost, "
                         "see recovery.md");
     }
-    if (v->leader == 0) {
+    if (cs->leader == 0) {
         return cli_fail(c, BATON_NO_QUORUM,
                         "there is no leader: an election is under way, or "
                         "fewer than half of the nodes are up. Start the "
@@ -48,10 +48,10 @@ int cli_status_exit(const struct cli *c, const struct view *v)
     return CLI_DONE;
 }
 
-static void take(struct cli *c, uint32_t timeout_ms, struct view *out)
+static void take(struct cli *c, uint32_t timeout_ms, struct cluster_status *out)
 {
-    view_take_overview(c, (struct view_question){.timeout_ms = timeout_ms},
-                       out);
+    cluster_status_take_overview(
+        c, (struct status_question){.timeout_ms = timeout_ms}, out);
 }
 
 static bool is_healthy(const struct health *h)
@@ -66,7 +66,7 @@ static bool survives(const struct health *h)
 
 /* Asks until the cluster is good enough, or wait_ms have passed. */
 static void take_until(struct cli *c, bool (*enough)(const struct health *),
-                       uint32_t wait_ms, struct view *out)
+                       uint32_t wait_ms, struct cluster_status *out)
 {
     const uint64_t until_ms = client_now_ms() + wait_ms;
     for (;;) {
@@ -76,15 +76,15 @@ static void take_until(struct cli *c, bool (*enough)(const struct health *),
             client_now_ms() >= until_ms) {
             return;
         }
-        view_free(out);
+        cluster_status_free(out);
         client_sleep_ms(RETRY_MS);
     }
 }
 
-static int require_health(const struct cli *c, const struct view *v)
+static int require_health(const struct cli *c, const struct cluster_status *cs)
 {
     char text[512];
-    const struct health h = health_judge(v);
+    const struct health h = health_judge(cs);
     if (h.level == HEALTH_GOOD) {
         return CLI_DONE;
     }
@@ -96,24 +96,24 @@ static int require_health(const struct cli *c, const struct view *v)
 
 static int once(struct cli *c, uint32_t wait_ms)
 {
-    struct view v;
-    take_until(c, is_healthy, wait_ms == NO_WAIT ? 0 : wait_ms, &v);
+    struct cluster_status cs;
+    take_until(c, is_healthy, wait_ms == NO_WAIT ? 0 : wait_ms, &cs);
     /* Nodes that refuse us aren't unreachable, as the table would say. */
-    const bool shown = view_refusal(&v) == NULL;
+    const bool shown = cluster_status_refusal(&cs) == NULL;
     if (shown && c->json) {
-        view_print_json(&v);
+        cluster_status_print_json(&cs);
     } else if (shown) {
-        view_print(&v, stdout);
+        cluster_status_print(&cs, stdout);
     }
-    int code = cli_status_exit(c, &v);
+    int code = cli_status_exit(c, &cs);
     if (code == CLI_DONE && wait_ms != NO_WAIT) {
-        code = require_health(c, &v);
+        code = require_health(c, &cs);
     }
     /* with --json, the object has it */
-    if (!c->json && view_age(&v).kind != CLI_AGE_UNTOLD) {
-        cli_one_view(c, view_age(&v));
+    if (!c->json && cluster_status_age(&cs).kind != CLI_AGE_UNTOLD) {
+        cli_one_view(c, cluster_status_age(&cs));
     }
-    view_free(&v);
+    cluster_status_free(&cs);
     return code;
 }
 
@@ -147,23 +147,24 @@ static void draw(char *text)
 
 static void show(struct cli *c, bool screen_too)
 {
-    struct view v;
-    take(c, REFRESH_MS, &v);
+    struct cluster_status cs;
+    take(c, REFRESH_MS, &cs);
     if (c->json) {
-        view_print_json(&v);
-        view_free(&v);
+        cluster_status_print_json(&cs);
+        cluster_status_free(&cs);
         return;
     }
     char *text = NULL;
     size_t n = 0;
     FILE *memory = open_memstream(&text, &n);
     ASSERT(memory != NULL);
-    view_print(&v, memory);
-    if (v.reached_n == 0) {
+    cluster_status_print(&cs, memory);
+    if (cs.reached_n == 0) {
         (void)fprintf(memory, "\nno node answers\n");
     }
-    if (view_age(&v).kind != CLI_AGE_UNTOLD) {
-        (void)fprintf(memory, "\n%s\n", cli_one_view_text(view_age(&v)));
+    if (cluster_status_age(&cs).kind != CLI_AGE_UNTOLD) {
+        (void)fprintf(memory, "\n%s\n",
+                      cli_one_view_text(cluster_status_age(&cs)));
     }
     (void)fprintf(memory, "%s",
                   screen_too ? "\nCtrl-C ends this view\n" : "\n");
@@ -175,7 +176,7 @@ static void show(struct cli *c, bool screen_too)
         (void)fflush(stdout);
     }
     free(text);
-    view_free(&v);
+    cluster_status_free(&cs);
 }
 
 int cli_status_live(struct cli *c)
@@ -226,18 +227,18 @@ int cli_status(struct cli *c)
 
 /* --- baton health --------------------------------------------------------- */
 
-static void print_health(const struct cli *c, const struct view *v,
+static void print_health(const struct cli *c, const struct cluster_status *cs,
                          const struct health *h)
 {
     struct findings findings = {.n = 0};
-    health_findings(v, &findings);
+    health_findings(cs, &findings);
     if (c->json) {
         struct json_writer *w = cli_json_begin();
         json_put_flag(w, "survives", survives(h));
         health_json(w, h);
         findings_json(w, &findings);
         cli_json_end();
-    } else if (v->best != NULL && h->level != HEALTH_REFUSED) {
+    } else if (cs->best != NULL && h->level != HEALTH_REFUSED) {
         (void)printf("%s  %s\n", h->word, h->text);
         findings_print(&findings);
         (void)printf("%s%s", findings.n > 0 ? "\n" : "",
@@ -256,7 +257,7 @@ int cli_health(struct cli *c)
     const struct option_row options[] = {{"--wait", CLI_MS, &wait_ms},
                                          {NULL, OPTION_FLAG, NULL}};
     const char *args[CLI_POSITIONAL_MAX];
-    struct view v;
+    struct cluster_status cs;
     int n = 0;
     if (c->argc == 1 && strcmp(c->argv[0], "--wait") == 0) {
         c->argv[0] = default_wait;
@@ -266,11 +267,11 @@ int cli_health(struct cli *c)
     if (rc != CLI_DONE) {
         return rc;
     }
-    take_until(c, survives, wait_ms, &v);
-    const struct health h = health_judge(&v);
-    print_health(c, &v, &h);
-    rc = cli_status_exit(c, &v);
-    view_free(&v);
+    take_until(c, survives, wait_ms, &cs);
+    const struct health h = health_judge(&cs);
+    print_health(c, &cs, &h);
+    rc = cli_status_exit(c, &cs);
+    cluster_status_free(&cs);
     return rc != CLI_DONE || survives(&h)
                ? rc
                : cli_fail(c, BATON_CONFLICT,

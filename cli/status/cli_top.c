@@ -16,14 +16,14 @@
 
 /* Returns the place of the node that remembers the most. Other nodes must beat
  * `best` clearly, so that the choice doesn't change with each frame. */
-static uint32_t find_eldest(const struct view *v, uint32_t best)
+static uint32_t find_eldest(const struct cluster_status *cs, uint32_t best)
 {
     uint32_t eldest = best;
-    for (uint32_t i = 0; i < v->nodes_n; i++) {
-        const Pb__StatusResult *s = v->nodes[i].status;
+    for (uint32_t i = 0; i < cs->nodes_n; i++) {
+        const Pb__StatusResult *s = cs->nodes[i].status;
         if (s != NULL && !s->self->quarantined &&
             min_u64(s->self->uptime_ms, HOUR_MS) >
-                v->nodes[eldest].status->self->uptime_ms + ELDER_MS) {
+                cs->nodes[eldest].status->self->uptime_ms + ELDER_MS) {
             eldest = i;
         }
     }
@@ -31,10 +31,10 @@ static uint32_t find_eldest(const struct view *v, uint32_t best)
 }
 
 /* Without a leader, `baton status` doesn't know whose address is silent. */
-static void name_unreached(struct view *v, const Pb__Overview *o)
+static void name_unreached(struct cluster_status *cs, const Pb__Overview *o)
 {
-    for (size_t i = 0; i < v->nodes_n; i++) {
-        struct view_node *n = &v->nodes[i];
+    for (size_t i = 0; i < cs->nodes_n; i++) {
+        struct status_node *n = &cs->nodes[i];
         for (size_t j = 0; n->id == 0 && j < o->n_members; j++) {
             if (strcmp(o->members[j]->endpoint, n->address) == 0) {
                 n->id = o->members[j]->node;
@@ -45,27 +45,28 @@ static void name_unreached(struct view *v, const Pb__Overview *o)
 
 static void take(struct cli *c, uint32_t timeout_ms, struct top *out)
 {
-    struct view *v = &out->view;
-    struct view_question question = {.timeout_ms = timeout_ms,
-                                     .samples_max = UINT32_MAX};
+    struct cluster_status *cs = &out->cluster_status;
+    struct status_question question = {.timeout_ms = timeout_ms,
+                                       .samples_max = UINT32_MAX};
     *out = (struct top){.past = NULL};
-    view_take_overview(c, question, v);
-    if (v->overview == NULL) {
+    cluster_status_take_overview(c, question, cs);
+    if (cs->overview == NULL) {
         return;
     }
-    name_unreached(v, v->overview);
-    const uint32_t best = view_best_at(v);
-    const uint32_t eldest = find_eldest(v, best);
+    name_unreached(cs, cs->overview);
+    const uint32_t best = cluster_status_best_at(cs);
+    const uint32_t eldest = find_eldest(cs, best);
     const Pb__Overview *past =
-        eldest == best ? NULL
-                       : view_ask_overview(c, eldest, question, &out->memory);
-    out->past = past != NULL ? past : v->overview;
-    out->past_node = v->nodes[past != NULL ? eldest : best].id;
+        eldest == best
+            ? NULL
+            : cluster_status_ask_overview(c, eldest, question, &out->memory);
+    out->past = past != NULL ? past : cs->overview;
+    out->past_node = cs->nodes[past != NULL ? eldest : best].id;
 }
 
 static void drop(struct top *t)
 {
-    view_free(&t->view);
+    cluster_status_free(&t->cluster_status);
     free(t->memory);
 }
 
@@ -73,7 +74,7 @@ static void draw(struct screen *s, const struct top *t)
 {
     screen_begin(s);
     top_draw_nodes(s, t);
-    if (t->view.best != NULL) {
+    if (t->cluster_status.best != NULL) {
         top_draw_lists(s, t);
     }
     screen_end(s);
@@ -85,22 +86,23 @@ static int once(struct cli *c, struct screen *s)
     take(c, c->timeout_ms, &t);
     if (!c->json) {
         draw(s, &t);
-    } else if (t.view.overview != NULL) {
+    } else if (t.cluster_status.overview != NULL) {
         struct json_writer *w = cli_json_begin();
-        const struct health health = health_judge(&t.view);
+        const struct health health = health_judge(&t.cluster_status);
         health_json(w, &health);
         json_key(w, "overview");
-        json_message(w, &t.view.overview->base, 0);
+        json_message(w, &t.cluster_status.overview->base, 0);
         cli_json_end();
     }
     int code = CLI_DONE;
-    if (view_refusal(&t.view) != NULL) {
-        code = cli_fail(c, BATON_NOT_ALLOWED, view_refusal(&t.view));
-    } else if (t.view.leader == 0) {
+    if (cluster_status_refusal(&t.cluster_status) != NULL) {
+        code = cli_fail(c, BATON_NOT_ALLOWED,
+                        cluster_status_refusal(&t.cluster_status));
+    } else if (t.cluster_status.leader == 0) {
         code = cli_fail(c, BATON_NO_QUORUM,
-                        t.view.best == NULL ? "no node answered"
-                                            : "there is no leader");
-    } else if (c->json && t.view.overview == NULL) {
+                        t.cluster_status.best == NULL ? "no node answered"
+                                                      : "there is no leader");
+    } else if (c->json && t.cluster_status.overview == NULL) {
         code = cli_fail(c, BATON_UNSUPPORTED,
                         "the node sent no overview: is it an older version?");
     }

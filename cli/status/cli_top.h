@@ -7,19 +7,19 @@
 #define CLI_STATUS_CLI_TOP_H
 
 #include "cli/status/cli_screen.h"
-#include "cli/status/cli_view.h"
+#include "cli/status/cluster_status.h"
 
 struct top {
-    struct view view;
-    /* For charts, elections and claims: the view's overview, unless its node
-     * has restarted and `past_node` remembers more. */
+    struct cluster_status cluster_status;
+    /* For charts, elections and claims: the overview in `cluster_status`,
+     * unless its node has restarted and `past_node` remembers more. */
     const Pb__Overview *past;
     uint32_t past_node;
     void *memory;
 };
 
 void top_draw_nodes(struct screen *s, const struct top *t);
-/* Fills the rest of the screen. Needs view.best. */
+/* Fills the rest of the screen. Needs cluster_status.best. */
 void top_draw_lists(struct screen *s, const struct top *t);
 
 struct top_text {

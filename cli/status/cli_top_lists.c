@@ -52,7 +52,7 @@ static double figure_of(const Pb__Sample *sample, enum top_figure figure)
 /* Each cell shows the highest of its samples, in red if the node had no leader
  * for a part of that time. */
 static void draw_bars(struct screen *s, const Pb__Overview *o,
-                      enum top_figure figure, size_t room)
+                      enum top_figure figure, size_t space)
 {
     static const char *const bars[2][8] = {
         {"_", ".", ",", "-", "=", "+", "*", "#"},
@@ -60,7 +60,7 @@ static void draw_bars(struct screen *s, const Pb__Overview *o,
     double cells[CELLS_MAX] = {0};
     bool lost[CELLS_MAX] = {false};
     double top = figures[figure].least;
-    const size_t cells_n = min_u64(room, o->n_samples);
+    const size_t cells_n = min_u64(space, o->n_samples);
     for (size_t i = 0; i < o->n_samples; i++) {
         const Pb__Sample *sample = o->samples[i];
         const size_t at = i * cells_n / o->n_samples;
@@ -70,7 +70,7 @@ static void draw_bars(struct screen *s, const Pb__Overview *o,
         lost[at] =
             lost[at] || (sample->leaderless_ms > 0 && sample->number > 0);
     }
-    screen_put(s, STYLE_PLAIN, "%*s", (int)(room - cells_n), "");
+    screen_put(s, STYLE_PLAIN, "%*s", (int)(space - cells_n), "");
     for (size_t i = 0; i < cells_n; i++) {
         screen_put(s, lost[i] ? STYLE_BAD : STYLE_CHART, "%s",
                    bars[s->unicode][(size_t)(cells[i] / top * 7.99)]);
@@ -81,10 +81,10 @@ static void draw_figure(struct screen *s, const struct top *t,
                         enum top_figure figure, int columns)
 {
     const Pb__Overview *o = t->past;
-    const int room = columns - LABEL_COLUMNS - VALUE_COLUMNS - 4;
+    const int space = columns - LABEL_COLUMNS - VALUE_COLUMNS - 4;
     struct top_text value = {"-"};
     if (figure == FIGURE_SESSIONS) {
-        value = top_count(t->view.best->sessions);
+        value = top_count(t->cluster_status.best->sessions);
     } else if (o->n_samples > 0) {
         const double last = figure_of(o->samples[o->n_samples - 1], figure);
         value = top_count((uint64_t)last);
@@ -94,8 +94,8 @@ static void draw_figure(struct screen *s, const struct top *t,
     }
     screen_cell(s, STYLE_PLAIN, LABEL_COLUMNS, figures[figure].label);
     screen_cell(s, STYLE_BOLD, -VALUE_COLUMNS, value.text);
-    if (room > 0) {
-        draw_bars(s, o, figure, min_u64((uint64_t)room, CELLS_MAX));
+    if (space > 0) {
+        draw_bars(s, o, figure, min_u64((uint64_t)space, CELLS_MAX));
     }
 }
 
@@ -120,7 +120,7 @@ static void draw_charts(struct screen *s, const struct top *t)
 
 /* --- lists ---------------------------------------------------------------- */
 
-/* Starts a list with an empty line. False: there is no room for it. */
+/* Starts a list with an empty line. False: there is no space for it. */
 static bool begin_list(struct screen *s, size_t count)
 {
     if (count == 0 || s->rows - s->row < 3) {
@@ -271,13 +271,13 @@ static void draw_rare(struct screen *s, const Pb__Overview *o)
 
 void top_draw_lists(struct screen *s, const struct top *t)
 {
-    const Pb__Overview *o = t->view.overview;
+    const Pb__Overview *o = t->cluster_status.overview;
     if (o != NULL) {
         draw_charts(s, t);
         draw_rare(s, t->past);
     }
-    draw_batons(s, t->view.best,
-                share(s, t->view.best->n_batons, o == NULL ? 1 : 2));
+    draw_batons(s, t->cluster_status.best,
+                share(s, t->cluster_status.best->n_batons, o == NULL ? 1 : 2));
     if (o != NULL && begin_list(s, o->n_events)) {
         screen_put(s, STYLE_DIM, "AS IT HAPPENS");
         screen_line(s);

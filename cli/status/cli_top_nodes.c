@@ -32,9 +32,9 @@ struct top_text top_clock(uint64_t wall_ms)
 
 /* --- the verdict ---------------------------------------------------------- */
 
-static void draw_verdict(struct screen *s, const struct view *v)
+static void draw_verdict(struct screen *s, const struct cluster_status *cs)
 {
-    const struct health h = health_judge(v);
+    const struct health h = health_judge(cs);
     screen_put(s,
                h.level == HEALTH_GOOD       ? STYLE_GOOD
                : h.level == HEALTH_DEGRADED ? STYLE_WARN
@@ -44,10 +44,11 @@ static void draw_verdict(struct screen *s, const struct view *v)
 }
 
 /* True if one of the first `nodes_n` nodes has this alarm. */
-static bool is_raised(const struct view *v, size_t nodes_n, const char *text)
+static bool is_raised(const struct cluster_status *cs, size_t nodes_n,
+                      const char *text)
 {
     for (size_t i = 0; i < nodes_n; i++) {
-        const Pb__StatusResult *status = v->nodes[i].status;
+        const Pb__StatusResult *status = cs->nodes[i].status;
         for (size_t j = 0; status != NULL && j < status->n_alarms; j++) {
             if (strcmp(status->alarms[j], text) == 0) {
                 return true;
@@ -57,12 +58,12 @@ static bool is_raised(const struct view *v, size_t nodes_n, const char *text)
     return false;
 }
 
-static void draw_alarms(struct screen *s, const struct view *v)
+static void draw_alarms(struct screen *s, const struct cluster_status *cs)
 {
-    for (size_t i = 0; i < v->nodes_n; i++) {
-        const Pb__StatusResult *status = v->nodes[i].status;
+    for (size_t i = 0; i < cs->nodes_n; i++) {
+        const Pb__StatusResult *status = cs->nodes[i].status;
         for (size_t j = 0; status != NULL && j < status->n_alarms; j++) {
-            if (!is_raised(v, i, status->alarms[j])) {
+            if (!is_raised(cs, i, status->alarms[j])) {
                 screen_put(s, STYLE_BAD, "ALARM on node %u: ", status->node);
                 screen_wrap(s, STYLE_PLAIN, status->alarms[j]);
             }
@@ -77,7 +78,7 @@ struct node_columns {
 };
 
 static void draw_node(struct screen *s, const struct top *t,
-                      const struct view_node *n, const struct node_columns *w)
+                      const struct status_node *n, const struct node_columns *w)
 {
     char id[16];
     (void)snprintf(id, sizeof id, "%u", n->id);
@@ -89,19 +90,19 @@ static void draw_node(struct screen *s, const struct top *t,
         return;
     }
     const Pb__NodeStatus *self = n->status->self;
-    const uint64_t lag = health_lag(&t->view, self);
+    const uint64_t lag = health_lag(&t->cluster_status, self);
     screen_cell(s,
-                self->quarantined         ? STYLE_BAD
-                : n->id == t->view.leader ? STYLE_GOOD
-                : n->status->leader == 0  ? STYLE_WARN
-                                          : STYLE_PLAIN,
+                self->quarantined                   ? STYLE_BAD
+                : n->id == t->cluster_status.leader ? STYLE_GOOD
+                : n->status->leader == 0            ? STYLE_WARN
+                                                    : STYLE_PLAIN,
                 w->role, self->role);
     screen_cell(s, STYLE_PLAIN, w->term, top_count(self->term).text);
     screen_cell(s, STYLE_PLAIN, w->applied, top_count(self->applied).text);
     screen_cell(s, lag > HEALTH_LAG_MAX ? STYLE_WARN : STYLE_PLAIN, w->lag,
                 top_count(lag).text);
     screen_cell(s, STYLE_PLAIN, w->up, cli_span(self->uptime_ms));
-    const struct health_note note = health_note(&t->view, n);
+    const struct health_note note = health_note(&t->cluster_status, n);
     if (note.trouble[0] != '\0') {
         screen_put(s, STYLE_BAD, "%s ", note.trouble);
     }
@@ -115,15 +116,16 @@ static int wider(int width, const char *text)
 
 static void draw_table(struct screen *s, const struct top *t)
 {
-    const struct view *v = &t->view;
+    const struct cluster_status *cs = &t->cluster_status;
     struct node_columns w = {4, 8, 11, -4, -7, -3, -7};
-    for (size_t i = 0; i < v->nodes_n; i++) {
-        const Pb__StatusResult *status = v->nodes[i].status;
-        w.id = wider(w.id, top_count(v->nodes[i].id).text);
-        w.endpoint = wider(w.endpoint, v->nodes[i].address);
+    for (size_t i = 0; i < cs->nodes_n; i++) {
+        const Pb__StatusResult *status = cs->nodes[i].status;
+        w.id = wider(w.id, top_count(cs->nodes[i].id).text);
+        w.endpoint = wider(w.endpoint, cs->nodes[i].address);
         if (status != NULL) {
             w.term = -wider(-w.term, top_count(status->self->term).text);
-            w.lag = -wider(-w.lag, top_count(health_lag(v, status->self)).text);
+            w.lag =
+                -wider(-w.lag, top_count(health_lag(cs, status->self)).text);
             w.applied =
                 -wider(-w.applied, top_count(status->self->commit).text);
         }
@@ -138,9 +140,9 @@ static void draw_table(struct screen *s, const struct top *t)
     screen_cell(s, STYLE_DIM, w.up, "UP");
     screen_put(s, STYLE_DIM, "NOTE");
     screen_line(s);
-    for (size_t i = 0; i < v->nodes_n; i++) {
-        if (!v->nodes[i].hidden) {
-            draw_node(s, t, &v->nodes[i], &w);
+    for (size_t i = 0; i < cs->nodes_n; i++) {
+        if (!cs->nodes[i].hidden) {
+            draw_node(s, t, &cs->nodes[i], &w);
             screen_line(s);
         }
     }
@@ -149,14 +151,15 @@ static void draw_table(struct screen *s, const struct top *t)
 void top_draw_nodes(struct screen *s, const struct top *t)
 {
     screen_put(s, STYLE_BOLD, "%s",
-               t->view.overview != NULL ? t->view.overview->cluster_name
-                                        : "Baton");
+               t->cluster_status.overview != NULL
+                   ? t->cluster_status.overview->cluster_name
+                   : "Baton");
     screen_put(s, STYLE_DIM, "  %s%s",
                top_clock((uint64_t)time(NULL) * 1000).text,
                s->keys ? "  q quits" : "");
     screen_line(s);
-    draw_verdict(s, &t->view);
-    draw_alarms(s, &t->view);
+    draw_verdict(s, &t->cluster_status);
+    draw_alarms(s, &t->cluster_status);
     screen_line(s);
     draw_table(s, t);
 }

@@ -120,7 +120,7 @@ static bool prepare(struct baton *b)
     (void)pthread_cond_init(&b->losses.any, &attr);
     (void)pthread_condattr_destroy(&attr);
     list_init(&b->events.queue);
-    list_init(&b->events.held);
+    list_init(&b->events.buffered);
     list_init(&b->losses.waiting);
     calls_init(&b->calls);
     b->events.fd = eventfd(0, EFD_CLOEXEC | EFD_NONBLOCK);

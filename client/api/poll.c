@@ -77,7 +77,7 @@ void events_fini(struct baton *b)
         return;
     }
     events_forget_polled(b);
-    free_all(&q->held);
+    free_all(&q->buffered);
     free_all(&q->queue);
     free(q->json.at);
     free(q->memory.at);
@@ -85,7 +85,7 @@ void events_fini(struct baton *b)
 }
 
 /* Returns room for at least n bytes; the old content is lost. */
-static void *make_room(struct event_buffer *r, size_t n)
+static void *make_space(struct event_buffer *r, size_t n)
 {
     if (r->n < n) {
         free(r->at);
@@ -122,7 +122,7 @@ static const ProtobufCMessage *unfold(struct events *q)
     }
     size_t bytes = 65536 + n->raw_n * 16;
     struct arena arena;
-    arena_init(&arena, make_room(&q->memory, bytes), bytes);
+    arena_init(&arena, make_space(&q->memory, bytes), bytes);
     q->polled_raw =
         codec_decode(type, (struct bytes){n->raw, n->raw_n}, &arena);
     ASSERT(q->polled_raw != NULL); /* encoded by us */
@@ -136,7 +136,7 @@ static const char *text_of(struct events *q)
         return "";
     }
     size_t bytes = 4096 + q->polled->raw_n * 12;
-    char *text = make_room(&q->json, bytes);
+    char *text = make_space(&q->json, bytes);
     return json_write(m, JSON_SKIP_DEFAULTS, text, bytes) > 0 ? text : "";
 }
 
@@ -186,7 +186,7 @@ bool baton_poll(struct baton *b, int timeout_ms, struct baton_event *out)
     struct events *q = &b->events;
     events_forget_polled(b);
     q->waiting = true;
-    const bool full = q->n >= EVENTS_HELD_MAX / 2;
+    const bool full = q->n >= EVENTS_QUEUED_MAX / 2;
     int rc = 0;
     while ((q->polled = take(b)) == NULL && timeout_ms != 0 && rc == 0) {
         rc = timeout_ms < 0
@@ -203,7 +203,7 @@ bool baton_poll(struct baton *b, int timeout_ms, struct baton_event *out)
         (void)eventfd_read(q->fd, &nudge);
     }
     q->nudged_ms = 0;
-    const bool paused = full && q->n < EVENTS_HELD_MAX / 2;
+    const bool paused = full && q->n < EVENTS_QUEUED_MAX / 2;
     (void)pthread_mutex_unlock(&b->lock);
     if (paused) {
         link_loop_wake(b->loop);

@@ -1,4 +1,5 @@
-/* workers.c - the calls of baton_partitions.h. held.c has the events. */
+/* workers.c - the calls of baton_partitions.h. own_partitions.c has the
+ * events. */
 #include "client/calls/calls.h"
 #include "proto/partition.h"
 

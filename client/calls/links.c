@@ -139,9 +139,9 @@ bool links_request(struct baton *b, uint32_t at, Pb__ClientRequest *op,
     op->id = id;
     op->correlation_id =
         codec_binary((struct bytes){correlation, CORRELATION_N});
-    const size_t room = codec_size(&op->base) + 1;
-    uint8_t *out = room <= sizeof small ? small : client_alloc(room);
-    const size_t n = codec_encode(&op->base, out, room);
+    const size_t space = codec_size(&op->base) + 1;
+    uint8_t *out = space <= sizeof small ? small : client_alloc(space);
+    const size_t n = codec_encode(&op->base, out, space);
     ASSERT(n > 0);
     const bool sent = links_send(b, at, (struct bytes){out, n});
     free(out != small ? out : NULL);

@@ -51,7 +51,7 @@ uint32_t route_init(struct route *r, const char *list, const char *name,
 /* Returns what is wrong with a HOST:PORT, or NULL; static. */
 const char *route_fault(const char *text, size_t n);
 /* Returns the index of an address and adds it if it's new. ROUTE_NONE:
- * malformed, or no room. */
+ * malformed, or no space. */
 uint32_t route_add(struct route *r, const char *address);
 /* Returns the endpoint for requests that only the leader answers; ROUTE_NONE:
  * all are backing off. */

@@ -90,7 +90,7 @@ static bool check_pattern(const struct map_reading *r,
 static bool read_pattern(const struct map_reading *r, const char *text,
                          struct cluster_pattern *out)
 {
-    uint8_t room[NAME_BYTES_MAX + 1];
+    uint8_t buffer[NAME_BYTES_MAX + 1];
     char has[CANON_FAULT_BYTES];
     struct canon_fault fault;
     struct bytes name = codec_text(text + strspn(text, " \t"));
@@ -106,7 +106,7 @@ static bool read_pattern(const struct map_reading *r, const char *text,
                                        : "a namespace is missing before an = "
                                          "or beside a |");
     }
-    name = canon_name(name, (struct canon_room){room, sizeof room}, &fault);
+    name = canon_name(name, (struct canon_room){buffer, sizeof buffer}, &fault);
     if (name.data == NULL) {
         const bool known = canon_fault_text(fault, has, sizeof has) > 0;
         return complain(r,

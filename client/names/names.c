@@ -9,11 +9,11 @@
 
 void names_form(const char *given, char out[NAME_BYTES_MAX + 1])
 {
-    uint8_t room[NAME_BYTES_MAX + 1];
+    uint8_t buffer[NAME_BYTES_MAX + 1];
     struct canon_fault fault;
     const struct bytes name = codec_text(given);
     struct bytes form =
-        canon_name(name, (struct canon_room){room, sizeof room}, &fault);
+        canon_name(name, (struct canon_room){buffer, sizeof buffer}, &fault);
     if (form.data == NULL) {
         /* a node has refused the name, or will */
         form = (struct bytes){name.data, min_u64(name.n, NAME_BYTES_MAX)};

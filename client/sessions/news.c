@@ -102,7 +102,7 @@ void news_push(struct baton *b, const struct own_session *m,
     if (m->attachment > 1 || news_is_known(&b->own, n)) {
         event_push(b, n);
     } else {
-        list_append(&b->events.held, &n->node);
+        list_append(&b->events.buffered, &n->node);
     }
 }
 

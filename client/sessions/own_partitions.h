@@ -1,4 +1,4 @@
-/* held.h - the partitions that the client's workers hold.
+/* own_partitions.h - the partitions that the client's workers hold.
  *
  * Each is kept like a session on a device with the partition's name, from its
  * grant to its loss. So the program learns of it as of any other baton. A row

@@ -12,7 +12,7 @@ struct own_session {
     struct client_role group;
     uint32_t attachment;
     uint32_t state_seen; /* the last state transfer that contained it */
-    /* Of a worker (held.h): what it holds, by number. A partition's
+    /* Of a worker (own_partitions.h): what it holds, by number. A partition's
      * `state_seen` is the last of the worker's rows that had it. */
     struct map partitions;
     uint64_t row_revision;
@@ -30,7 +30,7 @@ struct own_sessions {
     uint64_t leading_n; /* roles that were reported as leading */
     uint32_t opening_n; /* outstanding calls that open a session */
     /* The highest session id in their answers. Events of higher ids wait in
-     * events.held. */
+     * events.buffered. */
     uint64_t answered_max;
     bool wants_state; /* a session's roles are unknown: restart the watch */
 };

@@ -31,10 +31,10 @@ void roles_opened(struct baton *b, uint64_t id)
     }
     ms->answered_max = max_u64(ms->answered_max, id);
     struct list_node *next = NULL;
-    for (struct list_node *at = list_first(&b->events.held); at != NULL;
+    for (struct list_node *at = list_first(&b->events.buffered); at != NULL;
          at = next) {
         struct event_node *n = LIST_OWNER(at, struct event_node, node);
-        next = list_after(&b->events.held, at);
+        next = list_after(&b->events.buffered, at);
         if (news_is_known(ms, n)) {
             list_remove(at);
             event_push(b, n);

@@ -1,7 +1,8 @@
 /* roles.h - the roles of the client's sessions, from the rows and events of
  * its own watch. Reports each change to the application.
  *
- * news.h applies each piece of news, and held.h has a worker's partitions. */
+ * news.h applies each piece of news, and own_partitions.h has a worker's
+ * partitions. */
 #ifndef CLIENT_SESSIONS_ROLES_H
 #define CLIENT_SESSIONS_ROLES_H
 

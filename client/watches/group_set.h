@@ -6,12 +6,12 @@
  *               ^----------------'  a new stream  '--> to_keep --sent--^
  *
  * The watch is BATON_WATCH_SYNCED while its set is still empty, and again when
- * it has passed revisions without events. An added group's state begins with
- * a BATON_WATCH_RESET and ends with a BATON_WATCH_SYNCED. These two have a
- * scope, and a GroupMark as their message. A status in the first says that the
- * node has no room: the state will begin again. After a BATON_WATCH_RESET
- * without a scope, the states of all groups follow. Rows and events of a group
- * that was dropped, or added again, may still arrive.
+ * it has passed revisions without events. An added group's state begins with a
+ * BATON_WATCH_RESET and ends with a BATON_WATCH_SYNCED. These two have a scope,
+ * and a GroupMark as their message. A status in the first says that the node
+ * has no space: the state will begin again. After a BATON_WATCH_RESET without a
+ * scope, the states of all groups follow. Rows and events of a group that was
+ * dropped, or added again, may still arrive.
  *
  * An older node sends the whole namespace. Then the set filters its events, and
  * gets each added group's state from a short watch on the same connection. */

@@ -298,7 +298,7 @@ static uint64_t unheard_ms(const struct baton *b, const struct watcher *w)
 void watches_step(struct baton *b, uint64_t now_ms)
 {
     end_removed(b);
-    bool full = b->events.n >= EVENTS_HELD_MAX / 2;
+    bool full = b->events.n >= EVENTS_QUEUED_MAX / 2;
     for (struct watcher *w = b->watchers; w != NULL; w = w->after) {
         /* The application fetches too slowly: the cluster keeps the events
          * until it has caught up. */
@@ -306,7 +306,7 @@ void watches_step(struct baton *b, uint64_t now_ms)
         if (w->id == 0 && !paused && now_ms >= w->not_before_ms) {
             open_stream(b, w, now_ms);
         } else if (w->id != 0 && !w->of_lease && w->state.synced &&
-                   b->events.n >= EVENTS_HELD_MAX &&
+                   b->events.n >= EVENTS_QUEUED_MAX &&
                    (w->set == NULL || !group_set_loads(w->set))) {
             /* Only a synced watch stops here: one that stops within the state
              * transfer would restart it from the beginning, again and again. */
@@ -332,7 +332,7 @@ void watches_step(struct baton *b, uint64_t now_ms)
 uint64_t watches_next_ms(const struct baton *b, uint64_t now_ms)
 {
     uint64_t wake = watch_progress_next_ms(b, now_ms);
-    bool full = b->events.n >= EVENTS_HELD_MAX / 2;
+    bool full = b->events.n >= EVENTS_QUEUED_MAX / 2;
     for (const struct watcher *w = b->watchers; w != NULL; w = w->after) {
         if (w->id == 0 && (w->of_lease || !full)) {
             wake = min_u64(wake, w->not_before_ms);

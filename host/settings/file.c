@@ -26,10 +26,10 @@ static void show_bytes(size_t bytes, char out[32])
     }
 }
 
-static struct file_text new_text(size_t room)
+static struct file_text new_text(size_t space)
 {
-    char *text = malloc(room);
-    return (struct file_text){text, 0, text != NULL ? room : 0};
+    char *text = malloc(space);
+    return (struct file_text){text, 0, text != NULL ? space : 0};
 }
 
 /* Doubles the memory, up to `most`. Returns false if memory is short. */

@@ -286,8 +286,8 @@ static bool read_magic(struct snapshot_reader *r)
 
 static const Pb__SnapshotPart *read_part(struct snapshot_reader *r)
 {
-    uint8_t room[WORD_BYTES];
-    const struct bytes place = pack(r->offset, room, sizeof room);
+    uint8_t buffer[WORD_BYTES];
+    const struct bytes place = pack(r->offset, buffer, sizeof buffer);
     uint8_t head[FRAME_HEAD_BYTES];
     size_t n = 0;
     if (!get(r, head, sizeof head)) {

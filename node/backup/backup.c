@@ -91,7 +91,7 @@ static void take_good(struct backup_work *w, const char *name,
 static const Pb__ClientMessage *ask(void *arg, Pb__GetSnapshot *op)
 {
     struct backup_work *w = arg;
-    if (!backup_folder_has_room(&w->folder)) {
+    if (!backup_folder_has_space(&w->folder)) {
         (void)fail(w,
                    "backup-dir %.200s is on the data's disk, which is nearly "
                    "full: make room, or use another disk",

@@ -127,7 +127,7 @@ void backup_folder_close(struct backup_folder *f)
     *f = (struct backup_folder){.fd = -1};
 }
 
-bool backup_folder_has_room(const struct backup_folder *f)
+bool backup_folder_has_space(const struct backup_folder *f)
 {
     struct statvfs disk;
     if (!f->beside_data || fstatvfs(f->fd, &disk) != 0) {

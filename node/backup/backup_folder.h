@@ -35,7 +35,7 @@ MUST_USE int backup_folder_open(struct backup_folder *f,
 void backup_folder_close(struct backup_folder *f);
 
 /* False if more bytes would take the space that the node's own data needs. */
-bool backup_folder_has_room(const struct backup_folder *f);
+bool backup_folder_has_space(const struct backup_folder *f);
 /* Returns the descriptor of an empty part, or -1 with errno. */
 int backup_folder_begin(const struct backup_folder *f);
 void backup_folder_abandon(const struct backup_folder *f);

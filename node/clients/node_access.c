@@ -523,7 +523,7 @@ static enum baton_status propose_recovery(struct node *n,
     if (command.version < COMMAND_VERSION_ACCESS) {
         return BATON_UNSUPPORTED;
     }
-    if (node_pending_has_room(n) &&
+    if (node_pending_has_space(n) &&
         node_propose_command(n, &command, &n->gate.recovery.index) ==
             BATON_OK) {
         n->gate.recovery.term = command.proposer_term;

@@ -129,7 +129,7 @@ bool node_actions_record(struct node *n, const char *actor, const char *text)
     command.record_action = &action;
     raft_index index = 0;
     return command.version >= COMMAND_VERSION_ACCESS &&
-           node_pending_has_room(n) &&
+           node_pending_has_space(n) &&
            node_propose_command(n, &command, &index) == BATON_OK;
 }
 

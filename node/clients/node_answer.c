@@ -176,7 +176,7 @@ bool answer_send(struct node *n, uint64_t conn, const Pb__ClientMessage *m)
      * connection, or delay its heartbeats and events. */
     if (m->result_case == PB__CLIENT_MESSAGE__RESULT_SHARED &&
         len >= LARGE_PAGE_BYTES &&
-        transport_room(n->transport, conn) < len + WATCH_ROOM_BYTES) {
+        transport_room(n->transport, conn) < len + WATCH_SPACE_BYTES) {
         answer_refuse(n, conn, m->id,
                       (struct refusal){BATON_BUSY, REASON_NONE, 0});
         return false;
@@ -280,7 +280,7 @@ void answer_reply(struct node *n, uint64_t conn, uint64_t id,
         node_map_text(
             n, (struct refusal){reply->status, reply->reason, reply->detail},
             text, sizeof text);
-        node_room_explain(n, reply, text, sizeof text);
+        node_capacity_explain(n, reply, text, sizeof text);
         m.message = text;
     }
     (void)answer_send(n, conn, &m);

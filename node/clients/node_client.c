@@ -29,7 +29,7 @@ static struct refusal why_busy(const struct node *n)
         return (struct refusal){BATON_BUSY, REASON_HANDING_OVER,
                                 (int64_t)raft_transfer_to(n->raft)};
     }
-    if (!node_pending_has_room(n)) {
+    if (!node_pending_has_space(n)) {
         return (struct refusal){BATON_BUSY, REASON_PENDING_NODE,
                                 (int64_t)n->options.pending_max};
     }
@@ -49,7 +49,7 @@ static void propose_for_client(struct node *n, uint64_t conn,
         .received_ms = n->now_ms,
     };
     enum baton_status status = BATON_BUSY;
-    if (node_pending_has_room(n)) {
+    if (node_pending_has_space(n)) {
         status = node_propose_command(n, request->command, &p.index);
     }
     if (status == BATON_OK) {
@@ -82,13 +82,13 @@ static bool changes_nothing(const struct node *n, const Pb__Command *command)
 /* True while a new session, lease, version or message has to wait. A snapshot
  * being sent can delay the next checkpoint, which would free the slots of
  * deleted ones. A Forget waits while many groups are left to erase. */
-static bool has_no_room_yet(const struct node *n, const Pb__Command *command)
+static bool has_no_space_yet(const struct node *n, const Pb__Command *command)
 {
-    if (node_erase_is_asked(command) && !node_erase_has_room(n)) {
+    if (node_erase_is_asked(command) && !node_erase_has_space(n)) {
         return true;
     }
     return node_checkpoint_delayed(n) && registry_is_nearly_full(n->registry) &&
-           (op_of(command)->traits & OP_TAKES_ROOM) != 0;
+           (op_of(command)->traits & OP_TAKES_SPACE) != 0;
 }
 
 static enum baton_status check_revoke(const struct node *n,
@@ -183,7 +183,7 @@ static void request_command(struct node *n, uint64_t conn,
         answer_refuse(n, conn, request->id, refusal);
         return;
     }
-    if (has_no_room_yet(n, command)) {
+    if (has_no_space_yet(n, command)) {
         answer_refuse(n, conn, request->id,
                       (struct refusal){BATON_BUSY, REASON_NONE, 0});
         return;
@@ -210,7 +210,7 @@ static void request_command(struct node *n, uint64_t conn,
         answer_refuse(n, conn, request->id, refusal);
         return;
     }
-    node_room_keep(n);
+    node_capacity_keep(n);
     node_clear_name(n, command);
     propose_for_client(n, conn, request);
 }
@@ -239,7 +239,7 @@ static void renew_by_log(struct node *n, uint64_t conn,
         .renew = request->renew->number == 0 ? 1 : request->renew->number,
         .lease = request->renew->lease,
     };
-    if (node_pending_has_room(n) &&
+    if (node_pending_has_space(n) &&
         node_propose_command(n, &command, &p.index) == BATON_OK) {
         node_pending_put(n, &p);
     } else {

@@ -3,7 +3,7 @@
 
 #include "node/node_state.h"
 
-/* A message has room for some of a cluster's addresses. */
+/* A message has space for some of a cluster's addresses. */
 #define SHOWN_BYTES_MAX 160
 
 bool node_is_mapped(const struct node *n)

@@ -1,6 +1,6 @@
 /* node_meters.h - the Raft leader counts each namespace's writes, and refuses
  * those beyond its quota before they reach the log. It does the same to a full
- * namespace that keeps asking for more room.
+ * namespace that keeps asking for more space.
  *
  * A meter has two token buckets, for the writes and the refusals of one second.
  * A new leader begins with full ones. A refusal is BUSY, because the leader

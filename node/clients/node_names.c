@@ -17,7 +17,7 @@ static bool canonical_label(Pb__OpenLease *c, struct asked *asked,
                             struct refusal *out)
 {
     struct canon_fault fault;
-    const struct canon_room room = {asked->room[0], sizeof asked->room[0]};
+    const struct canon_room room = {asked->buffer[0], sizeof asked->buffer[0]};
     const struct bytes form = canon_text(codec_text(c->label), room, &fault);
     if (form.data == NULL) {
         return refuse(out, REASON_LABEL, canon_fault_detail(fault));
@@ -31,17 +31,17 @@ static bool canonical_label(Pb__OpenLease *c, struct asked *asked,
 static bool is_too_early(const struct node *n, const struct asked *asked)
 {
     const bool waits = n->applied < n->odd_index ||
-                       (registry_has_odd(n->registry) && !node_leads(n));
+                       (registry_has_legacy(n->registry) && !node_leads(n));
     return waits &&
-           registry_next_alike(n->registry, asked->keys[ASKED_NAMESPACE],
-                               asked->keys[ASKED_GROUP], 0) == 0;
+           registry_next_by_key(n->registry, asked->keys[ASKED_NAMESPACE],
+                                asked->keys[ASKED_GROUP], 0) == 0;
 }
 
 void node_names_proposed(struct node *n, const Pb__Command *c, raft_index index)
 {
     if (c->op_case == PB__COMMAND__OP_OPEN_SESSION &&
-        (alike_is_odd(codec_text(c->open_session->path->namespace_)) ||
-         alike_is_odd(codec_text(c->open_session->path->group)))) {
+        (spelling_is_legacy(codec_text(c->open_session->path->namespace_)) ||
+         spelling_is_legacy(codec_text(c->open_session->path->group)))) {
         n->odd_index = index;
     }
 }
@@ -94,7 +94,7 @@ void node_names_put(struct read_names *names,
     names->plain = plain;
     names->key_bytes = 0;
     for (size_t i = 0; i < ASKED_TAB; i++) {
-        alike_copy(parts[i], at);
+        spelling_copy(parts[i], at);
         names->n[i] = (uint8_t)parts[i].n;
         at += parts[i].n + 1;
     }
@@ -140,7 +140,7 @@ bool node_names_read(const struct node *n, struct named_read *read,
         asked->keys[i] = (struct bytes){(const uint8_t *)at, read->names.n[i]};
         at += read->names.n[i] + 1;
     }
-    if (read->names.plain && !registry_has_odd(n->registry)) {
+    if (read->names.plain && !registry_has_legacy(n->registry)) {
         return true;
     }
     asked->session = read->read.session;

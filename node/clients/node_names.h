@@ -6,7 +6,7 @@
 #include "node/reads/node_read.h"
 
 /* The functions that return false fill *out with the reason: a name is refused,
- * or there is no room. */
+ * or there is no space. */
 
 /* Replaces the names in a command. The new ones live as long as the input. */
 MUST_USE bool node_names_command(struct node *n, Pb__Command *command,

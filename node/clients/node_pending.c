@@ -27,7 +27,7 @@ static struct pending *pending_at(struct node *n, raft_index index)
     return &n->pending.ring[index & (n->options.pending_max - 1)];
 }
 
-bool node_pending_has_room(const struct node *n)
+bool node_pending_has_space(const struct node *n)
 {
     return raft_last(n->raft) + 1 - n->applied < n->options.pending_max;
 }

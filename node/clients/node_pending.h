@@ -34,7 +34,7 @@ struct pending_commands {
 /* False: no memory. */
 MUST_USE bool node_pending_init(struct node *n);
 void node_pending_fini(struct node *n);
-bool node_pending_has_room(const struct node *n);
+bool node_pending_has_space(const struct node *n);
 uint64_t node_pending_n(const struct node *n);
 void node_pending_put(struct node *n, const struct pending *p);
 void node_pending_applied(struct node *n, raft_index index, raft_term term,

@@ -310,7 +310,7 @@ bool node_queue_takes(struct node *n, uint64_t conn,
         return true;
     }
     struct request_queue *q = &s->queues[QUEUE_COMMANDS];
-    /* One connection must leave room for the others' commands. */
+    /* One connection must leave space for the others' commands. */
     const struct share_use items = {q->items_n + s->logged_n,
                                     ring->items_n + node_pending_n(n),
                                     n->options.pending_max};

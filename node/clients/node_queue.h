@@ -1,7 +1,7 @@
 /* node_queue.h - decides whose request goes next: see node_queue_serve().
  *
  *     a connection's first few commands ---------------------------> the log
- *     its further commands --> its queue --> in turns, while there is room -^
+ *     its further commands --> its queue --> in turns, while it has space --^
  *     its costly reads ------> its queue --> in turns --> answers
  *
  * A command or read waits behind all entries that aren't applied yet. So the
@@ -27,7 +27,7 @@
 #include "proto/list.h"
 
 /* A connection has a queue of each kind. In a single one, a relay's reads would
- * wait for room in the log, and its commands for its lists. */
+ * wait for space in the log, and its commands for its lists. */
 enum queue_kind {
     QUEUE_COMMANDS = 0,
     QUEUE_READS,

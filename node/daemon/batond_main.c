@@ -450,8 +450,8 @@ static void one_turn(struct batond *b)
     while (store_next(b->store, &event)) {
         turn_store(b->node, &event);
     }
-    bool room = turn_has_room(b->node);
-    transport_clients_pause(b->transport, !room);
+    bool space = turn_has_space(b->node);
+    transport_clients_pause(b->transport, !space);
     transport_set_mapped(b->transport, node_is_mapped(b->node));
     while (turn_takes_more(b->node) && transport_next(b->transport, &input)) {
         if (!input.with_last) {

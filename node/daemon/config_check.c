@@ -262,10 +262,11 @@ void config_set_generation(struct config *c, uint64_t generation)
 /* A cluster's name may contain characters that other names can't. */
 void config_name_cluster(struct config *c)
 {
-    uint8_t room[CONFIG_PATH_BYTES];
+    uint8_t buffer[CONFIG_PATH_BYTES];
     struct canon_fault fault;
-    const struct bytes form = canon_text(
-        codec_text(c->cluster), (struct canon_room){room, sizeof room}, &fault);
+    const struct bytes form =
+        canon_text(codec_text(c->cluster),
+                   (struct canon_room){buffer, sizeof buffer}, &fault);
     memcpy(c->cluster_given, c->cluster, sizeof c->cluster_given);
     if (form.n > 0) {
         memmove(c->cluster, form.data, form.n);

@@ -6,7 +6,7 @@
 #include "proto/codec.h"
 #include "proto/room.h"
 #include "session/shared/digest.h"
-#include "session/table/alike.h"
+#include "session/table/spelling.h"
 
 /* A note without checks has only the first two words of each erasure. Another
  * one begins with an erasure of zeros. */
@@ -17,9 +17,10 @@
 /* Names that look the same have the same hash and digest. */
 static uint64_t hash_of(const char *namespace_name, const char *group)
 {
-    uint8_t rooms[2][NAME_BYTES_MAX + 1];
-    const struct bytes first = alike_key(codec_text(namespace_name), rooms[0]);
-    const struct bytes second = alike_key(codec_text(group), rooms[1]);
+    uint8_t buffers[2][NAME_BYTES_MAX + 1];
+    const struct bytes first =
+        spelling_key(codec_text(namespace_name), buffers[0]);
+    const struct bytes second = spelling_key(codec_text(group), buffers[1]);
     return XXH3_64bits_withSeed(second.data, second.n,
                                 XXH3_64bits(first.data, first.n));
 }
@@ -27,9 +28,9 @@ static uint64_t hash_of(const char *namespace_name, const char *group)
 static struct short_digest digest_of(const char *namespace_name,
                                      const char *group)
 {
-    uint8_t rooms[2][NAME_BYTES_MAX + 1];
-    return digest_short(alike_key(codec_text(namespace_name), rooms[0]),
-                        alike_key(codec_text(group), rooms[1]));
+    uint8_t buffers[2][NAME_BYTES_MAX + 1];
+    return digest_short(spelling_key(codec_text(namespace_name), buffers[0]),
+                        spelling_key(codec_text(group), buffers[1]));
 }
 
 bool erasures_is_record(const Pb__Event *event)
@@ -44,8 +45,8 @@ bool erasures_is_record_of(const Pb__Event *event, const char *namespace_name,
 {
     char digest[DIGEST_TEXT_BYTES];
     if (event->kind == PB__EVENT_KIND__NAMESPACE_FORGOTTEN) {
-        uint8_t room[NAME_BYTES_MAX + 1];
-        return bytes_same(alike_key(codec_text(event->namespace_), room),
+        uint8_t buffer[NAME_BYTES_MAX + 1];
+        return bytes_same(spelling_key(codec_text(event->namespace_), buffer),
                           codec_text(namespace_name));
     }
     if (event->kind != PB__EVENT_KIND__GROUP_FORGOTTEN) {
@@ -165,7 +166,7 @@ uint64_t erasures_oldest(const struct erasures *list)
 /* --- the note ------------------------------------------------------------- */
 
 /* Older releases need each key once. */
-static size_t write_unchecked(const struct erasures *list, uint8_t *room)
+static size_t write_unchecked(const struct erasures *list, uint8_t *buffer)
 {
     size_t n = 0;
     for (uint32_t i = 0; i < list->n;) {
@@ -174,7 +175,7 @@ static size_t write_unchecked(const struct erasures *list, uint8_t *room)
             newest = list->all[i].revision > newest->revision ? &list->all[i]
                                                               : newest;
         }
-        memcpy(room + n, newest, UNCHECKED_BYTES);
+        memcpy(buffer + n, newest, UNCHECKED_BYTES);
         n += UNCHECKED_BYTES;
     }
     return n;
@@ -182,15 +183,15 @@ static size_t write_unchecked(const struct erasures *list, uint8_t *room)
 
 /* Little-endian, as proto/encode.h asserts. */
 struct bytes erasures_note(const struct erasures *list, bool checked,
-                           uint8_t room[ERASURES_NOTE_BYTES])
+                           uint8_t buffer[ERASURES_NOTE_BYTES])
 {
     const size_t each = sizeof list->all[0];
     if (!checked || list->n == 0) {
-        return (struct bytes){room, write_unchecked(list, room)};
+        return (struct bytes){buffer, write_unchecked(list, buffer)};
     }
-    memset(room, 0, each);
-    memcpy(room + each, list->all, list->n * each);
-    return (struct bytes){room, (list->n + 1) * each};
+    memset(buffer, 0, each);
+    memcpy(buffer + each, list->all, list->n * each);
+    return (struct bytes){buffer, (list->n + 1) * each};
 }
 
 /* Since version 6, each group is listed as a parent, too, with the same
@@ -281,7 +282,7 @@ static bool has_twin(struct span list, const Pb__Event *event,
 {
     const struct bytes first = codec_text(event->namespace_);
     const struct bytes second = codec_text(group);
-    return alike_is_odd(first) || alike_is_odd(second) ||
+    return spelling_is_legacy(first) || spelling_is_legacy(second) ||
            next_of(list, digest_parent(first, second), NULL) != NULL;
 }
 

@@ -56,7 +56,7 @@ uint64_t erasures_oldest(const struct erasures *list);
  * isn't `checked`. */
 #define ERASURES_NOTE_BYTES ((2 * ERASURES_MAX + 1) * sizeof(struct erasure))
 struct bytes erasures_note(const struct erasures *list, bool checked,
-                           uint8_t room[ERASURES_NOTE_BYTES]);
+                           uint8_t buffer[ERASURES_NOTE_BYTES]);
 /* The reverse. Returns `checked`. */
 bool erasures_load(struct erasures *list, struct bytes note);
 
@@ -65,7 +65,7 @@ bool erasures_load(struct erasures *list, struct bytes note);
 bool erasures_apply(const struct erasures *list, Pb__EventBatch *batch);
 bool erasures_is_erased(const Pb__Event *event);
 /* True for the GROUP_FORGOTTEN or NAMESPACE_FORGOTTEN of these keys
- * (session/table/alike.h). */
+ * (session/table/spelling.h). */
 bool erasures_is_record_of(const Pb__Event *event, const char *namespace_name,
                            const char *group);
 

@@ -1,7 +1,7 @@
 /* history.h - recent event batches, encoded, in memory. Lagging watches read
  * them here, and older ones from the disk.
  *
- * A ring of bytes with an index by revision. The oldest batches make room for
+ * A ring of bytes with an index by revision. The oldest batches make space for
  * new ones. Revisions without events aren't stored. While no watch lags, the
  * ring wraps after HISTORY_USUAL_BYTES: that part stays in the processor's
  * cache, and the rest takes memory only while it is needed.

@@ -4,7 +4,7 @@
 #include <string.h>
 #include <xxhash.h>
 
-#include "session/table/alike.h"
+#include "session/table/spelling.h"
 
 #define HALF_BYTES_MIN 1024u /* holds the longest record */
 #define BYTES_A_BUCKET 64u   /* of a half: about one record */
@@ -90,8 +90,8 @@ static struct holder_record *record_at(const struct holders *h,
                                             position % (2 * h->half_bytes));
 }
 
-/* Returns the position of room for a record. */
-static uint64_t take_room(struct holders *h, uint64_t bytes_n)
+/* Returns the position of space for a record. */
+static uint64_t take_space(struct holders *h, uint64_t bytes_n)
 {
     ASSERT(bytes_n <= h->half_bytes);
     const uint64_t left = h->half_bytes - h->end % h->half_bytes;
@@ -109,12 +109,12 @@ static uint64_t take_room(struct holders *h, uint64_t bytes_n)
 static void put(struct holders *h, uint64_t revision, const struct event *e,
                 uint64_t session)
 {
-    uint8_t rooms[2][NAME_BYTES_MAX + 1];
-    const uint64_t key = key_of(h, alike_key(e->namespace_name, rooms[0]),
-                                alike_key(e->group, rooms[1]));
+    uint8_t buffers[2][NAME_BYTES_MAX + 1];
+    const uint64_t key = key_of(h, spelling_key(e->namespace_name, buffers[0]),
+                                spelling_key(e->group, buffers[1]));
     const size_t names_n = session == 0 ? 0 : e->device.n + e->tab.n + 2;
     const uint64_t position =
-        take_room(h, sizeof(struct holder_record) + names_n);
+        take_space(h, sizeof(struct holder_record) + names_n);
     struct holder_record *r = record_at(h, position);
     *r = (struct holder_record){key, *head_of(h, key), revision, session};
     if (session != 0) {

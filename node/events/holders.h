@@ -39,7 +39,7 @@ struct holders_of_group {
         const char *tab;
     } newest_first[HOLDERS_OF_GROUP_MAX];
 };
-/* Both names are keys (session/table/alike.h). The result is valid until the
+/* Both names are keys (session/table/spelling.h). The result is valid until the
  * next put. Returns how many records it looked at. */
 uint32_t holders_get(const struct holders *h, struct bytes namespace_name,
                      struct bytes group, struct holders_of_group *out);

@@ -78,7 +78,7 @@ static void events_from_memory(struct node *n, const struct history_read *h)
     raft_index at = h->from;
     uint64_t revision = 0;
     struct bytes encoded;
-    while (count < h->limit && bytes_n < n->options.watch_room_bytes &&
+    while (count < h->limit && bytes_n < n->options.watch_space_bytes &&
            looked_n < HISTORY_LOOK_BYTES &&
            history_get(n->history, at, &revision, &encoded) &&
            revision <= h->to) {
@@ -125,8 +125,8 @@ void node_history_request(struct node *n, uint64_t conn,
         answer_refuse(n, conn, request->id, refusal);
         return;
     }
-    alike_copy(asked.keys[ASKED_NAMESPACE], h.namespace_name);
-    alike_copy(asked.keys[ASKED_GROUP], h.group);
+    spelling_copy(asked.keys[ASKED_NAMESPACE], h.namespace_name);
+    spelling_copy(asked.keys[ASKED_GROUP], h.group);
     if (h.from < node_events_from(n)) {
         refuse_compacted(n, conn, request->id);
         return;
@@ -157,7 +157,7 @@ static void events_from_disk(struct node *n, struct history_read *h)
             h->serial = ++n->past.serial & 0xffffffffu;
             n->past.all[i] = *h;
             const uint32_t bytes_max = (uint32_t)min_u64(
-                history_read_bytes(others_n), n->options.watch_room_bytes);
+                history_read_bytes(others_n), n->options.watch_space_bytes);
             store_read_events(n->store, TAG(TAG_HISTORY, (h->serial << 8) | i),
                               h->from, h->to, bytes_max);
             return;

@@ -4,7 +4,7 @@
 #include "node/events/watch_state.h"
 #include "proto/codec.h"
 #include "proto/frame.h"
-#include "session/table/alike.h"
+#include "session/table/spelling.h"
 
 #define REFUSAL_BYTES 256
 
@@ -80,8 +80,9 @@ enum baton_status watch_open_set(struct watches *ws,
 static bool is_valid(const struct watch *w, const Pb__Watch *watch)
 {
     const Pb__SetChange *c = watch->change;
-    uint8_t room[NAME_BYTES_MAX + 1];
-    const struct bytes key = alike_key(codec_text(watch->namespace_), room);
+    uint8_t buffer[NAME_BYTES_MAX + 1];
+    const struct bytes key =
+        spelling_key(codec_text(watch->namespace_), buffer);
     bool valid = w->kind == WATCH_SET && watch->lease == 0 &&
                  key.n == strlen(w->namespace_name) &&
                  memcmp(key.data, w->namespace_name, key.n) == 0 &&

@@ -4,20 +4,20 @@
 #include "node/events/watch_state.h"
 #include "proto/codec.h"
 #include "proto/frame.h"
-#include "session/table/alike.h"
+#include "session/table/spelling.h"
 
 /* The field's number in client.proto. */
 #define WATCH_PART_BATCHES 3u
 
 static const struct bytes nothing = {(const uint8_t *)"", 0};
 
-static bool is_alike(const char *name, const char *key)
+static bool has_same_key(const char *name, const char *key)
 {
-    uint8_t room[NAME_BYTES_MAX + 1];
+    uint8_t buffer[NAME_BYTES_MAX + 1];
     if (strcmp(name, key) == 0) {
         return true;
     }
-    const struct bytes own = alike_key(codec_text(name), room);
+    const struct bytes own = spelling_key(codec_text(name), buffer);
     return own.n == strlen(key) && memcmp(own.data, key, own.n) == 0;
 }
 
@@ -32,8 +32,8 @@ bool watch_matches(const char *namespace_name, const char *group,
         return erasures_is_record_of(event, namespace_name, group);
     }
     return (namespace_name[0] == 0 ||
-            is_alike(event->namespace_, namespace_name)) &&
-           (group[0] == 0 || is_alike(event->group, group));
+            has_same_key(event->namespace_, namespace_name)) &&
+           (group[0] == 0 || has_same_key(event->group, group));
 }
 
 bool watch_wants(const struct watches *ws, const struct watch *w,
@@ -54,12 +54,12 @@ static bool watch_takes(const struct watches *ws, const struct watch *w,
                         const struct event *e, const Pb__EventBatch *batch,
                         uint32_t i)
 {
-    if ((w->phase == WATCH_CONVOY && batch->revision < w->next_revision) ||
+    if ((w->phase == WATCH_BATCHED && batch->revision < w->next_revision) ||
         !watch_wants(ws, w, batch->events[i])) {
         return false;
     }
     if (w->phase != WATCH_STATE) {
-        return w->phase == WATCH_LIVE || w->phase == WATCH_CONVOY;
+        return w->phase == WATCH_LIVE || w->phase == WATCH_BATCHED;
     }
     /* Until a reset is sent, the client would take the event for the next
      * one. */
@@ -120,8 +120,9 @@ static bool is_chained(const struct watches *ws, const uint32_t *heads,
                        const struct set_member *m)
 {
     const struct watch *w = &ws->slots[m->set->slot];
-    const uint32_t *own =
-        w->phase == WATCH_CONVOY ? ws->convoys[w->convoy].heads : ws->heads;
+    const uint32_t *own = w->phase == WATCH_BATCHED
+                              ? ws->catchup_batches[w->catchup_batch].heads
+                              : ws->heads;
     return m->set->slot != 0 && own == heads;
 }
 
@@ -137,9 +138,9 @@ static void hit_everyone(struct watches *ws, const uint32_t *heads, uint32_t i,
 void watch_hit(struct watches *ws, const uint32_t *heads, uint32_t i,
                const struct event *e, const Pb__EventBatch *batch)
 {
-    uint8_t rooms[2][NAME_BYTES_MAX + 1];
-    const struct bytes name = alike_key(e->namespace_name, rooms[0]);
-    const struct bytes group = alike_key(e->group, rooms[1]);
+    uint8_t buffers[2][NAME_BYTES_MAX + 1];
+    const struct bytes name = spelling_key(e->namespace_name, buffers[0]);
+    const struct bytes group = spelling_key(e->group, buffers[1]);
     /* An event without a group may concern any set of its namespace. */
     uint32_t chains[6] = {
         watch_chain_of(WATCH_ALL, nothing, nothing, 0),
@@ -201,12 +202,12 @@ static struct bytes encode_batch(const struct watch_env *env,
                                  const Pb__EventBatch *batch)
 {
     uint8_t *at = env->frame + FRAME_CLIENT_BYTES_MAX;
-    size_t room = env->frame_bytes - FRAME_CLIENT_BYTES_MAX;
+    size_t space = env->frame_bytes - FRAME_CLIENT_BYTES_MAX;
     Pb__EventBatch *batches[] = {(Pb__EventBatch *)(uintptr_t)batch};
     Pb__WatchPart part = PB__WATCH_PART__INIT;
     part.batches = batches;
     part.n_batches = 1;
-    size_t n = codec_encode(&part.base, at, room);
+    size_t n = codec_encode(&part.base, at, space);
     /* The field's number takes one byte, which is added again later. */
     return n == 0 ? (struct bytes){NULL, 0} : (struct bytes){at + 1, n - 1};
 }

@@ -24,7 +24,7 @@ static void tell_some_quiet(struct watches *ws, const struct watch_env *env)
         part.batches = batches;
         part.n_batches = 1;
         (void)work_spend(&left, WORK_SOCKET, 1);
-        /* If there is no room, it is sent later: nothing is missing. */
+        /* If there is no space, it is sent later: nothing is missing. */
         if (watch_send(env, w, &part, env->applied)) {
             w->next_revision = env->applied + 1;
         }
@@ -72,8 +72,8 @@ static bool advance_alone(struct watches *ws, const struct watch_env *env)
 static bool waits_for_disk(const struct watches *ws,
                            const struct watch_env *env, const struct watch *w)
 {
-    if (w->phase == WATCH_CONVOY || w->phase == WATCH_WAITING) {
-        return ws->convoys[w->convoy].asked_to != 0;
+    if (w->phase == WATCH_BATCHED || w->phase == WATCH_WAITING) {
+        return ws->catchup_batches[w->catchup_batch].asked_to != 0;
     }
     return w->phase == WATCH_READING ||
            (w->phase == WATCH_LAGGING &&
@@ -84,8 +84,8 @@ static bool waits_for_disk(const struct watches *ws,
  * nodes for the events. */
 static void reset_if_disk_hangs(struct watches *ws, const struct watch_env *env)
 {
-    if (ws->reads_n == 0 && ws->convoys[CONVOY_LEASES].asked_to == 0 &&
-        ws->convoys[CONVOY_OTHERS].asked_to == 0) {
+    if (ws->reads_n == 0 && ws->catchup_batches[CATCHUP_LEASES].asked_to == 0 &&
+        ws->catchup_batches[CATCHUP_OTHERS].asked_to == 0) {
         return;
     }
     if (ws->unanswered_ms == 0) {
@@ -113,11 +113,11 @@ bool watches_pump(struct watches *ws, const struct watch_env *env)
     tell_some_quiet(ws, env);
     bool more = sets_trim(&ws->sets, BUDGET_BACKGROUND / WORK_STEP);
     more = advance_alone(ws, env) || ws->quiet_n > 0 || more;
-    for (int kind = 0; kind < CONVOYS_N; kind++) {
+    for (int kind = 0; kind < CATCHUP_BATCHES_N; kind++) {
         const uint32_t alone_n = ws->active_n;
-        ws->left = BUDGET_CONVOY;
-        more = convoy_advance(ws, env, (enum convoy_kind)kind) || more ||
-               ws->active_n > alone_n;
+        ws->left = BUDGET_CATCHUP;
+        more = catchup_batch_advance(ws, env, (enum catchup_batch_kind)kind) ||
+               more || ws->active_n > alone_n;
     }
     return more;
 }

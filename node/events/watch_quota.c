@@ -8,8 +8,8 @@
 
 static uint64_t account_of_name(struct bytes name)
 {
-    uint8_t room[NAME_BYTES_MAX + 1];
-    const struct bytes key = name.n == 0 ? name : alike_key(name, room);
+    uint8_t buffer[NAME_BYTES_MAX + 1];
+    const struct bytes key = name.n == 0 ? name : spelling_key(name, buffer);
     return XXH3_64bits(key.data, key.n);
 }
 

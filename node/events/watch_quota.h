@@ -7,7 +7,7 @@
 
 #include "host/growing.h"
 #include "node/events/watches.h"
-#include "session/table/alike.h"
+#include "session/table/spelling.h"
 
 struct watch_counts {
     struct map by_account; /* to a uint32_t on the heap, which isn't 0 */

@@ -6,7 +6,7 @@
 #include "host/growing.h"
 #include "proto/codec.h"
 #include "proto/share.h"
-#include "session/table/alike.h"
+#include "session/table/spelling.h"
 
 #define MEMBER_OF(node) LIST_OWNER(node, struct set_member, in_set)
 
@@ -101,17 +101,17 @@ static void drop(struct sets *all, struct set_member *m)
 struct set_member *set_find(const struct sets *all, const struct watch_set *set,
                             const char *group)
 {
-    uint8_t room[NAME_BYTES_MAX + 1];
-    return find(all, set, alike_key(codec_text(group), room));
+    uint8_t buffer[NAME_BYTES_MAX + 1];
+    return find(all, set, spelling_key(codec_text(group), buffer));
 }
 
 struct set_member *set_add(struct sets *all, struct watch_set *set,
                            const char *group)
 {
-    uint8_t room[NAME_BYTES_MAX + 1];
-    const struct bytes key = alike_key(codec_text(group), room);
+    uint8_t buffer[NAME_BYTES_MAX + 1];
+    const struct bytes key = spelling_key(codec_text(group), buffer);
     struct set_member *m = find(all, set, key);
-    if (m == NULL && set_room(all, set) > 0) {
+    if (m == NULL && set_space(all, set) > 0) {
         m = make(all, set, key);
     }
     if (m != NULL) {
@@ -179,7 +179,7 @@ void set_end(struct sets *all, struct watch_set *set)
     list_append(&all->ended, &set->in_ended);
 }
 
-uint64_t set_room(const struct sets *all, const struct watch_set *set)
+uint64_t set_space(const struct sets *all, const struct watch_set *set)
 {
     const uint64_t own = *set->tally;
     const uint64_t max = share_max((struct share_use){own, all->n, all->max});

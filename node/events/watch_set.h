@@ -29,7 +29,7 @@ struct set_member {
     uint64_t key;    /* hash of namespace and group */
     uint64_t number; /* the client's, for this addition */
     bool begun;      /* its state was sent, at least in part */
-    char name[];     /* a key (session/table/alike.h) */
+    char name[];     /* a key (session/table/spelling.h) */
 };
 
 struct watch_set {
@@ -70,13 +70,13 @@ struct watch_set *set_open(struct sets *all, uint32_t slot,
                            struct bytes namespace_name);
 void set_end(struct sets *all, struct watch_set *set);
 /* How many more members the set's namespace may have. */
-uint64_t set_room(const struct sets *all, const struct watch_set *set);
+uint64_t set_space(const struct sets *all, const struct watch_set *set);
 
 /* These take a name in any spelling, of at most NAME_BYTES_MAX. */
 struct set_member *set_find(const struct sets *all, const struct watch_set *set,
                             const char *group);
 /* Returns the member, which now waits for its state, also if the set had it.
- * NULL: there is no room. */
+ * NULL: there is no space. */
 struct set_member *set_add(struct sets *all, struct watch_set *set,
                            const char *group);
 void set_drop(struct sets *all, struct watch_set *set, const char *group);

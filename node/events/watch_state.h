@@ -1,7 +1,7 @@
 /* watch_state.h - the internal state of watches.h, for watches.c (the table),
  * watch_publish.c (new events), watch_walk.c (state and catching up alone),
- * watch_convoy.c (catching up together), watch_change.c (a client's groups) and
- * watch_pump.c (whose turn it is). */
+ * watch_catchup.c (catching up together), watch_change.c (a client's groups)
+ * and watch_pump.c (whose turn it is). */
 #ifndef NODE_EVENTS_WATCH_STATE_H
 #define NODE_EVENTS_WATCH_STATE_H
 
@@ -26,15 +26,15 @@ enum watch_phase {
     WATCH_LIVE,
     WATCH_LAGGING,
     WATCH_READING,
-    WATCH_CONVOY,
-    WATCH_WAITING, /* for its convoy's next pass */
+    WATCH_BATCHED,
+    WATCH_WAITING, /* for its catch-up batch's next pass */
     WATCH_FILLING, /* for the groups that its client keeps */
 };
 
-enum convoy_kind {
-    CONVOY_LEASES = 0, /* heartbeats wait for them, so they go apart */
-    CONVOY_OTHERS,
-    CONVOYS_N,
+enum catchup_batch_kind {
+    CATCHUP_LEASES = 0, /* heartbeats wait for them, so they go apart */
+    CATCHUP_OTHERS,
+    CATCHUP_BATCHES_N,
 };
 
 #define WATCH_CROWD_N 64u /* so many in one chain are a crowd */
@@ -74,11 +74,11 @@ struct watch {
     uint32_t prev;
     uint32_t conn_next;        /* in its connection's hash chain */
     struct list_node in_turns; /* of `fresh` or `active` */
-    struct list_node in_convoy;
+    struct list_node in_catchup_batch;
     char digest[8];    /* of its group, as a GROUP_FORGOTTEN's text begins */
-    uint64_t alone_to; /* it may join a convoy after this revision */
-    uint8_t convoy;    /* CONVOY, WAITING: which one */
-    uint8_t told_n;    /* batches that it got there as one of a crowd */
+    uint64_t alone_to; /* it may join a catch-up batch after this revision */
+    uint8_t catchup_batch; /* BATCHED, WAITING: which one */
+    uint8_t told_n;        /* batches that it got there as one of a crowd */
     uint8_t kind;
     uint8_t phase;
     bool tell_reset;
@@ -91,7 +91,7 @@ struct watch {
 };
 
 /* Watches that pass through the history together. */
-struct convoy {
+struct catchup_batch {
     uint32_t heads[WATCH_CHAINS];
     struct list members;
     struct list waiting;
@@ -110,7 +110,7 @@ struct watches {
     uint64_t serials;
     struct watch_counts counts;
     uint32_t heads[WATCH_CHAINS];
-    struct convoy convoys[CONVOYS_N];
+    struct catchup_batch catchup_batches[CATCHUP_BATCHES_N];
     struct sets sets;
     uint32_t lengths[WATCH_CHAINS];
     uint32_t crowds_n;
@@ -126,7 +126,7 @@ struct watches {
     uint64_t left;         /* of the running budget */
     uint32_t reads_n;      /* pending disk reads */
     /* since when the disk has answered none of the pending reads, also of
-     * convoys; 0: none is pending */
+     * catch-up batches; 0: none is pending */
     uint64_t unanswered_ms;
     uint32_t *hits; /* during publish: slots with events */
     uint32_t hits_n;
@@ -142,7 +142,7 @@ uint32_t watch_find(const struct watches *ws, struct watch_asker asker);
 void watch_hurry(struct watches *ws, uint32_t slot);
 /* Changes the phase, and updates `active` and the chains. */
 void watch_phase_set(struct watches *ws, uint32_t slot, enum watch_phase phase);
-/* Sends one part. Returns false if there is no room; then nothing was sent. */
+/* Sends one part. Returns false if there is no space; then nothing was sent. */
 bool watch_send(const struct watch_env *env, const struct watch *w,
                 Pb__WatchPart *part, uint64_t revision);
 /* Continues one watch that isn't LIVE. Returns true if it could do more. */
@@ -175,13 +175,15 @@ void watch_tell(struct watches *ws, const struct watch_env *env, uint32_t slot,
 void watch_lag(struct watches *ws, uint32_t slot, const Pb__EventBatch *batch);
 
 /* Returns false if the lagging watch has to continue alone. */
-bool convoy_join(struct watches *ws, const struct watch_env *env,
-                 uint32_t slot);
-/* Continues a convoy while work is `left`. Returns true if it could do more. */
-bool convoy_advance(struct watches *ws, const struct watch_env *env,
-                    enum convoy_kind kind);
+bool catchup_batch_join(struct watches *ws, const struct watch_env *env,
+                        uint32_t slot);
+/* Continues a catch-up batch while work is `left`. Returns true if it could do
+ * more. */
+bool catchup_batch_advance(struct watches *ws, const struct watch_env *env,
+                           enum catchup_batch_kind kind);
 /* Handles the answer to its read from the disk. */
-void convoy_read(struct watches *ws, const struct watch_env *env,
-                 enum convoy_kind kind, const struct store_event *event);
+void catchup_batch_read(struct watches *ws, const struct watch_env *env,
+                        enum catchup_batch_kind kind,
+                        const struct store_event *event);
 
 #endif

@@ -25,9 +25,9 @@ void watch_begin_state(struct watches *ws, uint32_t slot, bool reset)
 
 /* If there isn't, the transport wakes the loop when there is. Renewals wait for
  * a lease's watch, so that one may use the whole queue. */
-static bool has_room(const struct watch_env *env, const struct watch *w)
+static bool has_space(const struct watch_env *env, const struct watch *w)
 {
-    if (transport_room(env->transport, w->conn) >= env->room_bytes &&
+    if (transport_room(env->transport, w->conn) >= env->space_bytes &&
         (w->kind == WATCH_LEASE || w->ahead_bytes < WATCH_AHEAD_BYTES ||
          transport_output(env->transport, w->conn).written_n >= w->ahead_to)) {
         return true;
@@ -140,17 +140,17 @@ static bool wants_group(const struct watch_env *env, const struct watch *w,
 {
     return registry_group_namespace(env->registry, group) != 0 &&
            (w->kind != WATCH_NAMESPACE ||
-            registry_is_alike(env->registry, group,
-                              codec_text(w->namespace_name)));
+            registry_is_in_namespace(env->registry, group,
+                                     codec_text(w->namespace_name)));
 }
 
 enum walk {
     WALK_DONE,
-    WALK_WAITS, /* for room, or for the next turn */
+    WALK_WAITS, /* for space, or for the next turn */
     WALK_BROKEN,
 };
 
-/* Sends the part if it is full. Only then does the room change. */
+/* Sends the part if it is full. Only then does the free space change. */
 static enum walk send_full(const struct watch_env *env, struct watch *w,
                            struct rows *rows)
 {
@@ -160,7 +160,7 @@ static enum walk send_full(const struct watch_env *env, struct watch *w,
     if (!send_rows(env, w, rows, false)) {
         return WALK_BROKEN;
     }
-    return has_room(env, w) ? WALK_DONE : WALK_WAITS;
+    return has_space(env, w) ? WALK_DONE : WALK_WAITS;
 }
 
 /* Returns where to continue in the group. If the last session sent is gone, it
@@ -214,8 +214,8 @@ static uint32_t next_group(struct watches *ws, const struct watch_env *env,
     const struct bytes name = codec_text(w->namespace_name);
     if (w->kind == WATCH_GROUP || w->set != NULL) {
         const char *group = w->set != NULL ? set_due(w->set)->name : w->group;
-        return registry_next_alike(env->registry, name, codec_text(group),
-                                   w->walked);
+        return registry_next_by_key(env->registry, name, codec_text(group),
+                                    w->walked);
     }
     /* The search by name costs as much as a few slots, so it isn't repeated for
      * each. */
@@ -383,7 +383,7 @@ static bool walk(struct watches *ws, const struct watch_env *env, uint32_t slot)
     struct watch *w = &ws->slots[slot];
     struct rows rows;
     clear(&rows, env);
-    if (env->applied < w->seen || !has_room(env, w)) {
+    if (env->applied < w->seen || !has_space(env, w)) {
         return false;
     }
     const enum walk walk = walk_any(ws, env, w, &rows);
@@ -397,7 +397,7 @@ static bool walk(struct watches *ws, const struct watch_env *env, uint32_t slot)
         watch_phase_set(ws, slot, WATCH_LIVE);
         return set_due(w->set) != NULL;
     }
-    return has_room(env, w);
+    return has_space(env, w);
 }
 
 /* --- catching up ---------------------------------------------------------- */
@@ -414,7 +414,7 @@ static bool wants_any(const struct watches *ws, const struct watch *w,
 }
 
 /* Sends the events of an encoded batch that match this watch. Returns false if
- * there is no room, or if the watch starts again with the state. */
+ * there is no space, or if the watch starts again with the state. */
 static bool pass_on(struct watches *ws, const struct watch_env *env,
                     uint32_t slot, struct bytes encoded)
 {
@@ -452,7 +452,7 @@ static bool catch_up(struct watches *ws, const struct watch_env *env,
                      uint32_t slot)
 {
     struct watch *w = &ws->slots[slot];
-    if (!has_room(env, w) || convoy_join(ws, env, slot)) {
+    if (!has_space(env, w) || catchup_batch_join(ws, env, slot)) {
         return false;
     }
     if (w->next_revision < history_from(env->history)) {
@@ -490,7 +490,7 @@ static bool catch_up(struct watches *ws, const struct watch_env *env,
             return w->phase == WATCH_STATE;
         }
         w->next_revision = revision + 1;
-        if (convoy_join(ws, env, slot)) {
+        if (catchup_batch_join(ws, env, slot)) {
             return false;
         }
     }
@@ -508,7 +508,7 @@ bool watch_advance(struct watches *ws, const struct watch_env *env,
     case WATCH_LAGGING:
         return catch_up(ws, env, slot);
     case WATCH_READING:
-    case WATCH_CONVOY:
+    case WATCH_BATCHED:
     case WATCH_WAITING:
     case WATCH_FILLING:
     case WATCH_FREE:
@@ -524,7 +524,7 @@ void watches_read(struct watches *ws, const struct watch_env *env, uint64_t id,
     uint64_t serial = id >> 24;
     ws->unanswered_ms = 0;
     if (slot == 0) {
-        convoy_read(ws, env, (enum convoy_kind)serial, event);
+        catchup_batch_read(ws, env, (enum catchup_batch_kind)serial, event);
         return;
     }
     ASSERT(ws->reads_n > 0);

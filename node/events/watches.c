@@ -7,7 +7,7 @@
 #include "node/events/watch_state.h"
 #include "proto/codec.h"
 #include "session/shared/digest.h"
-#include "session/table/alike.h"
+#include "session/table/spelling.h"
 
 /* A group in a set: its member with the longest name, and its places in two
  * maps that have just grown. */
@@ -25,9 +25,9 @@ struct watches *watches_new(uint32_t watches_max, uint32_t per_connection_max)
     list_init(&ws->fresh);
     list_init(&ws->active);
     sets_init(&ws->sets, (uint64_t)watches_max * WATCH_GROUPS_EACH);
-    for (size_t i = 0; i < countof(ws->convoys); i++) {
-        list_init(&ws->convoys[i].members);
-        list_init(&ws->convoys[i].waiting);
+    for (size_t i = 0; i < countof(ws->catchup_batches); i++) {
+        list_init(&ws->catchup_batches[i].members);
+        list_init(&ws->catchup_batches[i].waiting);
     }
     ws->watches_max = watches_max;
     ws->per_connection_max = per_connection_max;
@@ -131,7 +131,7 @@ uint32_t watch_find(const struct watches *ws, struct watch_asker asker)
     return find_watch(ws, asker.conn, asker.id, &conn_n);
 }
 
-/* Converts the filter's names to keys (session/table/alike.h), which are
+/* Converts the filter's names to keys (session/table/spelling.h), which are
  * compared with events. */
 static enum baton_status check_filter(const struct registry *r,
                                       const Pb__Watch *watch, struct asked *out,
@@ -194,8 +194,8 @@ static void set_filter(struct watch *w, const struct asked *asked,
 {
     const struct bytes namespace_name = asked->keys[ASKED_NAMESPACE];
     const struct bytes group = asked->keys[ASKED_GROUP];
-    alike_copy(namespace_name, w->namespace_name);
-    alike_copy(group, w->group);
+    spelling_copy(namespace_name, w->namespace_name);
+    spelling_copy(group, w->group);
     w->lease = watch->lease;
     if (w->lease != 0) {
         w->kind = WATCH_LEASE;
@@ -240,9 +240,9 @@ static void unlink_slot(struct watches *ws, uint32_t slot)
     ws->crowds_n -= ws->lengths[w->chain]-- == WATCH_CROWD_N;
 }
 
-static bool is_in_convoy(const struct watch *w)
+static bool is_in_catchup_batch(const struct watch *w)
 {
-    return w->phase == WATCH_CONVOY || w->phase == WATCH_WAITING;
+    return w->phase == WATCH_BATCHED || w->phase == WATCH_WAITING;
 }
 
 /* Returns the head of the chain in which the watch is; NULL: none. So those
@@ -250,8 +250,8 @@ static bool is_in_convoy(const struct watch *w)
  * chain, because it is looked up there. */
 static uint32_t *head_of(struct watches *ws, const struct watch *w)
 {
-    if (w->phase == WATCH_CONVOY) {
-        return &ws->convoys[w->convoy].heads[w->chain];
+    if (w->phase == WATCH_BATCHED) {
+        return &ws->catchup_batches[w->catchup_batch].heads[w->chain];
     }
     const bool listens = w->phase == WATCH_STATE || w->phase == WATCH_LIVE ||
                          (w->kind == WATCH_LEASE && w->phase != WATCH_FREE);
@@ -383,17 +383,19 @@ void watch_phase_set(struct watches *ws, uint32_t slot, enum watch_phase phase)
 {
     struct watch *w = &ws->slots[slot];
     uint32_t *old_head = head_of(ws, w);
-    struct convoy *convoy = &ws->convoys[w->convoy];
-    convoy->n -= is_in_convoy(w);
-    list_remove(&w->in_convoy);
+    struct catchup_batch *catchup_batch =
+        &ws->catchup_batches[w->catchup_batch];
+    catchup_batch->n -= is_in_catchup_batch(w);
+    list_remove(&w->in_catchup_batch);
     ws->live_n -= w->phase == WATCH_LIVE;
     ws->live_n += phase == WATCH_LIVE;
     w->phase = (uint8_t)phase;
     w->has_state = w->has_state || phase == WATCH_LIVE;
-    if (is_in_convoy(w)) {
-        convoy->n++;
-        list_append(phase == WATCH_CONVOY ? &convoy->members : &convoy->waiting,
-                    &w->in_convoy);
+    if (is_in_catchup_batch(w)) {
+        catchup_batch->n++;
+        list_append(phase == WATCH_BATCHED ? &catchup_batch->members
+                                           : &catchup_batch->waiting,
+                    &w->in_catchup_batch);
     }
     uint32_t *head = head_of(ws, w);
     if (head != old_head && old_head != NULL) {
@@ -421,7 +423,7 @@ static uint32_t find_lease(const struct watches *ws, uint64_t conn,
 {
     const uint32_t chain = watch_chain_of(WATCH_LEASE, nothing, nothing, lease);
     const uint32_t heads[] = {ws->heads[chain],
-                              ws->convoys[CONVOY_LEASES].heads[chain]};
+                              ws->catchup_batches[CATCHUP_LEASES].heads[chain]};
     for (size_t i = 0; i < countof(heads); i++) {
         for (uint32_t s = heads[i]; s != 0; s = ws->slots[s].next) {
             if (ws->slots[s].conn == conn && ws->slots[s].lease == lease) {
@@ -441,8 +443,8 @@ uint32_t watches_lease_tell(struct watches *ws, const struct watch_env *env,
     }
     ws->left = BUDGET_BACKGROUND;
     (void)watch_advance(ws, env, slot);
-    if (is_in_convoy(&ws->slots[slot])) {
-        (void)convoy_advance(ws, env, CONVOY_LEASES);
+    if (is_in_catchup_batch(&ws->slots[slot])) {
+        (void)catchup_batch_advance(ws, env, CATCHUP_LEASES);
     }
     ws->idle_n = 0;
     return (uint32_t)((BUDGET_BACKGROUND - ws->left) / WORK_STEP);

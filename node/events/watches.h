@@ -2,21 +2,21 @@
  * or duplicates, from any node.
  *
  *    open(from 0) --> STATE --> LIVE --output full--> LAGGING --> LIVE
- *    open(revision) --> LAGGING --> WAITING --> CONVOY --> LIVE, or LAGGING
+ *    open(revision) --> LAGGING --> WAITING --> BATCHED --> LIVE, or LAGGING
  *    open(revision) of a set --> FILLING --it has its groups--> LAGGING
  *    LAGGING --older than memory--> READING (disk)
  *    READING, LAGGING --revision no longer kept--> STATE, with `reset`
  *    any that waits for the disk --the disk hangs--> STATE, with `reset`
  *
- * STATE sends the groups in slot order, as the connection has room. Events
+ * STATE sends the groups in slot order, as the connection has space. Events
  * meanwhile are sent only for groups that were sent, at least in part: the
  * others follow with their current state. So at `synced` the client has the
  * state of that revision. A slow watch isn't dropped: it lags, and continues
- * from its position when there is room.
+ * from its position when there is space.
  *
- * The watches of a convoy catch up together, so that each batch is read and
- * decoded once (watch_convoy.c). Resumed watches do that, because thousands
- * come when a node fails.
+ * The watches of a catch-up batch advance together, so that each revision is
+ * read and decoded once (watch_catchup.c). Resumed watches do that, because
+ * thousands come when a node fails.
  *
  * A watch can have a set of groups (watch_set.h), which its client changes. The
  * state of an added group is sent only while the watch is LIVE, so it fits into
@@ -48,13 +48,13 @@
 
 struct watches;
 
-/* Room that a connection needs before its watch continues: for one part (with
+/* Space that a connection needs before its watch continues: for one part (with
  * the longest names, a scope takes 850 bytes and a session 700), and for events
  * meanwhile. Far below the limit for a frame. */
-#define WATCH_ROOM_BYTES (256u << 10)
-/* A watch that catches up outside a convoy sends this much, then waits until
- * the connection has written it. More would cost the node memory and time, and
- * delay the connection's answers and other watches. */
+#define WATCH_SPACE_BYTES (256u << 10)
+/* A watch that catches up outside a catch-up batch sends this much, then waits
+ * until the connection has written it. More would cost the node memory and
+ * time, and delay the connection's answers and other watches. */
 #define WATCH_AHEAD_BYTES (256u << 10)
 /* A group in a set takes less memory than a watch, and a relay has thousands.
  */
@@ -79,8 +79,8 @@ struct watch_env {
     uint64_t applied;
     uint64_t horizon;  /* oldest revision on disk or in memory */
     uint64_t read_tag; /* tag for store reads; the watch's slot is added */
-    /* WATCH_ROOM_BYTES, unless names are known to be short */
-    uint64_t room_bytes;
+    /* WATCH_SPACE_BYTES, unless names are known to be short */
+    uint64_t space_bytes;
     uint64_t seed; /* random and constant, for hashes of names */
     bool alone;    /* this node is behind: a new watch is told at once */
 };
@@ -171,7 +171,7 @@ uint64_t watches_groups(const struct watches *ws);
 bool watches_lag(const struct watches *ws);
 
 /* True if the event matches the filter, whose names are keys
- * (session/table/alike.h). GetEvents uses it, too. */
+ * (session/table/spelling.h). GetEvents uses it, too. */
 bool watch_matches(const char *namespace_name, const char *group,
                    uint64_t lease, const Pb__Event *event);
 

@@ -113,8 +113,8 @@ void entries_trim(struct entries *e, raft_index first)
     }
 }
 
-/* Makes room for one more entry, and returns the place of its n bytes. */
-static uint64_t make_room(struct entries *e, size_t n)
+/* Makes space for one more entry, and returns the place of its n bytes. */
+static uint64_t make_space(struct entries *e, size_t n)
 {
     if (e->last + 1 - e->first == e->records.n &&
         !ring_grow(&e->records, e->first, e->last + 1)) {
@@ -136,7 +136,7 @@ void entries_append(struct entries *e, const struct store_entry *entry)
 {
     ASSERT(entry->index == e->last + 1);
     ASSERT(entry->data.n <= e->bytes.n_max / 2);
-    const uint64_t at = make_room(e, entry->data.n);
+    const uint64_t at = make_space(e, entry->data.n);
     e->last++;
     *record_at(e, e->last) = (struct entry_record){
         .term = entry->term,

@@ -25,7 +25,7 @@ struct watch_env node_watch_env(struct node *n)
         /* The history doesn't tell what a recovery lost and changed. */
         .horizon = max_u64(node_events_from(n), n->options.floor + 1),
         .read_tag = TAG(TAG_WATCH, 0),
-        .room_bytes = n->options.watch_room_bytes,
+        .space_bytes = n->options.watch_space_bytes,
         .seed = n->options.seed,
         .alone = node_lags(n),
     };
@@ -110,7 +110,7 @@ static uint64_t count_events(struct node *n)
     n->counters.events += n->result.events_n;
     for (uint32_t i = 0; i < n->result.events_n; i++) {
         const enum event_kind kind = n->result.events[i].kind;
-        kinds |= FEED_KIND(kind);
+        kinds |= RECENT_KIND(kind);
         n->counters.grants +=
             kind == EVENT_GRANTED || kind == EVENT_PARTITION_GRANTED;
         n->counters.claims_rejected += kind == EVENT_CLAIM_REJECTED;
@@ -138,10 +138,10 @@ static void publish(struct node *n, const Pb__Command *command,
     history_put(n->history, n->applied, encoded, watches_lag(n->watches));
     holders_put(n->holders, n->applied, n->result.events, n->result.events_n);
     node_events_put(n, encoded);
-    node_feed_put(n, batch, kinds);
+    recent_events_put(n, batch, kinds);
     struct watch_env env = node_watch_env(n);
     watches_publish(n->watches, &env, n->result.events, batch);
-    if ((kinds & FEED_RECORDS) == 0) {
+    if ((kinds & RECENT_RECORDS) == 0) {
         return;
     }
     for (size_t i = 0; i < batch->n_events; i++) {
@@ -415,6 +415,6 @@ bool node_load_rows(struct node *n, const struct census *census)
     node_access_changed(n);
     node_map_changed(n);
     watches_reset(n->watches);
-    node_feed_reset(n);
+    recent_events_reset(n);
     return good;
 }

@@ -168,21 +168,21 @@ static void put_rows(struct node *n)
 /* The checkpoint at this entry, once the rows are taken. */
 static struct store_checkpoint describe(struct node *n,
                                         const struct store_entry *entry,
-                                        uint8_t room[CONFIG_BYTES_MAX])
+                                        uint8_t buffer[CONFIG_BYTES_MAX])
 {
     const struct raft_config *config = raft_config_at(n->raft, entry->index);
     const uint32_t version = registry_command_version(n->registry);
     ASSERT(config != NULL);
     arena_reset(&n->answer);
     const size_t len = wire_config(config, node_wire_members(n, config->index),
-                                   room, CONFIG_BYTES_MAX, &n->answer);
+                                   buffer, CONFIG_BYTES_MAX, &n->answer);
     ASSERT(len > 0);
     return (struct store_checkpoint){
         .pos = {entry->index, entry->term},
         .chain = entry->chain,
         .hash = registry_hash(n->registry),
         .time_ms = registry_time_ms(n->registry),
-        .config = {room, len},
+        .config = {buffer, len},
         .config_index = config->index,
         .compact = version >= COMMAND_VERSION_COMPACT,
         .layered = version >= COMMAND_VERSION_LAYERED};

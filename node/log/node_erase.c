@@ -39,7 +39,7 @@ bool node_erase_is_asked(const Pb__Command *command)
 }
 
 /* Half of the list is left for followers whose passes are slower. */
-bool node_erase_has_room(const struct node *n)
+bool node_erase_has_space(const struct node *n)
 {
     return n->erasing.list.groups_n + proposed_n(n) < ERASURES_MAX / 2;
 }
@@ -52,7 +52,7 @@ void node_erase_proposed(struct node *n, raft_index index)
 
 /* A node that is far behind the others drops its oldest history instead, as it
  * would for a snapshot. Clients then read that from another node. */
-static void make_room(struct node *n)
+static void make_space(struct node *n)
 {
     const raft_index oldest =
         min_u64(erasures_oldest(&n->erasing.list), n->applied);
@@ -65,7 +65,7 @@ void node_erase_group(struct node *n, const Pb__Event *event)
 {
     struct erasing *e = &n->erasing;
     if (erasures_is_full(&e->list)) {
-        make_room(n);
+        make_space(n);
     }
     /* If it's still full, it is a note from behind this entry, which has the
      * group or has finished it. */

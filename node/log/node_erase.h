@@ -38,7 +38,7 @@ const struct erasures *node_erasures(const struct node *n);
 /* True for a client's command that will add to the list. */
 bool node_erase_is_asked(const Pb__Command *command);
 /* False: the passes can't keep up, so a Forget has to wait. */
-bool node_erase_has_room(const struct node *n);
+bool node_erase_has_space(const struct node *n);
 void node_erase_proposed(struct node *n, raft_index index);
 /* The entry that was just applied has this record. */
 void node_erase_group(struct node *n, const Pb__Event *event);

@@ -357,10 +357,10 @@ static bool chain_agrees(struct node *n, raft_id from,
     return false;
 }
 
-/* If entries wait to be applied, that will make room, and the leader retries.
+/* If entries wait to be applied, that will make space, and the leader retries.
  * Otherwise memory is full of old entries that can only be applied after new
  * ones arrive: accept these and read the old ones from the disk. */
-static bool has_room(const struct node *n, uint32_t entries_n, size_t bytes_n)
+static bool has_space(const struct node *n, uint32_t entries_n, size_t bytes_n)
 {
     return (entries_fits(n->entries, entries_n, bytes_n, n->applied) ||
             n->applied == raft_commit(n->raft)) &&
@@ -383,7 +383,7 @@ static void receive_append(struct node *n, const Pb__PeerFrame *frame,
                  m->from, (unsigned long long)frame->index, frame->n_entries);
         return;
     }
-    if (!has_room(n, (uint32_t)frame->n_entries, bytes_n)) {
+    if (!has_space(n, (uint32_t)frame->n_entries, bytes_n)) {
         return;
     }
     m->entries = entries;
@@ -573,7 +573,7 @@ void node_peer_frame(struct node *n, raft_id from, struct bytes body)
         c->answers = c->answers || c->greeted;
         c->spoke = node_is_member(n, from);
         c->empty = frame->term == 0;
-        node_room_heard(n, c, frame);
+        node_capacity_heard(n, c, frame);
         node_prefer_heard(n, c, frame);
         node_backup_heard(n, c, frame);
     }
@@ -604,7 +604,7 @@ void node_peer_frame(struct node *n, raft_id from, struct bytes body)
         node_quarantine(n, frame->verdict);
         return;
     }
-    node_outlook_heard(n, from, frame);
+    member_status_heard(n, from, frame);
     if (frame->type == PEER_SNAPSHOT_ACK) {
         node_snapshot_ack(n, from, frame);
     } else if (frame->type == PEER_PLACE) {

@@ -56,9 +56,9 @@ void node_send_peer(struct node *n, raft_id to, Pb__PeerFrame *frame)
         frame->verdict = (char *)(uintptr_t)c->verdict;
     }
     if (c != NULL) {
-        node_room_send(n, c, frame);
+        node_capacity_send(n, c, frame);
     }
-    node_outlook_send(n, to, frame);
+    member_status_send(n, to, frame);
     node_backup_send(n, to, frame);
     node_prefer_send(n, frame);
     const struct state_hash *h = node_hash_last(n);
@@ -388,9 +388,9 @@ static void append_own(struct node *n, raft_index index, enum raft_kind kind,
 }
 
 /* After a restart, memory may be full of entries that can't be applied until
- * the term's first entry is committed. So that one needs no room; the entries
+ * the term's first entry is committed. So that one needs no space; the entries
  * that it displaces are read from the disk. */
-static bool has_room(const struct node *n, size_t bytes_n)
+static bool has_space(const struct node *n, size_t bytes_n)
 {
     bool first =
         raft_term_at(n->raft, raft_last(n->raft)) != raft_term_now(n->raft);
@@ -401,7 +401,7 @@ static bool has_room(const struct node *n, size_t bytes_n)
 enum baton_status node_propose(struct node *n, enum raft_kind kind,
                                struct bytes data, raft_index *out_index)
 {
-    if (!has_room(n, data.n)) {
+    if (!has_space(n, data.n)) {
         return BATON_BUSY;
     }
     struct raft_in in = node_raft_in(n);
@@ -436,9 +436,9 @@ enum baton_status node_propose_command(struct node *n,
     Pb__Command stamped = *command;
     wall_stamp(n->registry, node_cluster_ms(n), n->wall_ms, &stamped);
     /* No check bounds the fields that a client's operation ignores. */
-    const size_t room = command->proposer_term == 0 ? COMMAND_BYTES_MAX
-                                                    : FRAME_CLIENT_BYTES_MAX;
-    size_t len = codec_encode(&stamped.base, n->command, room);
+    const size_t space = command->proposer_term == 0 ? COMMAND_BYTES_MAX
+                                                     : FRAME_CLIENT_BYTES_MAX;
+    size_t len = codec_encode(&stamped.base, n->command, space);
     struct bytes data = {n->command, len};
     return len > 0 && fits_apply(n, data)
                ? node_propose(n, RAFT_NORMAL, data, out_index)

@@ -36,7 +36,7 @@ static void keep_if_full(struct fullest *f, const struct usage *u)
         f->all[at] = f->all[at - 1];
     }
     f->all[at].fullness = fullness;
-    alike_copy(u->name, f->all[at].name);
+    spelling_copy(u->name, f->all[at].name);
 }
 
 void node_fullest_tick(struct node *n)

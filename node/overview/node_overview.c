@@ -28,10 +28,10 @@ void node_overview(struct node *n, struct overview_question question,
     o->election_ms = n->options.election_ms;
     o->detached = (uint32_t)counts.detached;
     o->certificate_ends_ms = stats.tls_ends_s * 1000;
-    node_outlook_fill(n, a, o);
+    member_status_fill(n, a, o);
     node_trend_fill(n, question.samples_max, a, o);
     if (question.names) {
-        node_feed_fill(n, a, o);
+        recent_events_fill(n, a, o);
         fill_fullest(n, a, o);
     }
     turn_charge(n, WORK_BYTE, o->n_samples * sizeof(Pb__Sample));

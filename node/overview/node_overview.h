@@ -1,18 +1,18 @@
 /* node_overview.h - the data of the node's page and of `baton top`. No state.
  *
- *    node_outlook.h  members, their lag, the leader's alarms
- *    node_trend.h    samples of the last hour, Raft elections
- *    node_feed.h     recent events, false claims
- *    node_fullest.h  the namespaces that are nearest to a limit
+ *    member_status.h  members, their lag, the leader's alarms
+ *    node_trend.h     samples of the last hour, Raft elections
+ *    recent_events.h  recent events, false claims
+ *    node_fullest.h   the namespaces that are nearest to a limit
  *
  * Each part has a fixed size, so the cost doesn't grow with the registry. */
 #ifndef NODE_OVERVIEW_NODE_OVERVIEW_H
 #define NODE_OVERVIEW_NODE_OVERVIEW_H
 
-#include "node/overview/node_feed.h"
+#include "node/overview/member_status.h"
 #include "node/overview/node_fullest.h"
-#include "node/overview/node_outlook.h"
 #include "node/overview/node_trend.h"
+#include "node/overview/recent_events.h"
 
 struct overview_question {
     uint32_t samples_max;

@@ -100,7 +100,7 @@ void node_trend_tick(struct node *n)
         return;
     }
     t->measure_ms = n->now_ms - n->now_ms % MEASURE_MS + MEASURE_MS;
-    t->lag = capped(max_u64(t->lag, node_outlook_lag(n)));
+    t->lag = capped(max_u64(t->lag, member_status_lag(n)));
     /* On a grid, so that late turns don't make each sample longer. */
     if (n->now_ms / TREND_SAMPLE_MS != t->began.at_ms / TREND_SAMPLE_MS) {
         take_sample(n);

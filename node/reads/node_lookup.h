@@ -9,7 +9,7 @@
 #ifndef NODE_READS_NODE_LOOKUP_H
 #define NODE_READS_NODE_LOOKUP_H
 
-#include "session/table/alike.h"
+#include "session/table/spelling.h"
 #include "session/views.h"
 
 #define CORRELATION_BYTES 16u

@@ -54,7 +54,7 @@ static Pb__PolicyInfo *info_of(struct node *n,
     Pb__PolicyInfo *info = arena_alloc(&n->answer, sizeof *info);
     char *name = arena_alloc(&n->answer, NAME_BYTES_MAX + 1);
     ASSERT(info != NULL && name != NULL);
-    alike_copy(ns->name, name);
+    spelling_copy(ns->name, name);
     pb__policy_info__init(info);
     info->namespace_ = name;
     info->policy = policy_of(n, ns->name);

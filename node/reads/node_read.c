@@ -421,7 +421,7 @@ static void find_ahead(struct node *n, struct found *out)
     }
     out->from = n->reads.head;
     out->n = count;
-    if (registry_has_odd(n->registry)) {
+    if (registry_has_legacy(n->registry)) {
         memset(out->slots, 0, sizeof out->slots);
         return;
     }

@@ -20,7 +20,7 @@
 #include "node/reads/node_lookup.h"
 #include "proto/codec.h"
 #include "proto/list.h"
-#include "session/table/alike.h"
+#include "session/table/spelling.h"
 
 /* The longest names of a read: namespace, group, no device, a key; each with a
  * NUL. */

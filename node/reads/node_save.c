@@ -60,7 +60,7 @@ static struct refusal read_page(struct node *n, uint64_t conn,
         store_read_rows(n->store, TAG(TAG_SAVE, s->serial),
                         node_checkpoint_offered(n)->pos.index,
                         codec_bytes(get->after),
-                        (uint32_t)n->options.watch_room_bytes);
+                        (uint32_t)n->options.watch_space_bytes);
     }
     return result;
 }

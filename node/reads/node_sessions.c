@@ -46,7 +46,7 @@ static struct bookmark resume(struct node *n, uint64_t cursor)
     return at;
 }
 
-/* False: the answer has no room for it. */
+/* False: the answer has no space for it. */
 static bool fill(struct node *n, const struct session_view *view,
                  struct session_page *page, Pb__SessionInfo *out)
 {
@@ -90,7 +90,8 @@ void node_sessions_page(struct node *n, uint64_t cursor,
     const uint32_t resumed = (uint32_t)(cursor / CURSOR_GROUP);
     uint32_t group = resumed == 0 ? 1 : resumed;
     page->with_held = group_name.n > 0;
-    if (namespace_name.n > 0 && !registry_has_alike(r, namespace_name)) {
+    if (namespace_name.n > 0 &&
+        !registry_has_namespace_key(r, namespace_name)) {
         return;
     }
     const uint32_t end = registry_group_slots(r);
@@ -99,7 +100,7 @@ void node_sessions_page(struct node *n, uint64_t cursor,
     for (; group <= end; group++) {
         if (group_name.n > 0) {
             const uint32_t next =
-                registry_next_alike(r, namespace_name, group_name, group - 1);
+                registry_next_by_key(r, namespace_name, group_name, group - 1);
             if (next == 0) {
                 return;
             }
@@ -111,7 +112,7 @@ void node_sessions_page(struct node *n, uint64_t cursor,
         turn_charge(n, WORK_LOOK, 1);
         if (registry_group_namespace(r, group) == 0 ||
             (namespace_name.n > 0 &&
-             !registry_is_alike(r, group, namespace_name))) {
+             !registry_is_in_namespace(r, group, namespace_name))) {
             continue;
         }
         const struct bookmark at = group == resumed

@@ -9,7 +9,7 @@
 #define NODE_READS_NODE_SESSIONS_H
 
 #include "node/node.h"
-#include "session/table/alike.h"
+#include "session/table/spelling.h"
 
 #define BOOKMARKS_N 256u
 
@@ -28,7 +28,7 @@ struct bookmarks {
 
 /* A page being filled. */
 struct session_page {
-    Pb__SessionsResult *out; /* has room for `limit` sessions */
+    Pb__SessionsResult *out; /* has space for `limit` sessions */
     uint32_t limit;
     bool with_held;        /* workers come with their partitions */
     uint32_t partitions_n; /* looked at for that */

@@ -14,7 +14,7 @@ static void *take(struct arena *a, size_t bytes_n)
 static char *copy_name(struct arena *a, struct bytes name)
 {
     char *copy = take(a, NAME_BYTES_MAX + 1);
-    alike_copy(name, copy);
+    spelling_copy(name, copy);
     return copy;
 }
 

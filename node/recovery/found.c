@@ -11,12 +11,12 @@
 #include <unistd.h>
 
 #include "host/snapshot/snapshot_place.h"
-#include "node/recovery/meeting.h"
 #include "node/recovery/pending.h"
 #include "node/recovery/rebuild.h"
 #include "node/recovery/recovery.h"
 #include "node/recovery/report.h"
 #include "node/recovery/request.h"
+#include "node/recovery/restore_barrier.h"
 #include "node/recovery/settings_line.h"
 #include "node/recovery/swap.h"
 #include "proto/text/utf8.h"
@@ -33,7 +33,7 @@ struct founding {
     struct store_look look;
     struct snapshot_summary snapshot;
     struct rebuild rebuild;
-    struct meeting_result result; /* without --together, only the time */
+    struct barrier_result result; /* without --together, only the time */
     struct settings_line line;    /* only with --together */
     char old[SWAP_OLD_BYTES];
 };
@@ -495,21 +495,22 @@ static bool find_members(struct founding *f, struct old_members *out)
     return known || !old_members_changed(&own);
 }
 
-static enum meeting_outcome attempt(struct founding *f, struct meeting *m)
+static enum barrier_outcome attempt(struct founding *f,
+                                    struct restore_barrier *m)
 {
     const bool was_pending = pending_exists(f->dir_fd);
-    enum meeting_outcome outcome = MEETING_ABORTED;
-    if (!meeting_agree(m, &f->result)) {
+    enum barrier_outcome outcome = BARRIER_ABORTED;
+    if (!barrier_agree(m, &f->result)) {
         return outcome;
     }
     f->rebuild.generation = f->result.terms.generation;
     if (prepare(f) &&
         check_written(f, pending_write(f->dir_fd, &f->result.founders))) {
-        outcome = meeting_commit(m);
+        outcome = barrier_commit(m);
     } else {
-        meeting_abort(m);
+        barrier_abort(m);
     }
-    if (outcome == MEETING_ABORTED && !was_pending) {
+    if (outcome == BARRIER_ABORTED && !was_pending) {
         (void)check_written(f, pending_remove(f->dir_fd));
     }
     return outcome;
@@ -517,8 +518,8 @@ static enum meeting_outcome attempt(struct founding *f, struct meeting *m)
 
 static bool found_together(struct founding *f)
 {
-    char error[MEETING_ERROR_BYTES];
-    struct meeting_options o = {
+    char error[BARRIER_ERROR_BYTES];
+    struct barrier_options o = {
         .config = &f->request.config,
         .sha256 = f->snapshot.sha256,
         .offer = {f->rebuild.generation, report_now_ms(), 0},
@@ -528,15 +529,15 @@ static bool found_together(struct founding *f)
         !check_written(f, pending_write(f->dir_fd, &o.earlier))) {
         return false;
     }
-    struct meeting *m = meeting_open(&o, error);
-    enum meeting_outcome outcome = MEETING_ABORTED;
+    struct restore_barrier *m = barrier_open(&o, error);
+    enum barrier_outcome outcome = BARRIER_ABORTED;
     if (m != NULL) {
         do {
             outcome = attempt(f, m);
-        } while (outcome == MEETING_REPEAT);
-        meeting_close(m);
+        } while (outcome == BARRIER_REPEAT);
+        barrier_close(m);
     }
-    if (outcome == MEETING_COMMITTED) {
+    if (outcome == BARRIER_COMMITTED) {
         ASSERT(f->rebuild.generation >= o.offer.generation);
         return replace(f);
     }
@@ -596,7 +597,7 @@ int recovery_found(const struct settings_source *source)
     store_look_close(&f.look);
     if (f.request.together) {
         (void)fflush(NULL);
-        _exit(done ? 0 : 1); /* see meeting_open() */
+        _exit(done ? 0 : 1); /* see barrier_open() */
     }
     return done ? 0 : 1;
 }

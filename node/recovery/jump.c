@@ -3,7 +3,7 @@
 /* Leaves the new cluster at least 10^14 entries. */
 #define GENERATION_LAST (GENERATION_MAX - (1ull << 35))
 /* An operator knows only the epochs that reached storage, and later ones may
- * have been granted. This leaves room for 68 billion more entries. */
+ * have been granted. This allows for 68 billion more entries. */
 #define ABOVE_MARGIN (1ull << 24)
 
 static uint64_t generation_at(uint64_t wall_ms)

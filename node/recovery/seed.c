@@ -34,7 +34,7 @@ static void commit(struct seed *s, uint64_t ahead_n)
     }
 }
 
-static bool has_room(struct seed *s)
+static bool has_space(struct seed *s)
 {
     if (s->error[0] == '\0' && store_open_bytes(s->store) >= BATCH_BYTES) {
         commit(s, BATCHES_AHEAD);
@@ -107,7 +107,7 @@ bool seed_open(struct seed *s, const struct seed_options *options)
 
 void seed_row(struct seed *s, struct bytes key, struct bytes value)
 {
-    if (!has_room(s)) {
+    if (!has_space(s)) {
         return;
     }
     if (value.n == 0) {
@@ -120,14 +120,14 @@ void seed_row(struct seed *s, struct bytes key, struct bytes value)
 void seed_events(struct seed *s, raft_index revision, struct bytes batch)
 {
     ASSERT(revision < s->checkpoint.pos.index);
-    if (has_room(s)) {
+    if (has_space(s)) {
         store_put_event(s->store, revision, batch);
     }
 }
 
 bool seed_close(struct seed *s, const struct registry *registry)
 {
-    if (registry != NULL && has_room(s)) {
+    if (registry != NULL && has_space(s)) {
         ASSERT(registry_applied(registry) == s->checkpoint.pos.index);
         s->checkpoint.hash = registry_hash(registry);
         s->checkpoint.time_ms = registry_time_ms(registry);

@@ -7,8 +7,8 @@
 #include "session/access/records.h"
 #include "session/check.h"
 #include "session/shared/digest.h"
-#include "session/table/alike.h"
 #include "session/table/find.h"
+#include "session/table/spelling.h"
 
 _Static_assert(DIGEST_BYTES == TOKEN_HASH_BYTES, "tokens are hashed by it");
 _Static_assert(DIGEST_INPUT_MAX >= BEARER_BYTES_MAX, "each token fits");
@@ -218,10 +218,11 @@ uint32_t access_stake_lacks(const struct registry *r, uint32_t identity,
     const struct stake *own = stake_at(r, stake);
     const uint32_t needs =
         own->candidates_n > 0 ? VERB_REGISTER | VERB_LEAD : VERB_REGISTER;
-    uint8_t room[NAME_BYTES_MAX + 1];
+    uint8_t buffer[NAME_BYTES_MAX + 1];
     *out_namespace =
         name_get(&r->names, namespace_at(r, own->namespace_)->name);
-    return needs & ~access_verbs(r, identity, alike_key(*out_namespace, room));
+    return needs &
+           ~access_verbs(r, identity, spelling_key(*out_namespace, buffer));
 }
 
 uint32_t access_lease_offender(const struct registry *r, uint32_t identity,

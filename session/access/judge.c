@@ -1,7 +1,7 @@
 #include "session/access/judge.h"
 
 #include "proto/codec.h"
-#include "session/table/alike.h"
+#include "session/table/spelling.h"
 #include "session/table/state.h"
 #include "session/views.h"
 
@@ -16,9 +16,9 @@ static const struct access_verdict allowed = {.status = BATON_OK};
 static uint32_t verbs_on(const struct registry *r, uint32_t identity,
                          struct bytes name)
 {
-    uint8_t room[NAME_BYTES_MAX + 1];
+    uint8_t buffer[NAME_BYTES_MAX + 1];
     return access_verbs(r, identity,
-                        name.n == 0 ? name : alike_key(name, room));
+                        name.n == 0 ? name : spelling_key(name, buffer));
 }
 
 bool access_reads(const struct registry *r, uint32_t identity,

@@ -7,8 +7,8 @@
 #include "proto/share.h"
 #include "session/check.h"
 #include "session/emit.h"
-#include "session/table/alike.h"
 #include "session/table/hash.h"
+#include "session/table/spelling.h"
 
 /* More than the one that an entry can add, and too few to delay it. */
 #define EXPIRED_AN_ENTRY 16
@@ -146,15 +146,15 @@ enum baton_status revoked_check_command(const Pb__Command *command,
 void revoked_seal(Pb__Command *command, uint64_t wall_ms)
 {
     Pb__RevokeTokens *c = command->revoke;
-    uint8_t rooms[2][NAME_BYTES_MAX + 1];
+    uint8_t buffers[2][NAME_BYTES_MAX + 1];
     uint8_t hex[16];
     ASSERT(c->user == 0);
     ASSERT(c->whose != NULL);
     /* The registry may have an older spelling, which no token has. */
     const struct bytes space =
-        alike_key(check_bytes(c->whose->namespace_), rooms[0]);
-    c->user =
-        digest_parent(space, alike_key(check_bytes(c->whose->group), rooms[1]));
+        spelling_key(check_bytes(c->whose->namespace_), buffers[0]);
+    c->user = digest_parent(
+        space, spelling_key(check_bytes(c->whose->group), buffers[1]));
     /* Ten bits, which don't betray the name. */
     c->account = command->version < COMMAND_VERSION_TENANTS
                      ? 0
@@ -165,12 +165,12 @@ void revoked_seal(Pb__Command *command, uint64_t wall_ms)
     const struct bytes device = check_bytes(c->whose->device);
     c->device = device.n == 0 ? 0
                               : digest_parent((struct bytes){hex, sizeof hex},
-                                              alike_key(device, rooms[0]));
+                                              spelling_key(device, buffers[0]));
     c->before_ms = wall_ms + REVOKE_AHEAD_MS;
     c->whose = NULL;
 }
 
-static bool has_room(struct apply *a, uint32_t account)
+static bool has_space(struct apply *a, uint32_t account)
 {
     const struct registry *r = a->r;
     const struct share_use use = {
@@ -217,7 +217,7 @@ void revoked_apply(struct apply *a, const Pb__Command *command)
         m.expires_ms = max_u64(m.expires_ms,
                                heap_at(&r->revoked.expiries, record->heap_at));
         drop(r, old);
-    } else if (!has_room(a, m.account)) {
+    } else if (!has_space(a, m.account)) {
         return;
     }
     /* Also without a record: relays remember what a restore has lost. */

@@ -127,7 +127,7 @@ void former_closes(struct apply *a, slot session)
     }
 }
 
-/* A ScopeDue ends the wait, because a sweep has no room for more events. */
+/* A ScopeDue ends the wait, because a sweep has no space for more events. */
 void former_shorten(struct apply *a, struct scope_ref ref)
 {
     struct registry *r = a->r;

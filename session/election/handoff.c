@@ -100,13 +100,14 @@ void handoff_drop_state(struct registry *r, struct scope_ref ref)
     dirty_scope(r, ref);
 }
 
-/* Returns the limit that leaves no room for a state of the scope, or OK. */
+/* Returns the limit that leaves no space for a state of the scope, or OK. */
 static struct reply state_refusal(const struct apply *a, struct scope_ref ref)
 {
     const struct registry *r = a->r;
     const struct scope_extra *e = scope_extra(r, scope_at(r, ref));
     const struct share_use use = {group_namespace(r, ref.group)->states_n,
-                                  r->states.live, room_max(r, ROOM_STATES)};
+                                  r->states.live,
+                                  capacity_max(r, CAPACITY_STATES)};
     if (e != NULL && e->state != 0) {
         return (struct reply){.status = BATON_OK};
     }

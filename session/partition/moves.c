@@ -151,14 +151,14 @@ static struct share *surplus_of(const struct apply *a, struct shares *shares,
 
 static bool states_are_scarce(const struct registry *r)
 {
-    const uint64_t max = room_max(r, ROOM_STATES);
+    const uint64_t max = capacity_max(r, CAPACITY_STATES);
     return r->states.live > max - max / 4;
 }
 
 /* One group could use up the cluster's states, so its older ones give way to
  * its next hand-offs. Returns false if those must pause. The states of other
  * groups never cause that, or a tenant could stop everybody's hand-offs. */
-static bool make_room(struct apply *a, slot group)
+static bool make_space(struct apply *a, slot group)
 {
     struct registry *r = a->r;
     bool keeps_any = false;
@@ -187,7 +187,7 @@ static uint64_t even_out(struct apply *a, struct shares *shares, slot group,
     const struct registry *r = a->r;
     const uint64_t moving_max =
         max_u64(MOVING_MIN, shares->partitions_n / PARTITIONS_PER_MOVE);
-    bool has_room = false;
+    bool has_space = false;
     for (slot p = partitions_first(r, group);
          p != 0 && shares->moving_n < moving_max; p = device_at(r, p)->next) {
         const struct scope_ref ref = {group, p};
@@ -202,8 +202,8 @@ static uint64_t even_out(struct apply *a, struct shares *shares, slot group,
         if (steps_n++ == STEPS_MAX) {
             return a->time_ms;
         }
-        has_room = has_room || make_room(a, group);
-        if (!has_room) {
+        has_space = has_space || make_space(a, group);
+        if (!has_space) {
             return a->time_ms + STATE_PAUSE_MS;
         }
         from->n--;

@@ -13,13 +13,13 @@ struct shared_sums {
     uint64_t sizes;
     uint64_t unwritten_bytes;
     uint32_t records;
-    uint32_t shelves;
+    uint32_t groups;
     uint32_t keys;
     uint32_t messages;
     uint32_t indexed;
     uint32_t chunks;
     uint32_t due;
-    uint32_t old; /* shelves with old versions */
+    uint32_t old; /* groups with old versions */
     uint64_t member_bytes[ACCOUNTS_N];
 };
 
@@ -62,7 +62,7 @@ static void check_list(const struct registry *r, const struct record_list *list,
     ASSERT(seen.bytes == list->bytes);
 }
 
-static void check_item(const struct registry *r, slot shelf, slot s,
+static void check_item(const struct registry *r, slot group_data, slot s,
                        struct shared_sums *sums)
 {
     const struct shared_record *record = record_at(r, s);
@@ -71,13 +71,13 @@ static void check_item(const struct registry *r, slot shelf, slot s,
     const bool expires = record->object.kind == RECORD_VERSION &&
                          item_is_current(item) && facts.expires_ms != 0;
     check_record(r, s, expires ? facts.expires_ms : UINT64_MAX, sums);
-    ASSERT(item_shelf(r, s) == shelf);
-    ASSERT(item->revision >= record_at(r, shelf)->born);
+    ASSERT(item_group_data(r, s) == group_data);
+    ASSERT(item->revision >= record_at(r, group_data)->born);
     ASSERT(facts.written_ms <= r->time_ms);
     sums->bytes += item_cost(r, s);
     const uint32_t account = tally_account_of_item(r, s);
     if (account != 0 && item->newer == 0) {
-        sums->member_bytes[account] += item_cost(r, s) + SHELF_COST;
+        sums->member_bytes[account] += item_cost(r, s) + GROUP_DATA_COST;
     }
     sums->sizes += item_size(r, s);
     sums->unwritten_bytes += record->object.row_hash == 0 ? item_size(r, s) : 0;
@@ -86,9 +86,9 @@ static void check_item(const struct registry *r, slot shelf, slot s,
 static void check_version(const struct registry *r, slot s)
 {
     const struct shared_item *item = item_at(r, s);
-    uint8_t room[KEY_BYTES_MAX];
-    const struct bytes key = {room, item->key_n};
-    record_get(r, s, room, key.n);
+    uint8_t buffer[KEY_BYTES_MAX];
+    const struct bytes key = {buffer, item->key_n};
+    record_get(r, s, buffer, key.n);
     ASSERT(key.n > 0);
     ASSERT_IMPLIES(item->expired, item->deleted);
     ASSERT_IMPLIES(item->deleted,
@@ -96,7 +96,7 @@ static void check_version(const struct registry *r, slot s)
     ASSERT_IMPLIES(item->deleted, item->blob_n == key.n + item->writer_n);
     ASSERT_IMPLIES(item->older != 0, item_at(r, item->older)->newer == s);
     if (item->newer == 0) {
-        ASSERT(item_find_key(r, item_shelf(r, s), key) == s);
+        ASSERT(item_find_key(r, item_group_data(r, s), key) == s);
         return;
     }
     const struct shared_record *newer = record_at(r, item->newer);
@@ -109,10 +109,11 @@ static void check_version(const struct registry *r, slot s)
 static void check_versions(const struct registry *r, slot of,
                            struct shared_sums *sums)
 {
-    const struct shelf *shelf = shelf_at(r, of);
-    struct shelf seen = {.keys_n = 0};
-    check_list(r, &shelf->versions, RECORD_VERSION);
-    for (slot s = shelf->versions.first; s != 0; s = record_at(r, s)->next) {
+    const struct group_data *group_data = group_data_at(r, of);
+    struct group_data seen = {.keys_n = 0};
+    check_list(r, &group_data->versions, RECORD_VERSION);
+    for (slot s = group_data->versions.first; s != 0;
+         s = record_at(r, s)->next) {
         const struct shared_item *item = item_at(r, s);
         check_item(r, of, s, sums);
         check_version(r, s);
@@ -120,9 +121,9 @@ static void check_versions(const struct registry *r, slot of,
         seen.keys_bytes += item_is_current(item) ? item_size(r, s) : 0;
         seen.deleted_n += item->newer == 0 && item->deleted;
     }
-    ASSERT(seen.keys_n == shelf->keys_n);
-    ASSERT(seen.keys_bytes == shelf->keys_bytes);
-    ASSERT(seen.deleted_n == shelf->deleted_n);
+    ASSERT(seen.keys_n == group_data->keys_n);
+    ASSERT(seen.keys_bytes == group_data->keys_bytes);
+    ASSERT(seen.deleted_n == group_data->deleted_n);
     sums->keys += seen.keys_n;
     sums->indexed += seen.keys_n + seen.deleted_n;
 }
@@ -130,13 +131,14 @@ static void check_versions(const struct registry *r, slot of,
 static void check_messages(const struct registry *r, slot of,
                            struct shared_sums *sums)
 {
-    const struct shelf *shelf = shelf_at(r, of);
-    check_list(r, &shelf->messages, RECORD_MESSAGE);
-    for (slot s = shelf->messages.first; s != 0; s = record_at(r, s)->next) {
+    const struct group_data *group_data = group_data_at(r, of);
+    check_list(r, &group_data->messages, RECORD_MESSAGE);
+    for (slot s = group_data->messages.first; s != 0;
+         s = record_at(r, s)->next) {
         const struct item_facts facts = item_facts(item_at(r, s));
         check_item(r, of, s, sums);
-        ASSERT(item_at(r, s)->revision > shelf->dropped ||
-               shelf_is_room(r, of));
+        ASSERT(item_at(r, s)->revision > group_data->dropped ||
+               group_data_is_room(r, of));
         ASSERT(facts.expires_ms > facts.written_ms);
         ASSERT_IMPLIES(facts.write_id != 0,
                        item_find_message(r, of, facts.write_id) == s);
@@ -145,37 +147,40 @@ static void check_messages(const struct registry *r, slot of,
     }
 }
 
-/* The shelf's oldest old version is in the heap, and the others are counted as
+/* The group's oldest old version is in the heap, and the others are counted as
  * kept. */
 static void check_old(const struct registry *r, slot of)
 {
-    const struct shelf *shelf = shelf_at(r, of);
+    const struct group_data *group_data = group_data_at(r, of);
     const struct heap *old = &r->shared.old;
-    uint32_t kept_bytes = cost_of(SHELF_COST, shelf->name_n);
+    uint32_t kept_bytes = cost_of(GROUP_DATA_COST, group_data->name_n);
     slot oldest = 0;
-    for (slot s = shelf->versions.last; s != 0; s = record_at(r, s)->prev) {
+    for (slot s = group_data->versions.last; s != 0;
+         s = record_at(r, s)->prev) {
         if (item_is_current(item_at(r, s))) {
             kept_bytes += item_cost(r, s);
         } else {
             oldest = s;
         }
     }
-    for (slot s = shelf->messages.first; s != 0; s = record_at(r, s)->next) {
+    for (slot s = group_data->messages.first; s != 0;
+         s = record_at(r, s)->next) {
         kept_bytes += item_cost(r, s);
     }
-    ASSERT(kept_bytes == shelf->kept_bytes);
-    ASSERT((oldest == 0) == (shelf->old_at == 0));
+    ASSERT(kept_bytes == group_data->kept_bytes);
+    ASSERT((oldest == 0) == (group_data->old_at == 0));
     if (oldest != 0) {
-        ASSERT(old->items[shelf->old_at].id == oldest);
-        ASSERT(old->items[shelf->old_at].at == item_at(r, oldest)->revision);
-        ASSERT(old->items[shelf->old_at].place == &shelf->old_at);
+        ASSERT(old->items[group_data->old_at].id == oldest);
+        ASSERT(old->items[group_data->old_at].at ==
+               item_at(r, oldest)->revision);
+        ASSERT(old->items[group_data->old_at].place == &group_data->old_at);
     }
 }
 
 /* The leader's search for sessions to forget must not pass any. */
 static void check_spared(const struct registry *r, const struct shared_place *p)
 {
-    const uint64_t forgetting = shelf_at(r, p->shelf)->forgetting;
+    const uint64_t forgetting = group_data_at(r, p->group_data)->forgetting;
     const slot spared = family_spared(r, p);
     ASSERT_IMPLIES(spared != 0, forgetting != 0);
     for (slot s = 0; s != spared;) {
@@ -185,46 +190,46 @@ static void check_spared(const struct registry *r, const struct shared_place *p)
     }
 }
 
-static void check_shelf(const struct registry *r, slot s,
-                        struct shared_sums *sums)
+static void check_group_data(const struct registry *r, slot s,
+                             struct shared_sums *sums)
 {
-    const struct shelf *shelf = shelf_at(r, s);
-    char names[SHELF_NAME_BYTES_MAX + 1];
-    const char *group = shelf_names(r, s, names);
+    const struct group_data *group_data = group_data_at(r, s);
+    char names[GROUP_DATA_NAME_BYTES_MAX + 1];
+    const char *group = group_data_names(r, s, names);
     struct shared_place p;
     place_find(r, check_bytes(names), check_bytes(group), &p);
-    ASSERT(p.shelf == s);
+    ASSERT(p.group_data == s);
     /* Data without sessions has a deadline. */
-    ASSERT_IMPLIES(p.group == 0, shelf->until_ms != 0);
-    ASSERT(shelf->idle_ms <= r->time_ms);
-    ASSERT(shelf->purged <= r->applied);
-    ASSERT(shelf->dropped <= r->applied);
-    check_record(r, s, shelf_due_ms(r, s), sums);
-    ASSERT(shelf_id_at(r, shelf->id)->shelf == s);
+    ASSERT_IMPLIES(p.group == 0, group_data->until_ms != 0);
+    ASSERT(group_data->idle_ms <= r->time_ms);
+    ASSERT(group_data->purged <= r->applied);
+    ASSERT(group_data->dropped <= r->applied);
+    check_record(r, s, group_data_due_ms(r, s), sums);
+    ASSERT(group_data_id_at(r, group_data->id)->group_data == s);
     check_old(r, s);
     check_spared(r, &p);
     check_versions(r, s, sums);
     check_messages(r, s, sums);
-    sums->shelves++;
+    sums->groups++;
     sums->indexed++;
-    sums->old += shelf->old_at != 0;
-    sums->bytes += cost_of(SHELF_COST, shelf->name_n);
-    sums->sizes += SHELF_SIZE;
+    sums->old += group_data->old_at != 0;
+    sums->bytes += cost_of(GROUP_DATA_COST, group_data->name_n);
+    sums->sizes += GROUP_DATA_SIZE;
 }
 
 static void check_tally(const struct registry *r, slot tally)
 {
     const struct shared_tally *t = tally_at(r, tally);
     struct shared_tally seen = {.bytes = 0};
-    check_list(r, &t->shelves, RECORD_SHELF);
-    for (slot s = t->shelves.first; s != 0; s = record_at(r, s)->next) {
-        char names[SHELF_NAME_BYTES_MAX + 1];
-        (void)shelf_names(r, s, names);
+    check_list(r, &t->groups, RECORD_GROUP_DATA);
+    for (slot s = t->groups.first; s != 0; s = record_at(r, s)->next) {
+        char names[GROUP_DATA_NAME_BYTES_MAX + 1];
+        (void)group_data_names(r, s, names);
         ASSERT(tally_of(r, check_bytes(names)) == t);
-        ASSERT(shelf_at(r, s)->tally == tally);
-        seen.bytes += shelf_at(r, s)->kept_bytes;
-        seen.keys_n += shelf_at(r, s)->keys_n;
-        seen.rooms_n += shelf_is_room(r, s);
+        ASSERT(group_data_at(r, s)->tally == tally);
+        seen.bytes += group_data_at(r, s)->kept_bytes;
+        seen.keys_n += group_data_at(r, s)->keys_n;
+        seen.rooms_n += group_data_is_room(r, s);
     }
     ASSERT(seen.rooms_n == t->rooms_n);
     ASSERT(seen.bytes == t->bytes);
@@ -239,12 +244,12 @@ static void check_tallies(const struct registry *r, struct shared_sums *sums)
     table_check(&shared->tally_table, &shared->tallies);
     for (slot tally = 1; tally <= shared->tallies.high; tally++) {
         const struct shared_tally *t = tally_at(r, tally);
-        if (t->shelves.n == 0) {
+        if (t->groups.n == 0) {
             continue;
         }
         check_tally(r, tally);
-        for (slot s = t->shelves.first; s != 0; s = record_at(r, s)->next) {
-            check_shelf(r, s, sums);
+        for (slot s = t->groups.first; s != 0; s = record_at(r, s)->next) {
+            check_group_data(r, s, sums);
         }
         kept_bytes += t->bytes;
         n++;
@@ -254,45 +259,45 @@ static void check_tallies(const struct registry *r, struct shared_sums *sums)
     ASSERT(n == shared->tally_table.n);
 }
 
-static void check_traces(const struct registry *r, struct shared_sums *sums)
+static void check_tombstones(const struct registry *r, struct shared_sums *sums)
 {
-    const struct record_list *traces = &r->shared.traces;
-    check_list(r, traces, RECORD_TRACE);
-    ASSERT(traces->n <= traces_max(r->limits.shared_bytes));
-    for (slot s = traces->first; s != 0; s = record_at(r, s)->next) {
+    const struct record_list *tombstones = &r->shared.tombstones;
+    check_list(r, tombstones, RECORD_TOMBSTONE);
+    ASSERT(tombstones->n <= tombstones_max(r->limits.shared_bytes));
+    for (slot s = tombstones->first; s != 0; s = record_at(r, s)->next) {
         uint8_t digest[DIGEST_BYTES];
         record_get(r, s, digest, sizeof digest);
-        ASSERT(shelf_find(r, RECORD_TRACE,
-                          (struct bytes){digest, sizeof digest}) == s);
+        ASSERT(group_data_find(r, RECORD_TOMBSTONE,
+                               (struct bytes){digest, sizeof digest}) == s);
         check_record(r, s, UINT64_MAX, sums);
         sums->indexed++;
     }
 }
 
-/* Marks give way in the order in which their rows load. */
-static void check_marks(const struct registry *r, struct shared_sums *sums)
+/* Dedup records give way in the order in which their rows load. */
+static void check_dedups(const struct registry *r, struct shared_sums *sums)
 {
-    const struct record_list *marks = &r->shared.marks;
+    const struct record_list *dedups = &r->shared.dedups;
     struct record_list seen = {.n = 0};
-    uint64_t born = r->shared.marks_horizon;
+    uint64_t born = r->shared.dedups_horizon;
     uint8_t kind = 0;
-    for (slot s = marks->first; s != 0; s = record_at(r, s)->next) {
+    for (slot s = dedups->first; s != 0; s = record_at(r, s)->next) {
         const struct shared_record *record = record_at(r, s);
-        ASSERT(record->object.kind == RECORD_MARK);
+        ASSERT(record->object.kind == RECORD_DEDUP);
         ASSERT(record->prev == seen.last);
         ASSERT(record->born >= born);
-        ASSERT_IMPLIES(record->born == born, record->mark.kind > kind);
+        ASSERT_IMPLIES(record->born == born, record->dedup.kind > kind);
         born = record->born;
-        kind = record->mark.kind;
-        ASSERT(record->mark.result <= born);
-        ASSERT(mark_find(r, &record->mark) == s);
+        kind = record->dedup.kind;
+        ASSERT(record->dedup.result <= born);
+        ASSERT(dedup_find(r, &record->dedup) == s);
         check_record(r, s, UINT64_MAX, sums);
         seen.last = s;
         seen.n++;
     }
-    ASSERT(seen.last == marks->last);
-    ASSERT(seen.n == marks->n);
-    ASSERT(seen.n <= marks_max(r->limits.shared_bytes));
+    ASSERT(seen.last == dedups->last);
+    ASSERT(seen.n == dedups->n);
+    ASSERT(seen.n <= dedups_max(r->limits.shared_bytes));
     sums->indexed += seen.n;
 }
 
@@ -304,10 +309,10 @@ void shared_check(const struct registry *r)
     heap_check(&shared->old);
     table_check(&shared->table, &r->pools[OBJECT_RECORD]);
     check_tallies(r, &sums);
-    check_traces(r, &sums);
-    check_marks(r, &sums);
+    check_tombstones(r, &sums);
+    check_dedups(r, &sums);
     ASSERT(sums.records == r->objects_n[OBJECT_RECORD]);
-    ASSERT(sums.shelves == shared->shelves_n);
+    ASSERT(sums.groups == shared->groups_n);
     ASSERT(sums.keys == shared->keys_n);
     ASSERT(sums.messages == shared->messages_n);
     ASSERT(sums.indexed == shared->table.n);

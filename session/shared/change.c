@@ -11,22 +11,22 @@
 uint64_t change_kept_until_ms(const struct apply *a,
                               const struct shared_place *p)
 {
-    const struct shelf *shelf = shelf_at(a->r, p->shelf);
+    const struct group_data *group_data = group_data_at(a->r, p->group_data);
     if (p->policy.shared_keep_ms != 0) {
-        return shelf->idle_ms + p->policy.shared_keep_ms;
+        return group_data->idle_ms + p->policy.shared_keep_ms;
     }
     /* Keys that stay need another look, too: a policy may come, or they may
      * expire. */
-    const bool stays = a->r->shared.keeps_state && shelf->keys_n > 0;
-    return (stays ? a->time_ms : shelf->idle_ms) + SHARED_IDLE_MS;
+    const bool stays = a->r->shared.keeps_state && group_data->keys_n > 0;
+    return (stays ? a->time_ms : group_data->idle_ms) + SHARED_IDLE_MS;
 }
 
 void change_used(struct apply *a, const struct shared_place *p)
 {
-    struct shelf *shelf = shelf_at(a->r, p->shelf);
-    shelf->idle_ms = a->time_ms;
-    shelf->until_ms = p->group != 0 ? 0 : change_kept_until_ms(a, p);
-    shelf_changed(a->r, p->shelf);
+    struct group_data *group_data = group_data_at(a->r, p->group_data);
+    group_data->idle_ms = a->time_ms;
+    group_data->until_ms = p->group != 0 ? 0 : change_kept_until_ms(a, p);
+    group_data_changed(a->r, p->group_data);
 }
 
 static void drop_older(struct registry *r, slot version)
@@ -40,10 +40,11 @@ static void drop_older(struct registry *r, slot version)
 static void purge(struct registry *r, slot deletion)
 {
     const struct shared_item *item = item_at(r, deletion);
-    struct shelf *shelf = shelf_at(r, item_shelf(r, deletion));
+    struct group_data *group_data =
+        group_data_at(r, item_group_data(r, deletion));
     ASSERT(item->deleted);
     ASSERT(item->newer == 0);
-    shelf->purged = max_u64(shelf->purged, item->revision);
+    group_data->purged = max_u64(group_data->purged, item->revision);
     drop_older(r, deletion);
     item_remove(r, deletion);
 }
@@ -58,9 +59,9 @@ static void trim_versions(struct registry *r, slot s, uint32_t kept)
 
 static void trim_deleted(struct registry *r, const struct shared_place *p)
 {
-    const struct shelf *shelf = shelf_at(r, p->shelf);
-    slot s = shelf->versions.first;
-    while (shelf->deleted_n > p->policy.keys_max) {
+    const struct group_data *group_data = group_data_at(r, p->group_data);
+    slot s = group_data->versions.first;
+    while (group_data->deleted_n > p->policy.keys_max) {
         const slot next = record_at(r, s)->next;
         if (item_at(r, s)->newer == 0 && item_at(r, s)->deleted) {
             purge(r, s);
@@ -71,12 +72,12 @@ static void trim_deleted(struct registry *r, const struct shared_place *p)
 
 static void trim_bytes(struct registry *r, const struct shared_place *p)
 {
-    const struct shelf *shelf = shelf_at(r, p->shelf);
+    const struct group_data *group_data = group_data_at(r, p->group_data);
     const uint64_t cluster_max =
-        shared_has_shares(r) ? UINT64_MAX : shelf_bytes_max(r);
-    slot s = shelf->versions.first;
-    while (shelf->versions.bytes > shelf->keys_bytes &&
-           (shelf->versions.bytes > p->policy.shared_bytes_max ||
+        shared_has_shares(r) ? UINT64_MAX : shared_bytes_limit(r);
+    slot s = group_data->versions.first;
+    while (group_data->versions.bytes > group_data->keys_bytes &&
+           (group_data->versions.bytes > p->policy.shared_bytes_max ||
             r->shared.sizes > cluster_max)) {
         const slot next = record_at(r, s)->next;
         if (item_at(r, s)->newer != 0) {
@@ -97,40 +98,41 @@ void change_trim(struct registry *r, const struct shared_place *p, slot newest)
     trim_bytes(r, p);
 }
 
-void change_make_room(struct registry *r, uint64_t before_bytes)
+void change_make_space(struct registry *r, uint64_t before_bytes)
 {
     const struct heap *old = &r->shared.old;
-    const uint64_t goal = max_u64(
-        shelf_bytes_max(r), before_bytes - min_u64(before_bytes, SHRINK_BYTES));
+    const uint64_t goal =
+        max_u64(shared_bytes_limit(r),
+                before_bytes - min_u64(before_bytes, SHRINK_BYTES));
     while (shared_has_shares(r) && r->shared.bytes > goal && old->n > 0) {
         const slot s = (slot)old->items[1].id;
-        const slot shelf = item_shelf(r, s);
+        const slot group_data = item_group_data(r, s);
         if (item_at(r, s)->newer != 0) {
             item_remove(r, s);
         } else {
             purge(r, s);
-            shelf_changed(r, shelf);
+            group_data_changed(r, group_data);
         }
     }
 }
 
-void change_drop_oldest_message(struct registry *r, slot shelf)
+void change_drop_oldest_message(struct registry *r, slot group_data)
 {
-    struct shelf *s = shelf_at(r, shelf);
+    struct group_data *s = group_data_at(r, group_data);
     const uint64_t revision = item_at(r, s->messages.first)->revision;
     /* A user's Forget may have dropped a later one. */
     s->dropped = max_u64(s->dropped, revision);
     item_remove(r, s->messages.first);
 }
 
-static struct bytes keep(char *room, size_t room_n, struct bytes text)
+static struct bytes keep(char *buffer, size_t buffer_n, struct bytes text)
 {
-    ASSERT(text.n < room_n);
-    room[text.n] = 0;
+    ASSERT(text.n < buffer_n);
+    buffer[text.n] = 0;
     if (text.n > 0) {
-        memcpy(room, text.data, text.n);
+        memcpy(buffer, text.data, text.n);
     }
-    return (struct bytes){(const uint8_t *)room, text.n};
+    return (struct bytes){(const uint8_t *)buffer, text.n};
 }
 
 struct event *change_emit(struct apply *a, const struct shared_place *p,

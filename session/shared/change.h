@@ -3,7 +3,7 @@
 #ifndef SESSION_SHARED_CHANGE_H
 #define SESSION_SHARED_CHANGE_H
 
-#include "session/shared/shelf.h"
+#include "session/shared/group_data.h"
 
 /* The data was written, or its last session ended: its time to stay begins. */
 void change_used(struct apply *a, const struct shared_place *p);
@@ -18,9 +18,9 @@ void change_trim(struct registry *r, const struct shared_place *p, slot newest);
 /* Drops the oldest replaced versions and deletions of all groups, while the
  * cluster is over its limit. The data cost `before_bytes` before this entry. It
  * ends at most a little below that, so the largest write drops about 700. */
-void change_make_room(struct registry *r, uint64_t before_bytes);
+void change_make_space(struct registry *r, uint64_t before_bytes);
 
-void change_drop_oldest_message(struct registry *r, slot shelf);
+void change_drop_oldest_message(struct registry *r, slot group_data);
 
 /* Adds the entry's only event about shared data. `text` is copied. */
 struct event *change_emit(struct apply *a, const struct shared_place *p,

@@ -14,21 +14,21 @@
 
 #include "proto/base.h"
 
-/* Each besides the bytes of key, writer and value, or of a shelf's name. */
-#define ITEM_SIZE   256u
-#define SHELF_SIZE  512u /* whatever its name is */
-#define ITEM_COST   112u
-#define EXPIRY_COST 32u /* more for a key with a time to live */
-/* It covers a tally, since each shelf may have its own. */
-#define SHELF_COST 272u
+/* Each besides the bytes of key, writer and value, or of a group's name. */
+#define ITEM_SIZE       256u
+#define GROUP_DATA_SIZE 512u /* whatever its name is */
+#define ITEM_COST       112u
+#define EXPIRY_COST     32u /* more for a key with a time to live */
+/* It covers a tally, since each group may have its own. */
+#define GROUP_DATA_COST 272u
 
 /* The cluster's limit. registry_limits has the highest one. */
 #define SHARED_BYTES_DEFAULT     (1280u << 20)
 #define SHARED_BYTES_SMALL       (2u << 20) /* see registry_limits */
 #define SHARED_OLD_BYTES_DEFAULT (256u << 20)
 #define SHARED_OLD_BYTES_HIGHEST (1u << 30)
-/* Beyond the highest limit: room for shelves that only mark a Forget, and for
- * a new item until old ones have given way. */
+/* Beyond the highest limit: space for group data that only records a Forget,
+ * and for a new item until old ones have given way. */
 #define SHARED_FORGET_BYTES (32u << 10)
 #define SHARED_SPARE_BYTES  (SHARED_FORGET_BYTES + (80u << 10))
 
@@ -58,15 +58,15 @@ static inline uint32_t deleted_bytes_max(uint32_t shared_bytes)
     return shared_bytes / 8 + (64u << 10);
 }
 
-/* Returns how many traces are kept: 262,144 at a node. */
-static inline uint32_t traces_max(uint32_t shared_bytes)
+/* Returns how many tombstones are kept: 262,144 at a node. */
+static inline uint32_t tombstones_max(uint32_t shared_bytes)
 {
     return old_bytes_highest(shared_bytes) / 4096;
 }
 
-/* The same for marks: 131,072. The least number leaves room for those of one
- * entry. */
-static inline uint32_t marks_max(uint32_t shared_bytes)
+/* The same for dedup records: 131,072. The least number leaves space for those
+ * of one entry. */
+static inline uint32_t dedups_max(uint32_t shared_bytes)
 {
     return (uint32_t)max_u64(old_bytes_highest(shared_bytes) / 8192, 4);
 }

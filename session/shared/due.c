@@ -8,17 +8,17 @@
 /* the same for a part of the rooms, most of whose records are only read */
 #define ROOMS_WORK (MEMBERS_PART_RECORDS / 32)
 
-static Pb__Path *path_of(const struct registry *r, slot shelf,
+static Pb__Path *path_of(const struct registry *r, slot group_data,
                          struct arena *arena)
 {
     Pb__Path *path = arena_alloc(arena, sizeof *path);
-    char *names = arena_alloc(arena, SHELF_NAME_BYTES_MAX + 1);
+    char *names = arena_alloc(arena, GROUP_DATA_NAME_BYTES_MAX + 1);
     if (path == NULL || names == NULL) {
         return NULL;
     }
     pb__path__init(path);
     path->namespace_ = names;
-    path->group = shelf_names(r, shelf, names);
+    path->group = group_data_names(r, group_data, names);
     return path;
 }
 
@@ -58,7 +58,7 @@ static bool name_rooms(const struct registry *r, const struct shared_place *p,
     const Pb__Path *from = next == 0 ? NULL : path_of(r, next, arena);
     if (from != NULL) {
         m->from = from->group;
-        m->began = shelf_at(r, p->shelf)->forgetting;
+        m->began = group_data_at(r, p->group_data)->forgetting;
     }
     return next == 0 || from != NULL;
 }
@@ -69,7 +69,7 @@ static uint32_t due_sweeps(const struct registry *r, Pb__Path *path,
 {
     struct shared_place p;
     place_of_path(r, path, &p);
-    const uint64_t index = shelf_at(r, p.shelf)->forgetting;
+    const uint64_t index = group_data_at(r, p.group_data)->forgetting;
     const struct family f = family_of(&p);
     slot at = family_next(r, f, family_spared(r, &p));
     uint32_t n = 0;
@@ -96,9 +96,9 @@ static uint32_t due_sweeps(const struct registry *r, Pb__Path *path,
     return n;
 }
 
-uint32_t shared_erase_work(const struct registry *r, slot shelf)
+uint32_t shared_erase_work(const struct registry *r, slot group_data)
 {
-    const struct shelf *s = shelf_at(r, shelf);
+    const struct group_data *s = group_data_at(r, group_data);
     return (s->versions.n + s->messages.n) / ITEMS_PER_SESSION;
 }
 
@@ -106,15 +106,15 @@ uint32_t shared_due(const struct registry *r, slot record, struct due_room room,
                     uint32_t *out_work)
 {
     const bool of_key = record_kind(r, record) == RECORD_VERSION;
-    const slot s = of_key ? item_shelf(r, record) : record;
-    const struct shelf *shelf = shelf_at(r, s);
+    const slot s = of_key ? item_group_data(r, record) : record;
+    const struct group_data *group_data = group_data_at(r, s);
     Pb__Path *path = path_of(r, s, room.arena);
     ASSERT(room.max > 0);
     *out_work = of_key ? 0 : shared_erase_work(r, s);
     if (path == NULL) {
         return 0;
     }
-    if (!of_key && shelf->forgetting != 0) {
+    if (!of_key && group_data->forgetting != 0) {
         return due_sweeps(r, path, room, out_work);
     }
     return due_expire(r, record, path, room);

@@ -11,31 +11,31 @@
 #include "session/table/find.h"
 
 /* The policy's ranges bound the number of items. */
-static void erase_shelf(struct apply *a, struct shared_place *p)
+static void erase_group_data(struct apply *a, struct shared_place *p)
 {
     struct registry *r = a->r;
-    struct shelf *shelf = shelf_at(r, p->shelf);
-    while (shelf->versions.n > 0) {
-        item_remove(r, shelf->versions.first);
+    struct group_data *group_data = group_data_at(r, p->group_data);
+    while (group_data->versions.n > 0) {
+        item_remove(r, group_data->versions.first);
     }
-    while (shelf->messages.n > 0) {
-        change_drop_oldest_message(r, p->shelf);
+    while (group_data->messages.n > 0) {
+        change_drop_oldest_message(r, p->group_data);
     }
-    shelf->purged = a->index;
-    shelf->forgetting = 0;
-    shelf->spared = 0;
-    shelf->walk_id = 0;
+    group_data->purged = a->index;
+    group_data->forgetting = 0;
+    group_data->spared = 0;
+    group_data->walk_id = 0;
     if (p->group == 0) {
-        shelf_remove(a, p);
+        group_data_remove(a, p);
     } else {
         change_used(a, p);
     }
 }
 
 /* Finds the place of the Raft leader's command. Refuses the command and returns
- * false if it has no shelf. */
-static bool find_shelf(struct apply *a, const Pb__Path *path,
-                       struct shared_place *out)
+ * false if it has no group data. */
+static bool find_group_data(struct apply *a, const Pb__Path *path,
+                            struct shared_place *out)
 {
     uint32_t reason = REASON_NONE;
     if (shared_check_group(path, &reason) != BATON_OK) {
@@ -43,10 +43,10 @@ static bool find_shelf(struct apply *a, const Pb__Path *path,
         return false;
     }
     place_of_path(a->r, path, out);
-    if (out->shelf == 0) {
+    if (out->group_data == 0) {
         apply_refuse(a, BATON_CONFLICT, REASON_NOT_DUE, 0);
     }
-    return out->shelf != 0;
+    return out->group_data != 0;
 }
 
 /* --- time ----------------------------------------------------------------- */
@@ -57,7 +57,7 @@ static bool expire_key(struct apply *a, const struct shared_place *p,
 {
     struct registry *r = a->r;
     uint8_t names[KEY_BYTES_MAX + NAME_BYTES_MAX];
-    const slot s = item_find_key(r, p->shelf, key);
+    const slot s = item_find_key(r, p->group_data, key);
     if (s == 0 || !item_is_over(item_at(r, s), a->time_ms)) {
         return false;
     }
@@ -75,10 +75,10 @@ static bool expire_key(struct apply *a, const struct shared_place *p,
         .key = key,
         .writer = {names + key.n, old->writer_n},
     };
-    const slot deletion = item_add(r, p->shelf, &seed);
+    const slot deletion = item_add(r, p->group_data, &seed);
     item_remove(r, s);
     change_trim(r, p, deletion);
-    shelf_changed(r, p->shelf);
+    group_data_changed(r, p->group_data);
     a->out->reply.id = a->index;
     change_emit(a, p, EVENT_KEY_DELETED, key)->cause = CAUSE_EXPIRED;
     return true;
@@ -86,36 +86,38 @@ static bool expire_key(struct apply *a, const struct shared_place *p,
 
 static bool expire_messages(struct apply *a, const struct shared_place *p)
 {
-    const struct record_list *list = &shelf_at(a->r, p->shelf)->messages;
+    const struct record_list *list =
+        &group_data_at(a->r, p->group_data)->messages;
     const uint32_t before_n = list->n;
     while (list->n > 0 &&
            item_is_over(item_at(a->r, list->first), a->time_ms)) {
-        change_drop_oldest_message(a->r, p->shelf);
+        change_drop_oldest_message(a->r, p->group_data);
     }
     if (list->n < before_n) {
-        shelf_changed(a->r, p->shelf);
+        group_data_changed(a->r, p->group_data);
     }
     return list->n < before_n;
 }
 
-/* An empty shelf doesn't wait for its time: a visitor who sent one message
- * would take room for a month. */
-static bool expire_shelf(struct apply *a, struct shared_place *p)
+/* Empty group data doesn't wait for its time: a visitor who sent one message
+ * would take space for a month. */
+static bool expire_group_data(struct apply *a, struct shared_place *p)
 {
-    struct shelf *shelf = shelf_at(a->r, p->shelf);
-    const bool empty = shelf->versions.n == 0 && shelf->messages.n == 0;
-    if (shelf->until_ms == 0 || shelf->forgetting != 0 ||
-        (!empty && shelf->until_ms > a->time_ms)) {
+    struct group_data *group_data = group_data_at(a->r, p->group_data);
+    const bool empty =
+        group_data->versions.n == 0 && group_data->messages.n == 0;
+    if (group_data->until_ms == 0 || group_data->forgetting != 0 ||
+        (!empty && group_data->until_ms > a->time_ms)) {
         return false;
     }
     /* Sessions may have come, or the policy may allow more time by now. */
     const uint64_t until_ms = change_kept_until_ms(a, p);
     if (p->group != 0 || (!empty && until_ms > a->time_ms)) {
-        shelf->until_ms = p->group != 0 ? 0 : until_ms;
-        shelf_changed(a->r, p->shelf);
+        group_data->until_ms = p->group != 0 ? 0 : until_ms;
+        group_data_changed(a->r, p->group_data);
         return true;
     }
-    erase_shelf(a, p);
+    erase_group_data(a, p);
     if (!empty) {
         change_emit(a, p, EVENT_KEY_DELETED, check_bytes(NULL))->cause =
             CAUSE_EXPIRED;
@@ -129,14 +131,14 @@ void shared_expire(struct apply *a, const Pb__Command *command)
     const struct bytes key = check_bytes(c->key);
     struct shared_place p;
     bool due = false;
-    if (!find_shelf(a, c->group, &p)) {
+    if (!find_group_data(a, c->group, &p)) {
         return;
     }
     if (key.n > 0) {
         due = expire_key(a, &p, key);
     } else {
         due = expire_messages(a, &p);
-        due = expire_shelf(a, &p) || due;
+        due = expire_group_data(a, &p) || due;
     }
     if (!due) {
         apply_refuse(a, BATON_CONFLICT, REASON_NOT_DUE, 0);
@@ -150,7 +152,7 @@ void shared_group_left(struct apply *a, slot group)
     place_find(r, name_get(&r->names, group_namespace(r, group)->name),
                name_get(&r->names, group_at(r, group)->name), &p);
     ASSERT(p.group == 0);
-    if (p.shelf != 0) {
+    if (p.group_data != 0) {
         change_used(a, &p);
     }
 }
@@ -180,8 +182,8 @@ static uint32_t sessions_before(const struct registry *r, struct family f,
 static struct event *erase_group(struct apply *a, struct shared_place *p)
 {
     char digest[DIGEST_TEXT_BYTES];
-    if (p->shelf != 0) {
-        erase_shelf(a, p);
+    if (p->group_data != 0) {
+        erase_group_data(a, p);
     }
     digest_group_text(p->namespace_name, p->group_name, digest);
     return change_emit(a, p, EVENT_GROUP_FORGOTTEN, check_bytes(digest));
@@ -204,33 +206,34 @@ void shared_forget_part(struct apply *a, struct bytes namespace_name,
 {
     struct shared_place p;
     place_find(a->r, namespace_name, group, &p);
-    if (p.group == 0 &&
-        (p.shelf == 0 || shelf_at(a->r, p.shelf)->forgetting == 0)) {
+    if (p.group == 0 && (p.group_data == 0 ||
+                         group_data_at(a->r, p.group_data)->forgetting == 0)) {
         erase_group(a, &p)->cause = CAUSE_FORGOTTEN;
     }
 }
 
-/* The mark needs a shelf. It may exceed the limit: Forget makes room. */
+/* The Forget is recorded in the group's data, which may exceed the limit:
+ * Forget makes space. */
 static void forget_in_parts(struct apply *a, struct shared_place *p)
 {
     struct registry *r = a->r;
     const uint64_t max =
-        min_u64(room_shared_pools_bytes(r), shelf_bytes_highest(r)) +
+        min_u64(capacity_shared_pools_bytes(r), shared_bytes_highest(r)) +
         SHARED_FORGET_BYTES;
     const uint64_t before_bytes = r->shared.bytes;
     const uint64_t bytes = shared_has_shares(r)
                                ? r->shared.kept_bytes + place_cost(p)
-                               : r->shared.sizes + SHELF_SIZE;
-    if (p->shelf == 0 && bytes > max) {
+                               : r->shared.sizes + GROUP_DATA_SIZE;
+    if (p->group_data == 0 && bytes > max) {
         apply_refuse(a, BATON_LIMIT, REASON_SHARED_CLUSTER,
-                     (int64_t)shelf_bytes_max(r));
+                     (int64_t)shared_bytes_limit(r));
         return;
     }
-    shelf_need(a, p);
-    change_make_room(r, before_bytes);
-    shelf_at(r, p->shelf)->forgetting = a->index;
-    shelf_at(r, p->shelf)->spared = 0;
-    shelf_at(r, p->shelf)->walk_id = 0;
+    group_data_need(a, p);
+    change_make_space(r, before_bytes);
+    group_data_at(r, p->group_data)->forgetting = a->index;
+    group_data_at(r, p->group_data)->spared = 0;
+    group_data_at(r, p->group_data)->walk_id = 0;
     change_used(a, p);
     a->out->reply.detail = 1;
 }
@@ -263,9 +266,10 @@ static uint32_t sessions_named(const struct registry *r,
     uint32_t n = 0;
     for (size_t i = 0; i < c->n_sessions; i++) {
         const slot s = find_session(r, c->sessions[i]);
-        bool meant = s != 0 &&
-                     c->sessions[i] < shelf_at(r, p->shelf)->forgetting &&
-                     family_has(r, f, s);
+        bool meant =
+            s != 0 &&
+            c->sessions[i] < group_data_at(r, p->group_data)->forgetting &&
+            family_has(r, f, s);
         for (uint32_t k = 0; k < n; k++) {
             meant = meant && out[k] != s;
         }
@@ -280,12 +284,12 @@ static uint32_t sessions_named(const struct registry *r,
  * the sweep would pass more of them. */
 static void pass_spared(struct registry *r, const struct shared_place *p)
 {
-    struct shelf *shelf = shelf_at(r, p->shelf);
+    struct group_data *group_data = group_data_at(r, p->group_data);
     const struct family f = family_of(p);
     for (slot s = family_next(r, f, family_spared(r, p));
-         s != 0 && session_at(r, s)->id > shelf->forgetting;
+         s != 0 && session_at(r, s)->id > group_data->forgetting;
          s = family_next(r, f, s)) {
-        shelf->spared = session_at(r, s)->id;
+        group_data->spared = session_at(r, s)->id;
     }
 }
 
@@ -294,20 +298,21 @@ static bool sweep_rooms(struct apply *a, const struct shared_place *p,
                         const Pb__SweepGroup *c)
 {
     const struct registry *r = a->r;
-    struct shelf *own = shelf_at(r, p->shelf);
-    struct shared_place from = {.shelf = 0};
+    struct group_data *own = group_data_at(r, p->group_data);
+    struct shared_place from = {.group_data = 0};
     slot first = members_first(r, p);
     if (first != 0 && c->began == own->forgetting &&
         utf8_is_name(check_bytes(c->from), NAME_BYTES_MAX)) {
         place_find(r, p->namespace_name, check_bytes(c->from), &from);
     }
-    /* Otherwise its shelf has ended since the leader's decision. */
-    if (from.shelf != 0 && record_at(r, from.shelf)->born < own->forgetting) {
-        first = from.shelf;
+    /* Otherwise its data has ended since the leader's decision. */
+    if (from.group_data != 0 &&
+        record_at(r, from.group_data)->born < own->forgetting) {
+        first = from.group_data;
     }
     const struct members_part part = members_part(r, first, own->forgetting);
     members_erase(a, p->group_name, part, own->forgetting);
-    own->walk_id = part.next == 0 ? 0 : shelf_at(r, part.next)->id;
+    own->walk_id = part.next == 0 ? 0 : group_data_at(r, part.next)->id;
     return part.next == 0;
 }
 
@@ -317,10 +322,10 @@ void shared_sweep(struct apply *a, const Pb__Command *command)
     const struct registry *r = a->r;
     slot sessions[SWEEP_MAX];
     struct shared_place p;
-    if (!find_shelf(a, c->group, &p)) {
+    if (!find_group_data(a, c->group, &p)) {
         return;
     }
-    const uint64_t index = shelf_at(r, p.shelf)->forgetting;
+    const uint64_t index = group_data_at(r, p.group_data)->forgetting;
     if (index == 0) {
         apply_refuse(a, BATON_CONFLICT, REASON_NOT_DUE, 0);
         return;

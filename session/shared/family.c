@@ -68,6 +68,6 @@ slot family_next(const struct registry *r, struct family f, slot after)
 
 slot family_spared(const struct registry *r, const struct shared_place *p)
 {
-    const uint64_t id = shelf_at(r, p->shelf)->spared;
+    const uint64_t id = group_data_at(r, p->group_data)->spared;
     return id == 0 ? 0 : find_session(r, id);
 }

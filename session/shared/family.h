@@ -3,7 +3,7 @@
 #ifndef SESSION_SHARED_FAMILY_H
 #define SESSION_SHARED_FAMILY_H
 
-#include "session/shared/shelf.h"
+#include "session/shared/group_data.h"
 
 /* Valid until a session ends. */
 struct family {
@@ -20,7 +20,7 @@ bool family_has(const struct registry *r, struct family f, slot session);
 slot family_next(const struct registry *r, struct family f, slot after);
 /* The same for the group's own sessions. */
 slot family_next_own(const struct registry *r, slot group, slot after);
-/* Returns the shelf's `spared` session; 0: none, or it has ended. */
+/* Returns the group data's `spared` session; 0: none, or it has ended. */
 slot family_spared(const struct registry *r, const struct shared_place *p);
 
 #endif

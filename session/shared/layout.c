@@ -9,7 +9,7 @@
 #define WIDTH_BITS        3u
 #define WIDTH_FULL        7u /* stands for eight bytes */
 
-_Static_assert(SHELF_BYTES + CHUNK_DATA_BYTES + sizeof(slot) <=
+_Static_assert(GROUP_DATA_BYTES + CHUNK_DATA_BYTES + sizeof(slot) <=
                    (CELL_BINS - 1) * CELL_BYTES,
                "the longest record has a bin");
 _Static_assert(KEY_BYTES_MAX + NAME_BYTES_MAX + PAYLOAD_BYTES_MAX < 1u << 17,
@@ -125,19 +125,20 @@ slot layout_item(struct registry *r, const struct item_seed *seed)
     return s;
 }
 
-slot layout_shelf(struct registry *r, enum record_kind kind, struct bytes name)
+slot layout_group_data(struct registry *r, enum record_kind kind,
+                       struct bytes name)
 {
-    ASSERT(kind == RECORD_SHELF || kind == RECORD_TRACE);
-    ASSERT(name.n <= SHELF_NAME_BYTES_MAX);
-    const slot s = take(r, kind, SHELF_BYTES, name.n);
-    record_at(r, s)->shelf.name_n = (uint16_t)name.n;
+    ASSERT(kind == RECORD_GROUP_DATA || kind == RECORD_TOMBSTONE);
+    ASSERT(name.n <= GROUP_DATA_NAME_BYTES_MAX);
+    const slot s = take(r, kind, GROUP_DATA_BYTES, name.n);
+    record_at(r, s)->group_data.name_n = (uint16_t)name.n;
     blob_put(&r->shared.cells, record_blob(r, s), &name, 1);
     return s;
 }
 
-slot layout_mark(struct registry *r)
+slot layout_dedup(struct registry *r)
 {
-    return take(r, RECORD_MARK, MARK_BYTES, 0);
+    return take(r, RECORD_DEDUP, DEDUP_BYTES, 0);
 }
 
 /* --- parts ---------------------------------------------------------------- */
@@ -156,9 +157,9 @@ struct blob record_blob(const struct registry *r, slot s)
     if (record_is_item(r, s)) {
         b.head += ITEM_BYTES + facts_bytes(record->item.widths);
         b.n = record->item.blob_n;
-    } else if (record_kind(r, s) != RECORD_MARK) {
-        b.head += SHELF_BYTES;
-        b.n = record->shelf.name_n;
+    } else if (record_kind(r, s) != RECORD_DEDUP) {
+        b.head += GROUP_DATA_BYTES;
+        b.n = record->group_data.name_n;
     }
     b.chunks = b.n >= CHUNK_DATA_BYTES ? last_word(r, s) : NULL;
     return b;
@@ -177,8 +178,8 @@ bool record_begins(const struct registry *r, slot s, struct bytes start)
 uint32_t *record_due_at(const struct registry *r, slot s)
 {
     struct shared_record *record = record_at(r, s);
-    if (record_kind(r, s) == RECORD_SHELF) {
-        return &record->shelf.due_at;
+    if (record_kind(r, s) == RECORD_GROUP_DATA) {
+        return &record->group_data.due_at;
     }
     if (record_kind(r, s) != RECORD_VERSION ||
         fact_bytes(record->item.widths, 0) == 0) {

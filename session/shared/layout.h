@@ -12,12 +12,12 @@
 #include "session/shared/blob.h"
 #include "session/table/state.h"
 
-/* A shelf without its name, a whole trace, and a mark. */
-#define SHELF_BYTES                                                            \
-    (offsetof(struct shared_record, shelf.name_n) + sizeof(uint16_t))
-#define TRACE_BYTES (sizeof(struct shared_record) + DIGEST_BYTES)
-#define MARK_BYTES                                                             \
-    (offsetof(struct shared_record, mark) + sizeof(struct shared_mark))
+/* Group data without its name, a whole tombstone, and a dedup record. */
+#define GROUP_DATA_BYTES                                                       \
+    (offsetof(struct shared_record, group_data.name_n) + sizeof(uint16_t))
+#define TOMBSTONE_BYTES (sizeof(struct shared_record) + DIGEST_BYTES)
+#define DEDUP_BYTES                                                            \
+    (offsetof(struct shared_record, dedup) + sizeof(struct dedup_record))
 
 /* The numbers of an item that no search needs. */
 struct item_facts {
@@ -57,13 +57,15 @@ static inline bool record_is_item(const struct registry *r, slot s)
 
 /* Each returns a record without links. */
 slot layout_item(struct registry *r, const struct item_seed *seed);
-slot layout_shelf(struct registry *r, enum record_kind kind, struct bytes name);
-slot layout_mark(struct registry *r);
+slot layout_group_data(struct registry *r, enum record_kind kind,
+                       struct bytes name);
+slot layout_dedup(struct registry *r);
 
 struct item_facts item_facts(const struct shared_item *item);
 uint64_t item_expires_ms(const struct shared_item *item);
 
-/* Of an item: its key, writer and value. Of a shelf or trace: its name. */
+/* Of an item: its key, writer and value. Of group data or a tombstone: its
+ * name. */
 struct blob record_blob(const struct registry *r, slot s);
 /* Like blob_get() and blob_begins(). */
 void record_get(const struct registry *r, slot s, uint8_t *out, size_t n);

@@ -11,20 +11,20 @@ _Static_assert(ROOM_USER_BYTES_MAX + 1 + NAME_BYTES_MAX <=
                "a sender and a receiver fit");
 
 struct bytes members_of_message(const Pb__Command *command,
-                                uint8_t room[MESSAGE_WRITER_BYTES_MAX])
+                                uint8_t buffer[MESSAGE_WRITER_BYTES_MAX])
 {
     const Pb__PostMessage *c = command->post_message;
     if (command->version < COMMAND_VERSION_TENANTS ||
         room_of_group(c->group->group) == NULL) {
-        return (struct bytes){room, 0};
+        return (struct bytes){buffer, 0};
     }
     const struct bytes from = room_user_of(c->sender);
     const struct bytes to = check_bytes(c->receiver);
     ASSERT(from.n + 1 + to.n <= MESSAGE_WRITER_BYTES_MAX);
-    memcpy(room, from.data, from.n);
-    room[from.n] = '/';
-    memcpy(room + from.n + 1, c->receiver, to.n);
-    return (struct bytes){room, from.n + 1 + to.n};
+    memcpy(buffer, from.data, from.n);
+    buffer[from.n] = '/';
+    memcpy(buffer + from.n + 1, c->receiver, to.n);
+    return (struct bytes){buffer, from.n + 1 + to.n};
 }
 
 /* --- the walk ------------------------------------------------------------- */
@@ -34,14 +34,15 @@ slot members_first(const struct registry *r, const struct shared_place *user)
     const struct shared_tally *t = tally_of(r, user->namespace_name);
     const bool walks = shared_has_shares(r) && t->rooms_n > 0 &&
                        !room_is_group(user->group_name);
-    return walks ? t->shelves.first : 0;
+    return walks ? t->groups.first : 0;
 }
 
 slot members_next(const struct registry *r, const struct shared_place *user)
 {
-    const struct shelf *own = shelf_at(r, user->shelf);
-    const slot s = own->walk_id == 0 ? 0 : shelf_id_at(r, own->walk_id)->shelf;
-    /* A shelf that has taken over the id is newer than the Forget. */
+    const struct group_data *own = group_data_at(r, user->group_data);
+    const slot s =
+        own->walk_id == 0 ? 0 : group_data_id_at(r, own->walk_id)->group_data;
+    /* Group data that has taken over the id is newer than the Forget. */
     const bool stays = s != 0 &&
                        (record_at(r, s)->object.flags & FLAG_DELETED) == 0 &&
                        record_at(r, s)->born <= own->forgetting;
@@ -59,8 +60,9 @@ struct members_part members_part(const struct registry *r, slot first,
     first = unless_newer(r, first, index);
     slot s = first;
     for (uint32_t n = 0; s != 0 && n < MEMBERS_PART_RECORDS; n++) {
-        if (shelf_is_room(r, s)) {
-            n += shelf_at(r, s)->versions.n + shelf_at(r, s)->messages.n;
+        if (group_data_is_room(r, s)) {
+            n += group_data_at(r, s)->versions.n +
+                 group_data_at(r, s)->messages.n;
         }
         s = unless_newer(r, record_at(r, s)->next, index);
     }
@@ -106,20 +108,22 @@ static bool names_user(const struct registry *r, slot s, struct bytes user)
 
 static void erase_in_room(struct registry *r, slot room, struct bytes user)
 {
-    struct shelf *shelf = shelf_at(r, room);
-    const uint32_t messages_n = shelf->messages.n;
-    for (slot s = shelf->versions.first; s != 0; s = record_at(r, s)->next) {
+    struct group_data *group_data = group_data_at(r, room);
+    const uint32_t messages_n = group_data->messages.n;
+    for (slot s = group_data->versions.first; s != 0;
+         s = record_at(r, s)->next) {
         erase_writer(r, s, user);
     }
-    for (slot s = shelf->messages.first, next = 0; s != 0; s = next) {
+    for (slot s = group_data->messages.first, next = 0; s != 0; s = next) {
         next = record_at(r, s)->next;
         if (names_user(r, s, user)) {
-            shelf->dropped = max_u64(shelf->dropped, item_at(r, s)->revision);
+            group_data->dropped =
+                max_u64(group_data->dropped, item_at(r, s)->revision);
             item_remove(r, s);
         }
     }
-    if (shelf->messages.n < messages_n) {
-        shelf_changed(r, room);
+    if (group_data->messages.n < messages_n) {
+        group_data_changed(r, room);
     }
 }
 
@@ -129,10 +133,11 @@ void members_erase(struct apply *a, struct bytes user, struct members_part part,
     struct registry *r = a->r;
     for (slot s = part.first; s != part.next;
          s = unless_newer(r, record_at(r, s)->next, index)) {
-        const struct shelf *shelf = shelf_at(r, s);
+        const struct group_data *group_data = group_data_at(r, s);
         a->out->compared_n++;
-        if (shelf_is_room(r, s)) {
-            a->out->compared_n += shelf->versions.n + shelf->messages.n;
+        if (group_data_is_room(r, s)) {
+            a->out->compared_n +=
+                group_data->versions.n + group_data->messages.n;
             erase_in_room(r, s, user);
         }
     }

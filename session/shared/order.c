@@ -5,7 +5,7 @@
 /* --- names ---------------------------------------------------------------- */
 
 /* Clients choose writers and ids. A cryptographic digest keeps them from
- * choosing the name of another group's mark. Never 0. */
+ * choosing the name of another group's dedup record. Never 0. */
 static uint64_t name_of(uint64_t group, uint64_t number)
 {
     uint8_t text[2 * sizeof(uint64_t)];
@@ -29,7 +29,7 @@ static uint64_t id_number(const struct ordered_write *w)
                          : w->write_id ^ XXH3_64bits(w->key.data, w->key.n);
 }
 
-/* --- reading marks -------------------------------------------------------- */
+/* --- reading dedup records ------------------------------------------------ */
 
 /* Older commands know only the head. */
 static struct short_digest digest_of(const struct apply *a,
@@ -41,33 +41,34 @@ static struct short_digest digest_of(const struct apply *a,
     return d;
 }
 
-static slot find(const struct registry *r, enum mark_kind kind, uint64_t name,
+static slot find(const struct registry *r, enum dedup_kind kind, uint64_t name,
                  uint64_t rest)
 {
-    return mark_find(r, &(struct shared_mark){
-                            .kind = (uint8_t)kind, .name = name, .rest = rest});
+    return dedup_find(r, &(struct dedup_record){.kind = (uint8_t)kind,
+                                                .name = name,
+                                                .rest = rest});
 }
 
 /* Returns the revision of the group's last Forget; 0: none is known. */
 static uint64_t forgotten_at(const struct registry *r,
                              struct short_digest group)
 {
-    const slot s = find(r, MARK_FORGET, group.head, group.rest);
+    const slot s = find(r, DEDUP_FORGET, group.head, group.rest);
     return s == 0 ? 0 : record_at(r, s)->born;
 }
 
-/* Most clusters have no such mark, and save the digest. */
+/* Most clusters have no such record, and save the digest. */
 static uint64_t namespace_forgotten_at(const struct apply *a, struct bytes name)
 {
     const struct shared_data *shared = &a->r->shared;
-    return shared->namespace_forgotten <= shared->marks_horizon
+    return shared->namespace_forgotten <= shared->dedups_horizon
                ? 0
                : forgotten_at(a->r, digest_of(a, name, (struct bytes){0}));
 }
 
-/* Returns the mark if it is newer than that Forget; else NULL. */
-static const struct shared_record *valid_mark(const struct registry *r, slot s,
-                                              uint64_t forgotten)
+/* Returns the dedup record if it is newer than that Forget; else NULL. */
+static const struct shared_record *valid_dedup(const struct registry *r, slot s,
+                                               uint64_t forgotten)
 {
     return s != 0 && record_at(r, s)->born > forgotten ? record_at(r, s) : NULL;
 }
@@ -93,15 +94,15 @@ static bool waited_at(const struct apply *a, const Pb__WriteOrder *order,
 }
 
 static bool admit_numbered(struct apply *a, const Pb__WriteOrder *order,
-                           const struct shared_mark *mark)
+                           const struct dedup_record *dedup)
 {
-    if (order->sequence < mark->sequence) {
+    if (order->sequence < dedup->sequence) {
         apply_refuse(a, BATON_CONFLICT, REASON_SUPERSEDED,
-                     (int64_t)min_u64(mark->sequence, INT64_MAX));
+                     (int64_t)min_u64(dedup->sequence, INT64_MAX));
         return false;
     }
-    if (order->sequence == mark->sequence && mark->applied) {
-        order_repeat(a, mark->result);
+    if (order->sequence == dedup->sequence && dedup->applied) {
+        order_repeat(a, dedup->result);
         return false;
     }
     return true;
@@ -110,34 +111,35 @@ static bool admit_numbered(struct apply *a, const Pb__WriteOrder *order,
 static bool admit_after(struct apply *a, const Pb__WriteOrder *order,
                         const struct shared_record *last)
 {
-    if (order->source != last->mark.source) {
+    if (order->source != last->dedup.source) {
         return waited_at(a, order, last->born) ||
                a->time_ms < order->contend_until_ms || refuse_late(a);
     }
     if (order->source == 0) {
-        return admit_numbered(a, order, &last->mark);
+        return admit_numbered(a, order, &last->dedup);
     }
-    return order->sequence > last->mark.sequence || refuse_late(a);
+    return order->sequence > last->dedup.sequence || refuse_late(a);
 }
 
-/* Returns the mark of the write that `w` repeats; NULL: none. An id's first use
- * has a mark under the id alone, so a repeat without a fingerprint finds it.
- * Each use for other data has its own mark, and *name becomes that one's. */
+/* Returns the dedup record of the write that `w` repeats; NULL: none. An id's
+ * first use has a dedup record under the id alone, so a repeat without a
+ * fingerprint finds it. Each use for other data has its own dedup record, and
+ * *name becomes that one's. */
 static const struct shared_record *find_first(const struct registry *r,
                                               const struct ordered_write *w,
                                               uint64_t forgotten,
                                               uint64_t *name)
 {
     const struct shared_record *first =
-        valid_mark(r, find(r, MARK_ID, *name, w->rest), forgotten);
+        valid_dedup(r, find(r, DEDUP_ID, *name, w->rest), forgotten);
     if (w->fingerprint == 0 ||
-        (first != NULL && (first->mark.fingerprint == 0 ||
-                           first->mark.fingerprint == w->fingerprint))) {
+        (first != NULL && (first->dedup.fingerprint == 0 ||
+                           first->dedup.fingerprint == w->fingerprint))) {
         return first;
     }
     const uint64_t own_name = name_of(*name, w->fingerprint);
     *name = first != NULL ? own_name : *name;
-    return valid_mark(r, find(r, MARK_ID, own_name, w->rest), forgotten);
+    return valid_dedup(r, find(r, DEDUP_ID, own_name, w->rest), forgotten);
 }
 
 bool order_admit(struct apply *a, struct ordered_write *w)
@@ -145,8 +147,9 @@ bool order_admit(struct apply *a, struct ordered_write *w)
     if (a->version < COMMAND_VERSION_FINGERPRINT || w->write_id == 0) {
         w->fingerprint = 0;
     }
-    /* With a fingerprint, a mark may tell which use of the id is repeated. */
-    if (w->kept != 0 && (w->fingerprint == 0 || a->r->shared.marks.n == 0)) {
+    /* With a fingerprint, a dedup record may tell which use of the id is
+     * repeated. */
+    if (w->kept != 0 && (w->fingerprint == 0 || a->r->shared.dedups.n == 0)) {
         order_repeat(a, w->kept);
         return false;
     }
@@ -154,7 +157,7 @@ bool order_admit(struct apply *a, struct ordered_write *w)
     const bool ordered = w->order != NULL && w->order->writer != 0;
     /* A write without an order may repeat one that had one. */
     if (a->version < COMMAND_VERSION_WRITERS ||
-        (!ordered && (w->write_id == 0 || r->shared.marks.n == 0))) {
+        (!ordered && (w->write_id == 0 || r->shared.dedups.n == 0))) {
         return true;
     }
     const struct short_digest group =
@@ -168,7 +171,7 @@ bool order_admit(struct apply *a, struct ordered_write *w)
     w->rest = group.rest;
     const struct shared_record *first = find_first(r, w, forgotten, &id_name);
     if (first != NULL || w->kept != 0) {
-        order_repeat(a, first != NULL ? first->mark.result : w->kept);
+        order_repeat(a, first != NULL ? first->dedup.result : w->kept);
         return false;
     }
     if (!ordered) {
@@ -176,31 +179,32 @@ bool order_admit(struct apply *a, struct ordered_write *w)
     }
     w->id_name = id_name;
     w->writer_name = name_of(head, w->order->writer);
-    const struct shared_record *last = valid_mark(
-        r, find(r, MARK_WRITER, w->writer_name, group.rest), forgotten);
+    const struct shared_record *last = valid_dedup(
+        r, find(r, DEDUP_WRITER, w->writer_name, group.rest), forgotten);
     if (last != NULL) {
         return admit_after(a, w->order, last);
     }
     return waited_at(a, w->order,
-                     max_u64(forgotten, r->shared.marks_horizon)) ||
+                     max_u64(forgotten, r->shared.dedups_horizon)) ||
            refuse_late(a);
 }
 
-/* --- leaving marks -------------------------------------------------------- */
+/* --- leaving dedup records ------------------------------------------------ */
 
-/* The new mark replaces the one with its name, or else the oldest of all. */
-static void leave(struct apply *a, const struct shared_mark *mark)
+/* The new dedup record replaces the one with its name, or else the oldest of
+ * all. */
+static void leave(struct apply *a, const struct dedup_record *dedup)
 {
     struct registry *r = a->r;
-    slot old = mark_find(r, mark);
-    if (old == 0 && r->shared.marks.n == marks_max(r->limits.shared_bytes)) {
-        old = r->shared.marks.first;
-        r->shared.marks_horizon = record_at(r, old)->born;
+    slot old = dedup_find(r, dedup);
+    if (old == 0 && r->shared.dedups.n == dedups_max(r->limits.shared_bytes)) {
+        old = r->shared.dedups.first;
+        r->shared.dedups_horizon = record_at(r, old)->born;
     }
     if (old != 0) {
-        mark_remove(r, old);
+        dedup_remove(r, old);
     }
-    (void)mark_add(r, a->index, mark);
+    (void)dedup_add(r, a->index, dedup);
 }
 
 void order_note(struct apply *a, const struct ordered_write *w)
@@ -208,35 +212,35 @@ void order_note(struct apply *a, const struct ordered_write *w)
     const struct reply *reply = &a->out->reply;
     const bool applied = reply->status == BATON_OK;
     if (w->id_name != 0 && applied) {
-        leave(a, &(struct shared_mark){.kind = MARK_ID,
-                                       .name = w->id_name,
-                                       .fingerprint = w->fingerprint,
-                                       .rest = w->rest,
-                                       .result = reply->id,
-                                       .applied = true});
+        leave(a, &(struct dedup_record){.kind = DEDUP_ID,
+                                        .name = w->id_name,
+                                        .fingerprint = w->fingerprint,
+                                        .rest = w->rest,
+                                        .result = reply->id,
+                                        .applied = true});
     }
     if (w->writer_name != 0) {
-        leave(a, &(struct shared_mark){.kind = MARK_WRITER,
-                                       .name = w->writer_name,
-                                       .rest = w->rest,
-                                       .source = w->order->source,
-                                       .sequence = w->order->sequence,
-                                       .result = reply->id,
-                                       .applied = applied});
+        leave(a, &(struct dedup_record){.kind = DEDUP_WRITER,
+                                        .name = w->writer_name,
+                                        .rest = w->rest,
+                                        .source = w->order->source,
+                                        .sequence = w->order->sequence,
+                                        .result = reply->id,
+                                        .applied = applied});
     }
 }
 
 static void leave_forget(struct apply *a, struct short_digest d)
 {
-    leave(a, &(struct shared_mark){
-                 .kind = MARK_FORGET, .name = d.head, .rest = d.rest});
+    leave(a, &(struct dedup_record){
+                 .kind = DEDUP_FORGET, .name = d.head, .rest = d.rest});
 }
 
-/* A mark doesn't tell its group, so this can't remove the group's marks. They
- * are older than the new one, and so give way before it does. */
+/* A dedup record doesn't tell its group, so this can't remove the group's
+ * records. They are older than the new one, and so give way before it does. */
 void order_forget(struct apply *a, const struct shared_place *p)
 {
-    if (a->r->shared.marks.n > 0) {
+    if (a->r->shared.dedups.n > 0) {
         leave_forget(a, digest_of(a, p->namespace_name, p->group_name));
     }
 }

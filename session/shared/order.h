@@ -1,6 +1,6 @@
 /* order.h - keeps a late write from undoing a later one. WriteOrder in
- * command.proto has the rules, and records.h the marks. For the files of
- * session/ alone.
+ * command.proto has the rules, and records.h the dedup records. For the files
+ * of session/ alone.
  *
  *   order_admit() --true--> the write is judged --> order_note()
  *        '--false: answered as a repeat, late or superseded
@@ -8,31 +8,33 @@
 #ifndef SESSION_SHARED_ORDER_H
 #define SESSION_SHARED_ORDER_H
 
-#include "session/shared/shelf.h"
+#include "session/shared/group_data.h"
 
 /* A PutKey or PostMessage, as far as its order matters. */
 struct ordered_write {
     const struct shared_place *place;
     const Pb__WriteOrder *order; /* may be NULL */
     struct bytes key;            /* empty: a message */
-    bool admits; /* the key is an admission to a room, with marks of its own */
+    /* the key is an admission to a room, with dedup records of its own */
+    bool admits;
     uint64_t write_id;
     uint64_t fingerprint;
     /* revision of the kept version or message with that id; 0: none */
     uint64_t kept;
-    /* order_admit() sets the names of its marks; 0: it leaves no such mark */
+    /* order_admit() sets the names of its dedup records; 0: it leaves no such
+     * record */
     uint64_t id_name;
     uint64_t writer_name;
-    uint64_t rest; /* as in those marks */
+    uint64_t rest; /* as in those dedup records */
 };
 
 /* Returns false if the write must change nothing. The reply is then set. */
 bool order_admit(struct apply *a, struct ordered_write *w);
-/* Leaves the marks of an admitted write, whose reply is final. */
+/* Leaves the dedup records of an admitted write, whose reply is final. */
 void order_note(struct apply *a, const struct ordered_write *w);
-/* Voids the group's marks. Writes from before this entry are late. */
+/* Voids the group's dedup records. Writes from before this entry are late. */
 void order_forget(struct apply *a, const struct shared_place *p);
-/* The same for all groups of a namespace, by one mark. */
+/* The same for all groups of a namespace, by one dedup record. */
 void order_forget_namespace(struct apply *a, struct bytes name);
 
 #endif

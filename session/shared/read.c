@@ -16,7 +16,7 @@ struct shared_walk {
     const struct registry *r;
     struct bytes key; /* with `one_key` the key, else a prefix */
     bool versions;
-    bool one_key; /* follows the key's versions instead of the shelf's list */
+    bool one_key; /* follows the key's versions instead of the group's list */
     slot version; /* the next one of each kind; 0: none */
     slot message;
 };
@@ -41,11 +41,11 @@ static slot first_after(const struct registry *r,
     return record_at(r, s)->next;
 }
 
-static slot first_of_key(const struct shared_walk *w, slot shelf,
+static slot first_of_key(const struct shared_walk *w, slot group_data,
                          uint64_t revision)
 {
     slot first = 0;
-    slot s = item_find_key(w->r, shelf, w->key);
+    slot s = item_find_key(w->r, group_data, w->key);
     for (; s != 0 && item_at(w->r, s)->revision > revision;
          s = item_at(w->r, s)->older) {
         first = s;
@@ -59,19 +59,21 @@ static bool wants_keys(const Pb__GetShared *ask)
 }
 
 static struct shared_walk walk_begin(const struct registry *r,
-                                     const Pb__GetShared *ask, slot shelf,
+                                     const Pb__GetShared *ask, slot group_data,
                                      uint64_t after)
 {
     struct shared_walk w = {
         .r = r, .key = check_bytes(ask->key), .versions = ask->versions != 0};
     w.one_key = !ask->prefix && w.key.n > 0;
-    if (shelf != 0 && wants_keys(ask)) {
-        w.version = w.one_key
-                        ? first_of_key(&w, shelf, after)
-                        : first_after(r, &shelf_at(r, shelf)->versions, after);
+    if (group_data != 0 && wants_keys(ask)) {
+        w.version =
+            w.one_key ? first_of_key(&w, group_data, after)
+                      : first_after(r, &group_data_at(r, group_data)->versions,
+                                    after);
     }
-    if (shelf != 0 && ask->messages) {
-        w.message = first_after(r, &shelf_at(r, shelf)->messages, after);
+    if (group_data != 0 && ask->messages) {
+        w.message =
+            first_after(r, &group_data_at(r, group_data)->messages, after);
     }
     return w;
 }
@@ -143,23 +145,23 @@ static Pb__KeyVersion *version_message(const struct registry *r, slot s,
     const size_t names_n = (size_t)item->key_n + item->writer_n;
     const size_t n = over ? names_n : item->blob_n;
     Pb__KeyVersion *m = arena_alloc(arena, sizeof *m);
-    uint8_t *room = arena_alloc(arena, n + 2);
-    if (m == NULL || room == NULL) {
+    uint8_t *buffer = arena_alloc(arena, n + 2);
+    if (m == NULL || buffer == NULL) {
         return NULL;
     }
-    /* Key and writer move to the front, to make room for their NULs. */
-    record_get(r, s, room + 2, n);
-    memmove(room, room + 2, item->key_n);
-    memmove(room + item->key_n + 1, room + item->key_n + 2, item->writer_n);
-    room[item->key_n] = 0;
-    room[names_n + 1] = 0;
+    /* Key and writer move to the front, to make space for their NULs. */
+    record_get(r, s, buffer + 2, n);
+    memmove(buffer, buffer + 2, item->key_n);
+    memmove(buffer + item->key_n + 1, buffer + item->key_n + 2, item->writer_n);
+    buffer[item->key_n] = 0;
+    buffer[names_n + 1] = 0;
     pb__key_version__init(m);
-    m->key = (char *)room;
-    m->writer = (char *)room + item->key_n + 1;
+    m->key = (char *)buffer;
+    m->writer = (char *)buffer + item->key_n + 1;
     if (m->writer[0] == MEMBERS_ERASED) {
         m->writer[0] = '\0';
     }
-    m->value = codec_binary((struct bytes){room + names_n + 2, n - names_n});
+    m->value = codec_binary((struct bytes){buffer + names_n + 2, n - names_n});
     m->revision = item->revision;
     m->deleted = item->deleted || over;
     m->expired = item->expired || over;
@@ -178,15 +180,15 @@ static Pb__SharedMessage *kept_message(const struct registry *r, slot s,
     const struct shared_item *item = item_at(r, s);
     const struct item_facts facts = item_facts(item);
     Pb__SharedMessage *m = arena_alloc(arena, sizeof *m);
-    uint8_t *room = arena_alloc(arena, item->blob_n);
-    if (m == NULL || room == NULL) {
+    uint8_t *buffer = arena_alloc(arena, item->blob_n);
+    if (m == NULL || buffer == NULL) {
         return NULL;
     }
-    record_get(r, s, room, item->blob_n);
+    record_get(r, s, buffer, item->blob_n);
     pb__shared_message__init(m);
     m->revision = item->revision;
     m->payload = codec_binary(
-        (struct bytes){room + item->writer_n, item->blob_n - item->writer_n});
+        (struct bytes){buffer + item->writer_n, item->blob_n - item->writer_n});
     m->write_id = facts.write_id;
     m->wall_ms = wall_of_item(r, &facts);
     return m;
@@ -217,17 +219,20 @@ static bool page_fill(struct shared_walk w, const struct shared_page *page,
 /* True if the reader may have a key whose deletion is no longer kept. It has
  * keys from before `since`, or from earlier pages. */
 static bool must_prune(const struct registry *r, const Pb__GetShared *ask,
-                       slot shelf)
+                       slot group_data)
 {
     return wants_keys(ask) && (ask->since != 0 || ask->cursor != 0) &&
-           (shelf == 0 || shelf_at(r, shelf)->purged > ask->since);
+           (group_data == 0 ||
+            group_data_at(r, group_data)->purged > ask->since);
 }
 
 static bool list_live(const struct registry *r, const Pb__GetShared *ask,
-                      slot shelf, struct arena *arena, Pb__SharedResult *out)
+                      slot group_data, struct arena *arena,
+                      Pb__SharedResult *out)
 {
-    const uint32_t n = shelf == 0 ? 0 : shelf_at(r, shelf)->keys_n;
-    struct shared_walk w = walk_begin(r, ask, shelf, 0);
+    const uint32_t n =
+        group_data == 0 ? 0 : group_data_at(r, group_data)->keys_n;
+    struct shared_walk w = walk_begin(r, ask, group_data, 0);
     w.message = 0;
     out->prune = true;
     out->live = arena_alloc(arena, n * sizeof *out->live);
@@ -279,23 +284,24 @@ enum baton_status registry_shared(const struct registry *r,
     const uint64_t bytes_max = ask->limit_bytes == 0
                                    ? PAGE_BYTES
                                    : min_u64(ask->limit_bytes, PAGE_BYTES_MAX);
-    const struct shared_walk w = walk_begin(r, ask, p.shelf, after);
+    const struct shared_walk w = walk_begin(r, ask, p.group_data, after);
     const struct shared_page page = page_measure(w, bytes_max, now_ms);
     if (page.expiring && ask->consistency != PB__CONSISTENCY__STALE) {
         *out_reason = REASON_EXPIRING;
         return BATON_BUSY;
     }
     Pb__SharedResult result = PB__SHARED_RESULT__INIT;
-    const bool prunes = page.next == 0 && must_prune(r, ask, p.shelf);
+    const bool prunes = page.next == 0 && must_prune(r, ask, p.group_data);
     if (!page_fill(w, &page, now_ms, arena, &result) ||
-        (prunes && !list_live(r, ask, p.shelf, arena, &result))) {
+        (prunes && !list_live(r, ask, p.group_data, arena, &result))) {
         *out_reason = REASON_NONE;
         return BATON_BUSY;
     }
     result.revision = r->applied;
     result.dropped = ask->messages ? place_dropped(r, &p) : 0;
     result.gap = result.dropped > after;
-    result.forgetting = p.shelf != 0 && shelf_at(r, p.shelf)->forgetting != 0;
+    result.forgetting =
+        p.group_data != 0 && group_data_at(r, p.group_data)->forgetting != 0;
     *out = result;
     return BATON_OK;
 }
@@ -303,12 +309,12 @@ enum baton_status registry_shared(const struct registry *r,
 void registry_shared_counts(const struct registry *r, struct shared_counts *out)
 {
     *out = (struct shared_counts){
-        .groups = r->shared.shelves_n,
+        .groups = r->shared.groups_n,
         .keys = r->shared.keys_n,
         .messages = r->shared.messages_n,
         .bytes = shared_has_shares(r) ? r->shared.kept_bytes : r->shared.sizes,
         .old_bytes =
             shared_has_shares(r) ? r->shared.bytes - r->shared.kept_bytes : 0,
-        .bytes_max = shelf_bytes_max(r),
+        .bytes_max = shared_bytes_limit(r),
     };
 }

@@ -10,9 +10,9 @@
 #define SHARED_PAGE_ARENA_BYTES (1u << 20)
 
 /* Fills one page, except for its age. Keys and writers are never made
- * canonical. The caller has given the group's names
- * the registry's spelling (alike.h), and has checked `seen` and the
- * consistency. The result's strings and arrays are in `arena`.
+ * canonical. The caller has given the group's names the registry's spelling
+ * (spelling.h), and has checked `seen` and the consistency. The result's
+ * strings and arrays are in `arena`.
  *
  * `now_ms` is cluster time at or after the read's arrival; an earlier time than
  * the last entry's counts as that. The page never has a value that expired by

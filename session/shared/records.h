@@ -1,27 +1,32 @@
 /* records.h - the memory of shared data. Each record has a row.
  *
- *   shelf -+- versions: a@3 <-> b@5 <-> a@8 <-> b@9 (deleted)     by revision
- *          |             '---- older ----'  the table finds a key's newest
- *          '- messages: @4 <-> @7           the table finds a write id
- *   traces: oldest <-> ... <-> newest       the table finds a digest
- *   marks:  oldest <-> ... <-> newest       the table finds a name
+ *   group data -+- versions: a@3 <-> b@5 <-> a@8 <-> b@9 (deleted)  by revision
+ *               |             '---- older ----'  the table finds a key's newest
+ *               '- messages: @4 <-> @7           the table finds a write id
+ *   tombstones:    oldest <-> ... <-> newest     the table finds a digest
+ *   dedup records: oldest <-> ... <-> newest     the table finds a name
  *
- * A shelf holds the data of one group, and is found by the group's name. It
- * doesn't refer to the group or the namespace, which may not exist. It is never
- * removed while the group has sessions. Afterwards a trace keeps the revision
- * of its last message under a digest of the name, so that readers learn of
- * their gap. When the oldest trace gives way, that revision goes into the
- * horizon, which stands for all groups without shelf and trace.
+ * A `struct group_data` holds the versions and messages of one group, and is
+ * found by the group's name. It doesn't refer to the group or the namespace,
+ * which may not exist. It is never removed while the group has sessions.
+ * Afterwards a tombstone keeps the revision of its last message under a digest
+ * of the name, so that readers learn of their gap. When the oldest tombstone
+ * gives way, that revision goes into the horizon, which stands for all groups
+ * without data and tombstone.
  *
- * Marks belong to no shelf, so they outlive its items and need none of its
- * room. They hold only digests and numbers. order.h uses them.
+ * Dedup (deduplication) records recognise repeated and late writes. They belong
+ * to no group, so they outlive its items and need none of its space. They hold
+ * only digests and numbers. order.h uses them.
  *
  * Replaced versions and deletions are *old*: they give way when the cluster is
- * full. A heap has each shelf's oldest one, so its top is the oldest of all.
+ * full. A heap has each group's oldest one, so its top is the oldest of all.
  *
  * Records differ in size (layout.h), and lie in cells without holes. So they
  * move when a checkpoint frees deleted ones: a slot is valid only until then.
- * Items name their shelf by an id, so that a shelf moves without them. */
+ * Items name their group data by an id, so that it can move without them.
+ *
+ * The rows in command.proto have other names: a "ShelfRow" for group data, a
+ * "trace" for a tombstone, and a "mark" for a dedup record. */
 #ifndef SESSION_SHARED_RECORDS_H
 #define SESSION_SHARED_RECORDS_H
 
@@ -34,17 +39,17 @@
 #include "session/table/table.h"
 
 /* "NAMESPACE/GROUP" */
-#define SHELF_NAME_BYTES_MAX (2 * NAME_BYTES_MAX + 1)
+#define GROUP_DATA_NAME_BYTES_MAX (2 * NAME_BYTES_MAX + 1)
 /* Only a room's message has a writer (members.h). */
 #define MESSAGE_WRITER_BYTES_MAX 255
 
 enum record_kind {
     RECORD_NONE = 0, /* a free slot */
-    RECORD_SHELF,
-    RECORD_TRACE,
+    RECORD_GROUP_DATA,
+    RECORD_TOMBSTONE,
     RECORD_VERSION,
     RECORD_MESSAGE,
-    RECORD_MARK,
+    RECORD_DEDUP,
 };
 
 struct record_list {
@@ -54,8 +59,8 @@ struct record_list {
     uint32_t bytes; /* sum of its items' sizes */
 };
 
-/* Of a trace, only `dropped` is used. */
-struct shelf {
+/* Of a tombstone, only `dropped` is used. */
+struct group_data {
     /* No deletion with a higher revision was dropped. */
     uint64_t purged;
     uint64_t dropped; /* the same for messages */
@@ -78,7 +83,7 @@ struct shelf {
     uint32_t id;
     uint32_t due_at; /* places in the heaps; 0: none */
     uint32_t old_at;
-    /* The id of the shelf at which that Forget goes on (members.h); 0: the
+    /* The id of the group data at which that Forget goes on (members.h); 0: the
      * first. Not in the row, like `spared`. */
     uint32_t walk_id;
     uint16_t name_n; /* the last field: the name follows */
@@ -87,7 +92,7 @@ struct shelf {
 /* A version or a message. Its facts and its blob follow the flags. */
 struct shared_item {
     uint64_t revision;
-    uint32_t shelf_id;
+    uint32_t group_data_id;
     slot older; /* versions of the same key */
     slot newer;
     uint32_t blob_n : 17; /* key, writer and value */
@@ -99,14 +104,14 @@ struct shared_item {
     bool leader_only : 1;
 };
 
-/* The marks of one entry are made in this order. */
-enum mark_kind {
-    MARK_ID = 1,     /* a write id was applied */
-    MARK_WRITER = 2, /* a writer's last write that was judged */
-    MARK_FORGET = 3, /* the group's older marks are void */
+/* The dedup records of one entry are made in this order. */
+enum dedup_kind {
+    DEDUP_ID = 1,     /* a write id was applied */
+    DEDUP_WRITER = 2, /* a writer's last write that was judged */
+    DEDUP_FORGET = 3, /* the group's older dedup records are void */
 };
 
-struct shared_mark {
+struct dedup_record {
     uint64_t name; /* never 0 */
     uint64_t rest; /* of its group's short_digest; 0: unknown */
     union {
@@ -119,59 +124,60 @@ struct shared_mark {
     bool applied;
 };
 
-/* Never assign it, its shelf or its item as a whole: their padding holds the
- * next part. */
+/* Never assign it, its group data or its item as a whole: their padding holds
+ * the next part. */
 struct shared_record {
     struct object object;
-    slot next; /* in its list; that of a shelf is its tally's */
+    slot next; /* in its list; that of group data is its tally's */
     slot prev;
     union {
         struct shared_item item;
         struct {
             uint64_t born; /* index of the entry that made it */
             union {
-                struct shelf shelf;
-                struct shared_mark mark;
+                struct group_data group_data;
+                struct dedup_record dedup;
             };
         };
     };
 };
 
-struct shelf_id {
-    slot free_next; /* the pool's */
-    slot shelf;     /* 0: the id is free */
+struct group_data_id {
+    slot free_next;  /* the pool's */
+    slot group_data; /* 0: the id is free */
 };
 
-/* The sums of a namespace's shelves: see tally.h. */
+/* The sums of a namespace's group data: see tally.h. */
 struct shared_tally {
-    uint64_t bytes;             /* cost of the data that can't give way */
-    struct record_list shelves; /* oldest first */
+    uint64_t bytes;            /* cost of the data that can't give way */
+    struct record_list groups; /* oldest first */
     uint32_t keys_n;
-    uint32_t rooms_n; /* shelves of rooms (proto/room.h) */
+    uint32_t rooms_n; /* groups that are rooms (proto/room.h) */
     uint32_t hash;
     slot hash_next;
 };
 
 struct shared_data {
-    uint64_t bytes;      /* cost of all shelves and items */
+    uint64_t bytes;      /* cost of all group data and items */
     uint64_t sizes;      /* the same by their sizes: see cost.h */
     uint64_t kept_bytes; /* sum of the tallies */
     uint64_t bytes_max;  /* replicated: SetLimits; 0: the default */
     uint64_t horizon;
-    uint64_t marks_horizon; /* revision of the newest mark that gave way */
+    /* revision of the newest dedup record that gave way */
+    uint64_t dedups_horizon;
     uint64_t namespace_forgotten; /* revision of the last such event */
     uint64_t unwritten_bytes;     /* size of the items that have no row yet */
     bool keeps_state;             /* as in ClusterRow */
-    uint32_t shelves_n;
+    uint32_t groups_n;
     uint32_t keys_n;
     uint32_t messages_n;
-    slot loading; /* the shelf of the rows that are being loaded */
-    struct record_list traces;
-    struct record_list marks;
+    slot loading; /* the group data of the rows that are being loaded */
+    struct record_list tombstones;
+    struct record_list dedups;
     struct record_list deleted; /* they wait for a checkpoint */
     uint64_t deleted_bytes;
     struct cells cells; /* pools[OBJECT_RECORD] is a view of them */
-    struct pool shelf_ids;
+    struct pool group_data_ids;
     struct heap old; /* at: the version's revision; id: its slot */
     struct table table;
     struct heap due;

@@ -1,29 +1,30 @@
-/* Records as rows, and back. An item's key extends its shelf's, so a shelf is
- * loaded just before its items, and these in the order of their revisions. */
+/* Records as rows, and back. An item's key extends that of its group data,
+ * which is therefore loaded just before its items, and these in the order of
+ * their revisions. */
 #include <string.h>
 
 #include "proto/codec.h"
 #include "proto/text/utf8.h"
 #include "session/due.h"
+#include "session/shared/group_data.h"
 #include "session/shared/shared.h"
-#include "session/shared/shelf.h"
 
-#define SHELF_KEY_BYTES 9
+#define GROUP_DATA_KEY_BYTES 9
 
 /* Also after the record was deleted. */
 static uint64_t first_number(const struct registry *r, slot s)
 {
-    return record_at(r, record_is_item(r, s) ? item_shelf(r, s) : s)->born;
+    return record_at(r, record_is_item(r, s) ? item_group_data(r, s) : s)->born;
 }
 
 struct row_key shared_row_key(const struct registry *r, slot record)
 {
     const struct shared_record *of = record_at(r, record);
-    const bool is_mark = of->object.kind == RECORD_MARK;
-    struct row_key key = row_key_begin(is_mark ? ROW_MARK : ROW_SHARED);
+    const bool is_dedup = of->object.kind == RECORD_DEDUP;
+    struct row_key key = row_key_begin(is_dedup ? ROW_DEDUP : ROW_SHARED);
     row_key_add(&key, first_number(r, record));
-    if (is_mark) {
-        row_key_add(&key, of->mark.kind);
+    if (is_dedup) {
+        row_key_add(&key, of->dedup.kind);
     } else if (record_is_item(r, record)) {
         row_key_add(&key, of->item.revision);
     }
@@ -47,19 +48,20 @@ static char *take_text(struct arena *arena, const uint8_t *data, size_t n)
     return text;
 }
 
-static const ProtobufCMessage *shelf_row(const struct shared_record *record,
-                                         struct bytes blob, struct arena *arena)
+static const ProtobufCMessage *
+group_data_row(const struct shared_record *record, struct bytes blob,
+               struct arena *arena)
 {
     Pb__ShelfRow *row = take(arena, sizeof *row);
     pb__shelf_row__init(row);
     row->born = record->born;
     row->name = codec_binary(blob);
-    row->trace = record->object.kind == RECORD_TRACE;
-    row->purged = record->shelf.purged;
-    row->dropped = record->shelf.dropped;
-    row->idle_ms = record->shelf.idle_ms;
-    row->until_ms = record->shelf.until_ms;
-    row->forgetting = record->shelf.forgetting;
+    row->trace = record->object.kind == RECORD_TOMBSTONE;
+    row->purged = record->group_data.purged;
+    row->dropped = record->group_data.dropped;
+    row->idle_ms = record->group_data.idle_ms;
+    row->until_ms = record->group_data.until_ms;
+    row->forgetting = record->group_data.forgetting;
     return &row->base;
 }
 
@@ -88,19 +90,19 @@ static const ProtobufCMessage *item_row(const struct registry *r, slot s,
     return &row->base;
 }
 
-static const ProtobufCMessage *mark_row(const struct shared_record *record,
-                                        struct arena *arena)
+static const ProtobufCMessage *dedup_row(const struct shared_record *record,
+                                         struct arena *arena)
 {
     Pb__MarkRow *row = take(arena, sizeof *row);
     pb__mark_row__init(row);
     row->revision = record->born;
-    row->kind = record->mark.kind;
-    row->name = record->mark.name;
-    row->rest = record->mark.rest;
-    row->source = record->mark.source;
-    row->sequence = record->mark.sequence;
-    row->result = record->mark.result;
-    row->applied = record->mark.applied;
+    row->kind = record->dedup.kind;
+    row->name = record->dedup.name;
+    row->rest = record->dedup.rest;
+    row->source = record->dedup.source;
+    row->sequence = record->dedup.sequence;
+    row->result = record->dedup.result;
+    row->applied = record->dedup.applied;
     return &row->base;
 }
 
@@ -108,25 +110,25 @@ const ProtobufCMessage *shared_row(const struct registry *r, slot record,
                                    struct arena *arena)
 {
     const struct shared_record *of = record_at(r, record);
-    if (of->object.kind == RECORD_MARK) {
-        return mark_row(of, arena);
+    if (of->object.kind == RECORD_DEDUP) {
+        return dedup_row(of, arena);
     }
     const size_t n = record_blob(r, record).n;
     uint8_t *data = take(arena, n);
     const struct bytes blob = {data, n};
     record_get(r, record, data, n);
     return record_is_item(r, record) ? item_row(r, record, blob, arena)
-                                     : shelf_row(of, blob, arena);
+                                     : group_data_row(of, blob, arena);
 }
 
 /* --- loading -------------------------------------------------------------- */
 
-static bool has_room(const struct registry *r, uint32_t cost)
+static bool has_space(const struct registry *r, uint32_t cost)
 {
     return r->shared.bytes + cost <= cost_max(r->limits.shared_bytes);
 }
 
-static bool is_shelf_name(struct bytes name)
+static bool is_group_data_name(struct bytes name)
 {
     size_t at = 0;
     while (at < name.n && name.data[at] != '/') {
@@ -138,36 +140,39 @@ static bool is_shelf_name(struct bytes name)
                         NAME_BYTES_MAX);
 }
 
-static slot load_shelf(struct registry *r, const Pb__ShelfRow *row)
+static slot load_group_data(struct registry *r, const Pb__ShelfRow *row)
 {
     if (row == NULL || row->born == 0) {
         return 0;
     }
     const struct bytes name = codec_bytes(row->name);
-    const enum record_kind kind = row->trace ? RECORD_TRACE : RECORD_SHELF;
-    const uint32_t traces_n = traces_max(r->limits.shared_bytes);
+    const enum record_kind kind =
+        row->trace ? RECORD_TOMBSTONE : RECORD_GROUP_DATA;
+    const uint32_t tombstones_n = tombstones_max(r->limits.shared_bytes);
     const bool good =
         row->trace
-            ? name.n == DIGEST_BYTES && r->shared.traces.n < traces_n
-            : is_shelf_name(name) && has_room(r, cost_of(SHELF_COST, name.n));
-    if (!good || shelf_find(r, kind, name) != 0) {
+            ? name.n == DIGEST_BYTES && r->shared.tombstones.n < tombstones_n
+            : is_group_data_name(name) &&
+                  has_space(r, cost_of(GROUP_DATA_COST, name.n));
+    if (!good || group_data_find(r, kind, name) != 0) {
         return 0;
     }
-    const slot s = shelf_add(r, kind, row->born, name);
-    struct shelf *shelf = shelf_at(r, s);
-    shelf->purged = row->purged;
-    shelf->dropped = row->dropped;
-    shelf->idle_ms = row->idle_ms;
-    shelf->until_ms = row->until_ms;
-    shelf->forgetting = row->forgetting;
+    const slot s = group_data_add(r, kind, row->born, name);
+    struct group_data *group_data = group_data_at(r, s);
+    group_data->purged = row->purged;
+    group_data->dropped = row->dropped;
+    group_data->idle_ms = row->idle_ms;
+    group_data->until_ms = row->until_ms;
+    group_data->forgetting = row->forgetting;
     r->shared.loading = row->trace ? 0 : s;
     return s;
 }
 
 static slot load_item(struct registry *r, const Pb__ItemRow *row)
 {
-    const slot shelf = r->shared.loading;
-    if (row == NULL || shelf == 0 || row->shelf != record_at(r, shelf)->born) {
+    const slot group_data = r->shared.loading;
+    if (row == NULL || group_data == 0 ||
+        row->shelf != record_at(r, group_data)->born) {
         return 0;
     }
     const struct item_seed seed = {
@@ -184,42 +189,43 @@ static slot load_item(struct registry *r, const Pb__ItemRow *row)
         .writer = codec_text(row->writer),
         .value = codec_bytes(row->value),
     };
-    if (!seed_fits(&seed) || !has_room(r, seed_cost(&seed))) {
+    if (!seed_fits(&seed) || !has_space(r, seed_cost(&seed))) {
         return 0;
     }
     if (row->wall_ms == 0) {
         wall_note_undated(r);
     }
-    return item_add(r, shelf, &seed);
+    return item_add(r, group_data, &seed);
 }
 
-static slot load_mark(struct registry *r, const Pb__MarkRow *row)
+static slot load_dedup(struct registry *r, const Pb__MarkRow *row)
 {
     if (row == NULL || row->revision == 0 || row->name == 0 ||
-        row->kind < MARK_ID || row->kind > MARK_FORGET ||
-        r->shared.marks.n == marks_max(r->limits.shared_bytes)) {
+        row->kind < DEDUP_ID || row->kind > DEDUP_FORGET ||
+        r->shared.dedups.n == dedups_max(r->limits.shared_bytes)) {
         return 0;
     }
-    const struct shared_mark mark = {.kind = (uint8_t)row->kind,
-                                     .name = row->name,
-                                     .rest = row->rest,
-                                     .source = row->source,
-                                     .sequence = row->sequence,
-                                     .result = row->result,
-                                     .applied = row->applied != 0};
-    return mark_find(r, &mark) != 0 ? 0 : mark_add(r, row->revision, &mark);
+    const struct dedup_record dedup = {.kind = (uint8_t)row->kind,
+                                       .name = row->name,
+                                       .rest = row->rest,
+                                       .source = row->source,
+                                       .sequence = row->sequence,
+                                       .result = row->result,
+                                       .applied = row->applied != 0};
+    return dedup_find(r, &dedup) != 0 ? 0 : dedup_add(r, row->revision, &dedup);
 }
 
 slot shared_load_row(struct registry *r, struct bytes key, struct bytes value,
                      struct arena *scratch)
 {
-    if (key.data[0] == ROW_MARK) {
-        return load_mark(r, (const Pb__MarkRow *)codec_decode(
-                                &pb__mark_row__descriptor, value, scratch));
+    if (key.data[0] == ROW_DEDUP) {
+        return load_dedup(r, (const Pb__MarkRow *)codec_decode(
+                                 &pb__mark_row__descriptor, value, scratch));
     }
-    if (key.n == SHELF_KEY_BYTES) {
-        return load_shelf(r, (const Pb__ShelfRow *)codec_decode(
-                                 &pb__shelf_row__descriptor, value, scratch));
+    if (key.n == GROUP_DATA_KEY_BYTES) {
+        return load_group_data(
+            r, (const Pb__ShelfRow *)codec_decode(&pb__shelf_row__descriptor,
+                                                  value, scratch));
     }
     return load_item(r, (const Pb__ItemRow *)codec_decode(
                             &pb__item_row__descriptor, value, scratch));
@@ -229,8 +235,8 @@ void shared_load_end(struct registry *r)
 {
     r->shared.loading = 0;
     r->shared.unwritten_bytes = 0;
-    for (uint32_t id = 1; id <= r->shared.shelf_ids.high; id++) {
-        const slot s = shelf_id_at(r, id)->shelf;
-        due_set(r, DUE_RECORD, s, shelf_due_ms(r, s));
+    for (uint32_t id = 1; id <= r->shared.group_data_ids.high; id++) {
+        const slot s = group_data_id_at(r, id)->group_data;
+        due_set(r, DUE_RECORD, s, group_data_due_ms(r, s));
     }
 }

@@ -40,8 +40,8 @@ void shared_group_left(struct apply *a, slot group);
  * *out_work: what applying them costs, counted in sessions. */
 uint32_t shared_due(const struct registry *r, slot record, struct due_room room,
                     uint32_t *out_work);
-/* Returns the cost of erasing the shelf, likewise. */
-uint32_t shared_erase_work(const struct registry *r, slot shelf);
+/* Returns the cost of erasing the group data, likewise. */
+uint32_t shared_erase_work(const struct registry *r, slot group_data);
 
 /* --- rows.c --------------------------------------------------------------- */
 /* The key of a record's row; also of a deleted one. */
@@ -54,7 +54,7 @@ slot shared_load_row(struct registry *r, struct bytes key, struct bytes value,
                      struct arena *scratch);
 void shared_load_end(struct registry *r);
 
-/* --- shelf.c -------------------------------------------------------------- */
+/* --- group_data.c --------------------------------------------------------- */
 /* Frees the deleted records, once a checkpoint has walked all rows of records.
  * Other records move. */
 void shared_free_deleted(struct registry *r);

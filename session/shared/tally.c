@@ -7,9 +7,9 @@
 
 static bool has_name(const struct registry *r, slot tally, struct bytes name)
 {
-    char names[SHELF_NAME_BYTES_MAX + 1];
+    char names[GROUP_DATA_NAME_BYTES_MAX + 1];
     const char *group =
-        shelf_names(r, tally_at(r, tally)->shelves.first, names);
+        group_data_names(r, tally_at(r, tally)->groups.first, names);
     return bytes_same(
         name, (struct bytes){(uint8_t *)names, (size_t)(group - names) - 1});
 }
@@ -36,7 +36,7 @@ const struct shared_tally *tally_of(const struct registry *r,
 uint64_t tally_bytes_max(const struct registry *r, struct bytes namespace_name)
 {
     if (!shared_has_shares(r)) {
-        return shelf_bytes_max(r);
+        return shared_bytes_limit(r);
     }
     const struct quota quota = registry_quota(r, namespace_name);
     if (quota.of[QUOTA_SHARED_BYTES] != 0) {
@@ -45,7 +45,7 @@ uint64_t tally_bytes_max(const struct registry *r, struct bytes namespace_name)
     return share_max((struct share_use){
         .own = tally_of(r, namespace_name)->bytes,
         .all = r->shared.kept_bytes,
-        .limit = shelf_bytes_max(r),
+        .limit = shared_bytes_limit(r),
     });
 }
 
@@ -63,7 +63,7 @@ slot tally_need(struct registry *r, struct bytes namespace_name)
 void tally_trim(struct registry *r, slot tally)
 {
     const struct shared_tally *t = tally_at(r, tally);
-    if (t->shelves.n == 0) {
+    if (t->groups.n == 0) {
         ASSERT(t->bytes == 0);
         ASSERT(t->keys_n == 0);
         table_remove(&r->shared.tally_table, &r->shared.tallies, tally);
@@ -102,12 +102,12 @@ static struct bytes sender_in(const char *writer)
 uint32_t tally_account_of_item(const struct registry *r, slot item)
 {
     const struct shared_item *of = item_at(r, item);
-    const slot shelf = item_shelf(r, item);
+    const slot group_data = item_group_data(r, item);
     const size_t n = (size_t)of->key_n + of->writer_n;
-    char names[SHELF_NAME_BYTES_MAX + 1];
+    char names[GROUP_DATA_NAME_BYTES_MAX + 1];
     char text[KEY_BYTES_MAX + MESSAGE_WRITER_BYTES_MAX + 1];
-    if (tally_at(r, shelf_at(r, shelf)->tally)->rooms_n == 0 ||
-        room_of_group(shelf_names(r, shelf, names)) == NULL) {
+    if (tally_at(r, group_data_at(r, group_data)->tally)->rooms_n == 0 ||
+        room_of_group(group_data_names(r, group_data, names)) == NULL) {
         return 0;
     }
     record_get(r, item, (uint8_t *)text, n);
@@ -122,7 +122,7 @@ void tally_count_member(struct registry *r, slot item, int sign)
     const uint32_t account = tally_account_of_item(r, item);
     if (account != 0) {
         uint64_t *sum = &r->shared.member_bytes[account];
-        const uint64_t bytes = item_cost(r, item) + SHELF_COST;
+        const uint64_t bytes = item_cost(r, item) + GROUP_DATA_COST;
         ASSERT(sign > 0 || *sum >= bytes);
         *sum = sign > 0 ? *sum + bytes : *sum - bytes;
     }
@@ -137,7 +137,7 @@ struct share_use tally_member_use(const struct registry *r,
     const struct shared_tally *t = tally_of(r, namespace_name);
     const uint64_t own =
         r->shared.member_bytes[tally_account(namespace_name, user)];
-    const uint64_t cluster_max = shelf_bytes_max(r);
+    const uint64_t cluster_max = shared_bytes_limit(r);
     const uint64_t others =
         min_u64(r->shared.kept_bytes - t->bytes, cluster_max);
     return (struct share_use){

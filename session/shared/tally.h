@@ -1,18 +1,19 @@
-/* tally.h - the sums of each namespace's shelves, and its limit. A tally exists
- * while its namespace has shelves. It follows from them, so it has no row, and
- * its first shelf has its name. For the files of session/ alone. */
+/* tally.h - the sums of each namespace's group data, and its limit. A tally
+ * exists while its namespace has group data. It follows from that data, so it
+ * has no row, and its first group's name has the namespace. For the files of
+ * session/ alone. */
 #ifndef SESSION_SHARED_TALLY_H
 #define SESSION_SHARED_TALLY_H
 
 #include "proto/share.h"
-#include "session/shared/shelf.h"
+#include "session/shared/group_data.h"
 
 static inline struct shared_tally *tally_at(const struct registry *r, slot s)
 {
     return pool_at(&r->shared.tallies, s);
 }
 
-/* Returns an empty tally if the namespace has no shelf. */
+/* Returns an empty tally if the namespace has no group data. */
 const struct shared_tally *tally_of(const struct registry *r,
                                     struct bytes namespace_name);
 /* Returns the most bytes to which a write may bring the namespace's tally. */
@@ -23,7 +24,7 @@ uint64_t tally_bytes_max(const struct registry *r, struct bytes namespace_name);
  * has a share of its namespace (proto/share.h), and an account
  * (session/table/accounts.h). That counts the user's kept messages in rooms,
  * and the keys there that the user wrote or deleted last. Each of them can keep
- * a room's shelf alive, so each counts with SHELF_COST. */
+ * a room's data alive, so each counts with GROUP_DATA_COST. */
 
 /* Returns 0 for an empty user. */
 uint32_t tally_account(struct bytes namespace_name, struct bytes user);
@@ -36,10 +37,11 @@ struct share_use tally_member_use(const struct registry *r,
                                   struct bytes namespace_name,
                                   struct bytes user);
 
-/* --- for shelf.c ---------------------------------------------------------- */
-/* Finds or makes a tally. A new one must get a shelf before the next search. */
+/* --- for group_data.c ----------------------------------------------------- */
+/* Finds or makes a tally. A new one must get group data before the next
+ * search. */
 slot tally_need(struct registry *r, struct bytes namespace_name);
-/* Removes the tally if it has no shelf left. */
+/* Removes the tally if it has no group data left. */
 void tally_trim(struct registry *r, slot tally);
 /* Counts more or fewer bytes that can't give way. */
 void tally_count(struct registry *r, slot tally, int64_t bytes);

@@ -1,6 +1,6 @@
 /* usage.h - how much shared data each namespace has. Reads change nothing.
  *
- * `bytes` are the costs of the data that can't give way: shelves, current
+ * `bytes` are the costs of the data that can't give way: group data, current
  * values and kept messages. Old versions and deletions count for no namespace,
  * because they give way to any write. */
 #ifndef SESSION_SHARED_USAGE_H
@@ -40,11 +40,11 @@ struct shared_group {
  * be replaced. */
 struct shared_cursor {
     uint64_t born; /* of the last group that was returned */
-    uint32_t hint; /* the shelf of the last step */
+    uint32_t hint; /* the group data of the last step */
 };
 
 /* Walks a namespace's groups with data, oldest first, as on all nodes. False:
- * the end. Each step visits one shelf. If the last one has gone, the walk
+ * the end. Each step visits one group. If the last one has gone, the walk
  * begins again, and gives an empty *out for each group that it has returned
  * before. */
 bool registry_shared_next(const struct registry *r, struct bytes namespace_name,

@@ -98,13 +98,13 @@ static bool fits_by_size(const struct registry *r, const struct shared_place *p,
                          struct shared_growth g)
 {
     uint64_t bytes = r->shared.sizes + g.added_size - g.freed_size;
-    if (p->shelf == 0) {
-        bytes += SHELF_SIZE;
+    if (p->group_data == 0) {
+        bytes += GROUP_DATA_SIZE;
     } else {
-        const struct shelf *shelf = shelf_at(r, p->shelf);
-        bytes -= shelf->versions.bytes - shelf->keys_bytes;
+        const struct group_data *group_data = group_data_at(r, p->group_data);
+        bytes -= group_data->versions.bytes - group_data->keys_bytes;
     }
-    return g.added_size <= g.freed_size || bytes <= shelf_bytes_max(r);
+    return g.added_size <= g.freed_size || bytes <= shared_bytes_limit(r);
 }
 
 /* All old versions count as free. A write that doesn't grow passes even if the
@@ -113,7 +113,7 @@ static bool fits_cluster(struct apply *a, const struct shared_place *p,
                          struct shared_growth g)
 {
     const struct registry *r = a->r;
-    const uint64_t max = shelf_bytes_max(r);
+    const uint64_t max = shared_bytes_limit(r);
     if (!shared_has_shares(r)) {
         return fits_by_size(r, p, g) ||
                refuse_limit(a, REASON_SHARED_CLUSTER, max);
@@ -176,7 +176,7 @@ static bool may_write(struct apply *a, const struct shared_place *p,
     return true;
 }
 
-/* An expired key takes its room until its expiry is logged. */
+/* An expired key takes its space until its expiry is logged. */
 static bool has_value(const struct registry *r, slot newest)
 {
     return newest != 0 && !item_at(r, newest)->deleted;
@@ -215,10 +215,11 @@ struct key_use {
 };
 
 static struct key_use admissions_of(const struct registry *r,
-                                    const struct shelf *shelf)
+                                    const struct group_data *group_data)
 {
     struct key_use use = {0};
-    for (slot s = shelf->versions.first; s != 0; s = record_at(r, s)->next) {
+    for (slot s = group_data->versions.first; s != 0;
+         s = record_at(r, s)->next) {
         uint8_t head[sizeof ROOM_ADMISSION_PREFIX - 1];
         const struct shared_item *item = item_at(r, s);
         if (!item_is_current(item) || item->key_n < sizeof head) {
@@ -238,9 +239,10 @@ static struct key_use admissions_of(const struct registry *r,
 static bool fits_group(struct apply *a, const struct shared_place *p,
                        struct bytes key, struct shared_growth g)
 {
-    static const struct shelf none = {.keys_n = 0};
+    static const struct group_data none = {.keys_n = 0};
     const struct registry *r = a->r;
-    const struct shelf *shelf = p->shelf == 0 ? &none : shelf_at(r, p->shelf);
+    const struct group_data *group_data =
+        p->group_data == 0 ? &none : group_data_at(r, p->group_data);
     const bool admits = shared_has_shares(r) && is_admission(key);
     const bool is_new = g.freed_size == 0;
     const uint64_t more = g.added_size - min_u64(g.added_size, g.freed_size);
@@ -248,10 +250,10 @@ static bool fits_group(struct apply *a, const struct shared_place *p,
         admits
             ? (struct key_use){ROOM_ADMISSIONS_MAX, ADMISSIONS_BYTES_MAX}
             : (struct key_use){p->policy.keys_max, p->policy.shared_bytes_max};
-    struct key_use use = {shelf->keys_n, shelf->keys_bytes};
+    struct key_use use = {group_data->keys_n, group_data->keys_bytes};
     if (shared_has_shares(r) &&
         (use.n + is_new > max.n || use.bytes + more > max.bytes)) {
-        const struct key_use apart = admissions_of(r, shelf);
+        const struct key_use apart = admissions_of(r, group_data);
         use = admits
                   ? apart
                   : (struct key_use){use.n - apart.n, use.bytes - apart.bytes};
@@ -312,9 +314,9 @@ static void put(struct apply *a, struct shared_place *p, const Pb__PutKey *c,
         return;
     }
     const uint64_t before_bytes = r->shared.bytes;
-    shelf_need(a, p);
-    change_trim(r, p, item_add(r, p->shelf, &seed));
-    change_make_room(r, before_bytes);
+    group_data_need(a, p);
+    change_trim(r, p, item_add(r, p->group_data, &seed));
+    change_make_space(r, before_bytes);
     change_used(a, p);
     a->out->reply.id = a->index;
     change_emit(a, p, c->erase ? EVENT_KEY_DELETED : EVENT_KEY_SET, seed.key)
@@ -332,7 +334,7 @@ void shared_put(struct apply *a, const Pb__Command *command)
                               .write_id = c->write_id,
                               .fingerprint = c->fingerprint};
     w.admits = shared_has_shares(a->r) && is_admission(w.key);
-    const slot newest = item_find_key(a->r, p.shelf, w.key);
+    const slot newest = item_find_key(a->r, p.group_data, w.key);
     w.kept = first_revision(a->r, newest, c->write_id);
     if (order_admit(a, &w)) {
         put(a, &p, c, newest);
@@ -348,10 +350,10 @@ static uint32_t messages_displaced(const struct registry *r,
                                    const struct shared_place *p,
                                    struct shared_growth *g)
 {
-    if (p->shelf == 0) {
+    if (p->group_data == 0) {
         return 0;
     }
-    const struct record_list *list = &shelf_at(r, p->shelf)->messages;
+    const struct record_list *list = &group_data_at(r, p->group_data)->messages;
     uint32_t n = 0;
     slot s = list->first;
     while (list->n - n >= p->policy.messages_kept ||
@@ -391,9 +393,9 @@ static void post(struct apply *a, struct shared_place *p,
         return;
     }
     const uint64_t before_bytes = r->shared.bytes;
-    shelf_need(a, p);
+    group_data_need(a, p);
     for (uint32_t i = 0; i < displaced_n; i++) {
-        change_drop_oldest_message(r, p->shelf);
+        change_drop_oldest_message(r, p->group_data);
     }
     const struct item_seed seed = {
         .revision = a->index,
@@ -404,9 +406,9 @@ static void post(struct apply *a, struct shared_place *p,
         .writer = members_of_message(command, names),
         .value = codec_bytes(c->payload),
     };
-    (void)item_add(r, p->shelf, &seed);
+    (void)item_add(r, p->group_data, &seed);
     change_trim(r, p, 0);
-    change_make_room(r, before_bytes);
+    change_make_space(r, before_bytes);
     change_used(a, p);
     a->out->reply.id = a->index;
     (void)change_emit(a, p, EVENT_MESSAGE_KEPT, check_bytes(NULL));
@@ -421,7 +423,7 @@ void shared_post(struct apply *a, const Pb__Command *command)
                               .order = c->order,
                               .write_id = c->write_id,
                               .fingerprint = c->fingerprint};
-    const slot first = item_find_message(a->r, p.shelf, c->write_id);
+    const slot first = item_find_message(a->r, p.group_data, c->write_id);
     w.kept = first == 0 ? 0 : item_at(a->r, first)->revision;
     if (order_admit(a, &w)) {
         post(a, &p, command);
@@ -444,7 +446,7 @@ bool registry_write_exceeds(const struct registry *r,
                                        .writer = check_bytes(c->writer),
                                        .value = codec_bytes(c->value)};
         place_of_path(r, c->group, &p);
-        g = growth_of_value(r, &seed, item_find_key(r, p.shelf, seed.key));
+        g = growth_of_value(r, &seed, item_find_key(r, p.group_data, seed.key));
     } else if (command->op_case == PB__COMMAND__OP_POST_MESSAGE) {
         place_of_path(r, command->post_message->group, &p);
         g = growth_of_message(command);

@@ -7,13 +7,13 @@
 #include "session/due.h"
 #include "session/election/election.h"
 #include "session/partition/partitions.h"
+#include "session/shared/group_data.h"
 #include "session/shared/shared.h"
-#include "session/shared/shelf.h"
-#include "session/table/alike.h"
 #include "session/table/devices.h"
 #include "session/table/extras.h"
 #include "session/table/features.h"
 #include "session/table/find.h"
+#include "session/table/spelling.h"
 #include "session/table/table.h"
 #include "session/table/tabs.h"
 
@@ -329,7 +329,7 @@ struct sums {
 
 static uint32_t odd(const struct registry *r, name_ref name)
 {
-    return alike_is_odd(name_get(&r->names, name));
+    return spelling_is_legacy(name_get(&r->names, name));
 }
 
 static void sum_scope(const struct scope *scope, struct sums *sums)

@@ -1,7 +1,7 @@
 /* cells.h - objects of many sizes in one piece of memory, without holes.
  *
  *     bin  9:  [ a a a a ] <-- [ a a . . ]      a page has objects of one bin
- *     bin 12:  [ b b b ] <-- [ b . . ]          only its top page has room
+ *     bin 12:  [ b b b ] <-- [ b . . ]          only its top page has space
  *
  * A bin is a stack. To free another object than its last one, the owner moves
  * the last one there. So the pages in use follow from the objects that exist,

@@ -3,9 +3,9 @@
 #include <string.h>
 
 #include "session/check.h"
-#include "session/table/alike.h"
 #include "session/table/devices.h"
 #include "session/table/hash.h"
+#include "session/table/spelling.h"
 #include "session/table/table.h"
 
 slot find_namespace(const struct registry *r, struct bytes name)
@@ -14,7 +14,7 @@ slot find_namespace(const struct registry *r, struct bytes name)
         return 0;
     }
     const struct pool *p = &r->pools[OBJECT_NAMESPACE];
-    uint32_t hash = alike_hash(r, name, 0);
+    uint32_t hash = spelling_hash(r, name, 0);
     slot s = table_first(&r->namespaces, hash);
     for (; s != 0; s = table_next(&r->namespaces, p, s)) {
         const struct namespace_ *ns = namespace_at(r, s);
@@ -31,7 +31,7 @@ slot find_group(const struct registry *r, slot namespace_, struct bytes name)
         return 0;
     }
     const struct pool *p = &r->pools[OBJECT_GROUP];
-    uint32_t hash = alike_hash(r, name, namespace_);
+    uint32_t hash = spelling_hash(r, name, namespace_);
     slot s = table_first(&r->groups, hash);
     for (; s != 0; s = table_next(&r->groups, p, s)) {
         const struct group *g = group_at(r, s);
@@ -48,7 +48,7 @@ slot find_device(const struct registry *r, slot group, struct bytes name)
     if (group == 0 || name.n == 0) {
         return 0;
     }
-    uint32_t hash = alike_hash(r, name, group);
+    uint32_t hash = spelling_hash(r, name, group);
     slot s = devices_next(r, group, hash, 0);
     for (; s != 0; s = devices_next(r, group, hash, s)) {
         const struct device *d = device_at(r, s);

@@ -82,9 +82,9 @@ static bool load_cluster(struct registry *r, const Pb__ClusterRow *row,
     r->namespaces_max = row->namespaces_max;
     r->shared.bytes_max = row->shared_bytes_max;
     r->shared.horizon = row->shared_horizon;
-    r->shared.marks_horizon = row->marks_horizon;
+    r->shared.dedups_horizon = row->marks_horizon;
     r->shared.keeps_state = row->keeps_state;
-    room_load(r, row->room);
+    capacity_load(r, row->room);
     r->shared.namespace_forgotten = row->namespace_forgotten;
     r->access_on = row->access_on;
     r->access_rules = row->access_rules;
@@ -472,7 +472,7 @@ static const void *decode(enum row_kind kind, struct bytes value,
     case ROW_DEVICE:
         return codec_decode_scope_row(value, arena);
     case ROW_SHARED:
-    case ROW_MARK:
+    case ROW_DEDUP:
     case ROW_ROLE:
     case ROW_IDENTITY:
     case ROW_REVOKED:
@@ -522,7 +522,7 @@ enum baton_status load_add_row(struct registry *r, const struct load_row *row,
         good = load_scope(r, row->message, kind, hash);
         break;
     case ROW_SHARED:
-    case ROW_MARK:
+    case ROW_DEDUP:
         good = load_record(r, OBJECT_RECORD,
                            shared_load_row(r, row->key, row->value, scratch),
                            hash);

@@ -3,11 +3,11 @@
  * each such step together. */
 #include "proto/codec.h"
 #include "session/check.h"
-#include "session/table/alike.h"
 #include "session/table/find.h"
 #include "session/table/hash.h"
 #include "session/table/load.h"
 #include "session/table/rows.h"
+#include "session/table/spelling.h"
 
 #define STEPS_MAX 5u
 /* Sessions whose ids differ by less lie close together. */
@@ -120,7 +120,8 @@ static void begin_places(const struct registry *r, const struct load_row *rows,
         }
         last_namespace = namespace_name;
         last_group = group;
-        begin(trails, TRAIL_GROUP_BUCKET, &r->groups, alike_hash(r, group, ns));
+        begin(trails, TRAIL_GROUP_BUCKET, &r->groups,
+              spelling_hash(r, group, ns));
     }
 }
 

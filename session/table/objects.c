@@ -7,11 +7,11 @@
 #include "session/election/election.h"
 #include "session/partition/partitions.h"
 #include "session/shared/shared.h"
-#include "session/table/alike.h"
 #include "session/table/devices.h"
 #include "session/table/extras.h"
 #include "session/table/find.h"
 #include "session/table/hash.h"
+#include "session/table/spelling.h"
 #include "session/table/table.h"
 #include "session/table/tabs.h"
 
@@ -29,7 +29,7 @@ static void *make(struct registry *r, enum object_kind kind, slot *out)
  * changes how names are hashed. */
 static name_ref put_name(struct registry *r, struct bytes name)
 {
-    r->odd_n += alike_is_odd(name);
+    r->odd_n += spelling_is_legacy(name);
     return name_put(&r->names, name);
 }
 
@@ -37,7 +37,7 @@ static name_ref put_name(struct registry *r, struct bytes name)
  * more. */
 static void leave_name(struct registry *r, name_ref name)
 {
-    const bool odd = alike_is_odd(name_get(&r->names, name));
+    const bool odd = spelling_is_legacy(name_get(&r->names, name));
     ASSERT_IMPLIES(odd, r->odd_n > 0);
     r->odd_n -= odd;
 }
@@ -48,7 +48,7 @@ slot make_namespace(struct registry *r, uint64_t born, struct bytes name)
     struct namespace_ *ns = make(r, OBJECT_NAMESPACE, &s);
     ns->born = born;
     ns->name = put_name(r, name);
-    ns->object.hash = alike_hash(r, name, 0);
+    ns->object.hash = spelling_hash(r, name, 0);
     policy_default(&ns->policy);
     table_add(&r->namespaces, &r->pools[OBJECT_NAMESPACE], s);
     return s;
@@ -62,7 +62,7 @@ slot make_group(struct registry *r, uint64_t born, slot namespace_,
     g->born = born;
     g->namespace_ = namespace_;
     g->name = put_name(r, name);
-    g->object.hash = alike_hash(r, name, namespace_);
+    g->object.hash = spelling_hash(r, name, namespace_);
     table_add(&r->groups, &r->pools[OBJECT_GROUP], s);
     struct namespace_ *ns = namespace_at(r, namespace_);
     g->next = ns->groups;
@@ -82,7 +82,7 @@ static slot make_unlinked_device(struct registry *r, uint64_t born, slot group,
     d->born = born;
     d->group = group;
     d->name = put_name(r, name);
-    d->object.hash = alike_hash(r, name, group);
+    d->object.hash = spelling_hash(r, name, group);
     return s;
 }
 
@@ -256,7 +256,7 @@ static void remove_group_if_empty(struct apply *a, slot group)
     ns->groups_n--;
     leave_name(r, g->name);
     dirty_delete(r, OBJECT_GROUP, group);
-    if (r->shared.shelves_n > 0) {
+    if (r->shared.groups_n > 0) {
         shared_group_left(a, group);
     }
     remove_namespace_if_empty(r, g->namespace_);

@@ -82,11 +82,11 @@ static void *take(struct arena *arena, size_t n)
 static struct bytes encode(struct arena *arena, const ProtobufCMessage *m)
 {
     /* Measuring the message first would take as long as encoding it. */
-    uint8_t *room = arena->base + arena->used;
-    size_t n = codec_encode(m, room, arena->n - arena->used);
+    uint8_t *buffer = arena->base + arena->used;
+    size_t n = codec_encode(m, buffer, arena->n - arena->used);
     ASSERT(n > 0);
     uint8_t *data = take(arena, n);
-    ASSERT(data == room);
+    ASSERT(data == buffer);
     return (struct bytes){data, n};
 }
 
@@ -148,13 +148,13 @@ static struct bytes encode_cluster(const struct registry *r,
     row.namespaces_max = r->namespaces_max;
     row.shared_bytes_max = r->shared.bytes_max;
     row.shared_horizon = r->shared.horizon;
-    row.marks_horizon = r->shared.marks_horizon;
+    row.marks_horizon = r->shared.dedups_horizon;
     row.namespace_forgotten = r->shared.namespace_forgotten;
     row.keeps_state = r->shared.keeps_state;
     row.access_on = r->access_on;
     row.access_rules = r->access_rules;
-    struct room_message room;
-    row.room = room_row(r, &room);
+    struct capacity_message room;
+    row.room = capacity_row(r, &room);
     struct placement_message placement;
     if (placement_revision(r) != 0) {
         row.placement = placement_describe(r, &placement);

@@ -26,11 +26,12 @@ enum row_kind {
     ROW_SESSION = 5,   /* id */
     ROW_GROUP = 6,     /* born */
     ROW_DEVICE = 7,    /* born; of a partition, then its number */
-    ROW_SHARED = 8, /* born of the shelf or trace; of an item, its revision */
-    ROW_ROLE = 9,   /* born */
+    ROW_SHARED =
+        8, /* born of the group data or tombstone; of an item, its revision */
+    ROW_ROLE = 9,      /* born */
     ROW_IDENTITY = 10, /* born */
     ROW_REVOKED = 11,  /* revision */
-    ROW_MARK = 12,     /* born, kind of mark */
+    ROW_DEDUP = 12,    /* born, kind of mark */
 };
 
 #define ROW_KEY_MAX 17

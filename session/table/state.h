@@ -22,8 +22,8 @@
 #define SESSION_TABLE_STATE_H
 
 #include "proto/heap.h"
+#include "session/capacity/capacity.h"
 #include "session/registry.h"
-#include "session/room/room.h"
 #include "session/shared/records.h"
 #include "session/table/accounts.h"
 #include "session/table/names.h"
@@ -59,8 +59,8 @@ struct registry {
     struct registry_limits limits; /* decide results */
     struct registry_limits room;   /* decide the sizes of the pools */
     uint64_t hash_seed;            /* this node's seed for tables of names */
-    /* Number of names from older versions that aren't canonical: see alike.h.
-     * While there are any, the tables hash by canonical form. */
+    /* Number of names from older versions that aren't canonical: see
+     * spelling.h. While there are any, the tables hash by canonical form. */
     uint32_t odd_n;
     uint64_t applied;
     uint64_t time_ms;
@@ -69,10 +69,10 @@ struct registry {
     uint64_t cluster_row_hash;
     uint64_t hash;         /* sum of row hashes */
     uint32_t commands;     /* newest command version applied; 0: the first */
-    uint64_t sessions_max; /* as set; room_max() has the limits in force */
+    uint64_t sessions_max; /* as set; capacity_max() has those in force */
     uint64_t leases_max;
     uint64_t namespaces_max;
-    struct room members_room;
+    struct capacity members_room;
     uint64_t access_rules; /* see session/access/access.h */
     bool access_on;
 

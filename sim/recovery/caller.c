@@ -16,8 +16,8 @@
 #define WAITING_MAX  16u
 #define GROUPS_N     4u
 /* Marks a call's value, payload or tab, and is followed by its tag. */
-#define MARK       "call-"
-#define MARK_BYTES 24u
+#define MARK        "call-"
+#define DEDUP_BYTES 24u
 
 enum caller_op {
     /* These leave their mark in the log. */
@@ -111,7 +111,7 @@ static enum baton_status command(struct sim_caller *c, struct caller_call *call,
 {
     struct baton *b = c->client->baton;
     struct sim_scope_names names;
-    char mark[MARK_BYTES];
+    char mark[DEDUP_BYTES];
     char text[64];
     const unsigned drawn = (unsigned)sim_below(&c->random, 6);
     const size_t n = (size_t)snprintf(mark, sizeof mark, MARK "%llu",
@@ -452,7 +452,7 @@ static void count_effect(void *arg, const Pb__Command *command)
 {
     struct callers *all = arg;
     const struct bytes mark = mark_of(command);
-    char text[MARK_BYTES] = "";
+    char text[DEDUP_BYTES] = "";
     if (mark.n > strlen(MARK) && mark.n < sizeof text &&
         memcmp(mark.data, MARK, strlen(MARK)) == 0) {
         memcpy(text, mark.data, mark.n);

@@ -211,7 +211,7 @@ static const char *row_fault(struct comparing *c, const struct sim_item *due)
         return scope_fault(c, got);
     }
     /* With its last session, a group loses its scopes and its namespace, and
-     * its shelf becomes idle. */
+     * its data becomes idle. */
     const bool of_sessions = kind == ROW_GROUP || kind == ROW_DEVICE ||
                              kind == ROW_NAMESPACE ||
                              (kind == ROW_SHARED && due->key.n < ROW_KEY_MAX);

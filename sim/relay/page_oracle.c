@@ -280,7 +280,7 @@ static bool is_remembered(const struct page_oracle *o, uint64_t a, uint64_t b)
 {
     const struct registry_limits limits =
         sim_node_registry_limits(&o->world->options);
-    return max_u64(a, b) - min_u64(a, b) < marks_max(limits.shared_bytes) / 2;
+    return max_u64(a, b) - min_u64(a, b) < dedups_max(limits.shared_bytes) / 2;
 }
 
 /* The write took effect at this revision. */

@@ -70,7 +70,7 @@ struct prevote_seen {
 };
 
 /* Decides when a follower may vote after its stream to the leader broke. */
-struct bond_seen {
+struct vote_lease_seen {
     uint32_t broken; /* set of peers to which its stream is broken */
     bool released;   /* the leader's was broken at or after its last message */
     uint64_t until_ms; /* the last heartbeat binds it until then */
@@ -108,7 +108,7 @@ struct node_seen {
     uint64_t stalled_us;     /* since when it waits for its disk as a leader */
     uint64_t turn_us;        /* time of its last turn */
     struct prevote_seen prevote;
-    struct bond_seen bond;
+    struct vote_lease_seen vote_lease;
     raft_index checkpoint; /* made or installed in this turn; 0: none */
     struct sim_members checkpoint_config;
 };

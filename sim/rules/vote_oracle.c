@@ -265,7 +265,7 @@ static void check_vote(struct sim_node *n, raft_term term, raft_id candidate)
 
 static void note_heard(struct sim_node *n, raft_id from, struct bytes frame)
 {
-    struct bond_seen *bond = &raft_seen_of(n)->bond;
+    struct vote_lease_seen *vote_lease = &raft_seen_of(n)->vote_lease;
     const uint64_t now_ms = sim_clock_ms(&n->clock, n->world->now_us);
     const struct raft *raft = node_raft(n->real);
     const uint64_t type = peek_value(frame, FIELD_TYPE);
@@ -275,22 +275,23 @@ static void note_heard(struct sim_node *n, raft_id from, struct bytes frame)
         raft_last_contact_ms(raft) != now_ms) {
         return;
     }
-    bond->released = (bond->broken >> from & 1) != 0;
+    vote_lease->released = (vote_lease->broken >> from & 1) != 0;
     if (type == RAFT_HEARTBEAT) {
         const uint64_t binds_ms = peek_value(frame, FIELD_BINDS_MS);
-        bond->until_ms = now_ms + (binds_ms != 0 ? binds_ms : n->election_ms);
+        vote_lease->until_ms =
+            now_ms + (binds_ms != 0 ? binds_ms : n->election_ms);
     }
 }
 
 void oracle_bond(struct sim_node *n, const struct transport_input *input)
 {
-    struct bond_seen *bond = &raft_seen_of(n)->bond;
+    struct vote_lease_seen *vote_lease = &raft_seen_of(n)->vote_lease;
     const bool of_leader = input->node == raft_leader(node_raft(n->real));
     if (input->type == TRANSPORT_PEER_UP) {
-        bond->broken &= ~(1u << input->node);
+        vote_lease->broken &= ~(1u << input->node);
     } else if (input->type == TRANSPORT_PEER_DOWN) {
-        bond->broken |= 1u << input->node;
-        bond->released = bond->released || of_leader;
+        vote_lease->broken |= 1u << input->node;
+        vote_lease->released = vote_lease->released || of_leader;
     } else if (input->type == TRANSPORT_PEER_FRAME && of_leader) {
         note_heard(n, input->node, input->body);
     }
@@ -317,7 +318,7 @@ static void check_loyal(struct sim_node *n, const Pb__PeerFrame *f, raft_id to)
                                      raft_seen_key(f->term, to), &forced);
     if (!seen->prompt || led || told || !raft_contacted(raft) ||
         now_ms >= heard_ms + election_ms ||
-        (seen->bond.released && now_ms >= seen->bond.until_ms)) {
+        (seen->vote_lease.released && now_ms >= seen->vote_lease.until_ms)) {
         return;
     }
     sim_world_fail(n->world, SIM_UNSAFE, f->pre ? "L2" : "R15",

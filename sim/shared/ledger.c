@@ -50,7 +50,7 @@ void ledger_fini(struct ledger *l)
     for (uint32_t i = 0; i < SHARED_GROUPS_N; i++) {
         free(l->groups[i].items);
     }
-    free(l->marks.all);
+    free(l->dedups.all);
     free(l->applied.all);
 }
 

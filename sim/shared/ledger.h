@@ -89,7 +89,7 @@ struct ledger_outcome {
     const char *rule;    /* the rule that decides it; NULL: no reply is due */
 };
 
-enum ledger_mark_kind {
+enum ledger_dedup_kind {
     LEDGER_ID,
     LEDGER_WRITER,
     LEDGER_FORGET
@@ -98,13 +98,13 @@ enum ledger_mark_kind {
 /* Stands for all groups of a namespace. */
 #define LEDGER_SPACE(space) (SHARED_GROUPS_N + (space))
 
-struct ledger_mark {
-    enum ledger_mark_kind kind;
+struct ledger_dedup {
+    enum ledger_dedup_kind kind;
     uint32_t group;       /* or LEDGER_SPACE() */
     uint32_t key;         /* of an id */
     uint64_t number;      /* the id, or the writer */
     uint64_t fingerprint; /* of an id's data */
-    bool reused;          /* the id had a mark for other data */
+    bool reused;          /* the id had a dedup record for other data */
     uint64_t revision;
     uint64_t source;
     uint64_t sequence;
@@ -112,8 +112,8 @@ struct ledger_mark {
     bool applied;
 };
 
-struct ledger_marks {
-    struct ledger_mark *all;
+struct ledger_dedups {
+    struct ledger_dedup *all;
     uint32_t n;
     uint32_t capacity;
 };
@@ -135,10 +135,10 @@ struct ledger {
     uint32_t first_version; /* the first one with shared data in the log */
     uint32_t written_group; /* by the current entry */
     uint64_t cluster_bytes_before; /* the current entry */
-    struct ledger_marks marks;
-    uint32_t marks_max;
-    uint64_t marks_gone;         /* revision of the newest one that gave way */
-    struct ledger_marks applied; /* each writer's last write with an effect */
+    struct ledger_dedups dedups;
+    uint32_t dedups_max;
+    uint64_t dedups_gone;         /* revision of the newest one that gave way */
+    struct ledger_dedups applied; /* each writer's last write with an effect */
     struct sim_coverage *coverage;
     struct model_fault fault; /* the first one */
 };

@@ -4,17 +4,17 @@
 
 #include "sim/shared/ledger.h"
 
-/* --- marks, oldest first -------------------------------------------------- */
+/* --- dedup records, oldest first ------------------------------------------ */
 
-static bool is_same(const struct ledger_mark *a, const struct ledger_mark *b)
+static bool is_same(const struct ledger_dedup *a, const struct ledger_dedup *b)
 {
     return a->kind == b->kind && a->group == b->group && a->key == b->key &&
            a->number == b->number && a->reused == b->reused &&
            (!a->reused || a->fingerprint == b->fingerprint);
 }
 
-static struct ledger_mark *find(const struct ledger_marks *list,
-                                const struct ledger_mark *like)
+static struct ledger_dedup *find(const struct ledger_dedups *list,
+                                 const struct ledger_dedup *like)
 {
     for (uint32_t i = list->n; i > 0; i--) {
         if (is_same(&list->all[i - 1], like)) {
@@ -24,16 +24,17 @@ static struct ledger_mark *find(const struct ledger_marks *list,
     return NULL;
 }
 
-static void take_out(struct ledger_marks *list, struct ledger_mark *mark)
+static void take_out(struct ledger_dedups *list, struct ledger_dedup *dedup)
 {
     list->n--;
-    memmove(mark, mark + 1,
-            (size_t)(list->all + list->n - mark) * sizeof *mark);
+    memmove(dedup, dedup + 1,
+            (size_t)(list->all + list->n - dedup) * sizeof *dedup);
 }
 
-static void put_last(struct ledger_marks *list, const struct ledger_mark *mark)
+static void put_last(struct ledger_dedups *list,
+                     const struct ledger_dedup *dedup)
 {
-    struct ledger_mark *old = find(list, mark);
+    struct ledger_dedup *old = find(list, dedup);
     if (old != NULL) {
         take_out(list, old);
     }
@@ -42,65 +43,67 @@ static void put_last(struct ledger_marks *list, const struct ledger_mark *mark)
         list->all = realloc(list->all, list->capacity * sizeof *list->all);
         ASSERT(list->all != NULL);
     }
-    list->all[list->n++] = *mark;
+    list->all[list->n++] = *dedup;
 }
 
-static void leave(struct ledger *l, struct ledger_mark mark)
+static void leave(struct ledger *l, struct ledger_dedup dedup)
 {
-    mark.revision = l->revision;
-    put_last(&l->marks, &mark);
-    if (l->marks.n > l->marks_max) {
-        l->marks_gone = l->marks.all[0].revision;
-        take_out(&l->marks, l->marks.all);
+    dedup.revision = l->revision;
+    put_last(&l->dedups, &dedup);
+    if (l->dedups.n > l->dedups_max) {
+        l->dedups_gone = l->dedups.all[0].revision;
+        take_out(&l->dedups, l->dedups.all);
     }
 }
 
-static uint64_t forget_mark(const struct ledger *l, uint32_t group)
+static uint64_t forget_dedup(const struct ledger *l, uint32_t group)
 {
-    const struct ledger_mark *mark =
-        find(&l->marks,
-             &(struct ledger_mark){.kind = LEDGER_FORGET, .group = group});
-    return mark == NULL ? 0 : mark->revision;
+    const struct ledger_dedup *dedup =
+        find(&l->dedups,
+             &(struct ledger_dedup){.kind = LEDGER_FORGET, .group = group});
+    return dedup == NULL ? 0 : dedup->revision;
 }
 
 static uint64_t forgotten_at(const struct ledger *l, uint32_t group)
 {
-    return max_u64(forget_mark(l, group),
-                   forget_mark(l, LEDGER_SPACE(shared_group_space(group))));
+    return max_u64(forget_dedup(l, group),
+                   forget_dedup(l, LEDGER_SPACE(shared_group_space(group))));
 }
 
-static const struct ledger_mark *valid(const struct ledger *l,
-                                       struct ledger_mark like)
+static const struct ledger_dedup *valid(const struct ledger *l,
+                                        struct ledger_dedup like)
 {
-    const struct ledger_mark *mark = find(&l->marks, &like);
-    return mark != NULL && mark->revision > forgotten_at(l, like.group) ? mark
-                                                                        : NULL;
+    const struct ledger_dedup *dedup = find(&l->dedups, &like);
+    return dedup != NULL && dedup->revision > forgotten_at(l, like.group)
+               ? dedup
+               : NULL;
 }
 
 void ledger_order_forget(struct ledger *l, uint32_t group)
 {
-    if (l->marks.n > 0 || group >= LEDGER_SPACE(0)) {
-        leave(l, (struct ledger_mark){.kind = LEDGER_FORGET, .group = group});
+    if (l->dedups.n > 0 || group >= LEDGER_SPACE(0)) {
+        leave(l, (struct ledger_dedup){.kind = LEDGER_FORGET, .group = group});
     }
 }
 
 /* --- writes --------------------------------------------------------------- */
 
-static struct ledger_mark id_mark(const struct ledger_write *w)
+static struct ledger_dedup id_dedup(const struct ledger_write *w)
 {
-    return (struct ledger_mark){.kind = LEDGER_ID,
-                                .group = w->group,
-                                .key = w->key,
-                                .number = w->write_id,
-                                .fingerprint = w->fingerprint};
+    return (struct ledger_dedup){.kind = LEDGER_ID,
+                                 .group = w->group,
+                                 .key = w->key,
+                                 .number = w->write_id,
+                                 .fingerprint = w->fingerprint};
 }
 
-/* Returns the mark of a write with this id whose data may be the same. */
-static const struct ledger_mark *same_write(const struct ledger *l,
-                                            const struct ledger_write *w)
+/* Returns the dedup record of a write with this id whose data may be the
+ * same. */
+static const struct ledger_dedup *same_write(const struct ledger *l,
+                                             const struct ledger_write *w)
 {
-    struct ledger_mark like = id_mark(w);
-    const struct ledger_mark *first = valid(l, like);
+    struct ledger_dedup like = id_dedup(w);
+    const struct ledger_dedup *first = valid(l, like);
     if (first != NULL && (first->fingerprint == 0 || w->fingerprint == 0 ||
                           first->fingerprint == w->fingerprint)) {
         return first;
@@ -109,13 +112,13 @@ static const struct ledger_mark *same_write(const struct ledger *l,
     return valid(l, like);
 }
 
-static struct ledger_mark writer_mark(const struct ledger_write *w)
+static struct ledger_dedup writer_dedup(const struct ledger_write *w)
 {
-    return (struct ledger_mark){.kind = LEDGER_WRITER,
-                                .group = w->group,
-                                .number = w->order->writer,
-                                .source = w->order->source,
-                                .sequence = w->order->sequence};
+    return (struct ledger_dedup){.kind = LEDGER_WRITER,
+                                 .group = w->group,
+                                 .number = w->order->writer,
+                                 .source = w->order->source,
+                                 .sequence = w->order->sequence};
 }
 
 static bool is_ordered(const struct ledger_write *w)
@@ -125,7 +128,7 @@ static bool is_ordered(const struct ledger_write *w)
 }
 
 static bool is_late(const struct ledger *l, const struct ledger_write *w,
-                    const struct ledger_mark *last)
+                    const struct ledger_dedup *last)
 {
     const Pb__WriteOrder *order = w->order;
     if (last != NULL && last->source == order->source) {
@@ -136,28 +139,28 @@ static bool is_late(const struct ledger *l, const struct ledger_write *w,
     }
     const uint64_t needed =
         last != NULL ? last->revision
-                     : max_u64(l->marks_gone, forgotten_at(l, w->group));
+                     : max_u64(l->dedups_gone, forgotten_at(l, w->group));
     return order->since < needed || order->since >= l->revision;
 }
 
 static struct ledger_outcome repeat_of(struct ledger *l,
-                                       const struct ledger_mark *mark)
+                                       const struct ledger_dedup *dedup)
 {
     l->coverage->shared_repeats_by_mark++;
     return (struct ledger_outcome){
-        .rule = "S35", .id = mark->result, .detail = 1};
+        .rule = "S35", .id = dedup->result, .detail = 1};
 }
 
 struct ledger_outcome ledger_order_admit(struct ledger *l,
                                          const struct ledger_write *w)
 {
     struct ledger_outcome refusal = {.rule = "S35", .status = BATON_CONFLICT};
-    const struct ledger_mark *first =
+    const struct ledger_dedup *first =
         w->version >= COMMAND_VERSION_WRITERS ? same_write(l, w) : NULL;
     if (w->kept != 0) {
-        const bool by_mark = first != NULL && w->fingerprint != 0;
+        const bool by_dedup = first != NULL && w->fingerprint != 0;
         return (struct ledger_outcome){.rule = "S22",
-                                       .id = by_mark ? first->result : w->kept,
+                                       .id = by_dedup ? first->result : w->kept,
                                        .detail = 1};
     }
     if (first != NULL) {
@@ -166,7 +169,7 @@ struct ledger_outcome ledger_order_admit(struct ledger *l,
     if (!is_ordered(w)) {
         return (struct ledger_outcome){.rule = NULL};
     }
-    const struct ledger_mark *last = valid(l, writer_mark(w));
+    const struct ledger_dedup *last = valid(l, writer_dedup(w));
     if (is_late(l, w, last)) {
         l->coverage->shared_late++;
         refusal.reason = REASON_WRITE_LATE;
@@ -190,16 +193,16 @@ struct ledger_outcome ledger_order_admit(struct ledger *l,
 /* The promise itself, by a memory that has no limit and outlasts a Forget: a
  * write never takes effect after a later one of its writer. */
 static void check_not_undone(struct ledger *l, const struct ledger_write *w,
-                             struct ledger_mark mark)
+                             struct ledger_dedup dedup)
 {
     const Pb__WriteOrder *order = w->order;
-    struct ledger_mark *last = find(&l->applied, &mark);
+    struct ledger_dedup *last = find(&l->applied, &dedup);
     /* Contending writes are under way together, so none is the later one. */
     if (last != NULL && l->time_ms < order->contend_until_ms) {
         take_out(&l->applied, last);
         last = NULL;
     }
-    if (!mark.applied) {
+    if (!dedup.applied) {
         return;
     }
     if (last != NULL &&
@@ -211,8 +214,8 @@ static void check_not_undone(struct ledger *l, const struct ledger_write *w,
                      shared_key_name(w->key),
                      (unsigned long long)last->revision);
     }
-    mark.revision = l->revision;
-    put_last(&l->applied, &mark);
+    dedup.revision = l->revision;
+    put_last(&l->applied, &dedup);
 }
 
 void ledger_order_note(struct ledger *l, const struct ledger_write *w,
@@ -221,8 +224,8 @@ void ledger_order_note(struct ledger *l, const struct ledger_write *w,
     if (!is_ordered(w)) {
         return;
     }
-    struct ledger_mark id = id_mark(w);
-    struct ledger_mark writer = writer_mark(w);
+    struct ledger_dedup id = id_dedup(w);
+    struct ledger_dedup writer = writer_dedup(w);
     id.reused = valid(l, id) != NULL;
     id.result = writer.result = o->id;
     writer.applied = o->status == BATON_OK;

@@ -45,7 +45,7 @@ static bool is_written(const struct ledger_item *item,
 }
 
 /* True if another message with its id makes the write a repeat: that one is
- * still kept, or its mark may lack a fingerprint. */
+ * still kept, or its dedup record may lack a fingerprint. */
 static bool is_suppressed(const struct ledger *l,
                           const struct ledger_item *item,
                           const struct sharer_write *w,

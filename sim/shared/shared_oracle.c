@@ -15,7 +15,7 @@
 #define LOOK_EVERY_MS 250u
 #define ALL_GROUPS    ((1u << SHARED_GROUPS_N) - 1)
 /* of the highest limit for shared data (docs/reference/protocol.md) */
-#define BYTES_PER_MARK 8192u
+#define BYTES_PER_DEDUP 8192u
 
 static struct registry *registry_new(struct shared_oracle *o)
 {
@@ -46,8 +46,8 @@ struct shared_oracle *shared_oracle_new(struct sim_world *w)
     arena_init(&o->arena, o->arena_memory, ARENA_BYTES);
     registry_shared_counts(o->registry, &counts);
     ledger_init(&o->ledger, counts.bytes_max, &w->coverage);
-    o->ledger.marks_max =
-        sim_node_registry_limits(&w->options).shared_bytes / BYTES_PER_MARK;
+    o->ledger.dedups_max =
+        sim_node_registry_limits(&w->options).shared_bytes / BYTES_PER_DEDUP;
     return o;
 }
 

@@ -144,8 +144,8 @@ static void set_options(const struct sim_node *n, struct node_options *out)
     out->reads_max = 1024;
     out->watches_max = 256;
     /* half of a stream's queue; generated names are short */
-    out->watch_room_bytes =
-        min_u64(out->watch_room_bytes, o->client_queue_bytes / 2);
+    out->watch_space_bytes =
+        min_u64(out->watch_space_bytes, o->client_queue_bytes / 2);
     out->watches_per_connection_max = 16;
     for (raft_id id = 1; id <= w->nodes_n; id++) {
         if ((n->told & 1u << id) != 0) {
@@ -555,7 +555,7 @@ static void one_turn(struct sim_node *n)
     while (store_next(n->store, &event)) {
         turn_store(n->real, &event);
     }
-    bool room = turn_has_room(n->real);
+    bool room = turn_has_space(n->real);
     while (turn_takes_more(n->real) &&
            sim_transport_next(n->transport, room, &input)) {
         turn_clock(n->real, now_ms(n));

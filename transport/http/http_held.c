@@ -58,8 +58,8 @@ static void evict(struct http_conn *c, enum http_use use)
 }
 
 /* False: even an empty pool is too small. */
-static bool make_room(struct httpd *d, enum http_pool pool, size_t bytes,
-                      const struct http_held *spared)
+static bool make_space(struct httpd *d, enum http_pool pool, size_t bytes,
+                       const struct http_held *spared)
 {
     struct list *all = &d->pools[pool].all;
     struct list_node *next = list_first(all);
@@ -85,17 +85,17 @@ static bool grow(struct http_conn *c, enum http_use use, size_t n)
                                 : c->trusted      ? POOL_TRUSTED
                                 : use == HELD_OUT ? POOL_STRANGERS_OUT
                                                   : POOL_STRANGERS_IN;
-    size_t room = ROOM_MIN;
-    while (room < kept.n + n) {
-        room *= 2;
+    size_t space = ROOM_MIN;
+    while (space < kept.n + n) {
+        space *= 2;
     }
     struct http_held *h =
-        make_room(c->d, pool, room, old) ? malloc(sizeof *h + room) : NULL;
+        make_space(c->d, pool, space, old) ? malloc(sizeof *h + space) : NULL;
     if (h == NULL) {
         return false;
     }
     *h = (struct http_held){
-        .conn = c, .use = use, .pool = pool, .to = kept.n, .room = room};
+        .conn = c, .use = use, .pool = pool, .to = kept.n, .room = space};
     memcpy(h->data, kept.data, kept.n);
     if (old != NULL) {
         /* A list is a ring, so any node can serve as its end. */
@@ -104,7 +104,7 @@ static bool grow(struct http_conn *c, enum http_use use, size_t n)
         list_append(&c->d->pools[pool].all, &h->in_pool);
     }
     http_drop(c, use);
-    c->d->pools[pool].bytes += room;
+    c->d->pools[pool].bytes += space;
     c->held[use] = h;
     return true;
 }

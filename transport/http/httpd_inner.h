@@ -190,7 +190,7 @@ struct bytes http_trimmed(struct bytes b);
 
 /* --- http_held.c ---------------------------------------------------------- */
 /* Appends to a buffer, and takes the room from the pool's oldest ones. False:
- * no room, and the buffer is dropped. */
+ * no space, and the buffer is dropped. */
 MUST_USE bool http_hold(struct http_conn *c, enum http_use use, struct bytes b);
 struct bytes http_held(const struct http_conn *c, enum http_use use);
 void http_drop(struct http_conn *c, enum http_use use);

@@ -103,11 +103,11 @@ static bool end(struct http_conn *c, uint16_t code, const char *reason)
 
 /* --- the reader ----------------------------------------------------------- */
 
-static ssize_t give_input(uint8_t *out, size_t room, int flags, void *user)
+static ssize_t give_input(uint8_t *out, size_t space, int flags, void *user)
 {
     struct websocket_frames *f = user;
     struct bytes *in = &f->d->input;
-    const size_t n = min_u64(room, in->n);
+    const size_t n = min_u64(space, in->n);
     (void)flags;
     memcpy(out, in->data, n);
     *in = (struct bytes){in->data + n, in->n - n};

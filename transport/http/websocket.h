@@ -11,7 +11,7 @@
 
 /* Longer messages can't be received, and are sent uncompressed. */
 #define WEBSOCKET_MESSAGE_MAX (320u << 10)
-/* A close frame has room for a reason of 123 bytes, and there's a NUL. */
+/* A close frame has space for a reason of 123 bytes, and there's a NUL. */
 #define WEBSOCKET_REASON_BYTES 124
 
 struct websocket_terms {

@@ -170,7 +170,7 @@ const char *stream_why(const struct stream *s, char memory[TLS_WHY_BYTES]);
  * return false and no name. */
 bool stream_refused(const struct stream *s, char why[TLS_WHY_BYTES]);
 struct bytes stream_their_name(const struct stream *s,
-                               char room[TLS_NAME_BYTES]);
+                               char buffer[TLS_NAME_BYTES]);
 /* True until the handshake of TLS ends, or the stream. */
 bool stream_is_shaking(const struct stream *s);
 /* True if an incomplete frame was received. */

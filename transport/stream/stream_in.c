@@ -91,8 +91,9 @@ static size_t wanted_bytes(struct stream *s, struct bytes part)
              (size_t)part.data[2] << 8 | (size_t)part.data[3]);
         /* Grow with the data received. The sender could announce a long frame
          * and send nothing. */
-        size_t room = 2 * part.n > READ_BYTES_MAX ? 2 * part.n : READ_BYTES_MAX;
-        size_t want = frame_n < room ? frame_n : room;
+        size_t space =
+            2 * part.n > READ_BYTES_MAX ? 2 * part.n : READ_BYTES_MAX;
+        size_t want = frame_n < space ? frame_n : space;
         if (want > s->in.cap) {
             return want;
         }
@@ -110,8 +111,8 @@ static size_t wanted_bytes(struct stream *s, struct bytes part)
     return s->in.cap;
 }
 
-/* Makes room after the received data. Returns false if memory is short. */
-static bool make_room(struct stream *s)
+/* Makes space after the received data. Returns false if memory is short. */
+static bool make_space(struct stream *s)
 {
     struct bytes part = received(s);
     size_t want = wanted_bytes(s, part);
@@ -167,7 +168,7 @@ void stream_read(struct stream *s)
     if (s->awaits != STREAM_RX_NONE || s->broken || s->closed) {
         return;
     }
-    if (!make_room(s)) {
+    if (!make_space(s)) {
         stream_break(s, NNG_ENOMEM);
     } else if (s->tls != NULL && s->tls->has_input) {
         s->awaits = STREAM_RX_HELD;
@@ -192,12 +193,12 @@ void stream_discard(struct stream *s)
 
 void stream_count_received(struct stream *s, size_t n)
 {
-    size_t room = s->in.cap - s->in_to;
-    ASSERT(n <= room);
+    size_t space = s->in.cap - s->in_to;
+    ASSERT(n <= space);
     s->in_to += n;
     s->received_n += n;
     s->env->bytes_in += n;
-    s->read_full = n == room;
+    s->read_full = n == space;
     if (n > s->in.cap / 4) {
         s->small_reads = 0;
     } else if (s->small_reads < SMALL_READS_MAX) {

@@ -58,7 +58,7 @@ static void count_queued(struct stream *s, uint64_t more, uint64_t less)
     }
 }
 
-/* Makes room for n more bytes in `fill`. */
+/* Makes space for n more bytes in `fill`. */
 static bool grow_fill(struct stream *s, size_t n)
 {
     if (s->fill_n == 0 || s->fill_n + n <= BUFFERS_BYTES_PART) {
@@ -365,7 +365,7 @@ bool stream_stalls(struct stream *s, uint64_t limit_ms, uint64_t now_ms)
     return s->stall_ms != 0 && now_ms - s->stall_ms >= limit_ms;
 }
 
-/* Without NNG, the post only says that the socket may have room. */
+/* Without NNG, the post only says that the socket may have space. */
 static int write_direct(struct stream *s, size_t *out_n)
 {
     if (s->broken || s->closed) {

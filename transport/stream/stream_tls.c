@@ -15,7 +15,7 @@
  * reaches it. */
 #define UNSENT_BYTES_MAX ((size_t)2 * BUFFERS_BYTES_PART)
 
-/* Makes room for n more bytes in `sealed`, or breaks the stream. */
+/* Makes space for n more bytes in `sealed`, or breaks the stream. */
 static bool reserve(struct stream *s, size_t n)
 {
     struct stream_tls *t = s->tls;
@@ -88,11 +88,11 @@ static void step(struct stream *s)
 static void decrypt(struct stream *s)
 {
     struct stream_tls *t = s->tls;
-    const size_t room = s->in.cap - s->in_to;
+    const size_t space = s->in.cap - s->in_to;
     const bool full = t->unread.n > 0 && t->unread.n == t->received.cap;
     const size_t n =
-        tls_session_read(t->session, &t->unread, s->in.data + s->in_to, room);
-    t->has_input = n == room;
+        tls_session_read(t->session, &t->unread, s->in.data + s->in_to, space);
+    t->has_input = n == space;
     stream_count_received(s, n);
     s->read_full = s->read_full || full;
 }
@@ -194,8 +194,9 @@ bool stream_refused(const struct stream *s, char why[TLS_WHY_BYTES])
 }
 
 struct bytes stream_their_name(const struct stream *s,
-                               char room[TLS_NAME_BYTES])
+                               char buffer[TLS_NAME_BYTES])
 {
-    return session_of(s) == NULL ? (struct bytes){(const uint8_t *)room, 0}
-                                 : tls_session_their_name(session_of(s), room);
+    return session_of(s) == NULL
+               ? (struct bytes){(const uint8_t *)buffer, 0}
+               : tls_session_their_name(session_of(s), buffer);
 }

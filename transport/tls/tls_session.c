@@ -62,7 +62,7 @@ static int bio_write(BIO *bio, const char *data, int n)
     return n;
 }
 
-static int bio_read(BIO *bio, char *out, int room)
+static int bio_read(BIO *bio, char *out, int space)
 {
     struct tls_session *s = BIO_get_data(bio);
     struct bytes *from =
@@ -73,7 +73,7 @@ static int bio_read(BIO *bio, char *out, int room)
         BIO_set_retry_read(bio);
         return -1;
     }
-    const size_t n = min_u64(from->n, (size_t)room);
+    const size_t n = min_u64(from->n, (size_t)space);
     memcpy(out, from->data, n);
     *from = (struct bytes){from->data + n, from->n - n};
     return (int)n;
@@ -381,7 +381,7 @@ static bool enter(struct tls_session *s)
 }
 
 size_t tls_session_read(struct tls_session *s, struct bytes *wire, uint8_t *out,
-                        size_t room)
+                        size_t space)
 {
     size_t n = 0;
     if (!enter(s)) {
@@ -389,10 +389,10 @@ size_t tls_session_read(struct tls_session *s, struct bytes *wire, uint8_t *out,
     }
     s->wire = wire;
     /* Without input, OpenSSL would allocate a buffer only to find it empty. */
-    while (s->state == TLS_OPEN && n < room &&
+    while (s->state == TLS_OPEN && n < space &&
            (wire->n > 0 || s->step != NULL || SSL_pending(s->ssl) > 0)) {
         size_t more = 0;
-        if (SSL_read_ex(s->ssl, out + n, room - n, &more) != 1) {
+        if (SSL_read_ex(s->ssl, out + n, space - n, &more) != 1) {
             note_failure(s);
         }
         if (s->step != NULL && s->step->input.n == 0) {
@@ -432,13 +432,13 @@ void tls_session_shut(struct tls_session *s)
 }
 
 struct bytes tls_session_their_name(const struct tls_session *s,
-                                    char room[TLS_NAME_BYTES])
+                                    char buffer[TLS_NAME_BYTES])
 {
     size_t n = 0;
     if (!s->stepping && s->shaken && tls_gate_enter()) {
         const X509 *theirs = SSL_get0_peer_certificate(s->ssl);
-        n = theirs == NULL ? 0 : tls_name_of(theirs, room);
+        n = theirs == NULL ? 0 : tls_name_of(theirs, buffer);
         tls_gate_leave();
     }
-    return (struct bytes){(const uint8_t *)room, n};
+    return (struct bytes){(const uint8_t *)buffer, n};
 }

@@ -79,9 +79,9 @@ enum tls_state tls_session_stepped(struct tls_session *s);
 uint32_t tls_session_steps_n(void);
 
 /* Decrypts, and advances *wire. Returns the number of bytes at `out`. Fewer
- * than `room` mean that all input is used, or the state has changed. */
+ * than `space` mean that all input is used, or the state has changed. */
 size_t tls_session_read(struct tls_session *s, struct bytes *wire, uint8_t *out,
-                        size_t room);
+                        size_t space);
 /* Encrypts and sends all of `plain`. False: the session has failed. */
 MUST_USE bool tls_session_write(struct tls_session *s, struct bytes plain);
 /* Tells the remote end that no more data follows. */
@@ -92,10 +92,10 @@ void tls_session_shut(struct tls_session *s);
 bool tls_session_refused(const struct tls_session *s, char why[TLS_WHY_BYTES]);
 
 /* Returns the name in the remote end's verified certificate, as a view of
- * `room`: its only common name or, without one, its first alternative name that
- * is a URI or a DNS name. Empty: the handshake hasn't succeeded, there is no
- * such name, or it is too long. The name may contain any bytes. */
+ * `buffer`: its only common name or, without one, its first alternative name
+ * that is a URI or a DNS name. Empty: the handshake hasn't succeeded, there is
+ * no such name, or it is too long. The name may contain any bytes. */
 struct bytes tls_session_their_name(const struct tls_session *s,
-                                    char room[TLS_NAME_BYTES]);
+                                    char buffer[TLS_NAME_BYTES]);
 
 #endif

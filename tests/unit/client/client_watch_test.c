@@ -181,7 +181,7 @@ static void a_slow_program_gets_all_of_the_state(void **state)
     assert_int_equal(baton_watch(client, &w), BATON_OK);
     AWAIT(fakes[0].watch_id != 0);
     const uint64_t id = fakes[0].watch_id;
-    const uint64_t parts = EVENTS_HELD_MAX / ROWS + 10;
+    const uint64_t parts = EVENTS_QUEUED_MAX / ROWS + 10;
     for (uint64_t i = 0; i < parts; i++) {
         tell_rows(&fakes[0], 1 + i * ROWS, false);
         AWAIT(waiting() == (i + 1) * ROWS);

@@ -159,8 +159,8 @@ static void test_capacities(void **state)
     };
     assert_memory_equal(&limits, &expected, sizeof limits);
     assert_int_equal(old_bytes_highest(limits.shared_bytes), 1073741824);
-    assert_int_equal(traces_max(limits.shared_bytes), 262144);
-    assert_int_equal(marks_max(limits.shared_bytes), 131072);
+    assert_int_equal(tombstones_max(limits.shared_bytes), 262144);
+    assert_int_equal(dedups_max(limits.shared_bytes), 131072);
 }
 
 int main(void)

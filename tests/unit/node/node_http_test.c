@@ -426,7 +426,7 @@ static void test_the_overview_has_the_last_hour(void **state)
     assert_int_equal(count("\"sessions\":60,\"batons\":120"), 1);
     assert_int_equal(count("\"kind\":\"GRANTED\"") +
                          count("\"kind\":\"SESSION_OPENED\""),
-                     FEED_EVENTS);
+                     RECENT_EVENTS_MAX);
     assert_int_not_equal(count("\"group\":\"g59\""), 0);
 
     for (uint32_t i = 0; i < TREND_SAMPLES + 10; i++) {

@@ -211,7 +211,7 @@ static struct watch_env env_of(struct rig *r)
         .horizon = r->horizon,
         .now_ms = r->now_ms,
         .read_tag = RIG_READ_TAG,
-        .room_bytes = WATCH_ROOM_BYTES,
+        .space_bytes = WATCH_SPACE_BYTES,
     };
 }
 

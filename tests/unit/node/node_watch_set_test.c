@@ -101,7 +101,7 @@ static void test_a_state_fits_into_a_lagging_stream(void **state)
     rig_settle(r);
     rig_put_group(r, 0, "large", 1);
     rig_put_group(r, 0, "small", 2);
-    c->room = WATCH_ROOM_BYTES;
+    c->room = WATCH_SPACE_BYTES;
     (void)rig_pump(r);
     assert_in_range(c->sessions_n, 1, countof(ids) - 1);
     c->takes = false;
@@ -126,7 +126,7 @@ static void keep(struct rig *r, const char *group, bool more)
     assert_int_equal(rig_change(r, 0, "acme", &change), BATON_OK);
 }
 
-/* Few revisions are passed alone, many in a convoy. */
+/* Few revisions are passed alone, many in a catch-up batch. */
 static void test_a_resumed_set_waits_for_its_groups(void **state)
 {
     struct rig *r = *state;

@@ -7,7 +7,7 @@
 
 #include <cmocka.h>
 
-#include "session/table/alike.h"
+#include "session/table/spelling.h"
 
 static void copy(char *to, size_t bytes, const char *from)
 {
@@ -186,7 +186,7 @@ void model_check(const struct model *m, const struct registry *r,
     bool attached[MODEL_DEVICES] = {false};
     struct session_view stand_in[MODEL_DEVICES] = {{.id = 0}};
     uint32_t group =
-        registry_next_alike(r, codec_text("acme"), codec_text(group_name), 0);
+        registry_next_by_key(r, codec_text("acme"), codec_text(group_name), 0);
     struct group_row row;
     uint64_t cursor = 0;
     while (group != 0 && registry_group_row(r, group, &cursor, &row)) {

@@ -15,7 +15,7 @@
 
 #include <cmocka.h>
 
-#include "session/table/alike.h"
+#include "session/table/spelling.h"
 #include "session/views.h"
 #include "tests/unit/assert_stub.h"
 #include "tests/unit/node/node_watch_rig.h"
@@ -401,8 +401,8 @@ static void note_grants(struct run *run)
     for (uint32_t i = 0; i < countof(groups); i++) {
         struct grants *g = &run->grants[i];
         struct scope_view scope;
-        const uint32_t group = registry_next_alike(r, codec_text("acme"),
-                                                   codec_text(groups[i]), 0);
+        const uint32_t group = registry_next_by_key(r, codec_text("acme"),
+                                                    codec_text(groups[i]), 0);
         if (group != 0 && registry_group_scope(r, group, &scope) &&
             scope.session != 0 &&
             (g->n == 0 || scope.epoch > g->epochs[g->n - 1])) {
@@ -547,7 +547,7 @@ static void step(struct run *run)
     }
     if (noise_one_in(&run->noise, 3)) {
         /* space for one part */
-        told->room = WATCH_ROOM_BYTES + noise_below(&run->noise, 4096);
+        told->room = WATCH_SPACE_BYTES + noise_below(&run->noise, 4096);
     }
     (void)rig_pump(run->rig);
     if (noise_one_in(&run->noise, 4)) {

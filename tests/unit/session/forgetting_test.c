@@ -7,7 +7,7 @@
 #include <cmocka.h>
 
 #include "session/namespaces.h"
-#include "session/shared/shelf.h"
+#include "session/shared/group_data.h"
 #include "session/shared/usage.h"
 #include "session/table/find.h"
 #include "session/views.h"
@@ -205,7 +205,7 @@ static void it_waits_for_the_upgrade(void **state)
 }
 
 /* No test has time to search for two names with one head, so this one changes
- * the rest of a parent and of a mark. */
+ * the rest of a parent and of a dedup record. */
 static void the_head_of_a_digest_is_not_enough(void **state)
 {
     (void)state;
@@ -216,7 +216,7 @@ static void the_head_of_a_digest_is_not_enough(void **state)
     forget_group("ns/alice");
     assert_int_equal(k.r->sessions_live, 1);
     assert_int_equal(put("ns/alice", since)->reason, REASON_WRITE_LATE);
-    record_at(k.r, k.r->shared.marks.last)->mark.rest++;
+    record_at(k.r, k.r->shared.dedups.last)->dedup.rest++;
     assert_int_equal(put("ns/alice", since)->status, BATON_OK);
 }
 

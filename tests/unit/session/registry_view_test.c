@@ -8,7 +8,7 @@
 
 #include <cmocka.h>
 
-#include "session/table/alike.h"
+#include "session/table/spelling.h"
 #include "session/table/state.h"
 #include "session/views.h"
 #include "tests/unit/assert_stub.h"
@@ -196,7 +196,7 @@ static void test_empty_slots(void **state)
     uint64_t lease = kit_lease(&k, 1, "relay-1");
     (void)kit_session(&k, lease, "ns/g/d/t", 0);
     assert_int_not_equal(
-        registry_next_alike(k.r, codec_text("ns"), codec_text("g"), 0), 0);
+        registry_next_by_key(k.r, codec_text("ns"), codec_text("g"), 0), 0);
     assert_int_equal(kit_close_lease(&k, lease, false)->status, BATON_OK);
     for (int walked = 0; walked < 2; walked++) {
         assert_int_equal(registry_group_namespace(k.r, 1), 0);
@@ -205,7 +205,7 @@ static void test_empty_slots(void **state)
         assert_false(registry_group_session(k.r, 1, &member, &session));
         assert_false(registry_session_at(k.r, 1, &session));
         assert_false(registry_lease_at(k.r, 1, &lease_view));
-        assert_false(registry_has_alike(k.r, codec_text("ns")));
+        assert_false(registry_has_namespace_key(k.r, codec_text("ns")));
         struct kit_rows rows = {.rows = NULL};
         kit_checkpoint(&k, &rows);
         kit_rows_fini(&rows);

@@ -1,5 +1,5 @@
-/* shared_members_test.c - a forgotten user in the data of rooms, the
- * marks of admissions, and a member's share. */
+/* shared_members_test.c - a forgotten user in the data of rooms, the dedup
+ * records of admissions, and a member's share. */
 #include "session/shared/members.h"
 
 #include <setjmp.h>
@@ -204,11 +204,11 @@ static void test_the_walk_outlasts_its_place(void **state)
     crowd(&k);
     restart(&k, &rows);
     assert_int_equal(kit_due_some(&k, 1), 1);
-    /* Its next shelf ends, and a newer one gets that id. */
+    /* The next group's data ends, and newer data gets that id. */
     struct shared_place bob;
-    char names[SHELF_NAME_BYTES_MAX + 1];
+    char names[GROUP_DATA_NAME_BYTES_MAX + 1];
     place_find(k.r, codec_text("ns"), codec_text("bob"), &bob);
-    char *group = shelf_names(k.r, members_next(k.r, &bob), names);
+    char *group = group_data_names(k.r, members_next(k.r, &bob), names);
     Pb__Command c = PB__COMMAND__INIT;
     Pb__ExpireShared expire = PB__EXPIRE_SHARED__INIT;
     struct kit_path p;

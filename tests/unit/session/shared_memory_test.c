@@ -53,7 +53,7 @@ static enum baton_status apply(struct kit *k, Pb__Command *command)
     return status;
 }
 
-/* Without an order, so that no marks count. */
+/* Without an order, so that no dedup records count. */
 static Pb__Command *write_of(struct fill *fill, uint64_t number, size_t value_n)
 {
     Pb__Command *command = fill_write(fill, number);

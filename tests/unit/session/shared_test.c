@@ -341,8 +341,8 @@ static void test_large_values_ask_for_checkpoints(void **state)
     kit_fini(&k);
 }
 
-/* The kit keeps 64 traces. */
-static void test_gaps_outlast_their_traces(void **state)
+/* The kit keeps 64 tombstones. */
+static void test_gaps_outlast_their_tombstones(void **state)
 {
     (void)state;
     struct kit k;
@@ -603,15 +603,15 @@ static const struct reply *post_in_order(struct kit *k, const char *group,
     return kit_client(k, 1, &c);
 }
 
-static void test_late_writes_outlast_their_marks(void **state)
+static void test_late_writes_outlast_their_dedups(void **state)
 {
     (void)state;
     struct kit k;
     struct kit_rows rows = {.rows = NULL};
-    const uint32_t marks_n = 32;
-    begin(&k, marks_n * 8192);
+    const uint32_t dedups_n = 32;
+    begin(&k, dedups_n * 8192);
     const uint64_t second = post_in_order(&k, "acme/alice", 2, 0)->id;
-    for (uint32_t i = 0; i < marks_n; i++) {
+    for (uint32_t i = 0; i < dedups_n; i++) {
         char group[32];
         assert_int_equal(post_in_order(&k, "acme/alice", 1, 0)->reason,
                          REASON_SUPERSEDED);
@@ -686,8 +686,8 @@ int main(void)
         cmocka_unit_test(test_a_walk_outlasts_changes),
         cmocka_unit_test(test_a_cursor_stays_in_its_namespace),
         cmocka_unit_test(test_large_values_ask_for_checkpoints),
-        cmocka_unit_test(test_gaps_outlast_their_traces),
-        cmocka_unit_test(test_late_writes_outlast_their_marks),
+        cmocka_unit_test(test_gaps_outlast_their_tombstones),
+        cmocka_unit_test(test_late_writes_outlast_their_dedups),
         cmocka_unit_test(test_sessions_are_due_first),
         cmocka_unit_test(test_forget_in_parts),
         cmocka_unit_test(test_forget_while_clients_return),

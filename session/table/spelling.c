@@ -1,4 +1,4 @@
-#include "session/table/alike.h"
+#include "session/table/spelling.h"
 
 #include <string.h>
 
@@ -13,7 +13,7 @@ void asked_of(struct asked *out, const Pb__Path *path)
 {
     /* Leaves `room` untouched: clearing it would cost more than all the
      * rest. */
-    memset(out, 0, offsetof(struct asked, room));
+    memset(out, 0, offsetof(struct asked, buffer));
     if (path != NULL) {
         out->parts[ASKED_NAMESPACE] = path->namespace_;
         out->parts[ASKED_GROUP] = path->group;
@@ -23,15 +23,15 @@ void asked_of(struct asked *out, const Pb__Path *path)
 
 /* --- keys ----------------------------------------------------------------- */
 
-struct bytes alike_key(struct bytes name, uint8_t room[NAME_BYTES_MAX + 1])
+struct bytes spelling_key(struct bytes name, uint8_t buffer[NAME_BYTES_MAX + 1])
 {
     struct canon_fault fault;
-    const struct bytes form =
-        canon_name(name, (struct canon_room){room, NAME_BYTES_MAX + 1}, &fault);
+    const struct bytes form = canon_name(
+        name, (struct canon_room){buffer, NAME_BYTES_MAX + 1}, &fault);
     return form.data == NULL ? name : form;
 }
 
-void alike_copy(struct bytes key, char out[NAME_BYTES_MAX + 1])
+void spelling_copy(struct bytes key, char out[NAME_BYTES_MAX + 1])
 {
     ASSERT(key.n <= NAME_BYTES_MAX);
     if (key.n > 0) {
@@ -42,35 +42,35 @@ void alike_copy(struct bytes key, char out[NAME_BYTES_MAX + 1])
 
 static bool is_odd(struct bytes name)
 {
-    uint8_t room[NAME_BYTES_MAX + 1];
+    uint8_t buffer[NAME_BYTES_MAX + 1];
     struct canon_fault fault;
-    const struct bytes form =
-        canon_name(name, (struct canon_room){room, NAME_BYTES_MAX + 1}, &fault);
+    const struct bytes form = canon_name(
+        name, (struct canon_room){buffer, NAME_BYTES_MAX + 1}, &fault);
     return form.data == NULL || !bytes_same(form, name);
 }
 
-bool alike_is_odd(struct bytes name)
+bool spelling_is_legacy(struct bytes name)
 {
     return !canon_is_plain(name) && is_odd(name);
 }
 
-bool registry_has_odd(const struct registry *r)
+bool registry_has_legacy(const struct registry *r)
 {
     return r->odd_n > 0;
 }
 
-static uint32_t hash_alike(const struct registry *r, struct bytes name,
-                           uint32_t parent)
+static uint32_t hash_by_key(const struct registry *r, struct bytes name,
+                            uint32_t parent)
 {
-    uint8_t room[NAME_BYTES_MAX + 1];
-    return hash_name(r->hash_seed, alike_key(name, room), parent);
+    uint8_t buffer[NAME_BYTES_MAX + 1];
+    return hash_name(r->hash_seed, spelling_key(name, buffer), parent);
 }
 
-uint32_t alike_hash(const struct registry *r, struct bytes name,
-                    uint32_t parent)
+uint32_t spelling_hash(const struct registry *r, struct bytes name,
+                       uint32_t parent)
 {
     return r->odd_n == 0 ? hash_name(r->hash_seed, name, parent)
-                         : hash_alike(r, name, parent);
+                         : hash_by_key(r, name, parent);
 }
 
 /* --- names that look the same --------------------------------------------- */
@@ -106,10 +106,10 @@ static struct named named_at(const struct registry *r, enum object_kind kind,
 
 static bool has_key(const struct registry *r, name_ref ref, struct bytes key)
 {
-    uint8_t room[NAME_BYTES_MAX + 1];
+    uint8_t buffer[NAME_BYTES_MAX + 1];
     const struct bytes name = name_get(&r->names, ref);
     return bytes_same(name, key) ||
-           (r->odd_n > 0 && bytes_same(alike_key(name, room), key));
+           (r->odd_n > 0 && bytes_same(spelling_key(name, buffer), key));
 }
 
 static slot next_with_hash(const struct likes *l, uint32_t hash, slot after)
@@ -293,7 +293,8 @@ enum baton_status registry_ask(const struct registry *r, struct asked *asked,
     bool refused[ASKED_PARTS] = {false};
     bool stored[ASKED_PARTS] = {false};
     for (size_t i = 0; i < ASKED_PARTS; i++) {
-        const struct canon_room room = {asked->room[i], sizeof asked->room[i]};
+        const struct canon_room room = {asked->buffer[i],
+                                        sizeof asked->buffer[i]};
         c.given[i] = check_bytes(asked->parts[i]);
         asked->keys[i] = c.given[i];
         if (c.given[i].n == 0) {
@@ -322,9 +323,9 @@ enum baton_status registry_ask(const struct registry *r, struct asked *asked,
 
 /* --- walks ---------------------------------------------------------------- */
 
-uint32_t registry_next_alike(const struct registry *r,
-                             struct bytes namespace_name, struct bytes group,
-                             uint32_t after)
+uint32_t registry_next_by_key(const struct registry *r,
+                              struct bytes namespace_name, struct bytes group,
+                              uint32_t after)
 {
     slot next = 0;
     const struct likes spaces = {r, OBJECT_NAMESPACE, 0, namespace_name};
@@ -360,14 +361,15 @@ uint32_t registry_next_of(const struct registry *r, struct bytes namespace_name,
     return next;
 }
 
-bool registry_has_alike(const struct registry *r, struct bytes namespace_name)
+bool registry_has_namespace_key(const struct registry *r,
+                                struct bytes namespace_name)
 {
     const struct likes spaces = {r, OBJECT_NAMESPACE, 0, namespace_name};
     return next_like(&spaces, 0) != 0;
 }
 
-bool registry_is_alike(const struct registry *r, uint32_t group,
-                       struct bytes namespace_name)
+bool registry_is_in_namespace(const struct registry *r, uint32_t group,
+                              struct bytes namespace_name)
 {
     return has_key(r, group_namespace(r, group)->name, namespace_name);
 }

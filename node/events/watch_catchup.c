@@ -1,5 +1,6 @@
-/* Lets watches catch up together. A convoy has one position in the history, and
- * finds the receivers of a batch by their chains, as a new event does.
+/* Lets watches catch up together. A catch-up batch is a set of watches with one
+ * position in the history. It finds the receivers of each revision's events by
+ * their chains, as a new event does.
  *
  *    waiting --a pass begins at the oldest of them--> members --present--> LIVE
  *
@@ -14,25 +15,27 @@
 #define LACKS_MIN 16u
 #define LACKS_MAX (4 * (uint64_t)WATCH_QUIET_MAX)
 /* A watch catches up alone if it is this many times closer to the newest
- * revision than to the convoy, which would take longer to reach it. */
+ * revision than to the catch-up batch, which would take longer to reach it. */
 #define FAR_TIMES 16u
-/* Each watch of a crowd gets so many batches, and then continues alone: their
- * messages would hold up the convoy. */
+/* Each watch of a crowd gets so many batches of events, and then continues
+ * alone: their messages would hold up the catch-up batch. */
 #define CROWD_TOLD_MAX 16u
 
 static uint32_t slot_of(const struct watches *ws, struct list_node *node)
 {
-    return (uint32_t)(LIST_OWNER(node, struct watch, in_convoy) - ws->slots);
+    return (uint32_t)(LIST_OWNER(node, struct watch, in_catchup_batch) -
+                      ws->slots);
 }
 
-static bool is_passing(struct convoy *c)
+static bool is_passing(struct catchup_batch *c)
 {
     return list_first(&c->members) != NULL;
 }
 
 /* --- joining and leaving -------------------------------------------------- */
 
-bool convoy_join(struct watches *ws, const struct watch_env *env, uint32_t slot)
+bool catchup_batch_join(struct watches *ws, const struct watch_env *env,
+                        uint32_t slot)
 {
     struct watch *w = &ws->slots[slot];
     if (w->next_revision <= w->alone_to || w->next_revision < env->horizon ||
@@ -41,30 +44,31 @@ bool convoy_join(struct watches *ws, const struct watch_env *env, uint32_t slot)
         env->applied - w->next_revision > LACKS_MAX) {
         return false;
     }
-    w->convoy = w->kind == WATCH_LEASE ? CONVOY_LEASES : CONVOY_OTHERS;
-    struct convoy *c = &ws->convoys[w->convoy];
+    w->catchup_batch = w->kind == WATCH_LEASE ? CATCHUP_LEASES : CATCHUP_OTHERS;
+    struct catchup_batch *c = &ws->catchup_batches[w->catchup_batch];
     const bool in_time = is_passing(c) && w->next_revision >= c->from;
     if (in_time && w->next_revision >= history_from(env->history) &&
         (w->next_revision - c->from) / FAR_TIMES >
             env->applied - w->next_revision) {
         return false;
     }
-    watch_phase_set(ws, slot, in_time ? WATCH_CONVOY : WATCH_WAITING);
+    watch_phase_set(ws, slot, in_time ? WATCH_BATCHED : WATCH_WAITING);
     return true;
 }
 
-static void begin_pass(struct watches *ws, struct convoy *c)
+static void begin_pass(struct watches *ws, struct catchup_batch *c)
 {
     c->from = UINT64_MAX;
     while (list_first(&c->waiting) != NULL) {
         const uint32_t slot = slot_of(ws, list_first(&c->waiting));
         c->from = min_u64(c->from, ws->slots[slot].next_revision);
-        watch_phase_set(ws, slot, WATCH_CONVOY);
+        watch_phase_set(ws, slot, WATCH_BATCHED);
     }
 }
 
-/* Lagging members may join again when they are past the convoy's position. */
-static void end_pass(struct watches *ws, struct convoy *c,
+/* Lagging members may join again when they are past the catch-up batch's
+ * position. */
+static void end_pass(struct watches *ws, struct catchup_batch *c,
                      enum watch_phase phase)
 {
     while (is_passing(c)) {
@@ -79,8 +83,9 @@ static void end_pass(struct watches *ws, struct convoy *c,
 /* --- one batch ------------------------------------------------------------ */
 
 /* The event has lost the name by which a chain is found. */
-static void find_forgotten(struct watches *ws, struct convoy *c, uint32_t i,
-                           const struct event *e, const Pb__EventBatch *batch)
+static void find_forgotten(struct watches *ws, struct catchup_batch *c,
+                           uint32_t i, const struct event *e,
+                           const Pb__EventBatch *batch)
 {
     const char *digest = batch->events[i]->text;
     for (struct list_node *node = list_first(&c->members); node != NULL;
@@ -94,7 +99,7 @@ static void find_forgotten(struct watches *ws, struct convoy *c, uint32_t i,
     }
 }
 
-static void find_receivers(struct watches *ws, struct convoy *c,
+static void find_receivers(struct watches *ws, struct catchup_batch *c,
                            const Pb__EventBatch *batch)
 {
     ws->hits_n = 0;
@@ -108,7 +113,7 @@ static void find_receivers(struct watches *ws, struct convoy *c,
                                 .backup_lease = m->backup_lease};
         watch_hit(ws, c->heads, i, &e, batch);
         if (m->kind == PB__EVENT_KIND__GROUP_FORGOTTEN &&
-            c != &ws->convoys[CONVOY_LEASES]) {
+            c != &ws->catchup_batches[CATCHUP_LEASES]) {
             find_forgotten(ws, c, i, &e, batch);
         }
     }
@@ -125,16 +130,16 @@ static bool gets_erased(const struct watch *w, const Pb__EventBatch *batch)
     return false;
 }
 
-/* The rest of the connection's room is for its answers. */
+/* The rest of the connection's space is for its answers. */
 static bool keeps_up(const struct watches *ws, const struct watch_env *env,
                      struct watch *w)
 {
-    if (w->convoy == CONVOY_OTHERS && w->set == NULL &&
+    if (w->catchup_batch == CATCHUP_OTHERS && w->set == NULL &&
         ws->lengths[w->chain] >= WATCH_CROWD_N &&
         w->told_n++ == CROWD_TOLD_MAX) {
         return false;
     }
-    return transport_room(env->transport, w->conn) >= env->room_bytes;
+    return transport_room(env->transport, w->conn) >= env->space_bytes;
 }
 
 /* Returns false if the budget didn't suffice for all that get the batch. */
@@ -160,9 +165,10 @@ static bool tell(struct watches *ws, const struct watch_env *env,
     return all;
 }
 
-/* Returns true if the convoy is past that revision now. */
+/* Returns true if the catch-up batch is past that revision now. */
 static bool pass(struct watches *ws, const struct watch_env *env,
-                 struct convoy *c, uint64_t revision, struct bytes encoded)
+                 struct catchup_batch *c, uint64_t revision,
+                 struct bytes encoded)
 {
     arena_reset(env->arena);
     Pb__EventBatch *batch = codec_decode_event_batch(encoded, env->arena);
@@ -180,9 +186,9 @@ static bool pass(struct watches *ws, const struct watch_env *env,
 /* --- a pass --------------------------------------------------------------- */
 
 static void ask_disk(struct watches *ws, const struct watch_env *env,
-                     enum convoy_kind kind)
+                     enum catchup_batch_kind kind)
 {
-    struct convoy *c = &ws->convoys[kind];
+    struct catchup_batch *c = &ws->catchup_batches[kind];
     if (c->from < env->horizon) {
         end_pass(ws, c, WATCH_LAGGING);
         return;
@@ -193,18 +199,19 @@ static void ask_disk(struct watches *ws, const struct watch_env *env,
                       c->asked_to, history_read_bytes(0));
 }
 
-void convoy_read(struct watches *ws, const struct watch_env *env,
-                 enum convoy_kind kind, const struct store_event *event)
+void catchup_batch_read(struct watches *ws, const struct watch_env *env,
+                        enum catchup_batch_kind kind,
+                        const struct store_event *event)
 {
-    ASSERT(kind < CONVOYS_N);
-    struct convoy *c = &ws->convoys[kind];
+    ASSERT(kind < CATCHUP_BATCHES_N);
+    struct catchup_batch *c = &ws->catchup_batches[kind];
     const uint64_t asked_to = c->asked_to;
     c->asked_to = 0;
     if (event->gone) {
         end_pass(ws, c, WATCH_LAGGING);
         return;
     }
-    ws->left = BUDGET_CONVOY;
+    ws->left = BUDGET_CATCHUP;
     for (uint32_t i = 0; i < event->records_n; i++) {
         if (ws->left == 0 || !is_passing(c) ||
             !pass(ws, env, c, event->records[i].index,
@@ -218,10 +225,10 @@ void convoy_read(struct watches *ws, const struct watch_env *env,
     }
 }
 
-bool convoy_advance(struct watches *ws, const struct watch_env *env,
-                    enum convoy_kind kind)
+bool catchup_batch_advance(struct watches *ws, const struct watch_env *env,
+                           enum catchup_batch_kind kind)
 {
-    struct convoy *c = &ws->convoys[kind];
+    struct catchup_batch *c = &ws->catchup_batches[kind];
     while (c->n > 0 && c->asked_to == 0 && ws->left > 0) {
         uint64_t revision = 0;
         struct bytes encoded;

@@ -1,17 +1,18 @@
-/* shelf.h - finds, makes and removes the records of records.h. Only shelf.c
- * changes their links and counts. For the files of session/shared/ alone. */
-#ifndef SESSION_SHARED_SHELF_H
-#define SESSION_SHARED_SHELF_H
+/* group_data.h - finds, makes and removes the records of records.h. Only
+ * group_data.c changes their links and counts. For the files of session/shared/
+ * alone. */
+#ifndef SESSION_SHARED_GROUP_DATA_H
+#define SESSION_SHARED_GROUP_DATA_H
 
 #include "session/apply.h"
 #include "session/shared/layout.h"
 
-static inline struct shelf *shelf_at(const struct registry *r, slot s)
+static inline struct group_data *group_data_at(const struct registry *r, slot s)
 {
     struct shared_record *record = record_at(r, s);
-    ASSERT(record->object.kind == RECORD_SHELF ||
-           record->object.kind == RECORD_TRACE);
-    return &record->shelf;
+    ASSERT(record->object.kind == RECORD_GROUP_DATA ||
+           record->object.kind == RECORD_TOMBSTONE);
+    return &record->group_data;
 }
 
 static inline struct shared_item *item_at(const struct registry *r, slot s)
@@ -22,15 +23,15 @@ static inline struct shared_item *item_at(const struct registry *r, slot s)
     return &record->item;
 }
 
-static inline struct shelf_id *shelf_id_at(const struct registry *r,
-                                           uint32_t id)
+static inline struct group_data_id *group_data_id_at(const struct registry *r,
+                                                     uint32_t id)
 {
-    return pool_at(&r->shared.shelf_ids, id);
+    return pool_at(&r->shared.group_data_ids, id);
 }
 
-static inline slot item_shelf(const struct registry *r, slot s)
+static inline slot item_group_data(const struct registry *r, slot s)
 {
-    return shelf_id_at(r, item_at(r, s)->shelf_id)->shelf;
+    return group_data_id_at(r, item_at(r, s)->group_data_id)->group_data;
 }
 
 static inline uint32_t item_size(const struct registry *r, slot s)
@@ -85,7 +86,7 @@ struct shared_place {
     struct bytes group_name;
     slot namespace_; /* each 0 if it doesn't exist */
     slot group;
-    slot shelf;
+    slot group_data;
     struct shared_policy policy;
 };
 /* Both names are valid. */
@@ -93,55 +94,57 @@ void place_find(const struct registry *r, struct bytes namespace_name,
                 struct bytes group, struct shared_place *out);
 void place_of_path(const struct registry *r, const Pb__Path *path,
                    struct shared_place *out);
-/* Returns the cost of the shelf that the place lacks; 0: it has one. */
+/* Returns the cost of the group data that the place lacks; 0: it exists. */
 uint32_t place_cost(const struct shared_place *p);
 /* Returns a revision that no dropped message of the group exceeds. */
 uint64_t place_dropped(const struct registry *r, const struct shared_place *p);
 
-/* --- shelves and traces --------------------------------------------------- */
+/* --- group data and tombstones -------------------------------------------- */
 /* Return the cluster's limit: the one in force, and the one that was set. */
-uint64_t shelf_bytes_max(const struct registry *r);
-uint64_t shelf_bytes_configured(const struct registry *r);
+uint64_t shared_bytes_limit(const struct registry *r);
+uint64_t shared_bytes_configured(const struct registry *r);
 /* Returns the highest one that can be set. */
-uint64_t shelf_bytes_highest(const struct registry *r);
-/* Finds a shelf by its name, or a trace by its digest. */
-slot shelf_find(const struct registry *r, enum record_kind kind,
-                struct bytes name);
-/* Adds an empty shelf or trace. The name is new. */
-slot shelf_add(struct registry *r, enum record_kind kind, uint64_t born,
-               struct bytes name);
-/* Gives the place a shelf unless it has one. It replaces the trace. */
-void shelf_need(struct apply *a, struct shared_place *p);
-/* Removes the empty shelf of a group without sessions, and leaves a trace. */
-void shelf_remove(struct apply *a, struct shared_place *p);
+uint64_t shared_bytes_highest(const struct registry *r);
+/* Finds group data by its name, or a tombstone by its digest. */
+slot group_data_find(const struct registry *r, enum record_kind kind,
+                     struct bytes name);
+/* Adds empty group data, or a tombstone. The name is new. */
+slot group_data_add(struct registry *r, enum record_kind kind, uint64_t born,
+                    struct bytes name);
+/* Creates the place's group data unless it exists. It replaces the
+ * tombstone. */
+void group_data_need(struct apply *a, struct shared_place *p);
+/* Removes the empty data of a group without sessions, and leaves a
+ * tombstone. */
+void group_data_remove(struct apply *a, struct shared_place *p);
 /* Writes "NAMESPACE\0GROUP\0". Returns the group's name. */
-char *shelf_names(const struct registry *r, slot shelf,
-                  char out[SHELF_NAME_BYTES_MAX + 1]);
-bool shelf_is_room(const struct registry *r, slot shelf);
-/* Returns the shelf's next deadline, or UINT64_MAX. */
-uint64_t shelf_due_ms(const struct registry *r, slot shelf);
-/* Call this after changing a shelf or its lists: marks its row, and schedules
- * it. */
-void shelf_changed(struct registry *r, slot shelf);
+char *group_data_names(const struct registry *r, slot data,
+                       char out[GROUP_DATA_NAME_BYTES_MAX + 1]);
+bool group_data_is_room(const struct registry *r, slot data);
+/* Returns the group data's next deadline, or UINT64_MAX. */
+uint64_t group_data_due_ms(const struct registry *r, slot data);
+/* Call this after changing group data or its lists: marks its row, and
+ * schedules it. */
+void group_data_changed(struct registry *r, slot data);
 
 /* --- items ---------------------------------------------------------------- */
-/* Returns the key's newest version, or the message with that write id; 0:
- * none. `shelf` may be 0. */
-slot item_find_key(const struct registry *r, slot shelf, struct bytes key);
-slot item_find_message(const struct registry *r, slot shelf, uint64_t write_id);
+/* Returns the key's newest version, or the message with that write id; 0: none.
+ * `data` may be 0. */
+slot item_find_key(const struct registry *r, slot data, struct bytes key);
+slot item_find_message(const struct registry *r, slot data, uint64_t write_id);
 
-/* Adds an item, whose revision is the shelf's highest. */
-slot item_add(struct registry *r, slot shelf, const struct item_seed *seed);
+/* Adds an item, whose revision is the group's highest. */
+slot item_add(struct registry *r, slot data, const struct item_seed *seed);
 /* A key's newest version goes only as its last one. */
 void item_remove(struct registry *r, slot item);
 
-/* --- marks ---------------------------------------------------------------- */
-/* Finds a mark by its kind, name and rest; 0: none. An unknown rest matches
- * any. */
-slot mark_find(const struct registry *r, const struct shared_mark *like);
-/* Adds the newest mark. Its kind and name are new. */
-slot mark_add(struct registry *r, uint64_t born,
-              const struct shared_mark *mark);
-void mark_remove(struct registry *r, slot mark);
+/* --- dedup records -------------------------------------------------------- */
+/* Finds a dedup record by its kind, name and rest; 0: none. An unknown rest
+ * matches any. */
+slot dedup_find(const struct registry *r, const struct dedup_record *like);
+/* Adds the newest dedup record. Its kind and name are new. */
+slot dedup_add(struct registry *r, uint64_t born,
+               const struct dedup_record *dedup);
+void dedup_remove(struct registry *r, slot dedup);
 
 #endif

@@ -1,4 +1,4 @@
-#include "session/room/offer.h"
+#include "session/capacity/offer.h"
 
 #include "session/access/records.h"
 #include "session/access/revoked.h"
@@ -13,7 +13,8 @@
 #define KEPT_SHARE  16u
 /* Each part has this much for itself, whatever the others have touched. */
 #define FLOOR_SHARE 512u
-/* The most that waits for marks and revocations, which no offer limits. */
+/* The most that waits for dedup records and revocations, which no offer
+ * limits. */
 #define UNLIMITED_SHARE 16u
 /* Hand-offs keep their states on the fullest node. These few fit its margin. */
 #define STATES_MIN 64u
@@ -28,7 +29,7 @@
 /* A pool, with all that its objects may need later: an election can't be
  * refused an extra. */
 struct offer_part {
-    enum room_kind kind;
+    enum capacity_kind kind;
     uint64_t slot_bytes;
     uint64_t live;
     uint64_t high;
@@ -51,8 +52,8 @@ struct offer_tally {
 };
 
 static struct offer_part *add_part(struct offer_parts *parts,
-                                   enum room_kind kind, const struct pool *pool,
-                                   size_t more_bytes)
+                                   enum capacity_kind kind,
+                                   const struct pool *pool, size_t more_bytes)
 {
     ASSERT(parts->n < PARTS_MAX);
     struct offer_part *p = &parts->all[parts->n++];
@@ -68,7 +69,7 @@ static struct offer_part *add_part(struct offer_parts *parts,
 /* Deleted objects don't count as live: the next checkpoint frees them. */
 static struct offer_part *
 add_objects(struct offer_parts *parts, const struct registry *r,
-            enum room_kind kind, enum object_kind object, size_t more_bytes)
+            enum capacity_kind kind, enum object_kind object, size_t more_bytes)
 {
     struct offer_part *p =
         add_part(parts, kind, &r->pools[object], INDEX_BYTES + more_bytes);
@@ -80,7 +81,7 @@ add_objects(struct offer_parts *parts, const struct registry *r,
 static void add_shared(struct offer_parts *parts, const struct registry *r)
 {
     const struct shared_memory m = registry_shared_memory(r);
-    struct offer_part part = {.kind = ROOM_SHARED,
+    struct offer_part part = {.kind = CAPACITY_SHARED,
                               .slot_bytes = 1,
                               .live = m.records_max,
                               .high = m.records_touched,
@@ -101,38 +102,39 @@ static void list_parts(const struct registry *r, struct offer_parts *out)
     const size_t name_bytes =
         r->names.classes[countof(r->names.classes) - 1].item_bytes;
     out->n = 0;
-    (void)add_objects(out, r, ROOM_SESSIONS, OBJECT_SESSION,
+    (void)add_objects(out, r, CAPACITY_SESSIONS, OBJECT_SESSION,
                       sizeof(struct session_extra) +
                           sizeof(struct feature_list) + sizeof(struct rank) +
                           sizeof(struct tab_link) + sizeof(struct stake));
-    (void)add_objects(out, r, ROOM_SESSIONS, OBJECT_DEVICE, scope_bytes);
-    (void)add_objects(out, r, ROOM_SESSIONS, OBJECT_GROUP, scope_bytes);
+    (void)add_objects(out, r, CAPACITY_SESSIONS, OBJECT_DEVICE, scope_bytes);
+    (void)add_objects(out, r, CAPACITY_SESSIONS, OBJECT_GROUP, scope_bytes);
     for (size_t i = 0; i < countof(r->names.classes); i++) {
         struct offer_part *p =
-            add_part(out, ROOM_SESSIONS, &r->names.classes[i], 0);
+            add_part(out, CAPACITY_SESSIONS, &r->names.classes[i], 0);
         p->slots_n = 3; /* tab, device and group */
         p->either = true;
     }
-    (void)add_objects(out, r, ROOM_LEASES, OBJECT_LEASE,
+    (void)add_objects(out, r, CAPACITY_LEASES, OBJECT_LEASE,
                       name_bytes + DEADLINE_BYTES +
-                          ROOM_BLOCKS_A_LEASE * sizeof(struct window));
-    (void)add_objects(out, r, ROOM_NAMESPACES, OBJECT_NAMESPACE, name_bytes);
-    (void)add_objects(out, r, ROOM_REPLIES, OBJECT_WINDOW, 0);
-    struct offer_part *states = add_part(out, ROOM_STATES, &r->states, 0);
+                          CAPACITY_BLOCKS_A_LEASE * sizeof(struct window));
+    (void)add_objects(out, r, CAPACITY_NAMESPACES, OBJECT_NAMESPACE,
+                      name_bytes);
+    (void)add_objects(out, r, CAPACITY_REPLIES, OBJECT_WINDOW, 0);
+    struct offer_part *states = add_part(out, CAPACITY_STATES, &r->states, 0);
     states->live -= min_u64(states->live, STATES_MIN);
     states->high -= min_u64(states->high, STATES_MIN);
     add_shared(out, r);
 }
 
-/* Returns the memory of revocations, identities and roles, and of the marks
- * that may still come. */
+/* Returns the memory of revocations, identities and roles, and of the dedup
+ * records that may still come. */
 static uint64_t unlimited_bytes(const struct registry *r, uint64_t budget)
 {
     static const enum object_kind kinds[] = {OBJECT_REVOKED, OBJECT_ACCESS};
     uint64_t taken = 0;
     uint64_t coming =
-        (uint64_t)(marks_max(r->limits.shared_bytes) - r->shared.marks.n) *
-        (MARK_BYTES + sizeof(slot));
+        (uint64_t)(dedups_max(r->limits.shared_bytes) - r->shared.dedups.n) *
+        (DEDUP_BYTES + sizeof(slot));
     for (size_t i = 0; i < countof(kinds); i++) {
         const struct pool *p = &r->pools[kinds[i]];
         const uint64_t slot_bytes = p->item_bytes + INDEX_BYTES;
@@ -163,8 +165,8 @@ static uint64_t tally_bytes(const struct offer_tally *t)
 }
 
 /* Returns the most memory that so many more units can take. */
-static uint64_t growth_bytes(const struct offer_tally *t, enum room_kind kind,
-                             uint64_t units)
+static uint64_t growth_bytes(const struct offer_tally *t,
+                             enum capacity_kind kind, uint64_t units)
 {
     uint64_t all = 0;
     uint64_t either = 0;
@@ -181,8 +183,9 @@ static uint64_t growth_bytes(const struct offer_tally *t, enum room_kind kind,
 
 /* Returns how many more units, up to `most`, keep the tally within the budget
  * or don't raise it. */
-static uint64_t units_within(const struct offer_tally *t, enum room_kind kind,
-                             uint64_t budget, uint64_t most)
+static uint64_t units_within(const struct offer_tally *t,
+                             enum capacity_kind kind, uint64_t budget,
+                             uint64_t most)
 {
     const uint64_t free_bytes = budget - min_u64(budget, tally_bytes(t));
     uint64_t fits = growth_bytes(t, kind, most) <= free_bytes ? most : 0;
@@ -197,10 +200,10 @@ static uint64_t units_within(const struct offer_tally *t, enum room_kind kind,
     return fits;
 }
 
-/* --- the two ends of a node's room ---------------------------------------- */
+/* --- the two ends of a node's capacity ------------------------------------ */
 
 /* Returns the limit that pools of this share hold; with 0, the highest one. */
-static uint64_t pools_max(const struct registry *r, enum room_kind kind,
+static uint64_t pools_max(const struct registry *r, enum capacity_kind kind,
                           uint32_t percent)
 {
     struct registry_limits limits = r->limits;
@@ -208,34 +211,35 @@ static uint64_t pools_max(const struct registry *r, enum room_kind kind,
     const struct registry_limits l = registry_room(&limits);
     const uint64_t for_leases = l.window_blocks_n == limits.window_blocks_n
                                     ? 0
-                                    : l.leases_n / 2 * ROOM_BLOCKS_A_LEASE;
-    const uint64_t all[ROOM_KINDS] = {
-        [ROOM_SESSIONS] =
+                                    : l.leases_n / 2 * CAPACITY_BLOCKS_A_LEASE;
+    const uint64_t all[CAPACITY_KINDS] = {
+        [CAPACITY_SESSIONS] =
             min_u64(l.sessions_n, min_u64(l.devices_n, l.groups_n)) / 2,
-        [ROOM_LEASES] = l.leases_n / 2,
-        [ROOM_NAMESPACES] = l.namespaces_n / 2,
-        [ROOM_SHARED] = l.shared_bytes,
-        [ROOM_REPLIES] = l.window_blocks_n / 2 - for_leases,
-        [ROOM_STATES] = l.states_n,
+        [CAPACITY_LEASES] = l.leases_n / 2,
+        [CAPACITY_NAMESPACES] = l.namespaces_n / 2,
+        [CAPACITY_SHARED] = l.shared_bytes,
+        [CAPACITY_REPLIES] = l.window_blocks_n / 2 - for_leases,
+        [CAPACITY_STATES] = l.states_n,
     };
     return all[kind];
 }
 
 /* Returns the end of the kept part that a kind can't take. */
-static uint64_t denied_bytes(enum room_kind kind, uint64_t bytes)
+static uint64_t denied_bytes(enum capacity_kind kind, uint64_t bytes)
 {
-    static const uint64_t quarters[ROOM_KINDS] = {
-        [ROOM_SHARED] = 4,   [ROOM_STATES] = 2,     [ROOM_REPLIES] = 2,
-        [ROOM_SESSIONS] = 1, [ROOM_NAMESPACES] = 1, [ROOM_LEASES] = 0};
+    static const uint64_t quarters[CAPACITY_KINDS] = {
+        [CAPACITY_SHARED] = 4,     [CAPACITY_STATES] = 2,
+        [CAPACITY_REPLIES] = 2,    [CAPACITY_SESSIONS] = 1,
+        [CAPACITY_NAMESPACES] = 1, [CAPACITY_LEASES] = 0};
     return bytes / KEPT_SHARE / 4 * quarters[kind];
 }
 
 /* Returns the limit that a node's memory holds, up to the highest one. */
 static uint64_t memory_max(const struct registry *r,
-                           const struct offer_tally *t, enum room_kind kind,
+                           const struct offer_tally *t, enum capacity_kind kind,
                            uint64_t bytes)
 {
-    const uint64_t used = room_used(r, kind);
+    const uint64_t used = capacity_used(r, kind);
     const uint64_t highest = max_u64(pools_max(r, kind, 0), used);
     const uint64_t budget =
         bytes - min_u64(bytes - bytes / SPARE_SHARE,
@@ -251,11 +255,12 @@ static uint64_t memory_max(const struct registry *r,
         tally_bytes(t) > budget && growth_bytes(t, kind, 1) > 0;
     const uint64_t max =
         t->touched && overdrawn ? used - used / KEPT_SHARE : used + more;
-    return kind == ROOM_STATES ? max_u64(max, STATES_MIN) : max;
+    return kind == CAPACITY_STATES ? max_u64(max, STATES_MIN) : max;
 }
 
-bool offer_lower(const struct registry *r, struct room_size size,
-                 enum offer_for whom, struct room_limit limits[ROOM_KINDS])
+bool offer_lower(const struct registry *r, struct capacity_size size,
+                 enum offer_for whom,
+                 struct capacity_limit limits[CAPACITY_KINDS])
 {
     struct offer_parts parts;
     const struct offer_tally t = {&parts, size.bytes / FLOOR_SHARE,
@@ -263,7 +268,7 @@ bool offer_lower(const struct registry *r, struct room_size size,
     bool lacks = false;
     ASSERT(size.node != 0);
     list_parts(r, &parts);
-    for (enum room_kind kind = 0; kind < ROOM_KINDS; kind++) {
+    for (enum capacity_kind kind = 0; kind < CAPACITY_KINDS; kind++) {
         const uint64_t by_pools = pools_max(r, kind, size.percent);
         const uint64_t max =
             size.bytes == 0
@@ -274,36 +279,37 @@ bool offer_lower(const struct registry *r, struct room_size size,
         }
         lacks = true;
         if (limits[kind].node == 0 || max < limits[kind].max) {
-            limits[kind] = (struct room_limit){max, size.node, max < by_pools};
+            limits[kind] =
+                (struct capacity_limit){max, size.node, max < by_pools};
         }
     }
     return lacks;
 }
 
-bool offer_holds_data(const struct registry *r, struct room_size size)
+bool offer_holds_data(const struct registry *r, struct capacity_size size)
 {
     struct offer_parts parts;
     const struct offer_tally live = {&parts, 0, false};
     list_parts(r, &parts);
     /* Pools of the full size hold all that the limits allow. */
-    for (enum room_kind kind = 0; size.percent != 0 && kind < ROOM_REPLIES;
-         kind++) {
+    for (enum capacity_kind kind = 0;
+         size.percent != 0 && kind < CAPACITY_REPLIES; kind++) {
         const uint64_t max = pools_max(r, kind, size.percent);
-        if (room_used(r, kind) >
-            (kind == ROOM_SHARED ? cost_max((uint32_t)max) : max)) {
+        if (capacity_used(r, kind) >
+            (kind == CAPACITY_SHARED ? cost_max((uint32_t)max) : max)) {
             return false;
         }
     }
     return size.bytes == 0 || tally_bytes(&live) <= size.bytes;
 }
 
-bool offer_has_moved(const struct registry *r, enum room_kind kind,
+bool offer_has_moved(const struct registry *r, enum capacity_kind kind,
                      uint64_t max)
 {
-    const uint64_t old = room_of(r)->limits[kind].max;
+    const uint64_t old = capacity_of(r)->limits[kind].max;
     const uint64_t low = min_u64(old, max);
     const uint64_t high = max_u64(old, max);
-    const uint64_t left = high - min_u64(high, room_used(r, kind));
-    const uint64_t least = kind == ROOM_SHARED ? STEP_BYTES : STEP_OBJECTS;
+    const uint64_t left = high - min_u64(high, capacity_used(r, kind));
+    const uint64_t least = kind == CAPACITY_SHARED ? STEP_BYTES : STEP_OBJECTS;
     return high - low >= max_u64(least, left / KEPT_SHARE);
 }

@@ -1,4 +1,4 @@
-/* alike.h - finds the registry's spelling of the names in a request.
+/* spelling.h - finds the registry's spelling of the names in a request.
  *
  *     asked: jobs / "nightly "  --canonical form-->  jobs / nightly
  *               if the registry still has "nightly " from an older version,
@@ -8,8 +8,8 @@
  * So call registry_ask() before proposing a command or looking up a name. While
  * all names in the registry are canonical, this costs no more than computing
  * the canonical form. */
-#ifndef SESSION_TABLE_ALIKE_H
-#define SESSION_TABLE_ALIKE_H
+#ifndef SESSION_TABLE_SPELLING_H
+#define SESSION_TABLE_SPELLING_H
 
 #include "session/registry.h"
 
@@ -34,7 +34,7 @@ struct asked {
     /* The command creates missing objects. Then a name that is refused today is
      * refused even if an old object has it. */
     bool makes;
-    uint8_t room[ASKED_PARTS][NAME_BYTES_MAX + 1]; /* last: see asked_of() */
+    uint8_t buffer[ASKED_PARTS][NAME_BYTES_MAX + 1]; /* last: see asked_of() */
 };
 
 /* Prepares a question about that scope; NULL: none. */
@@ -52,34 +52,36 @@ MUST_USE enum baton_status registry_ask(const struct registry *r,
 
 /* Returns the canonical form, or the name itself if it has none. Names that
  * look the same have the same key. */
-struct bytes alike_key(struct bytes name, uint8_t room[NAME_BYTES_MAX + 1]);
+struct bytes spelling_key(struct bytes name,
+                          uint8_t buffer[NAME_BYTES_MAX + 1]);
 
 /* True for a name from an older version: it isn't canonical, or would be
  * refused today. */
-bool alike_is_odd(struct bytes name);
+bool spelling_is_legacy(struct bytes name);
 /* True if the registry has such names. */
-bool registry_has_odd(const struct registry *r);
+bool registry_has_legacy(const struct registry *r);
 
 /* The hash of a name in the tables. */
-uint32_t alike_hash(const struct registry *r, struct bytes name,
-                    uint32_t parent);
+uint32_t spelling_hash(const struct registry *r, struct bytes name,
+                       uint32_t parent);
 
 /* Copies the key and terminates it with NUL. */
-void alike_copy(struct bytes key, char out[NAME_BYTES_MAX + 1]);
+void spelling_copy(struct bytes key, char out[NAME_BYTES_MAX + 1]);
 
 /* Returns the next group after slot `after` with these keys, in the order of
  * slots; 0: none. */
-uint32_t registry_next_alike(const struct registry *r,
-                             struct bytes namespace_name, struct bytes group,
-                             uint32_t after);
+uint32_t registry_next_by_key(const struct registry *r,
+                              struct bytes namespace_name, struct bytes group,
+                              uint32_t after);
 /* True if there is a namespace with that key, or if the group in that slot
  * belongs to one. */
 /* The same for any group of these namespaces, if they have few. Otherwise it
  * returns after + 1, because trying each slot is faster. */
 uint32_t registry_next_of(const struct registry *r, struct bytes namespace_name,
                           uint32_t after, uint32_t *out_looked_n);
-bool registry_has_alike(const struct registry *r, struct bytes namespace_name);
-bool registry_is_alike(const struct registry *r, uint32_t group,
-                       struct bytes namespace_name);
+bool registry_has_namespace_key(const struct registry *r,
+                                struct bytes namespace_name);
+bool registry_is_in_namespace(const struct registry *r, uint32_t group,
+                              struct bytes namespace_name);
 
 #endif

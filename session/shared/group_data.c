@@ -1,4 +1,4 @@
-#include "session/shared/shelf.h"
+#include "session/shared/group_data.h"
 
 #include <string.h>
 
@@ -75,28 +75,29 @@ static slot index_next(const struct registry *r, uint32_t hash,
 /* --- places --------------------------------------------------------------- */
 
 static struct bytes place_name(const struct shared_place *p,
-                               uint8_t room[SHELF_NAME_BYTES_MAX])
+                               uint8_t buffer[GROUP_DATA_NAME_BYTES_MAX])
 {
     const size_t at = p->namespace_name.n;
     ASSERT(at <= NAME_BYTES_MAX);
     ASSERT(p->group_name.n <= NAME_BYTES_MAX);
-    memcpy(room, p->namespace_name.data, at);
-    room[at] = '/';
-    memcpy(room + at + 1, p->group_name.data, p->group_name.n);
-    return (struct bytes){room, at + 1 + p->group_name.n};
+    memcpy(buffer, p->namespace_name.data, at);
+    buffer[at] = '/';
+    memcpy(buffer + at + 1, p->group_name.data, p->group_name.n);
+    return (struct bytes){buffer, at + 1 + p->group_name.n};
 }
 
 void place_find(const struct registry *r, struct bytes namespace_name,
                 struct bytes group, struct shared_place *out)
 {
-    uint8_t room[SHELF_NAME_BYTES_MAX];
+    uint8_t buffer[GROUP_DATA_NAME_BYTES_MAX];
     *out = (struct shared_place){
         .namespace_name = namespace_name,
         .group_name = group,
         .namespace_ = find_namespace(r, namespace_name),
     };
     out->group = find_group(r, out->namespace_, group);
-    out->shelf = shelf_find(r, RECORD_SHELF, place_name(out, room));
+    out->group_data =
+        group_data_find(r, RECORD_GROUP_DATA, place_name(out, buffer));
     if (out->namespace_ != 0) {
         out->policy = namespace_at(r, out->namespace_)->policy.shared;
     } else {
@@ -114,43 +115,46 @@ void place_of_path(const struct registry *r, const Pb__Path *path,
 
 uint32_t place_cost(const struct shared_place *p)
 {
-    return p->shelf != 0
+    return p->group_data != 0
                ? 0
-               : cost_of(SHELF_COST, p->namespace_name.n + 1 + p->group_name.n);
+               : cost_of(GROUP_DATA_COST,
+                         p->namespace_name.n + 1 + p->group_name.n);
 }
 
-static slot place_trace(const struct registry *r, const struct shared_place *p)
+static slot place_tombstone(const struct registry *r,
+                            const struct shared_place *p)
 {
     uint8_t digest[DIGEST_BYTES];
-    if (r->shared.traces.n == 0) {
+    if (r->shared.tombstones.n == 0) {
         return 0;
     }
     digest_group(p->namespace_name, p->group_name, digest);
-    return shelf_find(r, RECORD_TRACE, (struct bytes){digest, sizeof digest});
+    return group_data_find(r, RECORD_TOMBSTONE,
+                           (struct bytes){digest, sizeof digest});
 }
 
 uint64_t place_dropped(const struct registry *r, const struct shared_place *p)
 {
-    const slot s = p->shelf != 0 ? p->shelf : place_trace(r, p);
+    const slot s = p->group_data != 0 ? p->group_data : place_tombstone(r, p);
     if (s != 0) {
-        return shelf_at(r, s)->dropped;
+        return group_data_at(r, s)->dropped;
     }
-    /* The group has neither shelf nor trace, so `horizon` covers any message
-     * that it lost. A shelf stays while its group has sessions, so no message
+    /* The group has neither data nor tombstone, so `horizon` covers any message
+     * that it lost. The data stays while its group has sessions, so no message
      * was lost after those began (`born`). */
     return p->group == 0
                ? r->shared.horizon
                : min_u64(r->shared.horizon, group_at(r, p->group)->born);
 }
 
-/* --- shelves and traces --------------------------------------------------- */
+/* --- group data and tombstones -------------------------------------------- */
 
-uint64_t shelf_bytes_max(const struct registry *r)
+uint64_t shared_bytes_limit(const struct registry *r)
 {
-    return room_max(r, ROOM_SHARED);
+    return capacity_max(r, CAPACITY_SHARED);
 }
 
-uint64_t shelf_bytes_configured(const struct registry *r)
+uint64_t shared_bytes_configured(const struct registry *r)
 {
     const uint32_t by_default =
         shared_has_shares(r) ? SHARED_BYTES_DEFAULT : SHARED_OLD_BYTES_DEFAULT;
@@ -159,137 +163,140 @@ uint64_t shelf_bytes_configured(const struct registry *r)
                : min_u64(by_default, r->limits.shared_bytes);
 }
 
-uint64_t shelf_bytes_highest(const struct registry *r)
+uint64_t shared_bytes_highest(const struct registry *r)
 {
     return shared_has_shares(r) ? r->limits.shared_bytes
                                 : old_bytes_highest(r->limits.shared_bytes);
 }
 
 /* Counts more or fewer bytes that can't give way. */
-static void shelf_keep(struct registry *r, struct shelf *shelf, int64_t bytes)
+static void group_data_keep(struct registry *r, struct group_data *data,
+                            int64_t bytes)
 {
-    shelf->kept_bytes += (uint32_t)bytes;
-    tally_count(r, shelf->tally, bytes);
+    data->kept_bytes += (uint32_t)bytes;
+    tally_count(r, data->tally, bytes);
 }
 
-slot shelf_find(const struct registry *r, enum record_kind kind,
-                struct bytes name)
+slot group_data_find(const struct registry *r, enum record_kind kind,
+                     struct bytes name)
 {
     const uint32_t hash = hash_name(r->hash_seed, name, 0);
     slot s = index_next(r, hash, kind, 0);
     for (; s != 0; s = index_next(r, hash, kind, s)) {
-        if (shelf_at(r, s)->name_n == name.n && record_begins(r, s, name)) {
+        if (group_data_at(r, s)->name_n == name.n &&
+            record_begins(r, s, name)) {
             break;
         }
     }
     return s;
 }
 
-static struct bytes namespace_in(struct bytes shelf_name)
+static struct bytes namespace_in(struct bytes group_data_name)
 {
     size_t n = 0;
-    while (shelf_name.data[n] != '/') {
+    while (group_data_name.data[n] != '/') {
         n++;
     }
-    return (struct bytes){shelf_name.data, n};
+    return (struct bytes){group_data_name.data, n};
 }
 
-slot shelf_add(struct registry *r, enum record_kind kind, uint64_t born,
-               struct bytes name)
+slot group_data_add(struct registry *r, enum record_kind kind, uint64_t born,
+                    struct bytes name)
 {
-    const slot s = layout_shelf(r, kind, name);
-    struct shelf *shelf = shelf_at(r, s);
+    const slot s = layout_group_data(r, kind, name);
+    struct group_data *data = group_data_at(r, s);
     record_at(r, s)->born = born;
     record_at(r, s)->object.hash = hash_name(r->hash_seed, name, 0);
     index_add(r, s);
-    if (kind == RECORD_TRACE) {
-        list_append(r, &r->shared.traces, s);
+    if (kind == RECORD_TOMBSTONE) {
+        list_append(r, &r->shared.tombstones, s);
         return s;
     }
-    shelf->id = pool_take(&r->shared.shelf_ids);
-    shelf_id_at(r, shelf->id)->shelf = s;
-    shelf->tally = tally_need(r, namespace_in(name));
-    list_append(r, &tally_at(r, shelf->tally)->shelves, s);
-    tally_at(r, shelf->tally)->rooms_n += shelf_is_room(r, s);
-    shelf_keep(r, shelf, cost_of(SHELF_COST, name.n));
-    r->shared.shelves_n++;
-    r->shared.bytes += shelf->kept_bytes;
-    r->shared.sizes += SHELF_SIZE;
+    data->id = pool_take(&r->shared.group_data_ids);
+    group_data_id_at(r, data->id)->group_data = s;
+    data->tally = tally_need(r, namespace_in(name));
+    list_append(r, &tally_at(r, data->tally)->groups, s);
+    tally_at(r, data->tally)->rooms_n += group_data_is_room(r, s);
+    group_data_keep(r, data, cost_of(GROUP_DATA_COST, name.n));
+    r->shared.groups_n++;
+    r->shared.bytes += data->kept_bytes;
+    r->shared.sizes += GROUP_DATA_SIZE;
     return s;
 }
 
-static void trace_remove(struct registry *r, slot s)
+static void tombstone_remove(struct registry *r, slot s)
 {
-    list_remove(r, &r->shared.traces, s);
+    list_remove(r, &r->shared.tombstones, s);
     index_remove(r, s);
     record_delete(r, s);
 }
 
-void shelf_need(struct apply *a, struct shared_place *p)
+void group_data_need(struct apply *a, struct shared_place *p)
 {
     struct registry *r = a->r;
-    uint8_t room[SHELF_NAME_BYTES_MAX];
-    if (p->shelf != 0) {
+    uint8_t buffer[GROUP_DATA_NAME_BYTES_MAX];
+    if (p->group_data != 0) {
         return;
     }
     const uint64_t dropped = place_dropped(r, p);
-    const slot trace = place_trace(r, p);
-    if (trace != 0) {
-        trace_remove(r, trace);
+    const slot tombstone = place_tombstone(r, p);
+    if (tombstone != 0) {
+        tombstone_remove(r, tombstone);
     }
-    p->shelf = shelf_add(r, RECORD_SHELF, a->index, place_name(p, room));
-    shelf_at(r, p->shelf)->dropped = dropped;
-    /* A reader may still have the keys of an earlier shelf. */
-    shelf_at(r, p->shelf)->purged = a->index - 1;
+    p->group_data =
+        group_data_add(r, RECORD_GROUP_DATA, a->index, place_name(p, buffer));
+    group_data_at(r, p->group_data)->dropped = dropped;
+    /* A reader may still have the keys of the group's earlier data. */
+    group_data_at(r, p->group_data)->purged = a->index - 1;
 }
 
-static void trace_add(struct apply *a, const struct shared_place *p,
-                      uint64_t dropped)
+static void tombstone_add(struct apply *a, const struct shared_place *p,
+                          uint64_t dropped)
 {
     struct registry *r = a->r;
     struct shared_data *shared = &r->shared;
     uint8_t digest[DIGEST_BYTES];
     digest_group(p->namespace_name, p->group_name, digest);
-    const slot s = shelf_add(r, RECORD_TRACE, a->index,
-                             (struct bytes){digest, sizeof digest});
-    shelf_at(r, s)->dropped = dropped;
-    if (shared->traces.n > traces_max(r->limits.shared_bytes)) {
-        const slot oldest = shared->traces.first;
+    const slot s = group_data_add(r, RECORD_TOMBSTONE, a->index,
+                                  (struct bytes){digest, sizeof digest});
+    group_data_at(r, s)->dropped = dropped;
+    if (shared->tombstones.n > tombstones_max(r->limits.shared_bytes)) {
+        const slot oldest = shared->tombstones.first;
         shared->horizon =
-            max_u64(shared->horizon, shelf_at(r, oldest)->dropped);
-        trace_remove(r, oldest);
+            max_u64(shared->horizon, group_data_at(r, oldest)->dropped);
+        tombstone_remove(r, oldest);
     }
 }
 
-void shelf_remove(struct apply *a, struct shared_place *p)
+void group_data_remove(struct apply *a, struct shared_place *p)
 {
     struct registry *r = a->r;
-    const struct shelf *shelf = shelf_at(r, p->shelf);
-    ASSERT(shelf->versions.n == 0 && shelf->messages.n == 0);
+    const struct group_data *data = group_data_at(r, p->group_data);
+    ASSERT(data->versions.n == 0 && data->messages.n == 0);
     ASSERT(p->group == 0);
-    list_remove(r, &tally_at(r, shelf->tally)->shelves, p->shelf);
-    tally_at(r, shelf->tally)->rooms_n -= room_is_group(p->group_name);
-    tally_count(r, shelf->tally, -(int64_t)shelf->kept_bytes);
-    tally_trim(r, shelf->tally);
-    index_remove(r, p->shelf);
-    record_delete(r, p->shelf);
-    r->shared.shelves_n--;
-    r->shared.bytes -= shelf->kept_bytes;
-    r->shared.sizes -= SHELF_SIZE;
-    p->shelf = 0;
-    if (shelf->dropped > r->shared.horizon) {
-        trace_add(a, p, shelf->dropped);
+    list_remove(r, &tally_at(r, data->tally)->groups, p->group_data);
+    tally_at(r, data->tally)->rooms_n -= room_is_group(p->group_name);
+    tally_count(r, data->tally, -(int64_t)data->kept_bytes);
+    tally_trim(r, data->tally);
+    index_remove(r, p->group_data);
+    record_delete(r, p->group_data);
+    r->shared.groups_n--;
+    r->shared.bytes -= data->kept_bytes;
+    r->shared.sizes -= GROUP_DATA_SIZE;
+    p->group_data = 0;
+    if (data->dropped > r->shared.horizon) {
+        tombstone_add(a, p, data->dropped);
     }
 }
 
-char *shelf_names(const struct registry *r, slot shelf,
-                  char out[SHELF_NAME_BYTES_MAX + 1])
+char *group_data_names(const struct registry *r, slot data,
+                       char out[GROUP_DATA_NAME_BYTES_MAX + 1])
 {
-    const struct shared_record *record = record_at(r, shelf);
+    const struct shared_record *record = record_at(r, data);
     size_t at = 0;
-    ASSERT(record->object.kind == RECORD_SHELF);
-    record_get(r, shelf, (uint8_t *)out, record->shelf.name_n);
-    out[record->shelf.name_n] = '\0';
+    ASSERT(record->object.kind == RECORD_GROUP_DATA);
+    record_get(r, data, (uint8_t *)out, record->group_data.name_n);
+    out[record->group_data.name_n] = '\0';
     for (; out[at] != '/'; at++) {
         ASSERT(out[at] != '\0');
     }
@@ -297,15 +304,15 @@ char *shelf_names(const struct registry *r, slot shelf,
     return out + at + 1;
 }
 
-bool shelf_is_room(const struct registry *r, slot shelf)
+bool group_data_is_room(const struct registry *r, slot data)
 {
-    char names[SHELF_NAME_BYTES_MAX + 1];
-    return room_of_group(shelf_names(r, shelf, names)) != NULL;
+    char names[GROUP_DATA_NAME_BYTES_MAX + 1];
+    return room_of_group(group_data_names(r, data, names)) != NULL;
 }
 
-uint64_t shelf_due_ms(const struct registry *r, slot shelf)
+uint64_t group_data_due_ms(const struct registry *r, slot data)
 {
-    const struct shelf *s = shelf_at(r, shelf);
+    const struct group_data *s = group_data_at(r, data);
     const bool empty = s->versions.n == 0 && s->messages.n == 0;
     if (s->forgetting != 0 || (empty && s->until_ms != 0)) {
         return s->idle_ms;
@@ -320,29 +327,29 @@ uint64_t shelf_due_ms(const struct registry *r, slot shelf)
     return at_ms;
 }
 
-void shelf_changed(struct registry *r, slot shelf)
+void group_data_changed(struct registry *r, slot data)
 {
-    dirty_mark(r, OBJECT_RECORD, shelf);
-    due_set(r, DUE_RECORD, shelf, shelf_due_ms(r, shelf));
+    dirty_mark(r, OBJECT_RECORD, data);
+    due_set(r, DUE_RECORD, data, group_data_due_ms(r, data));
     r->shared.due_high = (uint32_t)max_u64(r->shared.due_high, r->shared.due.n);
     r->shared.old_high = (uint32_t)max_u64(r->shared.old_high, r->shared.old.n);
 }
 
 /* --- items ---------------------------------------------------------------- */
 
-static uint32_t id_of(const struct registry *r, slot shelf)
+static uint32_t id_of(const struct registry *r, slot data)
 {
-    return shelf == 0 ? 0 : shelf_at(r, shelf)->id;
+    return data == 0 ? 0 : group_data_at(r, data)->id;
 }
 
-slot item_find_key(const struct registry *r, slot shelf, struct bytes key)
+slot item_find_key(const struct registry *r, slot data, struct bytes key)
 {
-    const uint32_t id = id_of(r, shelf);
+    const uint32_t id = id_of(r, data);
     const uint32_t hash = hash_name(r->hash_seed, key, id);
     slot s = index_next(r, hash, RECORD_VERSION, 0);
     for (; s != 0; s = index_next(r, hash, RECORD_VERSION, s)) {
         const struct shared_item *item = item_at(r, s);
-        if (item->shelf_id == id && item->key_n == key.n &&
+        if (item->group_data_id == id && item->key_n == key.n &&
             record_begins(r, s, key)) {
             break;
         }
@@ -350,96 +357,96 @@ slot item_find_key(const struct registry *r, slot shelf, struct bytes key)
     return s;
 }
 
-static uint32_t hash_write_id(const struct registry *r, uint32_t shelf_id,
+static uint32_t hash_write_id(const struct registry *r, uint32_t group_data_id,
                               uint64_t write_id)
 {
     const struct bytes id = {(const uint8_t *)&write_id, sizeof write_id};
-    return hash_name(r->hash_seed, id, shelf_id);
+    return hash_name(r->hash_seed, id, group_data_id);
 }
 
-slot item_find_message(const struct registry *r, slot shelf, uint64_t write_id)
+slot item_find_message(const struct registry *r, slot data, uint64_t write_id)
 {
-    const uint32_t id = id_of(r, shelf);
+    const uint32_t id = id_of(r, data);
     const uint32_t hash = hash_write_id(r, id, write_id);
     slot s = index_next(r, hash, RECORD_MESSAGE, 0);
-    while (s != 0 && (item_at(r, s)->shelf_id != id ||
+    while (s != 0 && (item_at(r, s)->group_data_id != id ||
                       item_facts(item_at(r, s)).write_id != write_id)) {
         s = index_next(r, hash, RECORD_MESSAGE, s);
     }
     return s;
 }
 
-/* Makes the version its shelf's oldest old one; 0: the shelf has none. */
-static void oldest_set(struct registry *r, struct shelf *shelf, slot s)
+/* Makes the version its group's oldest old one; 0: the group has none. */
+static void oldest_set(struct registry *r, struct group_data *data, slot s)
 {
     if (s == 0) {
-        heap_drop(&r->shared.old, &shelf->old_at);
+        heap_drop(&r->shared.old, &data->old_at);
     } else {
-        heap_set(&r->shared.old, (struct heap_item){item_at(r, s)->revision, s,
-                                                    &shelf->old_at});
+        heap_set(&r->shared.old,
+                 (struct heap_item){item_at(r, s)->revision, s, &data->old_at});
     }
 }
 
-static slot oldest_of(const struct registry *r, const struct shelf *shelf)
+static slot oldest_of(const struct registry *r, const struct group_data *data)
 {
-    return shelf->old_at == 0 ? 0 : (slot)r->shared.old.items[shelf->old_at].id;
+    return data->old_at == 0 ? 0 : (slot)r->shared.old.items[data->old_at].id;
 }
 
-static void old_begins(struct registry *r, struct shelf *shelf, slot s)
+static void old_begins(struct registry *r, struct group_data *data, slot s)
 {
-    if (item_at(r, s)->revision < heap_at(&r->shared.old, shelf->old_at)) {
-        oldest_set(r, shelf, s);
+    if (item_at(r, s)->revision < heap_at(&r->shared.old, data->old_at)) {
+        oldest_set(r, data, s);
     }
 }
 
 /* The search passes only current versions, so keys_max bounds it. */
-static void oldest_ends(struct registry *r, struct shelf *shelf, slot s)
+static void oldest_ends(struct registry *r, struct group_data *data, slot s)
 {
-    s = shelf->versions.n - 1 == shelf->keys_n ? 0 : record_at(r, s)->next;
+    s = data->versions.n - 1 == data->keys_n ? 0 : record_at(r, s)->next;
     while (s != 0 && item_is_current(item_at(r, s))) {
         s = record_at(r, s)->next;
     }
-    oldest_set(r, shelf, s);
+    oldest_set(r, data, s);
 }
 
 /* Only a key's newest version is in the table, in the counts of keys, and
  * among the deadlines. */
-static void newest_begins(struct registry *r, struct shelf *shelf, slot s)
+static void newest_begins(struct registry *r, struct group_data *data, slot s)
 {
     const struct shared_item *item = item_at(r, s);
     ASSERT(item->newer == 0);
     tally_count_member(r, s, 1);
     index_add(r, s);
     if (item->deleted) {
-        shelf->deleted_n++;
-        old_begins(r, shelf, s);
+        data->deleted_n++;
+        old_begins(r, data, s);
         return;
     }
-    shelf->keys_n++;
-    shelf->keys_bytes += item_size(r, s);
+    data->keys_n++;
+    data->keys_bytes += item_size(r, s);
     r->shared.keys_n++;
-    tally_at(r, shelf->tally)->keys_n++;
-    shelf_keep(r, shelf, item_cost(r, s));
+    tally_at(r, data->tally)->keys_n++;
+    group_data_keep(r, data, item_cost(r, s));
     if (item_expires_ms(item) != 0) {
         due_set(r, DUE_RECORD, s, item_expires_ms(item));
     }
 }
 
-static void newest_ends(struct registry *r, struct shelf *shelf, slot s)
+static void newest_ends(struct registry *r, struct group_data *data, slot s)
 {
     const struct shared_item *item = item_at(r, s);
     ASSERT(item->newer == 0);
     tally_count_member(r, s, -1);
     index_remove(r, s);
     if (item->deleted) {
-        shelf->deleted_n--;
+        data->deleted_n--;
         return;
     }
-    shelf->keys_n--;
-    shelf->keys_bytes -= item_size(r, s);
+    data->keys_n--;
+    data->keys_bytes -= item_size(r, s);
     r->shared.keys_n--;
-    tally_at(r, shelf->tally)->keys_n--;
-    shelf_keep(r, shelf, -(int64_t)item_cost(r, s));
+    tally_at(r, data->tally)->keys_n--;
+    group_data_keep(r, data, -(int64_t)item_cost(r, s));
     if (item_expires_ms(item) != 0) {
         due_set(r, DUE_RECORD, s, UINT64_MAX);
     }
@@ -448,30 +455,30 @@ static void newest_ends(struct registry *r, struct shelf *shelf, slot s)
 static void version_link(struct registry *r, slot of, slot s, struct bytes key)
 {
     struct shared_item *item = item_at(r, s);
-    struct shelf *shelf = shelf_at(r, of);
-    record_at(r, s)->object.hash = hash_name(r->hash_seed, key, shelf->id);
+    struct group_data *data = group_data_at(r, of);
+    record_at(r, s)->object.hash = hash_name(r->hash_seed, key, data->id);
     item->older = item_find_key(r, of, key);
     if (item->older != 0) {
-        newest_ends(r, shelf, item->older);
+        newest_ends(r, data, item->older);
         item_at(r, item->older)->newer = s;
-        old_begins(r, shelf, item->older);
+        old_begins(r, data, item->older);
     }
-    list_append(r, &shelf->versions, s);
-    shelf->versions.bytes += item_size(r, s);
-    newest_begins(r, shelf, s);
+    list_append(r, &data->versions, s);
+    data->versions.bytes += item_size(r, s);
+    newest_begins(r, data, s);
 }
 
-static void version_unlink(struct registry *r, struct shelf *shelf, slot s)
+static void version_unlink(struct registry *r, struct group_data *data, slot s)
 {
     const struct shared_item *item = item_at(r, s);
-    if (s == oldest_of(r, shelf)) {
-        oldest_ends(r, shelf, s);
+    if (s == oldest_of(r, data)) {
+        oldest_ends(r, data, s);
     }
-    list_remove(r, &shelf->versions, s);
-    shelf->versions.bytes -= item_size(r, s);
+    list_remove(r, &data->versions, s);
+    data->versions.bytes -= item_size(r, s);
     if (item->newer == 0) {
         ASSERT(item->older == 0);
-        newest_ends(r, shelf, s);
+        newest_ends(r, data, s);
         return;
     }
     item_at(r, item->newer)->older = item->older;
@@ -480,55 +487,55 @@ static void version_unlink(struct registry *r, struct shelf *shelf, slot s)
     }
 }
 
-static void message_link(struct registry *r, struct shelf *shelf, slot s)
+static void message_link(struct registry *r, struct group_data *data, slot s)
 {
     const uint64_t write_id = item_facts(item_at(r, s)).write_id;
-    list_append(r, &shelf->messages, s);
-    shelf->messages.bytes += item_size(r, s);
+    list_append(r, &data->messages, s);
+    data->messages.bytes += item_size(r, s);
     r->shared.messages_n++;
     tally_count_member(r, s, 1);
-    shelf_keep(r, shelf, item_cost(r, s));
+    group_data_keep(r, data, item_cost(r, s));
     if (write_id != 0) {
-        record_at(r, s)->object.hash = hash_write_id(r, shelf->id, write_id);
+        record_at(r, s)->object.hash = hash_write_id(r, data->id, write_id);
         index_add(r, s);
     }
 }
 
-static void message_unlink(struct registry *r, struct shelf *shelf, slot s)
+static void message_unlink(struct registry *r, struct group_data *data, slot s)
 {
-    list_remove(r, &shelf->messages, s);
-    shelf->messages.bytes -= item_size(r, s);
+    list_remove(r, &data->messages, s);
+    data->messages.bytes -= item_size(r, s);
     r->shared.messages_n--;
     tally_count_member(r, s, -1);
-    shelf_keep(r, shelf, -(int64_t)item_cost(r, s));
+    group_data_keep(r, data, -(int64_t)item_cost(r, s));
     if (item_facts(item_at(r, s)).write_id != 0) {
         index_remove(r, s);
     }
 }
 
-slot item_add(struct registry *r, slot shelf, const struct item_seed *seed)
+slot item_add(struct registry *r, slot data, const struct item_seed *seed)
 {
     ASSERT(seed_fits(seed));
     const slot s = layout_item(r, seed);
-    item_at(r, s)->shelf_id = shelf_at(r, shelf)->id;
+    item_at(r, s)->group_data_id = group_data_at(r, data)->id;
     r->shared.bytes += item_cost(r, s);
     r->shared.sizes += item_size(r, s);
     r->shared.unwritten_bytes += item_size(r, s);
     if (record_kind(r, s) == RECORD_VERSION) {
-        version_link(r, shelf, s, seed->key);
+        version_link(r, data, s, seed->key);
     } else {
-        message_link(r, shelf_at(r, shelf), s);
+        message_link(r, group_data_at(r, data), s);
     }
     return s;
 }
 
 void item_remove(struct registry *r, slot item)
 {
-    struct shelf *shelf = shelf_at(r, item_shelf(r, item));
+    struct group_data *data = group_data_at(r, item_group_data(r, item));
     if (record_kind(r, item) == RECORD_VERSION) {
-        version_unlink(r, shelf, item);
+        version_unlink(r, data, item);
     } else {
-        message_unlink(r, shelf, item);
+        message_unlink(r, data, item);
     }
     ASSERT(r->shared.bytes >= item_cost(r, item));
     r->shared.bytes -= item_cost(r, item);
@@ -539,50 +546,51 @@ void item_remove(struct registry *r, slot item)
     record_delete(r, item);
 }
 
-/* --- marks ---------------------------------------------------------------- */
+/* --- dedup records -------------------------------------------------------- */
 
-static uint32_t hash_mark(const struct registry *r, uint64_t name)
+static uint32_t hash_dedup(const struct registry *r, uint64_t name)
 {
     return hash_write_id(r, 0, name);
 }
 
-static bool mark_is_like(const struct shared_mark *x,
-                         const struct shared_mark *y)
+static bool dedup_is_like(const struct dedup_record *x,
+                          const struct dedup_record *y)
 {
     return x->kind == y->kind && x->name == y->name &&
            (x->rest == y->rest || x->rest == 0 || y->rest == 0);
 }
 
-slot mark_find(const struct registry *r, const struct shared_mark *like)
+slot dedup_find(const struct registry *r, const struct dedup_record *like)
 {
-    const uint32_t hash = hash_mark(r, like->name);
-    slot s = index_next(r, hash, RECORD_MARK, 0);
-    while (s != 0 && !mark_is_like(&record_at(r, s)->mark, like)) {
-        s = index_next(r, hash, RECORD_MARK, s);
+    const uint32_t hash = hash_dedup(r, like->name);
+    slot s = index_next(r, hash, RECORD_DEDUP, 0);
+    while (s != 0 && !dedup_is_like(&record_at(r, s)->dedup, like)) {
+        s = index_next(r, hash, RECORD_DEDUP, s);
     }
     return s;
 }
 
-slot mark_add(struct registry *r, uint64_t born, const struct shared_mark *mark)
+slot dedup_add(struct registry *r, uint64_t born,
+               const struct dedup_record *dedup)
 {
-    ASSERT(mark->name != 0);
-    ASSERT(r->shared.marks.n < marks_max(r->limits.shared_bytes));
-    const slot s = layout_mark(r);
+    ASSERT(dedup->name != 0);
+    ASSERT(r->shared.dedups.n < dedups_max(r->limits.shared_bytes));
+    const slot s = layout_dedup(r);
     struct shared_record *record = record_at(r, s);
     record->born = born;
-    record->mark = *mark;
-    record->object.hash = hash_mark(r, mark->name);
+    record->dedup = *dedup;
+    record->object.hash = hash_dedup(r, dedup->name);
     index_add(r, s);
-    list_append(r, &r->shared.marks, s);
+    list_append(r, &r->shared.dedups, s);
     return s;
 }
 
-void mark_remove(struct registry *r, slot mark)
+void dedup_remove(struct registry *r, slot dedup)
 {
-    ASSERT(record_kind(r, mark) == RECORD_MARK);
-    list_remove(r, &r->shared.marks, mark);
-    index_remove(r, mark);
-    record_delete(r, mark);
+    ASSERT(record_kind(r, dedup) == RECORD_DEDUP);
+    list_remove(r, &r->shared.dedups, dedup);
+    index_remove(r, dedup);
+    record_delete(r, dedup);
 }
 
 /* --- moving records ------------------------------------------------------- */
@@ -605,16 +613,16 @@ static bool is_indexed(const struct registry *r, slot s)
 static struct record_list *list_of(struct registry *r, slot s)
 {
     switch (is_deleted(r, s) ? RECORD_NONE : record_kind(r, s)) {
-    case RECORD_SHELF:
-        return &tally_at(r, shelf_at(r, s)->tally)->shelves;
-    case RECORD_TRACE:
-        return &r->shared.traces;
+    case RECORD_GROUP_DATA:
+        return &tally_at(r, group_data_at(r, s)->tally)->groups;
+    case RECORD_TOMBSTONE:
+        return &r->shared.tombstones;
     case RECORD_VERSION:
-        return &shelf_at(r, item_shelf(r, s))->versions;
+        return &group_data_at(r, item_group_data(r, s))->versions;
     case RECORD_MESSAGE:
-        return &shelf_at(r, item_shelf(r, s))->messages;
-    case RECORD_MARK:
-        return &r->shared.marks;
+        return &group_data_at(r, item_group_data(r, s))->messages;
+    case RECORD_DEDUP:
+        return &r->shared.dedups;
     case RECORD_NONE:
         break;
     }
@@ -630,9 +638,9 @@ static void version_moved(struct registry *r, slot from, slot s)
     if (item->newer != 0) {
         item_at(r, item->newer)->older = s;
     }
-    struct shelf *shelf = shelf_at(r, item_shelf(r, s));
-    if (item->older == 0 && oldest_of(r, shelf) == from) {
-        oldest_set(r, shelf, s);
+    struct group_data *data = group_data_at(r, item_group_data(r, s));
+    if (item->older == 0 && oldest_of(r, data) == from) {
+        oldest_set(r, data, s);
     }
 }
 
@@ -658,11 +666,11 @@ static void record_move(struct registry *r, slot from, slot s)
         r->shared.due.items[*due_at].place = due_at;
         due_set(r, DUE_RECORD, s, heap_at(&r->shared.due, *due_at));
     }
-    if (record_kind(r, s) == RECORD_SHELF) {
-        shelf_id_at(r, record->shelf.id)->shelf = s;
-        if (record->shelf.old_at != 0) {
-            r->shared.old.items[record->shelf.old_at].place =
-                &record->shelf.old_at;
+    if (record_kind(r, s) == RECORD_GROUP_DATA) {
+        group_data_id_at(r, record->group_data.id)->group_data = s;
+        if (record->group_data.old_at != 0) {
+            r->shared.old.items[record->group_data.old_at].place =
+                &record->group_data.old_at;
         }
     } else if (record_kind(r, s) == RECORD_VERSION && !is_deleted(r, s)) {
         version_moved(r, from, s);
@@ -678,8 +686,8 @@ void shared_free_deleted(struct registry *r)
         const uint8_t bin = record_at(r, s)->object.cells_n;
         const slot last = cells_last(&shared->cells, bin);
         list_remove(r, &shared->deleted, s);
-        if (record_kind(r, s) == RECORD_SHELF) {
-            pool_give(&shared->shelf_ids, shelf_at(r, s)->id);
+        if (record_kind(r, s) == RECORD_GROUP_DATA) {
+            pool_give(&shared->group_data_ids, group_data_at(r, s)->id);
         }
         if (last != s) {
             record_move(r, last, s);

@@ -1,10 +1,10 @@
-/* A view as the table and the JSON of `baton status`. */
+/* A cluster status as the table and the JSON of `baton status`. */
 #include <string.h>
 
 #include "cli/status/cli_health.h"
-#include "cli/status/cli_view.h"
+#include "cli/status/cluster_status.h"
 
-static const char *role_of(const struct view_node *n)
+static const char *role_of(const struct status_node *n)
 {
     if (n->status == NULL) {
         return "unreachable";
@@ -13,10 +13,11 @@ static const char *role_of(const struct view_node *n)
 }
 
 /* Valid until the next call. */
-static const char *note_of(const struct view *v, const struct view_node *n)
+static const char *note_of(const struct cluster_status *cs,
+                           const struct status_node *n)
 {
     static char text[512];
-    const struct health_note h = health_note(v, n);
+    const struct health_note h = health_note(cs, n);
     if (n->removed && !n->status->self->quarantined) {
         return "no longer a member: stop it";
     }
@@ -26,7 +27,7 @@ static const char *note_of(const struct view *v, const struct view_node *n)
     return text;
 }
 
-static const char *http_of(const struct view_node *n)
+static const char *http_of(const struct status_node *n)
 {
     if (n->status != NULL) {
         return n->status->self->http;
@@ -34,13 +35,13 @@ static const char *http_of(const struct view_node *n)
     return n->http != NULL ? n->http : "";
 }
 
-static void print_nodes(const struct view *v, FILE *to)
+static void print_nodes(const struct cluster_status *cs, FILE *to)
 {
     static const char *const heads[] = {"NODE",   "ENDPOINT", "ROLE", "TERM",
                                         "COMMIT", "APPLIED",  "HTTP", "NOTE"};
     struct cli_table *t = cli_table_make(heads, (int)countof(heads));
-    for (size_t i = 0; i < v->nodes_n; i++) {
-        const struct view_node *n = &v->nodes[i];
+    for (size_t i = 0; i < cs->nodes_n; i++) {
+        const struct status_node *n = &cs->nodes[i];
         if (n->hidden) {
             continue;
         }
@@ -65,7 +66,7 @@ static void print_nodes(const struct view *v, FILE *to)
         cli_table_add(t, "%llu", (unsigned long long)s->applied);
         cli_table_add(t, "%s", s->http);
         cli_table_add(t, "%s%s", s->quarantined ? "quarantined: " : "",
-                      note_of(v, n));
+                      note_of(cs, n));
     }
     cli_table_print(t, to);
     cli_table_free(t);
@@ -102,13 +103,14 @@ static bool has_alarm(const Pb__StatusResult *s, const char *text)
 }
 
 /* Prints the alarms of a node that neither `best` nor an earlier one has. */
-static void print_own_alarms(const struct view *v, size_t at, FILE *to)
+static void print_own_alarms(const struct cluster_status *cs, size_t at,
+                             FILE *to)
 {
-    const Pb__StatusResult *s = v->nodes[at].status;
+    const Pb__StatusResult *s = cs->nodes[at].status;
     for (size_t i = 0; s != NULL && i < s->n_alarms; i++) {
-        bool told = has_alarm(v->best, s->alarms[i]);
+        bool told = has_alarm(cs->best, s->alarms[i]);
         for (size_t j = 0; j < at; j++) {
-            told |= has_alarm(v->nodes[j].status, s->alarms[i]);
+            told |= has_alarm(cs->nodes[j].status, s->alarms[i]);
         }
         if (!told) {
             (void)fprintf(to, "ALARM on node %u: %s\n", s->node, s->alarms[i]);
@@ -132,15 +134,15 @@ static void print_backup(const Pb__StatusResult *s, FILE *to)
                   b->error);
 }
 
-static void print_data_keys(const struct view *v, FILE *to)
+static void print_data_keys(const struct cluster_status *cs, FILE *to)
 {
-    if (!view_is_encrypted(v)) {
+    if (!cluster_status_is_encrypted(cs)) {
         return;
     }
     (void)fprintf(to, "data keys");
-    for (size_t i = 0; i < v->nodes_n; i++) {
-        const Pb__StatusResult *s = v->nodes[i].status;
-        if (s != NULL && !v->nodes[i].hidden) {
+    for (size_t i = 0; i < cs->nodes_n; i++) {
+        const Pb__StatusResult *s = cs->nodes[i].status;
+        if (s != NULL && !cs->nodes[i].hidden) {
             const char *key = s->self->data_key;
             (void)fprintf(to, "   %u: %s", s->node,
                           key[0] != '\0' ? key : "none");
@@ -149,32 +151,32 @@ static void print_data_keys(const struct view *v, FILE *to)
     (void)fprintf(to, "\n");
 }
 
-void view_print(const struct view *v, FILE *to)
+void cluster_status_print(const struct cluster_status *cs, FILE *to)
 {
-    print_nodes(v, to);
-    if (v->best == NULL) {
+    print_nodes(cs, to);
+    if (cs->best == NULL) {
         return;
     }
-    const Pb__StatusResult *s = v->best;
-    const struct health health = health_judge(v);
+    const Pb__StatusResult *s = cs->best;
+    const struct health health = health_judge(cs);
     (void)fprintf(to, "\n%s  %s\n", health.word, health.text);
-    if (v->leader != 0) {
-        (void)fprintf(to, "leader %u", v->leader);
+    if (cs->leader != 0) {
+        (void)fprintf(to, "leader %u", cs->leader);
     } else {
         (void)fprintf(to, "no leader");
     }
     (void)fprintf(to, "   sessions %llu   leases %llu   scopes %llu\n",
                   (unsigned long long)s->sessions,
                   (unsigned long long)s->leases, (unsigned long long)s->scopes);
-    print_data_keys(v, to);
+    print_data_keys(cs, to);
     for (size_t i = 0; i < s->n_alarms; i++) {
         (void)fprintf(to, "ALARM: %s\n", s->alarms[i]);
     }
-    for (size_t i = 0; i < v->nodes_n; i++) {
-        print_own_alarms(v, i, to);
+    for (size_t i = 0; i < cs->nodes_n; i++) {
+        print_own_alarms(cs, i, to);
     }
-    for (size_t i = 0; i < v->nodes_n; i++) {
-        print_backup(v->nodes[i].hidden ? NULL : v->nodes[i].status, to);
+    for (size_t i = 0; i < cs->nodes_n; i++) {
+        print_backup(cs->nodes[i].hidden ? NULL : cs->nodes[i].status, to);
     }
     if (s->n_batons > 0 || s->batons_more > 0) {
         print_batons(s, to);
@@ -206,8 +208,8 @@ static void json_backup(struct json_writer *w, const Pb__BackupStatus *b)
     json_object_end(w);
 }
 
-static void json_node(struct json_writer *w, const struct view *v,
-                      const struct view_node *n)
+static void json_node(struct json_writer *w, const struct cluster_status *cs,
+                      const struct status_node *n)
 {
     json_object_begin(w);
     json_key(w, "id");
@@ -235,8 +237,8 @@ static void json_node(struct json_writer *w, const struct view *v,
     json_put_number(w, "disk_ms", s->disk_ms);
     json_put_number(w, "uptime_ms", s->uptime_ms);
     json_put_flag(w, "quarantined", s->quarantined);
-    json_put_flag(w, "cut_off", health_note(v, n).cut_off);
-    json_put_text(w, "note", note_of(v, n));
+    json_put_flag(w, "cut_off", health_note(cs, n).cut_off);
+    json_put_text(w, "note", note_of(cs, n));
     json_put_text(w, "version", s->version);
     json_put_text(w, "data_key", s->data_key);
     json_alarms(w, n->status);
@@ -278,24 +280,24 @@ static void json_summary(struct json_writer *w, const Pb__StatusResult *s)
     json_put_number(w, "batons_more", s->batons_more);
 }
 
-void view_print_json(const struct view *v)
+void cluster_status_print_json(const struct cluster_status *cs)
 {
     struct json_writer *w = cli_json_begin();
     json_key(w, "nodes");
     json_array_begin(w);
-    for (size_t i = 0; i < v->nodes_n; i++) {
-        if (!v->nodes[i].hidden) {
-            json_node(w, v, &v->nodes[i]);
+    for (size_t i = 0; i < cs->nodes_n; i++) {
+        if (!cs->nodes[i].hidden) {
+            json_node(w, cs, &cs->nodes[i]);
         }
     }
     json_array_end(w);
-    json_put_id(w, "leader", v->leader);
-    const struct health health = health_judge(v);
+    json_put_id(w, "leader", cs->leader);
+    const struct health health = health_judge(cs);
     health_json(w, &health);
     static const Pb__StatusResult none = PB__STATUS_RESULT__INIT;
-    json_summary(w, v->best != NULL ? v->best : &none);
-    if (view_age(v).kind != CLI_AGE_UNTOLD) {
-        cli_json_one_view(w, view_age(v));
+    json_summary(w, cs->best != NULL ? cs->best : &none);
+    if (cluster_status_age(cs).kind != CLI_AGE_UNTOLD) {
+        cli_json_one_view(w, cluster_status_age(cs));
     }
     cli_json_end();
 }

@@ -1,4 +1,4 @@
-/* room_test.c - tests the limits that follow a node's room. */
+/* capacity_test.c - tests the limits that follow a node's capacity. */
 #include <setjmp.h>
 #include <stdarg.h>
 #include <stdio.h>
@@ -6,7 +6,7 @@
 
 #include <cmocka.h>
 
-#include "session/room/offer.h"
+#include "session/capacity/offer.h"
 #include "tests/unit/assert_stub.h"
 #include "tests/unit/session/registry_kit.h"
 
@@ -24,12 +24,13 @@ static const struct registry_limits limits = {.namespaces_n = 16,
                                               .states_n = 16,
                                               .shared_bytes = 8u << 20};
 
-static const struct reply *set_room(struct kit *k, const struct room *room)
+static const struct reply *set_room(struct kit *k,
+                                    const struct capacity *capacity)
 {
-    struct room_message memory;
+    struct capacity_message memory;
     Pb__Command c = PB__COMMAND__INIT;
     c.op_case = PB__COMMAND__OP_SET_ROOM;
-    c.set_room = room_encode(room, &memory);
+    c.set_room = capacity_encode(capacity, &memory);
     return kit_leader(k, &c);
 }
 
@@ -64,25 +65,25 @@ static void test_the_lower_limit_counts(void **state)
     struct kit k;
     struct kit loaded;
     struct kit_rows rows = {0};
-    const struct room room = {
-        .limits =
-            {[ROOM_SESSIONS] = {1, 3, true}, [ROOM_LEASES] = {1000, 3, false}},
+    const struct capacity capacity = {
+        .limits = {[CAPACITY_SESSIONS] = {1, 3, true},
+                   [CAPACITY_LEASES] = {1000, 3, false}},
         .sizes = {{3, 50, 1000}},
         .sizes_n = 1};
     kit_init(&k);
     const uint64_t lease = kit_lease(&k, 1, "relay");
     k.version = COMMAND_VERSION_TENANTS - 1;
-    assert_int_equal(set_room(&k, &room)->status, BATON_UNSUPPORTED);
+    assert_int_equal(set_room(&k, &capacity)->status, BATON_UNSUPPORTED);
     k.version = COMMAND_VERSION;
-    assert_int_equal(set_room(&k, &room)->status, BATON_OK);
-    assert_null(room_binding(k.r, ROOM_LEASES));
+    assert_int_equal(set_room(&k, &capacity)->status, BATON_OK);
+    assert_null(capacity_binding(k.r, CAPACITY_LEASES));
     (void)kit_session(&k, lease, "ns/g/d/t", 0);
     kit_checkpoint(&k, &rows);
     kit_restore(&k, &rows, &loaded);
-    assert_int_equal(room_of(loaded.r)->sizes[0].percent, 50);
+    assert_int_equal(capacity_of(loaded.r)->sizes[0].percent, 50);
     assert_int_equal(kit_open(&loaded, lease, "ns/g/d/u", 0, 7)->reason,
                      REASON_SESSIONS_CLUSTER);
-    (void)set_room(&loaded, &(struct room){.sizes_n = 0});
+    (void)set_room(&loaded, &(struct capacity){.sizes_n = 0});
     (void)kit_session(&loaded, lease, "ns/g/d/u", 0);
     kit_rows_fini(&rows);
     kit_fini(&loaded);
@@ -95,10 +96,12 @@ static void test_only_wide_windows_wait(void **state)
     struct kit k;
     kit_init(&k);
     const uint64_t lease = kit_lease(&k, 1, "relay");
-    (void)set_room(&k, &(struct room){.limits[ROOM_REPLIES] = {0, 3, true}});
+    (void)set_room(
+        &k, &(struct capacity){.limits[CAPACITY_REPLIES] = {0, 3, true}});
     for (int i = 0; i < 40; i++) {
         assert_int_equal(forget(&k, lease, 0, 15)->status, BATON_OK);
-        assert_true(room_used(k.r, ROOM_REPLIES) <= ROOM_BLOCKS_A_LEASE);
+        assert_true(capacity_used(k.r, CAPACITY_REPLIES) <=
+                    CAPACITY_BLOCKS_A_LEASE);
     }
     assert_int_equal(forget(&k, lease, 0, 16)->status, BATON_BUSY);
     k.sequence--;
@@ -109,19 +112,19 @@ static void test_only_wide_windows_wait(void **state)
 
 /* --- one budget ----------------------------------------------------------- */
 
-/* Does the work of a node: a checkpoint, and a new room. */
-static void keep_room(struct kit *k)
+/* Does the work of a node: a checkpoint, and a new capacity. */
+static void keep_capacity(struct kit *k)
 {
     static uint8_t memory[ROW_BYTES_MAX];
     struct arena arena;
     struct row_change row;
-    struct room room = {.sizes_n = 0};
+    struct capacity capacity = {.sizes_n = 0};
     do {
         arena_init(&arena, memory, sizeof memory);
     } while (registry_rows_next(k->r, &arena, &row));
-    (void)offer_lower(k->r, (struct room_size){1, 0, SIZE_BYTES},
-                      OFFER_FOR_THIS, room.limits);
-    (void)set_room(k, &room);
+    (void)offer_lower(k->r, (struct capacity_size){1, 0, SIZE_BYTES},
+                      OFFER_FOR_THIS, capacity.limits);
+    (void)set_room(k, &capacity);
 }
 
 struct crowd {
@@ -156,10 +159,10 @@ static bool add(struct kit *k, uint64_t lease, struct crowd crowd, uint32_t at)
 static uint32_t fill(struct kit *k, uint64_t lease, struct crowd crowd)
 {
     uint32_t n = 0;
-    keep_room(k);
+    keep_capacity(k);
     while (add(k, lease, crowd, n)) {
         if (++n % (crowd.value_n > 1000 ? 1 : 16) == 0) {
-            keep_room(k);
+            keep_capacity(k);
         }
     }
     assert_int_equal(k->out->reply.status, BATON_LIMIT);
@@ -200,7 +203,7 @@ static void test_kinds_take_turns_within_the_size(void **state)
             for (uint32_t user = 0; user < n; user++) {
                 assert_int_equal(forget(&k, lease, user, 0)->status, BATON_OK);
                 if (user % 16 == 0) {
-                    keep_room(&k);
+                    keep_capacity(&k);
                 }
             }
         }

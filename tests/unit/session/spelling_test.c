@@ -1,7 +1,7 @@
-/* alike_test.c - tests session/table/alike.h: finding names that an older
+/* spelling_test.c - tests session/table/spelling.h: finding names that an older
  * version stored before names had a canonical form. The kit applies each entry
  * unchanged, as an older leader would have written it. */
-#include "session/table/alike.h"
+#include "session/table/spelling.h"
 
 #include <setjmp.h>
 #include <stdarg.h>
@@ -67,7 +67,7 @@ static void test_nothing_of_before(void **state)
     check(&k, (struct question){.path = "ns/" HIDDEN},
           "U+200B ZERO WIDTH SPACE at byte 3");
     check(&k, (struct question){.path = "ns/ "}, "");
-    assert_false(registry_has_odd(k.r));
+    assert_false(registry_has_legacy(k.r));
     kit_fini(&k);
 }
 
@@ -82,7 +82,7 @@ static void test_goes_on_under_its_old_name(void **state)
     kit_init(&k);
     const uint64_t lease = kit_lease(&k, 1, "relay");
     const uint64_t s = kit_session(&k, lease, "ns/" DECOMPOSED "/d /t ", 0);
-    assert_true(registry_has_odd(k.r));
+    assert_true(registry_has_legacy(k.r));
     for (size_t i = 0; i < countof(spellings); i++) {
         check(&k, (struct question){.path = spellings[i]},
               "ns|" DECOMPOSED "||");
@@ -96,7 +96,7 @@ static void test_goes_on_under_its_old_name(void **state)
     check(&k, (struct question){.path = "ns/" COMPOSED "/e /t ", .makes = true},
           "ns|" DECOMPOSED "|e|t");
     (void)kit_close(&k, lease, s, 0);
-    assert_false(registry_has_odd(k.r));
+    assert_false(registry_has_legacy(k.r));
     for (size_t i = 0; i < countof(spellings); i++) {
         check(&k, (struct question){.path = spellings[i]}, "ns|" COMPOSED "||");
     }
@@ -188,15 +188,15 @@ static void test_walks_all_that_look_the_same(void **state)
     const struct bytes g = codec_text("g");
     uint32_t found = 0;
     uint32_t last = 0;
-    for (uint32_t at = 0; (at = registry_next_alike(k.r, ns, g, at)) != 0;) {
+    for (uint32_t at = 0; (at = registry_next_by_key(k.r, ns, g, at)) != 0;) {
         assert_true(at > last);
-        assert_true(registry_is_alike(k.r, at, ns));
+        assert_true(registry_is_in_namespace(k.r, at, ns));
         last = at;
         found++;
     }
     assert_int_equal(found, 3);
-    assert_true(registry_has_alike(k.r, ns));
-    assert_false(registry_has_alike(k.r, codec_text("os")));
+    assert_true(registry_has_namespace_key(k.r, ns));
+    assert_false(registry_has_namespace_key(k.r, codec_text("os")));
     kit_fini(&k);
 }
 
@@ -212,7 +212,7 @@ static void test_loaded(void **state)
     const uint64_t s = kit_session(&k, lease, "ns /" DECOMPOSED "/d /t ", 0);
     kit_checkpoint(&k, &rows);
     kit_restore(&k, &rows, &loaded);
-    assert_true(registry_has_odd(loaded.r));
+    assert_true(registry_has_legacy(loaded.r));
     check(&loaded, (struct question){.path = "ns/" COMPOSED "/d"},
           "ns |" DECOMPOSED "|d |");
     (void)kit_close(&loaded, lease, s, 0);

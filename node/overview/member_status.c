@@ -4,7 +4,7 @@
 /* A follower asks this often, until nobody has looked for WANTED_MS. */
 #define ASK_MS    400u
 #define WANTED_MS 10000u
-/* An outlook is shown for this long, plus an election timeout. */
+/* The leader's status is shown for this long, plus an election timeout. */
 #define FRESH_MS 2000u
 
 /* Encoding only reads the texts of a message. */
@@ -31,7 +31,7 @@ static const struct catchup *peer_of(const struct node *n, raft_id node)
     return &unknown;
 }
 
-uint64_t node_outlook_lag(struct node *n)
+uint64_t member_status_lag(struct node *n)
 {
     struct raft_peer_view views[RAFT_PEERS_MAX];
     const uint32_t count = raft_peers(n->raft, views);
@@ -44,7 +44,7 @@ uint64_t node_outlook_lag(struct node *n)
     return lag;
 }
 
-/* --- our own outlook ------------------------------------------------------ */
+/* --- our own status ------------------------------------------------------- */
 
 static void describe_self(const struct node *n, Pb__MemberState *out)
 {
@@ -93,13 +93,13 @@ static void describe(const struct node *n, raft_id node, Pb__MemberState *out)
 
 static Pb__Outlook *make_own(struct node *n)
 {
-    struct outlooks *o = &n->outlooks;
-    raft_id ids[OUTLOOK_MEMBERS];
+    struct member_status *o = &n->member_status;
+    raft_id ids[STATUS_MEMBERS_MAX];
     struct raft_peer_view views[RAFT_PEERS_MAX];
     uint32_t count = config_members(raft_config_now(n->raft), ids);
     const uint32_t views_n = raft_peers(n->raft, views);
     /* It waits to be added, or it was removed. */
-    if (!node_is_member(n, n->options.id) && count < OUTLOOK_MEMBERS) {
+    if (!node_is_member(n, n->options.id) && count < STATUS_MEMBERS_MAX) {
         ids[count++] = n->options.id;
     }
     pb__outlook__init(&o->own);
@@ -125,7 +125,7 @@ static Pb__Outlook *make_own(struct node *n)
 /* --- frames --------------------------------------------------------------- */
 
 /* Returns waiting_n if the node doesn't wait. */
-static uint32_t place_of(const struct outlooks *o, raft_id node)
+static uint32_t place_of(const struct member_status *o, raft_id node)
 {
     uint32_t i = 0;
     while (i < o->waiting_n && o->waiting[i] != node) {
@@ -134,9 +134,9 @@ static uint32_t place_of(const struct outlooks *o, raft_id node)
     return i;
 }
 
-void node_outlook_send(struct node *n, raft_id to, Pb__PeerFrame *frame)
+void member_status_send(struct node *n, raft_id to, Pb__PeerFrame *frame)
 {
-    struct outlooks *o = &n->outlooks;
+    struct member_status *o = &n->member_status;
     frame->outlook = NULL;
     frame->wants_outlook = n->now_ms < o->wanted_until_ms &&
                            n->now_ms >= o->asked_ms + ASK_MS &&
@@ -144,7 +144,7 @@ void node_outlook_send(struct node *n, raft_id to, Pb__PeerFrame *frame)
     if (frame->wants_outlook) {
         o->asked_ms = n->now_ms;
     }
-    /* A heartbeat always has room for it. */
+    /* A heartbeat always has space for it. */
     if (o->waiting_n == 0 || frame->type != RAFT_HEARTBEAT) {
         return;
     }
@@ -155,10 +155,10 @@ void node_outlook_send(struct node *n, raft_id to, Pb__PeerFrame *frame)
     }
 }
 
-void node_outlook_heard(struct node *n, raft_id from,
-                        const Pb__PeerFrame *frame)
+void member_status_heard(struct node *n, raft_id from,
+                         const Pb__PeerFrame *frame)
 {
-    struct outlooks *o = &n->outlooks;
+    struct member_status *o = &n->member_status;
     if (frame->wants_outlook && place_of(o, from) == o->waiting_n) {
         /* Nodes that left may fill the list. The others ask again. */
         o->waiting_n %= countof(o->waiting);
@@ -177,7 +177,7 @@ void node_outlook_heard(struct node *n, raft_id from,
 /* Returns NULL unless our leader has sent one lately. */
 static Pb__Outlook *of_leader(const struct node *n, struct arena *a)
 {
-    const struct outlooks *o = &n->outlooks;
+    const struct member_status *o = &n->member_status;
     if (o->received_n == 0 || o->from != raft_leader(n->raft) ||
         n->now_ms > o->received_ms + FRESH_MS + n->options.election_ms) {
         return NULL;
@@ -187,18 +187,18 @@ static Pb__Outlook *of_leader(const struct node *n, struct arena *a)
         a);
 }
 
-void node_outlook_fill(struct node *n, struct arena *a, Pb__Overview *out)
+void member_status_fill(struct node *n, struct arena *a, Pb__Overview *out)
 {
-    const Pb__Outlook *outlook = of_leader(n, a);
-    n->outlooks.wanted_until_ms = n->now_ms + WANTED_MS;
-    if (outlook != NULL) {
-        out->seen_by = n->outlooks.from;
-        out->leader_alarms = outlook->alarms;
-        out->n_leader_alarms = outlook->n_alarms;
+    const Pb__Outlook *status = of_leader(n, a);
+    n->member_status.wanted_until_ms = n->now_ms + WANTED_MS;
+    if (status != NULL) {
+        out->seen_by = n->member_status.from;
+        out->leader_alarms = status->alarms;
+        out->n_leader_alarms = status->n_alarms;
     } else {
-        outlook = make_own(n);
+        status = make_own(n);
         out->seen_by = n->options.id;
     }
-    out->members = outlook->members;
-    out->n_members = outlook->n_members;
+    out->members = status->members;
+    out->n_members = status->n_members;
 }

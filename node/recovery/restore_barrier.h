@@ -1,13 +1,14 @@
-/* meeting.h - a two-phase commit among the commands `batond restore --together`
- * of all nodes. It has no coordinator: each sends its state to all.
+/* restore_barrier.h - a two-phase commit among the commands
+ * `batond restore --together` of all nodes. It has no coordinator: each command
+ * sends its state to all.
  *
- *   meeting_agree()   each sends its offer. With all offers that it needs
+ *   barrier_agree()   each sends its offer. With all offers that it needs
  *         |     ^     (old_members.h), it sends their hash. With the same hash
  *         v     |     from all, the highest generation is the cluster's
  *   the caller writes the new data beside the old, and the file of pending.h
  *         |     |
  *         v     | a command was restarted, or another one has come
- *   meeting_commit()  each says that it is prepared. Once all are, the caller
+ *   barrier_commit()  each says that it is prepared. Once all are, the caller
  *                     replaces the old data
  *
  * They use the nodes' addresses, certificates and secret, under a cluster id
@@ -16,53 +17,54 @@
  *
  * Calls that wait print the nodes that they wait for, and end in ten minutes.
  */
-#ifndef NODE_RECOVERY_MEETING_H
-#define NODE_RECOVERY_MEETING_H
+#ifndef NODE_RECOVERY_RESTORE_BARRIER_H
+#define NODE_RECOVERY_RESTORE_BARRIER_H
 
 #include "node/daemon/config.h"
 #include "node/recovery/old_members.h"
 
-#define MEETING_ERROR_BYTES 1024
+#define BARRIER_ERROR_BYTES 1024
 
-struct meeting;
+struct restore_barrier;
 
-struct meeting_terms {
+struct barrier_terms {
     uint64_t generation;
     uint64_t wall_ms;
     uint64_t agreed; /* only in the result: the same for all, and never 0 */
 };
 
-struct meeting_options {
+struct barrier_options {
     const struct config *config;
     const char *sha256; /* of the snapshot, or empty */
-    struct meeting_terms offer;
+    struct barrier_terms offer;
     struct old_members old;
     struct raft_nodes earlier; /* founders of an unfinished attempt */
     struct raft_nodes without; /* never waited for */
 };
 
-struct meeting_result {
-    struct meeting_terms terms;
+struct barrier_result {
+    struct barrier_terms terms;
     struct raft_nodes founders;
     struct raft_nodes learners;                 /* among them */
     struct node_member members[RAFT_NODES_MAX]; /* one for each founder */
 };
 
-enum meeting_outcome {
-    MEETING_COMMITTED,
-    MEETING_REPEAT,  /* call meeting_agree() again */
-    MEETING_ABORTED, /* no node can commit this agreement */
-    MEETING_UNKNOWN, /* other nodes may have committed */
+enum barrier_outcome {
+    BARRIER_COMMITTED,
+    BARRIER_REPEAT,  /* call barrier_agree() again */
+    BARRIER_ABORTED, /* no node can commit this agreement */
+    BARRIER_UNKNOWN, /* other nodes may have committed */
 };
 
 /* Keeps the options' pointers, and `error` for the message of any failure.
  * NNG's threads run afterwards, so end the process with _exit(). */
-struct meeting *meeting_open(const struct meeting_options *options,
-                             char error[MEETING_ERROR_BYTES]);
-MUST_USE bool meeting_agree(struct meeting *m, struct meeting_result *out);
-MUST_USE enum meeting_outcome meeting_commit(struct meeting *m);
-/* In place of meeting_commit(): this node couldn't write its data. */
-void meeting_abort(struct meeting *m);
-void meeting_close(struct meeting *m);
+struct restore_barrier *barrier_open(const struct barrier_options *options,
+                                     char error[BARRIER_ERROR_BYTES]);
+MUST_USE bool barrier_agree(struct restore_barrier *b,
+                            struct barrier_result *out);
+MUST_USE enum barrier_outcome barrier_commit(struct restore_barrier *b);
+/* In place of barrier_commit(): this node couldn't write its data. */
+void barrier_abort(struct restore_barrier *b);
+void barrier_close(struct restore_barrier *b);
 
 #endif

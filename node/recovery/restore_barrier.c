@@ -1,4 +1,4 @@
-#include "node/recovery/meeting.h"
+#include "node/recovery/restore_barrier.h"
 
 #include <signal.h>
 #include <stdarg.h>
@@ -27,18 +27,18 @@
 /* A commit waits this long for nodes that may not know of it. */
 #define COMMIT_MS 10000u
 /* A node that doesn't answer for this long is dialled at its next address. */
-#define SEEK_MS       3000u
-#define ADDRESSES_MAX 8u
-#define ATTENDEES_MAX TRANSPORT_PEERS_MAX
-#define LIST_BYTES    (ATTENDEES_MAX * 20)
-#define OFFER_BYTES   (3 * CONFIG_BYTES_MAX)
+#define SEEK_MS          3000u
+#define ADDRESSES_MAX    8u
+#define PARTICIPANTS_MAX TRANSPORT_PEERS_MAX
+#define LIST_BYTES       (PARTICIPANTS_MAX * 20)
+#define OFFER_BYTES      (3 * CONFIG_BYTES_MAX)
 
-struct attendee {
+struct participant {
     raft_id id;
     bool up;   /* our stream to it is open */
     bool told; /* it was sent our present state */
     bool heard;
-    struct meeting_terms terms; /* its offer, and what it has agreed to */
+    struct barrier_terms terms; /* its offer, and what it has agreed to */
     bool refuses, prepared, committed; /* as in RestoreOffer */
     struct node_member member;         /* by its own settings */
     /* From our settings, other nodes and the old members. Any may be outdated.
@@ -49,12 +49,12 @@ struct attendee {
     uint64_t dialled_ms; /* or when it was last up */
 };
 
-struct meeting {
-    struct meeting_options o;
+struct restore_barrier {
+    struct barrier_options o;
     struct transport *transport;
-    struct attendee all[ATTENDEES_MAX];
+    struct participant all[PARTICIPANTS_MAX];
     uint32_t n;
-    struct attendee *self;
+    struct participant *self;
     struct raft_nodes peers;
     /* Not empty: we have agreed with these nodes, and ignore all others. */
     struct raft_nodes founders;
@@ -67,49 +67,49 @@ struct meeting {
     uint32_t troubles_n;
 };
 
-static void tell_again(struct meeting *m)
+static void tell_again(struct restore_barrier *b)
 {
-    for (uint32_t i = 0; i < m->n; i++) {
-        m->all[i].told = false;
+    for (uint32_t i = 0; i < b->n; i++) {
+        b->all[i].told = false;
     }
 }
 
 __attribute__((format(printf, 2, 3))) static void
-refuse(struct meeting *m, const char *format, ...)
+refuse(struct restore_barrier *b, const char *format, ...)
 {
     va_list args;
-    if (m->error[0] != '\0' || m->self->committed) {
+    if (b->error[0] != '\0' || b->self->committed) {
         return;
     }
     va_start(args, format);
-    (void)vsnprintf(m->error, MEETING_ERROR_BYTES, format, args);
+    (void)vsnprintf(b->error, BARRIER_ERROR_BYTES, format, args);
     va_end(args);
-    m->until_ms = host_now_ms() + LINGER_MS;
-    tell_again(m);
+    b->until_ms = host_now_ms() + LINGER_MS;
+    tell_again(b);
 }
 
-/* --- the attendees -------------------------------------------------------- */
+/* --- the participants ----------------------------------------------------- */
 
-static struct attendee *find(struct meeting *m, raft_id id)
+static struct participant *find(struct restore_barrier *b, raft_id id)
 {
-    for (uint32_t i = 0; i < m->n; i++) {
-        if (m->all[i].id == id) {
-            return &m->all[i];
+    for (uint32_t i = 0; i < b->n; i++) {
+        if (b->all[i].id == id) {
+            return &b->all[i];
         }
     }
     return NULL;
 }
 
 /* `address` may be empty. */
-static void invite(struct meeting *m, raft_id id, const char *address)
+static void invite(struct restore_barrier *b, raft_id id, const char *address)
 {
-    struct attendee *a = find(m, id);
-    if (a == NULL && m->n == ATTENDEES_MAX) {
-        refuse(m, "the settings name too many nodes: correct `peers`");
+    struct participant *a = find(b, id);
+    if (a == NULL && b->n == PARTICIPANTS_MAX) {
+        refuse(b, "the settings name too many nodes: correct `peers`");
         return;
     }
     if (a == NULL) {
-        a = &m->all[m->n++];
+        a = &b->all[b->n++];
         a->id = a->member.id = id;
     }
     bool skip = address[0] == '\0' || a->addresses_n == ADDRESSES_MAX;
@@ -123,35 +123,35 @@ static void invite(struct meeting *m, raft_id id, const char *address)
     }
 }
 
-static void invite_members(struct meeting *m)
+static void invite_members(struct restore_barrier *b)
 {
-    const struct old_members *old = &m->o.old;
+    const struct old_members *old = &b->o.old;
     raft_id ids[3 * RAFT_NODES_MAX];
     const uint32_t n = config_members(&old->config, ids);
     for (uint32_t i = 0; i < n; i++) {
-        invite(m, ids[i], "");
+        invite(b, ids[i], "");
     }
     /* An address in `peers` is the operator's choice. */
     for (uint32_t i = 0; i < old->addresses_n; i++) {
         const struct node_member *one = &old->addresses[i];
-        if (old_members_changed(old) && !nodes_has(&m->peers, one->id) &&
-            !nodes_has(&m->o.without, one->id)) {
-            invite(m, one->id, one->peer);
+        if (old_members_changed(old) && !nodes_has(&b->peers, one->id) &&
+            !nodes_has(&b->o.without, one->id)) {
+            invite(b, one->id, one->peer);
         }
     }
 }
 
-static void dial(struct meeting *m)
+static void dial(struct restore_barrier *b)
 {
-    struct transport_peer peers[ATTENDEES_MAX];
+    struct transport_peer peers[PARTICIPANTS_MAX];
     const uint64_t now_ms = host_now_ms();
     size_t n = 0;
-    for (uint32_t i = 0; i < m->n; i++) {
-        struct attendee *a = &m->all[i];
-        if (a == m->self || a->addresses_n == 0) {
+    for (uint32_t i = 0; i < b->n; i++) {
+        struct participant *a = &b->all[i];
+        if (a == b->self || a->addresses_n == 0) {
             continue;
         }
-        if (a->up || m->founders.n > 0) {
+        if (a->up || b->founders.n > 0) {
             a->dialled_ms = now_ms;
         } else if (now_ms >= a->dialled_ms + SEEK_MS) {
             a->dialled = (a->dialled + 1) % a->addresses_n;
@@ -161,88 +161,93 @@ static void dial(struct meeting *m)
         memcpy(peers[n++].address, a->addresses[a->dialled],
                NODE_ADDRESS_BYTES);
     }
-    transport_set_peers(m->transport, peers, n);
+    transport_set_peers(b->transport, peers, n);
 }
 
-static bool is_present(const struct meeting *m, const struct attendee *a)
+static bool is_present(const struct restore_barrier *b,
+                       const struct participant *a)
 {
-    return a == m->self || (a->heard && a->up);
+    return a == b->self || (a->heard && a->up);
 }
 
-static struct raft_nodes present(const struct meeting *m)
+static struct raft_nodes present(const struct restore_barrier *b)
 {
     struct raft_nodes nodes = {.n = 0};
-    for (uint32_t i = 0; i < m->n; i++) {
-        if (is_present(m, &m->all[i])) {
-            (void)old_members_insert(&nodes, m->all[i].id);
+    for (uint32_t i = 0; i < b->n; i++) {
+        if (is_present(b, &b->all[i])) {
+            (void)old_members_insert(&nodes, b->all[i].id);
         }
     }
     return nodes;
 }
 
-static bool is_missing(const struct meeting *m, const struct attendee *a)
+static bool is_missing(const struct restore_barrier *b,
+                       const struct participant *a)
 {
-    const struct attendance now = {m->peers, present(m)};
+    const struct attendance now = {b->peers, present(b)};
     return !nodes_has(&now.present, a->id) &&
-           !nodes_has(&m->o.without, a->id) &&
-           (a->heard || nodes_has(&m->o.earlier, a->id) ||
-            old_members_need(&m->o.old, &now, a->id));
+           !nodes_has(&b->o.without, a->id) &&
+           (a->heard || nodes_has(&b->o.earlier, a->id) ||
+            old_members_need(&b->o.old, &now, a->id));
 }
 
-static bool is_complete(const struct meeting *m)
+static bool is_complete(const struct restore_barrier *b)
 {
-    for (uint32_t i = 0; i < m->n; i++) {
-        if (is_missing(m, &m->all[i])) {
+    for (uint32_t i = 0; i < b->n; i++) {
+        if (is_missing(b, &b->all[i])) {
             return false;
         }
     }
     /* A node's data names all members, unless a wiped node has founded a
      * cluster alone. */
-    return (m->o.old.from_data && m->n > 1 && present(m).n == m->n) ||
-           host_now_ms() >= m->began_ms + LISTEN_MS;
+    return (b->o.old.from_data && b->n > 1 && present(b).n == b->n) ||
+           host_now_ms() >= b->began_ms + LISTEN_MS;
 }
 
-static bool is_founder(const struct meeting *m, const struct attendee *a)
+static bool is_founder(const struct restore_barrier *b,
+                       const struct participant *a)
 {
-    return nodes_has(&m->founders, a->id);
+    return nodes_has(&b->founders, a->id);
 }
 
-static bool shares_our_hash(const struct meeting *m, const struct attendee *a)
+static bool shares_our_hash(const struct restore_barrier *b,
+                            const struct participant *a)
 {
-    return a->terms.agreed != 0 && a->terms.agreed == m->self->terms.agreed;
+    return a->terms.agreed != 0 && a->terms.agreed == b->self->terms.agreed;
 }
 
 /* --- offers --------------------------------------------------------------- */
 
-static void judge(struct meeting *m, raft_id from, const Pb__RestoreOffer *o)
+static void judge(struct restore_barrier *b, raft_id from,
+                  const Pb__RestoreOffer *o)
 {
-    const char *sha256 = m->o.sha256;
+    const char *sha256 = b->o.sha256;
     const uint64_t now_ms = report_now_ms();
     const uint64_t apart_ms =
         max_u64(now_ms, o->now_ms) - min_u64(now_ms, o->now_ms);
     if (strcmp(o->sha256, sha256) != 0) {
-        refuse(m,
+        refuse(b,
                "node %u restores another snapshot (SHA-256 %.16s) than this "
                "node (%.16s): copy one file to all nodes",
                from, o->sha256[0] != '\0' ? o->sha256 : "none",
                sha256[0] != '\0' ? sha256 : "none");
     } else if (strcmp(o->version, BATON_VERSION) != 0) {
-        refuse(m, "node %u has version %.64s, and this node %s: install one",
+        refuse(b, "node %u has version %.64s, and this node %s: install one",
                from, o->version, BATON_VERSION);
     } else if (apart_ms > JUMP_SKEW_MS || o->generation > GENERATION_MAX) {
-        refuse(m,
+        refuse(b,
                "the clocks of node %u and this node differ by %llu s, and new "
                "epochs follow from them: set them",
                from, (unsigned long long)(apart_ms / 1000));
     }
 }
 
-static void learn(struct meeting *m, struct attendee *from,
+static void learn(struct restore_barrier *b, struct participant *from,
                   const Pb__RestoreOffer *o)
 {
     struct old_members theirs;
     for (size_t i = 0; i < o->n_reached; i++) {
-        invite(m, o->reached[i]->node, o->reached[i]->peer);
+        invite(b, o->reached[i]->node, o->reached[i]->peer);
         if (o->reached[i]->node == from->id) {
             from->member = old_members_address(o->reached[i]);
         }
@@ -251,74 +256,75 @@ static void learn(struct meeting *m, struct attendee *from,
         return;
     }
     theirs.from_data = o->config_from_data;
-    if (old_members_merge(&m->o.old, &theirs)) {
-        invite_members(m);
-        tell_again(m);
+    if (old_members_merge(&b->o.old, &theirs)) {
+        invite_members(b);
+        tell_again(b);
     }
 }
 
-static void take_offer(struct meeting *m, struct attendee *a,
+static void take_offer(struct restore_barrier *b, struct participant *a,
                        const Pb__RestoreOffer *o)
 {
     const bool is_new = !a->heard || o->wall_ms != a->terms.wall_ms;
-    const bool is_late = m->founders.n > 0 && !is_founder(m, a);
+    const bool is_late = b->founders.n > 0 && !is_founder(b, a);
     /* Later frames may have waited while we wrote, so their clock is old. */
     if (is_new && !is_late) {
-        judge(m, a->id, o);
+        judge(b, a->id, o);
     }
     if (o->refuses && !is_late) {
-        refuse(m, "node %u refuses: see the output of its command", a->id);
+        refuse(b, "node %u refuses: see the output of its command", a->id);
     }
-    learn(m, a, o);
+    learn(b, a, o);
     a->heard = true;
-    a->terms = (struct meeting_terms){o->generation, o->wall_ms, o->agreed};
+    a->terms = (struct barrier_terms){o->generation, o->wall_ms, o->agreed};
     a->refuses = o->refuses;
     a->prepared = o->prepared;
     a->committed = o->committed;
-    m->outdated |= is_founder(m, a) &&
-                   (is_new || (o->agreed != 0 && !shares_our_hash(m, a)));
+    b->outdated |= is_founder(b, a) &&
+                   (is_new || (o->agreed != 0 && !shares_our_hash(b, a)));
 }
 
-static void take_frame(struct meeting *m, struct attendee *a, struct bytes body)
+static void take_frame(struct restore_barrier *b, struct participant *a,
+                       struct bytes body)
 {
     uint8_t memory[2 * OFFER_BYTES];
     struct arena arena;
     arena_init(&arena, memory, sizeof memory);
     const Pb__PeerFrame *frame = codec_decode_peer(body, &arena);
     if (frame != NULL && frame->restore != NULL) {
-        take_offer(m, a, frame->restore);
+        take_offer(b, a, frame->restore);
     }
 }
 
-static void take(struct meeting *m, const struct transport_input *input)
+static void take(struct restore_barrier *b, const struct transport_input *input)
 {
     if (input->type == TRANSPORT_PEER_FRAME) {
-        invite(m, input->node, "");
+        invite(b, input->node, "");
     }
-    struct attendee *a = find(m, input->node);
-    if (a == NULL || a == m->self) {
+    struct participant *a = find(b, input->node);
+    if (a == NULL || a == b->self) {
         return;
     }
     if (input->type == TRANSPORT_PEER_FRAME) {
-        take_frame(m, a, input->body);
+        take_frame(b, a, input->body);
     } else if (input->type == TRANSPORT_PEER_UP) {
         a->up = true;
-        tell_again(m);
+        tell_again(b);
     } else if (input->type == TRANSPORT_PEER_DOWN) {
         a->up = false;
     }
 }
 
 /* The cluster that the present nodes would found. */
-static void combine(struct meeting *m, struct meeting_result *out)
+static void combine(struct restore_barrier *b, struct barrier_result *out)
 {
-    uint64_t hash = XXH3_64bits(m->o.sha256, strlen(m->o.sha256));
-    struct meeting_terms *terms = &out->terms;
-    *out = (struct meeting_result){.founders = present(m)};
+    uint64_t hash = XXH3_64bits(b->o.sha256, strlen(b->o.sha256));
+    struct barrier_terms *terms = &out->terms;
+    *out = (struct barrier_result){.founders = present(b)};
     for (uint32_t i = 0; i < out->founders.n; i++) {
-        const struct attendee *a = find(m, out->founders.ids[i]);
+        const struct participant *a = find(b, out->founders.ids[i]);
         ASSERT(a != NULL);
-        const bool learns = nodes_has(&m->o.old.config.learners, a->id);
+        const bool learns = nodes_has(&b->o.old.config.learners, a->id);
         const uint64_t offer[] = {a->id, a->terms.generation, a->terms.wall_ms,
                                   learns};
         hash = XXH3_64bits_withSeed(offer, sizeof offer, hash);
@@ -347,17 +353,17 @@ static size_t encode_old_members(const struct old_members *old,
     return wire_config(&old->config, with, out, CONFIG_BYTES_MAX, &scratch);
 }
 
-static size_t encode_offer(struct meeting *m, uint8_t out[OFFER_BYTES])
+static size_t encode_offer(struct restore_barrier *b, uint8_t out[OFFER_BYTES])
 {
     char version[] = BATON_VERSION;
     uint8_t config[CONFIG_BYTES_MAX];
-    Pb__Member members[ATTENDEES_MAX];
-    Pb__Member *reached[ATTENDEES_MAX];
+    Pb__Member members[PARTICIPANTS_MAX];
+    Pb__Member *reached[PARTICIPANTS_MAX];
     Pb__RestoreOffer offer = PB__RESTORE_OFFER__INIT;
     Pb__PeerFrame frame = PB__PEER_FRAME__INIT;
-    for (uint32_t i = 0; i < m->n; i++) {
-        struct attendee *a = &m->all[i];
-        if (a == m->self || a->up) {
+    for (uint32_t i = 0; i < b->n; i++) {
+        struct participant *a = &b->all[i];
+        if (a == b->self || a->up) {
             pb__member__init(&members[i]);
             members[i].node = a->id;
             members[i].peer = a->addresses[a->dialled];
@@ -367,60 +373,61 @@ static size_t encode_offer(struct meeting *m, uint8_t out[OFFER_BYTES])
         }
     }
     offer.reached = reached;
-    offer.sha256 = (char *)(uintptr_t)m->o.sha256; /* encoding only reads it */
+    offer.sha256 = (char *)(uintptr_t)b->o.sha256; /* encoding only reads it */
     offer.version = version;
-    offer.voters = m->peers.ids;
-    offer.n_voters = m->peers.n;
-    offer.generation = m->self->terms.generation;
-    offer.wall_ms = m->self->terms.wall_ms;
+    offer.voters = b->peers.ids;
+    offer.n_voters = b->peers.n;
+    offer.generation = b->self->terms.generation;
+    offer.wall_ms = b->self->terms.wall_ms;
     offer.now_ms = report_now_ms();
-    offer.agreed = m->self->terms.agreed;
-    offer.refuses = m->error[0] != '\0';
-    offer.prepared = m->self->prepared;
-    offer.committed = m->self->committed;
+    offer.agreed = b->self->terms.agreed;
+    offer.refuses = b->error[0] != '\0';
+    offer.prepared = b->self->prepared;
+    offer.committed = b->self->committed;
     offer.config.data = config;
-    offer.config.len = encode_old_members(&m->o.old, config);
-    offer.config_index = m->o.old.config.index;
-    offer.config_from_data = m->o.old.from_data;
+    offer.config.len = encode_old_members(&b->o.old, config);
+    offer.config_index = b->o.old.config.index;
+    offer.config_from_data = b->o.old.from_data;
     frame.version = PROTOCOL_VERSION;
     frame.restore = &offer;
     return codec_encode(&frame.base, out, (size_t)OFFER_BYTES);
 }
 
-static void tell(struct meeting *m)
+static void tell(struct restore_barrier *b)
 {
     uint8_t body[OFFER_BYTES];
-    const size_t n = encode_offer(m, body);
+    const size_t n = encode_offer(b, body);
     ASSERT(n > 0);
-    for (uint32_t i = 0; i < m->n; i++) {
-        struct attendee *a = &m->all[i];
+    for (uint32_t i = 0; i < b->n; i++) {
+        struct participant *a = &b->all[i];
         if (a->up && !a->told) {
-            a->told = transport_peer_send(m->transport, a->id,
+            a->told = transport_peer_send(b->transport, a->id,
                                           (struct bytes){body, n});
         }
     }
-    transport_flush(m->transport);
+    transport_flush(b->transport);
 }
 
 /* True if the present step can't end because of this node. */
-static bool is_awaited(const struct meeting *m, const struct attendee *a)
+static bool is_awaited(const struct restore_barrier *b,
+                       const struct participant *a)
 {
-    if (m->error[0] != '\0') {
-        return a != m->self && !a->told && !a->refuses;
+    if (b->error[0] != '\0') {
+        return a != b->self && !a->told && !a->refuses;
     }
-    if (m->founders.n == 0) {
-        return is_missing(m, a) || (m->self->terms.agreed != 0 &&
-                                    is_present(m, a) && !shares_our_hash(m, a));
+    if (b->founders.n == 0) {
+        return is_missing(b, a) || (b->self->terms.agreed != 0 &&
+                                    is_present(b, a) && !shares_our_hash(b, a));
     }
-    const bool done = m->self->committed ? a->committed : a->prepared;
-    return is_founder(m, a) && !(done && shares_our_hash(m, a));
+    const bool done = b->self->committed ? a->committed : a->prepared;
+    return is_founder(b, a) && !(done && shares_our_hash(b, a));
 }
 
-static bool awaits_any(const struct meeting *m)
+static bool awaits_any(const struct restore_barrier *b)
 {
     bool any = false;
-    for (uint32_t i = 0; i < m->n; i++) {
-        any = any || is_awaited(m, &m->all[i]);
+    for (uint32_t i = 0; i < b->n; i++) {
+        any = any || is_awaited(b, &b->all[i]);
     }
     return any;
 }
@@ -428,56 +435,57 @@ static bool awaits_any(const struct meeting *m)
 /* --- for the operator ----------------------------------------------------- */
 
 /* Returns `out`, with the nodes for which `counts` is true. */
-static const char *list(const struct meeting *m,
-                        bool (*counts)(const struct meeting *m,
-                                       const struct attendee *a),
+static const char *list(const struct restore_barrier *b,
+                        bool (*counts)(const struct restore_barrier *b,
+                                       const struct participant *a),
                         char out[LIST_BYTES])
 {
     size_t n = 0;
     out[0] = '\0';
-    for (uint32_t i = 0; i < m->n; i++) {
-        if (counts(m, &m->all[i])) {
+    for (uint32_t i = 0; i < b->n; i++) {
+        if (counts(b, &b->all[i])) {
             n += (size_t)snprintf(out + n, (size_t)LIST_BYTES - n, "%snode %u",
-                                  n > 0 ? ", " : "", m->all[i].id);
+                                  n > 0 ? ", " : "", b->all[i].id);
         }
     }
     return out;
 }
 
-static void print_missing(struct meeting *m)
+static void print_missing(struct restore_barrier *b)
 {
     char nodes[LIST_BYTES];
     const char *advice = "stop batond there, and run the same command. If a "
                          "node is gone for good, "
                          "press Ctrl-C, and add --without NODE on all others";
-    if (m->founders.n > 0 || list(m, is_missing, nodes)[0] == '\0') {
-        (void)list(m, is_awaited, nodes);
+    if (b->founders.n > 0 || list(b, is_missing, nodes)[0] == '\0') {
+        (void)list(b, is_awaited, nodes);
         advice = "see the command's output there. If it was interrupted, run "
                  "it again";
     }
     const uint64_t hash = XXH3_64bits(nodes, strlen(nodes)) + strlen(advice);
-    if (nodes[0] != '\0' && hash != m->printed) {
-        m->printed = hash;
+    if (nodes[0] != '\0' && hash != b->printed) {
+        b->printed = hash;
         report_line("waiting", "for %s: %s.", nodes, advice);
     }
 }
 
-static bool is_left_out(const struct meeting *m, const struct attendee *a)
+static bool is_left_out(const struct restore_barrier *b,
+                        const struct participant *a)
 {
-    return !is_founder(m, a);
+    return !is_founder(b, a);
 }
 
-static void print_founders(const struct meeting *m)
+static void print_founders(const struct restore_barrier *b)
 {
     char nodes[LIST_BYTES];
-    report_line("members", "%s", list(m, is_founder, nodes));
-    if (list(m, is_left_out, nodes)[0] != '\0') {
+    report_line("members", "%s", list(b, is_founder, nodes));
+    if (list(b, is_left_out, nodes)[0] != '\0') {
         report_line("left out", "%s: never start these with their old data.",
                     nodes);
     }
 }
 
-/* The meeting's cluster id would only confuse the operator. */
+/* The barrier's cluster id would only confuse the operator. */
 static const char *in_plain_words(const char *line)
 {
     return strstr(line, " reason=cluster ") != NULL ||
@@ -491,16 +499,16 @@ static const char *in_plain_words(const char *line)
  * closes its streams, and print_missing() names the others. */
 static void print_trouble(void *arg, int level, const char *logged)
 {
-    struct meeting *m = arg;
+    struct restore_barrier *b = arg;
     const char *line = in_plain_words(logged);
     const uint64_t hash = XXH3_64bits(line, strlen(line));
-    bool known = level > LOG_WARN || m->troubles_n == TROUBLES_MAX ||
+    bool known = level > LOG_WARN || b->troubles_n == TROUBLES_MAX ||
                  strstr(line, "peer_down ") == line;
-    for (uint32_t i = 0; i < m->troubles_n; i++) {
-        known = known || m->troubles[i] == hash;
+    for (uint32_t i = 0; i < b->troubles_n; i++) {
+        known = known || b->troubles[i] == hash;
     }
     if (!known) {
-        m->troubles[m->troubles_n++] = hash;
+        b->troubles[b->troubles_n++] = hash;
         report_line("network", "%s", line);
     }
 }
@@ -510,17 +518,17 @@ static void print_trouble(void *arg, int level, const char *logged)
 static bool read_secret(const char *path, struct hello_secret *out, char *error)
 {
     return path[0] == '\0' ||
-           hello_read_secret(path, out, error, MEETING_ERROR_BYTES);
+           hello_read_secret(path, out, error, BARRIER_ERROR_BYTES);
 }
 
-static bool open_transport(struct meeting *m)
+static bool open_transport(struct restore_barrier *b)
 {
-    const struct config *c = m->o.config;
+    const struct config *c = b->o.config;
     struct hello_secret secret = {.n = 0};
     struct hello_secret other = {.n = 0};
     uint64_t incarnation = 0;
-    if (!read_secret(c->secret_file, &secret, m->error) ||
-        !read_secret(c->other_secret_file, &other, m->error)) {
+    if (!read_secret(c->secret_file, &secret, b->error) ||
+        !read_secret(c->other_secret_file, &other, b->error)) {
         return false;
     }
     const struct transport_options o = {
@@ -538,144 +546,144 @@ static bool open_transport(struct meeting *m)
         .peer_queue_bytes = c->peer_queue_mb << 20,
         .client_queue_bytes = c->client_queue_mb << 20,
         .log = print_trouble,
-        .log_arg = m,
+        .log_arg = b,
     };
-    m->transport = transport_open(&o, m->error, MEETING_ERROR_BYTES);
-    return m->transport != NULL;
+    b->transport = transport_open(&o, b->error, BARRIER_ERROR_BYTES);
+    return b->transport != NULL;
 }
 
-struct meeting *meeting_open(const struct meeting_options *options,
-                             char error[MEETING_ERROR_BYTES])
+struct restore_barrier *barrier_open(const struct barrier_options *options,
+                                     char error[BARRIER_ERROR_BYTES])
 {
     const struct config *c = options->config;
-    struct meeting *m = calloc(1, sizeof *m);
-    ASSERT(m != NULL);
-    m->o = *options;
-    m->error = error;
+    struct restore_barrier *b = calloc(1, sizeof *b);
+    ASSERT(b != NULL);
+    b->o = *options;
+    b->error = error;
     error[0] = '\0';
-    m->self = &m->all[0];
+    b->self = &b->all[0];
     for (uint32_t i = 0; i < c->members_n; i++) {
-        invite(m, c->members[i].id, c->members[i].peer);
-        (void)old_members_insert(&m->peers, c->members[i].id);
-        m->self = c->members[i].id == c->id ? &m->all[i] : m->self;
+        invite(b, c->members[i].id, c->members[i].peer);
+        (void)old_members_insert(&b->peers, c->members[i].id);
+        b->self = c->members[i].id == c->id ? &b->all[i] : b->self;
     }
-    m->self->terms = options->offer;
-    m->self->member = *config_self(c);
+    b->self->terms = options->offer;
+    b->self->member = *config_self(c);
     for (uint32_t i = 0; i < options->earlier.n; i++) {
-        invite(m, options->earlier.ids[i], "");
+        invite(b, options->earlier.ids[i], "");
     }
-    invite_members(m);
+    invite_members(b);
     (void)signal(SIGPIPE, SIG_IGN);
-    if (!open_transport(m)) {
-        free(m);
+    if (!open_transport(b)) {
+        free(b);
         return NULL;
     }
-    return m;
+    return b;
 }
 
-static void exchange(struct meeting *m)
+static void exchange(struct restore_barrier *b)
 {
     struct transport_input input;
-    dial(m);
-    tell(m);
-    transport_wait(m->transport, LOOK_MS);
-    while (transport_next(m->transport, &input)) {
-        take(m, &input);
+    dial(b);
+    tell(b);
+    transport_wait(b->transport, LOOK_MS);
+    while (transport_next(b->transport, &input)) {
+        take(b, &input);
     }
 }
 
-static void begin_step(struct meeting *m)
+static void begin_step(struct restore_barrier *b)
 {
-    m->began_ms = host_now_ms();
-    m->printed = 0;
-    tell_again(m);
+    b->began_ms = host_now_ms();
+    b->printed = 0;
+    tell_again(b);
 }
 
-static void wait_once(struct meeting *m)
+static void wait_once(struct restore_barrier *b)
 {
     char nodes[LIST_BYTES];
-    const uint64_t waited_ms = host_now_ms() - m->began_ms;
+    const uint64_t waited_ms = host_now_ms() - b->began_ms;
     if (waited_ms >= WAIT_MINUTES * 60000ull) {
-        refuse(m, "%s didn't take part within %u minutes",
-               list(m, is_awaited, nodes), WAIT_MINUTES);
+        refuse(b, "%s didn't take part within %u minutes",
+               list(b, is_awaited, nodes), WAIT_MINUTES);
     } else if (waited_ms >= QUIET_MS) {
-        print_missing(m);
+        print_missing(b);
     }
-    exchange(m);
+    exchange(b);
 }
 
 /* Lets the others learn of our refusal or commit. */
-static void linger(struct meeting *m)
+static void linger(struct restore_barrier *b)
 {
-    while (awaits_any(m) && host_now_ms() < m->until_ms) {
-        exchange(m);
+    while (awaits_any(b) && host_now_ms() < b->until_ms) {
+        exchange(b);
     }
-    tell(m);
+    tell(b);
 }
 
-bool meeting_agree(struct meeting *m, struct meeting_result *out)
+bool barrier_agree(struct restore_barrier *b, struct barrier_result *out)
 {
-    m->founders.n = 0;
-    m->outdated = m->self->prepared = false;
-    m->self->terms.agreed = 0;
-    for (begin_step(m); m->error[0] == '\0'; wait_once(m)) {
-        combine(m, out);
-        const uint64_t agreed = is_complete(m) ? out->terms.agreed : 0;
-        if (agreed != m->self->terms.agreed) {
-            m->self->terms.agreed = agreed;
-            tell_again(m);
+    b->founders.n = 0;
+    b->outdated = b->self->prepared = false;
+    b->self->terms.agreed = 0;
+    for (begin_step(b); b->error[0] == '\0'; wait_once(b)) {
+        combine(b, out);
+        const uint64_t agreed = is_complete(b) ? out->terms.agreed : 0;
+        if (agreed != b->self->terms.agreed) {
+            b->self->terms.agreed = agreed;
+            tell_again(b);
         }
-        if (agreed != 0 && !awaits_any(m)) {
-            m->founders = out->founders;
-            tell(m);
+        if (agreed != 0 && !awaits_any(b)) {
+            b->founders = out->founders;
+            tell(b);
             return true;
         }
     }
-    linger(m);
+    linger(b);
     return false;
 }
 
-enum meeting_outcome meeting_commit(struct meeting *m)
+enum barrier_outcome barrier_commit(struct restore_barrier *b)
 {
-    ASSERT(m->founders.n > 0);
-    m->self->prepared = true;
-    for (begin_step(m);; wait_once(m)) {
-        bool committed = m->error[0] == '\0' && !awaits_any(m);
+    ASSERT(b->founders.n > 0);
+    b->self->prepared = true;
+    for (begin_step(b);; wait_once(b)) {
+        bool committed = b->error[0] == '\0' && !awaits_any(b);
         bool aborted = false;
-        for (uint32_t i = 0; i < m->n; i++) {
-            const struct attendee *a = &m->all[i];
-            committed |= shares_our_hash(m, a) && a->committed;
-            aborted |= shares_our_hash(m, a) && a->refuses && !a->prepared;
+        for (uint32_t i = 0; i < b->n; i++) {
+            const struct participant *a = &b->all[i];
+            committed |= shares_our_hash(b, a) && a->committed;
+            aborted |= shares_our_hash(b, a) && a->refuses && !a->prepared;
         }
         if (committed) {
             break;
         }
-        if (m->error[0] != '\0') {
-            linger(m);
-            return aborted ? MEETING_ABORTED : MEETING_UNKNOWN;
+        if (b->error[0] != '\0') {
+            linger(b);
+            return aborted ? BARRIER_ABORTED : BARRIER_UNKNOWN;
         }
-        if (m->outdated) {
-            return MEETING_REPEAT;
+        if (b->outdated) {
+            return BARRIER_REPEAT;
         }
     }
-    m->error[0] = '\0';
-    m->self->committed = true;
-    m->until_ms = host_now_ms() + COMMIT_MS;
-    tell_again(m);
-    linger(m);
-    print_founders(m);
-    return MEETING_COMMITTED;
+    b->error[0] = '\0';
+    b->self->committed = true;
+    b->until_ms = host_now_ms() + COMMIT_MS;
+    tell_again(b);
+    linger(b);
+    print_founders(b);
+    return BARRIER_COMMITTED;
 }
 
-void meeting_abort(struct meeting *m)
+void barrier_abort(struct restore_barrier *b)
 {
-    refuse(m, "this node couldn't write its new data");
-    exchange(m); /* streams may have timed out while the caller wrote */
-    linger(m);
+    refuse(b, "this node couldn't write its new data");
+    exchange(b); /* streams may have timed out while the caller wrote */
+    linger(b);
 }
 
-void meeting_close(struct meeting *m)
+void barrier_close(struct restore_barrier *b)
 {
-    transport_close(m->transport, CLOSE_MS);
-    free(m);
+    transport_close(b->transport, CLOSE_MS);
+    free(b);
 }

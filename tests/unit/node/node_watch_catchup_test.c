@@ -1,4 +1,4 @@
-/* node_watch_convoy_test.c - resumed watches that catch up together. Work is
+/* node_watch_catchup_test.c - resumed watches that catch up together. Work is
  * counted in pumps and reads from the disk. */
 #include <setjmp.h>
 #include <stdarg.h>
@@ -91,7 +91,7 @@ static void test_late_ones_do_not_hold_up_a_pass(void **state)
     rig_fini(r);
 }
 
-static void test_a_busy_crowd_leaves_the_convoy(void **state)
+static void test_a_busy_crowd_leaves_the_catchup_batch(void **state)
 {
     struct rig *r = *state;
     rig_init(r, &rig_many, 16u << 20);
@@ -192,7 +192,7 @@ static void test_a_heartbeat_finds_its_watch_told(void **state)
     rig_fini(r);
 }
 
-static void test_a_heartbeat_notices_a_watch_in_a_convoy(void **state)
+static void test_a_heartbeat_notices_a_watch_in_a_catchup_batch(void **state)
 {
     struct rig *r = *state;
     rig_init(r, &rig_many, 4096);
@@ -242,7 +242,7 @@ static void resume_from_a_hanging_disk(struct rig *r, uint32_t lacks_n)
     rig_fini(r);
 }
 
-static void test_a_hanging_disk_resets_a_convoy(void **state)
+static void test_a_hanging_disk_resets_a_catchup_batch(void **state)
 {
     resume_from_a_hanging_disk(*state, GROUPS_N);
 }
@@ -275,13 +275,13 @@ int main(void)
         cmocka_unit_test(test_resumed_watches_share_the_decoding),
         cmocka_unit_test(test_resumed_watches_share_the_disk),
         cmocka_unit_test(test_late_ones_do_not_hold_up_a_pass),
-        cmocka_unit_test(test_a_busy_crowd_leaves_the_convoy),
+        cmocka_unit_test(test_a_busy_crowd_leaves_the_catchup_batch),
         cmocka_unit_test(test_a_waiting_crowd_does_not_slow_a_pass),
         cmocka_unit_test(test_a_near_watch_does_not_wait_for_the_disk),
         cmocka_unit_test(test_a_forgotten_group_resets_only_its_watches),
         cmocka_unit_test(test_a_heartbeat_finds_its_watch_told),
-        cmocka_unit_test(test_a_heartbeat_notices_a_watch_in_a_convoy),
-        cmocka_unit_test(test_a_hanging_disk_resets_a_convoy),
+        cmocka_unit_test(test_a_heartbeat_notices_a_watch_in_a_catchup_batch),
+        cmocka_unit_test(test_a_hanging_disk_resets_a_catchup_batch),
         cmocka_unit_test(test_a_hanging_disk_resets_a_single_watch),
         cmocka_unit_test(test_a_slow_disk_resets_no_watch),
     };

@@ -1,4 +1,4 @@
-#include "cli/dev/dev_parts.h"
+#include "cli/dev/dev_children.h"
 
 #include <errno.h>
 #include <fcntl.h>
@@ -26,41 +26,42 @@ struct dev_command {
     char config[PATH_MAX];
 };
 
-void dev_parts_init(struct dev_parts *p, const struct dev_site *site)
+void dev_children_init(struct dev_children *p, const struct dev_site *site)
 {
-    *p = (struct dev_parts){.site = site, .n = site->nodes_n + site->relays_n};
+    *p = (struct dev_children){.site = site,
+                               .n = site->nodes_n + site->relays_n};
     for (uint32_t i = 0; i < p->n; i++) {
-        struct dev_part *part = &p->all[i];
-        part->is_node = i < site->nodes_n;
-        part->at = part->is_node ? i : i - site->nodes_n;
-        part->name[0] = part->is_node ? 'n' : 'r';
-        part->name[1] = (char)('1' + part->at);
-        const bool single = part->is_node && site->nodes_n == 1;
-        (void)snprintf(part->folder, sizeof part->folder, "%.6s",
-                       single ? "single" : part->name);
+        struct dev_child *child = &p->all[i];
+        child->is_node = i < site->nodes_n;
+        child->at = child->is_node ? i : i - site->nodes_n;
+        child->name[0] = child->is_node ? 'n' : 'r';
+        child->name[1] = (char)('1' + child->at);
+        const bool single = child->is_node && site->nodes_n == 1;
+        (void)snprintf(child->folder, sizeof child->folder, "%.6s",
+                       single ? "single" : child->name);
     }
     /* If our parent ignored it, waitpid() would learn of no end. */
     (void)signal(SIGCHLD, SIG_DFL);
 }
 
-static const char *file_of(const struct dev_part *part, const char *name,
+static const char *file_of(const struct dev_child *child, const char *name,
                            char out[FILE_BYTES])
 {
-    (void)snprintf(out, FILE_BYTES, "%s/%s", part->folder, name);
+    (void)snprintf(out, FILE_BYTES, "%s/%s", child->folder, name);
     return out;
 }
 
-const char *dev_part_log(const struct dev_parts *p, const struct dev_part *part,
-                         char out[PATH_MAX])
+const char *dev_child_log(const struct dev_children *p,
+                          const struct dev_child *child, char out[PATH_MAX])
 {
     char name[FILE_BYTES];
-    return dev_path(p->site, file_of(part, "log", name), out);
+    return dev_path(p->site, file_of(child, "log", name), out);
 }
 
 /* --- starting ------------------------------------------------------------- */
 
-static void node_command(const struct dev_site *s, const struct dev_part *part,
-                         struct dev_command *c)
+static void node_command(const struct dev_site *s,
+                         const struct dev_child *child, struct dev_command *c)
 {
     /* A first election waits this long, and a single node needs no patience
      * with peers. */
@@ -68,8 +69,8 @@ static void node_command(const struct dev_site *s, const struct dev_part *part,
     /* The folder is relative, because a socket's path has only 108 bytes. */
     const char *const words[WORDS_MAX] = {
         s->batond,       "--cluster=dev",
-        "--id",          part->name + 1,
-        "--data",        part->folder,
+        "--id",          child->name + 1,
+        "--data",        child->folder,
         "--election-ms", election_ms,
         "--http-hosts",  "localhost",
         "--peers",       dev_addresses(s, DEV_PORT_PEERS, NULL, c->texts[0]),
@@ -87,14 +88,14 @@ static const char *quote_for(const char *path)
 
 /* Any origin may connect, because only "*" admits a page from a file. Such a
  * page still needs a token. False: errno. */
-static bool relay_command(const struct dev_site *s, const struct dev_part *part,
-                          struct dev_command *c)
+static bool relay_command(const struct dev_site *s,
+                          const struct dev_child *child, struct dev_command *c)
 {
     char secret[PATH_MAX];
     char endpoints[DEV_LIST_BYTES];
     const char *q[] = {quote_for(s->data), quote_for(s->web),
                        quote_for(s->demo)};
-    const char *file = file_of(part, "baton-relay.conf", c->texts[0]);
+    const char *file = file_of(child, "baton-relay.conf", c->texts[0]);
     const char *const words[WORDS_MAX] = {s->relay, "--config",
                                           dev_path(s, file, c->config)};
     memcpy((void *)c->words, (const void *)words, sizeof words);
@@ -106,8 +107,8 @@ static bool relay_command(const struct dev_site *s, const struct dev_part *part,
         "label = %s\norigin = *\ndrain-ms = %d\nsecret-file = %s%s%s\n"
         "web = %s%s%s\ndemo = %s%s%s\n",
         dev_addresses(s, DEV_PORT_CLIENTS, "", endpoints),
-        dev_port(s, DEV_PORT_RELAY, part->at),
-        dev_port(s, DEV_PORT_MESH, part->at), part->name,
+        dev_port(s, DEV_PORT_RELAY, child->at),
+        dev_port(s, DEV_PORT_MESH, child->at), child->name,
         s->relays_n > 1 ? 500 : 0, q[0], dev_path(s, "secret", secret), q[0],
         q[1], s->web, q[1], q[2], s->demo, q[2]);
 }
@@ -131,21 +132,21 @@ static void become(const struct dev_command *c, int log_fd, pid_t parent)
 }
 
 /* False: errno. */
-static bool start(const struct dev_parts *p, struct dev_part *part)
+static bool start(const struct dev_children *p, struct dev_child *child)
 {
     const struct dev_site *s = p->site;
     struct dev_command command;
     char path[PATH_MAX];
     char name[FILE_BYTES];
-    if (mkdir(dev_path(s, part->folder, path), 0700) != 0 && errno != EEXIST) {
+    if (mkdir(dev_path(s, child->folder, path), 0700) != 0 && errno != EEXIST) {
         return false;
     }
-    if (part->is_node) {
-        node_command(s, part, &command);
-    } else if (!relay_command(s, part, &command)) {
+    if (child->is_node) {
+        node_command(s, child, &command);
+    } else if (!relay_command(s, child, &command)) {
         return false;
     }
-    const int log_fd = open(dev_part_log(p, part, path),
+    const int log_fd = open(dev_child_log(p, child, path),
                             O_WRONLY | O_CREAT | O_APPEND | O_CLOEXEC, 0600);
     if (log_fd < 0) {
         return false;
@@ -156,18 +157,18 @@ static bool start(const struct dev_parts *p, struct dev_part *part)
         become(&command, log_fd, parent);
     }
     (void)close(log_fd);
-    part->pid = pid > 0 ? pid : 0;
+    child->pid = pid > 0 ? pid : 0;
     return pid > 0 &&
-           dev_write(s, file_of(part, "pid", name), "%d\n", (int)pid);
+           dev_write(s, file_of(child, "pid", name), "%d\n", (int)pid);
 }
 
-bool dev_parts_start(struct dev_parts *p, bool nodes,
-                     char error[DEV_ERROR_BYTES])
+bool dev_children_start(struct dev_children *p, bool nodes,
+                        char error[DEV_ERROR_BYTES])
 {
-    for (struct dev_part *part = p->all; part < p->all + p->n; part++) {
-        if (part->is_node == nodes && !start(p, part)) {
+    for (struct dev_child *child = p->all; child < p->all + p->n; child++) {
+        if (child->is_node == nodes && !start(p, child)) {
             (void)snprintf(error, DEV_ERROR_BYTES, "%s can't start in %s: %s",
-                           part->name, p->site->data, strerror(errno));
+                           child->name, p->site->data, strerror(errno));
             return false;
         }
     }
@@ -176,75 +177,78 @@ bool dev_parts_start(struct dev_parts *p, bool nodes,
 
 /* --- faults and ends ------------------------------------------------------ */
 
-static void send_signal(const struct dev_part *part, int signo)
+static void send_signal(const struct dev_child *child, int signo)
 {
-    if (part->pid > 0) {
-        (void)kill(part->pid, signo);
+    if (child->pid > 0) {
+        (void)kill(child->pid, signo);
     }
 }
 
-/* True if the part has ended just now. `options` are those of waitpid(). */
-static bool reap(const struct dev_parts *p, struct dev_part *part, int options)
+/* True if the child has ended just now. `options` are those of waitpid(). */
+static bool reap(const struct dev_children *p, struct dev_child *child,
+                 int options)
 {
     char name[FILE_BYTES];
     char path[PATH_MAX];
-    if (part->pid == 0 || waitpid(part->pid, NULL, options) == 0) {
+    if (child->pid == 0 || waitpid(child->pid, NULL, options) == 0) {
         return false;
     }
-    part->pid = 0;
-    part->resume_ms = 0;
-    (void)unlink(dev_path(p->site, file_of(part, "pid", name), path));
+    child->pid = 0;
+    child->resume_ms = 0;
+    (void)unlink(dev_path(p->site, file_of(child, "pid", name), path));
     return true;
 }
 
-const struct dev_part *dev_parts_step(struct dev_parts *p, uint64_t now_ms)
+const struct dev_child *dev_children_step(struct dev_children *p,
+                                          uint64_t now_ms)
 {
-    for (struct dev_part *part = p->all; part < p->all + p->n; part++) {
-        if (reap(p, part, WNOHANG) && part->start_ms == 0) {
-            return part;
+    for (struct dev_child *child = p->all; child < p->all + p->n; child++) {
+        if (reap(p, child, WNOHANG) && child->start_ms == 0) {
+            return child;
         }
-        if (part->resume_ms != 0 && now_ms >= part->resume_ms) {
-            part->resume_ms = 0;
-            send_signal(part, SIGCONT);
+        if (child->resume_ms != 0 && now_ms >= child->resume_ms) {
+            child->resume_ms = 0;
+            send_signal(child, SIGCONT);
         }
-        if (part->pid == 0 && part->start_ms != 0 && now_ms >= part->start_ms) {
-            part->start_ms = 0;
-            if (!start(p, part) && part->pid == 0) {
-                return part;
+        if (child->pid == 0 && child->start_ms != 0 &&
+            now_ms >= child->start_ms) {
+            child->start_ms = 0;
+            if (!start(p, child) && child->pid == 0) {
+                return child;
             }
         }
     }
     return NULL;
 }
 
-bool dev_part_runs(const struct dev_part *part)
+bool dev_child_runs(const struct dev_child *child)
 {
-    return part->pid != 0 && part->start_ms == 0;
+    return child->pid != 0 && child->start_ms == 0;
 }
 
-struct dev_part *dev_parts_find(struct dev_parts *p, const char *name)
+struct dev_child *dev_children_find(struct dev_children *p, const char *name)
 {
-    for (struct dev_part *part = p->all; part < p->all + p->n; part++) {
-        if (strcmp(part->name, name) == 0 && dev_part_runs(part)) {
-            return part;
+    for (struct dev_child *child = p->all; child < p->all + p->n; child++) {
+        if (strcmp(child->name, name) == 0 && dev_child_runs(child)) {
+            return child;
         }
     }
     return NULL;
 }
 
-void dev_part_kill(struct dev_part *part, uint64_t now_ms)
+void dev_child_kill(struct dev_child *child, uint64_t now_ms)
 {
-    send_signal(part, SIGKILL);
-    part->start_ms = now_ms + DEV_DOWN_MS;
+    send_signal(child, SIGKILL);
+    child->start_ms = now_ms + DEV_DOWN_MS;
 }
 
-void dev_part_stall(struct dev_part *part, uint64_t now_ms)
+void dev_child_stall(struct dev_child *child, uint64_t now_ms)
 {
-    send_signal(part, SIGSTOP);
-    part->resume_ms = now_ms + DEV_STALL_MS;
+    send_signal(child, SIGSTOP);
+    child->resume_ms = now_ms + DEV_STALL_MS;
 }
 
-static bool stop_some(struct dev_parts *p, size_t from, size_t to)
+static bool stop_some(struct dev_children *p, size_t from, size_t to)
 {
     const uint64_t deadline_ms = host_now_ms() + STOP_MS;
     bool in_time = true;
@@ -252,12 +256,12 @@ static bool stop_some(struct dev_parts *p, size_t from, size_t to)
         send_signal(&p->all[i], p->site->temporary ? SIGKILL : SIGTERM);
     }
     for (size_t i = from; i < to; i++) {
-        struct dev_part *part = &p->all[i];
-        while (part->pid != 0 && !reap(p, part, WNOHANG)) {
+        struct dev_child *child = &p->all[i];
+        while (child->pid != 0 && !reap(p, child, WNOHANG)) {
             if (host_now_ms() >= deadline_ms) {
                 in_time = false;
-                send_signal(part, SIGKILL);
-                (void)reap(p, part, 0);
+                send_signal(child, SIGKILL);
+                (void)reap(p, child, 0);
             }
             (void)poll(NULL, 0, STOP_POLL_MS);
         }
@@ -265,7 +269,7 @@ static bool stop_some(struct dev_parts *p, size_t from, size_t to)
     return in_time;
 }
 
-bool dev_parts_stop(struct dev_parts *p)
+bool dev_children_stop(struct dev_children *p)
 {
     for (size_t i = 0; i < p->n; i++) {
         send_signal(&p->all[i], SIGCONT);

@@ -1,4 +1,4 @@
-#include "cli/status/cli_view.h"
+#include "cli/status/cluster_status.h"
 
 #include <stdlib.h>
 #include <string.h>
@@ -25,7 +25,7 @@ static void ask_node(struct cli *c, uint32_t at, uint64_t tag,
 }
 
 static void take_answer(struct cli *c, const struct baton_event *e,
-                        struct view_node *n)
+                        struct status_node *n)
 {
     const Pb__ClientMessage *m = (const Pb__ClientMessage *)client_polled(c->b);
     if (e->status == BATON_OK && m != NULL &&
@@ -41,16 +41,16 @@ static void take_answer(struct cli *c, const struct baton_event *e,
     n->refused = e->status == BATON_NOT_ALLOWED;
 }
 
-bool view_has_data(const struct view *v)
+bool cluster_status_has_data(const struct cluster_status *cs)
 {
-    return v->best != NULL && v->best->self->log_last > 1;
+    return cs->best != NULL && cs->best->self->log_last > 1;
 }
 
-const char *view_refusal(const struct view *v)
+const char *cluster_status_refusal(const struct cluster_status *cs)
 {
-    for (size_t i = 0; !view_has_data(v) && i < v->nodes_n; i++) {
-        if (v->nodes[i].refused) {
-            return v->nodes[i].why;
+    for (size_t i = 0; !cluster_status_has_data(cs) && i < cs->nodes_n; i++) {
+        if (cs->nodes[i].refused) {
+            return cs->nodes[i].why;
         }
     }
     return NULL;
@@ -65,41 +65,42 @@ static uint32_t endpoints_n(struct cli *c)
 }
 
 /* Asks the endpoints from index nodes_n on and waits for the answers. */
-static void ask_new(struct cli *c, uint32_t timeout_ms, struct view *v)
+static void ask_new(struct cli *c, uint32_t timeout_ms,
+                    struct cluster_status *cs)
 {
     uint32_t n = endpoints_n(c);
-    uint32_t first = (uint32_t)v->nodes_n;
+    uint32_t first = (uint32_t)cs->nodes_n;
     for (uint32_t i = first; i < n; i++) {
         (void)pthread_mutex_lock(&c->b->lock);
-        memcpy(v->nodes[i].address, c->b->route.endpoints[i].address,
+        memcpy(cs->nodes[i].address, c->b->route.endpoints[i].address,
                ROUTE_ADDRESS_BYTES);
         (void)pthread_mutex_unlock(&c->b->lock);
-        v->nodes[i].asked_ms = client_now_ms();
+        cs->nodes[i].asked_ms = client_now_ms();
         ask_node(c, i, i + 1, timeout_ms);
     }
-    v->nodes_n = n;
+    cs->nodes_n = n;
     for (uint32_t waiting = n - first; waiting > 0;) {
         struct baton_event e;
         if (!baton_poll(c->b, -1, &e)) {
             continue;
         }
         if (e.type == BATON_DONE && e.tag > first && e.tag <= n) {
-            take_answer(c, &e, &v->nodes[e.tag - 1]);
+            take_answer(c, &e, &cs->nodes[e.tag - 1]);
             waiting--;
         }
     }
 }
 
 /* Adds members that aren't among the endpoints. */
-static void learn(struct cli *c, const struct view *v)
+static void learn(struct cli *c, const struct cluster_status *cs)
 {
     (void)pthread_mutex_lock(&c->b->lock);
-    for (size_t i = 0; i < v->nodes_n; i++) {
-        const Pb__StatusResult *s = v->nodes[i].status;
+    for (size_t i = 0; i < cs->nodes_n; i++) {
+        const Pb__StatusResult *s = cs->nodes[i].status;
         for (size_t j = 0; s != NULL && j < s->n_nodes; j++) {
             bool reached = false;
-            for (size_t k = 0; k < v->nodes_n; k++) {
-                reached |= v->nodes[k].id == s->nodes[j]->id;
+            for (size_t k = 0; k < cs->nodes_n; k++) {
+                reached |= cs->nodes[k].id == s->nodes[j]->id;
             }
             if (!reached) {
                 (void)route_add(&c->b->route, s->nodes[j]->endpoint);
@@ -122,50 +123,50 @@ static const Pb__NodeStatus *find_member(const Pb__StatusResult *s,
 
 /* Finds the node id of an address that didn't answer: the Raft leader knows it,
  * or an earlier answer had it. */
-static void name_unreached(struct cli *c, struct view *v)
+static void name_unreached(struct cli *c, struct cluster_status *cs)
 {
-    for (size_t i = 0; i < v->nodes_n; i++) {
-        struct view_node *n = &v->nodes[i];
+    for (size_t i = 0; i < cs->nodes_n; i++) {
+        struct status_node *n = &cs->nodes[i];
         if (n->status == NULL) {
             (void)pthread_mutex_lock(&c->b->lock);
             n->id = c->b->route.endpoints[i].node;
             (void)pthread_mutex_unlock(&c->b->lock);
         }
-        for (size_t j = 0; n->status == NULL && j < v->nodes_n; j++) {
+        for (size_t j = 0; n->status == NULL && j < cs->nodes_n; j++) {
             const Pb__NodeStatus *member =
-                find_member(v->nodes[j].status, n->address);
+                find_member(cs->nodes[j].status, n->address);
             n->id = member != NULL ? member->id : n->id;
             n->http = member != NULL ? member->http : n->http;
         }
     }
 }
 
-static void judge(struct view *v)
+static void judge(struct cluster_status *cs)
 {
     uint64_t term = 0;
-    for (size_t i = 0; i < v->nodes_n; i++) {
-        struct view_node *n = &v->nodes[i];
+    for (size_t i = 0; i < cs->nodes_n; i++) {
+        struct status_node *n = &cs->nodes[i];
         if (n->status == NULL) {
             continue;
         }
-        v->reached_n++;
+        cs->reached_n++;
         const Pb__StatusResult *s = n->status;
         /* The newest term has the current Raft leader. */
         if (s->leader != 0 && s->self->term >= term) {
-            v->leader = s->leader;
+            cs->leader = s->leader;
             term = s->self->term;
         }
-        bool better = v->best == NULL || s->node == s->leader ||
-                      (v->best->node != v->best->leader &&
-                       s->self->applied > v->best->self->applied);
+        bool better = cs->best == NULL || s->node == s->leader ||
+                      (cs->best->node != cs->best->leader &&
+                       s->self->applied > cs->best->self->applied);
         if (better) {
-            v->best = s;
+            cs->best = s;
         }
     }
-    for (size_t i = 0; i < v->nodes_n; i++) {
-        for (size_t j = 0; j < v->nodes_n; j++) {
-            struct view_node *n = &v->nodes[i];
-            const struct view_node *other = &v->nodes[j];
+    for (size_t i = 0; i < cs->nodes_n; i++) {
+        for (size_t j = 0; j < cs->nodes_n; j++) {
+            struct status_node *n = &cs->nodes[i];
+            const struct status_node *other = &cs->nodes[j];
             bool same = i != j && n->id != 0 && n->id == other->id;
             bool lesser = (n->status == NULL && other->status != NULL) ||
                           (!n->status == !other->status && i > j);
@@ -176,15 +177,15 @@ static void judge(struct view *v)
 
 /* A removed node may never get the entry that removes it, so the Raft leader's
  * list decides. */
-static void mark_removed(struct view *v)
+static void mark_removed(struct cluster_status *cs)
 {
-    const struct view_node *leader = view_leader(v);
+    const struct status_node *leader = cluster_status_leader(cs);
     if (leader == NULL || strcmp(leader->status->self->role, "leader") != 0) {
         return;
     }
     const Pb__StatusResult *l = leader->status;
-    for (size_t i = 0; i < v->nodes_n; i++) {
-        struct view_node *n = &v->nodes[i];
+    for (size_t i = 0; i < cs->nodes_n; i++) {
+        struct status_node *n = &cs->nodes[i];
         bool member = n->id == l->node;
         for (size_t j = 0; j < l->n_nodes; j++) {
             member |= l->nodes[j]->id == n->id;
@@ -195,28 +196,28 @@ static void mark_removed(struct view *v)
 }
 
 /* The default endpoints are a guess: `baton dev` runs only the first node. */
-static void hide_guesses(const struct cli *c, struct view *v)
+static void hide_guesses(const struct cli *c, struct cluster_status *cs)
 {
-    if (c->endpoints != NULL || view_leader(v) == NULL) {
+    if (c->endpoints != NULL || cluster_status_leader(cs) == NULL) {
         return;
     }
-    for (struct view_node *n = v->nodes; n < v->nodes + v->nodes_n; n++) {
+    for (struct status_node *n = cs->nodes; n < cs->nodes + cs->nodes_n; n++) {
         n->hidden |= n->status == NULL && n->id == 0;
     }
 }
 
 /* Only the Raft leader knows all members. If it isn't an endpoint, a request
  * that only it answers reveals its address. */
-static void find_leader(struct cli *c, const struct view *v,
+static void find_leader(struct cli *c, const struct cluster_status *cs,
                         uint32_t timeout_ms)
 {
     uint32_t leader = 0;
-    for (size_t i = 0; i < v->nodes_n; i++) {
-        const Pb__StatusResult *s = v->nodes[i].status;
+    for (size_t i = 0; i < cs->nodes_n; i++) {
+        const Pb__StatusResult *s = cs->nodes[i].status;
         leader = s != NULL && s->leader != 0 ? s->leader : leader;
     }
-    for (size_t i = 0; i < v->nodes_n; i++) {
-        if (v->nodes[i].status != NULL && v->nodes[i].id == leader) {
+    for (size_t i = 0; i < cs->nodes_n; i++) {
+        if (cs->nodes[i].status != NULL && cs->nodes[i].id == leader) {
             return;
         }
     }
@@ -230,9 +231,10 @@ static void find_leader(struct cli *c, const struct view *v,
     baton_reply_free(&r);
 }
 
-void view_take(struct cli *c, uint32_t timeout_ms, struct view *out)
+void cluster_status_take(struct cli *c, uint32_t timeout_ms,
+                         struct cluster_status *out)
 {
-    *out = (struct view){.best = NULL};
+    *out = (struct cluster_status){.best = NULL};
     ask_new(c, timeout_ms, out);
     find_leader(c, out, timeout_ms);
     for (int i = 0; i < 2; i++) {
@@ -250,9 +252,9 @@ void view_take(struct cli *c, uint32_t timeout_ms, struct view *out)
     hide_guesses(c, out);
 }
 
-const Pb__Overview *view_ask_overview(struct cli *c, uint32_t at,
-                                      struct view_question question,
-                                      void **out_memory)
+const Pb__Overview *cluster_status_ask_overview(struct cli *c, uint32_t at,
+                                                struct status_question question,
+                                                void **out_memory)
 {
     const struct baton_call call = {.timeout_ms = question.timeout_ms};
     Pb__GetStatus op = PB__GET_STATUS__INIT;
@@ -273,17 +275,17 @@ const Pb__Overview *view_ask_overview(struct cli *c, uint32_t at,
                : NULL;
 }
 
-uint32_t view_best_at(const struct view *v)
+uint32_t cluster_status_best_at(const struct cluster_status *cs)
 {
     uint32_t at = 0;
-    ASSERT(v->best != NULL);
-    while (v->nodes[at].status != v->best) {
+    ASSERT(cs->best != NULL);
+    while (cs->nodes[at].status != cs->best) {
         at++;
     }
     return at;
 }
 
-bool view_add(struct cli *c, const char *address)
+bool cluster_status_add(struct cli *c, const char *address)
 {
     (void)pthread_mutex_lock(&c->b->lock);
     const uint32_t at = route_add(&c->b->route, address);
@@ -291,62 +293,64 @@ bool view_add(struct cli *c, const char *address)
     return at != ROUTE_NONE;
 }
 
-static void take_both(struct cli *c, struct view_question question,
-                      struct view *out)
+static void take_both(struct cli *c, struct status_question question,
+                      struct cluster_status *out)
 {
-    view_take(c, question.timeout_ms, out);
+    cluster_status_take(c, question.timeout_ms, out);
     if (out->best != NULL) {
-        out->overview = view_ask_overview(c, view_best_at(out), question,
-                                          &out->overview_memory);
+        out->overview = cluster_status_ask_overview(
+            c, cluster_status_best_at(out), question, &out->overview_memory);
     }
 }
 
-void view_take_overview(struct cli *c, struct view_question question,
-                        struct view *out)
+void cluster_status_take_overview(struct cli *c,
+                                  struct status_question question,
+                                  struct cluster_status *out)
 {
     take_both(c, question, out);
     /* A node that hears no leader names the members only in its overview. */
     for (size_t i = 0; out->overview != NULL && i < out->overview->n_members;
          i++) {
         const Pb__MemberState *m = out->overview->members[i];
-        if (view_find(out, m->node) == NULL) {
-            (void)view_add(c, m->endpoint);
+        if (cluster_status_find(out, m->node) == NULL) {
+            (void)cluster_status_add(c, m->endpoint);
         }
     }
     if (endpoints_n(c) > out->nodes_n) {
-        view_free(out);
+        cluster_status_free(out);
         take_both(c, question, out);
     }
 }
 
-const struct view_node *view_find(const struct view *v, uint32_t id)
+const struct status_node *cluster_status_find(const struct cluster_status *cs,
+                                              uint32_t id)
 {
-    for (size_t i = 0; i < v->nodes_n; i++) {
-        if (v->nodes[i].status != NULL && v->nodes[i].id == id) {
-            return &v->nodes[i];
+    for (size_t i = 0; i < cs->nodes_n; i++) {
+        if (cs->nodes[i].status != NULL && cs->nodes[i].id == id) {
+            return &cs->nodes[i];
         }
     }
     return NULL;
 }
 
-const struct view_node *view_leader(const struct view *v)
+const struct status_node *cluster_status_leader(const struct cluster_status *cs)
 {
-    return view_find(v, v->leader);
+    return cluster_status_find(cs, cs->leader);
 }
 
-struct cli_age view_age(const struct view *v)
+struct cli_age cluster_status_age(const struct cluster_status *cs)
 {
-    if (v->best == NULL || strcmp(v->best->self->role, "leader") == 0) {
+    if (cs->best == NULL || strcmp(cs->best->self->role, "leader") == 0) {
         return (struct cli_age){.kind = CLI_AGE_UNTOLD};
     }
-    return cli_age(v->best->self->last_contact_ms,
-                   v->best->self->contact_unknown);
+    return cli_age(cs->best->self->last_contact_ms,
+                   cs->best->self->contact_unknown);
 }
 
-bool view_is_encrypted(const struct view *v)
+bool cluster_status_is_encrypted(const struct cluster_status *cs)
 {
-    for (size_t i = 0; i < v->nodes_n; i++) {
-        const Pb__StatusResult *s = v->nodes[i].status;
+    for (size_t i = 0; i < cs->nodes_n; i++) {
+        const Pb__StatusResult *s = cs->nodes[i].status;
         if (s != NULL && s->self->data_key[0] != '\0') {
             return true;
         }
@@ -354,11 +358,11 @@ bool view_is_encrypted(const struct view *v)
     return false;
 }
 
-void view_free(struct view *v)
+void cluster_status_free(struct cluster_status *cs)
 {
-    for (size_t i = 0; i < v->nodes_n; i++) {
-        free(v->nodes[i].memory);
+    for (size_t i = 0; i < cs->nodes_n; i++) {
+        free(cs->nodes[i].memory);
     }
-    free(v->overview_memory);
-    *v = (struct view){.best = NULL};
+    free(cs->overview_memory);
+    *cs = (struct cluster_status){.best = NULL};
 }
