@@ -37,7 +37,7 @@ static void advise_joiner(struct node *n, uint64_t until_ms)
     }
     if (all_empty) {
         node_alarm_until(
-            n, 0, until_ms,
+            n, PB__ALARM_KIND__ALARM_OTHER, 0, until_ms,
             "no node in `peers` has data, and all wait to be added (join = 1): "
             "if their disks aren't mounted, stop the nodes and mount them. If "
             "all data is lost, run batond restore --together on all nodes, "
@@ -84,7 +84,8 @@ const char *node_advice_for_lost(const struct node *n)
 
 void node_advise_of_twin(struct node *n, raft_id node, struct bytes place)
 {
-    node_alarm_until(n, node, n->now_ms + TWIN_GONE_MS,
+    node_alarm_until(n, PB__ALARM_KIND__ALARM_OTHER, node,
+                     n->now_ms + TWIN_GONE_MS,
                      "a second process claims to be node %u, from %.*s: "
                      "refused; stop that process, and give it an id of its own "
                      "and an empty data directory. The member needs nothing",
@@ -155,7 +156,7 @@ static void compare_limits(struct node *n, uint64_t until_ms)
         }
     }
     if (len > 0) {
-        node_alarm_until(n, 0, until_ms,
+        node_alarm_until(n, PB__ALARM_KIND__ALARM_OTHER, 0, until_ms,
                          "the cluster's limits exceed capacity-percent = %u, "
                          "so node %u may have to stop: raise it, or run baton "
                          "limits set%s",
@@ -192,7 +193,7 @@ void node_advice_tick(struct node *n)
         advise_joiner(n, until_ms);
     }
     if (is_beyond_hold(n)) {
-        node_alarm_until(n, 0, until_ms,
+        node_alarm_until(n, PB__ALARM_KIND__ALARM_OTHER, 0, until_ms,
                          "compatible-with has no effect: the cluster already "
                          "uses newer commands, so that release can't return; "
                          "remove the setting");
@@ -206,7 +207,7 @@ void node_advice_tick(struct node *n)
     const struct capacity_size memory = {.bytes =
                                              n->options.registry_bytes_max};
     if (!offer_holds_data(n->registry, memory)) {
-        node_alarm_until(n, 0, until_ms,
+        node_alarm_until(n, PB__ALARM_KIND__ALARM_OTHER, 0, until_ms,
                          "the cluster has more data than node %u has memory "
                          "for, so the system may end it: give it more memory "
                          "(memory-mb), or delete data",

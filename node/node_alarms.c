@@ -9,9 +9,9 @@ static struct alarm *alarm_like(struct node *n, const struct alarm *alarm)
 {
     for (uint32_t i = 0; i < n->alarms.n; i++) {
         struct alarm *a = &n->alarms.all[i];
-        bool same_kind = (a->about != 0 || a->until_ms != 0) &&
-                         a->about == alarm->about && a->kind == alarm->kind;
-        if (same_kind || strcmp(a->text, alarm->text) == 0) {
+        bool replaced = (a->about != 0 || a->until_ms != 0) &&
+                        a->about == alarm->about && a->format == alarm->format;
+        if (replaced || strcmp(a->text, alarm->text) == 0) {
             return a;
         }
     }
@@ -45,9 +45,10 @@ static void put(struct node *n, const struct alarm *alarm)
     node_log(n, 0, "alarm text=\"%s\"", alarm->text);
 }
 
-void node_alarm(struct node *n, raft_id about, const char *format, ...)
+void node_alarm(struct node *n, Pb__AlarmKind kind, raft_id about,
+                const char *format, ...)
 {
-    struct alarm alarm = {.kind = format, .about = about};
+    struct alarm alarm = {.format = format, .kind = kind, .about = about};
     va_list args;
     va_start(args, format);
     (void)vsnprintf(alarm.text, sizeof alarm.text, format, args);
@@ -55,10 +56,11 @@ void node_alarm(struct node *n, raft_id about, const char *format, ...)
     put(n, &alarm);
 }
 
-void node_alarm_until(struct node *n, raft_id about, uint64_t until_ms,
-                      const char *format, ...)
+void node_alarm_until(struct node *n, Pb__AlarmKind kind, raft_id about,
+                      uint64_t until_ms, const char *format, ...)
 {
-    struct alarm alarm = {.kind = format, .about = about, .until_ms = until_ms};
+    struct alarm alarm = {
+        .format = format, .kind = kind, .about = about, .until_ms = until_ms};
     va_list args;
     va_start(args, format);
     (void)vsnprintf(alarm.text, sizeof alarm.text, format, args);
@@ -117,4 +119,10 @@ const char *node_alarm_text(const struct node *n, uint32_t i)
 {
     ASSERT(i < n->alarms.n);
     return n->alarms.all[i].text;
+}
+
+Pb__AlarmKind node_alarm_kind(const struct node *n, uint32_t i)
+{
+    ASSERT(i < n->alarms.n);
+    return n->alarms.all[i].kind;
 }

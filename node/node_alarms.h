@@ -5,13 +5,15 @@
 #ifndef NODE_NODE_ALARMS_H
 #define NODE_NODE_ALARMS_H
 
+#include "baton/v1/peer.pb-c.h"
 #include "node/node.h"
 
 #define ALARMS_MAX 16
 
-/* A node has one alarm of each kind; a new one replaces it. */
+/* A new alarm replaces the one with the same format about the same node. */
 struct alarm {
-    const char *kind; /* the format string */
+    const char *format;
+    Pb__AlarmKind kind;
     /* Ends when this node recovers or leaves; 0: with the process. */
     raft_id about;
     uint64_t until_ms; /* it also ends then; 0: never */
@@ -24,17 +26,18 @@ struct alarms {
 };
 
 /* Logs an alarm once, and shows it until `about` recovers or leaves. */
-void node_alarm(struct node *n, raft_id about, const char *format, ...)
-    __attribute__((format(printf, 3, 4)));
+void node_alarm(struct node *n, Pb__AlarmKind kind, raft_id about,
+                const char *format, ...) __attribute__((format(printf, 4, 5)));
 /* The same for an alarm that ends unless it's raised again by `until_ms`. */
-void node_alarm_until(struct node *n, raft_id about, uint64_t until_ms,
-                      const char *format, ...)
-    __attribute__((format(printf, 4, 5)));
+void node_alarm_until(struct node *n, Pb__AlarmKind kind, raft_id about,
+                      uint64_t until_ms, const char *format, ...)
+    __attribute__((format(printf, 5, 6)));
 void node_alarms_expire(struct node *n);
 void node_alarms_end(struct node *n, raft_id about);
 /* Ends alarms about nodes that are no longer members. */
 void node_alarms_end_of_strangers(struct node *n);
 uint32_t node_alarms_n(const struct node *n);
 const char *node_alarm_text(const struct node *n, uint32_t i);
+Pb__AlarmKind node_alarm_kind(const struct node *n, uint32_t i);
 
 #endif

@@ -3,6 +3,7 @@
 #include <string.h>
 
 #include "node/node_state.h"
+#include "proto/older_texts.h"
 #include "raft/config.h"
 
 /* After this many election timeouts, founders that started together have
@@ -391,7 +392,8 @@ static void say_unfounded(struct node *n)
                        "the same `peers`, and start them again",
                        elder);
     }
-    node_alarm(n, n->options.id, "no cluster was founded yet: %s", why);
+    node_alarm(n, PB__ALARM_KIND__ALARM_NOT_FOUNDED, n->options.id,
+               SAYS_NOT_FOUNDED " yet: %s", why);
 }
 
 void node_founding_tick(struct node *n)

@@ -3,6 +3,7 @@
 
 #include "node/node_metrics.h"
 #include "node/node_state.h"
+#include "proto/older_texts.h"
 #include "session/shared/read.h"
 
 #define BATONS_MAX 20u
@@ -87,7 +88,7 @@ static void fill_peer(struct node *n, const struct raft_peer_view *view,
         n->now_ms > view->heard_ms ? n->now_ms - view->heard_ms : 0;
     out->note =
         (char *)(uintptr_t)(view->snapshot
-                                ? "taking a snapshot"
+                                ? SAYS_SNAPSHOT
                                 : (c != NULL && !c->up ? "not connected" : ""));
 }
 
@@ -239,9 +240,12 @@ void status_fill(struct node *n, struct arena *a, Pb__StatusResult *out)
     ASSERT(counts.batons >= out->n_batons);
     out->batons_more = counts.batons - out->n_batons;
     out->alarms = arena_alloc(a, (ALARMS_MAX + 1) * sizeof(char *));
+    out->alarm_kinds = arena_alloc(a, ALARMS_MAX * sizeof *out->alarm_kinds);
     ASSERT(out->alarms != NULL);
+    ASSERT(out->alarm_kinds != NULL);
     for (uint32_t i = 0; i < node_alarms_n(n); i++) {
         out->alarms[out->n_alarms++] = (char *)(uintptr_t)node_alarm_text(n, i);
+        out->alarm_kinds[out->n_alarm_kinds++] = node_alarm_kind(n, i);
     }
 }
 

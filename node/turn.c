@@ -5,6 +5,7 @@
 #include <string.h>
 
 #include "node/node_state.h"
+#include "proto/older_texts.h"
 
 #define STOP_TRANSFER_MS 800u
 #define FAIL_HANDOVER_MS 300u
@@ -74,8 +75,8 @@ void node_quarantine(struct node *n, const char *reason)
     n->quarantined = true;
     (void)snprintf(n->quarantine_reason, sizeof n->quarantine_reason, "%s",
                    reason);
-    node_alarm(n, 0,
-               "this node keeps out of the cluster: %s; start it empty, and "
+    node_alarm(n, PB__ALARM_KIND__ALARM_QUARANTINED, 0,
+               "this node " SAYS_QUARANTINED ": %s; start it empty, and "
                "run baton member replace",
                reason);
     raft_step_down(n->raft, &in, "quarantined", &n->out);

@@ -18,13 +18,6 @@ enum quota_kind {
 /* Above any limit of a cluster, and far from an overflow. */
 #define QUOTA_MAX (1ull << 40)
 
-/* Every identity sees the alarms, so this one names no namespace. It says
- * nothing about the cluster's health: no tenant may hold up an upgrade that
- * waits for that. */
-#define QUOTA_ALARM                                                            \
-    "a namespace uses over four fifths of a quota or of its share; run baton " \
-    "namespaces, and raise the quota or the cluster's limit"
-
 /* Limits, of which 0 means none; or use. */
 struct quota {
     uint64_t of[QUOTA_KINDS];

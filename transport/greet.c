@@ -4,6 +4,7 @@
 
 #include "proto/frame.h"
 #include "proto/generation.h"
+#include "proto/older_texts.h"
 #include "transport/internal.h"
 
 /* --- refusing ------------------------------------------------------------- */
@@ -54,7 +55,7 @@ static void refuse_cluster(struct conn *c, struct hello_frame *f,
     f->status = BATON_NOT_ALLOWED;
     (void)snprintf(
         f->why, sizeof f->why,
-        "this node is of cluster %016" PRIx64 ", not of %016" PRIx64 "%s",
+        SAYS_OTHER_CLUSTER "%016" PRIx64 ", not of %016" PRIx64 "%s",
         c->t->o.cluster, cluster,
         generation_follows(c->t->o.cluster, cluster)
             ? ": it was recovered; join it empty, with its `generation`"

@@ -140,10 +140,14 @@ void peer_refused_us(struct transport *t, const struct conn *c, const char *why)
 {
     struct peer *p = find_out(t, c);
     if (p != NULL && outage_tell(&p->outage, AWAY_REFUSED, host_now_ms())) {
+        /* A refusal comes with the peer's Hello, which names its cluster. */
+        const bool other_cluster = c->them.version == PROTOCOL_VERSION &&
+                                   c->them.cluster != t->o.cluster;
         note_each(t, 1,
                   "peer_refused_us node=%" PRIu32
-                  " why=\"%s\" suppressed=%" PRIu32,
-                  p->node, why, p->outage.untold);
+                  " why=\"%s\"%s suppressed=%" PRIu32,
+                  p->node, why, other_cluster ? " reason=cluster" : "",
+                  p->outage.untold);
         p->outage.untold = 0;
     }
 }

@@ -6,8 +6,8 @@
 
 #include "cli/status/cli_health.h"
 #include "client/system.h"
+#include "proto/older_texts.h"
 #include "proto/policy.h"
-#include "proto/quota.h"
 
 /* The next three are the limits of deploy/monitoring/alerts.yml. */
 #define CERTIFICATE_DAYS 14u
@@ -158,7 +158,7 @@ static void examine_node(const struct status_node *n, struct findings *f)
 {
     const Pb__StatusResult *s = n->status;
     for (size_t i = 0; i < s->n_alarms; i++) {
-        if (strcmp(s->alarms[i], QUOTA_ALARM) == 0) {
+        if (alarm_kind_in_status(s, i) == PB__ALARM_KIND__ALARM_QUOTA) {
             findings_add(
                 f, FINDING_QUOTA, 0,
                 "A namespace uses over four fifths of its quota or share.");

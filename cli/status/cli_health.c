@@ -2,7 +2,7 @@
 
 #include <string.h>
 
-#include "proto/quota.h"
+#include "proto/older_texts.h"
 
 static const struct {
     const char *word;
@@ -127,8 +127,7 @@ enum finding_kind health_fault(const struct cluster_status *cs,
     if (is_disk_full(n->status)) {
         return FINDING_DISK_FULL;
     }
-    return lag_of(cs, m) > HEALTH_LAG_MAX ||
-                   strcmp(m->note, "taking a snapshot") == 0
+    return lag_of(cs, m) > HEALTH_LAG_MAX || member_receives_snapshot(m)
                ? FINDING_BEHIND
                : FINDING_NONE;
 }
@@ -249,10 +248,13 @@ static bool answers_are_good(const struct cluster_status *cs)
     return good;
 }
 
+/* A full quota doesn't count: no tenant may hold up an upgrade that waits for a
+ * healthy cluster. */
 static bool has_grave_alarm(const Pb__StatusResult *s)
 {
     return s->n_alarms > 1 ||
-           (s->n_alarms == 1 && strcmp(s->alarms[0], QUOTA_ALARM) != 0);
+           (s->n_alarms == 1 &&
+            alarm_kind_in_status(s, 0) != PB__ALARM_KIND__ALARM_QUOTA);
 }
 
 static bool is_alarmed(const struct cluster_status *cs)

@@ -2,6 +2,7 @@
 #include <string.h>
 
 #include "node/node_state.h"
+#include "proto/older_texts.h"
 #include "raft/config.h"
 
 #define APPEND_ENTRIES_MAX 65536u
@@ -67,10 +68,11 @@ static void compare_settings(struct node *n)
             continue;
         }
         n->settings_agree = false;
-        node_alarm(n, c->node,
-                   "settings differ: node %u has %s, and this node %s; give "
-                   "all nodes the same",
-                   c->node, c->settings, n->settings);
+        node_alarm(
+            n, PB__ALARM_KIND__ALARM_SETTINGS_DIFFER, c->node,
+            SAYS_SETTINGS_DIFFER
+            ": node %u has %s, and this node %s; give all nodes the same",
+            c->node, c->settings, n->settings);
     }
 }
 
@@ -180,13 +182,13 @@ static bool refuse_amnesia(struct node *n, raft_id node,
         c->refused = other || older;
     }
     if (other) {
-        node_alarm(n, node,
+        node_alarm(n, PB__ALARM_KIND__ALARM_OTHER, node,
                    "node %u returned with another data directory: refused; %s",
                    node, node_advice_for_lost(n));
         transport_peer_refuse(n->transport, node,
                               "another data directory than this node had");
     } else if (older) {
-        node_alarm(n, node,
+        node_alarm(n, PB__ALARM_KIND__ALARM_OTHER, node,
                    "node %u returned with an older image of its data: "
                    "refused (it doesn't know of start %llu); %s",
                    node, (unsigned long long)past.record.boot,
@@ -480,11 +482,11 @@ static bool majority_comes(const struct node *n, raft_index index)
     return false;
 }
 
-/* One kind of alarm, so that the final result replaces earlier reports. */
-static void alarm_differs(struct node *n, raft_id node, const char *reason,
-                          const char *verdict)
+/* One format for both kinds, so that the result replaces earlier reports. */
+static void alarm_differs(struct node *n, Pb__AlarmKind kind, raft_id node,
+                          const char *reason, const char *verdict)
 {
-    node_alarm(n, node, "%s: node %u %s", reason, node, verdict);
+    node_alarm(n, kind, node, "%s: node %u %s", reason, node, verdict);
 }
 
 /* S17: all nodes have the same state at the same index. The leader compares the
@@ -507,18 +509,18 @@ static void compare_hash(struct node *n, raft_id from, raft_index index,
     }
     char reason[160];
     (void)snprintf(reason, sizeof reason,
-                   "state differs between nodes %u and %u at index %llu",
+                   SAYS_STATE_DIFFERS " between nodes %u and %u at index %llu",
                    n->options.id, from, (unsigned long long)index);
     if (majority_has(n, index, hash)) {
         node_quarantine(n, reason);
     } else if (!c->quarantined && majority_has(n, index, ours->hash)) {
         node_peer_keep_out(n, c, reason);
-        alarm_differs(n, from, reason,
+        alarm_differs(n, PB__ALARM_KIND__ALARM_QUARANTINED, from, reason,
                       "is no longer counted; start it empty, and run baton "
                       "member replace");
     } else if (!c->quarantined && !majority_comes(n, index)) {
-        alarm_differs(n, from, reason,
-                      "or this one is wrong, and no majority can tell yet "
+        alarm_differs(n, PB__ALARM_KIND__ALARM_STATE_UNDECIDED, from, reason,
+                      "or this one is wrong, and " SAYS_STATE_UNDECIDED " yet "
                       "which; start the voters that are down");
     }
 }
@@ -593,7 +595,8 @@ void node_peer_frame(struct node *n, raft_id from, struct bytes body)
     if (frame->quarantined) {
         if (c != NULL && !c->quarantined && node_is_member(n, from)) {
             node_peer_keep_out(n, c, frame->quarantine_reason);
-            node_alarm(n, from, "node %u keeps out of the cluster: %s", from,
+            node_alarm(n, PB__ALARM_KIND__ALARM_QUARANTINED, from,
+                       "node %u " SAYS_QUARANTINED ": %s", from,
                        frame->quarantine_reason);
         }
     }

@@ -1,4 +1,5 @@
 #include "node/node_state.h"
+#include "proto/older_texts.h"
 #include "session/wall.h"
 
 /* An idle node writes events and rows to disk after this time, unless an urgent
@@ -16,12 +17,12 @@ static const char *alarm_text(enum raft_alarm alarm)
 {
     switch (alarm) {
     case RAFT_ALARM_TWO_LEADERS:
-        return "two leaders in one term";
+        return SAYS_TWO_LEADERS;
     case RAFT_ALARM_ACK_REGRESSION:
         return "a node's log ends before what it has acknowledged: it lost "
                "data; start it empty, and run baton member replace";
     case RAFT_ALARM_STALE_LEADER:
-        return "a deposed leader is still sending";
+        return "a " SAYS_STALE_LEADER " is still sending";
     case RAFT_ALARM_NONE:
         break;
     }
@@ -304,16 +305,19 @@ static void raise_alarm(struct node *n)
         if (c != NULL) {
             c->stale_leader = true;
         }
-        node_alarm(n, o->alarm_node, "%s (node %u, term %llu)",
-                   alarm_text(o->alarm), o->alarm_node,
-                   (unsigned long long)o->alarm_term);
+        node_alarm(n, PB__ALARM_KIND__ALARM_STALE_LEADER, o->alarm_node,
+                   "%s (node %u, term %llu)", alarm_text(o->alarm),
+                   o->alarm_node, (unsigned long long)o->alarm_term);
         return;
     }
     bool of_node = o->alarm == RAFT_ALARM_ACK_REGRESSION && c != NULL;
     if (of_node) {
         node_peer_keep_out(n, c, lost_acks);
     }
-    node_alarm(n, of_node ? o->alarm_node : 0,
+    const Pb__AlarmKind kind = o->alarm == RAFT_ALARM_TWO_LEADERS
+                                   ? PB__ALARM_KIND__ALARM_TWO_LEADERS
+                                   : PB__ALARM_KIND__ALARM_OTHER;
+    node_alarm(n, kind, of_node ? o->alarm_node : 0,
                "%s (node %u, term %llu, index %llu)", alarm_text(o->alarm),
                o->alarm_node, (unsigned long long)o->alarm_term,
                (unsigned long long)o->alarm_index);

@@ -1,4 +1,5 @@
 #include "node/node_state.h"
+#include "proto/older_texts.h"
 #include "raft/config.h"
 
 /* A follower asks this often, until nobody has looked for WANTED_MS. */
@@ -72,7 +73,8 @@ static void describe_follower(const struct node *n,
     out->lag = lag_of(n, out->applied);
     out->silent_ms =
         n->now_ms - min_u64(max_u64(view->heard_ms, n->started_ms), n->now_ms);
-    out->note = shown(view->snapshot ? "taking a snapshot" : "");
+    out->receives_snapshot = view->snapshot;
+    out->note = shown(view->snapshot ? SAYS_SNAPSHOT : "");
 }
 
 static void describe(const struct node *n, raft_id node, Pb__MemberState *out)
@@ -116,8 +118,11 @@ static Pb__Outlook *make_own(struct node *n)
     }
     o->own.alarms = o->alarms;
     o->own.n_alarms = node_alarms_n(n);
+    o->own.alarm_kinds = o->alarm_kinds;
+    o->own.n_alarm_kinds = o->own.n_alarms;
     for (uint32_t i = 0; i < o->own.n_alarms; i++) {
         o->alarms[i] = shown(node_alarm_text(n, i));
+        o->alarm_kinds[i] = node_alarm_kind(n, i);
     }
     return &o->own;
 }
@@ -187,14 +192,27 @@ static Pb__Outlook *of_leader(const struct node *n, struct arena *a)
         a);
 }
 
+/* Supplies the kinds that an older leader doesn't send, so that the page needs
+ * to know no texts. */
+static void fill_leader_alarms(struct member_status *o,
+                               const Pb__Outlook *status, Pb__Overview *out)
+{
+    out->leader_alarms = status->alarms;
+    out->n_leader_alarms = min_u64(status->n_alarms, ALARMS_MAX);
+    out->leader_alarm_kinds = o->leader_alarm_kinds;
+    out->n_leader_alarm_kinds = out->n_leader_alarms;
+    for (size_t i = 0; i < out->n_leader_alarms; i++) {
+        o->leader_alarm_kinds[i] = alarm_kind_in_outlook(status, i);
+    }
+}
+
 void member_status_fill(struct node *n, struct arena *a, Pb__Overview *out)
 {
     const Pb__Outlook *status = of_leader(n, a);
     n->member_status.wanted_until_ms = n->now_ms + WANTED_MS;
     if (status != NULL) {
         out->seen_by = n->member_status.from;
-        out->leader_alarms = status->alarms;
-        out->n_leader_alarms = status->n_alarms;
+        fill_leader_alarms(&n->member_status, status, out);
     } else {
         status = make_own(n);
         out->seen_by = n->options.id;

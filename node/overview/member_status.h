@@ -26,6 +26,7 @@ struct member_status {
     uint64_t received_ms;
     size_t received_n;
     uint8_t received[16u << 10];
+    Pb__AlarmKind leader_alarm_kinds[ALARMS_MAX]; /* of the last answer */
     /* As the leader: the followers that wait for one. */
     raft_id waiting[RAFT_NODES_MAX];
     uint32_t waiting_n;
@@ -34,6 +35,7 @@ struct member_status {
     Pb__MemberState states[STATUS_MEMBERS_MAX];
     Pb__MemberState *members[STATUS_MEMBERS_MAX];
     char *alarms[ALARMS_MAX];
+    Pb__AlarmKind alarm_kinds[ALARMS_MAX];
 };
 
 /* Sets the two fields in a frame that is about to be encoded, and takes them

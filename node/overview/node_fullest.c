@@ -4,6 +4,7 @@
 
 #include "node/node_state.h"
 #include "node/reads/node_usage.h"
+#include "proto/older_texts.h"
 
 /* A pass takes a second for each 4,096 namespaces. */
 #define LOOK_MS      250u
@@ -60,7 +61,9 @@ void node_fullest_tick(struct node *n)
         s->after = 0;
     }
     if (s->found.n > 0 && s->found.all[0].fullness > NEARLY_FULL) {
-        node_alarm_until(n, 0, n->now_ms + ALARM_MS, QUOTA_ALARM);
+        /* Every identity sees the alarms, so this one names no namespace. */
+        node_alarm_until(n, PB__ALARM_KIND__ALARM_QUOTA, 0,
+                         n->now_ms + ALARM_MS, SAYS_QUOTA);
     }
 }
 
@@ -80,7 +83,7 @@ uint32_t node_fullest(const struct node *n, struct usage out[FULLEST_N])
 bool node_fullest_alarms(const struct node *n)
 {
     for (uint32_t i = 0; i < node_alarms_n(n); i++) {
-        if (strcmp(node_alarm_text(n, i), QUOTA_ALARM) == 0) {
+        if (node_alarm_kind(n, i) == PB__ALARM_KIND__ALARM_QUOTA) {
             return true;
         }
     }

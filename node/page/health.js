@@ -7,33 +7,20 @@ const CERTIFICATE_MS = 14 * 86_400_000;
 const HOUR_MS = 3_600_000;
 const CLAIM_MS = 600_000;
 
-const KEEP = "Keep its data for a report.";
-
-// What the alarms don't say themselves, by a part of their text.
-const ADVICE = [
-  [
-    "two leaders in one term",
+// What the alarms don't say themselves, by AlarmKind (peer.proto).
+const ADVICE = {
+  ALARM_TWO_LEADERS:
     "Stop all writers, and replace the node that was wiped, copied or restored.",
-  ],
-  [
-    "deposed leader",
+  ALARM_STALE_LEADER:
     "Check the network in both directions. The others refuse its messages.",
-  ],
-  [
-    "settings differ",
+  ALARM_SETTINGS_DIFFER:
     "Restart the node that you correct. Meanwhile, `lease-reads` is off.",
-  ],
-  [
-    "no majority can tell",
+  ALARM_STATE_UNDECIDED:
     "Start the missing voters before you replace any node.",
-  ],
-  [
-    "no cluster was founded",
+  ALARM_NOT_FOUNDED:
     "Start all nodes, compare their `peers`, and check that their disks are mounted.",
-  ],
-  ["state differs", KEEP],
-  ["keeps out of the cluster", KEEP],
-];
+  ALARM_QUARANTINED: "Keep its data for a report.",
+};
 
 const problem = (level, what, action) => ({ level, what, action });
 
@@ -54,18 +41,22 @@ function quorum({ overview }) {
 }
 
 /** An alarm's text is "what happened; what to do". */
-function alarms({ alarms, node, overview }) {
-  return [...new Set([...alarms, ...overview.leader_alarms])].map((text) => {
+function alarms({ alarms, alarm_kinds, node, overview }) {
+  const { leader_alarms, leader_alarm_kinds } = overview;
+  const kinds = new Map([
+    ...alarms.map((text, i) => [text, alarm_kinds[i]]),
+    ...leader_alarms.map((text, i) => [text, leader_alarm_kinds[i]]),
+  ]);
+  return [...kinds].map(([text, kind]) => {
     const [what, ...rest] = text.split("; ");
     const remedy = rest.join("; ").replace(/^./, (c) => c.toUpperCase());
-    const advice = ADVICE.find(([part]) => text.includes(part))?.[1];
     const actions = [
       remedy && `${remedy}.`,
-      advice ?? "See `runbook.md` in the manual.",
+      ADVICE[kind] ?? "See `runbook.md` in the manual.",
     ];
     const by = alarms.includes(text) ? node : overview.seen_by;
     return problem(
-      text.includes("of a quota") ? "warn" : "bad",
+      kind === "ALARM_QUOTA" ? "warn" : "bad",
       `Alarm on node ${by}: ${what}`,
       actions.join(" ").trim(),
     );

@@ -216,6 +216,8 @@ async function ask(wanted) {
     if (response.status === 401) {
       return "locked";
     }
+    // A proxy may answer 503, too. These words are from the program that has
+    // this page built in (httpd.c), and http_test.c keeps them.
     const hangs = (await response.text()).includes("didn't answer in time");
     return hangs ? "hangs" : `HTTP ${response.status}`;
   } catch {

@@ -485,11 +485,11 @@ static void print_founders(const struct restore_barrier *b)
     }
 }
 
-/* The barrier's cluster id would only confuse the operator. */
+/* The barrier's cluster id would only confuse the operator. The transport logs
+ * this reason both when it refuses a peer and when a peer refuses it. */
 static const char *in_plain_words(const char *line)
 {
-    return strstr(line, " reason=cluster ") != NULL ||
-                   strstr(line, "this node is of cluster ") != NULL
+    return strstr(line, " reason=cluster ") != NULL
                ? "At an address in `peers`, batond still runs, or the command "
                  "has another `cluster`."
                : line;

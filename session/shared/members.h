@@ -24,7 +24,7 @@
 struct bytes members_of_message(const Pb__Command *command,
                                 uint8_t buffer[MESSAGE_WRITER_BYTES_MAX]);
 
-/* Group data in the order of their namespace's list. */
+/* Group data in the order of its namespace's list. */
 struct members_part {
     slot first; /* 0: the part is empty */
     slot next;  /* the first of the next part; 0: this one is the last */

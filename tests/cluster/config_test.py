@@ -303,6 +303,7 @@ def settings_differ(lab):
         until('an alarm on node %d' % one.id, lambda one=one: any(
             'settings differ' in text and 'election-ms=777' in text
             for text in one.status().alarms))
+        assert 'ALARM_SETTINGS_DIFFER' in one.status().alarm_kinds
     equal('with settings that differ', served(), 'LINEARIZABLE')
     node.kill()
     node.start()

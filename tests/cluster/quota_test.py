@@ -251,6 +251,7 @@ def operators_see_the_use(lab):
           ['sessions', '9', '10', '90%', 'quota'])
 
     assert 'four fifths' in until('an alarm', lambda: node.status().alarms)[0]
+    equal('its kind', node.status().alarm_kinds, ['ALARM_QUOTA'])
     metrics = node.metrics()
     equal('health', lab.baton(cluster, 'status')['health'], 'healthy')
     shop = '{baton_namespace="shop",quota="sessions"}'

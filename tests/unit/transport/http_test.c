@@ -451,6 +451,8 @@ static void unanswered_gets_503(void **state)
     open_served(&s, 100, 0);
     ask(&s, "GET /late", "");
     expect_in("HTTP/1.1 503");
+    /* node/page/main.js tells this 503 from a proxy's by these words. */
+    expect_in("didn't answer in time");
     /* A later answer is dropped, even if another request uses the same slot
      * now. */
     uint64_t late = s.n.conn;

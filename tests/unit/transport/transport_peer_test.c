@@ -568,6 +568,27 @@ static void another_node_answers(void **state)
     node_close(&b);
 }
 
+/* `batond restore --together` recognises a running node by this reason. */
+static void both_sides_log_that_the_cluster_differs(void **state)
+{
+    (void)state;
+    struct node a;
+    struct node b;
+    node_options(&a, 1);
+    node_options(&b, 2);
+    b.o.cluster = CLUSTER + 1;
+    a.also = &b;
+    node_open(&a);
+    node_open(&b);
+    struct transport_peer p = peer_at(2, transport_peer_port(b.t));
+    transport_set_peers(a.t, &p, 1);
+    WAIT_FOR(&a, strstr(a.log, "peer_refused_us node=2") != NULL);
+    assert_non_null(strstr(a.log, " reason=cluster "));
+    assert_non_null(strstr(b.log, " reason=cluster "));
+    node_close(&a);
+    node_close(&b);
+}
+
 static void node_sends_a_peer_away(void **state)
 {
     (void)state;
@@ -582,6 +603,7 @@ static void node_sends_a_peer_away(void **state)
              a.n[TRANSPORT_PEER_DOWN] == 1 && b.n[TRANSPORT_PEER_DOWN] == 1);
     assert_non_null(strstr(a.log, "peer_refused_us node=2"));
     assert_non_null(strstr(a.log, "it isn't who it was"));
+    assert_null(strstr(a.log, " reason=cluster "));
     node_close(&a);
     node_close(&b);
 }
@@ -691,6 +713,7 @@ int main(void)
         cmocka_unit_test(peer_hello_is_refused),
         cmocka_unit_test(proofs_cannot_be_replayed),
         cmocka_unit_test(another_node_answers),
+        cmocka_unit_test(both_sides_log_that_the_cluster_differs),
         cmocka_unit_test(node_sends_a_peer_away),
         cmocka_unit_test(newer_stream_replaces_the_older),
         cmocka_unit_test(a_busy_client_yields),
