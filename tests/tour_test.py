@@ -10,7 +10,7 @@ import sys
 import tempfile
 
 from cases import must, run_with
-from dev_test import PATIENCE, ROOT, Dev, wait_for
+from dev_script import PATIENCE, ROOT, Dev, wait_for
 
 PAGE = os.path.join(ROOT, 'docs/start/tour.md')
 WORKERS = os.path.join(ROOT, 'docs/build/workers.md')

@@ -18,10 +18,10 @@ from typing import Any, Callable
 sys.path.insert(0, os.path.join(os.path.dirname(os.path.abspath(__file__)),
                                 '..', 'cluster'))
 import wire  # noqa: E402
+from authority import Authority  # noqa: E402
 from gateway import Gateway  # noqa: E402
 from lab import Lab, until  # noqa: E402
 from net import Net  # noqa: E402
-from tls_test import Authority  # noqa: E402
 
 ROUND_TRIPS_MS = (30, 80, 150)
 PROFILES = ('default', 'regions')

@@ -14,7 +14,7 @@ from typing import Any
 from relay import (Groups, Relays, Rival, counted, cpu_seconds, line,
                    machine)
 from lab import Lab
-from relay_mail_test import redis
+from relay_pair import redis
 
 MEMBERS = 1000
 SENDERS = 10

@@ -4,10 +4,10 @@ import shutil
 import stat
 import threading
 
+from authority import Authority
 from gateway import Gateway
 from lab import Skip, equal, free_port, run, until
 from tenants import Tenants
-from tls_test import Authority
 
 WORKER = ('read', 'register', 'lead')
 

@@ -4,9 +4,9 @@ from gateway import Gateway
 from lab import equal, run, until
 from openapi import DescribedGateway
 from relay_ask_test import OPERATOR, refusal
-from relay_report_test import Reports
-from relay_rooms_test import (FORBIDDEN, FORGOTTEN, GROUP, REMOVED, ROOM, enter,
-                              meet, put, say)
+from reports import Reports
+from room_members import (FORBIDDEN, FORGOTTEN, GROUP, REMOVED, ROOM, enter,
+                          meet, put, say)
 from rooms import ALL, PREFIX, Guest
 from sse import Stream
 

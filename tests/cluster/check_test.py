@@ -3,8 +3,8 @@ wrong_files_test.py compares the two for each file."""
 import os
 import subprocess
 
+from authority import Authority
 from lab import BIN, clean_environment, equal, free_port, run, until
-from tls_test import Authority
 from wrong_files_test import flags, write
 
 # Reserved for documentation, so that no machine has it.

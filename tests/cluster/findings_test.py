@@ -6,13 +6,13 @@ import subprocess
 import tempfile
 
 import wire
+from authority import Authority
 from check_test import check
 from disk import Disk, preload
-from health_test import asked, names, survives
-from init_test import Site
+from health import asked, names, survives
+from init_site import Site
 from lab import Relay, Skip, equal, run, until
 from members import add, newcomer, promote
-from tls_test import Authority
 from wrong_files_test import write
 
 # A cluster with default settings has these.

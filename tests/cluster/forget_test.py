@@ -7,9 +7,9 @@ import subprocess
 
 from gateway import Gateway
 from lab import BIN, Relay, clean_environment, equal, path_of, run, until
-from relay_shared_test import open_tab, works
-from relay_webhook_test import Receiver
+from shared_data import open_tab, works
 from tenants import Tenants
+from webhook_receiver import Receiver
 
 GROUP = 'acme/secret-user'
 DIGEST = hashlib.sha256(GROUP.encode()).hexdigest()

@@ -15,7 +15,7 @@ import hosts
 import ws
 from gateway import SECRET, Pair
 from lab import Relay, Session, Skip, run, until
-from redis_test import Server
+from redis_server import Server
 
 # After this time, the kernel retries only every 24 s, which is longer than any
 # wait in the tests.

@@ -1,31 +1,14 @@
 """Promise 87: `baton health` succeeds only if any one node may fail. Also the
 findings that it shares with `baton doctor`."""
-import json
 import shutil
 import subprocess
 
 import release
 from disk import Disk
-from lab import clean_environment, equal, run, until
+from health import asked, names, survives
+from lab import equal, run, until
 from members import add, newcomer, promote
 from net import Net
-
-
-def asked(lab, cluster, *arguments, nodes=None):
-    """Returns the object that the command prints, with its exit code."""
-    made = subprocess.run(
-        lab.command(cluster, arguments, nodes, '2s'), capture_output=True,
-        text=True, env=clean_environment(), timeout=60, check=False)
-    return dict(json.loads(made.stdout), code=made.returncode)
-
-
-def names(report):
-    """Returns {finding: its nodes}."""
-    found = {}
-    for one in report['findings']:
-        assert one['text'] and one['action'], one
-        found.setdefault(one['name'], []).extend(map(int, one['nodes']))
-    return {name: sorted(set(nodes)) for name, nodes in found.items()}
 
 
 def finds(lab, cluster, expected, code=4, nodes=None):
@@ -42,11 +25,6 @@ def finds(lab, cluster, expected, code=4, nodes=None):
     equal('exit code', reports[-1]['code'], code)
     equal('survives', reports[-1]['survives'], code == 0)
     return reports[-1]
-
-
-def survives(lab, cluster, nodes=None):
-    report = lab.baton(cluster, 'health', '--wait', '15s', nodes=nodes)
-    assert report['survives'] and report['may_fail'] > 0, report
 
 
 def from_one_node_to_five(lab):

@@ -7,10 +7,10 @@ import socket
 
 import ws
 from gateway import SECRET
+from goodbyes import GROUP, body_of, two_devices
 from lab import Skip, equal, run, until
 from raw_http import (BODY, LAST, LENGTH, PROBE, Site, answers, head, post,
                       rest_of, statuses)
-from relay_goodbye_test import GROUP, body_of, two_devices
 
 GOODBYE = head('POST /?leave', 'Content-Length: 70000')
 UPGRADE = head('GET /ws', 'Connection: Upgrade', 'Upgrade: websocket',

@@ -6,10 +6,10 @@ import signal
 import socket
 import ssl
 
+from authority import Authority
 from gateway import Gateway
 from lab import PATIENCE, equal, run, until
 from tenants import Client, Tenants, ok, token_of
-from tls_test import Authority
 
 OLD, NEW = 'the-old-token-0123456789', 'the-new-token-0123456789'
 GUARDED = ('/metrics', '/metrics?x=/healthz', '/status', '/overview',

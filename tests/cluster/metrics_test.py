@@ -8,13 +8,13 @@ import re
 import socket
 import ssl
 
+from authority import Authority
 from disk import Disk
 from gateway import Gateway
 from lab import Relay, equal, run, until
+from login_service import Login
 from prometheus import Prometheus, promtool, shipped
-from relay_keys_url_test import Login
-from relay_webhook_test import Receiver
-from tls_test import Authority
+from webhook_receiver import Receiver
 
 # The names that were served before any was deprecated. None may disappear.
 OLDER_NAMES = os.path.join(os.path.dirname(__file__), 'data', 'older-metrics.txt')

@@ -8,7 +8,7 @@ import alone
 from alone import Hosts
 from gateway import Gateway
 from lab import PATIENCE, equal, free_port, until
-from redis_test import Server, pair_by
+from redis_server import Server, pair_by
 
 
 def named(cluster):

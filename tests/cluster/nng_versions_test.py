@@ -7,8 +7,8 @@ import shlex
 import subprocess
 
 import wire
+from authority import Authority
 from lab import BIN, Skip, clean_environment, equal, run, until
-from tls_test import Authority
 
 FETCHED = os.path.join(wire.ROOT, 'build', 'nng')
 OPENS = 3000

@@ -5,8 +5,8 @@ import os
 import subprocess
 
 import wire
+from authority import Authority
 from lab import PATIENCE, equal, run
-from tls_test import Authority
 
 SOURCES = os.path.join(wire.ROOT, 'tests/cluster/data')
 LIBRARY = os.path.join(wire.ROOT, 'build/stage/usr/lib')

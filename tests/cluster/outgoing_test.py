@@ -11,14 +11,14 @@ import threading
 import time
 
 import alone
+from authority import Authority, openssl
+from backend_calls import App, Page
 from gateway import Gateway
 from lab import Lab, Skip, equal, free_port, until
+from login_service import Login
 from names_test import Silent, named
-from redis_test import Server, pair_by
-from relay_keys_url_test import Login
-from relay_upcall_test import App, Page
-from relay_webhook_test import Receiver
-from tls_test import Authority, openssl
+from redis_server import Server, pair_by
+from webhook_receiver import Receiver
 
 CERTS = '/etc/ssl/certs'
 

@@ -10,7 +10,7 @@ from chromium import Page
 from lab import Relay, equal, path_of, run, until
 from quota_test import fill_two_pages, put_all
 from tenants import Client, Tenants, ok
-from terminal_test import CTRL_C, CTRL_Z, PROMPT, Terminal
+from terminal import CTRL_C, CTRL_Z, PROMPT, Terminal
 
 TOKEN = 'a-token-for-the-page'
 MARKUP = '<img src=x onerror=alert(1)>'

@@ -3,7 +3,7 @@ from disk import Disk
 from gateway import Gateway
 from lab import equal, run, until
 from net import Net
-from relay_shared_test import data_of, join
+from shared_data import data_of, join
 from sse import Stream
 
 

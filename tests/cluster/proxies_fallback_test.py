@@ -6,8 +6,7 @@ import re
 import release
 from gateway import SECRET, Gateway
 from lab import Lab, equal, run, until
-from proxies_test import (NGINX, Proxy, await_ready, start_haproxy,
-                          start_nginx)
+from proxies import NGINX, Proxy, await_ready, start_haproxy, start_nginx
 from rooms import ALL, token
 
 PAGES = os.path.join(os.path.dirname(os.path.abspath(__file__)),

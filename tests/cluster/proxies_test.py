@@ -1,111 +1,14 @@
 """Two relays behind Debian's nginx and HAProxy, with the settings of
 docs/operate/relays.md. ./dev test unpacks both proxies into build/."""
-import http.client
 import os
 import signal
-import socket
-import ssl
-import sys
 from collections.abc import Callable
 
-sys.path.append(os.path.join(os.path.dirname(os.path.abspath(__file__)),
-                             '..', 'drill'))
-
-import manual
-import wire
-import ws
-from gateway import SECRET, Gateway
-from lab import PATIENCE, Lab, equal, free_port, run, until
+from gateway import Gateway
+from lab import Lab, equal, run, until
+from proxies import (LIBRARY, NGINX, Proxy, await_ready, start_haproxy,
+                     start_nginx)
 from sse import Stream
-from tls_test import Authority
-
-PROGRAMS = os.path.join(wire.ROOT, 'build', 'proxies', 'usr', 'sbin')
-# The recipe belongs into `http`. One process, with all its files in a folder.
-NGINX = '''daemon off; master_process off; pid nginx.pid; events {}
-http {
-access_log off;
-client_body_temp_path body; proxy_temp_path proxy; fastcgi_temp_path fastcgi;
-uwsgi_temp_path uwsgi; scgi_temp_path scgi;
-%s}
-'''
-LIBRARY = b'// the library\n'
-
-
-class Proxy:
-    """The manual's recipe, with this test's addresses and certificate."""
-
-    def __init__(self, lab: Lab, relays: list[Gateway]) -> None:
-        self.lab = lab
-        self.port = free_port()
-        self.address = '127.0.0.1:%d' % self.port
-        authority = Authority(lab.folder, 'authority')
-        self.tls = ssl.create_default_context(cafile=authority.certificate)
-        self.places = {'10.0.0.5:7401': relays[0].address,
-                       '10.0.0.6:7401': relays[1].address,
-                       '/etc/ssl/private/app.pem': authority.issue('app')}
-
-    def recipe(self, heading: str, port: str) -> str:
-        text, = manual.blocks('operate/relays.md#' + heading, heading.lower())
-        for theirs, ours in {port: ' %s ' % self.address,
-                             **self.places}.items():
-            assert theirs in text, theirs
-            text = text.replace(theirs, ours)
-        assert '10.0.0.' not in text, text
-        return text
-
-    def start(self, name: str, settings: str, *flags: str) -> None:
-        path = os.path.join(self.lab.folder, name + '.conf')
-        with open(path, 'w', encoding='utf-8') as file:
-            file.write(settings)
-        process = self.lab.spawn(
-            name, [os.path.join(PROGRAMS, name), *flags, path], path + '.log')
-
-        def listens() -> bool:
-            assert process.running(), process.said()
-            with socket.socket() as probe:
-                return probe.connect_ex(('127.0.0.1', self.port)) == 0
-        until(name + ' listens', listens)
-
-    def ask(self, path: str, body: bytes | None = None) -> tuple[int, bytes]:
-        connection = http.client.HTTPSConnection(
-            self.address, timeout=PATIENCE, context=self.tls)
-        try:
-            connection.request('GET' if body is None else 'POST', path, body)
-            answer = connection.getresponse()
-            return answer.status, answer.read()
-        finally:
-            connection.close()
-
-    def device(self, before: ws.Device | None = None) -> ws.Device:
-        """Connects a page of the proxy's own origin. It tries only once."""
-        return ws.Device(
-            self.address, ws.token(SECRET), tls=self.tls,
-            sessions=before and before.sessions,
-            secret=before and before.secret, Origin='https://' + self.address)
-
-    def serves(self, leader: ws.Device) -> None:
-        """Each relay has several turns at both kinds of request. The leader
-        answers its pings meanwhile."""
-        for _ in range(4):
-            leader.stay()
-            equal('the library', self.ask('/baton/client.js'), (200, LIBRARY))
-        for _ in range(4):
-            leader.stay()
-            ws.Socket(self.address, tls=self.tls).close()
-
-
-def start_nginx(proxy: Proxy) -> None:
-    proxy.start('nginx', NGINX % proxy.recipe('nginx', ' 443 '),
-                '-e', 'stderr', '-p', proxy.lab.folder, '-c')
-
-
-def start_haproxy(proxy: Proxy) -> None:
-    proxy.start('haproxy', 'global\n    maxconn 100\n'
-                + proxy.recipe('HAProxy', ' :443 '), '-db', '-f')
-
-
-def await_ready(relay: Gateway) -> None:
-    until('the relay is ready', lambda: relay.get('/readyz')[0] == 200)
 
 
 def two_relays(lab: Lab) -> list[Gateway]:

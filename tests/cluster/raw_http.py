@@ -4,9 +4,9 @@ import socket
 import ssl
 from typing import Any, NamedTuple, Optional
 
+from authority import openssl
 from gateway import Gateway, backend_token
 from lab import PATIENCE, Lab
-from tls_test import openssl
 
 
 class Answer(NamedTuple):

@@ -8,9 +8,9 @@ import socket
 import ssl
 
 import ws
+from authority import Authority
 from gateway import SECRET, Gateway
 from lab import equal, run, until
-from tls_test import Authority
 
 SENDERS = 60
 OBSERVER = 'session send presence'

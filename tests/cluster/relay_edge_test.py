@@ -8,9 +8,9 @@ import ssl
 import time
 
 import ws
+from authority import Authority
 from gateway import SECRET, Gateway
 from lab import equal, run, until
-from tls_test import Authority
 
 
 def refused(relay, **options):

@@ -1,45 +1,13 @@
 """A closing page's goodbye by POST, for a WebSocket that ends before it."""
-import http.client
 
-import wire
 import ws
 from gateway import SECRET, Gateway
-from lab import PATIENCE, Lab, equal, run, until
-
-GROUP = 'LEVEL_GROUP'
-ORIGIN = 'https://app.example'
-
-
-def body_of(device, leave=None, tab=None, **hello):
-    """The goodbye of a device's first tab. The arguments replace fields."""
-    tabs = [{**device.open_of(1, 'one'), **(tab or {})}]
-    return wire.encode('TabFrame', {'hello': {
-        'version': 1, 'token': ws.token(SECRET), 'device': 'laptop',
-        'tabs': tabs, **hello}}) + wire.encode('TabFrame', {
-            'leave': {'tab': 1, 'state': b'half done', **(leave or {})}})
-
-
-def post(relay, body, path='/ws?leave', origin=ORIGIN):
-    connection = http.client.HTTPConnection(relay.address, timeout=PATIENCE)
-    try:
-        # The manual's proxy sets Connection for each request.
-        connection.request('POST', path, body,
-                           {'Origin': origin, 'Connection': 'upgrade'})
-        return connection.getresponse().status
-    finally:
-        connection.close()
+from goodbyes import GROUP, ORIGIN, body_of, post, two_devices
+from lab import Lab, equal, run, until
 
 
 def start(lab, cluster, name='relay'):
     return Gateway(lab, cluster, name, origin=ORIGIN).start()
-
-
-def two_devices(relay, **options):
-    laptop = relay.device(**options)
-    laptop.grant(GROUP)
-    phone = relay.device(device='phone', **options)
-    phone.grant()
-    return laptop, phone
 
 
 def any_relay_takes_it(lab):

@@ -6,9 +6,9 @@ import ssl
 import time
 
 import ws
+from authority import Authority
 from gateway import Gateway
 from lab import equal, run, until
-from tls_test import Authority
 
 HEAD_MAX = 40960
 

@@ -5,7 +5,7 @@ import signal
 import ws
 from gateway import SECRET, Gateway
 from lab import Cluster, Lab, equal, run, until
-from relay_shared_test import cursor_of, data_of, join, keep, start
+from shared_data import cursor_of, data_of, join, keep, start
 
 
 def first_of_each(device: ws.Device) -> list[bytes]:

@@ -11,8 +11,8 @@ from typing import Any
 
 import ws
 from gateway import SECRET, Gateway, backend_token
+from goodbyes import GROUP, ORIGIN, body_of, post, two_devices
 from lab import BIN, PATIENCE, Lab, clean_environment, equal, run, until
-from relay_goodbye_test import GROUP, ORIGIN, body_of, post, two_devices
 
 TOKEN_BYTES_MAX = 32768
 TOKEN_PAUSE_S = 2  # between two tokens of a connection

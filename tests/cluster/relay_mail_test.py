@@ -1,47 +1,16 @@
 """Tabs of a group on two relays: messages over each backplane, and
 presence."""
 import contextlib
-import os
 import re
 import socket
 import threading
 
 from gateway import Gateway
 from lab import equal, free_port, run, until
+from relay_pair import pair, redis
 
 TABS = {'laptop': ('mail', 'docs'), 'phone': ('app',), 'tablet': ('app',)}
 EVERYBODY = {(device, tab) for device, tabs in TABS.items() for tab in tabs}
-
-
-def redis(lab):
-    """Starts a Redis server and returns its URL."""
-    port = free_port()
-    folder = os.path.join(lab.folder, 'redis')
-    os.mkdir(folder)
-    server = lab.spawn('redis-server', [
-        'redis-server', '--bind', '127.0.0.1', '--port', str(port), '--dir',
-        folder, '--save', ''], os.path.join(lab.folder, 'redis.log'))
-    until('Redis is there', lambda: 'Ready to accept' in server.said())
-    return 'redis://127.0.0.1:%d/lab' % port
-
-
-def pair(lab, backplane='mesh'):
-    """Returns two relays that reach each other."""
-    cluster = lab.cluster(size=1)
-    relays = [Gateway(lab, cluster, name, backplane=backplane).start()
-              for name in ('one', 'two')]
-    # A relay's name is its lease, which it opens with its first session.
-    sessions = [relay.device(user='first', device=relay.address.replace(
-        ':', '-')) for relay in relays]
-    for session in sessions:
-        session.grant()
-    # The mesh connects with its first message.
-    needed = 'peers' if backplane == 'mesh' else 'peers_connected'
-    until('they know how to reach each other', lambda: all(
-        relay.metric(needed) == 1 for relay in relays))
-    for session in sessions:
-        session.close()
-    return relays
 
 
 class Group:
@@ -216,8 +185,8 @@ def carry(listener, address):
             target.shutdown(socket.SHUT_WR)
     near = listener.accept()[0]
     far = socket.create_connection(address)
-    for pair in ((near, far), (far, near)):
-        threading.Thread(target=pump, args=pair, daemon=True).start()
+    for ends in ((near, far), (far, near)):
+        threading.Thread(target=pump, args=ends, daemon=True).start()
 
 
 def missed_presence(lab):

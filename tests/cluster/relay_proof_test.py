@@ -10,9 +10,9 @@ import wire
 import ws
 from device_key import Key, hash_of, thumbprint
 from gateway import SECRET, Gateway, backend_token
+from goodbyes import ORIGIN, body_of, post
 from lab import BIN, Relay, clean_environment, equal, path_of, run, until
-from relay_goodbye_test import ORIGIN, body_of, post
-from relay_rooms_test import ANY, ROOM, enter, put, say
+from room_members import ANY, ROOM, enter, put, say
 from rooms import Guest
 from sse import Stream
 

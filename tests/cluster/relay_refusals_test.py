@@ -5,7 +5,7 @@ import json
 import ws
 from gateway import Gateway
 from lab import Lab, equal, run
-from relay_rooms_test import GROUP, enter, start
+from room_members import GROUP, enter, start
 
 FEATURE_REFUSALS = 8192
 NONE, NO_TAB, BYTES = 'REFUSAL_NONE', 'REFUSAL_NO_TAB', 'REFUSAL_BYTES'

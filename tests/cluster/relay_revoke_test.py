@@ -9,9 +9,9 @@ from concurrent.futures import Future, ThreadPoolExecutor
 
 import ws
 from gateway import SECRET, Gateway, backend_token
+from goodbyes import body_of, post
 from lab import Cluster, Lab, equal, run, until
 from offline import restore
-from relay_goodbye_test import body_of, post
 
 GROUP = 'LEVEL_GROUP'
 

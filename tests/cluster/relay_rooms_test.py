@@ -8,47 +8,13 @@ import subprocess
 import wire
 import ws
 from gateway import Gateway
+from goodbyes import ORIGIN, post
 from lab import BIN, PATIENCE, Relay, equal, path_of, run, until
-from relay_goodbye_test import ORIGIN, post
-from relay_mail_test import pair
+from relay_pair import pair
+from room_members import (ANY, BUSY, FORBIDDEN, FORGOTTEN, GROUP, PROTOCOL,
+                          RATE, REMOVED, ROOM, ROOMS, TOKEN, enter, meet, put,
+                          refusal, say, start)
 from rooms import ALL, PREFIX, Guest, admission_key, token
-
-GROUP = 'LEVEL_GROUP'
-ROOM = 'board-7'
-ANY = {'*': ALL}
-RATE, BUSY, TOKEN, FORBIDDEN, PROTOCOL = 4004, 4003, 4101, 4201, 4202
-FORGOTTEN, REMOVED, ROOMS = 4205, 4206, 4207
-
-
-def start(lab, **settings):
-    cluster = lab.cluster(size=1)
-    return cluster, Gateway(lab, cluster, **settings).start()
-
-
-def enter(relay, user, rooms=None, room=ROOM, **options):
-    """Returns a member that has its session and its view."""
-    member = Guest(relay, user, ANY if rooms is None else rooms,
-                   **options).join(room, more={'kept': {}})
-    member.knows('itself', lambda: member.name in member.group
-                 and member.sessions)
-    return member
-
-
-def meet(*members):
-    for member in members:
-        member.knows('all others', lambda member=member: set(member.group)
-                     == {other.name for other in members})
-
-
-def say(member, data, target='TARGET_ALL', **more):
-    return member.answer(send={'tab': 1, 'target': target, 'data': data,
-                               **more})
-
-
-def put(member, key='colour', **more):
-    return member.answer(put={'key': key, 'value': b'red',
-                              'id': int.from_bytes(os.urandom(6), 'big') + 1,
-                              **more})
 
 
 def admit(backend, user, rights, room=ROOM):
@@ -63,10 +29,6 @@ def cursor_of(member):
     member.knows('its cursor', lambda: any(got.kept for got in member.heard))
     kept = [got.kept for got in member.heard if got.kept][-1]
     return {'stream': kept.stream, 'revision': kept.revision}
-
-
-def refusal(guest, room=ROOM):
-    return guest.join(room).until_closed()
 
 
 def two_users_share_a_room(lab):

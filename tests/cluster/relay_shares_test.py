@@ -7,15 +7,15 @@ import select
 from typing import Any
 
 import ws
+from backend_calls import App
 from gateway import Gateway, backend_token
 from lab import PATIENCE, Lab, equal, run, until
 from relay_ask_test import Page
 from relay_limits_test import closed, welcomed
-from relay_rooms_test import ANY, BUSY, FORBIDDEN, put, refusal, start
-from relay_upcall_test import App
-from relay_webhook_test import Receiver
+from room_members import ANY, BUSY, FORBIDDEN, put, refusal, start
 from rooms import Guest
 from sse import Stream
+from webhook_receiver import Receiver
 
 OTHER = {'ns': 'other'}
 

@@ -3,7 +3,7 @@ import os
 
 from gateway import Gateway
 from lab import Relay, equal, run, until
-from relay_report_test import Reports
+from reports import Reports
 from sse import Stream, table_of
 
 N = 8

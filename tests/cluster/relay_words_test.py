@@ -3,11 +3,11 @@ baton.v1.json have the same messages."""
 import signal
 
 import wire
+from backend_calls import App
 from gateway import Gateway
 from lab import equal, run, until
 from relay_link_test import MARKS
 from relay_proof_test import bound, offer
-from relay_upcall_test import App
 
 TAB = {'tab': 1}
 GROUP = dict(TAB, level='LEVEL_GROUP')

@@ -4,7 +4,7 @@ import shutil
 import subprocess
 
 import release
-from health_test import asked, survives
+from health import asked, survives
 from lab import Relay, clean_environment, equal, run, until
 from load import Load
 from members import add, newcomer

@@ -5,7 +5,7 @@ import time
 
 import wire
 from lab import Relay, equal, run, until
-from member_test import add, newcomer
+from members import add, newcomer
 from net import CLIENTS, Net
 
 

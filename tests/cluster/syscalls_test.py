@@ -9,8 +9,8 @@ import ssl
 import time
 
 import wire
+from authority import Authority
 from lab import Relay, Skip, run, until
-from tls_test import Authority
 
 WRITES = 500
 HEARTBEAT_MS = 200

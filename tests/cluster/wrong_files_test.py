@@ -10,8 +10,8 @@ import re
 import subprocess
 from typing import Callable
 
+from authority import Authority
 from lab import BIN, Lab, clean_environment, free_port, run
-from tls_test import Authority
 
 # Folders, a socket, and a file that the node writes (init_test.py).
 NO_FILES = ('data', 'admin', 'web', 'demo', 'backup-dir', 'joined-file')

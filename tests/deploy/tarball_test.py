@@ -14,11 +14,11 @@ import urllib.request
 from roots import PATIENCE, ROOT, VERSION, Dns, Root, enter_network, output
 
 import ws
+from authority import Authority
 from gateway import Gateway
 from lab import Skip, equal, run, until
-from relay_keys_url_test import Login
-from relay_webhook_test import Receiver
-from tls_test import Authority
+from login_service import Login
+from webhook_receiver import Receiver
 
 TARBALL = os.environ.get('TARBALL') or (
     '%s/build/portable/quick/baton-%s-linux-%s.tar.gz'

@@ -3,7 +3,7 @@ can't."""
 import os
 import time
 
-from tls_test import Authority, openssl
+from authority import Authority, openssl
 
 SETTINGS = '''[ca]
 default_ca = here

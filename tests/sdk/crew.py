@@ -9,9 +9,9 @@ import threading
 import time
 
 import ws
+from authority import Authority
 from gateway import SECRET, Gateway
 from lab import PATIENCE, equal
-from tls_test import Authority
 from users import rights
 from users.records import History
 from workers import LANGUAGES, Worker, now_us

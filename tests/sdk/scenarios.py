@@ -12,7 +12,7 @@ from crew import EXPIRY_S, SHORT_MS, let_pass, token, until
 from gateway import SECRET
 from lab import BIN, equal, free_port
 from relay_ask_test import Page
-from relay_rooms_test import FORGOTTEN, REMOVED, enter
+from room_members import FORGOTTEN, REMOVED, enter
 from rooms import ALL as RIGHTS
 from workers import HERE, LANGUAGES, PYTHON, now_us
 
