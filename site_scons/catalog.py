@@ -26,11 +26,14 @@ USES = {
               'store', 'session', 'raft', 'proto'],
 }
 
-# Folders with threads, or with callbacks from NNG's. Their unit tests also run
+# A unit test that calls one of these functions starts threads, so it also runs
 # under ThreadSanitizer.
-THREADED_FOLDERS = ('transport', 'node', 'client')
-THREADED_TESTS = ('store_test', 'backplane_test', 'mesh_test',
-                  'redis_test')
+STARTS_THREADS = re.compile(
+    r'\b(pthread_create|detached_start|log_start|baton_open(_for)?'
+    r'|transport_open|backplane_open|tls_job_start)\(')
+# A node and a store have threads inside. Many tests use them, some for minutes,
+# so these tests represent the others under ThreadSanitizer.
+THREADED_TESTS = ('node/node_', 'node/reserve_test', 'store/store_test')
 
 
 def _stems(folder, suffix):
@@ -74,14 +77,16 @@ def examples():
     return _stems('client/examples', '.c')
 
 
+def starts_threads(path: str) -> bool:
+    """True if a test starts threads, itself or through the tests' helpers."""
+    return any(STARTS_THREADS.search(_text(file)) for file in _files_of(path))
+
+
 def tsan():
-    def threaded(name):
-        source = name[:-len('_test')] + '.c'
-        return (name in THREADED_TESTS
-                or name.startswith(('transport_', 'node_'))
-                or any(os.path.exists(os.path.join(ROOT, folder, source))
-                       for folder in THREADED_FOLDERS))
-    return [name for name in unit() if threaded(os.path.basename(name))]
+    """The simulator replaces threads, so its tests are left out."""
+    return [name for name in unit() if not name.startswith('sim/') and (
+        name.startswith(THREADED_TESTS)
+        or starts_threads('tests/unit/%s.c' % name))]
 
 
 def script_files(name):
@@ -90,9 +95,29 @@ def script_files(name):
     return [folder + '/' + stem + '.txt' for stem in _stems(folder, '.txt')]
 
 
-def _includes(path):
+def _text(path: str) -> str:
     with open(os.path.join(ROOT, path), encoding='utf-8') as file:
-        return re.findall(r'#\s*include\s+"([^"]+)"', file.read())
+        return file.read()
+
+
+def _includes(path):
+    return re.findall(r'#\s*include\s+"([^"]+)"', _text(path))
+
+
+def _files_of(path: str) -> set[str]:
+    """Returns a test's source, and its helpers' headers and sources."""
+    # The sources of a program X.c include X_*.c, such as the verbs of load.c.
+    waiting = [path] + glob.glob(path[:-len('.c')] + '_*.c', root_dir=ROOT)
+    seen = set()
+    while waiting:
+        current = waiting.pop()
+        seen.add(current)
+        waiting += [near for name in _includes(current)
+                    if name.startswith('tests/')
+                    for near in (name, name[:-2] + '.c')
+                    if os.path.exists(os.path.join(ROOT, near))
+                    and near not in seen]
+    return seen
 
 
 def needed_by(path):
@@ -100,25 +125,16 @@ def needed_by(path):
     with those that they use; sources of the tests' own helpers). A test that
     uses tests/lab/ gets its transport. The simulator's store comes first, so
     that the linker doesn't need the real one."""
-    folders, helpers = set(), set()
-    # The sources of a program X.c include X_*.c, such as the verbs of load.c.
-    waiting = [path] + glob.glob(path[:-len('.c')] + '_*.c', root_dir=ROOT)
-    seen = set()
-    while waiting:
-        current = waiting.pop()
-        seen.add(current)
-        if current.endswith('.c') and current != path:
-            helpers.add(current)
-        for name in _includes(current):
+    files = _files_of(path)
+    helpers = {file for file in files if file.endswith('.c')} - {path}
+    folders = set()
+    for file in files:
+        for name in _includes(file):
             folder = name.split('/')[0]
-            if folder == 'tests':
-                waiting += [near for near in (name, name[:-2] + '.c')
-                            if os.path.exists(os.path.join(ROOT, near))
-                            and near not in seen]
-            elif folder == 'baton':
+            if folder == 'baton':
                 # Generated headers are included as baton/v1/x.pb-c.h.
                 folders.add('proto')
-            elif folder in USES:
+            elif folder in USES and folder != 'tests':
                 folders.update([folder] + USES[folder])
     if any(name.startswith('tests/lab/') for name in helpers):
         folders.discard('transport')

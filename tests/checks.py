@@ -168,6 +168,34 @@ def clang_tidy(workers):
     return once_each(said)
 
 
+def header_filter() -> str:
+    """clang-tidy must report a finding in each folder that has headers, and
+    none in generated or foreign headers."""
+    ours = {os.path.dirname(path) + '/planted.h' for path in c_files()
+            if path.endswith('.h')}
+    others = ['build/debug/proto/generated.h', 'build/llhttp/foreign.h']
+    with tempfile.TemporaryDirectory(prefix='baton-test-') as folder:
+        # Like the real sources, all.c must find the headers through -I.
+        os.mkdir(folder + '/source')
+        with open(folder + '/source/all.c', 'w', encoding='utf-8') as source:
+            for number, path in enumerate([*ours, *others]):
+                full = os.path.join(folder, path)
+                os.makedirs(os.path.dirname(full), exist_ok=True)
+                with open(full, 'w', encoding='utf-8') as header:
+                    header.write('#define TWICE_%d(x) x * 2\n' % number)
+                source.write('#include "%s"\n' % (
+                    path if path in ours else os.path.basename(path)))
+        said = subprocess.run(
+            ['clang-tidy', '--quiet', '--config-file=%s/.clang-tidy' % ROOT,
+             'source/all.c', '--', '-I.']
+            + ['-I' + os.path.dirname(path) for path in others],
+            cwd=folder, capture_output=True, text=True, check=False).stdout
+    return ''.join(
+        ['clang-tidy skips the headers of %s/\n' % os.path.dirname(path)
+         for path in sorted(ours) if './%s:' % path not in said]
+        + ['clang-tidy checks %s\n' % path for path in others if path in said])
+
+
 def once_each(said):
     """Drops repeated findings, because each file that includes a header
     reports the header's findings."""
@@ -202,6 +230,21 @@ def settings():
             wrong += ('%s: the text between its settings marks differs from '
                       'the output of build/bin/%s\n' % (path, command))
     return wrong
+
+
+def upgrade_table() -> str:
+    """Operators read in the table of releases whether an upgrade changes the
+    commands in the log."""
+    path = 'docs/operate/upgrades.md'
+    with open(os.path.join(ROOT, 'proto/base.h'), encoding='utf-8') as file:
+        written = re.findall(r'#define COMMAND_VERSION +(\d+)', file.read())
+    with open(os.path.join(ROOT, path), encoding='utf-8') as file:
+        listed = re.findall(r'^\| %s \|.*\| (\d+) \|$'
+                            % re.escape(version.VERSION), file.read(), re.M)
+    if listed == [written[0]]:
+        return ''
+    return '%s must give release %s the command version %s\n' % (
+        path, version.VERSION, written[0])
 
 
 def release():

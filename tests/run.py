@@ -344,6 +344,8 @@ def all_tests():
                    300, []),
         check('pure', checks.pure, ['build/release/pure']),
         check('directions', directions.check, ['bin']),
+        check('header-filter', checks.header_filter),
+        check('upgrades', checks.upgrade_table),
         check('format', checks.clang_format),
         check('python', lambda: python_checks.check(checks.tidy.tree())),
         check('api-manual', api_checks.manual),

@@ -159,6 +159,22 @@ def quick_tier_names_tests(_):
     must(not tiers.is_quick('cluster/new_test'), 'a new test of processes')
 
 
+def threads_choose_the_sanitizer(_: None) -> None:
+    """A test's calls count, and its helpers' calls. Its name doesn't."""
+    path = os.path.join(summary.FOLDER, 'transport_test.c')
+    for text, threaded in (
+            ('pthread_create(&thread, NULL, run, NULL);', True),
+            ('baton_open(&options, &client);', True),
+            ('#include "tests/unit/transport/transport_harness.h"', True),
+            ('#include "client/baton.h"', False)):
+        with open(path, 'w', encoding='utf-8') as file:
+            file.write(text)
+        must(run.catalog.starts_threads(path) == threaded, text)
+    chosen = run.catalog.tsan()
+    for start in ('client/client_loop_test', *run.catalog.THREADED_TESTS):
+        must(any(name.startswith(start) for name in chosen), start)
+
+
 def a_starved_test_keeps_its_time(_):
     commands.THREAD.others_ended = threading.Event()
     ended = commands.command(['sh', '-c', 'sleep 1.1; echo done'], 0.01)
@@ -184,4 +200,5 @@ if __name__ == '__main__':
                           reason_of_each, end_fits_a_screen,
                           whole_output_is_kept, comments_need_no_clang_tidy,
                           quick_tier_names_tests, a_starved_test_keeps_its_time,
+                          threads_choose_the_sanitizer,
                           calls_form_no_circle))

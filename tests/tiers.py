@@ -9,7 +9,7 @@ import fnmatch
 QUICK = '''
     unit/* script/* fuzz/*
     check/tidy check/pure check/directions check/format check/mutants
-    check/settings check/run check/needs check/snippets
+    check/settings check/run check/needs check/snippets check/upgrades
     check/api-manual check/api-types
     sim/few sim/kept sim/queued sim/alone sim/again
     web/quick
