@@ -222,7 +222,7 @@ def settings():
             found = re.search(r'<!-- %s -->\n(.*?)<!-- /settings -->' % mark,
                               file.read(), re.DOTALL)
         printed = subprocess.run(
-            ('build/bin/' + command).split(), cwd=ROOT,
+            ('build/debug/bin/' + command).split(), cwd=ROOT,
             stdout=subprocess.PIPE, text=True, check=True)
         if found is None:
             wrong += '%s has no <!-- %s --> part\n' % (path, mark)

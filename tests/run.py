@@ -7,8 +7,8 @@ ones, and at the end a summary on one screen with "N passed, N failed".
 Without a name it runs the quick tier (tests/tiers.py).
 
 NAME is a test (raft_test, tidy), a kind (unit, tsan, script, fuzz, install,
-check, sim, lmdb, web, sdk, cluster, browser, example), kind/test, or a pattern
-of these with *.
+check, sim, lmdb, web, sdk, cluster, sanitized, browser, example), kind/test, or
+a pattern of these with *.
 
 --all      runs all tests
 --slow     leaves out the quick tier, for a run that follows it
@@ -236,7 +236,8 @@ LANE = threading.local()
 
 def cluster(path, kind='cluster'):
     """A test with real processes."""
-    sanitized = os.path.basename(path)[:-len('.py')] in SANITIZED
+    sanitized = (kind == 'sanitized'
+                 or os.path.basename(path)[:-len('.py')] in SANITIZED)
 
     def env(options):
         folder = ('build/debug/bin' if options.debug or sanitized
@@ -320,6 +321,11 @@ def scenarios():
     return Test('sim', 'scenarios', run, ['bin'])
 
 
+def built_programs(_options: argparse.Namespace) -> dict[str, str]:
+    """With this variable, ./dev doesn't run SCons again."""
+    return {'BATON_BIN': os.path.join(ROOT, 'build/bin')}
+
+
 def all_tests():
     """Returns three groups: tests that run in parallel; tests without
     deadlines, which use all cores at the lowest priority; and real servers,
@@ -343,7 +349,7 @@ def all_tests():
         lines_test('check', 'warned', [sys.executable, 'tests/warned_test.py'],
                    300, []),
         check('pure', checks.pure, ['build/release/pure']),
-        check('directions', directions.check, ['bin']),
+        check('directions', directions.check, ['bin-debug']),
         check('header-filter', checks.header_filter),
         check('upgrades', checks.upgrade_table),
         check('format', checks.clang_format),
@@ -359,21 +365,23 @@ def all_tests():
         beside.append(check('exports', checks.exports, ['stage']))
         beside.append(check('symbols', symbols.check, ['stage']))
         beside.append(check('version', checks.release, ['stage']))
-        beside.append(check('settings', checks.settings, ['bin']))
+        beside.append(check('settings', checks.settings, ['bin-debug']))
         beside.append(lines_test(
             'install', 'packages_test',
             [sys.executable, 'tests/deploy/packages_test.py'], 600, ['deb']))
         for name in catalog.examples():
             beside.append(Test('install', name, example(name), ['stage']))
-    # These use one core, so they go first, while the others use the rest.
     wide = [test for test in beside if test.title in tiers.PATIENT]
     wide.append(check('clang-tidy', lambda: checks.clang_tidy(WORKERS),
                       ['compile_commands.json', 'build/debug/proto']))
     beside = [test for test in beside if test.title not in tiers.PATIENT]
     if os.path.exists(os.path.join(ROOT, 'sim/baton_sim_main.c')):
-        # The second program has sanitizers. The others use the real store,
-        # which is slower.
+        debug = 'build/debug/sim/baton-sim'
+        # These programs use the real store, which is slower.
         lmdb = 'build/%s/sim/baton-sim-lmdb'
+        # The longest starts first, so that it doesn't run alone at the end.
+        wide.insert(0, swarm('lmdb', 'debug', lmdb % 'debug', lmdb % 'debug',
+                             51, 60))
         wide += [
             swarm('sim', 'few', 'build/bin/baton-sim', 'bin', 1, 50),
             swarm('sim', 'bin', 'build/bin/baton-sim', 'bin', 51, 200),
@@ -404,12 +412,11 @@ def all_tests():
             # A follower drops entries with later stamps than its new leader's.
             swarm('sim', 'stamps', 'build/bin/baton-sim', 'bin', 98760432507,
                   98760432507),
-            swarm('sim', 'debug', 'build/debug/sim/baton-sim', 'debug',
-                  201, 220),
+            swarm('sim', 'debug-few', debug, debug, 201, 204),
+            swarm('sim', 'debug', debug, debug, 205, 220),
             swarm('lmdb', 'release', lmdb % 'release', lmdb % 'release', 1, 50),
             # These encrypt the disks (sim/lmdb/keys.h).
             swarm('lmdb', 'keys', lmdb % 'release', lmdb % 'release', 751, 758),
-            swarm('lmdb', 'debug', lmdb % 'debug', lmdb % 'debug', 51, 60),
             scenarios()]
         wide += [lines_test('sim', os.path.basename(path)[:-len('.py')],
                             [sys.executable, path], 300,
@@ -420,17 +427,20 @@ def all_tests():
                        600, [])]
     real.append(lines_test(
         'sdk', 'socket.io', ['node', 'sdk/socket.io/test.mjs'], 600, ['bin'],
-        lambda _: {'BATON_BIN': os.path.join(ROOT, 'build/bin')}))
+        built_programs))
     real += [cluster('tests/cluster/%s.py' % name)
              for name in catalog.cluster()]
+    real += [cluster('tests/cluster/%s.py' % name, 'sanitized')
+             for name in tiers.CLUSTER]
     real += [cluster('tests/dev_test.py'), cluster('tests/tour_test.py')]
     full = ['--full'] if '--full' in sys.argv else []
     real.append(lines_test('browser', 'scenarios',
                            ['bash', 'dev', 'browser'] + full,
-                           7200 if full else 900, ['bin']))
+                           7200 if full else 900, ['bin'], built_programs))
     real += [lines_test('browser', name,
                         ['bash', 'dev', 'browser', '--browser', name]
-                        + (full or ['--few']), 7200 if full else 900, ['bin'])
+                        + (full or ['--few']), 7200 if full else 900, ['bin'],
+                        built_programs)
              for name in ('firefox', 'webkit')]
     return beside, wide, real + [apps(full)]
 
@@ -443,8 +453,7 @@ def apps(full):
     chosen = [app.name for app in each if any(map(app.matches, sys.argv[1:]))]
     test = lines_test('example', 'apps',
                       ['bash', 'dev', 'example', '--test'] + full + chosen,
-                      900, ['bin'],
-                      lambda _: {'BATON_BIN': os.path.join(ROOT, 'build/bin')})
+                      900, ['bin'], built_programs)
     each.append(Test(test.kind, test.name, None))
     test.matches = lambda pattern: any(app.matches(pattern) for app in each)
     return test
@@ -521,7 +530,8 @@ def run_one(test, options):
 
 def run_real(tests, options):
     shared = [test for test in tests
-              if test.kind == 'cluster' and test.name not in ALONE]
+              if test.kind in ('cluster', 'sanitized')
+              and test.name not in ALONE]
     numbers = iter(range(LANES))
     pool = concurrent.futures.ThreadPoolExecutor(
         LANES, initializer=lambda: setattr(LANE, 'number', next(numbers)))
@@ -543,8 +553,14 @@ def run_all(parts, options):
         # Linux priorities belong to threads, and child processes inherit them.
         os.nice(19)
         THREAD.others_ended = others_ended
+    # One such test often leaves a core idle, so two run at once. But their time
+    # limits assume all cores, and count from the end of the other tests. Only
+    # with browsers is that end late enough.
+    waits_long = any(test.kind == 'browser' for test in real)
+    at_once = 2 if waits_long and not options.full else 1
     pools = [concurrent.futures.ThreadPoolExecutor(WORKERS),
-             concurrent.futures.ThreadPoolExecutor(1, initializer=give_way)]
+             concurrent.futures.ThreadPoolExecutor(at_once,
+                                                   initializer=give_way)]
     try:
         running = [pools[1].submit(run_one, test, options) for test in wide]
         first = [pools[0].submit(run_one, test, options) for test in beside]

@@ -159,6 +159,13 @@ def quick_tier_names_tests(_):
     must(not tiers.is_quick('cluster/new_test'), 'a new test of processes')
 
 
+def quick_tier_builds_one_variant(_: None) -> None:
+    others = [(test.title, target) for part in run.all_tests() for test in part
+              if tiers.is_quick(test.title) for target in test.targets
+              if not target.startswith(('build/debug/', 'bin-debug'))]
+    must(not others, others)
+
+
 def threads_choose_the_sanitizer(_: None) -> None:
     """A test's calls count, and its helpers' calls. Its name doesn't."""
     path = os.path.join(summary.FOLDER, 'transport_test.c')
@@ -200,5 +207,6 @@ if __name__ == '__main__':
                           reason_of_each, end_fits_a_screen,
                           whole_output_is_kept, comments_need_no_clang_tidy,
                           quick_tier_names_tests, a_starved_test_keeps_its_time,
+                          quick_tier_builds_one_variant,
                           threads_choose_the_sanitizer,
                           calls_form_no_circle))

@@ -3,21 +3,27 @@
 It must end within six minutes on two cores, also on a busy machine, and need
 few packages. So a test is quick if it takes under ten seconds, and needs no
 browser, server or further compiler. A new unit, script or fuzz test is quick
-until it is named here; other kinds are quick only if they are named here."""
+until it is named here; other kinds are quick only if they are named here.
+
+On a fresh machine the build takes longer than the tests. So the quick tier uses
+only one variant: debug, which has the sanitizers."""
 import fnmatch
 
 QUICK = '''
-    unit/* script/* fuzz/*
-    check/tidy check/pure check/directions check/format check/mutants
+    unit/* script/* fuzz/* sanitized/*
+    check/tidy check/directions check/format check/mutants
     check/settings check/run check/needs check/snippets check/upgrades
     check/api-manual check/api-types
-    sim/few sim/kept sim/queued sim/alone sim/again
+    sim/debug-few
     web/quick
-    cluster/access_test cluster/admin_test cluster/catchup_test
-    cluster/client_test cluster/doctor_test cluster/format_test
-    cluster/http_rules_test cluster/quota_test
-    cluster/relay_edge_test cluster/relay_replay_test cluster/relay_shared_test
-    cluster/slots_test cluster/snapshot_test cluster/state_test
+'''.split()
+
+# The quick tier runs these tests of tests/cluster/ with the debug programs, as
+# sanitized/NAME. --all also runs them with the release, as cluster/NAME. They
+# put no load on the nodes, which the sanitizers make several times slower.
+CLUSTER = '''
+    admin_test format_test http_rules_test relay_edge_test relay_shared_test
+    slots_test
 '''.split()
 
 # These compute for ten seconds or more, and have no deadline. So they run on
@@ -44,5 +50,6 @@ def is_quick(title: str) -> bool:
 
 def without_test(titles: list[str]) -> list[str]:
     """Returns the names above that match no test, as after a renaming."""
-    return [pattern for pattern in QUICK + EXCEPT
+    named = QUICK + EXCEPT + ['cluster/' + name for name in CLUSTER]
+    return [pattern for pattern in named
             if not fnmatch.filter(titles, pattern)]
