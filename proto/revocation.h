@@ -1,8 +1,7 @@
 /* revocation.h - the rules that nodes, relays and callers of RevokeTokens
  * share.
  *
- *   RevokeTokens --> registry <--GetRevocations, five times a second-- each
- * relay
+ *   RevokeTokens --> registry <--GetRevocations, 5 times a second-- each relay
  *
  * A revocation has no names, so it can outlive a Forget. The user's digest is
  * the first 8 bytes of the SHA-256 of "NAMESPACE/USER", big-endian, and at

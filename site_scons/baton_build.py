@@ -297,7 +297,8 @@ def help_rules(env, share):
 
 def manual_rules(env, folder):
     """The pages, and the files of deploy/ that they link to."""
-    paths = ['README.md', 'CHANGELOG.md', 'LICENSE'] + glob.glob('SECURITY.md')
+    paths = ['README.md', 'CHANGELOG.md', 'CONTRIBUTING.md', 'LICENSE']
+    paths += glob.glob('SECURITY.md')
     paths += [path for path in files_under('docs', 'deploy')
               if not path.startswith(debian.RULES)]
     return [env.InstallAs(folder + '/' + path, '#' + path) for path in paths]

@@ -10,6 +10,7 @@ import os
 import re
 import subprocess
 import sys
+from collections.abc import Iterator
 
 ROOT = os.path.dirname(os.path.dirname(os.path.abspath(__file__)))
 sys.path.append(os.path.join(ROOT, 'site_scons'))
@@ -73,8 +74,10 @@ FOREIGN = re.compile(r'(?<![\w.])/(work|root|home/\w+)/|\bas an AI\b|'
 # Defines the invariants that comments cite and the simulator checks.
 RULES_PAGE = 'docs/internals/rules.md'
 MAP_PAGE = 'docs/internals/architecture.md'
+RECIPE_EXAMPLE = 'relay/api/routes/route_echo.c'
 STORIES = ('A session opens', 'The leader tab closes', 'The Raft leader dies',
-           'A page writes shared state')
+           'A page writes shared state', 'A page sends a message to a room',
+           'A worker leads')
 
 
 # In C. Texts are matched, too, because they may contain the marks of comments.
@@ -379,8 +382,7 @@ def rule_map(_sources):
 
 
 def rule_stories(_sources):
-    """Each function in a story is defined in the file beside it, and the
-    files that a command needs exist."""
+    """Each function in a story is defined in the file beside it."""
     page = Source(MAP_PAGE)
     for story in STORIES:
         for number, cells in rows_of(page, story):
@@ -389,15 +391,27 @@ def rule_stories(_sources):
             if os.path.exists(os.path.join(ROOT, path)):
                 text = '\n'.join(Source(path).lines)
             defines = (r'^  (async )?%s\(.*\{$' if path.endswith('.ts')
+                       else r'\bdef %s\(' if path.endswith('.py')
                        else r'^[A-Za-z][^;=]*?\b%s\([^;]*?^\{')
             for name in re.findall(r'`(#?\w+)`', cells[-2]):
                 if not re.search(defines % name, text, re.M):
                     yield page.path, number, '%s doesn\'t define %s' % (path,
                                                                        name)
-    for number, cells in rows_of(page, 'Add a command'):
-        for path in re.findall(r'`([\w/.]+)`', cells[0]):
-            if not os.path.exists(os.path.join(ROOT, path)):
-                yield page.path, number, 'names %s, which isn\'t there' % path
+
+
+def rule_recipes(sources: list[Source]) -> Iterator[tuple[str, int, str]]:
+    """The sources that the architecture and the recipes name exist, and the
+    architecture lists every decision."""
+    paths = ['/' + source.path for source in sources] + ['/' + RECIPE_EXAMPLE]
+    for page in (Source(MAP_PAGE), Source('CONTRIBUTING.md')):
+        for number, line in enumerate(page.lines, 1):
+            for name in re.findall(r'`([\w/]+\.(?:[ch]|py|proto|md))`', line):
+                if not any(path.endswith('/' + name) for path in paths):
+                    yield page.path, number, 'names no file: ' + name
+    index = Source(MAP_PAGE).raw.decode().partition('## Decisions')[2]
+    for path in paths:
+        if '/adr/' in path and os.path.basename(path) not in index:
+            yield MAP_PAGE, 1, 'lacks the decision ' + path[1:]
 
 
 def symbols(archive):
@@ -446,7 +460,7 @@ def pure():
 
 RULES = (rule_text, rule_length, rule_guards, rule_includes, rule_parts,
          rule_tags, rule_banned, rule_sleeps, rule_words, rule_links,
-         rule_invariants, rule_map, rule_stories)
+         rule_invariants, rule_map, rule_stories, rule_recipes)
 
 
 def main():
