@@ -31,7 +31,8 @@ static void check_tab(const struct hub *h, const struct tab *t)
     ASSERT_IMPLIES(tab_is_open(&t->state),
                    (t->timer != 0) == (t->conn == NULL));
     enum hub_call_type type;
-    ASSERT_IMPLIES(hub_session_next(h, t, &type), t->call.queued);
+    ASSERT_IMPLIES(hub_session_next(h, t, &type),
+                   t->call.queued || t->call.throttled);
     const struct user_calls *session_calls =
         &t->user->calls[CALLS_SESSIONS - 1];
     ASSERT_IMPLIES(t->call.queued, session_calls->position != 0 ||

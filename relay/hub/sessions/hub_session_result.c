@@ -90,10 +90,7 @@ static void open_conflicted(struct hub *h, struct tab *t,
                             struct hub_refusal *out)
 {
     const uint64_t existing = r->detail > 0 ? (uint64_t)r->detail : 0;
-    if (tab_is_attached(&t->state) && existing == t->state.session) {
-        /* The session's events have arrived before this answer. */
-        tab_state_resolve(&t->state);
-    } else if (tab_is_open(&t->state) && t->restricted) {
+    if (tab_is_open(&t->state) && t->restricted) {
         out->status = BATON_CONFLICT;
         out->message = hub_name_in_use;
     } else if (tab_is_open(&t->state) && existing != 0) {
@@ -115,6 +112,13 @@ static void open_conflicted(struct hub *h, struct tab *t,
 static void open_done(struct hub *h, struct tab *t, const struct baton_reply *r,
                       struct hub_refusal *out)
 {
+    /* An earlier OPEN has succeeded, and the session's events have arrived
+     * before this answer. The failure of a retry says nothing about that
+     * session; if it has ended, an event follows. */
+    if (tab_is_attached(&t->state) && r->status != BATON_OK) {
+        update_doubt(t, r->status);
+        return;
+    }
     if (r->status == BATON_CONFLICT) {
         open_conflicted(h, t, r, out);
         return;

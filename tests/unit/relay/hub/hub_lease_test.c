@@ -11,6 +11,7 @@
 
 #include "tests/unit/assert_stub.h"
 #include "tests/unit/relay/hub/hub_cluster.h"
+#include "tests/unit/relay/hub/hub_news.h"
 #include "tests/unit/relay/hub/hub_say.h"
 
 #define SESSION 102 /* the laptop's session, see LAPTOP_LEADS */
@@ -198,6 +199,88 @@ static void an_opened_session_without_an_answer_is_closed(void **state)
     assert_false(k->sessions[before_n].open);
 }
 
+static struct baton_reply refusal;
+
+static void answer(struct kit *k, uint64_t tag, struct baton_reply reply)
+{
+    struct kit_news *n = kit_news(k, BATON_DONE);
+    n->e.tag = tag;
+    n->reply = reply;
+}
+
+/* The first OPEN times out, and takes effect just before its retry. */
+static bool refuse_retry(struct kit *k, const struct hub_call *call)
+{
+    if (call->type != HUB_OPEN) {
+        return false;
+    }
+    if (k->calls[HUB_OPEN] == 1) {
+        answer(k, call->tag, (struct baton_reply){.status = BATON_UNKNOWN});
+        return true;
+    }
+    struct hub_call first = *call;
+    first.tag = UINT64_MAX;
+    kit_cluster_call(k, &first);
+    answer(k, call->tag, refusal);
+    return true;
+}
+
+static void expect_one_session_until_the_end(struct kit *k)
+{
+    k->on_call = refuse_retry;
+    const hub_conn c = kit_hello(k, &laptop);
+    kit_wait(k, 5000);
+    assert_int_equal(k->calls[HUB_OPEN], 2);
+    assert_int_equal(hub_count(k->hub).sessions, 1);
+    assert_true(k->sessions[0].open);
+    hub_disconnect(k->hub, c, k->now_ms);
+    kit_wait(k, 30000);
+    assert_int_equal(hub_count(k->hub).sessions, 0);
+    assert_false(k->sessions[0].open);
+}
+
+static void a_refused_retry_leaves_the_session(void **state)
+{
+    refusal = (struct baton_reply){.status = BATON_LIMIT};
+    expect_one_session_until_the_end(*state);
+}
+
+static void a_conflict_of_a_retry_leaves_the_session(void **state)
+{
+    refusal = (struct baton_reply){.status = BATON_CONFLICT, .detail = 7};
+    expect_one_session_until_the_end(*state);
+}
+
+static bool throttle_first_update(struct kit *k, const struct hub_call *call)
+{
+    if (call->type != HUB_UPDATE || k->calls[HUB_UPDATE] > 1) {
+        return false;
+    }
+    answer(k, call->tag,
+           (struct baton_reply){.status = BATON_LIMIT,
+                                .reason = REASON_WRITES_QUOTA});
+    return true;
+}
+
+static void a_throttled_update_waits_for_an_echo(void **state)
+{
+    struct kit *k = *state;
+    const hub_conn c = leads(k);
+    k->on_call = throttle_first_update;
+    Pb__TabUpdate update = PB__TAB_UPDATE__INIT;
+    update.tab = 1;
+    update.set_observer = true;
+    update.observer = true;
+    Pb__TabFrame frame = PB__TAB_FRAME__INIT;
+    frame.op_case = PB__TAB_FRAME__OP_UPDATE;
+    frame.update = &update;
+    kit_send(k, c, &frame);
+    kit_wait(k, 20);
+    assert_int_equal(k->calls[HUB_UPDATE], 1);
+    kit_wait(k, 12000);
+    assert_true(kit_session(k, SESSION)->observer);
+}
+
 int main(void)
 {
 #define FLOW(f) cmocka_unit_test_setup_teardown(f, set_up, say_tear_down)
@@ -209,6 +292,9 @@ int main(void)
         FLOW(a_tab_that_left_before_its_turn),
         FLOW(an_attached_session_without_an_answer_is_closed),
         FLOW(an_opened_session_without_an_answer_is_closed),
+        FLOW(a_refused_retry_leaves_the_session),
+        FLOW(a_conflict_of_a_retry_leaves_the_session),
+        FLOW(a_throttled_update_waits_for_an_echo),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
