@@ -101,8 +101,8 @@ struct hub *hub_open(const struct hub_options *options)
     return h;
 }
 
-/* hub_call_free() expects a call that is out. So delayed calls first enter
- * their queues, and queued calls are taken. */
+/* hub_call_free() expects a call that hub_call_take() has returned. So delayed
+ * calls first enter their queues, and queued calls are taken. */
 static void free_calls(struct hub *h)
 {
     for (uint32_t i = h->timers.n; i > 0; i--) {
@@ -324,8 +324,9 @@ void hub_right(struct hub *h, uint64_t right_ms, uint64_t now_ms)
 {
     h->now_ms = now_ms;
     const uint64_t until_ms = now_ms + right_ms;
-    /* Only a renewal moves the end by more than rounding: the cluster answered.
-     * An expired lease always ends now. */
+    /* If the lease's end has moved by more than rounding, the cluster has
+     * renewed the lease, which is a sign of life. With right_ms 0 the end only
+     * moves along with the clock. */
     if (right_ms > 0 && until_ms > h->right_until_ms + RIGHT_STEP_MS) {
         hub_answered(h);
     }
@@ -387,8 +388,10 @@ uint64_t hub_tick(struct hub *h, uint64_t now_ms)
     }
     uint64_t next_ms = hub_upcalls_tick(h);
     next_ms = min_u64(next_ms, hub_groups_tick(h));
+    /* Position 1 of the heap is the earliest timer. */
     next_ms = min_u64(next_ms, heap_at(&h->timers, 1));
     if (h->classes[CALLS_SESSIONS].users.members.n > 0 && h->failures > 0) {
+        /* Calls for sessions wait after a failure, and have no timer. */
         next_ms = min_u64(next_ms, max_u64(h->probe_ms, now_ms + 1));
     }
     return min_u64(next_ms, now_ms + 1000);

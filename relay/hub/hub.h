@@ -14,6 +14,11 @@
  * Their results wait in queues, which the caller empties after each round of
  * inputs. This header declares the left side, and hub_uplink.h the right side.
  *
+ * A *group* is the devices of one user or room, and a *View* is the frame that
+ * shows them to a client. The cluster stores a *kept* message for absent
+ * devices; other messages are *direct*. An *echo* is a client's answer to a
+ * ping.
+ *
  * Each feature has a folder, with a header that tells its story:
  *
  *   sessions/  hub_sessions.h  tabs, their sessions, leading, hand-offs
@@ -105,7 +110,8 @@ void hub_only_leaves(struct hub *h, hub_conn c);
 void hub_frame(struct hub *h, hub_conn c, const Pb__TabFrame *frame,
                const struct token_grant *grant, uint64_t now_ms);
 void hub_disconnect(struct hub *h, hub_conn c, uint64_t now_ms);
-/* Asks the client for a proof of its key, also before its hello. */
+/* Asks the client to sign a challenge with the key that its token is bound to,
+ * also before its hello. */
 void hub_challenge(struct hub *h, hub_conn c, Pb__Challenge *challenge);
 /* Returns token_grant.device_key of the connection's hello; "": none. */
 const char *hub_device_key(const struct hub *h, hub_conn c);
@@ -117,8 +123,8 @@ Pb__CloseCode hub_hello_error(struct hub *h, const Pb__TabHello *hello,
 /* Returns a connection that has frames to write or must be closed; 0: none.
  * Each is returned once until the caller has read its frames. */
 hub_conn hub_next_ready(struct hub *h);
-/* Gets the connection's next frame, by class; it lasts until the hub is used
- * again. False: nothing to send. */
+/* Gets the connection's most urgent frame (hub_queue.h); it lasts until the hub
+ * is used again. False: nothing to send. */
 bool hub_next_frame(struct hub *h, hub_conn c, const Pb__RelayFrame **out);
 /* The same frame encoded, for binary connections. */
 bool hub_next_bytes(struct hub *h, hub_conn c, struct bytes *out);
@@ -163,15 +169,16 @@ uint64_t hub_tick(struct hub *h, uint64_t now_ms);
  * minute. Until the first call, tokens don't expire. */
 void hub_wall(struct hub *h, int64_t unix_ms, uint64_t now_ms);
 /* Returns true once after work began to wait for space in a queue. Writing the
- * frames may free that space, so the caller shouldn't sleep before its next
- * turn. */
+ * frames may free that space, so the caller shouldn't sleep before the next
+ * round of its event loop. */
 bool hub_wants_turn(struct hub *h);
 /* Sends GoAway to all clients and accepts no new ones. The caller leaves the
  * cluster with BATON_LEAVE_RUNNING when hub_connections() is 0 or the window
  * ends. */
 void hub_drain(struct hub *h, uint64_t now_ms);
 /* Tells clients now and then to try another relay while this one is stale or
- * slow. Call it after each tick if other relays may exist. */
+ * slow (see hub_is_stale and hub_is_slow below). Call it after each tick if
+ * other relays may exist. */
 void hub_send_elsewhere(struct hub *h);
 uint32_t hub_connections(const struct hub *h);
 

@@ -8,8 +8,9 @@
 
 #include "relay/hub/hub_inner.h"
 
-/* Limits the bytes of the writes that are out. The cluster takes a relay's
- * commands in order, so even a hand-off waits for the bytes before it. */
+/* Limits the bytes of the writes that are *out*: sent, and not yet answered.
+ * The cluster takes a relay's commands in order, so even a hand-off waits for
+ * the bytes before it. */
 #define OUT_BYTES_MAX (1u << 20)
 /* A small write is exempt from that limit, or one user's large writes could
  * delay it. At most 256 writes are out, so small writes add at most
@@ -83,19 +84,22 @@ struct pending_call hub_lead_call(const struct tab *t, enum hub_call_type type,
         .group = t->device->group,
         .device = level == PB__LEVEL__LEVEL_GROUP ? NULL : t->device->name,
         .session = t->state.session,
-        .epoch = t->lead[level - 1].epoch,
+        .epoch = t->lead[level - 1].epoch, /* levels count from 1 */
     };
 }
 
 /* --- turns ---------------------------------------------------------------- */
 
+/* Returns the call's queue. A group has none for CALLS_URGENT (0), so its array
+ * begins with class 1. */
 static struct user_calls *user_of(struct hub *h, const struct pending_call *c)
 {
     return c->class == CALLS_URGENT ? &h->urgent
                                     : &c->group->calls[c->class - 1];
 }
 
-/* Lets the user wait for a turn, if the user has a call and may start it. */
+/* Lets the user wait for a turn, if the user has a call, may start it, and
+ * isn't waiting already. */
 static void offer_turn(struct hub *h, struct user_calls *user)
 {
     const struct pending_call *c = user->first;

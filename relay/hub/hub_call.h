@@ -21,7 +21,9 @@ struct hub_namespace;
 struct reservation;
 struct tab;
 
-/* The wait before a failed call is repeated, and before the first probe. */
+/* The wait before a failed call is repeated, and before the first *probe*:
+ * after a failure, calls for sessions start one at a time until the cluster
+ * answers. */
 #define HUB_AGAIN_MS 250
 /* One user has at most this many calls for sessions out, because other users
  * wait behind the events that these calls cause. */
@@ -83,9 +85,10 @@ struct pending_call {
     struct hub_namespace *ns;
     /* Not NULL if the call is a step in reserving a key (hub_reserve.c). */
     struct reservation *reservation;
-    /* The writer that a HUB_READ or HUB_WRITE serves. A read without a writer
-     * fetches the admission of `conn` to its room. Without `conn` as well, it
-     * is the group's catch-up read of the kind `catchup`. */
+    /* The *writer*, a connection's queue of writes, that a HUB_READ or
+     * HUB_WRITE serves. A read without a writer fetches the rights of `conn` in
+     * its room. Without `conn` as well, it is the group's catch-up read of new
+     * keys or kept messages, as `catchup` says. */
     struct writer *writer;
     /* The size of the writer's request, for the limits and the users' turns. */
     uint32_t write_bytes;
@@ -113,8 +116,8 @@ struct pending_call {
     bool accept;
     /* The value of AttachSession.reopens that a HUB_ATTACH has sent. */
     bool reopens;
-    /* True if the call has idle scopes or features, which an older cluster
-     * refuses. */
+    /* True if the call reports `idle` or a tab's features, which an older
+     * cluster refuses. */
     bool modern;
     /* True for each level at which the call reports that the tab has no
      * work. */

@@ -20,6 +20,8 @@ static void check_tab(const struct hub *h, const struct tab *t)
     for (int i = 0; i < HUB_LEVELS; i++) {
         check_lead(t, &t->lead[i]);
     }
+    /* A contender, the session by which a page competes for a slot, leads only
+     * at the device's level. */
     ASSERT_IMPLIES(t->is_contender, t->lead[HUB_GROUP].epoch == 0);
     /* A tab that gives up its device has stopped leading its group. */
     ASSERT_IMPLIES(t->lead[HUB_DEVICE].given_up, !t->lead[HUB_GROUP].announced);
@@ -27,14 +29,17 @@ static void check_tab(const struct hub *h, const struct tab *t)
     ASSERT_IMPLIES(tab_is_attached(&t->state),
                    map_get(&h->sessions.by_id, t->state.session) == t);
     ASSERT_IMPLIES(t->conn != NULL, tab_is_open(&t->state));
-    /* A tab that has left may have a timer, too: the end of its right. */
+    /* A tab that has left may have a timer, too: the end of its right to
+     * lead. */
     ASSERT_IMPLIES(tab_is_open(&t->state),
                    (t->timer != 0) == (t->conn == NULL));
+    /* No call that the session needs is forgotten. */
     enum hub_call_type type;
     ASSERT_IMPLIES(hub_session_next(h, t, &type),
                    t->call.queued || t->call.throttled);
     const struct user_calls *session_calls =
         &t->user->calls[CALLS_SESSIONS - 1];
+    /* A user with a queued call waits for a turn, or is at the limit. */
     ASSERT_IMPLIES(t->call.queued, session_calls->position != 0 ||
                                        session_calls->out == USER_JOBS_OUT_MAX);
     if (t->call.tag != 0) {
@@ -68,6 +73,7 @@ static uint32_t check_conn(const struct hub *h, const struct browser_conn *c)
     uint32_t n = 0;
     uint32_t slots_n = 0;
     for (const struct tab *t = c->tabs; t != NULL; t = t->conn_next) {
+        /* Only a contender belongs to another device than its connection. */
         ASSERT(t->conn == c && (t->device == c->device) == !t->is_contender);
         slots_n += t->is_contender;
         n++;

@@ -14,7 +14,8 @@
 #include "relay/hub/hub_inner.h"
 #include "relay/hub/messages/hub_upcall.h"
 
-/* Returns the height of the stack rooms.member_ids. */
+/* Returns the height of the stack rooms.member_ids: the inner ids created so
+ * far, less those in use. */
 static uint32_t free_member_ids(const struct hub *h)
 {
     return h->ids_n - h->o.connections_max - h->rooms.members_n;
@@ -184,13 +185,15 @@ uint32_t hub_keys(struct hub *h, const uint64_t *keys, size_t n,
         while (c != NULL && i < n && keys[i] != c->key) {
             i++;
         }
-        if (c == NULL || c->key == 0 || i < n) {
+        const bool still_valid = i < n;
+        if (c == NULL || c->key == 0 || still_valid) {
             continue;
         }
         gone_n++;
         c->key = 0;
         /* The factor is 2^32 divided by the golden ratio. Its multiples spread
-         * evenly for any number of devices. */
+         * evenly for any number of devices. fraction / 2^32 is the part of
+         * KEY_GONE_MS that this connection gets. */
         const uint64_t fraction = (uint32_t)(c->serial * 2654435769u);
         c->token_until_ms =
             min_u64(c->token_until_ms, now_ms + (fraction * KEY_GONE_MS >> 32));
@@ -266,6 +269,8 @@ void hub_conn_frame(struct hub *h, struct browser_conn *c,
 
 void hub_conn_due(struct hub *h, struct browser_conn *c)
 {
+    /* In the first two cases, the timer was the deadline for the hello. A
+     * membership's hello waits until its rights in the room are read. */
     if (c->is_member && c->member->rights == 0) {
         hub_conn_close(h, c, PB__CLOSE_CODE__CLOSE_BUSY,
                        "the cluster doesn't say whether the user may join: try "

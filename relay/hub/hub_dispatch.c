@@ -9,8 +9,8 @@
 #include "proto/backoff.h"
 #include "relay/hub/hub_inner.h"
 
-/* The longest wait between two probes, so that tabs get their sessions soon
- * after an outage. */
+/* The longest wait between two probes (the single calls that try a failing
+ * cluster), so that tabs get their sessions soon after an outage. */
 #define PROBE_MAX_MS 2000
 
 void hub_call_free(struct hub *h, struct pending_call *c)
@@ -52,8 +52,9 @@ static void fill_call(struct hub *h, const struct pending_call *c,
     }
 }
 
-/* Adds the tab's capabilities whose bits are in `which`. They count as sent
- * from now on, so that a later change causes another call. */
+/* Adds the tab's capabilities whose bits are in `which`; bit i stands for the
+ * key i + 1. They count as sent from now on, so that a later change causes
+ * another call. */
 static void fill_capabilities(struct hub *h, struct pending_call *c,
                               uint16_t which, struct hub_call *out)
 {
@@ -99,7 +100,9 @@ static void fill_session_call(struct hub *h, struct pending_call *c,
         t->capabilities.features_changed = t->capabilities.features != NULL;
         break;
     case HUB_ATTACH:
-        /* A goodbye is final, so it may come from any connection. */
+        /* By the attachment's number, the cluster refuses a late attach from a
+         * connection that the tab has left. A tab that said goodbye attaches
+         * only to close its session, which any connection may do. */
         out->attachment = tab_is_open(&t->state) ? t->attachment.number : 0;
         out->to_close = !tab_is_open(&t->state);
         c->reopens = tab_needs_reopen_mark(&t->state);
@@ -138,6 +141,8 @@ static bool begin_call(struct hub *h, struct pending_call *c,
     }
     fill_call(h, c, out);
     if (c->class != CALLS_URGENT) {
+        /* The call serves a connection's queue of writes, reads a member's
+         * rights in a room, or reads the group's new keys or kept messages. */
         out->op = c->writer != NULL ? hub_write_begin(h, c->writer)
                   : c->conn != 0    ? hub_admission_begin(h, c)
                                     : hub_catchup_begin(h, c);

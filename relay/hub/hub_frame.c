@@ -25,8 +25,8 @@ static void handle_leave(struct hub *h, struct browser_conn *c,
     }
     struct hub_device *d = c->device;
     /* Browsers limit what a closing page may send, so a goodbye by HTTP may
-     * lack the state for the successor. The tab's last will then replaces
-     * it. */
+     * lack the state for the successor. The tab's last will, a state that it
+     * has left here in advance, then replaces it. */
     hub_tab_goodbye(h, t,
                     c->only_leaves && leave->state.len == 0
                         ? hub_tab_last_will(t, h->now_ms)
@@ -91,7 +91,9 @@ void hub_op(struct hub *h, struct browser_conn *c, const Pb__TabFrame *frame)
             hub_lead_resend(h, c, frame->open->tab);
         }
         if (c->kept.client_has_cursor) {
-            /* The new tab needs the early copies from the first on. */
+            /* Early copies are kept messages that are sent before the cluster
+             * has stored them. The new tab has missed those so far, so the hub
+             * forgets which it has sent. */
             hub_copies_forget(c);
         }
         hub_catchup_wake(h, c);

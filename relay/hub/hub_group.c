@@ -30,8 +30,9 @@ void hub_ask_cluster(struct hub *h)
     }
 }
 
-/* Adds the group to the watch under that number, or drops it with 0. Without a
- * watch, the next hub_namespace_watch() adds the groups that exist then. */
+/* Adds the group to the watch under `number`, which the watch repeats with the
+ * group's state, or drops it with 0. Without a watch, the next
+ * hub_namespace_watch() adds the groups that exist then. */
 static void update_watch(struct hub *h, const struct hub_group *g,
                          uint64_t number)
 {
@@ -134,6 +135,7 @@ struct hub_group *hub_group_get(struct hub *h, const char *namespace_name,
          * at any revision so far. */
         g->kept_at = g->refs == 0 ? group_revision(cached) : g->kept_at;
         h->idle_groups_n -= g->refs == 0;
+        /* `g` has its own reference to the cached group already. */
         group_release(h->cache, cached);
         g->refs++;
         return g;
@@ -172,8 +174,8 @@ void hub_group_free(struct hub *h, struct hub_group *g)
 }
 
 /* Two things keep an idle group. Only relays know of a frozen device, so the
- * cluster couldn't restore it. And a reservation must end when the watch
- * reports that its group was erased. */
+ * cluster couldn't restore it. And a tab's reservation of a key must end when
+ * the watch reports that its group was erased. */
 void hub_group_expire(struct hub *h, struct hub_group *g)
 {
     if (group_has_frozen(g->cached) || g->reservations_n > 0) {
@@ -195,10 +197,13 @@ void hub_group_drop(struct hub *h, struct hub_group *g)
     /* Idle groups need a limit, because a backend may address many more users
      * than the relay has connections. */
     const bool stays = ++h->idle_groups_n <= h->o.connections_max;
+    /* In any case the group stays until its rate limit has recovered, or
+     * reconnecting would reset the limit. */
     const uint64_t over_ms =
         max_u64(rate_over_ms(g->paid), h->now_ms + (stays ? GROUP_IDLE_MS : 0));
     /* An idle group gets no presence from other relays, so it must ask again
-     * later. Its pause ends here, because the timer now serves its expiry. */
+     * later. Its pause between Views ends here, because the timer now serves
+     * its expiry. */
     g->presence_exchanged = false;
     group_resume(g->cached);
     heap_put(&h->timers,

@@ -5,9 +5,10 @@
  * limits. The group cache (presence/group_cache.h) holds what the cluster says
  * about the same group, including its tabs at other relays.
  *
- * Each namespace has one watch at the cluster, whose set consists of the groups
- * here. A group without references is *idle*. It stays in the watch for a
- * while, so that a page that reloads finds the group's state at once. */
+ * Each namespace has one *watch*, a stream of the cluster's events about the
+ * groups that the hub has added to it. A group without references is *idle*. It
+ * stays in the watch for a while, so that a page that reloads finds the group's
+ * state at once. */
 #ifndef RELAY_HUB_HUB_GROUP_H
 #define RELAY_HUB_HUB_GROUP_H
 
@@ -49,11 +50,13 @@ struct hub_group {
     struct user_calls calls[CALL_CLASSES - 1];
     /* The size of the group's waiting writes, which hub_writer.c limits. */
     uint64_t writes_bytes;
-    /* The watch knows of no kept message after this revision. It is that of the
-     * last reported message, or of the group's state. */
+    /* The watch knows of no kept message (one that the cluster stores) after
+     * this revision. It is that of the last reported message, or of the group's
+     * state. */
     uint64_t kept_at;
     /* With kept_at and read_to, this lets hub_copies.c judge whether an early
-     * copy would overtake a kept message. */
+     * copy would overtake a kept message. An *early copy* goes straight to
+     * connected tabs, before the cluster has stored the message. */
     struct recent_senders senders;
     /* The cluster's revision at the last read of the group's kept messages. */
     uint64_t read_to;
@@ -72,8 +75,8 @@ struct hub_group {
     /* Counts the connections, devices, calls and other objects that point
      * here. */
     uint32_t refs;
-    /* True while a catch-up read of that kind is pending. One read serves all
-     * connections. */
+    /* True while a catch-up read of that kind is pending. Such a read fetches
+     * new keys or kept messages for all the group's connections. */
     bool reading[CATCHUP_KINDS];
     /* True once this relay has sent the group's other relays its presence and
      * asked for theirs. It is cleared whenever some of that may be missed. */
@@ -105,8 +108,9 @@ struct hub_device {
     char *activity;
     struct activity_order activity_order;
     struct activity_stamp activity_stamp;
-    /* For a slot or a room's member, this names the user's own group, so that
-     * erasing the user also ends these sessions. Owned; else NULL. */
+    /* If the group is a slot (TabOpen.slot) or a room, this names the user's
+     * own group, so that erasing the user also ends these sessions. Owned; else
+     * NULL. */
     char *parent;
     /* True if the last tab left because the browser froze it. */
     bool frozen;

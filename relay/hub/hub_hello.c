@@ -4,8 +4,9 @@
  *
  * hub_hello() checks the hello and the limits, puts the connection into its
  * group and device, and answers with a Welcome. A hello also brings all that a
- * client needs to resume: its tabs, its cursors, and the requests that it
- * queued while offline. These go to the features (hub.h). */
+ * client needs to resume: its tabs, its cursors (the revisions up to which it
+ * has Views and kept messages), and the requests that it queued while offline.
+ * These go to the features (hub.h). */
 #include <string.h>
 
 #include "client/names/slot_names.h"
@@ -17,7 +18,8 @@
  * form. */
 #define SPELLING_BYTES_MAX 1024
 /* The bits of enum Feature that a connection keeps from its hello: all up to
- * FEATURE_ROOMS, and FEATURE_MARKS. */
+ * FEATURE_ROOMS, and FEATURE_MARKS. Twice a bit, less 1, is that bit with all
+ * lower bits. */
 #define FEATURES                                                               \
     ((2u * PB__FEATURE__FEATURE_ROOMS - 1) | PB__FEATURE__FEATURE_MARKS)
 /* Limits the messages in a hello, and so the work that one frame can cause. */
@@ -141,7 +143,8 @@ static void write_canonical(const char *name, char out[NAME_BYTES_MAX + 1])
     out[form.n] = '\0';
 }
 
-/* A goodbye by HTTP may name a room. The connection then acts as the user's
+/* A closing page sends its goodbye by HTTP. That hello may name a room, as
+ * "NAMESPACE/baton-room:NAME" in `user`. The connection then acts as the user's
  * device in that room, whose name replaces `device`. It needs no right in the
  * room, because it can only end a session of that device. Returns the grant
  * that counts: `grant` or `derived`. */
@@ -164,7 +167,7 @@ static const struct token_grant *goodbye_grant(const Pb__TabHello *hello,
 }
 
 /* Counts the room's connections that have the same user as `c`. Returns 0 if
- * `c` is no inner connection. */
+ * `c` doesn't serve a membership in a room (rooms/hub_member.h). */
 static uint32_t count_user_memberships(const struct hub_group *group,
                                        const struct browser_conn *c)
 {

@@ -11,8 +11,10 @@
 #include "relay/hub/sessions/hub_capabilities.h"
 
 /* --- hub_conn.c ----------------------------------------------------------- */
-/* Creates a connection. `member` is the membership of an inner connection, else
- * NULL. The caller has checked the limit on connections or memberships. */
+/* Creates a connection. `member` is NULL for a browser's real connection. A
+ * device's membership in a room gets a further, *inner* connection
+ * (rooms/hub_member.h). The caller has checked the limit on connections or
+ * memberships. */
 struct browser_conn *hub_conn_make(struct hub *h, struct membership *member);
 /* As hub_frame(), for all frames but a TabRoom. */
 void hub_conn_frame(struct hub *h, struct browser_conn *c,
@@ -43,24 +45,31 @@ void hub_token(struct hub *h, struct browser_conn *c,
 /* Takes a BATON_WATCH_* event, with its message or NULL. */
 void hub_watch_event(struct hub *h, const struct baton_event *e,
                      const ProtobufCMessage *raw);
-/* Takes the cluster's id, which says whose revisions the watches report. */
+/* Takes the answer to hub_ask_cluster(): the cluster's id. Clients get that id
+ * with their revisions, because revisions of different clusters can't be
+ * compared. The Views (frames that show a group) that waited for the id now go
+ * out. */
 void hub_cluster_done(struct hub *h, const struct pending_call *call,
                       const struct baton_reply *r, const ProtobufCMessage *raw);
-/* Ends grace periods, retries failed watches, and frees empty namespaces.
- * Returns when to call again. */
+/* Sets devices offline that have been absent too long, retries failed watches,
+ * and frees empty namespaces. Returns when to call again. */
 uint64_t hub_groups_tick(struct hub *h);
 
 /* --- hub_frame.c ---------------------------------------------------------- */
-/* Handles all frames but hellos and tokens. */
+/* Passes a frame to its feature. Hellos and tokens go to hub_hello.c instead,
+ * and a TabRoom to hub_member_frame(); here they would close the connection. */
 void hub_op(struct hub *h, struct browser_conn *c, const Pb__TabFrame *frame);
-/* Handles the connection's buffered frames, if all its sessions have proved to
- * be its user's (sessions/hub_owner.h). */
+/* Handles the frames that were buffered while the hub checked that the client's
+ * sessions belong to the token's user (sessions/hub_owner.h). Does nothing
+ * until that check has passed. */
 void hub_op_buffered(struct hub *h, struct browser_conn *c);
 
 /* --- hub_stale.c ---------------------------------------------------------- */
 /* Notes that the cluster answered. */
 void hub_answered(struct hub *h);
-/* Notes whether the lease's right is too short for tabs now. */
+/* Tabs may lead only as long as the relay's lease at the cluster lasts. This
+ * notes whether the lease is about to run out, which means that its renewal is
+ * late. A long series of late renewals makes hub_is_slow() true. */
 void hub_check_right(struct hub *h);
 /* Tells all clients when the cluster becomes unreachable or reachable. */
 void hub_check_stale(struct hub *h);
@@ -74,7 +83,8 @@ struct membership *hub_first_member(const struct browser_conn *c);
 struct share_owner hub_user_of(const struct browser_conn *c);
 /* Finds a tab by the client's number for it; NULL: none. */
 struct tab *hub_tab_of(const struct browser_conn *c, uint32_t number);
-/* NULL: `level` is invalid. */
+/* Returns the tab's state as leader of its device or of its group. NULL:
+ * `level` is neither. */
 struct lead *hub_lead_of(struct tab *t, Pb__Level level);
 /* The wall clock, in Unix ms. */
 uint64_t hub_wall_ms(const struct hub *h);
@@ -82,9 +92,11 @@ uint64_t hub_wall_ms(const struct hub *h);
  * `whose` is a noun for that sentence, such as "device". */
 const char *hub_name_error(struct hub *h, const char *whose, const char *name);
 bool hub_name_is_canonical(const char *name);
-/* Returns the cluster's number for a client's writer, or for its message's id.
- * In a room the number depends on the device, so that no member can make
- * another's writes look late, or another's messages look repeated. */
+/* A client labels its writes with a random number, the *writer*, and each
+ * message with an id. The cluster drops late writes and repeated messages by
+ * these. This returns the value to send to the cluster for either: unchanged in
+ * a user's group, but hashed with the device in a room. Otherwise a member
+ * could use another member's number, and get that member's data dropped. */
 uint64_t hub_writer_number(const struct hub_group *g, const char *device,
                            uint64_t writer);
 
@@ -98,14 +110,16 @@ struct bytes hub_copy(struct bytes state);
  * reference with hub_packet_drop(). */
 struct packet *hub_packet(const ProtobufCMessage *m);
 void hub_packet_drop(struct packet *p);
-/* Returns a new packet: a RelayFrame with `p` in its RoomFrame. */
+/* Returns a new packet: a RelayFrame with `p` in its RoomFrame. `number` is the
+ * client's number for its membership. */
 struct packet *hub_packet_in_room(const struct packet *p, uint32_t number);
-/* Decodes a TabFrame outside the hub's arena, because the frame's handler may
- * use the arena. The caller frees *out_memory. NULL: the frame has too many
+/* Decodes a TabFrame into its own memory, because the frame's handler may call
+ * hub_unpack(). The caller frees *out_memory. NULL: the frame has too many
  * fields. */
 const Pb__TabFrame *hub_unpack_buffered(const struct packet *p,
                                         void **out_memory);
-/* Decodes a packet. The result lasts until the next call. */
+/* Decodes bytes that the hub itself has encoded, so it never fails. The result
+ * is in h->arena, which the next hub_unpack() overwrites. */
 const ProtobufCMessage *hub_unpack(struct hub *h,
                                    const ProtobufCMessageDescriptor *type,
                                    struct bytes in);

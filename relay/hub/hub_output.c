@@ -10,7 +10,9 @@
 #include "relay/hub/hub_inner.h"
 #include "relay/hub/messages/hub_upcall.h"
 
-/* The edge gets a membership's frames through its outer connection. */
+/* The edge gets a membership's frames through its *outer* connection, the
+ * device's real one. They wait in the queue of the membership's own, *inner*
+ * connection. */
 static void pass_outward(struct hub *h, struct membership *m)
 {
     if (m->inner->closing != PB__CLOSE_CODE__CLOSE_NONE) {
@@ -114,7 +116,8 @@ static struct packet *take_packet(struct hub *h, struct browser_conn *c)
 
 /* --- memberships ---------------------------------------------------------- */
 
-/* Ranks a queue by its first frame: control, urgent, or any other. */
+/* Ranks a queue by its first frame: control, urgent, or any other. The lowest
+ * rank goes first. */
 static enum hub_class rank_of(const struct browser_conn *c)
 {
     enum hub_class class = HUB_CONTROL;
@@ -204,7 +207,7 @@ static bool hold_back(struct hub *h, struct browser_conn *c)
     }
     if (merges && c->out->frames[HUB_PRESENCE] == 1) {
         /* The View that replaced the others may be replaced in turn, even if it
-         * is whole. */
+         * has the group's whole state, which is otherwise never merged. */
         c->out->first[HUB_PRESENCE]->packet->replaceable = true;
     }
     c->out->held_back = true;

@@ -58,6 +58,7 @@ static uint8_t *put_varint(uint8_t *at, uint32_t value)
 struct packet *hub_packet_in_room(const struct packet *p, uint32_t number)
 {
     enum {
+        /* A tag is the field's number, and then 3 bits of wire type. */
         NUMBER = 1 << 3 | PROTOBUF_C_WIRE_TYPE_VARINT,
         FRAME = 2 << 3 | PROTOBUF_C_WIRE_TYPE_LENGTH_PREFIXED,
         ROOM = PB__RELAY_FRAME__BODY_ROOM << 3 |
@@ -68,6 +69,7 @@ struct packet *hub_packet_in_room(const struct packet *p, uint32_t number)
     uint8_t *at = put_varint(put_varint(head, NUMBER), number);
     at = put_varint(put_varint(at, FRAME), p->n);
     const uint32_t head_n = (uint32_t)(at - head);
+    /* The second `head` is space for ROOM's tag and length. */
     struct packet *made = malloc(sizeof *made + 2 * sizeof head + p->n);
     ASSERT(made != NULL);
     *made = (struct packet){.refs = 1};

@@ -78,9 +78,10 @@ bool hub_name_is_canonical(const char *name)
     return form.data != NULL && bytes_same(form, codec_text(name));
 }
 
-/* The hash is cryptographic, because a member chooses `writer` and could
- * otherwise aim at another member's number. The lowest bit is set, since 0
- * means "none". */
+/* The hash is cryptographic, because a room's member chooses `writer`, the
+ * label of its writes, and could otherwise aim at another member's number. The
+ * result is cut to the bits that JavaScript holds exactly. The lowest bit is
+ * set, since 0 means "none". */
 uint64_t hub_writer_number(const struct hub_group *g, const char *device,
                            uint64_t writer)
 {

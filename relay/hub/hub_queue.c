@@ -177,7 +177,8 @@ bool hub_queue_merge_views(struct browser_conn *c)
 
 /* Compares a class of `bytes`, and its user's total, with the limits for
  * holding back. `quarters` is 4 for the limits themselves, and 5 to include the
- * extra quarter. */
+ * extra quarter. h->direct_bytes has a size of five quarters, so the test for 4
+ * asks whether one quarter is still free. */
 static bool is_within(const struct hub *h, const struct browser_conn *c,
                       uint64_t bytes, uint64_t quarters)
 {
@@ -204,9 +205,9 @@ static bool accepts_frame(struct hub *h, struct browser_conn *c,
 {
     struct outbox *o = c->out;
     const uint32_t share = hub_share_of(h, class);
-    /* The edge paces a client that knows marks. Such a client gets the extra
-     * space at once, because a burst may come before the edge can hold it
-     * back. */
+    /* The edge paces a client that knows Mark frames, which serve to measure
+     * its link. Such a client gets the extra space at once, because a burst may
+     * come before the edge can hold it back. */
     const bool paced =
         o->held_back || (c->features & PB__FEATURE__FEATURE_MARKS) != 0;
     if (o->first[class] == NULL || o->bytes[class] + n <= share ||
@@ -345,8 +346,10 @@ void hub_broadcast(struct hub *h, const Pb__RelayFrame *frame)
     hub_packet_drop(p);
 }
 
-/* Returns the first class with a frame. The kept messages rank directly behind
- * the direct messages of the highest urgency that any of them has. */
+/* Returns the first class with a frame. HUB_KEPT has no fixed rank: it comes
+ * right after the class that matches its most urgent message. For example, one
+ * urgent kept message puts the kept messages before it, too, right after
+ * HUB_URGENT. */
 static enum hub_class next_class(const struct outbox *o)
 {
     enum hub_class kept_after = HUB_BULK;

@@ -27,8 +27,9 @@ struct browser_conn;
 #define HUB_RETRY_MS 1000
 
 /* The classes in the order of sending. URGENT, NORMAL and BULK are direct
- * messages. Kept messages can't overtake each other, so all of them go as early
- * as the most urgent among them. */
+ * messages, which only pass through relays. Kept messages, which the cluster
+ * stores, can't overtake each other, so all of them go as early as the most
+ * urgent among them. */
 enum hub_class {
     HUB_CONTROL,
     HUB_URGENT,

@@ -90,8 +90,9 @@ void hub_check_right(struct hub *h)
         h->short_first_ms = 0;
         h->short_last_ms = 0;
     }
-    /* A tab's right must last until its next ping. Timely renewals always leave
-     * more than a third of the TTL. */
+    /* A tab's right to lead ends with the lease, and must last until the next
+     * ping extends it. Timely renewals always leave more than a third of the
+     * TTL. */
     const uint64_t needed_ms = min_u64(h->o.ping_ms, h->o.ttl_ms / 3);
     if (h->lease != 0 && h->right_until_ms < h->now_ms + needed_ms) {
         h->short_first_ms =

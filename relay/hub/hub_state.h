@@ -90,15 +90,17 @@ struct browser_conn {
     /* Identifies the key that signed the token; 0 after that key was
      * withdrawn. */
     uint64_t key;
-    /* `stream` and `revision` are the client's cursor, once it has received all
-     * Views that are queued for it. */
+    /* `stream` and `revision` (a cluster's id, and a position in its log) are
+     * the client's *cursor*, from which it would resume, once it has received
+     * all Views that are queued for it. */
     uint64_t stream;
     uint64_t revision;
     /* The revision of the newest View that the edge has taken. The cursor falls
      * back to it when queued Views are dropped. */
     uint64_t written_revision;
-    /* The client knows the group's holders up to this revision, perhaps from a
-     * relay that is ahead of this relay. It must not get them twice. */
+    /* The client knows the group's holders (its leading tabs) up to this
+     * revision, perhaps from a relay that is ahead of this relay. It must not
+     * get them twice. */
     uint64_t holders_seen_to;
     /* The state of the connection's rate limit, messages_per_second. */
     rate_mark paid;
@@ -132,7 +134,8 @@ struct browser_conn {
     /* The Pb__Feature bits that both the client and this relay know. */
     uint16_t features;
     uint16_t tabs_n;
-    /* This many of the tabs_n tabs are contenders for slots (TabOpen.slot). */
+    /* This many of the tabs_n tabs are *contenders*: extra sessions by which a
+     * page competes for a named slot (TabOpen.slot). */
     uint16_t slots_n;
     /* A Pb__CloseCode once the hub has decided to close the connection. From
      * then on, it neither handles nor queues frames. */

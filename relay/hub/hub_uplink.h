@@ -96,7 +96,8 @@ void hub_link_changed(struct hub *h, uint64_t lease, bool open,
 void hub_mail(struct hub *h, const Pb__RelayMail *mail, uint64_t now_ms);
 
 /* --- messages ------------------------------------------------------------- */
-/* A step of a message that has a correlation id. */
+/* For the log: a step of a message that has a correlation id, the client's id
+ * for following an action through the logs. */
 struct hub_step_report {
     const char *what;  /* sent, kept, delivered, recovered or lost */
     uint64_t revision; /* of a kept message; else 0 */

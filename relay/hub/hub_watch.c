@@ -17,8 +17,8 @@
 /* A failed watch waits this long, so that a lasting refusal causes no busy
  * loop. */
 #define WATCH_RETRY_MS 1000
-/* One step serves about this many connections and deferred messages, so that
- * pings and sockets are served in between. */
+/* One step serves about this many connections and messages that waited for
+ * their Views, so that pings and sockets are served in between. */
 #define CATCH_UPS_MAX 32
 
 /* Sends Views to the next few connections that waited for the cluster's id. */
@@ -63,7 +63,7 @@ void hub_cluster_done(struct hub *h, const struct pending_call *call,
 }
 
 /* Events may be missed from now on. When the group's state is known again, each
- * client catches up from its own cursor. */
+ * client catches up from the revision of its own last View. */
 static void stop_views(struct hub *h, struct hub_group *g)
 {
     g->presence_exchanged = false;
@@ -82,8 +82,10 @@ static void stop_all_views(struct hub *h, struct hub_namespace *ns)
     }
 }
 
-/* A GroupMark comes before and after a group's state. A mark with another
- * number belongs to an earlier addition of the group to the watch. */
+/* The watch sends a GroupMark before and after a group's state. The cache has
+ * seen the mark already, so the group is ready only after the second. A mark
+ * with another number belongs to an earlier addition of the group to the
+ * watch. */
 static void take_mark(struct hub *h, const struct hub_namespace *ns,
                       const Pb__GroupMark *mark)
 {

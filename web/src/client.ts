@@ -1,5 +1,8 @@
 /* @baton/client. This file is the page's library. The page also starts it as a
- * SharedWorker, which then hosts the device's connection. */
+ * SharedWorker, which then hosts the device's connection.
+ *
+ * messages/messages.ts has a map of the files that a message passes, from
+ * send() to another tab's listener. Start reading there. */
 import { hostReleasedTabs } from "./host/released.js";
 import { Host } from "./host/host.js";
 import { randomName } from "./bytes.js";

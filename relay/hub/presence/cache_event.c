@@ -1,5 +1,7 @@
-/* Applies what the cluster's watch reports to the rows of the group cache
- * (cache_state.h). The only entry is group_cache_event(), at the end.
+/* Applies what the cluster's watch reports to the group cache's structs, its
+ * *rows* (cache_state.h). A *scope* is a group or a device, its *holder* is the
+ * tab that leads it, and its *backup* is the next in line. The only entry is
+ * group_cache_event(), at the end.
  *
  * For each group, the watch sends:
  *
@@ -9,8 +11,9 @@
  *   events, from then on                 take_event()
  *
  * A watch that has missed events starts over. The old rows stay meanwhile, so
- * devices keep their activities and grace periods. state_end() then removes the
- * sessions that the new state didn't have. */
+ * devices keep their activities and grace periods. Each start raises the
+ * group's *generation*, and each reported session gets that number. state_end()
+ * then removes the sessions with an older generation. */
 #include <string.h>
 
 #include "relay/hub/presence/cache_state.h"
@@ -107,6 +110,8 @@ static void put_session(struct cached_group *g,
     const struct cached_caps was = s->caps;
     const bool in_this_generation = s->generation == g->generation;
     session_tally(s, -1);
+    /* A relay's report that the device is gone holds only while the session
+     * stays attached at that relay. */
     s->reported_gone =
         s->reported_gone && report->attached && report->lease == s->lease;
     caps_set(&s->caps, report->capabilities, report->capabilities_n);
@@ -128,6 +133,8 @@ static void put_session(struct cached_group *g,
     device_changed(d, mask, report->revision);
     device_update_presence(d, report->revision, report->now_ms);
     if (s->id == d->holder.session && !in_this_generation) {
+        /* The name of the device's holder is known only now, and a new holder
+         * doesn't wait for the pause between Views. */
         group_flush(d->group);
     }
 }
@@ -371,6 +378,7 @@ void group_cache_event(struct group_cache *cache, const char *namespace_name,
     }
     if (event->type == BATON_WATCH_EVENT) {
         if (revision > ns->revision) {
+            /* All cursors given out so far are from before this event. */
             whole_only_expire(ns, revision - 1, now_ms);
         }
         ns->mid_revision = event->more;

@@ -4,7 +4,12 @@
  * Three inputs count: the device's sessions (device_update_presence), the time
  * (group_cache_tick), and the reports of relays (group_presence). Reports may
  * come late, twice or out of order. struct presence in group_cache.h has the
- * rule by which all relays still agree. */
+ * rule by which all relays still agree.
+ *
+ * An *ending* is a report that this cache wants sent to all relays: a freeze or
+ * activity is over, or another relay needs a correction. A *tombstone* is the
+ * entry of an OFFLINE device without sessions. hub_presence.c explains an
+ * activity's *order* and *stamp* with an example. */
 #include <stdlib.h>
 #include <string.h>
 
@@ -141,6 +146,7 @@ static void update_absent(struct cached_device *d, uint64_t revision,
                           uint64_t now_ms)
 {
     struct device_status *status = device_status_get(d);
+    /* A group at its limit takes no further frozen device. */
     if (status->absence != ABSENCE_FROZEN &&
         d->group->frozen_n >= d->group->ns->cache->options.frozen_max) {
         presence_end(d, ENDING_FREEZE);
@@ -257,8 +263,9 @@ static void mark_sessions_gone(struct cached_device *d,
 
 /* Returns the order of the reported activity. An activity has its own order,
  * because a relay repeats the activity with each later presence. A relay of an
- * older release sends no order, so one is derived from the presence's
- * number. */
+ * older release sends no order, so one is derived from the presence's number.
+ * An older presence keeps order 0 and loses, a repeated presence gets the known
+ * order, and a newer presence gets a higher order. */
 static struct activity_order order_of(const struct device_status *status,
                                       const struct presence *p)
 {
@@ -301,7 +308,8 @@ static bool replaces(const struct device_status *status,
 
 /* Raises the order of an activity that won by its stamp above the loser's
  * order. So orders never fall, and relays also agree about the activities of
- * other writers. Returns true if the order has changed. */
+ * other clients. For example, a winner with (10, 7) against a loser with (12,
+ * 5) gets (12, 6). Returns true if the order has changed. */
 static bool lift(struct activity_order *winner, struct activity_order loser)
 {
     if (activity_is_before(loser, *winner)) {
@@ -372,6 +380,8 @@ void group_presence(struct group_cache *cache, struct cached_group *g,
          * reached a relay that has dropped this row, and so believes it. */
         set_endings(status, status->endings | ENDING_CORRECTION);
     }
+    /* take_freeze() has stored the highest number, so this skips only an
+     * outdated report. */
     if (p->number == status->number) {
         mark_sessions_gone(d, p);
         if (p->gone && d->attached_n == 0) {

@@ -1,7 +1,8 @@
-/* Creates, finds and frees the rows of the group cache, and maintains every map
- * and list that points to a row, so that a freed row leaves no pointer behind.
- * The cache's other files decide when a row changes. cache_state.h has a
- * picture of the rows, and the contracts of these functions. */
+/* Creates, finds and frees the *rows* of the group cache (its structs for
+ * namespaces, groups, devices and sessions), and maintains every map and list
+ * that points to a row, so that a freed row leaves no pointer behind. The
+ * cache's other files decide when a row changes. cache_state.h has a picture of
+ * the rows, and the contracts of these functions. */
 #include <stdlib.h>
 #include <string.h>
 
@@ -416,8 +417,9 @@ void device_unqueue(struct cached_device *d)
  * all other groups. */
 #define PAST_PER_GROUP_MAX 32
 
-/* Drops the group's oldest past holder. Cursors from before its epoch can't be
- * recovered any more. */
+/* Drops the group's oldest past holder. A client whose cursor (last seen
+ * revision) is before that epoch can't be *recovered* any more: it can't get
+ * every holder that it has missed. */
 static void forget_oldest(struct cached_group *g)
 {
     struct past_holder **at = &g->past;
@@ -507,15 +509,18 @@ void past_clear(struct cached_group *g)
     }
 }
 
-/* A cursor from before the watch began can be recovered by either of two
- * proofs, and the proof that reaches further back counts.
+/* A cursor from before the watch began can be recovered in two cases, and the
+ * case that reaches further back counts. `mark` is the message that ends the
+ * group's state.
  *
  * First, the node sends all holders after mark->holders_since.
  *
  * Second, the state may show that no holder was elected since the cursor. A
  * group keeps its newest epoch while it has sessions, and loading has put that
  * epoch into recoverable_from. A session's id is the revision of its opening,
- * so the group has had sessions at least since the lowest id. */
+ * so the group has had sessions at least since the lowest id. For example, with
+ * the newest epoch 40 and the oldest session 50, no tab was elected after 50.
+ * Before 50, the group may have been empty and have forgotten an epoch. */
 void past_begin(struct cached_group *g, const Pb__GroupMark *mark)
 {
     ASSERT(g->past == NULL);

@@ -220,7 +220,8 @@ struct cached_group {
     struct past_holder *past;
     struct holder holder;
     /* Tells this row from earlier rows of the same group. The watch repeats the
-     * number in the GroupMarks before and after the group's state. */
+     * number in the GroupMark messages that it sends before and after the
+     * group's state. */
     uint64_t number;
     /* The revision of the loaded state; 0 until the state is complete. */
     uint64_t state_at;
@@ -363,8 +364,8 @@ struct cached_group *group_ensure(struct cached_namespace *ns,
                                   const char *name);
 /* Frees the group with all its rows. */
 void group_drop(struct cached_group *g);
-/* Applies a Forget: drops the group's past holders and its devices without a
- * session, so that no later View names them. */
+/* Applies the erasure of a user or room: drops the group's past holders and its
+ * devices without a session, so that no later View names them. */
 void group_erase(struct cached_group *g, uint64_t revision);
 struct cached_device *device_find(const struct cached_group *g,
                                   const char *name);

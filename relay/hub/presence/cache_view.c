@@ -1,7 +1,8 @@
-/* Builds Views, the frames that show a group to its clients, from the rows of
- * the group cache. group_cache_next_change() serves the clients that are up to
- * date, and group_cache_since() a client that catches up from its cursor.
- * group_cache.h has both contracts.
+/* Builds Views, the frames that show a group to its clients, from the group
+ * cache's structs, its *rows*. group_cache_next_change() serves the clients
+ * that are up to date, and group_cache_since() a client that catches up from
+ * its *cursor*, the revision of its last View. group_cache.h has both
+ * contracts.
  *
  * All Views are built in one buffer, and their texts point into the rows. */
 #include <stdlib.h>
@@ -173,6 +174,9 @@ bool group_cache_since(struct group_cache *cache, struct cached_group *g,
     if (!group_ready(g) || at->next_device == NO_MORE_DEVICES) {
         return false;
     }
+    /* `recovered`: the cache has every holder since the cursor. `whole`: the
+     * client must replace all that it knows, because the cache can't list the
+     * devices that were removed since. */
     const bool recovered =
         at->stream == cache->stream && at->revision >= g->recoverable_from;
     /* A cursor from a relay ahead of us is valid too; the client gets those
@@ -227,6 +231,8 @@ bool view_leader_is_old(const Pb__View *view, uint64_t seen)
     if (l == NULL) {
         return false;
     }
+    /* A past holder comes alone, in a View without a revision. Its epoch is the
+     * revision at which it began to lead. */
     const bool past = view->revision == 0 && view->n_devices == 0;
     return past ? l->epoch <= seen
                 : view->revision != 0 && view->revision <= seen;

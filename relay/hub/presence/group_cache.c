@@ -1,6 +1,7 @@
 /* Opens and closes the group cache, counts the references to its groups, and
  * answers the hub's questions about tabs and holders. group_cache.h describes
- * the cache, and cache_state.h its rows and its other files. */
+ * the cache, and cache_state.h its rows (one struct for each group, device and
+ * session) and its other files. */
 #include "relay/hub/presence/group_cache.h"
 
 #include <stdlib.h>

@@ -17,7 +17,8 @@
  * reconnects learns of each holder of the group since its cursor, once and in
  * order. For that, the cache keeps up to 32 past holders per group. Of the
  * devices, the client gets only the latest state of those that changed. A
- * removed device leaves a tombstone for that purpose.
+ * removed device leaves a *tombstone*, an entry that says it is offline, for
+ * that purpose.
  *
  * If the cursor is older than the tombstones or the watch, the client gets a
  * *whole* View, which replaces all that it knew. The View is marked `recovered`
@@ -138,8 +139,8 @@ static inline bool activity_is_before(struct activity_order a,
     return a.since != b.since ? a.since < b.since : a.number < b.number;
 }
 /* The client's own numbering of its activities. It depends on neither the
- * cluster nor a clock, so between two activities of one writer it overrules the
- * order. */
+ * cluster nor a clock, so between two activities of one *writer* (the random id
+ * of a running client) it overrules the order. */
 struct activity_stamp {
     uint64_t writer; /* 0: none */
     uint32_t sequence;

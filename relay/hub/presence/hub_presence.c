@@ -1,26 +1,49 @@
 /* Shares the presence that the cluster's log doesn't hold with the group's
- * other relays: a device's activity, and whether the device is frozen or gone.
- * hub_presence.h tells the whole story.
+ * other relays: a device's *activity* (a text that the app sets), and whether
+ * the device is frozen or gone. hub_presence.h tells the whole story.
  *
- * The hard part is the order of activities. A device may set activity A,
- * reconnect to another relay and set B, while A is still on its way. B must
- * win, but a relay can't tell how long a frame has travelled. So an activity is
- * ordered by a revision at which its connection was still in use: that of a
- * tab's open or attach, or a revision that was known before an answered ping
- * (state/hub_order.h). The later connection attaches after the device has left
- * the earlier connection, so B gets the higher revision.
+ * A report has two independent parts. For `frozen` and `gone`, the report with
+ * the highest `number` wins. For the activity, every relay's cache uses the
+ * first of these that tells two activities apart (cache_presence.c):
  *
- * While the cluster is unreachable, no tab attaches. The revision is then at
- * least the cursor in the client's hello, since this relay may lag. The time of
- * the last answered ping decides between equal revisions. Both are estimates,
- * so the client's own stamp overrules them (group_cache.h). */
+ *   1. stamp         the client's own count, if one running client (the
+ *                    *writer*) has set both; the higher count wins
+ *   2. order.since   a revision of the cluster at which the activity's
+ *                    connection was still in use; the higher wins
+ *   3. order.number  about the wall time of that use; the higher wins
+ *
+ * This file chooses these values. The time of arrival would not do:
+ *
+ *   the device attaches a tab at relay 1        revision 10
+ *   it sets activity A; the frame is delayed
+ *   it moves to relay 2, and attaches there     revision 14
+ *   it sets activity B                          B has since = 14
+ *   A reaches relay 1 at last                   A has since = 10, and loses
+ *
+ * Relay 1 may know B already when A comes. B is then A's *rival*: A waits, and
+ * the relay pings the client. Here no *echo* (answer) comes, so A is never
+ * published. An echo would prove that the connection has outlasted B. A would
+ * then get B's `since` and a higher order.number, and win.
+ *
+ * While the cluster is unreachable, no tab attaches. A connection then gets its
+ * `since` with an echo: the revision that this relay knew before the ping
+ * (state/hub_order.h), or the *cursor*, the last revision that the client has
+ * seen, if that is higher. Two connections may get the same `since` that way,
+ * and order.number decides. */
 #include <stdlib.h>
 #include <string.h>
 
 #include "relay/hub/hub_inner.h"
 
-/* Returns this relay's report about its own device. activity_number is at least
- * 1, because 0 marks the mail of an older release. */
+/* Two fields of a MailPresence also say what kind of activity it carries:
+ *
+ *   activity_since  activity_number
+ *   above 0         above 0          an activity with this order
+ *   0               above 0          none: the sender knows no activity
+ *   0               0                an older release's, which has no order
+ */
+
+/* Returns this relay's report about its own device. */
 static Pb__MailPresence mail_of_device(const struct hub_device *d)
 {
     Pb__MailPresence p = PB__MAIL_PRESENCE__INIT;
@@ -49,14 +72,15 @@ static Pb__MailPresence mail_of_cached(const struct hub *h,
     p.frozen = known->frozen;
     p.gone = d != NULL && d->gone && d->number == known->number;
     if (known->activity == NULL) {
-        p.activity_number = 1;
+        p.activity_number = 1; /* with activity_since 0: no activity */
         return p;
     }
     p.activity = (char *)known->activity;
     p.activity_since = known->activity_order.since;
     p.activity_writer = known->activity_stamp.writer;
     p.activity_sequence = known->activity_stamp.sequence;
-    /* An older relay's activity is passed on as that relay sent it. */
+    /* The cache has made up a number for an older release's activity. The mail
+     * goes without that number, as the older relay sent it. */
     p.activity_number =
         p.activity_since == 0 ? 0 : known->activity_order.number;
     return p;
@@ -79,7 +103,8 @@ static void send_presence(struct hub *h, const struct hub_group *g,
 }
 
 /* Returns the device if `p` ends its activity although it is connected here;
- * else NULL. Some relay took the device for offline, so the activity must be
+ * else NULL. An end is the empty text with the order of the activity that it
+ * ends. Some relay took the device for offline, so the activity must be
  * published again with a later order. */
 static struct hub_device *wrongly_ended(const struct hub *h,
                                         const struct hub_group *g,
@@ -140,8 +165,9 @@ static void apply_presence(struct hub *h, struct cached_group *g,
         d->activity_order.number++;
         hub_presence_publish(h, d);
     }
-    /* The cache may have raised the order of our activity, if it won by its
-     * stamp. */
+    /* If our activity won by its stamp despite a lower order, the cache has
+     * raised that order above the loser's. Our next report must carry the
+     * raised order. */
     d = group == NULL ? NULL : hub_device_find(h, group, p->device);
     if (d != NULL && group_activity_has(g, d->name, d->activity_stamp)) {
         d->activity_order = group_activity_order(g, d->name);
@@ -149,7 +175,8 @@ static void apply_presence(struct hub *h, struct cached_group *g,
 }
 
 /* Schedules a ping for now. Its echo proves that the device still used this
- * connection after the activity with the order `rival` was set. */
+ * connection after the activity with the order `rival` was set. A rival that is
+ * no later than the previous rival needs no new ping. */
 static void ping_against(struct hub *h, struct browser_conn *c,
                          struct activity_order rival)
 {
@@ -162,20 +189,29 @@ static void ping_against(struct hub *h, struct browser_conn *c,
     }
 }
 
-/* True if another relay's activity must stay out of the cache for now. That
- * activity would win by its revision, but the clocks call it older than the
- * activity of a connection here, whose order isn't final. An earlier connection
- * may have had a revision that neither its client nor this relay has seen. So
- * the echo or the end of our connection decides. */
+/* True if another relay's activity must stay out of the cache for now, because
+ * revisions and clocks disagree. For example, during an outage:
+ *
+ *   the device sets A at relay 1, which knows revision 12   order (12, 9:00)
+ *   it moves here, where it and we know only 10; it sets B  order (10, 9:01)
+ *   relay 1's report of A arrives
+ *
+ * A would replace B, although B is probably newer. So if B's order isn't final,
+ * A becomes the rival of B's connection. An echo publishes B again, with A's
+ * `since`. If the connection ends instead, hub_activity_leave() asks for A
+ * again. */
 static bool withhold(struct hub *h, const struct hub_group *g,
                      const struct presence *p)
 {
     const struct hub_device *d = hub_device_find(h, g, p->device);
     const struct activity_order reported = p->activity_order;
-    if (d == NULL || p->activity == NULL ||
-        reported.number >= d->activity_order.number ||
-        !activity_is_before(group_activity_order(g->cached, d->name),
-                            reported)) {
+    if (d == NULL || p->activity == NULL) {
+        return false;
+    }
+    const bool older_by_clock = reported.number < d->activity_order.number;
+    const bool wins_by_order =
+        activity_is_before(group_activity_order(g->cached, d->name), reported);
+    if (!older_by_clock || !wins_by_order) {
         return false;
     }
     for (struct browser_conn *c = g->conns; c != NULL; c = c->group_next) {
@@ -205,7 +241,8 @@ void hub_presence_endings(struct hub *h)
     struct presence ending;
     while (group_cache_next_ending(h->cache, &g, &ending)) {
         const struct hub_group *group = group_context(g);
-        /* An idle group sends the ending with its next exchange of presence. */
+        /* An idle group (without references) sends the ending with its next
+         * exchange of presence. */
         if (group != NULL && group->refs > 0 &&
             wrongly_ended(h, group, &ending) == NULL) {
             send_presence(h, group, mail_of_cached(h, group, &ending), 0);
@@ -228,7 +265,8 @@ static bool has_session(const struct browser_conn *c)
 
 /* Publishes the connection's waiting activity, if its order is known and no
  * rival stands against it. Otherwise it asks for an echo, after which it is
- * called again. */
+ * called again. The cached activity is a rival if its `since` is higher than
+ * the connection's, or equal and from another relay. */
 static void publish_activity(struct hub *h, struct browser_conn *c)
 {
     struct conn_activity *a = &c->activity;
@@ -253,9 +291,13 @@ static void publish_activity(struct hub *h, struct browser_conn *c)
     d->activity = strdup(a->text);
     ASSERT(d->activity != NULL);
     d->activity_order.since = a->since;
+    /* The wall time of the connection's last proven use, but high enough to
+     * beat the cached activity and the rival if `since` is equal. */
     d->activity_order.number =
         max_u64(max_u64(known.number, a->rival.number) + 1,
                 hub_wall_ms(h) - (h->now_ms - a->used_ms));
+    /* The frame's id is the client's count, so a frame without an id gives no
+     * stamp. */
     d->activity_stamp =
         (struct activity_stamp){a->frame_id == 0 ? 0 : a->writer, a->frame_id};
     hub_presence_publish(h, d);
@@ -303,6 +345,8 @@ void hub_activity_hello(const struct hub *h, struct browser_conn *c,
     struct conn_activity *a = &c->activity;
     a->used_ms = h->now_ms;
     a->writer = hello->writer;
+    /* A hello has a cursor for Views, and may have another for kept messages.
+     * Each counts only if its stream is this cluster. */
     a->cursor = hello->stream == h->cluster ? hello->revision : 0;
     if (hello->kept != NULL && hello->kept->stream == h->cluster) {
         a->cursor = max_u64(a->cursor, hello->kept->revision);
@@ -314,16 +358,21 @@ void hub_activity_echo(struct hub *h, struct browser_conn *c, uint32_t seq)
     struct conn_activity *a = &c->activity;
     const uint64_t before = a->since;
     const bool outlasted = a->ping != 0 && seq >= a->ping;
-    if (seq + HUB_PINGS > c->pings) {
+    /* ping_ms has the times of only the last HUB_PINGS pings. */
+    const bool ping_time_known = seq + HUB_PINGS > c->pings;
+    if (ping_time_known) {
         a->used_ms = max_u64(a->used_ms, c->ping_ms[seq % HUB_PINGS]);
     }
-    /* Later echoes don't raise the revision, because the device's next
-     * connection has to exceed it. */
+    /* The relay's own revision serves only as a first value (at least 1, since
+     * 0 means unknown). If `since` followed it with each echo, the device's
+     * next connection, at a relay that lags, might not reach it. */
     if (a->since == 0) {
         a->since = max_u64(c->order.since, 1);
     }
     a->since = max_u64(a->since, a->cursor);
     if (outlasted) {
+        /* The connection was in use after the rival was set, and so at the
+         * rival's revision. */
         a->since = max_u64(a->since, a->rival.since);
         a->ping = 0;
         a->withholds = false;
@@ -359,8 +408,9 @@ void hub_device_disconnected(struct hub *h, struct hub_device *d)
     }
 }
 
-/* A stale relay reports no device as gone. The device may have moved to another
- * relay, and without the cluster no session there would show that. */
+/* A stale relay, which has lost the cluster, reports no device as gone. The
+ * device may have moved to another relay, and without the cluster no session
+ * there would show that. */
 void hub_device_gone(struct hub *h, struct hub_device *d)
 {
     if (!d->gone && !d->frozen && !h->stale) {
@@ -372,6 +422,10 @@ void hub_device_gone(struct hub *h, struct hub_device *d)
 void hub_device_back(struct hub *h, struct hub_device *d)
 {
     heap_drop(&h->timers, &d->timer);
+    /* The end of a freeze isn't published here. Each cache ends the freeze when
+     * the tab's session becomes attached (device_attached), and
+     * hub_presence_endings() shares that. Our later reports just must not
+     * repeat the freeze. */
     d->frozen = false;
     if (d->gone) {
         d->gone = false;

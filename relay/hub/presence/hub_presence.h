@@ -8,8 +8,8 @@
  *                           |   v  MailPresence
  *                        other relays
  *
- * 1. Sessions, capabilities and holders are in the cluster's log. Each relay of
- * the group gets them through its watch.
+ * 1. Sessions, capabilities and holders (the tabs that lead) are in the
+ * cluster's log. Each relay of the group gets them through its watch.
  *
  * 2. Three facts are not in the log: the device's *activity*, a text that the
  * app sets by TabUpdate; whether the browser has *frozen* its last tab; and
@@ -25,7 +25,8 @@
  * fields of which devices have changed.
  *
  * 5. hub_view.c queues these changes as View frames for the group's
- * connections. A client that connects first catches up from its cursor. */
+ * connections. A client that connects first catches up from its *cursor*, the
+ * revision of its last View. */
 #ifndef RELAY_HUB_PRESENCE_HUB_PRESENCE_H
 #define RELAY_HUB_PRESENCE_HUB_PRESENCE_H
 
@@ -42,7 +43,7 @@ struct conn_activity {
     /* The highest revision that the client had seen, according to its hello. */
     uint64_t cursor;
     /* TabHello.writer and the id of the frame that set `text` form the
-     * activity's stamp. */
+     * activity's stamp, the client's own numbering (group_cache.h). */
     uint64_t writer;
     uint32_t frame_id;
     /* The device still used this connection at this time. */
@@ -72,7 +73,8 @@ struct hub_presence {
 
 /* --- hub_presence.c ------------------------------------------------------- */
 /* Reports the device's activity, `frozen` and `gone` to the group cache and to
- * the group's other relays. Call it after changing any of them. */
+ * the group's other relays. Call it after changing any of them. Only the end of
+ * a freeze needs no call, because the caches find it themselves. */
 void hub_presence_publish(struct hub *h, struct hub_device *d);
 /* Applies and shares the ends of freezes and activities that the cache has
  * found. */

@@ -24,8 +24,9 @@
 #define VIEW_SCOPES (TOKEN_SCOPE_PRESENCE | TOKEN_SCOPE_READ)
 
 /* Encodes the part of the View that `scopes` allow; NULL: nothing is left to
- * send. A client that doesn't name its user gets a stream with the user's mark
- * (sessions/hub_owner.h). */
+ * send. If the client's hello named no user, View.stream (the cluster's id) is
+ * *marked* with a hash of the user. The client sends it back in its next hello,
+ * which reveals a change of user (sessions/hub_owner.h). */
 static struct packet *pack_view(const Pb__View *view,
                                 const struct browser_conn *c, uint32_t scopes)
 {
@@ -51,12 +52,14 @@ static struct packet *pack_view(const Pb__View *view,
     frame.view = &visible;
     struct packet *p = hub_packet(&frame.base);
     p->revision = visible.revision;
+    /* A slow client may skip a mere change of devices, but no holder. */
     p->replaceable =
         visible.revision != 0 && visible.leader == NULL && !visible.whole;
     return p;
 }
 
-/* Queues `p`, which may be NULL, and advances the connection's cursor. */
+/* Queues `p`, which may be NULL, and advances the connection's cursor, the
+ * revision from which it would catch up. */
 static void queue_view(struct hub *h, struct browser_conn *c,
                        const Pb__View *view, struct packet *p)
 {
@@ -82,6 +85,7 @@ void hub_view_catch_up(struct hub *h, struct browser_conn *c)
     const Pb__View *view = NULL;
     bool any = false;
     c->has_view = false;
+    /* Views carry the cluster's id, so they wait while the hub asks for it. */
     if (h->cluster_call != 0) {
         return;
     }

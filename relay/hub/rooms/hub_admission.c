@@ -32,7 +32,8 @@ uint32_t hub_admission_scopes(uint32_t rights)
 
 /* Returns the rights that match a token's scopes. An admission is for all of a
  * user's tokens, so it must not give a restricted token more than these and its
- * claim. */
+ * claim. For example, a token with only the scope `read` and no claim can only
+ * read, even if the admission allows writing. */
 static uint32_t rights_within(uint32_t scopes)
 {
     const uint32_t sends = ROOM_READ | ROOM_WRITE | ROOM_SEND;

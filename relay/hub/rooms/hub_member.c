@@ -1,7 +1,8 @@
 /* Starts and ends a device's memberships in rooms, and passes the frame inside
- * each TabRoom to the membership's inner connection. Frames are buffered until
- * the user's rights are known. hub_member.h tells the story; its entry is
- * hub_member_frame(), at the end of this file. */
+ * each TabRoom to the membership's *inner* connection, which stands for the
+ * device in the room. The *outer* connection is the device's real one. Frames
+ * are buffered until the user's rights are known. hub_member.h tells the story;
+ * its entry is hub_member_frame(), at the end of this file. */
 #include "relay/hub/rooms/hub_member.h"
 
 #include <stdlib.h>
@@ -180,7 +181,8 @@ void hub_member_read(struct hub *h, const struct pending_call *call,
         return;
     }
     m->reading = false;
-    /* A cluster without shared state has no admissions. */
+    /* A cluster without shared state has no admissions, the keys by which a
+     * backend gives rights in a room. */
     if (page == NULL && r->status != BATON_UNSUPPORTED) {
         hub_conn_close(h, m->inner, PB__CLOSE_CODE__CLOSE_BUSY, r->message);
         return;

@@ -277,12 +277,16 @@ export class Host implements ConnectionOwner {
       return;
     }
     const route = send?.route;
-    // After a message has returned, later ones must not pass it (send-queue.ts).
+    // Only messages have a route. Once the host has returned a message unsent,
+    // `maySend` is false, so that the tab's later messages can't overtake it.
+    // The tab starts again with the route "first" (messages/send-queue.ts). A
+    // "local" message never goes to the relay.
     tab.maySend ||= route == "first";
     const isInOrder = !route || (route != "local" && tab.maySend);
     if (send && this.shared && this.#local.deliver(tab, send)) {
-      answer(tab, id, OK);
+      answer(tab, id, OK); // all its receivers are tabs of this host
     } else if (isInOrder && state == "online" && tab.open && !tab.ended) {
+      // A request has one operation, which gets the tab's number for the relay.
       const [[kind, fields]] = Object.entries(operation);
       if (update?.set_activity) {
         this.#activity.set(update.activity ?? "");
@@ -290,6 +294,7 @@ export class Host implements ConnectionOwner {
       this.#outbox.add(tab, { id, [kind]: { ...fields, tab: tab.number } });
     } else {
       const isClosed = status.state == "closed";
+      // A returned message blocks later messages; other requests don't.
       tab.maySend &&= !route;
       answer(tab, id, isClosed ? NOT_ALLOWED : NOT_SENT, status.reason);
     }

@@ -14,7 +14,9 @@ import {
   type RelayFrame,
 } from "../wire/wire.js";
 
-/* Priorities in the queue by enum Urgency. Claims and updates have priority 0. */
+/* The priorities of normal, urgent and bulk messages, indexed by enum Urgency.
+ * The lowest leaves first. Requests for shared state count as normal, and
+ * claims and updates have priority 0. */
 const PRIORITIES = [2, 1, 3];
 /* The limits of a relay that doesn't name its own. */
 const MESSAGE_BYTES = 4096;
@@ -95,7 +97,9 @@ export class Outbox {
       return;
     }
     if (!(priority || claim || update)) {
-      // A leader's messages and writes must arrive before it gives up.
+      // What remains are frames about leading, which skip the queue. A leader's
+      // messages and writes must arrive before it gives up, so they hurry
+      // ahead. `ready` only answers an offer to lead, and needs no such hurry.
       this.#flow(!op.ready);
       this.#send(request);
     } else if (

@@ -123,8 +123,12 @@ export class Inbox {
   }
 
   /**
-   * This tab sends the message, so it's no receiver. `isOwed`: another tab wrote
-   * it while this one was open.
+   * Call it for a message that this tab sends, because a sender doesn't receive
+   * its own message.
+   *
+   * `isOwed`: another tab stored the message while this tab was open, and this
+   * tab now sends it in that tab's place. This tab should have been a receiver,
+   * so it reports a gap if it hasn't got the message.
    */
   exclude({ id = 0, target, device, keep }: Envelope, isOwed = false): void {
     const isKnown =

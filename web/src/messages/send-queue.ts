@@ -3,9 +3,12 @@
  *    send() --> waiting --#pump()--> sent --answer--> done
  *                  ^-- not sent, or lost --'
  *
- * Once a message returns, the host passes none of this tab's to the relay until
- * one has the route "first". That one leaves when no other is under way, so no
- * message overtakes another. The host's own tabs get waiting messages meanwhile.
+ * The *host* is the worker or tab that has the device's connection. Suppose
+ * that it returns message 1 as not sent, and reconnects while message 2 is on
+ * its way to it. Message 2 must not overtake 1, so the host returns all of this
+ * tab's messages until one has the route "first". This queue waits until 2 is
+ * back, too, and then sends 1 as "first" and 2 as "next". Meanwhile, new
+ * messages reach the host's own tabs by the route "local".
  *
  * With `queue: "indexeddb"`, a waiting message is also stored, and the messages
  * that other pages have left join this queue. */
@@ -29,7 +32,8 @@ import type { Inbox } from "./inbox.js";
 import { StoredQueue, type StoredMessage } from "./stored-queue.js";
 
 /* Kept and direct messages overtake each other, and so do the three levels of
- * urgency. Each of these six kinds has a writer. */
+ * urgency. So order holds only within each of these six kinds. Each kind has
+ * its own *writer*: an id under which the sequence numbers must rise. */
 const URGENCIES = 3;
 /* The pause while the relay can't take a stored message. */
 const RETRY_MS = 2_000;
@@ -132,6 +136,7 @@ export class SendQueue {
     return {
       ...envelope,
       viaRelay: keep && (!!epoch || followsOne),
+      // Direct messages use the offsets 0 to 2, and kept messages 3 to 5.
       writer: this.#firstWriter + urgency + (keep ? URGENCIES : 0),
       sequence: ++this.#sequence,
     };
@@ -148,8 +153,10 @@ export class SendQueue {
 
   #onStatus(): void {
     const { state, stale } = this.#core.status;
-    // No session comes while the cluster is away. But without one, the relay still
-    // gives connected devices an early copy of a kept message.
+    // The queue normally resumes when the tab gets a session, but none comes
+    // while the relay has lost the cluster (`stale`). A kept message needs no
+    // session to reach connected devices, unless it's sent as a leader
+    // (`epoch`). If only such messages wait, a new round unblocks the queue.
     const needNone = this.#waiting.every(
       ({ envelope }) => envelope.keep && !envelope.epoch,
     );
@@ -159,7 +166,10 @@ export class SendQueue {
     this.#pump();
   }
 
-  /** A tab learns the relay's features only with a session, so not in an outage. */
+  /**
+   * True if the relay has the feature, or may have it. A tab learns the
+   * features only with a session, so until then it assumes all of them.
+   */
   #has(feature: number): boolean {
     const { features, session } = this.#core;
     return !(features || session) || !!(features & feature);
