@@ -2,6 +2,10 @@
  * each other while the cluster is unreachable or full. hub_messages.h tells the
  * story, and state/hub_writer.c makes the copies.
  *
+ * A *kept* message normally reaches its receivers through the cluster's log.
+ * Its *early copy* goes straight from relay to relay, before the cluster has
+ * confirmed the message.
+ *
  * A copy must not overtake an earlier message of its sender. So the copies form
  * a chain, through two fields of MailCopy:
  *
@@ -65,8 +69,9 @@ void hub_copies_forget(struct browser_conn *c)
 
 /* Returns the revision up to which the connection has all kept messages, sent
  * or queued. The cursor moves only with reads, so it may be old in a quiet
- * group. But the watch reports each kept message: if no read is needed, the
- * connection is as current as the group cache. */
+ * group. But the cluster's events report each kept message, the newest at
+ * g->kept_at. For example, with the cursor at 40, the group cache at 90 and no
+ * message since 40, the connection is complete up to 90. */
 static uint64_t complete_up_to(const struct browser_conn *c)
 {
     const struct catchup_cursor *cursor = &c->kept.at;
@@ -102,7 +107,8 @@ static bool is_next_in_chain(const struct browser_conn *c,
 }
 
 /* True if the client itself drops this message when it already has a later
- * message of the same sender. */
+ * message of the same sender. That needs a sender that numbers its messages;
+ * d->writer identifies that sender. */
 static bool client_checks_order(const struct browser_conn *c,
                                 const Pb__Delivery *d)
 {
@@ -110,8 +116,8 @@ static bool client_checks_order(const struct browser_conn *c,
 }
 
 /* Offers a copy to the group's connections at this relay, except those that
- * have only contenders for slots. With `maybe_overtaken`, later messages of the
- * sender may have arrived already. */
+ * have no ordinary tab (the slots_n others only compete for named batons). With
+ * `maybe_overtaken`, later messages of the sender may have arrived already. */
 static void offer_here(struct hub *h, const struct hub_group *g,
                        const Pb__MailCopy *copy, bool maybe_overtaken)
 {
@@ -168,7 +174,9 @@ void hub_copies_note_kept(struct hub_group *g, const Pb__Delivery *d)
 
 /* True if this relay may have read a later message of the copy's sender. That
  * happens if the cluster refuses the copied message and keeps the next one
- * while the copy is under way. */
+ * while the copy is under way. Such a later message has at least the revision
+ * copy->later_from. An entry that has left the table may have been this
+ * sender's, so `evicted` counts, too. */
 static bool may_be_overtaken(const struct recent_senders *senders,
                              const Pb__MailCopy *copy)
 {

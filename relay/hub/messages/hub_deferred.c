@@ -78,8 +78,9 @@ void hub_deferred_add_hello(struct browser_conn *c, const Pb__TabHello *hello)
 }
 
 /* True if the group's state should come soon, because the tab has got a session
- * or the watch is running. Otherwise the cluster may be unreachable, and a
- * quick refusal serves the sender better than a long wait. */
+ * or the watch, the namespace's stream of events from the cluster, is running.
+ * Otherwise the cluster may be unreachable, and a quick refusal serves the
+ * sender better than a long wait. */
 static bool may_wait(const struct hub *h, const struct browser_conn *c,
                      uint32_t tab)
 {
@@ -96,7 +97,9 @@ bool hub_deferred_add(struct hub *h, struct browser_conn *c,
         return false;
     }
     /* Even if the group is known, the message must not overtake deferred
-     * messages of its tab that are about to be sent. */
+     * messages of its tab that are about to be sent: those that wait only until
+     * the client has got the group's state (has_view), or whose tab has its
+     * session by now. */
     const bool follows_deferred =
         has_earlier(c, send->tab, NULL) &&
         (!c->has_view || tab_is_attached(&hub_tab_of(c, send->tab)->state));
@@ -170,6 +173,7 @@ void hub_deferred_send(struct hub *h, struct browser_conn *c)
             continue;
         }
         *at = m->next;
+        /* A hello's message is dropped if it exceeds a rate limit. */
         if (!m->in_hello ||
             (hub_charge_device(h, c) && hub_charge_user(h, c))) {
             send_now(h, c, m);

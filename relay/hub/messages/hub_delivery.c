@@ -7,7 +7,10 @@
  *                 '--> elsewhere: one mail for each relay, which delivers it
  *
  * The sender gets OK if at least one frame was queued or one mail has left.
- * Receivers don't acknowledge a direct message. */
+ * Receivers don't acknowledge a direct message.
+ *
+ * A relay's address is the id of its *lease* at the cluster. A *receipt*
+ * collects the results of one message's mails, for the answer to the sender. */
 #include "relay/hub/messages/hub_delivery.h"
 
 #include <stdlib.h>
@@ -227,6 +230,7 @@ bool hub_mark_receivers(struct browser_conn *c, const Pb__KeptMessage *m)
     const bool for_device = hub_is_for_device(m, device);
     bool any = false;
     for (struct tab *t = c->tabs; t != NULL; t = t->conn_next) {
+        /* A contender only competes for a named baton, and gets no messages. */
         t->meant =
             for_device && !t->is_contender && is_for_tab(m, device, t->name);
         any = any || t->meant;
@@ -350,7 +354,8 @@ void hub_mail_send_delivery(struct hub *h, const struct hub_group *g,
     hub_packet_drop(p);
 }
 
-/* Delivers to h->messages.receivers, here and through other relays. */
+/* Delivers to h->messages.receivers, here and through other relays. Sorting by
+ * lease brings each relay's sessions together, so that they share a mail. */
 static void send_to_receivers(struct hub *h, const struct hub_group *g,
                               Pb__Delivery *d, struct receipt *receipt)
 {
@@ -431,6 +436,7 @@ static void answer_sender(struct hub *h, const struct receipt *r)
     const uint32_t re = r->reply_to.re;
     const bool lost =
         counts->busy > 0 || counts->unreachable > 0 || counts->no_backplane > 0;
+    /* A broadcast also succeeds if there was simply nobody to receive it. */
     const bool succeeded =
         counts->sent > 0 || (r->to_all && !lost && counts->too_old == 0);
     enum baton_status status = BATON_OK;
@@ -472,6 +478,7 @@ static void mail_done(struct hub *h, struct mail *m, enum baton_status status)
     r->counts.sent += status == BATON_OK;
     r->counts.unreachable += status == BATON_UNAVAILABLE;
     r->counts.no_backplane += status == BATON_NOT_FOUND;
+    /* This mail still counts as pending, so 1 means that it was the last. */
     if (r->pending_n == 1) {
         answer_sender(h, r);
     }
@@ -606,7 +613,8 @@ void hub_delivery_receive(struct hub *h, const struct hub_group *g,
     if (counts.sent > 0 || !m->bounce) {
         return;
     }
-    /* No tab got the request. A bounce spares the requester its timeout. */
+    /* No tab got the request. A *bounce*, an answer that says "undelivered",
+     * spares the requester its timeout. */
     Pb__Delivery d = PB__DELIVERY__INIT;
     d.answers = m->delivery->request;
     d.failed = PB__FAILURE__FAILURE_UNDELIVERED;

@@ -5,7 +5,10 @@
  * relay's lease. Presence and early copies use the same queue of mail.
  *
  * All functions take a message as a KeptMessage, even a direct message, because
- * that type has both the target and the Delivery. */
+ * that type has both the target and the Delivery.
+ *
+ * A *kept* message goes through the cluster's log. Its *early copy* goes
+ * directly while the cluster can't take it. */
 #ifndef RELAY_HUB_MESSAGES_HUB_DELIVERY_H
 #define RELAY_HUB_MESSAGES_HUB_DELIVERY_H
 
@@ -118,7 +121,7 @@ void hub_mail_broadcast(struct hub *h, const struct hub_group *g,
 enum sender_location {
     SENDER_STAYS,          /* as far as this relay knows */
     SENDER_MOVED,          /* it is attached to another relay */
-    SENDER_MAY_HAVE_MOVED, /* it has closed, or lost another relay */
+    SENDER_MAY_HAVE_MOVED, /* it has closed, or its new relay is gone */
 };
 
 /* `since` is the revision at which the tab got its session at the mail's

@@ -4,7 +4,12 @@
  * state/hub_catchup.c reads a page of messages for several connections at once.
  * This file gives each connection the messages after its cursor, and moves the
  * cursor. The client stores the cursor to resume at any relay. If messages were
- * dropped before the client got them, a Kept frame reports a *gap*. */
+ * dropped before the client got them, a Kept frame reports a *gap*.
+ *
+ * A cursor has a `stream`, which is the cluster's id or 0 for a new client, and
+ * a `revision` in that cluster's log. A View is the frame that shows a client
+ * its group's devices and leaders. A *contender* is an extra tab that a page
+ * opens only to compete for a *slot*, a baton that the app names. */
 #include <stdlib.h>
 #include <string.h>
 
@@ -91,7 +96,8 @@ static bool deliver(struct hub *h, struct browser_conn *c,
 {
     const char *device = c->device->name;
     /* A client without a cursor may not drop repeats by their ids, so it
-     * doesn't get a message again after its early copy. */
+     * doesn't get a message again after its early copy, which came directly
+     * during an outage (hub_copies.c). */
     if (!hub_is_for_device(m, device) ||
         (!c->kept.client_has_cursor && hub_copies_has(c, m->delivery->id))) {
         return false;
@@ -122,6 +128,8 @@ static void advance_cursor(struct hub *h, struct browser_conn *c,
         send_cursor(h, c, true, false);
         return;
     }
+    /* A Delivery carries its revision, and so moves the client's cursor.
+     * Without one, end_page() must send the cursor. */
     k->cursor_unsent = m == NULL || m->delivery == NULL || !deliver(h, c, m);
 }
 

@@ -32,7 +32,11 @@
  * An early copy is a kept message that also goes directly, because the cluster
  * is unreachable or full. It confirms nothing to the sender.
  *
- * hub_report.c reports what became of messages, for the log and the webhook. */
+ * hub_report.c reports what became of messages, for the log and the webhook.
+ *
+ * A *revision* is a position in the cluster's log, and a *cursor* is the
+ * revision up to which a client has its data. A View is the frame that shows a
+ * client its group's devices and leaders. */
 #ifndef RELAY_HUB_MESSAGES_HUB_MESSAGES_H
 #define RELAY_HUB_MESSAGES_HUB_MESSAGES_H
 

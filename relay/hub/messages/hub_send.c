@@ -46,6 +46,7 @@ const char *hub_sender_error(struct hub *h, const struct browser_conn *c,
 {
     const struct tab *t = hub_tab_of(c, claim->tab);
     *status = BATON_NOT_FOUND;
+    /* A contender only competes for a named baton, and can't send. */
     if (t == NULL || t->is_contender) {
         return hub_no_tab;
     }
@@ -159,7 +160,8 @@ static const char *message_error(struct hub *h, const struct browser_conn *c,
     }
     const struct leader_claim claim = {send->tab, send->level, send->epoch};
     error = hub_sender_error(h, c, &claim, status);
-    /* Other members may have used up the room's limit, so exceeding it closes
+    /* A member's connection is to a room, whose users share one rate limit.
+     * Other members may have used up the room's limit, so exceeding it closes
      * no connection. The cluster limits the rate of kept messages itself. */
     if (error == NULL && c->is_member && !is_kept(send) &&
         !rate_pay(&c->group->paid, h->now_ms, h->o.room_messages_per_second)) {
@@ -211,12 +213,15 @@ static Pb__Delivery delivery_of(struct hub *h, const struct tab *t,
 }
 
 /* Returns a revision that none of the tab's confirmed messages exceeds, or
- * UINT64_MAX if none is known. A receiver must have got that far before it
- * takes an early copy.
+ * UINT64_MAX if none is known. During an outage, the new message goes directly,
+ * as an *early copy*. A receiver takes that copy only if it has read up to this
+ * revision, so the copy overtakes none of the tab's earlier messages.
  *
- * A client that numbers its messages supplies the revision. For other clients,
- * the time when the tab got its session here bounds what other relays have
- * confirmed. */
+ *   confirmed by    bound
+ *   this relay      device->posted
+ *   other relays    send->after, if the client numbers its messages
+ *                   (send->writer isn't 0); else the revision at which
+ *                   the tab got its session here */
 static uint64_t confirmed_up_to(const struct tab *t, const Pb__TabSend *send)
 {
     const uint64_t since =

@@ -1,6 +1,9 @@
 /* Sends the backend's messages and requests to a group's tabs, routes the tabs'
  * answers back, and gathers presence from other relays. The HTTP API calls this
- * file; hub_subscription.h tells the story. */
+ * file; hub_subscription.h tells the story.
+ *
+ * *Mail* is a RelayMail to another relay, whose address is the id of its lease
+ * at the cluster. */
 #include "relay/hub/messages/hub_subscription.h"
 
 #include <inttypes.h>

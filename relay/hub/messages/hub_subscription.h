@@ -5,7 +5,7 @@
  *   open --> the group is known --> send or gather --> awaited_n is 0 --> close
  *
  * A backend subscription keeps its group in the group cache. It has no timer
- * and no callback: the caller polls it after each turn of the hub, and may
+ * and no callback: the caller polls it whenever the hub has run, and may
  * close it at any time.
  *
  * A page sends its answer to the tab that made the request. So a subscription's
@@ -59,7 +59,8 @@ const Pb__Delivery *hub_subscription_answer(struct hub *h,
  * activities, and which devices are frozen. The answers go into the group
  * cache. `awaited_n` must be 0. */
 void hub_subscription_gather(struct hub *h, struct hub_subscription *sub);
-/* Gets the group's next View, as group_cache_since() does. */
+/* Gets the group's next View, the message that shows its devices and leaders,
+ * as group_cache_since() does. */
 bool hub_subscription_view(struct hub *h, const struct hub_subscription *sub,
                            struct view_cursor *at, const Pb__View **out);
 

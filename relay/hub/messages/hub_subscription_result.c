@@ -27,7 +27,8 @@ void hub_subscription_sent(struct hub *h, uint64_t number,
         fail(sub, status, message);
     }
     /* A request that has left still awaits its answer. */
-    sub->awaited_n -= status != BATON_OK || !sub->is_request;
+    const bool complete = status != BATON_OK || !sub->is_request;
+    sub->awaited_n -= complete;
 }
 
 bool hub_subscription_answered(struct hub *h, const struct hub_group *g,

@@ -25,7 +25,8 @@
 /* One user's backend calls. It exists while the user has any. */
 struct upcall_user {
     struct hub_group *group; /* a reference */
-    /* The user's entry in upcalls.turns. A user whose calls are all blocked
+    /* The user's entry in upcalls.turns, the queue of users who wait for a
+     * *turn*: the chance to start one call. A user whose calls are all blocked
      * loses the entry until the next user_update(). */
     struct share_hold turn;
     struct list waiting;
@@ -237,6 +238,8 @@ void hub_upcall_add(struct hub *h, const struct tab *t, const Pb__Delivery *d,
         .claimed_level = d->level,
         .is_request = d->request != 0,
     };
+    /* hub_send.c has verified the claimed epoch. It counts even if its Grant
+     * came from the tab's previous relay. */
     if (call->claimed_level != PB__LEVEL__LEVEL_NONE) {
         call->epochs[call->claimed_level - 1] = d->epoch;
     }
@@ -306,7 +309,8 @@ static bool follows_a_message(const struct upcall *call)
 }
 
 /* True if the namespace uses half of the capacity that it may have. The other
- * half is reserved for its users who have no running call. */
+ * half is reserved for its users who have no running call. The test asks
+ * whether the namespace could take as much again as it has, and one more. */
 static bool is_crowded(const struct hub *h, const struct hub_namespace *ns)
 {
     const struct resource *capacity = &h->messages.upcalls.capacity;
@@ -463,7 +467,8 @@ void hub_upcall_end(struct hub *h, struct upcall *call,
         reply.http_status = result->http_status;
     }
     /* Only a 2xx or 4xx passes its body on. The body of a failure may be a
-     * stack trace, which no user should see. */
+     * stack trace, which no user should see. A plain message expects no data,
+     * so it gets a body only as the reason for a refusal. */
     const bool refused = status == BATON_NOT_ALLOWED;
     const bool answered = refused || status == BATON_OK;
     if (result->whole && answered && (refused || call->is_request)) {

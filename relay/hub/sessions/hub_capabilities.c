@@ -71,6 +71,7 @@ static void set_idle(struct tab *t, enum hub_level level, bool idle)
     t->capabilities.paused[level] = t->capabilities.paused[level] || idle;
     t->capabilities.known |= HUB_IDLE;
     t->capabilities.changed |= HUB_IDLE;
+    /* An epoch that the tab holds stays idle, even when work returns. */
     l->idle = l->idle || (idle && l->epoch != 0);
 }
 
@@ -102,6 +103,8 @@ void hub_idle_fill(struct hub *h, struct pending_call *call,
         fall_back(h, t);
         return;
     }
+    /* `call` remembers what was sent, for hub_capabilities_done(). A `modern`
+     * call has fields that an older cluster refuses. */
     for (int i = 0; i < HUB_LEVELS; i++) {
         call->idle[i] = t->capabilities.idle[i] || t->capabilities.paused[i];
         /* A new session has work unless it says otherwise. */
@@ -154,6 +157,7 @@ void hub_features_fill(struct hub *h, struct pending_call *call,
                               ? ""
                               : t->capabilities.features);
     out->features = h->sessions.shown_features;
+    /* Each name in the copy ends with a blank, which becomes its NUL. */
     for (char *at = h->text; *at != '\0'; at++) {
         h->sessions.shown_features[out->features_n] = at;
         out->features_n++;
@@ -174,6 +178,8 @@ void hub_capabilities_resend(struct tab *t)
     if ((client_features & PB__FEATURE__FEATURE_IDLE_SCOPES) != 0) {
         t->capabilities.known |= HUB_IDLE;
     }
+    /* Features cost a call of their own. It is needed if the tab has some, if
+     * the cluster shows some, or if the group cache can't tell yet. */
     t->capabilities.features_changed =
         t->capabilities.features != NULL ||
         group_tab_has_features(g->cached, t->state.session) ||

@@ -44,6 +44,8 @@ static size_t kept_state_bytes(const struct browser_conn *c)
 static bool resign_when_granted(struct tab *t, const Pb__TabResign *r)
 {
     struct lead *l = hub_lead_of(t, r->level);
+    /* No grant is to come if the tab has one already, has lost that epoch, or
+     * has a new session, which no other relay has served. */
     if (l->epoch != 0 || r->epoch <= l->lost_epoch ||
         (tab_is_attached(&t->state) && !t->resumed)) {
         return false;
@@ -187,6 +189,8 @@ void hub_resign(struct hub *h, struct browser_conn *c,
         refuse(h, t, r->level, &over);
         return;
     }
+    /* The successor's session; 0: the cluster chooses. A contender competes for
+     * an app's named baton (hub_tab.c), which no device's leader can take. */
     const uint64_t to = t->is_contender ? 0 : leader_of(c, r->to_device);
     if (r->to_device[0] != '\0' && to == 0) {
         hub_answer(h, c, frame->id, BATON_NOT_FOUND,

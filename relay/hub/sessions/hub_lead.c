@@ -5,7 +5,11 @@
  * The two scopes nest: a tab that holds both batons starts to lead its device
  * first, and stops leading its group first. The cluster reports each scope in
  * an event of its own, so this file delays or adds frames to keep that
- * order. */
+ * order.
+ *
+ * A Grant carries a *right*: the time for which the client may lead without
+ * further news. A *parked* tab has no connection, and waits for a reconnect.
+ * Levels count from 1 on the wire, so a level's entry is t->lead[level - 1]. */
 #include "relay/hub/sessions/hub_lead.h"
 
 #include <stdlib.h>
@@ -32,7 +36,7 @@ static Pb__Level level_of(const struct baton_event *e)
 
 /* Sends the pending offer, if there is one. A parked tab gets the offer when it
  * reconnects before the deadline, because an unanswered offer costs the tab a
- * cooldown. */
+ * cooldown, in which the cluster passes it over. */
 static void send_offer(struct hub *h, const struct tab *t, Pb__Level level)
 {
     const struct lead *l = &t->lead[level - 1];
@@ -69,8 +73,10 @@ static void resend_offers(struct hub *h, const struct tab *t)
 /* --- grants --------------------------------------------------------------- */
 
 /* True if the order of the scopes allows a Grant at `level` now. The group's
- * Grant needs a client that leads its device and isn't asked to yield it, or a
- * tab that has settled without the device's baton. */
+ * Grant depends on the device's baton:
+ *
+ *   the tab holds it   its Grant must be sent, and no successor may wait
+ *   the tab doesn't    the wait for its event must be over; see settle() */
 static bool may_announce(const struct hub *h, const struct tab *t,
                          Pb__Level level)
 {
@@ -86,8 +92,9 @@ static void grant_if_due(struct hub *h, struct tab *t, Pb__Level level);
 static void ask_to_yield(struct hub *h, struct tab *t, Pb__Level level);
 
 /* Sends a Grant with a fresh right, and then the frame that had to wait for it.
- * A tab that is reopening gets nothing yet, because a late goodbye could still
- * close its session. */
+ * A tab that is *reopening* has returned without its session's id. It gets
+ * nothing yet, because its previous page's goodbye could still close the
+ * session (hub_sessions.h). */
 static void send_grant(struct hub *h, struct tab *t, Pb__Level level,
                        struct bytes state)
 {
@@ -220,7 +227,9 @@ static void stop_group(struct hub *h, struct tab *t)
 static void lose(struct hub *h, struct tab *t, Pb__Level level, const char *why)
 {
     struct lead *l = hub_lead_of(t, level);
-    /* A tab without work for its device keeps the group. */
+    /* Losing the device ends the work for the group, too. The exception is a
+     * tab that loses the device only because it has no work for it, without
+     * having resigned or been asked to yield. */
     const bool ends_group = level == PB__LEVEL__LEVEL_DEVICE && l->epoch != 0 &&
                             (!l->idle || l->given_up || l->yield_ms != 0);
     if (ends_group && t->lead[HUB_GROUP].epoch != 0) {
@@ -320,10 +329,14 @@ static void resend_grants(struct hub *h, struct tab *t)
         ask_to_yield(h, t, PB__LEVEL__LEVEL_DEVICE);
         return;
     }
+    /* Clearing `announced` makes hub_lead_begin() send a Grant again. A group
+     * that is being handed over keeps the flag, and gets the request to yield
+     * again instead. */
     const bool asked = group->announced && group->yield_ms != 0;
     device->announced = false;
     group->announced = asked;
     hub_lead_begin(h, t);
+    /* If the device's Grant is delayed, the group's frames must wait, too. */
     group->announced =
         group->announced && (device->announced || device->epoch == 0);
     if (asked && group->announced) {
@@ -362,7 +375,8 @@ void hub_handoff_lapsed(struct hub *h, struct tab *t)
         struct lead *l = &t->lead[i];
         /* The answer to a lease's renewal follows all earlier events of its
          * sessions. So a renewal that was sent well after the deadline proves
-         * that the tab has kept the baton. */
+         * that the tab has kept the baton. The last answered renewal was sent
+         * at about right_until_ms - ttl_ms. */
         if (l->epoch != 0 && l->yield_ms != 0 && !l->given_up &&
             h->right_until_ms > l->yield_ms + OVERDUE_MS + h->o.ttl_ms) {
             l->yield_ms = 0;
@@ -391,7 +405,8 @@ static void asked_to_yield(struct hub *h, struct tab *t,
 
 /* Returns the reason for a Revoke. An event without a role means that the right
  * of the relay's lease has run out, or else that the session has left this
- * relay. */
+ * relay. The lease's end tells the two apart; RIGHT_STEP_MS allows for
+ * rounding. */
 static const char *why_lost(const struct hub *h, const struct baton_event *e)
 {
     if (e->role != BATON_ROLE_NONE) {
@@ -417,7 +432,8 @@ static void lost(struct hub *h, struct tab *t, const struct baton_event *e)
     const bool awaited = is_awaited(e);
     const bool stopped = tab_said_goodbye(&t->state) || l->given_up ||
                          l->stopped || t->lead[HUB_DEVICE].given_up;
-    /* The client may still have an earlier Grant of this epoch. */
+    /* The client may still have an earlier Grant of this epoch. With
+     * `announced`, lose() sends a Revoke for it. */
     l->announced = l->announced || (awaited && !stopped && l->epoch != 0);
     /* If only the lease's right has run out, the same epoch may be granted
      * again. So a baton that the client has given up stays on record. */
@@ -432,8 +448,9 @@ static void lost(struct hub *h, struct tab *t, const struct baton_event *e)
 
 bool hub_lead_event(struct hub *h, struct tab *t, const struct baton_event *e)
 {
-    /* The cluster also elects a leader for a slot's hidden group. No client
-     * learns of that baton, so there is never any work to stop. */
+    /* A contender competes for an app's named baton, which is a device's baton
+     * in a hidden group (hub_tab.c). The cluster also elects a leader for that
+     * group. No client learns of this, so there is never any work to stop. */
     if (e->type == BATON_LOST && t->is_contender && e->group_scope &&
         is_awaited(e)) {
         hub_stop_awaited(h, t, e, true);
@@ -527,6 +544,7 @@ void hub_lead_done(struct hub *h, const struct pending_call *call,
     struct lead *l = t == NULL || !tab_is_open(&t->state) || call->level == 0
                          ? NULL
                          : hub_lead_of(t, call->level);
+    /* The answer is current if the tab still holds the call's epoch. */
     const bool current = l != NULL && l->epoch == call->epoch && l->epoch != 0;
     const bool gives_up = call->type == HUB_YIELD || call->type == HUB_RESIGN;
     if (current && status_is_temporary(r->status) &&

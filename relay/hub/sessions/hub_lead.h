@@ -10,7 +10,10 @@
  *
  * hub_lead.c handles the events and the calls' answers, and hub_handoff.c the
  * client's replies. Both change struct lead. hub_sessions.h tells the whole
- * story. */
+ * story.
+ *
+ * A *state* is the app's data that a holder leaves to its successor. A *level*
+ * says which of the two scopes is meant. */
 #ifndef RELAY_HUB_SESSIONS_HUB_LEAD_H
 #define RELAY_HUB_SESSIONS_HUB_LEAD_H
 

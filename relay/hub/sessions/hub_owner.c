@@ -11,8 +11,9 @@
 #include "proto/text/canon.h"
 #include "relay/hub/hub_inner.h"
 
-/* The layout of a marked stream id. A relay that has just started doesn't know
- * the cluster's id, so the user's hash has bits of its own.
+/* A cursor's stream id is normally the cluster's id. A *marked* id also reveals
+ * the user, and begins with the constant MARK. A relay that has just started
+ * doesn't know the cluster's id, so the user's hash has bits of its own.
  *
  *   | MARK: 20 bits | hash of the user: 24 | hash of the cluster's id: 20 | */
 #define MARK         0xba701ull
@@ -48,6 +49,9 @@ uint64_t hub_owner_mark(const struct hub_group *group, uint64_t stream)
            of_cluster >> (64 - CLUSTER_BITS);
 }
 
+/* The cluster's own id may begin with MARK by chance, and is no mark then.
+ * Marks are compared without their low CLUSTER_BITS, so that only the user
+ * counts, and any cluster's id will do for hub_owner_mark(). */
 bool hub_owner_hello(const struct hub *h, const struct hub_group *group,
                      const Pb__TabHello *hello, struct conn_owner *out)
 {
@@ -110,7 +114,8 @@ bool hub_owner_learn(struct tab *t, const struct baton_reply *r)
 {
     ASSERT(tab_is_unchecked(&t->state));
     if (status_is_temporary(r->status)) {
-        /* As after a failed attach, a new sign of life repeats the call. */
+        /* Clearing alive_ms makes the retry wait for the tab's next echo. A tab
+         * that has left sends no echo, so it keeps the value. */
         t->liveness.alive_ms =
             tab_is_open(&t->state) ? 0 : t->liveness.alive_ms;
         return false;
@@ -123,6 +128,7 @@ bool hub_owner_learn(struct tab *t, const struct baton_reply *r)
         s != NULL && is_same_name(s->namespace_name, group->ns->name) &&
         is_same_name(s->group, group_name(group->cached)) &&
         (!group->is_room || is_same_name(s->device, t->device->name));
+    /* A restricted tab may not lead, and the session might hold a baton. */
     tab_state_check(&t->state, own && !t->restricted);
     /* A new cluster reuses the old cluster's ids for unrelated tabs. So the
      * session reveals another user only if it also has this tab's name. */

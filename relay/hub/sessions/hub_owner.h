@@ -14,7 +14,10 @@
  * The session's secret isn't enough: it proves the tab, but not the user. So
  * the hub attaches no session before it has checked the owner. Unless the hello
  * proves the user, the hub also buffers the connection's messages and writes
- * until then. */
+ * until then.
+ *
+ * A View is the frame that shows a client its group. The client's *cursor* says
+ * how far it has read: a stream id, which names the cluster, and a revision. */
 #ifndef RELAY_HUB_SESSIONS_HUB_OWNER_H
 #define RELAY_HUB_SESSIONS_HUB_OWNER_H
 
@@ -30,7 +33,7 @@ struct buffered_frame {
     struct buffered_frame *next;
     struct packet *frame; /* a TabFrame */
     struct correlation correlation;
-    uint32_t re;
+    uint32_t re; /* id of the frame to answer; 0: none */
 };
 
 /* What the hub knows about the user whose data a connection brings. */

@@ -17,7 +17,7 @@
 #define OFFLINE_SHOWN_MS 9500
 
 /* Returns the round trip of the last ping; 0: it is unknown, or the client
- * doesn't know Ping.rtt_ms. */
+ * doesn't know Ping.rtt_ms, which is part of FEATURE_MARKS. */
 static uint32_t last_rtt_ms(const struct browser_conn *c)
 {
     const uint64_t sent_ms = c->ping_ms[c->pings % HUB_PINGS];
@@ -56,8 +56,9 @@ void hub_ping(struct hub *h, struct browser_conn *c)
     hub_conn_schedule(h, c);
 }
 
-/* Adds a round trip to the metrics' histogram, and to the tab's moving
- * average. */
+/* Adds a round trip to the metrics' histogram, and to the tab's moving average.
+ * Bucket n is for times up to 2^n ms. In the average, the new time weighs an
+ * eighth, and is capped at ten minutes. */
 static void count_echo(struct hub *h, struct tab *t, uint64_t took_ms)
 {
     uint32_t bucket = 0;
@@ -76,7 +77,8 @@ static void count_echo(struct hub *h, struct tab *t, uint64_t took_ms)
 /* Reports the tab's round trip as a capability, so that elections prefer
  * well-connected tabs. Each report costs an entry in the cluster's log. So the
  * value is a power of two from RTT_NEUTRAL_MS up, and changes only when the
- * average is well outside its step. */
+ * average is well outside its step. For example, 512 stands for 512 to 1023 ms,
+ * but stays while the average is between 384 (3/4) and 1280 (5/2). */
 static void report_rtt(struct hub *h, struct tab *t)
 {
     const uint32_t at = BATON_RTT_MS - 1;
@@ -105,13 +107,18 @@ static void echoed(struct hub *h, const struct browser_conn *c, struct tab *t,
 {
     t->liveness.heard_ms = h->now_ms;
     t->liveness.awaits_echo = false;
-    if (seq + HUB_PINGS > c->pings) {
+    /* The echo shows that the tab was alive when the ping left. The connection
+     * remembers that time only for its last HUB_PINGS pings. */
+    const bool send_time_known = seq + HUB_PINGS > c->pings;
+    if (send_time_known) {
         t->liveness.alive_ms =
             max_u64(t->liveness.alive_ms, c->ping_ms[seq % HUB_PINGS]);
     }
     if (!tab_is_attached(&t->state) || t->attachment.since == 0 ||
         t->call.throttled) {
-        /* The tab's next call may have waited for this sign of life. */
+        /* The session isn't attached for this connection yet, or a quota has
+         * refused its last call. In both cases the next call may have waited
+         * for this echo. */
         t->call.throttled = false;
         hub_session_schedule(h, t);
     }
@@ -139,13 +146,15 @@ void hub_echo(struct hub *h, struct browser_conn *c, const Pb__TabEcho *echo)
         return;
     }
     c->echoes++;
+    /* The connection's queue of writes may wait for an echo (hub_order.h). */
     if (hub_order_echo(c, echo->seq)) {
         hub_writer_resume(h, c->writer, c->order.since);
     }
     hub_activity_echo(h, c, echo->seq);
     c->heard_ms = h->now_ms;
     bool needs_ping = false;
-    /* Contenders may exist only beside an ordinary tab (hub_tab.c). Without one
+    /* slots_n of the tabs are contenders, which only compete for an app's named
+     * batons and need an ordinary tab beside them (hub_tab.c). Without one
      * their echoes are ignored, so they end as silent. */
     for (size_t i = 0; c->tabs_n > c->slots_n && i < echo->n_tabs; i++) {
         struct tab *t = hub_tab_of(c, echo->tabs[i]);
@@ -182,9 +191,9 @@ void hub_check_silence(struct hub *h, struct browser_conn *c)
                 "open it again");
         }
     }
-    /* The device's last tab has just ended. Views would show the device for a
-     * grace period more, unless that takes longer than OFFLINE_SHOWN_MS allows.
-     */
+    /* The device's last tab has just ended. Presence would show the device for
+     * a grace period more, unless that takes longer than OFFLINE_SHOWN_MS
+     * allows. */
     if (had_tabs && !hub_device_has_tab_here(c->device) &&
         h->now_ms + h->o.close_grace_ms > c->heard_ms + OFFLINE_SHOWN_MS) {
         hub_device_gone(h, c->device);

@@ -25,17 +25,18 @@
 struct reservation {
     uint32_t timer; /* must be first: hub_reservation_due() casts it back */
     struct reservation *next;
-    struct reservation **at;
+    struct reservation **at; /* the pointer to this entry in the list */
     /* The group counts its reservations, and isn't freed while it has any. */
     struct hub_group *group;
-    /* The hash of the session's scope. A winner is in hub_sessions.reservations
-     * under this key. */
-    uint64_t key;
+    /* The hash of the session's namespace, group and device. A winner is found
+     * under this hash in hub_sessions.reservations. */
+    uint64_t scope_hash;
+    /* The reservation's own session, or the session that blocks the key. */
     uint64_t session;
     uint64_t asked_ms;
     uint64_t tab;    /* the asking tab: hash of its device and name */
     uint32_t ttl_ms; /* counted from asked_ms */
-    uint32_t rounds;
+    uint32_t rounds; /* tries so far, up to ROUNDS_MAX */
     /* The reply address: the connection, its serial, and the frame's id. */
     hub_conn conn;
     uint32_t serial;
@@ -56,7 +57,8 @@ struct reservation {
 
 /* The owner's hash is stored as a number with one digit in each capability. A
  * digit uses only the values that the cluster keeps without rounding: `values`
- * of them, from `first` on. */
+ * of them, from `first` on. For example, the battery is a digit of base 21,
+ * written as 0, 5, ... 100. */
 static const struct digit {
     enum baton_capability_key key;
     uint32_t values;
@@ -129,7 +131,8 @@ static void queue_call(struct hub *h, struct reservation *reservation,
 static void free_reservation(struct hub *h, struct reservation *reservation)
 {
     heap_drop(&h->timers, &reservation->timer);
-    (void)map_take(&h->sessions.reservations, reservation->key, reservation);
+    (void)map_take(&h->sessions.reservations, reservation->scope_hash,
+                   reservation);
     *reservation->at = reservation->next;
     if (reservation->next != NULL) {
         reservation->next->at = reservation->at;
@@ -186,7 +189,8 @@ static void name_group(const char *namespace_name, const char *group,
     name_of(path, out);
 }
 
-static uint64_t key_of(const char *scope)
+/* The lowest bit is set so that the hash is never 0. */
+static uint64_t hash_scope(const char *scope)
 {
     return XXH3_64bits(scope, strlen(scope)) | 1;
 }
@@ -203,7 +207,7 @@ static void name_reservation(struct reservation *reservation,
     memcpy(reservation->secret, &hash, sizeof reservation->secret);
     (void)snprintf(path, sizeof path, CLAIMS_NAMESPACE "/%s/%s",
                    reservation->group_name, reservation->device);
-    reservation->key = key_of(path);
+    reservation->scope_hash = hash_scope(path);
 }
 
 /* --- answers -------------------------------------------------------------- */
@@ -246,9 +250,9 @@ static void send_claimed(struct hub *h, const struct reservation *asked,
 }
 
 /* Returns the owner on this relay; NULL: none, or its time is over. */
-static const struct reservation *holder_of(const struct hub *h, uint64_t key)
+static const struct reservation *holder_of(const struct hub *h, uint64_t hash)
 {
-    const struct reservation *holder = map_get(&h->sessions.reservations, key);
+    const struct reservation *holder = map_get(&h->sessions.reservations, hash);
     return holder != NULL && left_ms(h, holder) > 0 ? holder : NULL;
 }
 
@@ -256,7 +260,7 @@ static const struct reservation *holder_of(const struct hub *h, uint64_t key)
  * if an earlier request of the same tab holds the key at this relay. */
 static void lose(struct hub *h, struct reservation *reservation)
 {
-    send_claimed(h, reservation, holder_of(h, reservation->key));
+    send_claimed(h, reservation, holder_of(h, reservation->scope_hash));
     free_reservation(h, reservation);
 }
 
@@ -267,14 +271,16 @@ static void set_timer(struct hub *h, struct reservation *reservation)
                                 HUB_TIMER_RESERVATION, &reservation->timer});
 }
 
+/* Makes the reservation the key's holder. It replaces an earlier holder that is
+ * still in the map, for example while that holder's session is closed. */
 static void win(struct hub *h, struct reservation *reservation,
                 uint64_t session)
 {
     reservation->session = session;
-    const uint64_t key = reservation->key;
-    (void)map_take(&h->sessions.reservations, key,
-                   map_get(&h->sessions.reservations, key));
-    map_put(&h->sessions.reservations, key, reservation);
+    const uint64_t hash = reservation->scope_hash;
+    (void)map_take(&h->sessions.reservations, hash,
+                   map_get(&h->sessions.reservations, hash));
+    map_put(&h->sessions.reservations, hash, reservation);
     set_timer(h, reservation);
     send_claimed(h, reservation, reservation);
 }
@@ -299,6 +305,7 @@ static void open_done(struct hub *h, struct reservation *reservation,
     if (r->status == BATON_OK) {
         win(h, reservation, r->id);
     } else if (r->status == BATON_CONFLICT && r->detail > 0) {
+        /* The detail is the id of the session that has the name already. */
         reservation->session = (uint64_t)r->detail;
         queue_call(h, reservation, HUB_SESSION);
     } else if ((r->status == BATON_UNKNOWN || r->status == BATON_EXPIRED) &&
@@ -329,9 +336,11 @@ static void win_again(struct hub *h, struct reservation *reservation,
                       const Pb__SessionInfo *s)
 {
     const struct reservation *known =
-        map_get(&h->sessions.reservations, reservation->key);
+        map_get(&h->sessions.reservations, reservation->scope_hash);
     const uint64_t ttl_ms = min_u64(reservation->ttl_ms, ttl_of(s));
     reservation->ttl_ms = (uint32_t)(ttl_ms - min_u64(ttl_ms, s->opened_ms));
+    /* If an earlier request here owns the session, this request isn't needed;
+     * lose() still answers "won" while that earlier request has time left. */
     if ((known != NULL && known->session == s->session) ||
         left_ms(h, reservation) == 0) {
         lose(h, reservation);
@@ -339,8 +348,8 @@ static void win_again(struct hub *h, struct reservation *reservation,
         win(h, reservation, s->session);
     } else {
         send_claimed(h, reservation, reservation);
-        free_reservation(
-            h, reservation); /* the relay that opened the session closes it */
+        /* The relay that opened the session closes it. */
+        free_reservation(h, reservation);
     }
 }
 
@@ -370,6 +379,8 @@ static void lookup_done(struct hub *h, struct reservation *reservation,
     } else if (out_of_rounds || running) {
         lose(h, reservation);
     } else {
+        /* The session has outlived its time. Only the relay that has a session
+         * may close it, so this relay takes it over first. */
         queue_call(h, reservation, HUB_ATTACH);
     }
 }
@@ -435,7 +446,8 @@ void hub_reservations_forget(struct hub *h, const char *namespace_name,
             continue;
         }
         r->forgotten = true;
-        if (!r->ending && map_get(&h->sessions.reservations, r->key) == r) {
+        if (!r->ending &&
+            map_get(&h->sessions.reservations, r->scope_hash) == r) {
             heap_drop(&h->timers, &r->timer);
             set_timer(h, r);
         }
@@ -445,7 +457,7 @@ void hub_reservations_forget(struct hub *h, const char *namespace_name,
 void hub_reservation_closed(struct hub *h, const struct baton_event *e)
 {
     struct reservation *r =
-        map_get(&h->sessions.reservations, key_of(e->scope));
+        map_get(&h->sessions.reservations, hash_scope(e->scope));
     /* An event without a revision only reports the end of the relay's lease.
      * The session then still exists, and still blocks the key. */
     if (r != NULL && r->session == e->session && !r->ending &&
@@ -513,7 +525,7 @@ void hub_reserve(struct hub *h, struct browser_conn *c,
         reservation->next->at = &reservation->next;
     }
     h->sessions.reservations_first = reservation;
-    if (holder_of(h, reservation->key) != NULL) {
+    if (holder_of(h, reservation->scope_hash) != NULL) {
         lose(h, reservation);
     } else {
         queue_call(h, reservation, HUB_OPEN);

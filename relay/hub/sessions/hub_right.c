@@ -19,9 +19,10 @@
 /* A browser's clock may run this many thousandths slower than the relay's, so
  * each right is shortened by as much. */
 #define DRIFT_PERMILLE 10
-/* Browsers run the timers of a hidden page once a second. A tab without other
- * timers stops leading this much earlier, so its right must be longer. To keep
- * that right within the usual bounds, the tab is pinged more often. */
+/* Browsers run the timers of a hidden page only once a second. A tab that
+ * depends on such late timers stops leading LATE_MS before its right ends, so
+ * its right must be longer. To keep that right within the usual bounds, the tab
+ * is pinged every LATE_PING_MS. */
 #define LATE_MS      1500
 #define LATE_PING_MS 1000
 /* A user's other devices must see within 10 s that a device is cut off. That
@@ -55,7 +56,7 @@ bool hub_leads_under(const struct tab *t, enum hub_level level, uint64_t epoch)
            l->lost_epoch < epoch;
 }
 
-/* The interval of pings while the tab leads or is next. */
+/* The interval of pings while the tab leads or is its group's backup. */
 static uint32_t ping_ms(const struct hub *h, const struct tab *t)
 {
     return t->liveness.late_timers
@@ -83,6 +84,10 @@ uint32_t hub_silence_ms(const struct hub *h)
            BUSY_MS;
 }
 
+/* The right ends when the oldest unanswered ping times out, or with the relay's
+ * lease (h->right_until_ms) if that is earlier. For example, with the last echo
+ * at 10 s, a ping at 11 s and a timeout of 3 s, the right ends at 14 s. The
+ * client counts from its echo, so it gets 4 s, less the drift. */
 uint32_t hub_right_extend(struct hub *h, struct tab *t)
 {
     uint64_t asked_ms =
@@ -128,6 +133,8 @@ uint64_t hub_silent_at(const struct hub *h, const struct tab *t)
 uint32_t hub_ping_period_ms(const struct hub *h, const struct browser_conn *c)
 {
     uint32_t ms = h->o.idle_ping_ms;
+    /* If the group has more tabs than this connection, others watch this
+     * device. The slots_n contenders (hub_tab.c) aren't tabs of the group. */
     const uint32_t own_n = (uint32_t)(c->tabs_n - c->slots_n);
     if (own_n > 0 && group_tabs_n(c->group->cached) > own_n) {
         ms = (uint32_t)min_u64(ms, WATCHED_PING_MS);
@@ -140,6 +147,10 @@ uint32_t hub_ping_period_ms(const struct hub *h, const struct browser_conn *c)
     return ms;
 }
 
+/* A full right outlasts the next regular ping by the timeout less the ping
+ * period. An extra ping is due if less than half of that reserve is left, as
+ * when the lease has cut the right short. The ping must also gain a quarter of
+ * a period, or pings and echoes would chase each other for tiny gains. */
 bool hub_needs_ping(const struct hub *h, const struct browser_conn *c,
                     const struct tab *t)
 {
@@ -227,8 +238,9 @@ void hub_stop_echoed(struct hub *h, struct tab *t, uint32_t seq)
     for (int i = HUB_LEVELS - 1; i >= 0; i--) {
         struct lead *l = &t->lead[i];
         if (l->stop_ping != 0 && seq >= l->stop_ping) {
-            /* An inherited right may be for another epoch than the Revoke,
-             * which then doesn't end it. So that right must run out. */
+            /* A right from an earlier connection may be for another epoch than
+             * the Revoke, which then doesn't end it. So that right must run
+             * out. */
             confirm_stop(h, t, (Pb__Level)(i + 1), t->right.inherited_until_ms);
             l->stop_ping = 0;
         }

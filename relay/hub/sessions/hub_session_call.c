@@ -13,7 +13,7 @@
  *     UNCHECKED           SESSION
  *     DETACHED            ATTACH if the id is known, so that a CLOSE works
  *
- * hub_dispatch.c asks again when the tab's turn has come, so one call covers
+ * hub_dispatch.c asks again when the tab leaves the queue, so one call covers
  * all that happened during the wait. hub_session_result.c takes the answer.
  * hub_sessions.h tells the whole story. */
 #include <string.h>
@@ -36,7 +36,8 @@ static bool name_is_closing(const struct tab *t)
     return false;
 }
 
-/* True if the tab's sign of life is newer than every reason to doubt it.
+/* True if the tab has shown, by an echo or its TabOpen, that it was on this
+ * connection after the last time when it may have moved away (doubt_ms).
  *
  * After a relay was paused or cut off for longer than its lease, its
  * connections may be dead without its knowledge, and other relays may have
@@ -54,9 +55,10 @@ void hub_session_ping_if_needed(struct hub *h, const struct tab *t)
     struct browser_conn *c = t->conn;
     const uint64_t doubt_ms =
         max_u64(h->sessions.doubt_ms, t->liveness.doubt_ms);
-    if (c != NULL &&
-        (!tab_is_attached(&t->state) || t->attachment.since == 0) &&
-        !has_sign_of_life(h, t) &&
+    const bool needs_attach =
+        !tab_is_attached(&t->state) || t->attachment.since == 0;
+    /* A ping that is under way will do, unless it left before doubt_ms. */
+    if (c != NULL && needs_attach && !has_sign_of_life(h, t) &&
         (t->liveness.unanswered_ms == 0 ||
          c->ping_ms[c->pings % HUB_PINGS] < doubt_ms)) {
         c->next_ping_ms =
@@ -86,7 +88,9 @@ static bool next_to_end(const struct hub *h, const struct tab *t,
 }
 
 /* True if an ordinary tab of the connection has a session. That shows that the
- * policy's limits admit the device, so its contenders may get sessions, too. */
+ * policy's limits admit the device, so its contenders may get sessions, too. A
+ * *contender* is an extra tab that a page opens only to compete for a *slot*, a
+ * baton that the app names. */
 static bool admits_contenders(const struct browser_conn *c)
 {
     const struct tab *t = c->tabs;
@@ -100,11 +104,13 @@ bool hub_session_next(const struct hub *h, const struct tab *t,
                       enum hub_call_type *out)
 {
     if (t->call.tag != 0) {
-        return false;
+        return false; /* the previous call has no answer yet */
     }
     if (!tab_is_open(&t->state)) {
+        /* The timer runs while the client may still lead, or delays a retry. */
         return t->timer == 0 && next_to_end(h, t, out);
     }
+    /* `since` is 0 until the session is attached for the present connection. */
     if (tab_is_attached(&t->state) && t->attachment.since == 0 &&
         t->conn != NULL && has_sign_of_life(h, t)) {
         *out = HUB_ATTACH;
@@ -137,8 +143,8 @@ void hub_session_schedule(struct hub *h, struct tab *t)
     }
     if (!hub_session_next(h, t, &type)) {
         hub_session_ping_if_needed(h, t);
-        /* Keep the frame's id only if a call may still follow from that
-         * frame. */
+        /* The correlation id links a client's frame to its call in the logs.
+         * Keep the id only if a call may still follow from that frame. */
         t->call.correlation.known =
             t->call.correlation.known &&
             (t->call.tag != 0 || !tab_is_attached(&t->state));

@@ -5,7 +5,11 @@
  * An answer can be lost, and a session's events can arrive before the answer
  * that names the session. So either may be the first news that a session is
  * attached. hub_sessions.h tells the whole story, with the rules for late
- * frames. */
+ * frames.
+ *
+ * A tab is *in doubt* while the hub doesn't know whether its OPEN or ATTACH had
+ * an effect. The cluster numbers a session's *attachments*, and an ATTACH must
+ * name the number that it replaces. */
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
@@ -46,7 +50,7 @@ static void attach_session(struct hub *h, struct tab *t, uint64_t session)
     detach_session(h, t);
     struct tab *other = map_get(&h->sessions.by_id, session);
     if (other != NULL) {
-        /* Both records have the session's secret, so they are for the same
+        /* Both tabs have the session's secret, so they are for the same
          * page. */
         hub_lead_drop(h, other, "another tab took over the session");
         detach_session(h, other);
@@ -82,9 +86,15 @@ static void update_doubt(struct tab *t, enum baton_status status)
     }
 }
 
-/* An OPEN has found another session under the tab's name. If the tab is in
- * doubt, that session may be the result of its own earlier OPEN. So the doubt
- * stays in the two branches that leave this question open. */
+/* An OPEN has found a session under the tab's name; r->detail is its id.
+ *
+ *   the tab is open, but may not lead   refuse: the session may hold a baton
+ *   the tab is open                     try an ATTACH with the tab's secret
+ *   it has left, and the id is unused   close the session
+ *   otherwise                           give up
+ *
+ * The session may be the result of the tab's own earlier OPEN. The first two
+ * cases leave that question open, so a doubt stays. */
 static void open_conflicted(struct hub *h, struct tab *t,
                             const struct baton_reply *r,
                             struct hub_refusal *out)
@@ -237,7 +247,10 @@ static void note_attachment(struct hub *h, struct tab *t,
     if (was_reopening && call->type == HUB_ATTACH && !call->reopens) {
         return; /* the call is older than the reopening, so another follows */
     }
-    /* The answer to an ATTACH reports the session's mark in `epoch`. */
+    /* A tab *reopens* its session if it returns without the session's id. The
+     * cluster then marks the session, to protect it from the previous page's
+     * goodbye. In the answer to an ATTACH, `epoch` isn't 0 if that mark is
+     * set. */
     tab_state_end_reopening(&t->state,
                             call->type == HUB_ATTACH && r->epoch != 0);
     if (call->serial == t->attachment.conn_serial) {
@@ -402,6 +415,8 @@ void hub_session_event(struct hub *h, const struct baton_event *e)
     struct tab *t = map_get(&h->sessions.by_id, e->session);
     const bool ends =
         e->type == BATON_SESSION_CLOSED || e->type == BATON_SESSION_TAKEN;
+    /* An unknown session can be a tab's only while an answer is pending, or was
+     * lost recently. */
     if (t == NULL && !ends &&
         (h->classes[CALLS_SESSIONS].out > 0 ||
          h->now_ms < h->sessions.lost_answer_until_ms)) {
@@ -429,9 +444,11 @@ void hub_session_event(struct hub *h, const struct baton_event *e)
     hub_lead_drop(h, t, "the session has ended");
     if (e->type == BATON_SESSION_TAKEN && t->conn != NULL &&
         (t->attachment.since == 0 || t->attachment.since > e->revision)) {
-        /* A late ATTACH for an earlier connection may have taken the session
-         * just before this connection's ATTACH. If the latter has succeeded,
-         * the session is back, and its grants follow without another call. */
+        /* The tab may have moved from relay A to this relay, and A's delayed
+         * ATTACH has taken the session at e->revision. If this connection's
+         * ATTACH is still to come (`since` is 0), it takes the session back. If
+         * it has succeeded after A's, the session is back already: the doubt
+         * lets attach_by_event() accept the grants that follow. */
         if (t->attachment.since != 0) {
             tab_state_doubt(&t->state);
             h->sessions.lost_answer_until_ms = h->now_ms + LOST_ANSWER_MS;

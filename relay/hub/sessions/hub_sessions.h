@@ -50,9 +50,14 @@
  * its name and secret alone, because a goodbye doesn't wait for the right. So
  * the cluster marks a reopened session before the tab gets a grant. From then
  * on, a goodbye counts only on the connection that is known to be the tab's
- * newest. Otherwise the tab's silence ends the session.
+ * newest. Otherwise the tab's silence ends the session. For example, a page
+ * says goodbye and reloads. The new page reopens the session and leads, and
+ * only then does the goodbye arrive. A CLOSE would start a second leader.
  *
- * Reserved keys (hub_reserve.h) are sessions, too, but have no tab. */
+ * Reserved keys (hub_reserve.h) are sessions, too, but have no tab.
+ *
+ * A *contender* is an extra tab that a page opens only to compete for a *slot*,
+ * a baton that the app names. */
 #ifndef RELAY_HUB_SESSIONS_HUB_SESSIONS_H
 #define RELAY_HUB_SESSIONS_HUB_SESSIONS_H
 
@@ -68,7 +73,7 @@ struct hub_sessions {
      * cluster has refused. */
     uint64_t old_cluster_until_ms;
     /* Until this time, an event about an unknown session may belong to a tab
-     * that is in doubt. */
+     * that is in doubt: the answer to its OPEN or ATTACH was lost. */
     uint64_t lost_answer_until_ms;
     /* When the relay last lost its lease or an open tab's session. A client
      * without a sign of life since then may have moved to another relay. */

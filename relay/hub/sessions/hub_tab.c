@@ -1,7 +1,12 @@
 /* Opens, parks and ends tabs, as their clients' frames and timers demand. This
  * file owns a tab's memory and its links to device and connection. It leaves
  * the calls about the tab's session to hub_session_call.c. hub_sessions.h tells
- * the whole story. */
+ * the whole story.
+ *
+ * A *parked* tab has lost its connection, and waits for a reconnect. A *last
+ * will* is the state that a tab leaves to its successor. A *contender* is an
+ * extra tab that a page opens only to compete for a *slot*, a baton that the
+ * app names. */
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
@@ -23,8 +28,9 @@ const char hub_name_in_use[] =
 
 /* --- ending --------------------------------------------------------------- */
 
-/* Takes the tab off its connection. If the tab's session is still unchecked,
- * the connection's user stays unknown, so the buffered frames are refused. */
+/* Takes the tab off its connection. If the hub is still checking whose session
+ * the tab has brought (hub_owner.h), the connection's user stays unknown, so
+ * the buffered frames are refused. */
 static void leave_conn(struct hub *h, struct tab *t)
 {
     struct browser_conn *c = t->conn;
@@ -96,7 +102,9 @@ static void leave(struct hub *h, struct tab *t, enum tab_intent intent,
     heap_drop(&h->timers, &t->timer);
     hub_lead_forget(t);
     /* A CLOSE lets the successor begin at once. Without a goodbye the client
-     * may still be working, so the CLOSE waits until its right has run out. */
+     * may still be working, so the CLOSE waits until its right has run out. For
+     * a tab that never had a right, stopped_ms is just grace_ms, and nothing
+     * waits. */
     const uint64_t stopped_ms = hub_rights_end_ms(t) + h->grace_ms;
     if (tab_is_attached(&t->state) && intent == TAB_INTENT_DROPPED &&
         stopped_ms > max_u64(h->now_ms, h->grace_ms)) {
@@ -321,6 +329,8 @@ static void take_over(struct hub *h, struct browser_conn *c, struct tab *t,
     }
     hub_copies_tab_reconnected(c, t);
     join_conn(h, c, t, open->tab);
+    /* The client doesn't know the session's id, as after a reload. An ATTACH
+     * must protect the session from the previous page's goodbye. */
     if (t->state.session != 0 && open->session != t->state.session) {
         tab_state_begin_reopening(&t->state);
         t->attachment.since = 0;
@@ -398,6 +408,9 @@ static const char *admission_error(const struct hub *h,
         return number_in_use;
     }
     *status = BATON_CONFLICT;
+    /* Taking over a tab needs its secret. A token that forbids leading must not
+     * get a tab that may lead, and a late goodbye must not get the tab at
+     * all. */
     if (t != NULL &&
         (memcmp(t->secret, open->secret.data, sizeof t->secret) != 0 ||
          (!t->restricted && is_restricted(c)) ||
@@ -450,6 +463,8 @@ bool hub_tab_open(struct hub *h, struct browser_conn *c,
         hub_device_trim(h, d);
         return false;
     }
+    /* Serials count up and may wrap, so the signed difference says which
+     * connection is older. */
     if (t != NULL && (int32_t)(c->serial - t->attachment.conn_serial) < 0) {
         /* The tab has moved on to a newer connection, so this frame may be
          * late. If the client does still use this connection, the close makes

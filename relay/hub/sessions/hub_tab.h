@@ -5,7 +5,11 @@
  * A tab belongs to its device, and outlives its connection. Without a
  * connection it is *parked*: it keeps its session for a while, in case the
  * client reconnects. A tab that has *left* stays in memory until its session is
- * closed for certain. */
+ * closed for certain.
+ *
+ * A *contender* is an extra tab that a page opens only to compete for a *slot*,
+ * a baton that the app names. A *revision* is a position in the cluster's
+ * log. */
 #ifndef RELAY_HUB_SESSIONS_HUB_TAB_H
 #define RELAY_HUB_SESSIONS_HUB_TAB_H
 
@@ -30,14 +34,17 @@ struct tab_attachment {
     /* The revision of the OPEN or ATTACH that the hub made for the tab's
      * current connection. 0: that call hasn't succeeded yet. */
     uint64_t since;
-    /* The `since` of an earlier connection to this relay, if no other relay has
-     * confirmed messages of the tab in between; else 0. Only messages/ uses
-     * this field, to order early copies. */
+    /* Stands in for `since` when the tab reconnects to this relay while the
+     * cluster is unreachable, so that no ATTACH succeeds. It is the previous
+     * connection's `since`, or 0 if the tab may have stored messages through
+     * another relay in between. messages/hub_send.c needs one of the two
+     * revisions to keep the tab's messages in order during the outage. */
     uint64_t here_since;
     /* The cluster numbers a session's attachments. This is the newest number
      * that the hub knows, and an ATTACH with an outdated number fails. */
     uint32_t number;
-    /* The serial of the tab's connection, or of its last connection. */
+    /* The hub counts up a serial for each new connection. This is the serial of
+     * the tab's connection, or of its last connection. */
     uint32_t conn_serial;
 };
 
@@ -45,8 +52,8 @@ struct tab_attachment {
  * (hub_session_call.c). */
 struct tab_call {
     uint64_t tag; /* of the call that waits for its answer; 0: none */
-    struct correlation correlation; /* for the next call */
-    bool queued;                    /* the next call waits for its turn */
+    struct correlation correlation; /* identifies the next call in logs */
+    bool queued;                    /* the next call waits in a queue */
     /* The namespace's quota has refused the last call. The tab's next echo
      * causes the retry. */
     bool throttled;
@@ -66,8 +73,9 @@ struct tab_liveness {
     uint64_t unanswered_ms;
     uint32_t rtt_ms;  /* the smoothed time from a ping to its echo */
     bool late_timers; /* the browser delays the page's timers (TabOpen.late) */
-    /* The tab has come from another connection, and its TabOpen may be a late
-     * frame of an earlier page. Until an echo, a goodbye isn't final. */
+    /* The tab has come from another connection, and hasn't echoed a ping here
+     * yet. Its frames may be late ones from before a reload of the page, so a
+     * goodbye (TabLeave) only parks the tab. */
     bool awaits_echo;
 };
 
@@ -85,15 +93,16 @@ struct tab_capabilities {
     /* The app's own features, each followed by a blank. Owned; NULL: none. */
     char *features;
     int32_t values[HUB_CAPABILITIES]; /* by key - 1 */
-    /* A mask of all that the hub has a value for: bit key - 1 for each
-     * capability, HUB_OBSERVER and HUB_IDLE. */
+    /* A mask of all that the hub has a value for. A capability's bit is 1 <<
+     * (key - 1); the other bits are HUB_OBSERVER and HUB_IDLE. */
     uint16_t known;
     uint16_t changed; /* the bits of `known` that are still to be sent */
     bool features_changed;
     bool observer;         /* the cluster must not choose the tab */
     bool idle[HUB_LEVELS]; /* the tab has no work for that scope */
     /* The tab has been idle, and the cluster hasn't confirmed that yet. The
-     * flag stays set even if the tab has work again. */
+     * flag stays set even if the tab has work again: the client then waits for
+     * a new grant, which the cluster makes only if it has seen the pause. */
     bool paused[HUB_LEVELS];
     /* The hub withholds idle scopes and features from an older cluster. */
     bool withheld;
@@ -108,8 +117,9 @@ struct tab_last_will {
 struct tab {
     struct hub_device *device;
     struct tab *device_next;
-    /* A reference to the connection's group, whose turns the tab's calls use.
-     * It differs from the device's group only for a contender. */
+    /* A counted reference to the group that the client has connected to. The
+     * tab's calls wait in this group's queue (hub_call.h). Usually this is
+     * device->group, but a contender's device is in a hidden group. */
     struct hub_group *user;
     struct browser_conn *conn; /* NULL: the tab is parked, or has left */
     struct tab *conn_next;
@@ -123,9 +133,11 @@ struct tab {
     struct tab_capabilities capabilities;
     struct tab_last_will last_will;
 
-    struct lead lead[HUB_LEVELS];
-    /* Until this time, the hub doesn't grant the group without the device,
-     * because the cluster's event about the other scope may still follow. */
+    struct lead lead[HUB_LEVELS]; /* for the device's baton, and the group's */
+
+    /* A tab often wins or loses both batons at once, but the cluster reports
+     * that in two events. If the tab has only the group's baton, the hub waits
+     * until this time for the second event before it sends a Grant. */
     uint64_t settling_ms;
 
     /* For a parked tab, the timer ends the wait for its client. For a tab that

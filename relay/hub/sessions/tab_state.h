@@ -25,7 +25,11 @@
  *
  * Only tab_state.c writes struct tab_state. The cluster's answers and events
  * can overtake each other, so the transitions don't assert their phase: without
- * an arrow, detach, doubt and resolve leave the phase as it is. */
+ * an arrow, detach, doubt and resolve leave the phase as it is.
+ *
+ * OPEN, as a call to the cluster, makes a session. ATTACH moves an existing
+ * session to this relay's *lease*, which keeps all the relay's sessions
+ * alive. */
 #ifndef RELAY_HUB_SESSIONS_TAB_STATE_H
 #define RELAY_HUB_SESSIONS_TAB_STATE_H
 
@@ -61,7 +65,7 @@ enum tab_phase {
     TAB_PHASE_ATTACHED_IN_DOUBT
 };
 
-/* Why the hub takes the session for this tab's. */
+/* Why the hub believes that the session belongs to this tab. */
 enum tab_evidence {
     /* The client has brought the session's id, or the cluster has confirmed
      * it. */

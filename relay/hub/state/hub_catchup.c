@@ -70,7 +70,8 @@ Pb__KeyState hub_key_state(const Pb__KeyVersion *v)
 /* --- sending the map ------------------------------------------------------ */
 
 /* Sends one page as a Shared frame. The read may have begun at another
- * connection's older cursor, so versions that this client has are left out. */
+ * connection's older cursor, so versions that this client has are left out. The
+ * arrays have a spare entry, so that an empty page doesn't allocate 0 bytes. */
 static void send_map_page(struct hub *h, struct browser_conn *c,
                           const Pb__SharedResult *page)
 {
@@ -156,9 +157,13 @@ static struct catchup_cursor *cursor_for(struct browser_conn *c,
         return c->kept.started ? &c->kept.at : NULL;
     }
     struct map_cursor *map = c->map;
+    /* kept.started also says that hub_catchup_join() has checked the map's
+     * cursor. */
     if (map == NULL || !c->kept.started) {
         return NULL;
     }
+    /* The whole map and an update's further pages are for CATCHUP_PAGES. All
+     * else is for CATCHUP_CHANGES. */
     const bool paged = map->next_page != 0 || map->at.revision == 0;
     return paged == (kind == CATCHUP_PAGES) ? &map->at : NULL;
 }
@@ -177,9 +182,10 @@ static bool membership_in_doubt(const struct hub *h,
 
 /* True if the connection is behind and can take a page now.
  *
- * Before its View, the cursor may belong to another cluster; hub_catchup_join()
- * checks that later. Kept messages also wait while the connection has no tabs
- * other than contenders for slots, which get no messages. */
+ * Until the client has got its group's state (has_view), the cursor may belong
+ * to another cluster; hub_catchup_join() checks that later. Kept messages also
+ * wait while the connection has no ordinary tab: the slots_n others only
+ * compete for named batons, and get no messages. */
 static bool needs_read(struct hub *h, struct browser_conn *c,
                        enum catchup_kind kind)
 {
@@ -191,8 +197,8 @@ static bool needs_read(struct hub *h, struct browser_conn *c,
     }
     const bool has_space =
         hub_has_space(h, c, kind == CATCHUP_KEPT ? HUB_KEPT : HUB_SHARED);
-    /* Writing to the socket may free space, so the next turn should come
-     * soon. */
+    /* Writing to the socket may free space, so the event loop should run the
+     * hub again soon. */
     h->wants_turn = h->wants_turn || !has_space;
     return has_space;
 }
@@ -233,6 +239,7 @@ void hub_catchup_event(struct hub *h, struct hub_group *g, const Pb__Event *e)
     const bool kept = e->kind == PB__EVENT_KIND__MESSAGE_KEPT;
     const bool key = e->kind == PB__EVENT_KIND__KEY_SET ||
                      e->kind == PB__EVENT_KIND__KEY_DELETED;
+    /* In an event about a key, `text` is the key's name. */
     if (!kept && (!key || hub_key_is_own(e->text))) {
         return;
     }
@@ -326,7 +333,9 @@ void hub_catchup_done(struct hub *h, const struct pending_call *call,
 {
     struct hub_group *group = call->group;
     /* BEHIND means that the log never reached the cursors, as after a restore
-     * from a backup. An empty page with an earlier revision resets them. */
+     * from a backup. An empty page with an earlier revision resets them.
+     * call->epoch holds the read's `since`, so one less is before all its
+     * cursors. */
     Pb__SharedResult rewind_page = PB__SHARED_RESULT__INIT;
     if (r->status == BATON_INVALID && r->reason == REASON_BEHIND &&
         call->epoch != 0) {
@@ -343,8 +352,8 @@ void hub_catchup_done(struct hub *h, const struct pending_call *call,
     }
     for (struct browser_conn *c = group->conns; c != NULL; c = c->group_next) {
         struct catchup_cursor *cursor = cursor_in_read(c, call->catchup);
-        /* The View or the membership may have become uncertain during the
-         * read. */
+        /* The group's state or the membership may have become uncertain during
+         * the read. */
         if (cursor != NULL && (!c->has_view || membership_in_doubt(h, c))) {
             cursor->in_read = false;
             cursor->behind = true;

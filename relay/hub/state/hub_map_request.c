@@ -1,5 +1,5 @@
 /* Checks a client's requests about its group's map of shared state. TabPut and
- * TabHistory become jobs of the connection's writer (hub_writer.c), and
+ * TabHistory become jobs in the connection's queue (hub_writer.c), and
  * TabSubscribe starts catch-up reads (hub_catchup.c). hub_shared.h tells the
  * story.
  *
@@ -21,6 +21,9 @@ static void subscribe(struct hub *h, struct browser_conn *c,
     /* The answer would overtake the queued updates of an earlier subscription,
      * and the client would mistake them for the new subscription's. */
     hub_queue_drop_updates(c);
+    /* A `stream` is a cluster's id. Once the cursor for kept messages has
+     * started, it has this cluster's. Before that, hub_catchup_join() is still
+     * to come, and makes this check. */
     const bool other_cluster =
         c->kept.started && request->stream != c->kept.at.stream;
     *c->map = (struct map_cursor){

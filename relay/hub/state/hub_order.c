@@ -40,6 +40,8 @@ void hub_order_request_echo(struct hub *h, struct browser_conn *c,
                             uint64_t revision)
 {
     struct conn_order *o = &c->order;
+    /* Unless the awaited ping proves enough, await the next ping instead, and
+     * make it due now. */
     if (o->ping == 0 || o->ping_since < revision) {
         o->ping = c->pings + 1;
         o->ping_since = max_u64(o->since, revision);
@@ -80,8 +82,8 @@ Pb__WriteOrder *hub_order_of(struct hub *h, const struct writer_order *o,
         return order;
     }
     /* The client gives no numbers, so the relay numbers the write. The device
-     * counts as two writers, because its messages and its keys need no common
-     * order. */
+     * gets two series of writes (WriteOrder.writer), because its messages and
+     * its keys need no common order. */
     const char *kind = client.is_message ? ".baton/messages" : ".baton/keys";
     order->writer = order_name(order_name(0, kind), client.device);
     order->source = o->source;

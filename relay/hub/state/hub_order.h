@@ -14,7 +14,14 @@
  *
  *   write --> WRITE_LATE --> ping --> echo --> retry with a newer `since`
  *                              '--> the connection ends: the write is dropped
- */
+ *
+ * For example, a client sends x=1 to relay A, with `since` 10, and A stalls.
+ * The client moves to relay B and writes x=2 at revision 12. When A's write
+ * arrives at last, the cluster refuses it, because 12 is after 10. The client
+ * has left A, so no echo comes, and x stays 2.
+ *
+ * A *writer* is a connection's queue of writes, and a *job* is one entry of
+ * that queue (hub_writer.c). */
 #ifndef RELAY_HUB_STATE_HUB_ORDER_H
 #define RELAY_HUB_STATE_HUB_ORDER_H
 
@@ -45,8 +52,9 @@ struct writer_order {
     bool awaits_echo; /* no call starts until hub_writer_resume() */
 };
 
-/* What the client says about a write's order. `writer` and `sequence` are 0 if
- * the client doesn't number its writes. */
+/* What the client says about a write's order. Here, as in WriteOrder, `writer`
+ * is the id of a series of writes, and `sequence` counts within that series.
+ * Both are 0 if the client doesn't number its writes. */
 struct client_order {
     const char *device;
     bool is_message; /* a kept message, not a key */

@@ -3,7 +3,8 @@
  *
  * Shared data is the group's *map* of keys and values, and its kept messages
  * (messages/hub_messages.h). Both live in the cluster. The hub stores no copy,
- * only each connection's cursors.
+ * only each connection's *cursors*: the revisions, or positions in the
+ * cluster's log, up to which the client has the data.
  *
  *   TabPut --> writer --PutKey--> cluster --event--> each relay of the group
  *   Written <----'                   ^                  |
@@ -121,7 +122,7 @@ void hub_catchup_join(struct hub *h, struct browser_conn *c);
 void hub_catchup_wake(struct hub *h, struct browser_conn *c);
 /* Takes any event of the group, and queues reads if shared data has changed. */
 void hub_catchup_event(struct hub *h, struct hub_group *g, const Pb__Event *e);
-/* Builds the GetShared when a queued read has its turn. Returns NULL if no
+/* Builds the GetShared when a queued read may start. Returns NULL if no
  * connection needs the read any more. */
 ProtobufCMessage *hub_catchup_begin(struct hub *h, struct pending_call *call);
 /* Takes the cluster's answer. `page` is NULL if the read has failed. */
@@ -140,8 +141,9 @@ void hub_map_request(struct hub *h, struct browser_conn *c,
 void hub_write(struct hub *h, struct browser_conn *c, uint32_t re,
                const ProtobufCMessage *m);
 /* The same for the kept message `copy->message`. `copy->after` and
- * `copy->since` are stored for an early copy. If `after` is UINT64_MAX
- * (unknown), the message can't begin a chain of copies. */
+ * `copy->since` are stored for an early copy, which goes directly to the
+ * receivers if the cluster can't take the message. If `after` is UINT64_MAX
+ * (unknown), the message gets a copy only behind another waiting message. */
 void hub_write_message(struct hub *h, struct browser_conn *c, uint32_t re,
                        const Pb__MailCopy *copy);
 /* Queues the call for the writer's first job unless that job must wait, and
@@ -150,7 +152,7 @@ void hub_writer_wake(struct hub *h, struct writer *w);
 /* Continues a writer after an echo has proved that the client still used its
  * connection at the revision `since`. `w` may be NULL. */
 void hub_writer_resume(struct hub *h, struct writer *w, uint64_t since);
-/* Builds the request when the writer's call has its turn. Returns NULL if no
+/* Builds the request when the writer's call may start. Returns NULL if no
  * call is to be made now; `w` may then have been freed. */
 ProtobufCMessage *hub_write_begin(struct hub *h, struct writer *w);
 /* Takes the cluster's answer; `page` is the result of reading a history. May

@@ -15,7 +15,10 @@
  *
  * A message waits as long as its connection lasts, because clients repeat only
  * unanswered messages. A key's history is a read, but waiting in this queue
- * bounds the memory of its answers. */
+ * bounds the memory of its answers.
+ *
+ * An *early copy* takes a waiting message directly to the connected receivers,
+ * without the cluster. It confirms nothing to the sender. */
 #include <stdlib.h>
 #include <string.h>
 
@@ -181,8 +184,10 @@ void hub_writer_wake(struct hub *h, struct writer *w)
     if (w == NULL || w->has_call) {
         return;
     }
-    /* Without a connection, the echo never comes. The client repeats the first
-     * job elsewhere, and no later job may overtake it, so all are dropped. */
+    /* The writer may wait for the echo of a ping, as proof that the client is
+     * still here (hub_order.h). Without a connection, the echo never comes. The
+     * client repeats the first job elsewhere, and no later job may overtake it,
+     * so all are dropped. */
     if (w->order.awaits_echo) {
         if (w->conn == NULL) {
             free_writer(h, w);
@@ -201,6 +206,8 @@ void hub_writer_wake(struct hub *h, struct writer *w)
     } else {
         w->has_call = true;
         const struct pending_call call = call_for_first_job(w);
+        /* The call is logged under its job's correlation id, and not under the
+         * id of the frame that the hub is handling now. */
         hub_call(h, &call)->correlation = call.correlation;
     }
 }
@@ -389,11 +396,14 @@ static void send_early_copy(struct hub *h, const struct writer *w,
     copy.previous = previous;
     copy.after = max_u64(job->after, w->confirmed);
     copy.since = job->since;
+    /* The sender's later messages can only be kept after every revision that is
+     * known now. A receiver that has one from `later_from` on knows that this
+     * copy may be overtaken. */
     const uint64_t last_kept =
         copy.after == UINT64_MAX ? w->confirmed : copy.after;
     copy.later_from = max_u64(last_kept, group_revision(w->group->cached)) + 1;
-    /* With neither link, no receiver could tell whether the copy is in
-     * order. */
+    /* With neither `previous` nor `after`, no receiver could tell whether the
+     * copy is in order. */
     if (previous != 0 || copy.after != UINT64_MAX) {
         copy.message = (Pb__KeptMessage *)(uintptr_t)unpack_job(h, job);
         hub_copies_send(h, w->group, &copy);
@@ -444,7 +454,7 @@ void hub_write_message(struct hub *h, struct browser_conn *c, uint32_t re,
 static bool message_is_fenced(struct hub *h, const struct writer *w)
 {
     if (!w->first->copied) {
-        return false;
+        return false; /* only a message with a copy counts as having waited */
     }
     const Pb__Delivery *d =
         ((const Pb__KeptMessage *)unpack_job(h, w->first))->delivery;
@@ -496,9 +506,11 @@ static bool retry_message(struct hub *h, struct writer *w)
     return w->awaits_cluster;
 }
 
-/* Holds later jobs back until the client has read a message's refusal. A client
- * that misses the refusal sends the message again. The cluster may have no
- * record of its sequence, and would then keep it after the later messages. */
+/* Holds later jobs back until the client has read a message's refusal.
+ * Otherwise the cluster could refuse message 1 and keep message 2, and the
+ * connection could break before the client reads either answer. The client
+ * would repeat message 1, and the cluster might then keep it after message
+ * 2. */
 static void await_refusal_read(struct hub *h, struct writer *w,
                                const struct baton_reply *r)
 {
@@ -633,6 +645,8 @@ ProtobufCMessage *hub_write_begin(struct hub *h, struct writer *w)
         .status = BATON_STALE_EPOCH,
         .message = "the term ended while the message waited for the cluster"};
     ASSERT(w->has_call);
+    /* A stale hub has lost the cluster, so the call fails without being sent. A
+     * cancelled job ends in the same way, but its client gets no answer. */
     if (h->stale || w->cancelled) {
         hub_write_done(h, w, &no_majority, NULL);
         return NULL;
@@ -660,7 +674,8 @@ static void put_done(struct hub *h, struct writer *w,
         r = &busy;
     }
     /* The client gets its write's revision, or after a failed condition the
-     * revision that the key has instead. */
+     * revision that the key has instead. SUPERSEDED is no failed condition: a
+     * later write has overtaken this one. */
     if (r->status == BATON_OK ||
         (r->status == BATON_CONFLICT && r->reason != REASON_SUPERSEDED)) {
         written.revision = r->status == BATON_OK ? r->id : (uint64_t)r->detail;
