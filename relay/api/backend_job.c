@@ -254,6 +254,7 @@ void message_put_data(struct json_writer *w, const Pb__Delivery *d)
         json_raw(w, data.n == 0 ? codec_text("null") : data);
         return;
     }
+    /* Base64: 4 bytes for every 3, another 4 for the rest, and a NUL. */
     uint8_t *text = malloc(data.n / 3 * 4 + 5);
     ASSERT(text != NULL);
     (void)EVP_EncodeBlock(text, data.data, (int)data.n);

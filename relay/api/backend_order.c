@@ -40,6 +40,9 @@ static struct caller_state caller_of(const struct backend_job *job)
                : (struct caller_state){.closed = true, .waited_ms = UINT64_MAX};
 }
 
+/* Returns the id of the *writer*: the series of writes within which the cluster
+ * keeps the order. order_name() hashes a text into an id. A kept message has
+ * the empty key. */
 static uint64_t writer_of(const struct backend_job *job)
 {
     return is_numbered(job)
@@ -91,6 +94,8 @@ static void on_answer(struct waiter *w, const struct baton_reply *reply)
         fail_late(job);
         return;
     }
+    /* The caller still waits, so it hasn't sent a newer write elsewhere. Retry
+     * with the revision of this refusal. */
     order_note_late(&job->order.lateness, reply->detail);
     attempt(job, c->order.source, c->order.revision);
 }
@@ -139,5 +144,5 @@ uint64_t order_fingerprint(const struct api_request *r)
     for (size_t i = 0; i < countof(texts); i++) {
         hash = XXH3_64bits_withSeed(texts[i], strlen(texts[i]), hash);
     }
-    return json_hash(r->data, hash) | 1;
+    return json_hash(r->data, hash) | 1; /* 0 would mean no fingerprint */
 }

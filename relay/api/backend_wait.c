@@ -1,7 +1,10 @@
 /* Lets a job of the HTTP API wait for something other than a reply of the
  * cluster: the hub, a page's answer, or the time of its next poll. None of
  * those calls back, so each turn runs the current step of each waiting job.
- * backend_inner.h has the contracts, and backend.h tells a request's story. */
+ * backend_inner.h has the contracts, and backend.h tells a request's story.
+ *
+ * A *turn* is one pass of the relay's main loop. The *hub* is the part of the
+ * relay that serves the pages in browsers. */
 #include "relay/api/backend_inner.h"
 #include "relay/hub/messages/hub_subscription.h"
 

@@ -73,7 +73,8 @@ static bool take_value(struct request_fields *in, struct bytes *out_text)
                          in->at + 1);
 }
 
-/* Parses a text from take_value(). Returns NULL if jansson can't represent the
+/* Parses a text from take_value(). `half` says what becomes of an escape that
+ * is half of a surrogate pair. Returns NULL if jansson can't represent the
  * value, such as a number beyond a double's range. */
 static json_t *parse_value(struct bytes text, enum json_half half)
 {
@@ -152,6 +153,7 @@ bool fields_split(struct request_fields *in)
          (in->body.data[0] == 0) != (in->body.data[1] == 0))) {
         return fields_refuse(in, "the body is in UTF-16: expected UTF-8");
     }
+    /* Skip a byte order mark. */
     in->at = in->body.n - json_scan_unmarked(in->body).n;
     if (!expect(in, '{')) {
         return false;
@@ -430,7 +432,8 @@ bool field_base64(const struct request_fields *in, enum field f,
 bool fields_read_data(const struct request_fields *in, enum field plain,
                       enum field coded, struct api_request *r)
 {
-    /* null is the data itself, unless the other field has some. */
+    /* Refuse both fields, and neither. A null in `plain` counts as missing
+     * beside `coded`, but alone it's the data. */
     if (field_given(in, coded) ? field_given(in, plain)
                                : in->texts[plain].data == NULL) {
         return fields_refuse(in, "%s needs either %s or %s",

@@ -39,7 +39,7 @@ struct lookup {
     struct waiter waiter;
     struct list_node node;   /* in `delayed` */
     struct share_hold share; /* in `first_checks` or `rechecks` */
-    struct share_hold turn;  /* in `ready` or `running` */
+    struct share_hold stage; /* in `ready` or `running` */
     struct backend *backend;
     struct backend_client *client;
     char namespace_name[NAME_BYTES_MAX + 1];
@@ -75,13 +75,14 @@ void absent_init(struct backend *b)
     list_init(&b->lookups.delayed);
 }
 
-/* Queues the lookup for its turn, in which it starts with a new read. */
+/* Queues the lookup until absent_tick() starts it with a new read. `ready` has
+ * no limit: it serves as a queue in which the users take turns. */
 static void make_ready(struct lookup *l)
 {
     json_decref(l->connected);
     l->connected = NULL;
     resource_hold(&l->backend->lookups.ready, resource_owner(&l->share), 1,
-                  &l->turn);
+                  &l->stage);
 }
 
 /* Returns a queued lookup, or NULL if its owner has too many already. */
@@ -108,7 +109,7 @@ static struct lookup *add_lookup(struct backend *b, const char *namespace_name,
 
 static void free_lookup(struct lookup *l)
 {
-    resource_release(&l->turn);
+    resource_release(&l->stage);
     resource_release(&l->share);
     json_decref(l->connected);
     json_decref(l->devices);
@@ -276,8 +277,8 @@ static void report_absent(struct lookup *l)
     }
     const bool again = !l->is_recheck && json_object_size(l->connected) > 0 &&
                        b->config->webhook_recheck_ms != 0;
-    if (!again || !resource_take(&b->lookups.rechecks, resource_owner(&l->turn),
-                                 1, &l->share)) {
+    if (!again || !resource_take(&b->lookups.rechecks,
+                                 resource_owner(&l->stage), 1, &l->share)) {
         b->counts.lookups_dropped += again;
         free_lookup(l);
         return;
@@ -287,7 +288,7 @@ static void report_absent(struct lookup *l)
     l->is_recheck = true;
     l->tries = 0;
     l->due_ms = client_now_ms() + b->config->webhook_recheck_ms;
-    resource_release(&l->turn);
+    resource_release(&l->stage);
     list_append(&b->lookups.delayed, &l->node);
 }
 
@@ -356,7 +357,7 @@ static void on_devices(struct waiter *w, const struct baton_reply *reply)
     }
     json_t *devices = devices_of(reply, (int64_t)time(NULL));
     if (l->revision == 0) {
-        remember(l, devices, reply->id);
+        remember(l, devices, reply->id); /* `id` is the key's revision */
         return;
     }
     if (l->devices == NULL) {
@@ -371,7 +372,7 @@ static void on_devices(struct waiter *w, const struct baton_reply *reply)
 static void start(struct lookup *l)
 {
     resource_hold(&l->backend->lookups.running, resource_owner(&l->share), 1,
-                  &l->turn);
+                  &l->stage);
     l->client = backend_client(l->backend, l->namespace_name);
     if (l->client == NULL) {
         retry_or_drop(l);
@@ -402,6 +403,7 @@ void absent_posted(struct backend *b, const struct hub_kept_report *posted)
     l->id = m->delivery->id;
     l->correlation = backend_correlation(m->delivery);
     (void)snprintf(l->kind, sizeof l->kind, "%s", m->delivery->kind);
+    /* A named receiver doesn't come from DEVICES_KEY, so its time is null. */
     if (m->target != PB__TARGET__TARGET_ALL) {
         l->devices = json_object();
         (void)json_object_set_new(l->devices, m->to_device, json_null());
@@ -424,12 +426,12 @@ uint64_t absent_tick(struct backend *b, uint64_t now_ms)
     /* A lookup that can't start is ready again at once, so the loop needs its
      * own bound. */
     for (uint32_t n = 0; n < RUNNING_MAX; n++) {
-        struct share_hold *turn =
+        struct share_hold *next =
             resource_next(&b->lookups.ready, &b->lookups.running);
-        if (turn == NULL) {
+        if (next == NULL) {
             return next_ms;
         }
-        start(LIST_OWNER(turn, struct lookup, turn));
+        start(LIST_OWNER(next, struct lookup, stage));
     }
     return now_ms;
 }

@@ -24,7 +24,7 @@ struct namespace_watch {
     /* libbaton's tag of the watch (0: it doesn't run), and its first
      * revision. */
     uint64_t tag;
-    uint64_t from; /* of the running watch */
+    uint64_t from;
     /* The revision of the namespace's oldest call in the current scan;
      * UINT64_MAX: the scan has found no call. */
     uint64_t oldest;
@@ -93,6 +93,7 @@ void forgotten_event(struct backend_client *c, const struct baton_event *e)
         }
         return;
     }
+    /* A failed watch loses its tag, so that the next scan starts it again. */
     for (struct list_node *n = list_first(&b->forgotten.watches);
          n != NULL && e->type == BATON_WATCH_FAILED;
          n = list_after(&b->forgotten.watches, n)) {

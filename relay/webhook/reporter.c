@@ -1,7 +1,10 @@
 /* Elects the relay that posts a namespace's events to the webhook, and posts
  * them in batches (reporter.h). In each turn, post() continues a reporter's
  * delivery, and next_call() derives from its state what it needs from the
- * cluster. */
+ * cluster.
+ *
+ * The *cursor* is the position in the change stream up to which the receiver
+ * has accepted the events. */
 #include "relay/webhook/reporter.h"
 
 #include <stdio.h>
@@ -107,7 +110,9 @@ struct reporters *reporters_open(const struct uplinks *uplinks,
     all->backend = backend;
     all->streams = streams;
     all->n = c->reported_n;
-    /* No user has the empty name, so this is no user's slot. */
+    /* The election's group is named like a pool's slot, because change streams
+     * hide such groups. No user has the empty name, so no real slot
+     * collides. */
     slot_names_hash(SLOT_GROUP_PREFIX, (const char *const[]){"", c->mesh},
                     all->group);
     for (uint32_t i = 0; i < all->n; i++) {
@@ -211,6 +216,7 @@ static enum baton_status call_cluster(struct reporters *all, struct reporter *r,
                                       enum reporter_call what)
 {
     struct baton *b = all->clients[r->uplink];
+    /* The tag is the reporter's index + 1, by which take_events() finds it. */
     const struct baton_call call = {.tag = (uint64_t)(r - all->list) + 1,
                                     .timeout_ms = CALL_TIMEOUT_MS};
     const struct baton_read read = {.scope = group_of(all, r),
@@ -374,8 +380,11 @@ static bool gather_batch(struct reporter *r)
     return false;
 }
 
-/* True if the batch may name a user who has been erased since. A retry then
- * reads the events again, from a history that no longer has the name. */
+/* True if the batch may name a user who has been erased since. For example, the
+ * reader began at revision 10, the batch has a user's event of revision 12, and
+ * that user is erased at 15 while the POST fails. The retry then reads the
+ * events again, from a history that no longer has the name. The new reader
+ * begins at 15 or later, so this happens once for each erasure. */
 static bool is_outdated(const struct reporter *r)
 {
     const struct event_cursor forgotten = {

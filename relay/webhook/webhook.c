@@ -61,7 +61,7 @@ struct hook_call {
     struct share_hold queued;
     /* Is in `untried`, `due` or `running`, except during the pause before a
      * retry. */
-    struct share_hold turn;
+    struct share_hold stage;
     /* As in the options; 0: the response's body is ignored. */
     size_t response_bytes_max;
     /* These three belong to the current attempt. */
@@ -130,7 +130,7 @@ struct webhook_pause webhook_pause(uint32_t failures, int64_t retry_after_s)
 static void end_call(struct webhook *w, struct hook_call *call)
 {
     heap_drop(&w->retries, &call->timer);
-    resource_release(&call->turn);
+    resource_release(&call->stage);
     resource_release(&call->queued);
     w->counts.queued--;
     w->counts.untried -= call->failures == 0;
@@ -141,14 +141,16 @@ static void end_call(struct webhook *w, struct hook_call *call)
     free(call);
 }
 
+/* Moves the call to `untried`, `due` or `running`, and out of its former
+ * stage. */
 static void move_to(struct resource *s, struct hook_call *call)
 {
-    resource_hold(s, resource_owner(&call->queued), 1, &call->turn);
+    resource_hold(s, resource_owner(&call->queued), 1, &call->stage);
 }
 
 static void retry_at(struct webhook *w, struct hook_call *call, uint64_t at_ms)
 {
-    resource_release(&call->turn);
+    resource_release(&call->stage);
     heap_put(&w->retries,
              (struct heap_item){at_ms, call->subject.revision, &call->timer});
 }
@@ -303,12 +305,12 @@ static uint64_t begin_due(struct webhook *w)
         move_to(&w->due, LIST_OWNER(due.place, struct hook_call, timer));
     }
     for (;;) {
-        struct share_hold *turn = resource_next(&w->untried, &w->running);
-        turn = turn != NULL ? turn : resource_next(&w->due, &w->running);
-        if (turn == NULL) {
+        struct share_hold *stage = resource_next(&w->untried, &w->running);
+        stage = stage != NULL ? stage : resource_next(&w->due, &w->running);
+        if (stage == NULL) {
             return min_u64(heap_at(&w->retries, 1) - now_ms, IDLE_MS);
         }
-        begin_attempt(w, LIST_OWNER(turn, struct hook_call, turn));
+        begin_attempt(w, LIST_OWNER(stage, struct hook_call, stage));
     }
 }
 
@@ -488,6 +490,7 @@ static bool drop_one(struct webhook *w, const char *namespace_name)
 static void enqueue(struct webhook *w, struct share_owner owner,
                     struct hook_call *call)
 {
+    /* A call of webhook_try() counts 0, so it takes no space in the queue. */
     resource_hold(&w->queue, owner, call->attempt == NULL, &call->queued);
     move_to(&w->untried, call);
     list_append(&w->waiting[0], &call->node);
@@ -504,6 +507,8 @@ void webhook_post(struct webhook *w, struct share_owner owner,
     struct hook_call *call = !full || drop_one(w, owner.namespace_name)
                                  ? calloc(1, sizeof *call + n)
                                  : NULL;
+    /* A full queue always costs one call: the evicted one, or else the new
+     * one. */
     w->counts.dropped += full || call == NULL;
     if (call != NULL) {
         memcpy(call->body, body, n);
@@ -521,7 +526,7 @@ void webhook_try(struct webhook *w, const char *body,
     struct hook_call *call = calloc(1, sizeof *call + n);
     ASSERT(call != NULL);
     memcpy(call->body, body, n);
-    call->subject.revision = UINT64_MAX; /* no Forget covers it */
+    call->subject.revision = UINT64_MAX; /* no erasure covers it */
     call->attempt = attempt;
     call->response_bytes_max = w->o.response_bytes_max;
     *attempt = (struct webhook_attempt){.ended = false};

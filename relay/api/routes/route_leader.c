@@ -26,7 +26,8 @@ struct named_session {
     char tab[NAME_BYTES_MAX + 1];
 };
 
-/* Reads one user at a time, and keeps the results until the row is written. */
+/* Reads one user at a time, and keeps the results until it writes the *row*:
+ * that user's JSON object in the answer. */
 struct user_reader {
     struct waiter waiter;
     struct leader_lookup *lookup;
@@ -69,6 +70,7 @@ static bool read_users(const struct request_fields *in, struct api_request *r)
         return fields_refuse(in, "users: expected a list of at most %d names",
                              API_LEADER_USERS_MAX);
     }
+    /* The spare item keeps calloc() from returning NULL for an empty list. */
     r->users = calloc(n + 1, sizeof *r->users);
     ASSERT(r->users != NULL);
     for (; r->users_n < n; r->users_n++) {

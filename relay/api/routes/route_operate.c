@@ -93,6 +93,8 @@ static bool take_event(struct backend_job *job, const Pb__Event *e)
     case PB__EVENT_KIND__OFFERED:
     case PB__EVENT_KIND__ACCEPTED:
         job->poll.successor = e->session;
+        /* The event's times are on the cluster's clock, so only their
+         * difference is of use here. */
         job->poll.until_ms = client_now_ms() + WAIT_TIMEOUT_MS +
                              (max_u64(e->deadline_ms, e->time_ms) - e->time_ms);
         return false;

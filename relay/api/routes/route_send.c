@@ -163,6 +163,8 @@ static bool prepare_message(struct backend_job *job)
 
 /* --- kept messages -------------------------------------------------------- */
 
+/* In the reply, `id` is the message's revision, and `detail` is 1 if the
+ * cluster had kept this message before. */
 static void on_kept(struct backend_job *job, const struct baton_reply *reply)
 {
     Pb__KeptMessage m;
@@ -228,6 +230,7 @@ static Pb__KeptMessage direct_message(struct backend_job *job, Pb__Delivery *d)
     /* For a request, the hub chooses one tab of a device. */
     m.target =
         r->role != PB__TARGET__TARGET_NONE ? r->role : PB__TARGET__TARGET_TAB;
+    /* The data came as data_base64, so the page must not parse it as JSON. */
     if (is_request(job) && r->decoded != NULL && r->kind[0] == 0) {
         d->kind = (char *)BYTES_KIND;
     }
@@ -299,7 +302,8 @@ static void answer_of_page(struct backend_job *job, const Pb__Delivery *d)
 /* --- direct messages: steps, the last one first --------------------------- */
 
 /* Waits until the message has left this relay, or until the page has answered
- * the request. */
+ * the request. The hub keeps awaited_n above 0 until then, or until it
+ * fails. */
 static bool await_page(struct backend_job *job, uint64_t now_ms)
 {
     const struct hub_subscription *subscription = job->wait.subscription;

@@ -63,6 +63,8 @@ bool route_state_read(const struct request_fields *in, struct api_request *r)
 
 /* --- writes --------------------------------------------------------------- */
 
+/* In a write's reply, `id` is the version's revision, and `detail` is 1 if the
+ * cluster had applied this write before. */
 static void on_written(struct backend_job *job, const struct baton_reply *reply)
 {
     if (!job_refused(job, reply)) {
@@ -129,6 +131,7 @@ static void put_value(struct json_writer *w, struct bytes value)
         json_raw(w, value); /* as it was written */
         return;
     }
+    /* Base64: 4 bytes for every 3, another 4 for the rest, and a NUL. */
     uint8_t *text = malloc(value.n / 3 * 4 + 5);
     ASSERT(text != NULL);
     (void)EVP_EncodeBlock(text, value.data, (int)value.n);
@@ -140,7 +143,8 @@ static void put_value(struct json_writer *w, struct bytes value)
 static char *version_text(const struct backend_job *job,
                           const struct baton_version *v)
 {
-    /* An escape takes up to 6 bytes, and base64 less than 2 for a byte. */
+    /* An escape takes up to 6 bytes, and base64 less than 2 for a byte. The
+     * writer counts twice, because job_put_member() repeats a part of it. */
     struct json_writer w = answer_begin(
         6 * (strlen(v->key) + 2 * strlen(v->writer)) + 2 * v->value_n);
     json_put_text(&w, "key", v->key);

@@ -1,6 +1,14 @@
 /* Keeps the records of HTTP sessions between requests: makes all transitions of
  * their states, follows their roles, and closes them when they expire.
- * http_session.h has the diagram, and sessions.h the numbered rules. */
+ * http_session.h has the diagram, and sessions.h the numbered rules.
+ *
+ *   record      this relay's memory of a session, a struct http_session
+ *   row         the cluster's description of the session, from a read
+ *   key         the caller's handle, parsed; `proof` says if it's verified
+ *   attach      the command that moves a session to our lease
+ *   right       the time for which an answer lets the caller work
+ *   contender   a session that competes for one slot of a pool; a worker of
+ *               the pool has one for each slot */
 #include "relay/api/sessions/http_session.h"
 
 #include <stdlib.h>
@@ -196,6 +204,8 @@ static uint64_t rights_end_ms(const struct http_session *s,
 void http_session_verify(struct http_session *s, const struct session_key *key,
                          const char *namespace_name)
 {
+    /* The new key changes worker_of(), so an entry under the old key must
+     * go. */
     if (s->proof == SESSION_UNVERIFIED) {
         (void)map_take(&s->client->sessions.chosen_contenders, worker_of(s), s);
         s->key = *key;
@@ -424,6 +434,7 @@ uint64_t sessions_tick(struct backend_client *c, uint64_t now_ms)
 
 /* --- offers of slots ------------------------------------------------------ */
 
+/* Makes this the contender through which its worker holds or expects a slot. */
 static void choose_contender(struct http_session *s)
 {
     struct map *choices = &s->client->sessions.chosen_contenders;
@@ -652,7 +663,8 @@ void sessions_event(struct backend_client *c, const struct baton_event *e)
         return;
     }
     struct http_session *s = http_session_find(c, e->session);
-    /* These events show that the session has arrived on our lease. */
+    /* These events show that the session has arrived on our lease. AWAITED
+     * means that a successor still waits for the stop of the session's work. */
     const bool is_ours =
         e->type == BATON_ROLE || e->type == BATON_GRANTED ||
         (e->type == BATON_LOST && strcmp(e->kind, "AWAITED") == 0);

@@ -17,9 +17,13 @@
  * In CLOSE_NONE, a record is also freed when an event reports the session's
  * end, or when the attach for which it was made is refused.
  *
- * An attach and a close of ours are never under way at the same time. Applied
- * after the attach, the close would succeed, and cut off a right that another
- * relay has given.
+ * The *key* is the parsed form of the caller's handle. An *attach* moves the
+ * session to our lease.
+ *
+ * An attach and a close of ours are never under way at the same time. Suppose
+ * the caller has moved to relay B, which gives it a right, and our record
+ * expires. The cluster would refuse our close. But if our attach overtook that
+ * close, the close would succeed, and a successor would begin during B's right.
  *
  * Roles come from events, and from the session's row: its description in the
  * answer to a read. These overtake each other, so the higher revision wins. */
@@ -111,8 +115,9 @@ struct http_session {
      * revision. An operation reads again if this has changed since its read. */
     uint32_t invalidations;
 
-    /* For a slot's contender: when its last offer is over, unless a grant comes
-     * first (0: no offer is open), and whether we accepted that offer. */
+    /* For a contender, a session that competes for a pool's slot: when its last
+     * offer is over, unless a grant comes first (0: no offer is open), and
+     * whether we accepted that offer. */
     uint64_t offer_ends_ms;
     bool offer_accepted;
 
@@ -129,6 +134,7 @@ struct http_session_watch {
 
 /* --- keys ----------------------------------------------------------------- */
 
+/* True for a session that has only the options of the first release. */
 static inline bool key_is_plain(const struct session_key *key)
 {
     return key->traits == 0;

@@ -1,6 +1,10 @@
 /* Runs the requests to POST /v1/sessions: admits each one, steps its operations
  * in rounds, and lets a renewal wait until a role changes. sessions.h tells the
- * story, and session_op.h draws an operation's stages. */
+ * story, and session_op.h draws an operation's stages.
+ *
+ * An *operation* is the request's work for one session. In a *round*, each
+ * operation makes at most one call to the cluster. A request's *owner* is its
+ * namespace and user, who get a fair share of each limit. */
 #include <inttypes.h>
 #include <stdio.h>
 #include <stdlib.h>
@@ -47,6 +51,7 @@ static bool make_secret(const struct backend_job *job,
                         uint8_t out[BATON_SECRET_BYTES])
 {
     const struct api_request *r = &job->request;
+    /* Four names with their slashes, and the id's 20 digits and a NUL. */
     char text[4 * (NAME_BYTES_MAX + 1) + 21];
     uint8_t hash[SHA256_DIGEST_LENGTH];
     if (r->id == 0) {
@@ -230,6 +235,7 @@ static bool run_round(struct session_job *request)
     }
     const bool waited = request->waited && request->job->caller != NULL;
     request->waited = false;
+    /* A wait that was cut short (until_ms is 0) counts as news. */
     return !waited || !reread_holders(request, until_ms == 0);
 }
 

@@ -1,6 +1,11 @@
 /* Computes the rights that a request to /v1/sessions gives its caller, and
  * writes the answer's JSON. sessions.h explains rights and has the numbered
- * rules. */
+ * rules.
+ *
+ * A *right* is the time for which the caller may work without another answer. A
+ * *worker* is a session that holds partitions instead of a baton. `seen` sums
+ * up an answer's roles; the caller sends it back, so that any relay can find
+ * out what is news to that caller. */
 #include <stdlib.h>
 #include <string.h>
 
@@ -29,6 +34,7 @@ static uint64_t yield_until_ms(const struct http_session *s,
 {
     const uint64_t own_ms = s->roles[baton].yield_until_ms;
     const uint64_t device_ms = s->roles[OF_DEVICE].yield_until_ms;
+    /* If either is 0, the sum is the other one. */
     return own_ms != 0 && device_ms != 0 ? min_u64(own_ms, device_ms)
                                          : own_ms + device_ms;
 }
@@ -87,18 +93,20 @@ bool session_op_leads(const struct session_op *op)
 /* Records a right, and returns its `leads_ms`. The right outlasts neither the
  * session's TTL nor our lease.
  *
- * The caller counts from when it sent the request, and we count from the
- * arrival, which is later. So the caller stops first. For a renewal that may
- * wait, the result includes the time from the arrival to the last read. */
+ * The caller counts leads_ms from when it sent the request, and we count from
+ * the arrival, which is later. So the caller stops first.
+ *
+ * A wait would use such a right up, so the right of a renewal that may wait
+ * begins at its last read. With the arrival at 0 s, that read at 4 s and a
+ * right of 3 s, the right ends at 7 s, and leads_ms is 98 % of 7 s. */
 static uint64_t give_right(const struct session_op *op,
                            enum session_baton baton)
 {
     struct http_session *s = op->watch.session;
     const struct session_job *request = op->request;
     const uint64_t now_ms = client_now_ms();
-    const uint64_t from_ms = resource_is_held(&request->waiting_bytes)
-                                 ? op->read_ms
-                                 : request->arrived_ms;
+    const bool may_wait = resource_is_held(&request->waiting_bytes);
+    const uint64_t from_ms = may_wait ? op->read_ms : request->arrived_ms;
     uint64_t until_ms =
         min_u64(from_ms + session_op_right_ms(op), s->expires_ms);
     until_ms = min_u64(until_ms, now_ms + baton_right_ms(op->client->baton));
@@ -106,10 +114,11 @@ static uint64_t give_right(const struct session_op *op,
         if (yield_until_ms(s, baton) != 0) {
             until_ms = min_u64(until_ms, yield_until_ms(s, baton));
         }
-        /* The attach assumed a right of a whole TTL; now we know the policy's
-         * bound. Another relay's right may be newer than this request, but it
-         * rests on a read from before the move, so the bound counts from
-         * now. */
+        /* If the session has moved here, we assumed that its former relay gave
+         * a right of a whole TTL (rule 3). Now we know the policy's limit,
+         * which binds that relay, too. The limit counts from now, not from the
+         * arrival: this request may have arrived at 0 s, the former relay given
+         * a right at 1 s, and our attach followed at 2 s. */
         http_session_limit_inherited(s, now_ms + session_op_right_ms(op));
     }
     http_session_note_right(s, baton, until_ms);
@@ -134,6 +143,7 @@ bool session_op_has_news(const struct session_op *op)
         return true;
     }
     if (key_is_worker(&op->key)) {
+        /* The hash takes the position of an epoch, as in put_worker(). */
         now.epochs[OF_GROUP] = hash_partitions(op);
     } else {
         note_seen(op, OF_GROUP, session_op_epoch(op, OF_GROUP), &now);
@@ -151,6 +161,7 @@ static void put_state(struct json_writer *w, struct bytes state)
         json_raw(w, state); /* as it was written */
         return;
     }
+    /* Base64: 4 bytes for every 3, another 4 for the rest, and a NUL. */
     uint8_t *text = malloc(state.n / 3 * 4 + 5);
     ASSERT(text != NULL);
     (void)EVP_EncodeBlock(text, state.data, (int)state.n);
@@ -158,6 +169,7 @@ static void put_state(struct json_writer *w, struct bytes state)
     free(text);
 }
 
+/* Writes the time that is left for a yield, which is at least 1 ms. */
 static void put_yield(struct json_writer *w, uint64_t until_ms)
 {
     const uint64_t now_ms = client_now_ms();
@@ -228,6 +240,8 @@ static void put_worker(struct json_writer *w, const struct session_op *op,
 {
     const struct map *all = &op->watch.session->partitions;
     const uint64_t hash = hash_partitions(op);
+    /* A worker holds neither baton, so both indexes are free for other uses:
+     * OF_DEVICE for the partitions' right, and OF_GROUP for their hash. */
     const uint64_t leads_ms = hash != 0 ? give_right(op, OF_DEVICE) : 0;
     seen->epochs[OF_GROUP] = leads_ms > 0 ? hash : 0;
     json_put_flag(w, "leads", leads_ms > 0);

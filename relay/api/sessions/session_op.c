@@ -1,7 +1,19 @@
 /* Takes one session of a request to /v1/sessions through the stages that
  * session_op.h draws. session_op_step(), near the end, makes the call of the
  * current stage, and that call's on_...() chooses the next stage. sessions.h
- * has the numbered rules. */
+ * has the numbered rules.
+ *
+ * A renewal, for example, reads the session. If another relay has it, the
+ * operation attaches it (moves it to our lease) and reads again. Then it
+ * prolongs the session, and is ready for the answer.
+ *
+ *   handle          the string by which the HTTP caller names its session
+ *   key             the parsed handle: id, secret, TTL and traits (options)
+ *   cluster secret  the password for an attach, derived from the key
+ *   row             the cluster's description of the session, from a read
+ *   record          this relay's memory of it, a struct http_session
+ *   plain, sealed   a session without traits, and one with traits
+ *   right           the time for which an answer lets the caller work */
 #include "relay/api/sessions/session_op.h"
 
 #include <stdio.h>
@@ -18,7 +30,7 @@
 
 /* The start of a sealed session's tab name if the caller gives none. */
 #define DEFAULT_TAB "worker"
-/* The size of cluster_secret()'s result, of which the cluster takes the first
+/* The size of cluster_secret()'s buffer. The cluster gets only the first
  * BATON_SECRET_BYTES. */
 #define SECRET_HASH_BYTES 32
 /* A caller's late renewals may move the session to another relay while we close
@@ -39,10 +51,13 @@ _Static_assert(SECRET_HASH_BYTES == SHA256_DIGEST_LENGTH, "a secret is a hash");
 
 /* --- secrets and names ---------------------------------------------------- */
 
-/* Writes the secret that the cluster checks when it attaches the session. For a
- * sealed session, that is a hash of the handle and the namespace, so a changed
- * TTL or trait attaches nothing. The id is left out: the open doesn't know
- * it. */
+/* Derives the cluster secret, which an open stores and an attach must repeat.
+ *
+ *   plain    key.secret itself
+ *   sealed   SHA-256 of "0.SECRET.TTL.TRAITS/NAMESPACE"
+ *
+ * So a caller that alters a sealed handle's TTL or traits can't attach the
+ * session. The 0 replaces the id, which isn't known before the open. */
 static void cluster_secret(const struct session_op *op,
                            uint8_t out[SECRET_HASH_BYTES])
 {
@@ -59,9 +74,15 @@ static void cluster_secret(const struct session_op *op,
     (void)SHA256((const uint8_t *)text, strlen(text), out);
 }
 
-/* Writes the name of the session's tab. A repeated open gets the same name, and
- * finds its session by the conflict. A plain session's name has its TTL and a
- * hash of its secret, so any relay can check a handle against the row. */
+/* Writes the name of the session's tab. HASH is a hash of the cluster secret:
+ *
+ *   plain                          backend-TTL-HASH
+ *   sealed, with the field `tab`   TAB, or TAB#HASH for a pool's slot
+ *   sealed, without it             worker#HASH
+ *
+ * An open that is repeated with the same `id` gets the same name, and finds its
+ * session by the conflict. By a plain session's name, any relay can check a key
+ * against the row. */
 static void tab_name(const struct session_op *op, char out[NAME_BYTES_MAX + 1])
 {
     const char *given = session_op_params(op)->tab;
@@ -84,8 +105,8 @@ static void tab_name(const struct session_op *op, char out[NAME_BYTES_MAX + 1])
     }
 }
 
-/* True if the operation has the record's verified key and namespace. Accepts
- * NULL. */
+/* True if the cluster has accepted the record's key, and the operation has that
+ * same key and namespace. `s` may be NULL. */
 static bool key_matches(const struct session_op *op,
                         const struct http_session *s)
 {
@@ -199,6 +220,8 @@ static bool was_given_up(const struct backend_job *job)
     return caller.closed && caller.waited_ms >= GIVEN_UP_MS;
 }
 
+/* True if nobody will read the answer. Unlike was_given_up(), this goes by how
+ * the caller has closed its connection (struct caller_state). */
 static bool has_hung_up(const struct backend_job *job)
 {
     return job->caller == NULL || job->caller_state(job->caller).hung_up;
@@ -240,9 +263,13 @@ static void on_probed(struct waiter *w, const struct baton_reply *reply)
     }
 }
 
-/* A sealed session's rights rely on successors that wait. A cluster knows that
- * rule if it accepts the command Stopped, so we send one for an epoch that no
- * session can have. The command also opens our lease.
+/* A sealed session's rights are safe only if the cluster makes a successor wait
+ * until the former holder has stopped. Old clusters don't, and they also refuse
+ * the command Stopped as invalid. So we send a harmless Stopped as a probe: it
+ * names an arbitrary group, and session 1 and epoch 1, which never exist.
+ *
+ * We also send it while we have no lease, because the command makes libbaton
+ * open one, and attach() checks the lease's remaining time.
  *
  * Returns true if it has sent the probe. The stage then runs again in the next
  * round. */
@@ -262,12 +289,14 @@ static bool probe_if_needed(struct session_op *op)
     return true;
 }
 
-/* If the tab is in use, an earlier attempt of this open may have succeeded. The
- * operation goes on with that session, and the key shows whose it is. */
+/* If the tab is in use, an earlier request for this open may have succeeded,
+ * and its answer was lost. reply->detail has that session's id. The operation
+ * goes on with it, and the read or the attach shows whether it fits our key. */
 static void on_opened(struct waiter *w, const struct baton_reply *reply)
 {
     struct session_op *op = end_call(w);
-    op->may_reopen = reply->reason == REASON_TAB_IN_USE && op->key.id == 0;
+    const bool is_first_open = op->key.id == 0;
+    op->may_reopen = reply->reason == REASON_TAB_IN_USE && is_first_open;
     if (reply->reason == REASON_TAB_IN_USE) {
         op->key.id = (uint64_t)reply->detail;
         op->stage = STAGE_READ;
@@ -287,6 +316,8 @@ static void open_session(struct session_op *op)
     char tab[NAME_BYTES_MAX + 1];
     char group[BATON_SLOT_GROUP_BYTES];
     uint8_t secret[SECRET_HASH_BYTES];
+    /* With `replace`, a detached session (one that has lost its lease) gives up
+     * its tab's name, so a restarted caller can use the name at once. */
     struct ops_opening more = {.replace = !key_is_plain(&op->key)};
     struct baton_session_options o = {
         .scope = {session_op_namespace(op), r->user, r->device},
@@ -299,6 +330,7 @@ static void open_session(struct session_op *op)
     if ((op->key.traits & TRAIT_SLOT) != 0) {
         const struct baton_pool pool = {session_op_namespace(op), r->user,
                                         setting_given(r->sessions.pool)};
+        /* The request has one operation for each slot, in order. */
         const uint32_t slot = (uint32_t)(op - op->request->ops);
         if (baton_slot_scope(&pool, slot, group, &o.scope) != BATON_OK) {
             fail(op, BATON_INVALID,
@@ -342,8 +374,8 @@ static void attach(struct session_op *op)
         fail_late(op);
         return;
     }
-    /* Our lease must outlast the inherited right (rule 3), or its end would let
-     * a successor begin too early. */
+    /* The former relay may just have given a whole right (rule 3). Our lease
+     * must outlast that, or its end would let a successor begin too early. */
     if (keeps_sealed && baton_right_ms(c->baton) < key_right_ms(&op->key)) {
         fail(op, BATON_UNAVAILABLE,
              "this relay is losing the cluster: try another one");
@@ -379,7 +411,10 @@ static bool row_fits_key(struct session_op *op, const Pb__SessionInfo *row)
 }
 
 /* The read has found the caller's session on our lease (rule 2). This is where
- * every request renews its session. */
+ * every request renews its session.
+ *
+ * A waiting renewal may come here twice. With a TTL of 10 s and reads at 0 s
+ * and 5 s, the second TTL counts from 1 s (WAIT_CREDIT_DIVISOR). */
 static void renew_from_row(struct session_op *op, const Pb__ClientMessage *m)
 {
     const Pb__SessionInfo *row = m->sessions->sessions[0];
@@ -399,12 +434,19 @@ static void renew_from_row(struct session_op *op, const Pb__ClientMessage *m)
     op->stage = STAGE_ACT;
 }
 
-/* Chooses the next stage from the session's row.
- *
- * Except for a close, an operation attaches at most once, and never after it
+/* Except for a close, an operation attaches at most once, and never after it
  * has found the session here. If the session moves away after that, the caller
  * uses another relay, and two relays must not keep taking it from each
  * other. */
+static bool may_attach(const struct session_op *op)
+{
+    return session_op_params(op)->op == OP_CLOSE
+               ? op->attaches_n < CLOSE_ATTACHES_MAX
+               : op->attaches_n == 0 && op->renewed_ms == 0;
+}
+
+/* Chooses the next stage from the session's row. An unverified sealed key needs
+ * an attach even on our own lease, because only the cluster can check it. */
 static void on_read(struct waiter *w, const struct baton_reply *reply)
 {
     struct session_op *op = end_call(w);
@@ -424,16 +466,16 @@ static void on_read(struct waiter *w, const struct baton_reply *reply)
     if (!row_fits_key(op, row)) {
         end_as_foreign(op);
     } else if (op->end_count_at_read != http_session_end_count(c, op->key.id)) {
-        op->stage = STAGE_READ; /* a close may have overtaken this read */
+        /* Perhaps the node read the row, the session was then closed, and we
+         * heard of the close first. The row must not revive the record. */
+        op->stage = STAGE_READ;
     } else if (s != NULL && http_session_awaits_close(s)) {
         http_session_watch(&op->watch, s);
         op->stage = STAGE_AWAIT_CLOSE;
     } else if (row->lease == c->lease && !row->detached &&
                (key_is_plain(&op->key) || key_matches(op, s))) {
         renew_from_row(op, m);
-    } else if (session_op_params(op)->op == OP_CLOSE
-                   ? op->attaches_n < CLOSE_ATTACHES_MAX
-                   : op->attaches_n == 0 && op->renewed_ms == 0) {
+    } else if (may_attach(op)) {
         op->stage = STAGE_ATTACH;
     } else {
         fail_moved(op);
@@ -484,18 +526,23 @@ static uint64_t stopped_epoch(const struct session_op *op,
     return baton == key_baton(&op->key) ? r->epoch : r->sessions.device_epoch;
 }
 
-/* True if a hand-off waits for this baton, and the caller has stopped under its
- * current epoch. A baton that the caller doesn't use is yielded together with
- * the session's main baton. */
+/* True if a hand-off waits for this baton, and the caller has stopped its work.
+ *
+ * A caller reports its stop only for a baton that it knows of. For example, a
+ * session holds the group's baton under epoch 7, and also its device's baton,
+ * which the caller doesn't use. A yield with epoch 7 then counts for both. The
+ * group's baton goes first, so its epoch may be 0 by the time of the device's
+ * yield; op->yielded remembers that the epoch was right. */
 static bool may_yield(const struct session_op *op, enum session_baton baton)
 {
     const struct http_role *role = session_op_role(op, baton);
-    const enum session_baton named =
+    const bool handoff_waits = role->epoch != 0 && role->yield_until_ms != 0;
+    const enum session_baton reported =
         key_uses(&op->key, baton) ? baton : key_baton(&op->key);
-    return role->epoch != 0 && role->yield_until_ms != 0 &&
-           stopped_epoch(op, named) != 0 &&
-           (op->yielded[named] ||
-            stopped_epoch(op, named) == session_op_role(op, named)->epoch);
+    const uint64_t stopped = stopped_epoch(op, reported);
+    return handoff_waits && stopped != 0 &&
+           (op->yielded[reported] ||
+            stopped == session_op_role(op, reported)->epoch);
 }
 
 static enum session_baton baton_of(enum session_op_action action)
@@ -515,6 +562,7 @@ static bool action_is_wanted(const struct session_op *op)
         return r->op == OP_UPDATE &&
                (r->sessions.capabilities_n > 0 || r->sessions.set_observer);
     case ACT_FEATURES:
+        /* An open sets its features by this command, too, if it has any. */
         return r->sessions.set_features &&
                (r->op == OP_UPDATE || r->sessions.features_bytes > 0);
     case ACT_WEIGHT:
@@ -538,8 +586,8 @@ static void on_acted(struct waiter *w, const struct baton_reply *reply)
         op->action == ACT_YIELD_GROUP || op->action == ACT_YIELD_DEVICE;
     if (op->action == ACT_CLOSE) {
         if (reply->reason == REASON_OTHER_LEASE) {
-            op->stage =
-                STAGE_READ; /* a late renewal has attached it elsewhere */
+            /* A late renewal has moved the session to another relay. */
+            op->stage = STAGE_READ;
         } else if (!end_if_refused(op, reply)) {
             op->stage = STAGE_ENDED;
         }
@@ -627,8 +675,10 @@ static void on_state(struct waiter *w, const struct baton_reply *reply)
     }
 }
 
-/* Fetches the predecessor's state for a grant that the caller hasn't seen yet.
- * Returns true if it has made a call. */
+/* Fetches the data that the baton's former holder has left, once for each grant
+ * that the caller hasn't seen yet. An answer in the first release's form
+ * (plain, and not `detailed`) has no field for it. Returns true if it has made
+ * a call. */
 static bool fetch_state_if_needed(struct session_op *op,
                                   enum session_baton baton)
 {
@@ -707,10 +757,22 @@ static void step_act(struct session_op *op)
     waiter_submitted(&op->waiter, send_command(op, &call));
 }
 
+/* The relay closes an expired session, and retries until that frees the record.
+ * Each failure raises the end count. An operation waits for only one attempt's
+ * outcome, so that its caller gets an answer while the cluster is silent. */
+static bool close_failed_since_read(const struct session_op *op)
+{
+    return http_session_close_in_doubt(op->watch.session) &&
+           op->end_count_at_read !=
+               http_session_end_count(op->client, op->key.id);
+}
+
 void session_op_step(struct session_op *op)
 {
-    /* A repeated open may find the first attempt's session just as
-     * session_op_undo_abandoned() closes it. Then it starts over. */
+    /* A caller hangs up during an open, and repeats it. The repeat finds the
+     * first request's session, which session_op_undo_abandoned() then closes.
+     * So the repeat starts over. Its key keeps the closed session's id, by
+     * which on_opened() knows not to allow a third open. */
     if (op->stage == STAGE_ENDED && op->may_reopen) {
         http_session_watch(&op->watch, NULL);
         *op = (struct session_op){.request = op->request,
@@ -736,9 +798,7 @@ void session_op_step(struct session_op *op)
     case STAGE_AWAIT_CLOSE:
         if (op->watch.session == NULL) {
             read_session(op);
-        } else if (http_session_close_in_doubt(op->watch.session) &&
-                   op->end_count_at_read !=
-                       http_session_end_count(op->client, op->key.id)) {
+        } else if (close_failed_since_read(op)) {
             fail(op, BATON_UNAVAILABLE,
                  "the cluster doesn't answer: try again");
         }

@@ -3,17 +3,25 @@
  * A request may name many sessions, or open one for each slot of a pool. An
  * operation does the request's work for one session, in these stages:
  *
- *                      ATTACH (the session is on another lease)
- *                      ^    |
- *                      |    v
- *   (OPEN) --------->   READ  -----> ACT -----> READY --> the answer
- *                      ^  |  ^                    |
- *                      |  v  '--the row is stale--'
- *                  AWAIT_CLOSE
+ *   (OPEN) --> READ --> ACT --> READY --> the answer
  *
- * Any call may lead to ENDED or FAILED instead. A request runs in rounds: each
- * operation makes at most one call to the cluster, and the last reply wakes the
- * request for its next round.
+ * These are the detours:
+ *
+ *   READ --> ATTACH --> READ       the session isn't on our lease, or the
+ *                                  cluster must check the caller's handle
+ *   READ --> AWAIT_CLOSE --> READ  the relay is closing the expired session
+ *   READ --> READ                  a close may have overtaken the read
+ *   ACT --> READ                   a command has changed the session, a close
+ *                                  found it moved, or its record was freed
+ *   READY --> READ                 an event or a wait has made the row stale
+ *   any stage --> ENDED, FAILED    also ENDED after a successful close
+ *   ENDED --> OPEN                 at most once; see `may_reopen`
+ *
+ * The *row* is the cluster's description of the session, and the *record* is
+ * this relay's (http_session.h). A close may begin at ACT if there is a record.
+ *
+ * A request runs in rounds: each operation makes at most one call to the
+ * cluster, and the last reply wakes the request for its next round.
  *
  * The constants OP_OPEN, OP_RENEW and so on are the request's field `op`, which
  * is the same for all its operations. sessions.h has the numbered rules. */
@@ -63,7 +71,7 @@ struct session_op {
     struct waiter waiter;
     struct session_job *request;
     struct backend_client *client;
-    struct session_key key;
+    struct session_key key; /* the caller's handle, parsed */
     /* The roles that the caller knows from its last answer. */
     struct seen_roles seen;
     struct http_session_watch watch;

@@ -171,6 +171,7 @@ static bool add_capability(const struct request_fields *in,
     const struct api_rule *rule = capability_rule(key);
     double n = json_number_value(value);
     bool good = json_is_number(value) && rule->words == NULL;
+    /* The range 0 to 1 marks a boolean. */
     if (rule->max == 1 && json_is_boolean(value)) {
         n = json_is_true(value);
         good = true;
@@ -329,6 +330,7 @@ static bool read_open(const struct request_fields *in, struct api_request *r)
     s->traits = (s->detailed ? TRAIT_SEALED : 0u) |
                 (long_right ? TRAIT_LONG_RIGHT : 0u) |
                 (device_baton ? TRAIT_DEVICE_BATON : 0u);
+    /* A plain session always states a priority, which is 0 by default. */
     if (!s->detailed && s->capabilities_n == 0) {
         s->capabilities[s->capabilities_n++] =
             (struct baton_capability){BATON_PRIORITY, 0};

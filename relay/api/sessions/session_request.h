@@ -21,7 +21,8 @@
 /* The relay names a plain session's tab with this prefix, so callers must not
  * use it. */
 #define PLAIN_TAB_PREFIX "backend-"
-/* The tab of a contender for a slot ends in '#' and 64 bits in hex. */
+/* The relay makes a tab's name unique with '#' and 64 bits in hex, as for the
+ * sessions that compete for a pool's slots. */
 #define TAB_SUFFIX_BYTES 17
 
 /* The options of `open` that each later relay must know, as bits in the handle.

@@ -1,8 +1,16 @@
-/* Turns the cluster's events and rows into the server-sent events of /v1/watch
- * (change.h). docs/reference/watch.md lists their fields.
+/* Turns the cluster's events, and its lists of sessions and leaders, into the
+ * server-sent events of /v1/watch (change.h). docs/reference/watch.md lists
+ * their fields.
  *
- * The fields that identify a row come first in the JSON, so that a prefix of
- * the text can serve as the row's key. */
+ * A change that describes a current leader or tab is a *row*, until a change
+ * with the same key replaces it. The identifying fields come first in the JSON,
+ * so the key is a prefix of the text, such as:
+ *
+ *   {"type":"leader","user":"ann","scope":"group"
+ *
+ * When a worker's session ends, the cluster sends one event, and the relay adds
+ * a *vacancy* for each of the worker's partitions: a `leader` event without a
+ * holder. */
 #include "relay/api/watch/change.h"
 
 #include <stdio.h>
@@ -51,6 +59,10 @@ static void begin(struct draft *d, enum change_type type, const char *user)
     }
 }
 
+/* Allocates the change. Its `frame` has these parts, the last two only for a
+ * worker's end, where change_vacancy() needs them:
+ *
+ *   head | JSON | 2 line feeds | set of partitions | group's name */
 static struct stream_change *finish(struct draft *d, struct event_cursor cursor)
 {
     char id[CHANGE_ID_BYTES];
@@ -209,6 +221,8 @@ static void draft_message(struct draft *d, const Pb__Event *e)
     put_device_key(d, e);
 }
 
+/* In a rejected claim's event, previous_epoch is the claimed epoch, and
+ * previous_session is the real holder, if there is one. */
 static void draft_claim(struct draft *d, struct change_subject who,
                         const Pb__Event *e)
 {

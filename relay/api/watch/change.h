@@ -3,7 +3,11 @@
  *
  * The functions that return a change allocate it, and the caller frees it with
  * free(). The change_of_...() functions return NULL for an input that readers
- * don't see, such as the slots of pools. */
+ * don't see, such as the slots of pools.
+ *
+ * A *row* is a change that describes a current leader or tab; the rows make up
+ * a new reader's initial state. A *vacancy* is a `leader` event that says that
+ * a partition has no holder. */
 #ifndef RELAY_API_WATCH_CHANGE_H
 #define RELAY_API_WATCH_CHANGE_H
 

@@ -41,8 +41,10 @@ struct event_cursor {
     /* The event's index among the namespace's events of that revision,
      * including the events that readers don't see. */
     uint32_t index;
-    /* A worker's end is followed by a vacancy for each of its partitions. For
-     * such a vacancy, this is the partition's number + 1; otherwise 0. */
+    /* When a worker's session ends, the cluster sends one event, and the relay
+     * adds a *vacancy* for each of the worker's partitions: a `leader` event
+     * without a holder. For a vacancy, this is the partition's number + 1;
+     * otherwise 0. */
     uint32_t vacancy;
 };
 #define CHANGE_WHOLE UINT32_MAX /* the index after a revision's last event */

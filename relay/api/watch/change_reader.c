@@ -6,7 +6,16 @@
  *     '----a cursor-------------> HISTORY --------'
  *
  * From any phase, it returns to WAITS if the backlog or the nodes' history no
- * longer has the events that it needs. */
+ * longer has the events that it needs.
+ *
+ * The *cursor*, query.after, is the position of the last event that the reader
+ * has passed. The *backlog* has the stream's latest changes, numbered in order.
+ * A *row* is a change that describes a current leader or tab; the rows make up
+ * a new reader's initial state.
+ *
+ * When a worker's session ends, the cluster sends one event, and the relay adds
+ * a *vacancy* for each of the worker's partitions: a `leader` event without a
+ * holder. */
 #include "relay/api/watch/change_stream_inner.h"
 
 #define PAGE_REVISIONS 256
@@ -81,9 +90,9 @@ static void lose_cursor(struct change_reader *r, const char *reason)
     change_reader_restart(r, reason);
 }
 
-/* Asks the cluster for the next page, unless the reader must wait. That needs
- * no timer: each scan of the streams counts as news, so the caller tries
- * again. */
+/* Asks the cluster for the next page of the history, unless the reader must
+ * wait. That needs no timer: scan_streams() raises counts.news regularly, which
+ * makes callers poll their readers again. */
 static void request_page(struct change_reader *r)
 {
     struct change_streams *all = r->stream->all;
@@ -119,7 +128,9 @@ static bool take_batch(struct change_reader *r, const Pb__EventBatch *batch)
     for (uint32_t i = 0; i < batch->n_events; i++) {
         const struct event_cursor cursor = {r->began.cluster, batch->revision,
                                             i, 0};
-        /* The reader may have stopped among the vacancies of this event. */
+        /* Skip the event only if the reader has passed its vacancies, too. It
+         * may have got a worker's end and 2 of 5 vacancies before it
+         * reconnected. */
         struct event_cursor last = cursor;
         last.vacancy = batch->events[i]->vacated.len > 0 ? PARTITIONS_MAX : 0;
         if (!event_cursor_is_before(r->query.after, last)) {
@@ -178,6 +189,7 @@ static void point_at(const struct stream_change *c, size_t from,
 {
     const uint8_t *frame = (const uint8_t *)c->frame;
     out->frame = (struct bytes){frame + from, c->n - from};
+    /* The JSON goes without the two line feeds that end the frame. */
     out->json = (struct bytes){frame + c->json_at, c->n - c->json_at - 2u};
 }
 
@@ -196,7 +208,14 @@ static void advance_cursor(struct change_reader *r, struct event_cursor cursor)
     }
 }
 
-/* Begins the catch-up, once the stream has its initial state. */
+/* Begins the catch-up, once the stream has its initial state. If the stream is
+ * at revision 9, for example:
+ *
+ *   the reader's cursor                 the catch-up
+ *   amid the events of revision 5       the history from 5, for the rest of it
+ *   after all of 5 (CHANGE_WHOLE)       the history from 6
+ *   after all of 9, or later            nothing: history.from is 0
+ *   none, or from before a recovery     `reset` and the initial state */
 static bool step_waits(struct change_reader *r, struct change_event *out)
 {
     struct change_stream *s = r->stream;
@@ -204,6 +223,9 @@ static bool step_waits(struct change_reader *r, struct change_event *out)
     if (!s->synced) {
         return false;
     }
+    /* The catch-up covers everything up to the stream's last complete revision.
+     * So the reader will need only the backlog's changes after that
+     * revision. */
     r->began = s->cursor;
     r->passed = s->backlog.complete;
     if (after.revision != 0 && after.cluster == s->cursor.cluster) {
@@ -232,8 +254,10 @@ static bool go_live(struct change_reader *r, struct change_event *out)
     return true;
 }
 
-/* Passes one row, and shows it if it was current when the reader began. A row
- * goes without its id, so a reader that is cut off here starts over. */
+/* Passes one row, and shows it if it was current when the reader began: made by
+ * a change up to r->passed, and not replaced by one. A row goes without its
+ * line "id:", so a reader that is cut off here has no cursor, and starts
+ * over. */
 static bool step_initial_state(struct change_reader *r,
                                struct change_event *out)
 {
@@ -249,8 +273,13 @@ static bool step_initial_state(struct change_reader *r,
     return true;
 }
 
-/* Passes the page's first change, or one of its vacancies. Vacancies are made
- * one at a time, because a page can have the ends of thousands of workers. */
+/* Takes one step with `c`, the page's first change, which stays there for
+ * several calls. The first call passes `c` itself. If `c` is a worker's end,
+ * each further call passes the vacancy after the cursor. The last call frees
+ * `c`.
+ *
+ * Vacancies are made one at a time, because a page can have the ends of
+ * thousands of workers. */
 static void step_page(struct change_reader *r, struct stream_change *c,
                       struct change_event *out)
 {

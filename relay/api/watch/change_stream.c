@@ -1,6 +1,14 @@
 /* Runs the watches behind /v1/watch: turns their events into rows and a
  * backlog, and bounds the memory that slow readers can hold. change_stream.h
- * tells the story, and change_stream_inner.h explains the state. */
+ * tells the story, and change_stream_inner.h explains the state.
+ *
+ * A *row* is a change that describes a current leader or tab; the rows make up
+ * a new reader's initial state. The *backlog* has the latest changes, numbered
+ * in order, until all readers have passed them.
+ *
+ * When a worker's session ends, the cluster sends one event, and the relay adds
+ * a *vacancy* for each of the worker's partitions: a `leader` event without a
+ * holder. */
 #include "relay/api/watch/change_stream.h"
 
 #include <stdio.h>
@@ -234,6 +242,7 @@ static void trim_backlog(struct change_stream *s, uint64_t now_ms)
         restart_before(s, s->forgotten.due, "forgotten");
     }
     drop_until(s, passed_by_all(s));
+    /* Only one deadline runs at a time, so later erasures can't postpone it. */
     if (s->forgotten.due <= s->backlog.dropped) {
         s->forgotten.due = s->forgotten.number;
         s->forgotten.due_ms = now_ms + FORGET_MS;
@@ -381,6 +390,8 @@ static void take_event(struct change_stream *s, const struct baton_event *e)
     case BATON_WATCH_SYNCED:
         s->cursor = (struct event_cursor){client_cluster(s->baton), e->revision,
                                           CHANGE_WHOLE, 0};
+        /* Erasures before the initial state are unknown, so assume one at its
+         * revision. */
         s->forgotten.revision = s->synced ? s->forgotten.revision : e->revision;
         s->synced = true;
         break;
@@ -395,8 +406,7 @@ static void take_event(struct change_stream *s, const struct baton_event *e)
     }
 }
 
-/* --- streams ----------------------------------------------------------------
- */
+/* --- streams -------------------------------------------------------------- */
 
 static struct change_stream *open_stream(struct change_streams *all,
                                          const char *name,

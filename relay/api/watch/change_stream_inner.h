@@ -4,7 +4,10 @@
  * A stream numbers its changes, and keeps each in the backlog until all readers
  * have passed it. A replaced row stays in the list of rows until its
  * replacement leaves the backlog. So a slow reader still finds the exact rows
- * of the revision at which it began, and needs no copy of them. */
+ * of the revision at which it began, and needs no copy of them.
+ *
+ * A *row* is a change that describes a current leader or tab; the rows make up
+ * a new reader's initial state. */
 #ifndef RELAY_API_WATCH_CHANGE_STREAM_INNER_H
 #define RELAY_API_WATCH_CHANGE_STREAM_INNER_H
 
