@@ -30,6 +30,7 @@ It builds the simulator in a copy below build/mutants/, which stays to speed up
 the next run. Exit code 1: a mutant survived, died for another reason, didn't
 apply or didn't build."""
 import argparse
+import glob
 import json
 import os
 import re
@@ -43,6 +44,9 @@ ROOT = os.path.dirname(os.path.dirname(os.path.abspath(__file__)))
 PATCHES = os.path.join(ROOT, 'tests/mutants')
 WORK = os.path.join(ROOT, 'build/mutants')
 TREE = os.path.join(WORK, 'tree')
+# The folders whose names a patch may use.
+FOLDERS = ('client', 'host', 'node', 'proto', 'raft', 'relay', 'session',
+           'sim', 'store', 'transport')
 TARGET = 'build/release/sim/baton-sim'
 REAL_STORE = 'build/release/sim/baton-sim-lmdb'
 # A single run takes at most a second, so one that never ends is a finding,
@@ -57,6 +61,11 @@ SOUND_SEEDS = 100
 WAITING_SEEDS = 50
 
 FAILED = re.compile(r'^seed (\d+) (unsafe|not live): (\S+): (.*)$', re.M)
+COMMENT_OR_LITERAL = re.compile(
+    r"""/\*.*?\*/|//[^\n]*|"(?:\\.|[^"\\\n])*"|'(?:\\.|[^'\\\n])'""", re.S)
+FIELD_OR_CALL = re.compile(r'(?:->|\.)([A-Za-z_]\w*)|\b([A-Za-z_]\w*)\(')
+# A name behind a type, or behind "#define".
+DECLARED = re.compile(r'\b(?!return\b|else\b)\w+ \**(?=(\w+))')
 
 
 class Broken(Exception):
@@ -115,16 +124,55 @@ def all_mutants():
             if name.endswith('.patch')]
 
 
+def names_in(paths: list[str]) -> set[str]:
+    """Returns the identifiers in these source files."""
+    names: set[str] = set()
+    for path in paths:
+        with open(os.path.join(ROOT, path), encoding='utf-8') as file:
+            code = COMMENT_OR_LITERAL.sub('', file.read())
+        names.update(re.findall(r'\w+', code))
+    return names
+
+
+def names_in_sources() -> set[str]:
+    """Includes the fields of the headers that the build generates."""
+    paths = []
+    for folder in FOLDERS:
+        paths += glob.glob(folder + '/**/*.[ch]', root_dir=ROOT,
+                           recursive=True)
+    wire = names_in(glob.glob('proto/baton/v1/*.proto', root_dir=ROOT))
+    return names_in(paths) | {form % name for name in wire
+                              for form in ('%s', 'n_%s', '%s_case')}
+
+
+def check_names(mutant: Mutant, in_sources: set[str]) -> None:
+    """A patch may still apply after a rename, although its added lines use the
+    old name. So each field and function in them must occur in the sources, or
+    be declared by the patch. Types aren't checked."""
+    with open(mutant.path, encoding='utf-8') as file:
+        patch = file.read()
+    added = COMMENT_OR_LITERAL.sub(
+        '', '\n'.join(re.findall(r'^\+(?!\+\+ )(.*)', patch, re.M)))
+    used = {field or call for field, call in FIELD_OR_CALL.findall(added)}
+    unknown = used - in_sources - set(DECLARED.findall(added))
+    if unknown:
+        raise Broken('uses names that no source has: '
+                     + ', '.join(sorted(unknown)))
+
+
 def check():
     """Returns the problems with the patches as text. Each must apply to the
-    current sources without fuzz. tests/run.py calls this."""
+    current sources without fuzz, and use only names that exist. tests/run.py
+    calls this."""
     wrong = ''
     names = set()
+    in_sources = names_in_sources()
     for name in sorted(os.listdir(PATCHES)):
         try:
             mutant = Mutant(os.path.join(PATCHES, name))
             names.add(mutant.name)
             apply(mutant, ROOT, ['--dry-run'])
+            check_names(mutant, in_sources)
             if mutant.noticed_with and mutant.noticed_with not in names:
                 raise Broken('there is no %s' % mutant.noticed_with)
         except Broken as why:
