@@ -289,6 +289,8 @@ static enum backplane_result try_send(struct mesh *m, uint64_t lease,
     if (p->conn != NULL && p->conn->state == MESH_OPEN) {
         return send_over(p->conn, mail) ? BACKPLANE_SENT : BACKPLANE_DROPPED;
     }
+    /* Mail waits only for a first attempt. After a failure, sweep() redials,
+     * and mail is dropped so that its sender gets an error at once. */
     if (p->failures == 0 && p->conn == NULL && p->dialer == NULL) {
         start_dial(m, p);
     }
@@ -386,6 +388,8 @@ static bool next_ready(struct mesh *m, uint64_t *out_from, struct bytes *out)
 bool mesh_next(struct mesh *m, uint64_t now_ms, uint64_t *out_from,
                struct bytes *out)
 {
+    /* NNG's threads queue completed I/O in the inbox. inbox_doze() prepares for
+     * sleep, and fails if more has come meanwhile. */
     inbox_rouse(&m->env.inbox);
     do {
         drain_inbox(m);

@@ -6,10 +6,15 @@
  *   backplane_next() <-- streams that other relays opened, only read from
  *
  * Each pair has two streams, one per direction, so no relay has to read before
- * it can write. The greeting is the nodes' (transport/hello.h), with node 0,
- * the lease as incarnation, and the receiver's lease as boot. So a proof is
- * useless with other relays and with nodes. The functions work as in
- * backplane.h. */
+ * it can write. Mail is a message between relays, and a relay is known by the
+ * id of its lease in the cluster.
+ *
+ * A stream begins with the nodes' Hello (transport/hello.h), in which each side
+ * proves by an HMAC that it has the shared secret. The field `node` is 0,
+ * `incarnation` is the sender's lease, and `boot` the receiver's. So a recorded
+ * proof is useless with other relays and with nodes.
+ *
+ * The functions work as in backplane.h. */
 #ifndef RELAY_BACKPLANE_MESH_H
 #define RELAY_BACKPLANE_MESH_H
 

@@ -3,7 +3,11 @@
  *
  * The mesh uses the dials, streams, pulses and Hellos of transport/. But it
  * checks a Hello and redials differently from the nodes: a relay is known by
- * its lease, and waiting mail needs a new stream at once. */
+ * its lease, and waiting mail needs a new stream at once.
+ *
+ * A pulse is a small frame by which the receiver acknowledges bytes; without
+ * pulses, the sender gives the stream up. A proof is an HMAC in a Hello, which
+ * shows that its sender has the mesh's secret. */
 #ifndef RELAY_BACKPLANE_MESH_INNER_H
 #define RELAY_BACKPLANE_MESH_INNER_H
 
@@ -52,8 +56,10 @@ struct mesh_conn {
     /* The longest mail that the dialled relay accepts. An older relay would
      * close the stream after a longer one. */
     uint64_t mail_max;
-    struct pulse pulse;           /* of a dialled stream */
-    struct pulse_answers answers; /* of an accepted stream */
+    struct pulse pulse; /* of a dialled stream */
+    /* When an accepted stream sends pulses. On both kinds of stream, every_ms
+     * is 0 if the other relay is too old to know them. */
+    struct pulse_answers answers;
     uint8_t nonce[HELLO_NONCE_BYTES];
     uint8_t their_nonce[HELLO_NONCE_BYTES];
     struct list_node in_all;

@@ -9,7 +9,8 @@
 #include "relay/backplane/redis_link.h"
 #include "transport/tls/tls_system.h"
 
-/* How often the links' deadlines and the probes are checked. */
+/* How often the deadlines of the links (connections to Redis) are checked, and
+ * due probes (empty test messages) are sent. */
 #define SWEEP_MS 200
 
 /* --- the loop ------------------------------------------------------------- */
@@ -77,6 +78,9 @@ static bool next_ready(struct redis *r, uint64_t *out_from, struct bytes *out)
 bool redis_next(struct redis *r, uint64_t now_ms, uint64_t *out_from,
                 struct bytes *out)
 {
+    /* NNG's threads queue completed I/O in the inbox. inbox_doze() prepares for
+     * sleep, and fails if more has come meanwhile. A reply may also have set
+     * probe_all, which needs another sweep. */
     inbox_rouse(&r->env.inbox);
     do {
         drain_inbox(r);
@@ -127,6 +131,7 @@ static void expect_host(struct redis *r, const char *ca)
     struct in_addr v4;
     const char *address = r->url.address;
     const int ipv6 = address[0] == '[';
+    /* The host is the address without its port and IPv6's two brackets. */
     (void)snprintf(r->tls_host, sizeof r->tls_host, "%.*s",
                    (int)(strrchr(address, ':') - address) - 2 * ipv6,
                    address + ipv6);

@@ -63,6 +63,8 @@ static bool write_out(struct redis_link *l, const struct redis_command *c)
 
 bool redis_link_ask(struct redis_link *l, struct redis_command *c)
 {
+    /* An empty queue takes a command of any size. During a dial the command
+     * waits; between two dials it is dropped. */
     const bool full =
         l->pending_bytes > 0 && l->pending_bytes + c->n > l->redis->queue_bytes;
     if (full || (l->conn != NULL ? !write_out(l, c) : l->dialer == NULL)) {
@@ -232,8 +234,9 @@ void redis_link_came_up(struct redis_link *l)
 }
 
 /* Redials later, with a backoff. A link to a discovered shard is dropped
- * instead: its slots return to the first sender, where Redis redirects them
- * again. The other links try all known nodes in turn. */
+ * instead: its hash slots return to the link REDIS_FIRST_SENDER, where Redis
+ * redirects them again. The other links try all known nodes in turn, so the
+ * longest delay is divided among those and the configured node. */
 void redis_link_fail(struct redis_link *l, const char *why)
 {
     struct redis *r = l->redis;
@@ -243,6 +246,7 @@ void redis_link_fail(struct redis_link *l, const char *why)
     l->redial_ms = net_redial_ms(redial, ++l->failures);
     redis_link_log_down(l, why);
     hang_up(l);
+    /* Other relays may have lost their subscriptions too, so all are tested. */
     r->probe_all |= redis_link_listens(l) && !l->failed;
     l->failed = true;
     l->hops = 0;

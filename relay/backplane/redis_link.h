@@ -5,7 +5,9 @@
  *
  * The link keeps each command until its reply, so that an error is matched with
  * its cause and redirected mail can be sent again. Redis may refuse HELLO,
- * CLUSTER and PING. A listening link keeps only its greeting. */
+ * CLUSTER and PING. A listening link keeps only AUTH and HELLO, since later
+ * replies are mixed with messages. Mail is a message between relays; redis.h
+ * tells the story. */
 #ifndef RELAY_BACKPLANE_REDIS_LINK_H
 #define RELAY_BACKPLANE_REDIS_LINK_H
 

@@ -90,6 +90,7 @@ void redis_nodes_take(const struct redis_link *l, const redisReply *reply)
     }
 }
 
+/* Rotates through the configured address, as number 0, and the known nodes. */
 const char *redis_nodes_next(const struct redis *r, uint32_t failures)
 {
     size_t i = failures % (r->nodes_n + 1);

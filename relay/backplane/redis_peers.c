@@ -17,6 +17,8 @@
 
 /* --- channels ------------------------------------------------------------- */
 
+/* The legacy prefix begins the channel names of older relays (redis_url.h).
+ * True if a link for it runs, and Redis' ACL hasn't refused its channel. */
 static bool has_legacy(const struct redis *r)
 {
     const struct redis_link *l = &r->links[REDIS_LISTENS_LEGACY];
@@ -177,6 +179,7 @@ enum backplane_result redis_send(struct redis *r, uint64_t lease,
 
 static void remove_peer(struct redis *r, struct redis_peer *p)
 {
+    /* In these states, senders may still wait for the outcome of their mail. */
     if (p->state == REDIS_UNTRIED || p->state == REDIS_UNHEARD) {
         report(r, (struct backplane_change){p->lease, false});
     }
@@ -281,7 +284,8 @@ struct backplane_counts redis_count(const struct redis *r)
     const bool listens = r->links[redis_listener(r)].up;
     c.peers = r->peers.n;
     c.sends = r->own.state == REDIS_REACHABLE;
-    /* A relay that can't publish can't hear itself, but may hear others. */
+    /* A relay that can't publish can't hear itself, but may hear others. While
+     * older peers use the legacy prefix, that link must be up too. */
     c.receives = listens && (r->heard || r->own.state == REDIS_UNREACHABLE) &&
                  (r->legacy_n == 0 || !has_legacy(r) ||
                   r->links[REDIS_LISTENS_LEGACY].up);

@@ -140,9 +140,16 @@ static void take_refusal(struct redis_link *l, struct redis_command *c,
 }
 
 /* Handles a successful SPUBLISH, which returns the number of subscribers. That
- * counts only those at the same node, and a proxy may know none. So 0 proves a
- * loss in just two cases: a standalone server has counted this relay's own
- * subscription, or this relay can't subscribe either. */
+ * counts only those at the same node, and a proxy may know none. So for another
+ * relay, the first matching row decides:
+ *
+ *   count  circumstances                                 that relay is
+ *   > 0                                                  reachable
+ *   0      our own subscription has failed too           unreachable
+ *   0      a standalone server that counts ours rightly  unheard
+ *   0      otherwise: the count proves nothing           reachable
+ *
+ * An unheard relay has probably died, but mail to it is still tried. */
 static void take_published(struct redis_link *l, const struct redis_command *c,
                            const redisReply *reply)
 {
@@ -167,6 +174,7 @@ static void take_published(struct redis_link *l, const struct redis_command *c,
 static void take_listener_error(struct redis_link *l, const char *text)
 {
     char address[REDIS_ADDRESS_BYTES];
+    /* The ACL may forbid PING. */
     if (strcasestr(text, "'ping'") != NULL) {
         return; /* a refusal also shows that Redis answers */
     }
@@ -226,6 +234,8 @@ static bool take_push(struct redis_link *l, const redisReply *reply,
     }
     if (is_text(reply->element[0], "ssubscribe")) {
         redis_link_came_up(l);
+        /* A new subscription of the main listener has yet to deliver a
+         * message. */
         r->heard = r->heard && l != &r->links[redis_listener(r)];
         r->probe_all = true;
     } else if (is_text(reply->element[0], "sunsubscribe")) {

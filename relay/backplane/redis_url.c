@@ -92,6 +92,7 @@ const char *redis_url_scheme(const char *url, bool *out_tls)
                                           "valkeys://"};
     for (size_t i = 0; i < countof(schemes); i++) {
         if (strncmp(url, schemes[i], strlen(schemes[i])) == 0) {
+            /* Each scheme is followed by its form with TLS. */
             *out_tls = i % 2 == 1;
             return url + strlen(schemes[i]);
         }

@@ -1,6 +1,7 @@
 /* canonical_names.c - lists the fields of each message that hold a name, and
- * makes them canonical before the hub sees them. A new field with a name needs
- * a line here. canonical_names.h has the reason. */
+ * gives each name its one canonical Unicode spelling before the hub sees them.
+ * A new field with a name needs a line here. canonical_names.h has the
+ * reason. */
 #include "relay/cluster/canonical_names.h"
 
 #include <string.h>

@@ -1,6 +1,7 @@
 /* cluster.c - translates a hub's calls into calls of libbaton, and passes
  * libbaton's events and other relays' mail back to the hub. It also sets up the
- * namespace for reservations. cluster.h tells the story. */
+ * namespace in which pages reserve keys with claim(). cluster.h tells the
+ * story. */
 #include "relay/cluster/cluster.h"
 
 #include <stdio.h>
@@ -412,9 +413,14 @@ static void take_lease(struct cluster *c, const struct baton_event *e)
 }
 
 /* Gives the hub the lease's right to lead, from which it grants rights to tabs.
- * An event that is still in libbaton's queue may end a tab's baton, and the
- * right may already be that of a new lease. So the hub gets a longer right only
- * after all events that preceded it. A shorter right applies at once. */
+ * The right must not overtake libbaton's events, or this could happen:
+ *
+ *   1. A tab loses its leadership; that event waits in libbaton's queue.
+ *   2. libbaton renews the lease, or opens a new one.
+ *   3. The hub gets the longer right, and lets the tab lead on.
+ *
+ * So a reading of the right waits in c->reading until all events before it are
+ * fetched. With an empty queue, or if it is shorter, it applies at once. */
 static void pass_right(struct cluster *c, uint64_t now_ms)
 {
     const uint64_t until_ms = now_ms + baton_right_ms(c->o.baton);
@@ -437,6 +443,7 @@ static const ProtobufCMessage *message_of(struct baton *b,
                                           const struct baton_event *e)
 {
     const struct baton_reply *r = e->reply;
+    /* The types from BATON_WATCH_SESSION on are the events of watches. */
     const bool needed = e->type >= BATON_WATCH_SESSION ||
                         (r != NULL && (r->sessions_n > 0 || r->json != NULL ||
                                        baton_shared_of(r)->versions != NULL));
@@ -444,10 +451,11 @@ static const ProtobufCMessage *message_of(struct baton *b,
 }
 
 /* Logs that the cluster's access control refused a call, or that a watch
- * failed. If the cause is the relay's own token or lease, the page isn't to
- * blame, and the refusal may be temporary. The event is then changed into an
- * outage, with its reply in `scratch`, so that pages wait instead of giving
- * up. */
+ * failed. REASON_VERB means that the relay's roles don't allow the call, which
+ * is final. If the cause is instead the relay's own token or lease, the page
+ * isn't to blame, and the refusal may be temporary. The event is then changed
+ * into an outage, with its reply in `scratch`, so that pages wait instead of
+ * giving up. */
 static void take_refusal(struct cluster *c, struct baton_event *e,
                          struct baton_reply *scratch, uint64_t now_ms)
 {
@@ -591,6 +599,8 @@ static void log_steps(const struct cluster *c)
 
 void cluster_take(struct cluster *c, struct slice slice)
 {
+    /* While a longer right waits for events (pass_right()), they get more time,
+     * so that the tabs' rights don't run out. */
     const bool behind =
         client_event_counts(c->o.baton).fetched_n < c->reading.events_n;
     receive_events(c, behind ? slice_for(slice, c->reading.at_ms) : slice);

@@ -9,8 +9,10 @@
  *   cluster_give():  hub_next_call()  --> baton_session_open(), baton_yield()
  *                    hub_next_mail()  --> backplane_send()
  *
- * One libbaton client with one lease serves all tabs, and watches their groups.
- * No function here blocks.
+ * One client of libbaton, the cluster's C library, serves all tabs, and watches
+ * their groups (users and rooms). Its lease, which it keeps renewing, holds the
+ * tabs' sessions. The right to lead is the time for which that lease is sure to
+ * last; no tab may lead beyond it. No function here blocks.
  *
  * The other modules of this folder:
  *

@@ -192,7 +192,8 @@ bool discovery_mail(struct discovery *d, const Pb__RelayMail *mail)
     if (mail->mail_case != PB__RELAY_MAIL__MAIL_STOPS) {
         return false;
     }
-    /* Equal leases of two clusters share a channel of Redis. */
+    /* Redis' channels are named by lease, and two clusters may give out the
+     * same lease id. So this mail may be meant for another cluster's relay. */
     if (mail->cluster != 0 && mail->cluster != client_cluster(d->b)) {
         return true;
     }
@@ -240,6 +241,8 @@ bool discovery_event(struct discovery *d, const struct baton_event *e,
         d->session = 0;
         return false; /* others need this event too */
     }
+    /* What remains for this module are notices about its own session. They
+     * answer no call, so they have no tag. */
     if (d->session == 0 || e->session != d->session || e->tag != 0) {
         return false;
     }

@@ -1,6 +1,6 @@
 /* discovery.h - finds the other relays through the cluster's registry.
  *
- * Each relay opens one session, as an observer:
+ * Each relay opens one session, as an observer, which is never elected:
  *
  *   namespace      group              device                   tab
  *   baton-relays   the setting mesh   the relay's address      a random name

@@ -1,5 +1,9 @@
 /* mapping.c - applies a new cluster map to the relay's uplinks, and warns if
- * the setting cluster-map disagrees with it. mapping.h has the rules. */
+ * the setting cluster-map disagrees with it. mapping.h has the rules.
+ *
+ * An uplink is the relay's hub and connection for one cluster. A map has
+ * clusters, of which number 0 is the default, and patterns. Each pattern
+ * assigns a namespace, or all with a prefix, to a cluster. */
 #include "relay/cluster/mapping.h"
 
 #include <stdio.h>
@@ -10,7 +14,8 @@
 #define RETRY_MS    5000
 #define ERROR_BYTES 1024
 
-/* True if the maps agree on the namespaces that the patterns of `a` name. */
+/* True if `b` has each pattern of `a`, for the same cluster. Two clusters are
+ * the same if both are the default, or if they share an address. */
 static bool covers(const struct cluster_map *a, const struct cluster_map *b)
 {
     for (uint32_t i = 0; i < a->patterns_n; i++) {
@@ -127,6 +132,8 @@ bool mapping_turn(struct mapping *m, struct uplinks *u, uint64_t now_ms)
     const bool is_new = source->map.read_n != m->read_n;
     const bool stored = source->map.text[0] != '\0';
     if (!is_new && (m->retry_ms == 0 || now_ms < m->retry_ms)) {
+        /* The cluster has answered (in_force) but sent no map, so it stores
+         * none. */
         if (!m->setting_checked && source->in_force) {
             m->setting_checked = true;
             check_setting(own, NULL);

@@ -54,6 +54,8 @@ bool revocations_tick(struct revocations *r, struct baton *b, uint64_t now_ms)
     return r->in_force && !was_in_force;
 }
 
+/* Ticks go on during a pending read, so that a long gap between two of them can
+ * only mean a pause. */
 uint64_t revocations_next_ms(const struct revocations *r, uint64_t now_ms)
 {
     return min_u64(now_ms + REVOKE_POLL_MS,
@@ -129,7 +131,8 @@ bool revocations_event(struct revocations *r, struct baton *b,
         take_page(r, m->revocations, client_cluster(b));
     } else if (e->status == BATON_UNSUPPORTED ||
                e->reply->reason == REASON_VERB) {
-        /* To an old node, an unknown request needs the verb admin. */
+        /* An old node with access control demands the permission admin for any
+         * unknown request, and so refuses with REASON_VERB. */
         r->unsupported = true;
     } else {
         /* A node without a majority may still know more than this relay. */
@@ -147,7 +150,8 @@ bool revocations_cover(const struct revocations *r, uint64_t at_ms)
 
 bool revocations_keep_up(const struct revocations *r, uint64_t now_ms)
 {
-    /* Until the next answer, the set ages by two round trips. */
+    /* The set's age counts from when its read was sent. So it is one round trip
+     * old on arrival, and two when the next answer comes. */
     const uint64_t trips_ms = 2 * min_u64(r->took_ms, READ_MS);
     return revocations_cover(r, now_ms - min_u64(now_ms, trips_ms));
 }
@@ -157,6 +161,9 @@ bool revocations_are_late(const struct revocations *r, uint64_t now_ms)
     if (revocations_cover(r, now_ms)) {
         return false;
     }
+    /* The copy is old. Waiting is worthwhile if the cluster has had no fair
+     * chance to answer: the process was paused, no read has begun, or it began
+     * only recently. */
     return was_paused(r, now_ms) || r->trying_ms == 0 ||
            now_ms < r->trying_ms + TOKEN_WAIT_MS;
 }

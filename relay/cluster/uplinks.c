@@ -1,6 +1,7 @@
 /* uplinks.c - opens an uplink for each cluster from the relay's settings, runs
- * the uplinks in each turn of the loop, and closes them at the end. uplinks.h
- * says what an uplink is. */
+ * the uplinks in each turn of the loop, and closes them at the end. An uplink
+ * has a hub for the pages' state, a client of the cluster, and a backplane to
+ * other relays. uplinks.h tells the story. */
 #include "relay/cluster/uplinks.h"
 
 #include <pthread.h>
@@ -124,6 +125,7 @@ static bool open_hub(const struct uplink_opening *k)
         .room_messages_per_second = (uint32_t)c->room_messages_per_second,
         .ttl_ms = (uint32_t)c->ttl_ms,
         .message_bytes = (uint32_t)c->payload_kb << 10,
+        /* The hubs share the limit for concurrent backend calls equally. */
         .upcalls_max = relay_config_upcalls_max(c) / k->map->clusters_n,
         .upcall_wait_ms = (uint32_t)c->backend_timeout_ms,
         .reports_kept = c->webhook_url[0] != '\0',
@@ -236,6 +238,7 @@ uint32_t uplinks_find(const struct uplinks *u, const char *namespace_name)
     return cluster_map_find(&u->map, namespace_name);
 }
 
+/* A hub is stale while no majority of its cluster answers. Logs each change. */
 static void log_stale(struct uplink *up)
 {
     if (hub_is_stale(up->hub) == up->stale) {
@@ -273,7 +276,8 @@ static void log_slow(struct uplink *up)
 #define RELAYS_OLD_MS 15000u
 
 /* Runs the hub's due timers for one slice; a single hub_tick() runs only some
- * of them. Returns when the next timer is due. */
+ * of them. The slice is the time allowed in this turn; each call counts as
+ * SLICE_TICK_US of it. Returns when the next timer is due. */
 static uint64_t tick(struct hub *h, struct slice slice)
 {
     uint64_t next_ms = hub_tick(h, slice.now_ms);

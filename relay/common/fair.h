@@ -37,7 +37,8 @@ static inline uint64_t fair_put(struct fair *f, uint32_t *member,
     return due;
 }
 
-/* Returns the member whose turn is next, or NULL if none waits. */
+/* Returns the member whose turn is next, or NULL if none waits. The heap's top
+ * is at index 1. */
 static inline uint32_t *fair_first(const struct fair *f)
 {
     return f->members.n == 0 ? NULL : f->members.items[1].place;

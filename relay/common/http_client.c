@@ -152,6 +152,8 @@ static struct curl_slist *list_addresses(struct http_client *c)
     return curl_slist_append(NULL, entry);
 }
 
+/* Status 0 means that no response came. If a new connection reached another
+ * address than the first, later requests begin with that address. */
 void http_client_note_result(struct http_client *c, CURL *curl)
 {
     long status = 0;

@@ -41,6 +41,7 @@ static uint32_t take_escape(const uint8_t **at)
     return letter == NULL ? c : (uint8_t)"\b\f\n\r\t"[letter - letters];
 }
 
+/* Decodes an escape or one character of UTF-8. */
 static uint32_t take_character(const uint8_t **at)
 {
     uint32_t c = *(*at)++;
@@ -62,6 +63,7 @@ static uint64_t take_string(const uint8_t **at, uint64_t seed)
     uint64_t hash = mix(seed, '"');
     while (**at != '"') {
         const uint32_t c = take_character(at);
+        /* 0xd7c0 is 0xd800 - (0x10000 >> 10), for the pair's first half. */
         hash = c < 0x10000
                    ? mix(hash, c)
                    : mix(mix(hash, 0xd7c0 + (c >> 10)), 0xdc00 + (c & 0x3ff));
@@ -108,6 +110,8 @@ uint64_t json_hash(struct bytes text, uint64_t seed)
     if (text.n == 0 || !json_scan_is_value(text)) {
         return XXH3_64bits_withSeed(text.data, text.n, seed);
     }
+    /* Two more levels: one around the whole value, and an innermost one to
+     * spare. */
     struct json_level levels[JSON_SCAN_DEPTH_MAX + 2];
     size_t depth = 0;
     levels[0] = (struct json_level){.hash = seed};

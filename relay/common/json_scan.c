@@ -122,6 +122,8 @@ static bool take_escape(struct json_scanner *s)
         s->at++;
         return true;
     }
+    /* Nothing needs replacing if the unit is no surrogate, or is a high one
+     * (below 0xdc00) that a low one follows. */
     if (unit < 0xd800 || unit > 0xdfff ||
         (unit < 0xdc00 && take_unit(s, &low) && low >= 0xdc00 &&
          low <= 0xdfff)) {

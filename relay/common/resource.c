@@ -1,5 +1,9 @@
 /* resource.c - keeps an account for each namespace and user that holds some of
- * a resource, and computes their shares. resource.h has the rule. */
+ * a resource, and computes their shares. resource.h has the rule.
+ *
+ * A hold is the amount that one object uses, and a tenant is a namespace's
+ * account. Accounts are listed in the order in which resource_next() serves
+ * them. */
 #include "relay/common/resource.h"
 
 #include <string.h>
@@ -139,6 +143,8 @@ bool resource_allows(const struct resource *r, struct share_owner owner,
     if (r->held + n <= r->limits.limit) {
         return true;
     }
+    /* Above the limit, shares apply. `available` is the namespace's share less
+     * what its other users hold, and the user may have a fraction of that. */
     const struct share_account *tenant = find(r, NULL, owner.namespace_name);
     const uint64_t own =
         tenant == NULL ? 0 : held_by(find(r, tenant, owner.user));
@@ -210,6 +216,8 @@ bool resource_is_large(const struct share_hold *hold)
 
 /* --- turns ---------------------------------------------------------------- */
 
+/* Returns the oldest hold of the namespace's first user who may have one more
+ * in `running`, or NULL. */
 static struct share_hold *next_of(struct share_account *tenant,
                                   const struct resource *running)
 {

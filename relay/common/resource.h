@@ -16,6 +16,10 @@
  * owner's share shrinks as others arrive. The cluster divides its limits alike
  * (proto/share.h).
  *
+ * For example, with a limit and a reserve of 100 each, the fractions are 3/4
+ * and 2/3. Alice alone may hold 100. Then Bob, in her namespace, may get 2/3 of
+ * (150 - 100), or another namespace 3/4 of (200 - 100).
+ *
  * A hold is an amount that one object, such as a connection, uses. The caller
  * embeds the hold in that object, where it must not move.
  *

@@ -143,6 +143,8 @@ static bool load_keys(struct relay *r, char *error)
     return true;
 }
 
+/* A dry run (--check) skips keys whose setting it has already refused, and goes
+ * on after an error. */
 static bool open_keys(struct relay *r, char *error)
 {
     const struct relay_config *c = &r->config;
@@ -273,7 +275,8 @@ static const char *find_web(struct relay *r)
     return NULL;
 }
 
-/* Writes a setting's error. Returns true only in a dry run, which goes on. */
+/* Writes a setting's error. Returns true only in a dry run (--check), which
+ * goes on to report all errors. */
 static bool complain(const char *name, const char *why, char *error)
 {
     (void)snprintf(error, ERROR_BYTES, "%.32s: %.900s", name, why);
@@ -364,7 +367,7 @@ static bool open_uplinks(struct relay *r, char *error)
     return true;
 }
 
-/* Lets each uplink wake the loop, once. */
+/* Lets each new uplink, the connection to one cluster, wake the loop. */
 static bool watch_uplinks(struct relay *r)
 {
     struct httpd *server = edge_server(r->edge);
@@ -534,8 +537,10 @@ static bool serves_no_backend(const struct relay *r)
 
 /* Sends all clients to other relays. Those that remain are closed at the end of
  * the window or, if there's no other relay, as soon as the backend is idle.
- * Their sessions stay for other relays to take over. Returns true when the
- * process can exit. */
+ * Their sessions stay for other relays to take over. drain_until_ms is first
+ * the end of the window, and then, with `closes`, the deadline for the close
+ * frames. Returns true when the process can exit, which a second signal
+ * forces. */
 static bool drained(struct relay *r, uint64_t now_ms)
 {
     if (stop_asked == 0) {

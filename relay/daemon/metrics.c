@@ -17,7 +17,8 @@
 
 #define CLUSTER_METRICS_MAX 48
 
-/* The metrics of one uplink, collected before any is written. */
+/* The metrics of one uplink (the hub and connections for one cluster),
+ * collected before any is written. */
 struct cluster_metrics {
     char labels[NAME_BYTES_MAX + 16]; /* empty if there's one cluster */
     struct hub_counts hub;

@@ -1,6 +1,6 @@
 /* readiness.c - decides whether the relay can serve new clients, and writes the
  * page /readyz (readiness.h). It needs a cluster that answers, keys for tokens,
- * and a working backplane. */
+ * and a working backplane, which carries messages between relays. */
 #include "relay/daemon/readiness.h"
 
 #include <stdio.h>
@@ -33,6 +33,9 @@ static const char *mail_fault(const struct backplane *b)
 static struct verdict verdict_of(const struct readiness_question *q,
                                  const struct uplink *up)
 {
+    /* Pages aren't served before the first list of revoked tokens has come. If
+     * the hub is stale (no majority answers), a better sentence follows
+     * below. */
     const bool lacks_list = !up->revocations.in_force && !hub_is_stale(up->hub);
     if (!cluster_ready(up->cluster) || lacks_list) {
         return (struct verdict){
@@ -78,6 +81,8 @@ uint32_t readiness_write(const struct readiness_question *q,
     }
     const uint32_t only = uplinks_find(u, q->namespace_name);
     for (uint32_t i = 0; i < u->n; i++) {
+        /* A namespace's own cluster counts, or else all that the map still
+         * has. */
         if (q->namespace_name == NULL ? !u->all[i].retired : i == only) {
             each[i] = verdict_of(q, &u->all[i]);
         }

@@ -104,6 +104,7 @@ static const struct setting table[] = {
 };
 /* clang-format on */
 
+/* No variable with the relay's prefix belongs to another program. */
 static const char *const foreign[] = {NULL};
 
 static const struct settings settings = {
@@ -181,8 +182,8 @@ struct relay_check {
     size_t error_bytes;
 };
 
-/* Writes an error about a setting, and returns false. A dry run reports all
- * errors, so there it returns true and the checks go on. */
+/* Writes an error about a setting, and returns false. A dry run (--check)
+ * reports all errors, so there it returns true and the checks go on. */
 static bool complain(const struct relay_check *k, const char *name,
                      const char *what)
 {
@@ -345,6 +346,8 @@ static bool check_profile(const struct relay_check *k)
     if (!c->fast && !regions && strcasecmp(c->profile, "default") != 0) {
         return complain(k, "profile", "expected default, fast or regions");
     }
+    /* The profile changes only the default of ttl-ms. A setting that wasn't
+     * given has an empty entry in `where`. */
     if (regions &&
         c->where[settings_find(&settings, "ttl-ms") - table][0] == 0) {
         c->ttl_ms = TTL_REGIONS_MS;
@@ -366,6 +369,7 @@ static bool check_profile(const struct relay_check *k)
     return true;
 }
 
+/* Each clause has the form "the rule holds, or complain". */
 static bool check_keys(const struct relay_check *k)
 {
     const struct relay_config *c = k->c;

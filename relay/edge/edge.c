@@ -21,9 +21,9 @@
 #define OTHER_FDS 256
 /* unfinished requests of one address, if rate limits are on */
 #define ADDRESS_REQUESTS_MAX (REQUEST_FDS / 2)
-/* The slice of edge_wait() is the time spent on sockets, divided by
- * SLICE_DIVISOR. It is averaged over about SLICE_TURNS turns, so that a short
- * burst doesn't lengthen it. */
+/* The slice is the time that each other kind of work may take in a turn. It is
+ * the time spent on sockets, divided by SLICE_DIVISOR. It is averaged over
+ * about SLICE_TURNS turns, so that a short burst doesn't lengthen it. */
 #define SLICE_MIN_US  500
 #define SLICE_TURNS   16
 #define SLICE_DIVISOR 8
@@ -46,9 +46,11 @@ static uint32_t own_descriptors(const struct edge_options *o)
 }
 
 /* Sets up the namespaces' shares of connections and descriptors
- * (relay/common/resource.h). The reserve for further namespaces needs
- * descriptors beyond connections_max. If those are scarce, the reserve gets a
- * quarter of them, and the rest stays for HTTP requests. */
+ * (relay/common/resource.h). One namespace may fill connections_max, so a
+ * reserve above that number admits other namespaces. The reserve competes with
+ * HTTP requests for the spare descriptors. Requests keep three quarters of the
+ * first REQUEST_FDS: of 400 spare descriptors the reserve may use 100, and of
+ * 2,000 all but 768. */
 static void divide_connections(struct edge *e, uint32_t descriptors)
 {
     const uint64_t spare =
@@ -62,8 +64,9 @@ static void divide_connections(struct edge *e, uint32_t descriptors)
     resource_init(&e->shares.descriptors, limits);
 }
 
-/* Some descriptors are reserved for pages, and for connections that are refused
- * because the relay is full. */
+/* Sets e->connections_max. Up to half of the descriptors are kept for plain
+ * HTTP requests, and for connections that are refused because the relay is
+ * full. */
 static void limit_connections(struct edge *e, uint32_t descriptors)
 {
     const uint64_t usable = descriptors - min_u64(REQUEST_FDS, descriptors / 2);

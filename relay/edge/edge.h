@@ -7,7 +7,9 @@
  *   a backend's GET /v1/watch        <---  a change stream (relay/api/watch/)
  *   any other GET                    <---  files, metrics and health probes
  *
- * A page's connection takes these steps:
+ * A hub has the state of the connected pages, and does no I/O. The relay has
+ * one hub for each cluster; with its connection to that cluster, it forms an
+ * uplink. A page's connection takes these steps:
  *
  *   1. edge_http.c routes the request.
  *   2. edge_socket.c accepts the WebSocket, if edge_admit.c allows its Origin
@@ -117,7 +119,8 @@ uint32_t edge_set_keys(struct edge *e, const struct token_keys *keys);
  * it after edge_set_keys(). */
 void edge_retry_tokens(struct edge *e);
 /* Closes connections whose tokens were revoked, and goes on with the tokens
- * that waited for the revocations. Call it after uplinks_turn(). */
+ * that waited for an up-to-date list of revocations. Call it after
+ * uplinks_turn(). */
 void edge_revoke_turn(struct edge *e, uint64_t now_ms);
 /* Writes to the streams of /v1/watch, and ends those that may not go on. Call
  * it after change_streams_turn(). Returns the latest time for the next call. */

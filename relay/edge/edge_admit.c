@@ -80,6 +80,7 @@ bool edge_admit_origin(struct edge *e, const struct http_request *r,
     if (header[0] == 0) {
         return true;
     }
+    /* An overlong Origin becomes "null", which only the pattern * allows. */
     (void)snprintf(origin, sizeof origin, "%s",
                    strlen(header) < sizeof origin ? header : "null");
     if (origin_is_allowed(e, r, origin)) {
@@ -125,7 +126,8 @@ static bool charge(struct edge *e, uint32_t hash, uint32_t per_second)
             break;
         }
         /* A new owner evicts the bucket that has used the least of its limit,
-         * because forgetting that bucket gives away the least. */
+         * because forgetting that bucket gives away the least. Each charge
+         * moves a bucket's `mark` further into the future (proto/rate.h). */
         if (chosen == NULL || b->mark < chosen->mark) {
             chosen = b;
         }

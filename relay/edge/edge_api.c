@@ -21,8 +21,9 @@
 #include "client/system.h"
 #include "relay/edge/edge_inner.h"
 
-/* A request needs a majority anyway, so it never starts with an outdated list
- * of revocations. It waits for the list about as long as a call would wait. */
+/* The revocations are the relay's copy of the cluster's list of revoked tokens.
+ * If that copy is out of date, a request waits this long for an update, since
+ * most requests need the cluster anyway. may_start() has the exceptions. */
 #define REVOCATIONS_WAIT_MS 6000
 /* A caller that has closed its sending side may wait this long for a page to
  * answer its /v1/send. */
@@ -51,7 +52,7 @@ struct edge_call {
     struct backend_job *job; /* NULL until the API has the request */
     struct share_hold descriptor;
     struct list_node in_waiting; /* in e->waiting_calls */
-    /* The revocations' read_n when the token was last checked. */
+    /* The revocations' version (read_n) when the token was last checked. */
     uint64_t judged_n;
     /* A request is late if the relay's copy of the revocations was too old when
      * its body arrived, at complete_ms. It then waits in e->late_calls, with a
@@ -224,7 +225,8 @@ void edge_api_watch(struct edge *e, const struct http_event *incoming)
 {
     struct edge_call *call = malloc(sizeof *call);
     ASSERT(call != NULL);
-    /* It counts as a request of the backend until its stream takes over. */
+    /* It counts as a request of the backend until its stream takes over. It has
+     * no route, but PATH_NONE would mean a goodbye, so it gets PATH_END. */
     *call = (struct edge_call){
         .kind = EDGE_CALL, .conn = incoming->conn, .path = PATH_END};
     e->counts.requests++;
@@ -251,7 +253,9 @@ static struct caller_state caller_state_of(void *caller)
         return (struct caller_state){.closed = false};
     }
     const bool closed = info.tcpi_state != TCP_ESTABLISHED;
-    /* A FIN has an acknowledgement, so the kernel has noted its time. */
+    /* Both fields are ages in ms. The last data was the request, and the last
+     * ACK came with the FIN. So their difference is how long after its request
+     * the caller closed. */
     const bool closed_late =
         closed &&
         info.tcpi_last_data_recv > info.tcpi_last_ack_recv + HALF_CLOSE_LAG_MS;
@@ -361,8 +365,9 @@ static bool has_given_up(struct edge_call *call)
     return caller.closed && caller.waited_ms > HALF_CLOSED_MS;
 }
 
-/* Ends the calls whose token or time has lapsed while they waited, and renewals
- * and requests to pages whose caller has hung up. */
+/* Ends the calls whose token or time has lapsed while they waited, and two
+ * kinds of calls whose caller has hung up: a session's renewal that waits for
+ * news (/v1/sessions), and a request to a page (/v1/send). */
 static void check_waiting_calls(struct edge *e, uint64_t now_ms)
 {
     if (now_ms < e->waiting_check_ms) {

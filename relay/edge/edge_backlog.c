@@ -26,8 +26,9 @@ struct edge_backlog {
     uint32_t heap_index; /* in e->backlogs */
 };
 
-/* Schedules the backlog by the size of its first message. `after` and the
- * result are on the fair queue's clock. */
+/* Schedules the backlog by the size of its first message. Returns its due time,
+ * which is at least `after`. That time is virtual: it only orders the
+ * backlogs. */
 static uint64_t schedule(struct edge *e, struct edge_backlog *b, uint64_t after)
 {
     const struct edge_waiting *m = b->queue.first;
@@ -82,6 +83,9 @@ void edge_backlog_put(struct edge *e, struct socket *s, struct bytes in,
     const struct edge_arrival arrival = {.key_fetches =
                                              token_source_fetches(e->o.source),
                                          .refusal = (uint16_t)refusal};
+    /* An entry waits behind its connection's older messages, or if this turn's
+     * time for input is used up. A refusal only closes the connection, which is
+     * too cheap to postpone. */
     const bool waits =
         s->backlog != NULL || (refusal == PB__CLOSE_CODE__CLOSE_NONE &&
                                host_now_us() >= e->input_us + e->slice.us);

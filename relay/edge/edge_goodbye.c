@@ -3,10 +3,11 @@
  * browser may close that first. edge_api.c reads the body; edge.h tells the
  * story.
  *
- * The body has a hello with that one tab, the tab's leave, and a proof if the
- * token is bound to a device's key. The hub sees a connection that sends the
- * first two frames and ends. So any relay can handle a goodbye, and a goodbye
- * can do nothing that a WebSocket with the same token can't. */
+ * The body has a hello with that one tab, and the tab's leave, which ends its
+ * session. If the token is bound to a device's key, a proof follows: a
+ * signature by that key. The hub sees a connection that sends the first two
+ * frames and ends. So any relay can handle a goodbye, and a goodbye can do
+ * nothing that a WebSocket with the same token can't. */
 #include <stdlib.h>
 #include <string.h>
 #include <time.h>

@@ -1,8 +1,10 @@
 /* edge_inner.h - the state and functions that the edge's files share. edge.h
  * tells the story and lists the files.
  *
- * The edge has three kinds of clients. A socket is a page's lasting connection,
- * a call is a POST that gets one answer, and a stream is a GET of /v1/watch. */
+ * An uplink is the relay's hub and connection for one cluster. A grant has the
+ * user and permissions of a verified token. The revocations are the relay's
+ * copy of a cluster's list of revoked tokens; their read_n counts the entries
+ * read so far, and so serves as the copy's version. */
 #ifndef RELAY_EDGE_EDGE_INNER_H
 #define RELAY_EDGE_EDGE_INNER_H
 
@@ -28,10 +30,10 @@ struct send_window;
  * struct that the edge puts there begins with this tag, by which edge.c
  * dispatches the connection's events. */
 enum edge_user {
-    EDGE_SOCKET,
-    EDGE_CALL,
-    EDGE_STREAM,
-    EDGE_LINK_CALL,
+    EDGE_SOCKET,    /* a page's WebSocket */
+    EDGE_CALL,      /* a backend's POST, or a closing page's goodbye */
+    EDGE_STREAM,    /* a GET of /v1/watch */
+    EDGE_LINK_CALL, /* one of the POSTs that replace a blocked WebSocket */
 };
 
 /* A page's connection, over a WebSocket or an HTTP link (edge_link.h). The
@@ -48,16 +50,19 @@ struct socket {
     };
     uint8_t uplink; /* the index of the uplink whose hub has `conn` */
     bool json : 1, by_http : 1;
-    /* For edge_pace.c: whether the client answers marks, and the bytes sent to
-     * it since its last echo, counted while it has no window. */
+    /* True if the client supports marks: small frames that it answers as soon
+     * as it reads them, which shows how fast its network is (edge_pace.c). */
     bool marks : 1;
+    /* The bytes sent since the client last answered a ping. When they reach a
+     * few KiB, the socket gets a `window`, which limits its bytes in flight. */
     uint16_t unmarked;
     /* When the client's last token was checked, in seconds of the loop's clock.
      * It is 0 until the hello's token has been checked. */
     uint32_t token_s;
     uint32_t address; /* from edge_address() */
-    /* When edge_revoke.c closes the connection because its token is suspect, on
-     * the same clock. It is 0 while the token isn't suspect. */
+    /* A token is suspect if it names no device, and another device of its user
+     * was revoked: it may be that device's token. The connection is closed at
+     * this second unless a new token comes. 0: the token isn't suspect. */
     uint32_t suspect_until_s;
     /* The facts about the token that later revocations are compared with. */
     struct token_stamp stamp;
@@ -84,7 +89,7 @@ struct bucket {
     uint32_t owner_hash; /* hash of the address or user; 0: free */
 };
 #define BUCKETS_N    16384
-#define BUCKETS_NEAR 8
+#define BUCKETS_NEAR 8 /* entries searched for one owner */
 
 struct edge {
     struct edge_options o;
@@ -93,22 +98,30 @@ struct edge {
     uint64_t input_us;  /* when this turn's input began */
     uint64_t flush_us;  /* how long the last edge_flush() took */
     struct slice slice; /* see edge_wait() */
-    bool draining;
+    bool draining;      /* the relay is stopping */
     const struct token_keys *keys;
     uint32_t connections;     /* connections known to the hubs */
     uint32_t silent;          /* connections without a hello so far */
     uint32_t connections_max; /* limited by the available descriptors */
     uint64_t origin_log_ms;   /* earliest time to log a refused Origin */
     uint64_t token_log_ms;    /* earliest time to log a refused token */
-    bool fallback_logged;     /* a token without namespace-claim was logged */
-    /* The connections whose token waits for a key or for the revocations,
-     * oldest first (edge_message.c). The sum of bytes also includes messages
-     * that wait for a proof. */
+    /* True once the log has warned that a token lacked the claim named by the
+     * setting namespace-claim, and so got the default namespace. */
+    bool fallback_logged;
+    /* The connections whose token can't be checked yet, oldest first: its
+     * signing key is being fetched, or the revocations are out of date
+     * (edge_message.c). */
     struct list token_waits;
+    /* The size of their queued messages. It also covers connections that aren't
+     * in the list, because they wait for their client's proof: a signature by
+     * the device key that the token names. */
     uint64_t token_wait_bytes;
-    struct list late_calls;    /* POSTs that wait for the revocations */
-    struct list waiting_calls; /* POSTs whose job may wait for long */
-    uint64_t waiting_check_ms; /* when waiting_calls is next checked */
+    struct list late_calls; /* POSTs that wait for the revocations */
+    /* POSTs that the API has started but may answer much later, such as a
+     * request to a page. Their tokens may expire meanwhile, so they are checked
+     * again at waiting_check_ms. */
+    struct list waiting_calls;
+    uint64_t waiting_check_ms;
     /* The state of edge_revoke.c. */
     struct {
         /* For each uplink, the read_n of its revocations when the open
@@ -170,7 +183,8 @@ edge_namespace_owner(const struct token_grant *grant)
     return (struct share_owner){grant->namespace_name, ""};
 }
 
-/* Returns the entry of e->sockets for a connection of an uplink's hub. */
+/* Returns the entry of e->sockets for a connection of an uplink's hub. Each
+ * uplink has a row of connections_max + 1 entries, since hubs count from 1. */
 static inline struct socket **edge_socket_entry(struct edge *e, size_t uplink,
                                                 hub_conn c)
 {
@@ -217,8 +231,9 @@ struct socket *edge_socket_admit(struct edge *e,
 MUST_USE bool edge_socket_take_share(struct edge *e, struct socket *s,
                                      const struct token_grant *grant);
 void edge_socket_event(struct edge *e, const struct http_event *event);
-/* These three act on a WebSocket or an HTTP link. Pausing stops the input.
- * Trust marks a client with a valid token, as http_trust() does. */
+/* These three act on a WebSocket or an HTTP link. Pausing stops the input. A
+ * trusted client has shown a valid token, so the server won't take its memory
+ * for strangers. */
 void edge_socket_send(const struct socket *s, struct bytes message);
 void edge_socket_pause(const struct socket *s, bool pause);
 void edge_socket_trust(const struct socket *s);
@@ -244,14 +259,16 @@ bool edge_pace_admits(struct edge *e, struct socket *s);
 void edge_pace_send(struct edge *e, struct socket *s, struct bytes message);
 
 /* --- edge_backlog.c ------------------------------------------------------- */
-/* Passes a message or a refusal (edge_queue.h) to edge_message(), now or in a
- * later turn. */
+/* Passes a message to edge_message(), now or in a later turn. With a `refusal`
+ * other than CLOSE_NONE, the connection is instead closed after its earlier
+ * messages, and `in` is the reason. */
 void edge_backlog_put(struct edge *e, struct socket *s, struct bytes in,
                       Pb__CloseCode refusal);
 /* Puts the messages of `older`, which isn't empty, at the front of the socket's
- * backlog. They are due no earlier than `after`, on the fair queue's clock.
- * Returns when they are due, so that the caller can keep several connections in
- * order. */
+ * backlog. Backlogs are served in the order of a virtual due time, which
+ * favours short messages (relay/common/fair.h). Returns this backlog's due
+ * time, which is at least `after`. To serve socket B after socket A, pass A's
+ * result as B's `after`; otherwise pass 0. */
 uint64_t edge_backlog_put_first(struct edge *e, struct socket *s,
                                 struct edge_queue older, uint64_t after);
 /* Passes on all of a connection's messages now. */

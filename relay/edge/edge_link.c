@@ -1,6 +1,10 @@
 /* edge_link.c - opens and ends HTTP links, and streams their output to the
  * client's reads. edge_link.h explains the links; edge_link_call.c handles
- * their input. */
+ * their input.
+ *
+ * A record is a frame with its length in front. A link's reader is the POST
+ * whose answer currently streams records to the client. Its writer is a POST
+ * with input, whose answer is delayed to slow the client. */
 #include "relay/edge/edge_link.h"
 
 #include <inttypes.h>
@@ -147,6 +151,8 @@ void edge_link_flush(struct http_link *l, bool more)
     if (r == NULL) {
         return;
     }
+    /* The answer ends if the link is closed, or the answer is long. A poll's
+     * answer, or an old one, ends as soon as it has a record. */
     if (list_is_in(&l->in_closed) || l->out_n >= ANSWER_BYTES ||
         (l->out_n > 0 && (r->step == LINK_POLL ||
                           client_now_ms() >= r->since_ms + ANSWER_MS))) {

@@ -13,9 +13,9 @@
  * output, the relay ends a read's answer when it is long or old, which makes
  * the client send the next read.
  *
- * A link outlives its socket for a while, so that the client can read the close
- * code. An open link needs no timeout, since the hub closes a silent
- * connection. */
+ * A link outlives its struct socket, which connects it to the hub, for a while,
+ * so that the client can read the close code. An open link needs no timeout,
+ * since the hub closes a silent connection. */
 #ifndef RELAY_EDGE_EDGE_LINK_H
 #define RELAY_EDGE_EDGE_LINK_H
 
@@ -23,7 +23,9 @@
 
 #define LINK_ID_DIGITS     16
 #define LINK_SECRET_DIGITS 32
-/* A record begins with its length, in four bytes. This bit marks the close. */
+/* A record begins with its length, in four bytes. LINK_CLOSE_BIT in that length
+ * marks the link's last record, which has a close code of two bytes and a
+ * reason. */
 #define LINK_HEAD_BYTES  4
 #define LINK_CLOSE_BIT   0x80000000u
 #define LINK_CLOSE_BYTES (LINK_HEAD_BYTES + 2 + WEBSOCKET_REASON_BYTES)

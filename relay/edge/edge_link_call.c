@@ -4,6 +4,10 @@
  *   POST PATH?link=ANY&step=open
  *   POST PATH?link=ANY&step=STEP.ID.FROM      body: the secret, then records
  *
+ * STEP is one of step_names. ID and the secret come from the answer to `open`.
+ * FROM is the first byte that a read wants, or the number of a write's first
+ * frame. A record is a frame with its length in front.
+ *
  * The relay ignores `link`, by which load balancers keep a link at one relay.
  * Each request is a POST without custom headers, so no cache answers it, and
  * browsers send no CORS preflight. */
@@ -182,8 +186,9 @@ static void take_write(struct edge *e, struct http_link *l,
                "expected at most 256 whole records, without a gap\n");
         return;
     }
-    /* A correct client has one write under way, and at most its close beside
-     * it. A client that sends more ignores the pause. */
+    /* A link is paused while its input queues up, and then delays its answer to
+     * a write. A correct client waits for that answer, except to close. So more
+     * than one write's frames since the pause mean that it doesn't wait. */
     if (l->paused && l->received > l->received_at_pause + FRAMES_MAX) {
         refuse(call, 429, "wait for the answer to the previous write\n");
         return;

@@ -33,10 +33,10 @@
 #define TOKEN_SECONDS 2
 /* The limit for the waiting messages of all connections together. */
 #define WAIT_BYTES_MAX (16u << 20)
-/* The limits for one connection that owes a proof. Every hello with a bound
- * token must wait, so PROOF_BYTES_MIN are allowed even when the common limit is
- * reached. PROOF_BYTES_MAX keeps one such connection from using up that
- * limit. */
+/* The limits for one connection that owes a proof, which is its device key's
+ * signature of the challenge. Every hello with a bound token must wait, so
+ * PROOF_BYTES_MIN are allowed even when the common limit is reached.
+ * PROOF_BYTES_MAX keeps one such connection from using up that limit. */
 #define PROOF_BYTES_MIN 4096
 #define PROOF_BYTES_MAX (2 * EDGE_JSON_FRAME_MAX)
 
@@ -274,7 +274,8 @@ static bool verify(struct edge *e, struct socket *s,
         *out_waits = waits_for_key(e, s, message, &why);
         return false;
     }
-    /* A hello waits only once, so that long turns can't starve it. */
+    /* A hello waits only once for the list of revoked tokens. With long turns,
+     * that list could be out of date again at each retry. */
     *out_waits = hello && !message->arrival.has_waited &&
                  edge_revoke_waits(e, out) && queue_message(e, s, message);
     if (!*out_waits && question.proves && !message->arrival.proven) {
@@ -321,7 +322,9 @@ static bool check_token(struct edge *e, struct socket *s,
     struct token_refusal why;
     bool waits = false;
     const bool good = verify(e, s, message, out, &waits);
-    /* While its hello waits, a connection still counts as silent. */
+    /* e->silent counts the connections whose hello isn't checked yet, which
+     * token_s == 0 marks. So a waiting hello leaves both as they are, and a
+     * real time of 0 is stored as 1. */
     if (!waits || s->token_s != 0) {
         e->silent -= s->token_s == 0;
         s->token_s = now_s == 0 ? 1 : now_s;
@@ -370,7 +373,9 @@ static Pb__TabFrame *decode(struct edge *e, const struct socket *s,
 }
 
 /* Charges each costly message to the rate limit of the client's address,
- * including the messages inside a hello. Returns false if that is exceeded. */
+ * including the messages inside a hello. A frame for a room wraps an ordinary
+ * frame; a wrapped hello joins the room, which costs one more. Returns false if
+ * the limit is exceeded. */
 static bool charge_address(struct edge *e, const struct socket *s,
                            const Pb__TabFrame *frame)
 {

@@ -3,9 +3,9 @@
  * story.
  *
  * The relay puts marks between its frames: small frames that the client answers
- * as soon as it reads them. window.h turns the answers into a limit for the
- * bytes in flight. Most connections get so little output that they need neither
- * a window nor marks. */
+ * as soon as it reads them. window.h turns the answers into a window: a limit
+ * for the bytes in flight. Most connections get so little output that they need
+ * neither a window nor marks. */
 #include <stdlib.h>
 
 #include "client/system.h"
@@ -80,6 +80,8 @@ bool edge_pace_admits(struct edge *e, struct socket *s)
          waiting_bytes(e, s) == 0)) {
         send_mark(e, s);
     }
+    /* Despite a full window, hub_hold_back() returns true if the next frame is
+     * urgent, or if the hub has no more space. */
     return !window_is_full(w) || hub_hold_back(edge_hub(e, s), s->conn);
 }
 

@@ -11,15 +11,16 @@
 
 /* The facts that accompany a message to edge_message(). */
 struct edge_arrival {
-    /* The value of token_source_fetches() when the message arrived. Only a
-     * fetch that began later proves that its token's key doesn't exist. */
+    /* How many downloads of the login service's keys had begun when the message
+     * arrived (token_source_fetches()). Only a fetch that began later proves
+     * that its token's key doesn't exist. */
     uint64_t key_fetches;
     /* If this isn't 0, the entry is no message. It closes the connection with
      * this Pb__CloseCode, after the messages before it. Its data is the reason,
      * with a NUL. */
     uint16_t refusal;
     bool has_waited; /* the message has already been in a token wait */
-    bool proven;     /* its client has answered the challenge for its token */
+    bool proven;     /* its client has signed with the token's device key */
 };
 
 struct edge_waiting {

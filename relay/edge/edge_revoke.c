@@ -3,7 +3,12 @@
  *
  * When a revocation closes a connection, its tabs wait for their client, as
  * after any other close. So a device that gets a new token in time keeps its
- * roles, and no successor starts while the page still has a right to lead. */
+ * roles, and no successor starts while the page still has a right to lead.
+ *
+ * Each uplink, which is the relay's connection to one cluster, has its own list
+ * of revocations. The list's read_n changes with each new entry. A stamp has
+ * the facts about a token that the list is compared with: its user, device and
+ * times. */
 #include <string.h>
 #include <time.h>
 
@@ -199,6 +204,9 @@ static void judge_sockets(struct edge *e, uint32_t uplink, uint32_t now_s)
     }
 }
 
+/* An uplink's sockets are checked when its list has changed. When the earliest
+ * grace of a suspect token ends, all sockets are checked, which also finds the
+ * next such time. */
 void edge_revoke_turn(struct edge *e, uint64_t now_ms)
 {
     const uint32_t now_s = (uint32_t)(now_ms / 1000);

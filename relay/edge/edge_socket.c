@@ -175,8 +175,9 @@ void edge_socket_end(struct edge *e, struct socket *s)
 void edge_socket_disconnected(struct edge *e, struct socket *s)
 {
     s->transport = NULL;
-    /* A queued hello is handled now. Later, it could take the tabs away from
-     * the device's next connection. */
+    /* A queued hello is handled now. Otherwise the device could reconnect and
+     * send a new hello first; the old hello would then move the device's tabs
+     * back to this dead connection. */
     if (s->token_s == 0) {
         edge_backlog_finish(e, s);
     }

@@ -6,9 +6,9 @@
  * previous one, so a slow client costs one batch of memory. The streams are
  * served in rotation, within a time slice of each turn.
  *
- * No stream writes while the relay's copy of the revocations is old. So a
- * revoked token gets no further event, and silence tells the client that the
- * cluster is out of reach. */
+ * No stream writes while the relay's copy of the cluster's list of revoked
+ * tokens (the revocations) is old. So a revoked token gets no further event,
+ * and silence tells the client that the cluster is out of reach. */
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
@@ -125,9 +125,13 @@ static bool reaches_cluster(const struct edge_stream *s, uint64_t now_ms)
     if (s->reader != NULL && change_reader_status(s->reader).lags) {
         return false;
     }
+    /* Old nodes have no revocations, so the hub must say whether a majority
+     * answers. */
     if (list->unsupported) {
         return !hub_is_stale(s->uplink->hub);
     }
+    /* A new stream needs all revocations up to its request's arrival. A running
+     * one only needs the updates to keep coming. */
     return s->reader == NULL ? revocations_cover(list, s->wrote_ms)
                              : revocations_keep_up(list, now_ms);
 }
@@ -256,6 +260,9 @@ static void make_ready(struct edge *e, struct edge_stream *s)
     }
 }
 
+/* `news` is a counter that all change streams share, so it doesn't say which
+ * stream has output. All are therefore woken together: soon if the counter has
+ * moved, and otherwise after CHECK_MS. */
 uint64_t edge_stream_turn(struct edge *e, uint64_t now_ms)
 {
     if (e->counts.streams == 0) {
@@ -341,7 +348,7 @@ void edge_stream_open(struct edge *e, const struct http_event *incoming,
         .grant = *grant,
         .uplink = &uplinks->all[uplinks_find(uplinks, name)],
         .query = query,
-        .judged_n = UINT64_MAX,
+        .judged_n = UINT64_MAX, /* forces a first check for revocation */
         .wrote_ms = client_now_ms(),
     };
     resource_hold(&e->shares.streams, owner_of(grant, &query), 1,

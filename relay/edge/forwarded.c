@@ -6,7 +6,8 @@
 
 #include "transport/http/http_request.h"
 
-/* Some proxies append a port, and then put IPv6 addresses into brackets. */
+/* Some proxies append a port, and then put IPv6 addresses into brackets.
+ * Without brackets, a second colon means an IPv6 address that has no port. */
 static struct bytes without_port(struct bytes a)
 {
     if (a.n > 0 && a.data[0] == '[') {

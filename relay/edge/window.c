@@ -1,6 +1,7 @@
 /* window.c - the arithmetic of a client's send window: it adapts the limit for
- * bytes in flight to how fast the client answers marks. window.h explains marks
- * and rounds. */
+ * bytes in flight to how fast the client answers marks. A mark is a small frame
+ * that the client answers when it reads it. A round is a period with one
+ * measurement of the network's round trip. window.h tells the story. */
 #include "relay/edge/window.h"
 
 #include <string.h>
@@ -62,7 +63,10 @@ void window_mark(struct send_window *w, uint64_t now_ms)
 /* Returns the size after the mark `m` was answered in took_ms. The target is
  * the number of bytes that the network, at this speed, carries within goal_ms.
  * One answer at most halves the window. Like TCP's, the window at most doubles
- * in a round trip, and grows only while it is in use. */
+ * in a round trip, and grows only while it is in use.
+ *
+ * For example, a round trip of 50 ms gives a goal of 200 ms. If a mark behind
+ * 60 KB took 300 ms, then 40 KB fit. */
 static uint32_t next_size(const struct send_window *w,
                           const struct window_mark *m, uint64_t took_ms)
 {
@@ -88,6 +92,9 @@ bool window_answered(struct send_window *w, uint64_t now_ms)
     w->marks_n--;
     memmove(w->marks, w->marks + 1, w->marks_n * sizeof *w->marks);
     w->base_ms = (uint32_t)min_u64(w->base_ms, took_ms);
+    /* Draining begins if the round is over while the window is full, and ends
+     * with the last mark's answer. Without it, a busy connection would never be
+     * idle, and so never measure its round trip again. */
     w->draining = w->marks_n > 0 &&
                   (w->draining ||
                    (now_ms >= w->round_until_ms && w->in_flight >= w->size));

@@ -14,7 +14,7 @@
 #include "relay/token/token_rooms.h"
 
 /* At most this many keys are tried for one token, so that a forged token
- * without a kid costs little time. */
+ * without a kid (the name of its key) costs little time. */
 #define TRIES_MAX 4
 
 /* --- header --------------------------------------------------------------- */
@@ -141,8 +141,8 @@ static uint64_t try_keys(const struct token_keys *keys, enum token_alg alg,
     return 0;
 }
 
-/* Writes why none of our keys fits the token. `named`: we have a key with the
- * token's kid. */
+/* Writes why none of our keys fits the token. `tried`: a key was tried, and the
+ * signature was wrong. `named`: we have a key with the token's kid. */
 static enum token_verdict refuse_key(const json_t *header, bool tried,
                                      bool named, struct token_refusal *why)
 {

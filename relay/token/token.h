@@ -51,7 +51,8 @@ enum token_scope {
     TOKEN_SCOPE_OPERATE =
         TOKEN_SCOPE_HANDOFF | TOKEN_SCOPE_DEMOTE | TOKEN_SCOPE_FORGET,
 };
-/* No login service has this word for a role of its own. */
+/* The word for TOKEN_SCOPE_BACKEND. Its prefix keeps a login service's own role
+ * "backend" from granting it. */
 #define TOKEN_BACKEND_WORD "baton:backend"
 
 /* Returns the scope for a word of n bytes; 0: unknown. */
@@ -85,7 +86,9 @@ struct token_grant {
     bool by_default_namespace;
 };
 
-/* The setting device-keys. Under each, a proof is checked if one is offered. */
+/* The setting device-keys. A token may name a device's key in its claim
+ * `cnf.jkt`; a proof is the client's signature by that key. Under each value, a
+ * proof is checked if one is offered. */
 enum token_binding {
     TOKEN_BINDING_CHECK,   /* a token with `cnf.jkt` needs a proof */
     TOKEN_BINDING_REQUIRE, /* and all but a backend's need that claim */

@@ -24,6 +24,8 @@ static int value_of(uint8_t c)
 bool token_base64_decode(struct bytes text, uint8_t *out, size_t out_bytes,
                          size_t *out_n)
 {
+    /* Four characters hold three bytes. A rest of two or three holds one or
+     * two; a single character can't hold a byte. */
     size_t bytes = text.n / 4 * 3 + text.n % 4 * 3 / 4;
     if (text.n % 4 == 1 || bytes > out_bytes) {
         return false;
@@ -44,6 +46,7 @@ bool token_base64_decode(struct bytes text, uint8_t *out, size_t out_bytes,
         }
     }
     ASSERT(n == bytes);
+    /* The last character's unused bits must be 0. */
     if ((bits & ((1u << bits_n) - 1)) != 0) {
         return false;
     }

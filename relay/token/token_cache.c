@@ -43,6 +43,8 @@ static void keep(struct token_cache *cache, struct bytes token, uint64_t hash,
     struct token_cache_entry *known =
         cache->n < TOKEN_CACHE_MAX ? malloc(sizeof *known + token.n) : NULL;
     if (known != NULL) {
+        /* Each request looks up revocations by hashes of the user's and
+         * device's names, so those are cached too. */
         const struct token_stamp stamp = token_stamp_of(grant, "", 0);
         known->grant = *grant;
         known->grant.user_digest = stamp.user;
@@ -59,6 +61,8 @@ enum token_verdict token_cache_verify(struct token_cache *cache,
                                       struct token_grant *out,
                                       struct token_refusal *why)
 {
+    /* The verdict also depends on these two inputs, which entries don't
+     * store. */
     if (question->origin != NULL || question->proves) {
         return token_verify(question, out, why);
     }

@@ -32,6 +32,8 @@ static const json_t *find_in(const json_t *object, const char *path,
                              const json_t **out_blocker)
 {
     const json_t *found = json_object_get(object, path);
+    /* Names may have dots, so the longest name goes first: for a.b.c, that is
+     * "a.b.c", then c in "a.b", then b.c in "a". */
     for (size_t n = strlen(path); found == NULL && n-- > 0;) {
         /* Other tools write paths as a[0] or a/b. Those aren't followed, but
          * they set *out_blocker, so that the mistake shows. */
@@ -215,6 +217,8 @@ static bool read_name(const json_t *claims, const char *claim,
     if (canonical.data == NULL) {
         char has[CANON_FAULT_BYTES];
         char expected[CANON_FAULT_BYTES + 16];
+        /* The error names the offending character, unless there is none or the
+         * general sentence already has it. */
         const bool seen =
             canon_fault_text(error, has, sizeof has) == 0 || error.point == '/';
         (void)snprintf(expected, sizeof expected, "a name without %s", has);
@@ -266,7 +270,9 @@ static bool check_verified(const json_t *claims, const char *user_claim,
 }
 
 /* Returns the name of the claim to read: the setting's if there is one, and
- * otherwise Baton's `own`. A backend's token may use `own` in either case. */
+ * otherwise Baton's `own`. A token with only a backend's permissions may use
+ * `own` in place of the setting's claim, since the login service doesn't make
+ * it. */
 static const char *choose_claim(const json_t *claims,
                                 const struct token_grant *grant,
                                 const char *setting, const char *own)

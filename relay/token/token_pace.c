@@ -18,6 +18,8 @@ void token_pace_ask(struct token_pace *p)
 
 uint64_t token_pace_due_ms(const struct token_pace *p)
 {
+    /* Each fetch adds one interval to asked_ms. An early fetch may begin while
+     * that debt leaves space in the burst for one more, hence the - 1. */
     const uint64_t burst_ms =
         (uint64_t)(TOKEN_PACE_ASKED_MAX - 1) * TOKEN_PACE_ASKED_MS;
     const uint64_t allowed_ms =

@@ -22,8 +22,9 @@
 struct token_pace {
     uint64_t next_ms; /* regular time of the next fetch */
     /* The rate limit for unknown keys. Each fetch moves this time forward by
-     * TOKEN_PACE_ASKED_MS; an early fetch waits while it is a whole burst
-     * ahead. */
+     * TOKEN_PACE_ASKED_MS; an early fetch waits while this time is more than 40
+     * s ahead. Five fetches at second 0 move it to 50, so the sixth may begin
+     * at second 10. */
     uint64_t asked_ms;
     uint32_t failures; /* consecutive ones */
     bool asked;        /* a token with an unknown key waits for a fetch */

@@ -56,6 +56,13 @@ void token_proof_unwrap(const char *text, struct token_question *question)
     question->token = codec_text(question->proves ? text + n : text);
 }
 
+/* A client that offers a proof (`proves`) always needs a valid cnf.jkt. Without
+ * that offer, the setting device-keys decides:
+ *
+ *   setting  token with cnf.jkt  token without
+ *   lenient  passes              passes
+ *   check    refused             passes
+ *   require  refused             passes only for a backend */
 enum token_verdict token_proof_read_claim(const json_t *claims,
                                           const struct token_question *question,
                                           struct token_grant *grant,

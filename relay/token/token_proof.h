@@ -1,13 +1,14 @@
 /* token_proof.h - binds a token to a device's key, after DPoP (RFC 9449). The
- * claim `cnf.jkt` has the key's thumbprint (RFC 7638).
+ * claim `cnf.jkt` has the key's thumbprint, a hash of its public half (RFC
+ * 7638). A proof is that public half with a signature.
  *
  *   device                                          relay
  *     |-- "DPoP TOKEN" ------------------------------>|  verifies the token
  *     |<----------------------- nonce, token's hash --|
  *     |-- public key, signature of both ------------->|  admits it
  *
- * token_verify() refuses a bound token unless its caller asks for a proof, so
- * a route that knows nothing of proofs is safe. A closing page can't wait for a
+ * token_verify() refuses a bound token unless its caller asks for a proof, so a
+ * route that knows nothing of proofs is safe. A closing page can't wait for a
  * nonce. Its proof names the session instead, which ends only once.
  *
  * relay.proto has the signed texts. They have line breaks, so none is a JWT

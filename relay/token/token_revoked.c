@@ -1,6 +1,6 @@
-/* token_revoked.c - stores revocations by the digests of their user and device,
- * so that checking a token takes at most three lookups. token_revoked.h has the
- * rule. */
+/* token_revoked.c - stores revocations by the digests (hashed names) of their
+ * user and device, so that checking a token takes at most three lookups.
+ * token_revoked.h has the rule. */
 #include "relay/token/token_revoked.h"
 
 #include <stdio.h>
@@ -11,7 +11,8 @@
 
 /* Two special values for an entry's device. ALL_DEVICES revokes the whole user.
  * SOME_DEVICE is a summary with the latest times of all the user's revoked
- * devices; it finds the suspect tokens. */
+ * devices; it finds the suspect tokens, which name no device and so may be a
+ * revoked device's. */
 #define ALL_DEVICES 0
 #define SOME_DEVICE UINT64_MAX
 
@@ -21,7 +22,7 @@ struct revoked_entry {
     uint64_t before_ms;
     uint64_t until_ms;
     /* A ring links the user's revoked devices and their summary, so that the
-     * summary can be recomputed when one is lifted. */
+     * summary can be recomputed when a revocation is lifted (withdrawn). */
     struct revoked_entry *next;
     struct revoked_entry *prev;
     uint32_t heap_index; /* in `ends` */
@@ -65,6 +66,8 @@ struct token_stamp token_stamp_of(const struct token_grant *grant,
 
 /* --- the set -------------------------------------------------------------- */
 
+/* The key is user ^ device, so an entry with that key and user also has that
+ * device. */
 static struct revoked_entry *find(const struct token_revoked *set,
                                   uint64_t user, uint64_t device)
 {
@@ -140,6 +143,7 @@ void token_revoked_add(struct token_revoked *set, const Pb__Revocation *m)
         return;
     }
     struct revoked_entry *summary = merge(set, m, SOME_DEVICE);
+    /* A new entry is still a ring of its own, and joins the summary's. */
     if (e->next == e) {
         e->prev = summary;
         e->next = summary->next;
@@ -167,7 +171,8 @@ void token_revoked_fini(struct token_revoked *set)
 /* --- judging -------------------------------------------------------------- */
 
 /* True if the revocation applies to the token. A token that expires before the
- * revocation ends stays refused during its leeway, too. */
+ * revocation ends stays refused during its leeway, too: the extra seconds that
+ * allow for differing clocks. */
 static bool covers(const struct revoked_entry *e,
                    const struct token_stamp *stamp, uint64_t now_ms)
 {
@@ -179,6 +184,7 @@ struct token_judgement token_revoked_judge(const struct token_revoked *set,
                                            const struct token_stamp *stamp,
                                            uint64_t now_ms)
 {
+    /* The third lookup is only for a token that names no device. */
     const uint64_t devices[] = {ALL_DEVICES, stamp->device, SOME_DEVICE};
     for (size_t i = 0; i < (stamp->any_device ? 3u : 2u); i++) {
         const struct revoked_entry *e = find(set, stamp->user, devices[i]);

@@ -6,9 +6,9 @@
  *   the client's device    revoked             revoked
  *   another device         good                suspect
  *
- * A token without `dev` is suspect because its thief may give any device's
- * name. relay/edge/edge_revoke.c refuses it too, but gives an open connection
- * time to send a new token.
+ * The claim `dev` limits a token to one device. A token without it is suspect
+ * because its thief may give any device's name. relay/edge/edge_revoke.c
+ * refuses it too, but gives an open connection time to send a new token.
  *
  * A revocation applies to the tokens issued up to its time, or at an unknown
  * time. A zeroed set is empty. */
@@ -50,7 +50,8 @@ struct token_judgement {
     bool of_device;
 };
 
-/* Returns the digest of "OUTER/INNER". */
+/* Returns the digest of "OUTER/INNER": 64 bits of its SHA-256, never 0.
+ * Revocations name users and devices only by such digests. */
 uint64_t token_digest(const char *outer, const char *inner);
 /* Returns a token's stamp. `device` is the canonical name that the client
  * gives, or empty. */

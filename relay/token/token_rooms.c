@@ -35,8 +35,8 @@ static bool read_rights(const json_t *value, uint32_t *out)
     return good;
 }
 
-/* Appends a pattern to the compact form. Returns NULL, or what was expected
- * instead. */
+/* Appends a pattern to the compact form, with two more bytes: its rights before
+ * it, and a NUL after it. Returns NULL, or what was expected instead. */
 static const char *add_pattern(const char *pattern, const json_t *value,
                                struct token_rooms *out)
 {

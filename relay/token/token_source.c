@@ -234,6 +234,8 @@ uint64_t token_source_fetches(const struct token_source *s)
     return s->begun;
 }
 
+/* Fetches are numbered from 1, and fetches_n had begun when the token arrived.
+ * So a higher number belongs to a fetch that began after its key was made. */
 enum token_ask token_source_ask(struct token_source *s, uint64_t fetches_n)
 {
     if (s->ended_fd < 0 || s->done > fetches_n) {

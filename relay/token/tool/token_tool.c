@@ -281,7 +281,7 @@ int tool_public(const struct tool_options *options)
 
 static int check_permissions(const struct tool_options *options)
 {
-    if (options->backend && options->names[2] != NULL) {
+    if (options->backend && options->names[TOOL_DEVICE] != NULL) {
         return tool_usage(options, "--backend takes no --device");
     }
     if (options->backend && options->jkt != NULL) {
@@ -350,7 +350,8 @@ static json_t *rooms_claim(const char *text)
 static int check_rooms(const struct tool_options *options)
 {
     static struct token_rooms rooms;
-    if (options->names[1] != NULL && room_of_group(options->names[1]) != NULL) {
+    if (options->names[TOOL_USER] != NULL &&
+        room_of_group(options->names[TOOL_USER]) != NULL) {
         return tool_usage(options,
                           "--user must not begin with " ROOM_GROUP_PREFIX
                           ": give a user --rooms");
@@ -374,7 +375,7 @@ static int check_options(const struct tool_options *options)
         return tool_usage(options,
                           "expected --keys FILE or --secret-file FILE");
     }
-    if (options->names[1] == NULL && !options->backend) {
+    if (options->names[TOOL_USER] == NULL && !options->backend) {
         return tool_usage(options, "--user is missing");
     }
     for (size_t i = 0; i < countof(what); i++) {
@@ -492,14 +493,16 @@ static json_t *make_claims(const struct tool_options *options,
 {
     json_int_t now_s = (json_int_t)time(NULL);
     json_int_t expires_at = now_s + options->ttl_s;
-    const char *user =
-        options->names[1] != NULL ? options->names[1] : "backend";
+    const char *user = options->names[TOOL_USER] != NULL
+                           ? options->names[TOOL_USER]
+                           : "backend";
     char *words = options->backend ? backend_words(options->scope) : NULL;
     const char *scope = options->backend ? words : options->scope;
     json_t *claims = json_pack("{s:I, s:I}", "iat", now_s, "exp", expires_at);
     put(&claims, setting_or(c->user_claim, "sub"), user);
-    put(&claims, setting_or(c->namespace_claim, "ns"), options->names[0]);
-    put(&claims, "dev", options->names[2]);
+    put(&claims, setting_or(c->namespace_claim, "ns"),
+        options->names[TOOL_NAMESPACE]);
+    put(&claims, "dev", options->names[TOOL_DEVICE]);
     if (options->jkt != NULL &&
         json_object_set_new(claims, "cnf",
                             json_pack("{s:s}", "jkt", options->jkt)) != 0) {

@@ -1,5 +1,5 @@
-/* token_tool.h - the verbs of baton-token; baton_token_main.c reads the
- * arguments. */
+/* token_tool.h - the verbs (subcommands) of baton-token, which makes and checks
+ * keys and tokens; baton_token_main.c reads the arguments. */
 #ifndef RELAY_TOKEN_TOOL_TOKEN_TOOL_H
 #define RELAY_TOKEN_TOOL_TOKEN_TOOL_H
 
@@ -33,6 +33,18 @@ struct tool_verb {
     const char *help;
 };
 
+/* Indexes into tool_options.names and tool_options.claims. */
+enum {
+    TOOL_NAMESPACE,
+    TOOL_USER,
+    TOOL_DEVICE
+};
+enum {
+    TOOL_USER_CLAIM,
+    TOOL_NAMESPACE_CLAIM,
+    TOOL_SCOPE_CLAIM
+};
+
 /* The command line; missing values are NULL or have their default. */
 struct tool_options {
     const struct tool_verb *verb;
@@ -42,11 +54,11 @@ struct tool_options {
     const char *secret_file;
     const char *keys_url;
     const char *keys_url_ca;
-    const char *kid;
+    const char *kid;      /* a signing key's name */
     const char *names[3]; /* namespace, user, device */
     const char *scope;
     const char *rooms;
-    const char *jkt;
+    const char *jkt;    /* the thumbprint of a device's key */
     const char *origin; /* sign: patterns; check: the page's */
     const char *audience;
     const char *issuer;
