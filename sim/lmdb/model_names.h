@@ -3,6 +3,7 @@
 #ifndef SIM_LMDB_MODEL_NAMES_H
 #define SIM_LMDB_MODEL_NAMES_H
 
+/* NOLINTBEGIN(readability-identifier-naming): these are functions' names */
 #define sim_store_covers         model_covers
 #define sim_store_open           model_open
 #define sim_store_observe        model_observe
@@ -48,5 +49,6 @@
 #define store_read_incoming      model_read_incoming
 #define store_next               model_next
 #define store_stats              model_stats
+/* NOLINTEND(readability-identifier-naming) */
 
 #endif
