@@ -55,6 +55,5 @@ Pb__AlarmKind alarm_kind_in_outlook(const Pb__Outlook *outlook, size_t i)
 
 bool member_receives_snapshot(const Pb__MemberState *member)
 {
-    return member->receives_snapshot ||
-           strcmp(member->note, SAYS_SNAPSHOT) == 0;
+    return member->receives_snapshot || contains(member->note, SAYS_SNAPSHOT);
 }
