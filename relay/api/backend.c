@@ -65,9 +65,9 @@ struct backend *backend_open(const struct uplinks *uplinks, char *error,
     return b;
 }
 
-/* Dispatches a client's events. A finished call's tag is its struct waiter. Any
- * other event with a tag comes from a watch, and only forgotten.c has watches
- * here. The rest is about the lease and its sessions. */
+/* Dispatches a libbaton client's events. A finished call's tag is its struct
+ * waiter. Any other event with a tag comes from a watch, and only forgotten.c
+ * has watches here. The rest is about the lease and its sessions. */
 static void take_events(struct backend_client *c)
 {
     struct baton_event e;
@@ -83,7 +83,8 @@ static void take_events(struct backend_client *c)
     }
 }
 
-/* Returns the time of the next call. */
+/* Serves one libbaton client and its HTTP sessions. Returns when this function
+ * must run again. */
 static uint64_t client_turn(struct backend_client *c, uint64_t now_ms)
 {
     if (c->baton == NULL) {
@@ -97,6 +98,8 @@ uint64_t backend_turn(struct backend *b, uint64_t now_ms)
 {
     uint64_t next_ms = UINT64_MAX;
     for (uint32_t i = 0; i < b->uplinks->n; i++) {
+        /* The hub reports each page's message that the cluster has kept, so
+         * that the webhook can name the receivers that aren't connected. */
         struct hub_kept_report posted;
         while (b->webhook != NULL &&
                hub_next_kept_report(b->uplinks->all[i].hub, &posted)) {

@@ -50,20 +50,20 @@ struct backend *backend_open(const struct uplinks *uplinks, char *error,
 int backend_fd(const struct backend *b);
 /* Call it after uplinks_turn(). Returns the latest time for the next call. */
 uint64_t backend_turn(struct backend *b, uint64_t now_ms);
-/* True if a backend call (upcall) has become due since the last turn, so the
- * main loop must not sleep. */
+/* True if a page's call to the app's servers (an upcall) has become due since
+ * the last turn, so the main loop must not sleep. */
 bool backend_has_work(const struct backend *b);
-/* Announces that the relay exits at until_ms. Waiting jobs end, and the
- * webhook's calls no longer wait for their time. */
+/* Announces that the relay exits at until_ms. Waiting jobs end, and the webhook
+ * makes its retries early. */
 void backend_stop(struct backend *b, uint64_t until_ms);
 /* After backend_stop(): true if exiting now would cut off no request, and no
  * call of the webhook that can be made in time. */
 bool backend_is_idle(struct backend *b);
 /* Logs how many calls of the webhook end with the process, if any do. */
 void backend_log_lost(struct backend *b);
-/* Opens another client for the cluster of the uplink with that index. The
- * client's events make backend_fd() readable, but the caller must fetch them.
- * NULL: opening failed, and the log says why. */
+/* Opens another libbaton client for the cluster of the uplink with that index.
+ * The client's events make backend_fd() readable, but the caller must fetch
+ * them. NULL: opening failed, and the log says why. */
 struct baton *backend_connect(const struct backend *b, uint32_t uplink);
 /* Returns the sender for webhook-url, or NULL without that setting. */
 struct webhook *backend_webhook(const struct backend *b);
@@ -99,7 +99,7 @@ struct backend_job *backend_start(struct backend *b,
 /* True if a job that has just started may wait for long. The edge must then
  * watch whether its token expires or is revoked. */
 bool backend_job_waits(const struct backend_job *job);
-/* The caller is gone. The job goes on, but its answer is dropped. */
+/* The HTTP caller is gone. The job goes on, but its answer is dropped. */
 void backend_abandon(struct backend_job *job);
 
 struct backend_answer {
@@ -121,11 +121,11 @@ void backend_seen(struct backend *b, const struct token_grant *grant,
  * are totals. */
 struct backend_counts {
     uint64_t jobs, sessions;
-    uint64_t renewals_waiting; /* a part of `jobs` */
+    uint64_t renewals_waiting; /* jobs that wait to renew HTTP sessions */
     uint64_t sent, writes, reads, sessions_expired;
-    uint64_t direct; /* messages and requests that the cluster doesn't keep */
-    uint64_t late;   /* writes and messages that waited too long */
-    uint64_t lookups_dropped; /* searches for absent devices */
+    uint64_t direct;          /* messages sent without the cluster's log */
+    uint64_t late;            /* writes and messages refused as too old */
+    uint64_t lookups_dropped; /* abandoned searches for absent devices */
 };
 struct backend_counts backend_count(const struct backend *b);
 

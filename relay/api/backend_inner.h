@@ -17,8 +17,9 @@
 
 /* The browser's library doesn't parse a message of this kind as JSON. */
 #define BYTES_KIND "bytes"
-/* An HTTP session's right to lead must end before its client's lease does. So
- * each cluster has further clients, with so many longer leases. */
+/* An HTTP session's right to lead must end before the lease of the libbaton
+ * client that carries the session. So for long rights, the relay opens up to
+ * this many more clients for each cluster, each with a longer lease. */
 #define BACKEND_LONG_LEASES  4
 #define BACKEND_RIGHT_MAX_MS 300000
 #define BACKEND_NO_CLIENT                                                      \
@@ -28,14 +29,14 @@
 /* A libbaton client of one cluster, with its lease. */
 struct backend_client {
     struct backend *backend;
-    struct baton *baton;   /* NULL: not needed so far */
+    struct baton *baton;   /* NULL until the first use */
     uint64_t lease;        /* 0: none */
     uint32_t right_max_ms; /* the longest right that the lease covers */
     struct lease_sessions sessions;
     /* backend_order.c numbers this client's writes. */
     struct {
         uint64_t source;      /* random; 0 until the first write */
-        uint64_t sequence;    /* of the latest write */
+        uint64_t sequence;    /* the latest write's number */
         uint64_t revision;    /* in the latest reply to a write */
         uint64_t revision_ms; /* when that reply came */
     } order;
@@ -77,7 +78,7 @@ struct backend_job {
         struct order_lateness lateness;
     } order;
     struct {           /* backend_wait.c */
-        bool admitted; /* by wait_admit() */
+        bool admitted; /* the job has passed wait_admit() */
         struct list_node in_waiting;
         wait_step step;
         uint64_t due_ms;
@@ -87,7 +88,7 @@ struct backend_job {
 
     /* The state that single routes keep between their callbacks. */
     struct session_job *sessions; /* /v1/sessions, until the answer */
-    json_t *found; /* route_state.c: the versions of earlier pages */
+    json_t *found; /* route_state.c: the key versions read so far */
     size_t found_bytes;
     struct { /* route_revoke.c: the answer, and when to give it */
         uint64_t revision;
@@ -149,8 +150,8 @@ static inline const char *setting_given(const char *text)
     return text[0] == 0 ? NULL : text;
 }
 
-/* Returns the client for the namespace's cluster, and opens it at the first
- * use. NULL: it can't be opened now. */
+/* Returns the libbaton client for the namespace's cluster, and opens it at the
+ * first use. NULL: it can't be opened now. */
 struct backend_client *backend_client(struct backend *b,
                                       const char *namespace_name);
 /* The same, for a client whose lease covers a right of right_ms. */
@@ -212,7 +213,8 @@ static inline struct share_owner job_owner(const struct backend_job *job)
 struct json_writer answer_begin(size_t more_bytes);
 /* Closes the object, and returns its text, which the caller frees. */
 char *answer_end(struct json_writer *w);
-/* In a room, writes the field `user` for a member's device. */
+/* If the job is about a room and `device` belongs to a member, writes that
+ * member's name as the field `user`. */
 void job_put_member(const struct backend_job *job, struct json_writer *w,
                     const char *device);
 /* Writes a page's data as the field `data` if it's JSON, or else as

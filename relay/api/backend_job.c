@@ -17,8 +17,9 @@
 #include "relay/api/backend_inner.h"
 #include "relay/common/json_scan.h"
 
-/* An HTTP session's right to lead ends with its client's lease. So the lease
- * has at least this TTL, even if the setting ttl-ms is shorter. */
+/* An HTTP session's right to lead ends with the lease of the libbaton client
+ * that carries the session. So the lease has at least this TTL, even if the
+ * setting ttl-ms is shorter. */
 #define LEASE_MIN_MS 10000
 /* Just before a heartbeat, a lease has somewhat less than two thirds of its TTL
  * left. A TTL of twice the right still covers a whole right then. */
@@ -63,6 +64,8 @@ static struct baton *open_baton(const struct backend *b, uint32_t uplink,
         log_not_opened(why);
         return NULL;
     }
+    /* Many namespaces use this client. A call beyond one namespace's write rate
+     * must fail instead of waiting, or it would delay the others. */
     client_share(baton);
     if (epoll_ctl(b->epoll_fd, EPOLL_CTL_ADD, baton_fd(baton), &readable) !=
         0) {
@@ -150,6 +153,7 @@ struct baton_call job_call(struct backend_job *job,
 const Pb__EventsResult *job_reply_events(const struct backend_job *job)
 {
     static const Pb__EventsResult none = PB__EVENTS_RESULT__INIT;
+    /* client_polled() returns the wire message of the current reply. */
     const Pb__ClientMessage *m =
         (const Pb__ClientMessage *)client_polled(job->client->baton);
     return m != NULL && m->result_case == PB__CLIENT_MESSAGE__RESULT_EVENTS
@@ -298,13 +302,15 @@ bool job_refused(struct backend_job *job, const struct baton_reply *reply)
         job_too_long(job, reply->message);
         return true;
     }
-    /* This relay's own lease has ended. The caller would take a 410 for the end
-     * of its session, but only needs to retry. */
+    /* This relay's own lease has ended. The HTTP caller would take a 410 for
+     * the end of its session, but only needs to retry. */
     if (reply->status == BATON_EXPIRED || reply->reason == REASON_NO_LEASE) {
         job_fail(job, BATON_UNAVAILABLE,
                  "this relay had lost the cluster: try again");
         return true;
     }
+    /* After a conflict, reply->detail has the key's current revision, or the
+     * highest sequence in the request's series of writes. */
     json_t *error = error_of(reply->status, reply->message);
     if (reply->reason == REASON_KEY_REVISION) {
         (void)json_object_set_new(error, "revision",

@@ -1,11 +1,13 @@
 /* Sends the writes and kept messages of the HTTP API to the cluster, so that a
  * late one can't undo a newer one (docs/internals/adr/0034-write-order.md).
  *
- * The danger: a caller times out at this relay, and writes a newer value
+ * The danger: an HTTP caller times out at this relay, and writes a newer value
  * through another relay. Then the old write arrives. So each write carries a
  * WriteOrder, by which the cluster judges it:
  *
- * If the request has `writer` and `sequence`, the caller's numbers decide.
+ * A *writer* is a series of writes that the cluster keeps in order. A
+ * *numbered* request names its series in `writer`, and its position in
+ * `sequence`.
  *
  * All other callers count as one writer for each key, and one for the messages.
  * This relay is a *source* that numbers their writes. It also states `since`, a
@@ -40,9 +42,9 @@ static struct caller_state caller_of(const struct backend_job *job)
                : (struct caller_state){.closed = true, .waited_ms = UINT64_MAX};
 }
 
-/* Returns the id of the *writer*: the series of writes within which the cluster
- * keeps the order. order_name() hashes a text into an id. A kept message has
- * the empty key. */
+/* Returns the id of the job's series of writes: the series that the caller has
+ * named, or else the one for the request's key. A kept message has the empty
+ * key. order_name() hashes a seed and a text into an id. */
 static uint64_t writer_of(const struct backend_job *job)
 {
     return is_numbered(job)
@@ -95,7 +97,9 @@ static void on_answer(struct waiter *w, const struct baton_reply *reply)
         return;
     }
     /* The caller still waits, so it hasn't sent a newer write elsewhere. Retry
-     * with the revision of this refusal. */
+     * with the revision of this refusal. After repeated refusals,
+     * order_note_late() sets contend_until_ms, which lets the retry pass a
+     * source that writes all the time (proto/order.h). */
     order_note_late(&job->order.lateness, reply->detail);
     attempt(job, c->order.source, c->order.revision);
 }
@@ -125,7 +129,8 @@ void order_run(struct backend_job *job, const struct order_steps *steps)
         /* The request is old, as after a pause of this relay, and its caller
          * may have given up. It must not overwrite anything since its arrival,
          * not even a write of this relay. So it gets a source of its own, and a
-         * revision from before its arrival. */
+         * revision from before its arrival, or 0 if the latest known revision
+         * came later. */
         const bool known_before =
             client_now_ms() - c->order.revision_ms > caller.waited_ms;
         attempt(job, new_source(), known_before ? c->order.revision : 0);

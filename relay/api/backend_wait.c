@@ -20,6 +20,8 @@ void wait_init(struct backend *b)
 
 bool wait_admit(struct backend_job *job)
 {
+    /* On success, this also releases the job's share of
+     * BACKEND_REQUESTS_MAX. */
     if (!resource_take(&job->backend->shares.waits, job_owner(job), 1,
                        &job->share)) {
         job_fail(job, BATON_BUSY,
@@ -106,7 +108,7 @@ static bool open_subscription(struct backend_job *job, uint64_t now_ms)
 }
 
 /* The subscription opens in a step, because a finished step makes the hub's
- * next turn follow at once. */
+ * next turn follow at once. The due time 0 means without delay. */
 void wait_subscribe(struct backend_job *job,
                     void (*ready)(struct backend_job *))
 {

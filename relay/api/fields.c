@@ -197,12 +197,14 @@ bool fields_check(const struct request_fields *in, enum request_op op)
                                  api_fields[f].name);
         }
     }
-    /* A tab's name is unique only on its device. `open` has a default
-     * device. */
+    /* A tab's name is unique only on its device. The operation `open` of
+     * /v1/sessions has a default device. */
     return !field_given(in, F_TAB) || field_given(in, F_DEVICE) ||
            op == OP_OPEN || fields_refuse(in, "tab needs device");
 }
 
+/* Writes a name's canonical form to `out`. `label` begins the error's sentence.
+ * A canon_room is a buffer, and unrelated to the rooms that users share. */
 static bool value_name(const struct request_fields *in, const char *label,
                        const json_t *value, char out[NAME_BYTES_MAX + 1])
 {
@@ -253,6 +255,8 @@ static bool names_member(const struct request_fields *in, enum request_op op)
     return op == OP_SEND || in->operation->rules[F_USER]->required;
 }
 
+/* r->user gets the group's name: the user, or with `room` that room's group. In
+ * the second case, the field `user` goes into r->member. */
 bool fields_read_group(const struct request_fields *in, struct api_request *r)
 {
     char room[NAME_BYTES_MAX + 1];
@@ -336,6 +340,7 @@ bool field_in_enum(const struct request_fields *in, enum field f)
         return true;
     }
     ASSERT(rule->words != NULL);
+    /* For an enum, rule->max is the number of its words. */
     for (int64_t i = 0; i < rule->max; i++) {
         if (value_is_word(in->values[f], rule->words[i])) {
             return true;
@@ -398,7 +403,9 @@ bool fields_read_order(const struct request_fields *in, struct api_request *r)
                in, "sequence: expected a whole number from 1 to 2^63 - 1");
 }
 
-/* Takes both alphabets of RFC 4648, with or without padding. */
+/* Takes both alphabets of RFC 4648, with or without padding. The tokens'
+ * decoder takes only unpadded base64url, so the text is converted to that
+ * first. */
 static bool decode_base64(struct bytes text, struct api_request *r)
 {
     for (int i = 0; i < 2 && text.n > 0 && text.data[text.n - 1] == '='; i++) {

@@ -26,7 +26,7 @@ struct api_request {
     /* The group that the request is about: the user's name, or with the field
      * `room` the name of that room's group (proto/room.h). */
     char user[NAME_BYTES_MAX + 1];
-    char member[NAME_BYTES_MAX + 1]; /* the field `user`, beside `room` */
+    char member[NAME_BYTES_MAX + 1]; /* with `room`: the field `user` */
     char device[NAME_BYTES_MAX + 1];
     char tab[NAME_BYTES_MAX + 1];
     uint64_t ttl_ms;
@@ -38,7 +38,9 @@ struct api_request {
     struct bytes data;
     uint8_t *decoded;
 
-    /* These let the cluster recognize a repeated or outdated request. */
+    /* These let the cluster recognize a repeated or outdated request. A
+     * *writer* is a series of writes that the HTTP caller names, and `sequence`
+     * is the request's number in that series. */
     uint64_t id;
     uint64_t writer; /* a hash of the writer's name */
     uint64_t sequence;
@@ -55,7 +57,7 @@ struct api_request {
     bool leader_only;
 
     /* /v1/leader */
-    char (*users)[NAME_BYTES_MAX + 1]; /* NULL: missing */
+    char (*users)[NAME_BYTES_MAX + 1]; /* NULL without the field `users` */
     uint32_t users_n;
     bool stale;
 

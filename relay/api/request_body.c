@@ -36,6 +36,8 @@ static bool is_zlib(struct bytes body)
            (body.data[0] << 8 | body.data[1]) % 31 == 0;
 }
 
+/* Returns 0, or the HTTP status of a refusal. `bits` is GZIP_BITS, ZLIB_BITS or
+ * RAW_BITS. */
 static uint32_t inflate_body(struct bytes body, int bits,
                              struct request_body *out,
                              char error[REQUEST_ERROR_BYTES])

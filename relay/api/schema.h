@@ -40,8 +40,8 @@ struct api_field {
 struct api_rule {
     const char *name;
     bool required;
-    /* A number's range. It's 0 to 1 for a boolean, and 1 to the number of words
-     * for an `enum`. */
+    /* The range of the field's value. It's 0 to 1 for a boolean, and 1 to the
+     * number of words for an `enum`. */
     int64_t min, max;
     const char *const *words; /* NULL: the field has no `enum` */
     const char *words_text;   /* "a, b or c", for an error */

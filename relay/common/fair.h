@@ -22,7 +22,7 @@
 #define FAIR_TICKS_A_BYTE 65536u
 
 struct fair {
-    struct heap members; /* by when they are due */
+    struct heap members; /* ordered by due time on the virtual clock */
     uint64_t clock;
     uint64_t serial; /* orders members that are due at the same time */
 };
@@ -44,8 +44,9 @@ static inline uint32_t *fair_first(const struct fair *f)
     return f->members.n == 0 ? NULL : f->members.items[1].place;
 }
 
-/* Removes that member, and advances the clock. If the member has another item,
- * the caller must put it again. */
+/* Removes the member that fair_first() returns. The clock advances by that
+ * member's remaining time, divided among all members. If the member has another
+ * item, the caller must put it again. */
 static inline void fair_take(struct fair *f)
 {
     ASSERT(f->members.n > 0);

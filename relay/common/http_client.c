@@ -18,8 +18,9 @@
 #include "proto/text/address.h"
 #include "transport/stream/names.h"
 
-/* libcurl's own lookup needs 5 s behind a silent name server. A silent address
- * gets half of this time, so a longer one would delay the next address. */
+/* The time limit for connecting. It must cover libcurl's own lookup, which
+ * needs 5 s behind a silent name server. libcurl gives a silent address half of
+ * the limit, so a higher limit would delay the next address. */
 #define CONNECT_MS 8000L
 /* A slow lookup may fall back to the previous addresses, but only while they
  * are recent. So they are refreshed well before they expire. */
@@ -37,10 +38,11 @@ struct http_client {
     bool loopback;
     char *host;
     char *port;
-    uint64_t lookup_ms;               /* the last lookup's start */
-    bool failing;                     /* a request got no response since then */
-    char first[NAMES_HOST_BYTES];     /* the address that requests try first */
-    char preferred[NAMES_HOST_BYTES]; /* it connected when the first didn't */
+    uint64_t lookup_ms;           /* the last lookup's start */
+    bool failing;                 /* a request got no response since then */
+    char first[NAMES_HOST_BYTES]; /* the address that requests try first */
+    /* An address that connected when `first` didn't; empty: none. */
+    char preferred[NAMES_HOST_BYTES];
     /* The system's authorities, loaded at their first use, and the file_stamp()
      * of their file and folder at that time. */
     X509_STORE *system;
@@ -68,7 +70,8 @@ bool http_client_is_loopback(CURLU *url)
 
 /* --- addresses ------------------------------------------------------------ */
 
-/* libcurl asks no name server for names under localhost (RFC 6761). */
+/* names_known() resolves numeric addresses and localhost by itself. libcurl
+ * asks no name server for names under localhost either (RFC 6761). */
 static bool needs_lookup(const char *host)
 {
     struct names known;
@@ -95,6 +98,8 @@ static void start_lookup(struct http_client *c)
     const bool running = c->resolving;
     c->resolving = true;
     (void)pthread_mutex_unlock(&c->lock);
+    /* If no lookup is needed or none can start, finish with no addresses.
+     * libcurl then resolves the host itself. */
     if (!running && !(needs_lookup(c->host) && names_find(&c->wait, c->host))) {
         on_found(&c->wait, 0, &(struct names){0});
     }
@@ -124,8 +129,9 @@ void http_client_resolve(struct http_client *c)
     (void)pthread_mutex_unlock(&c->lock);
 }
 
-/* Returns the value for CURLOPT_RESOLVE. With the plus, libcurl's cache lets it
- * expire like an answer of its own. */
+/* Returns "+HOST:PORT:ADDRESS,..." for CURLOPT_RESOLVE, with the preferred
+ * address first, or NULL. The plus lets the entry expire from libcurl's
+ * cache. */
 static struct curl_slist *list_addresses(struct http_client *c)
 {
     char entry[HOST_BYTES_MAX + 16 + NAMES_MAX * NAMES_HOST_BYTES];
@@ -207,7 +213,9 @@ static CURLcode trust_system(CURL *curl, void *context, void *arg)
 }
 
 /* libcurl caches a file of authorities, but not beside a folder of them. Then
- * it would parse the whole file for each connection. */
+ * it would parse the whole file for each connection. So the folder is turned
+ * off, and without ca_file, trust_system() supplies the system's
+ * authorities. */
 static bool set_authorities(struct http_client *c, CURL *curl)
 {
     char *folder = NULL;
@@ -231,7 +239,7 @@ bool http_client_set_up(struct http_client *c, CURL *curl,
 {
     *out_addresses = list_addresses(c);
     return curl_easy_setopt(curl, CURLOPT_RESOLVE, *out_addresses) == 0 &&
-           /* A request's end would wait for libcurl's own lookup. */
+           /* Without this, ending a request waits for libcurl's lookup. */
            curl_easy_setopt(curl, CURLOPT_QUICK_EXIT, 1L) == 0 &&
            /* A proxy would resolve a loopback address to itself. */
            (!c->loopback || curl_easy_setopt(curl, CURLOPT_PROXY, "") == 0) &&

@@ -29,7 +29,7 @@ bool http_client_is_loopback(CURLU *url);
 
 /* NULL: the URL is invalid, or memory is short. */
 MUST_USE struct http_client *http_client_open(struct http_client_options o);
-/* Its requests must have ended. Accepts NULL. */
+/* The client's requests must have ended. Accepts NULL. */
 void http_client_close(struct http_client *c);
 
 /* Starts the first lookup, and waits up to a second for its end. */

@@ -15,7 +15,7 @@
 /* An array or object that has begun. */
 struct json_level {
     uint64_t hash;
-    uint64_t name; /* of the field whose value comes next */
+    uint64_t name; /* the hash of the name whose value comes next */
     bool has_name;
     bool is_object;
 };
@@ -48,6 +48,8 @@ static uint32_t take_character(const uint8_t **at)
     if (c < 0xc0) {
         return c == '\\' ? take_escape(at) : c;
     }
+    /* Keep the payload bits of the leading byte. Bit 3 is 0 in the first of
+     * four bytes, so one mask serves for three and four bytes. */
     c &= c < 0xe0 ? 0x1fu : 0x0fu;
     while ((**at & 0xc0) == 0x80) {
         c = c << 6 | (*(*at)++ & 0x3fu);

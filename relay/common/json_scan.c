@@ -37,7 +37,7 @@ struct json_scanner {
     const char *half;
     char *copy; /* NULL until the first replacement */
     size_t copy_n;
-    size_t copied; /* bytes of the text that the copy stands for */
+    size_t copied; /* the offset in `text` up to which `copy` is done */
 };
 
 /* Returns the next byte. At the end it returns 0, which no rule accepts. */
@@ -129,6 +129,8 @@ static bool take_escape(struct json_scanner *s)
          low <= 0xdfff)) {
         return true;
     }
+    /* Go back to the end of the first \uXXXX, in case a second one was
+     * taken. */
     s->at = from + 6;
     if (s->half != NULL) {
         replace(s, from, s->half);
@@ -186,7 +188,8 @@ static bool magnitude_of(const struct json_decimal *d, uint64_t *out)
     for (size_t i = 0; i < d->exponent.n && shift < EXPONENT_MAX; i++) {
         shift = shift * 10 + (d->exponent.data[i] - '0');
     }
-    /* the number of digits before the point */
+    /* The number of digits still to come before the decimal point, once the
+     * exponent has moved that point. */
     int64_t left =
         (int64_t)d->whole.n + (d->exponent_negative ? -shift : shift);
     for (size_t i = 0; i < d->whole.n + d->fraction.n; i++, left--) {
@@ -211,6 +214,7 @@ static void replace_number(struct json_scanner *s, size_t from,
     const bool plain = d->fraction.n == 0 && d->exponent.n == 0;
     const size_t end = s->at;
     uint64_t value = 0;
+    /* Replacing an empty range inserts a quote. */
     if (plain && d->whole.n > INTEGER_DIGITS_MAX) {
         s->at = from;
         replace(s, from, "\"");
@@ -370,6 +374,7 @@ json_t *json_scan_load(struct bytes text, size_t flags, enum json_half half,
     const bool good = take_value(&s);
     skip_blanks(&s);
     if (good && s.at == text.n && s.copy != NULL) {
+        /* This copies the text after the last replacement. */
         replace(&s, text.n, "");
         text = (struct bytes){(const uint8_t *)s.copy, s.copy_n};
     }

@@ -10,9 +10,9 @@
 
 #include "proto/base.h"
 
-/* as in jansson */
+/* The deepest nesting of arrays and objects; jansson has the same limit. */
 #define JSON_SCAN_DEPTH_MAX 2048
-/* a json_int_t in decimal, with sign and NUL */
+/* The space for a json_int_t in decimal, with its sign and a NUL. */
 #define JSON_DIGITS_BYTES 21
 
 static inline bool json_scan_is_blank(uint8_t c)

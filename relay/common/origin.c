@@ -11,8 +11,8 @@
 struct origin_parts {
     char text[ORIGIN_BYTES];
     const char *scheme;
-    const char *host; /* empty: any */
-    const char *port; /* empty: the default */
+    const char *host; /* empty: any host */
+    const char *port; /* empty: the scheme's default port */
 };
 
 static bool has_only(const char *text, const char *allowed)
@@ -44,7 +44,7 @@ static void cut_last(char *text, char c)
     }
 }
 
-/* Empty for schemes other than those of the web. */
+/* Returns "" for schemes other than http and https. */
 static const char *default_port(const char *scheme)
 {
     if (strcmp(scheme, "https") == 0) {
@@ -56,6 +56,8 @@ static const char *default_port(const char *scheme)
 static bool is_valid(const struct origin_parts *p)
 {
     const char *name = p->host + (strncmp(p->host, "*.", 2) == 0 ? 2 : 0);
+    /* Only a scheme other than http and https may leave out the host, as in
+     * "moz-extension://". */
     const bool any_host =
         p->host[0] == 0 && p->port[0] == 0 && default_port(p->scheme)[0] == 0;
     return p->scheme[0] >= 'a' && p->scheme[0] <= 'z' &&
@@ -107,6 +109,8 @@ bool origin_canonical(struct bytes text, char out[ORIGIN_BYTES])
                     p.port[0] != 0 ? ":" : "", p.port) > 0;
 }
 
+/* An empty pattern matches any host, and "*.example" each host that ends with
+ * ".example". */
 static bool host_matches(const char *pattern, const char *host)
 {
     if (pattern[0] != '*') {
@@ -155,6 +159,8 @@ bool origin_is_at(const char *origin, const char *host)
     if (n < 0 || (size_t)n >= sizeof text || !split(codec_text(text), &h)) {
         return false;
     }
+    /* Behind a proxy that ends TLS, a second proxy may add port 80 to the
+     * header Host, although the page uses https. */
     const bool tls_ended = strcmp(o.scheme, "https") == 0 && o.port[0] == 0 &&
                            strcmp(h.port, default_port("http")) == 0;
     return strcmp(o.host, h.host) == 0 &&

@@ -18,11 +18,11 @@
 #define ORIGIN_BYTES 320
 
 /* Writes the canonical form of a pattern, which is never longer than `text`.
- * False: it isn't one. */
+ * False: `text` isn't a valid pattern. */
 MUST_USE bool origin_canonical(struct bytes text, char out[ORIGIN_BYTES]);
 
-/* True if the pattern covers the value of a header Origin. Both may have any
- * spelling. */
+/* True if the pattern covers the value of a header Origin. Neither needs to be
+ * in canonical form. */
 bool origin_matches(struct bytes pattern, const char *origin);
 /* The same for patterns with commas between them. */
 bool origin_is_listed(const char *list, const char *origin);

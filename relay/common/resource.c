@@ -13,7 +13,7 @@
 
 #define ACCOUNT_OF(n) LIST_OWNER(n, struct share_account, node)
 
-/* The sums of a namespace or a user. */
+/* Records how much one namespace or one user holds. */
 struct share_account {
     struct list_node node;
     struct list children; /* a namespace's users, or a user's holds */
@@ -48,6 +48,8 @@ static uint64_t hash_of(const struct resource *r,
                                 (uintptr_t)r + (uintptr_t)parent);
 }
 
+/* Finds a user's account in the namespace `parent`, or a namespace's account if
+ * `parent` is NULL. */
 static struct share_account *find(const struct resource *r,
                                   const struct share_account *parent,
                                   const char *name)
@@ -129,7 +131,9 @@ static uint64_t scaled(uint64_t available, uint64_t part, uint64_t whole)
     return available == 0 ? 0 : (available * part + whole - 1) / whole;
 }
 
-/* Returns the most that a namespace may hold, which now has `own`. */
+/* Returns the most that a namespace may hold: a fixed fraction of the capacity
+ * that the other namespaces leave free. `own` is the amount that it holds
+ * now. */
 static uint64_t namespace_max(const struct resource *r, uint64_t own)
 {
     const uint64_t capacity = share_capacity(r->limits);

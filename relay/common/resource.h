@@ -56,7 +56,8 @@ static inline struct share_limits share_among_users(uint64_t limit)
  * smaller. Users must have a limit of their own, or take turns. */
 static inline struct share_limits share_among_namespaces(uint64_t limit)
 {
-    const uint64_t least = min_u64(limit, 16); /* for several namespaces */
+    /* Even a small limit needs a reserve that serves several namespaces. */
+    const uint64_t least = min_u64(limit, 16);
     return (struct share_limits){limit, max_u64(limit / 4, least), false};
 }
 
@@ -69,7 +70,7 @@ struct resource {
     struct share_limits limits; /* the caller may replace them */
     uint64_t held;              /* the sum of all holds */
     struct list namespaces;
-    struct map accounts; /* of namespaces and users, by a hash of the name */
+    struct map accounts; /* namespaces and users, by their names' hashes */
 };
 
 /* An amount that counts for one user. Zeroed: none. */
@@ -91,7 +92,8 @@ bool resource_allows(const struct resource *r, struct share_owner owner,
 uint64_t resource_of_namespace(const struct resource *r, const char *name);
 
 /* Counts `n` for the owner, even beyond its share, in place of the hold's
- * earlier amount. Copies the names. */
+ * earlier amount. A hold in another resource moves to this one. Copies the
+ * names. */
 void resource_hold(struct resource *r, struct share_owner owner, uint64_t n,
                    struct share_hold *hold);
 /* The same if resource_allows() is true. False: nothing has changed. */
@@ -110,7 +112,8 @@ static inline bool resource_is_held(const struct share_hold *hold)
 }
 /* The names last as long as the hold. */
 struct share_owner resource_owner(const struct share_hold *hold);
-/* True if its user holds no less than the average of the namespace's users. */
+/* True if the hold's user holds no less than the average of the namespace's
+ * users. */
 bool resource_is_large(const struct share_hold *hold);
 
 /* Chooses the next job to start. Returns the first hold in the queue `waiting`

@@ -35,6 +35,8 @@
 #define RUNNING_MAX 64
 #define TRIES_MAX   4
 
+/* The queues and limits that the first fields name are in struct absent_lookups
+ * (outbound.h). */
 struct lookup {
     struct waiter waiter;
     struct list_node node;   /* in `delayed` */
@@ -85,7 +87,9 @@ static void make_ready(struct lookup *l)
                   &l->stage);
 }
 
-/* Returns a queued lookup, or NULL if its owner has too many already. */
+/* Returns a queued lookup, or NULL if the user or namespace has too many
+ * already. The lookup only updates the list of devices, unless the caller adds
+ * a message. */
 static struct lookup *add_lookup(struct backend *b, const char *namespace_name,
                                  const char *user, const char *device)
 {
@@ -277,6 +281,7 @@ static void report_absent(struct lookup *l)
     }
     const bool again = !l->is_recheck && json_object_size(l->connected) > 0 &&
                        b->config->webhook_recheck_ms != 0;
+    /* On success, resource_take() moves l->share out of `first_checks`. */
     if (!again || !resource_take(&b->lookups.rechecks,
                                  resource_owner(&l->stage), 1, &l->share)) {
         b->counts.lookups_dropped += again;
@@ -315,8 +320,8 @@ static void on_sessions(struct waiter *w, const struct baton_reply *reply)
     }
 }
 
-/* Reads a page of the user's sessions, unless the sender is the only receiver
- * left. */
+/* Reads a page of the user's sessions (cursor 0: the first page), unless the
+ * sender is the only receiver left. */
 static void read_sessions(struct lookup *l, uint64_t cursor)
 {
     (void)json_object_del(l->devices, l->device);
@@ -356,6 +361,7 @@ static void on_devices(struct waiter *w, const struct baton_reply *reply)
         return;
     }
     json_t *devices = devices_of(reply, (int64_t)time(NULL));
+    /* A lookup without a message only updates the list. */
     if (l->revision == 0) {
         remember(l, devices, reply->id); /* `id` is the key's revision */
         return;
@@ -378,6 +384,7 @@ static void start(struct lookup *l)
         retry_or_drop(l);
         return;
     }
+    /* A first check that knows its receivers needn't read DEVICES_KEY. */
     if (l->devices != NULL && !l->is_recheck) {
         read_sessions(l, 0);
         return;

@@ -3,8 +3,9 @@
  *
  * A relay that only serves backends follows no events, and wouldn't hear of an
  * erasure. So while any call waits for a retry, this file watches each
- * namespace that has calls. A watch begins at the message of the oldest call,
- * and so also shows an erasure that came before the watch. */
+ * namespace that has calls. Each call is about a kept message. A watch begins
+ * at the revision of the oldest such message, and so also shows an erasure that
+ * came before the watch. */
 #include <openssl/sha.h>
 #include <stdio.h>
 #include <stdlib.h>
@@ -69,6 +70,7 @@ void forgotten_post(struct backend *b, struct baton_scope user,
 static void take_erasure(struct backend *b, const Pb__Event *record)
 {
     struct webhook_subject until = {.revision = record->revision};
+    /* For an erased namespace, until.user holds the namespace's digest. */
     if (record->kind == PB__EVENT_KIND__NAMESPACE_FORGOTTEN) {
         digest_names(record->namespace_, "", until.user);
     }
@@ -86,6 +88,7 @@ void forgotten_event(struct backend_client *c, const struct baton_event *e)
 {
     struct backend *b = c->backend;
     if (e->type == BATON_WATCH_EVENT) {
+        /* client_polled() returns the wire message behind `e`. */
         const Pb__Event *event = (const Pb__Event *)client_polled(c->baton);
         if (event->kind == PB__EVENT_KIND__GROUP_FORGOTTEN ||
             event->kind == PB__EVENT_KIND__NAMESPACE_FORGOTTEN) {
@@ -109,7 +112,8 @@ static uint64_t key_of(const char *name)
     return XXH3_64bits(name, strlen(name)) | 1;
 }
 
-/* Takes one queued call during a scan. */
+/* Runs for each queued call during a scan. Finds or adds the entry of the
+ * call's namespace, and tracks the oldest revision there. */
 static void note_call(void *arg, const char *namespace_name, uint64_t revision)
 {
     struct backend *b = arg;
@@ -166,8 +170,9 @@ uint64_t forgotten_tick(struct backend *b, uint64_t now_ms)
     if (counts.queued == 0 && list_first(watches) == NULL) {
         return UINT64_MAX;
     }
-    /* Most calls succeed at once, so watches are worthwhile only after a
-     * failure. */
+    /* Most calls succeed at once, so watches are worthwhile only while a queued
+     * call has failed before. Without a scan, adjust_watch() frees every
+     * watch. */
     if (counts.queued > counts.untried) {
         webhook_each(b->webhook, note_call, b);
     }

@@ -48,7 +48,7 @@ struct absent_lookups {
 void absent_init(struct backend *b);
 /* Queues a lookup for a kept message that went through this relay. */
 void absent_posted(struct backend *b, const struct hub_kept_report *posted);
-/* Starts the lookups that are due. Returns the time of the next call. */
+/* Starts the lookups that are due. Returns when it must run again. */
 uint64_t absent_tick(struct backend *b, uint64_t now_ms);
 /* True if no lookup waits or runs. */
 bool absent_is_idle(const struct backend *b);
@@ -74,10 +74,10 @@ void forgotten_init(struct backend *b);
  * user is known to have been erased since. */
 void forgotten_post(struct backend *b, struct baton_scope user,
                     uint64_t revision, const char *body);
-/* Takes each event of the client's watches. */
+/* Takes each event of the libbaton client's watches. */
 void forgotten_event(struct backend_client *c, const struct baton_event *e);
-/* Starts and ends watches as the queued calls need them. Returns the time of
- * the next call. */
+/* Starts and ends watches as the webhook's queued calls need them. Returns when
+ * it must run again. */
 uint64_t forgotten_tick(struct backend *b, uint64_t now_ms);
 
 /* --- upcalls.c ------------------------------------------------------------ */

@@ -55,7 +55,7 @@ struct reporter {
      * lost. */
     char tab[2 * 8 + 1];
     uint64_t session;
-    uint64_t epoch; /* 0: it doesn't lead */
+    uint64_t epoch; /* 0: this reporter doesn't lead */
     /* The one call that waits for its answer, and `epoch` when it began. A
      * cursor that was loaded under another epoch may be stale. */
     enum reporter_call pending;
@@ -73,7 +73,8 @@ struct reporter {
          * event. */
         char *body;
         struct event_cursor end;
-        /* The reader's change_status.began when the batch was made. */
+        /* The stream's revision when the batch's reader last began to catch up.
+         * is_outdated() compares erasures with it. */
         uint64_t began;
         bool under_way;
         struct webhook_attempt attempt;
@@ -243,6 +244,8 @@ static enum reporter_call next_call(const struct reporters *all,
         return all->stopping ? CALL_NONE : CALL_OPEN;
     }
     if (all->stopping) {
+        /* First finish the POST, then save the cursor, then close the
+         * session. */
         return r->post.under_way ? CALL_NONE
                : r->unsaved      ? CALL_SAVE
                                  : CALL_CLOSE;
@@ -297,7 +300,8 @@ static void take_answer(struct reporters *all, struct reporter *r,
     const bool same_epoch = r->epoch != 0 && r->epoch == r->epoch_at_call;
     r->pending = CALL_NONE;
     if (what == CALL_OPEN && reply->status == BATON_CONFLICT) {
-        /* An earlier attempt opened it, but its answer was lost. */
+        /* An earlier attempt opened the session, but the cluster's reply was
+         * lost. `detail` has the session's id. */
         r->session = (uint64_t)reply->detail;
     } else if (reply->status != BATON_OK) {
         take_failure(all, r, reply->message, what == CALL_SAVE && same_epoch);
@@ -313,8 +317,9 @@ static void take_answer(struct reporters *all, struct reporter *r,
     }
 }
 
-/* Every reporter of a client sees each event. A grant may come before the
- * session's id is known, so the namespace in its scope shows whose it is. */
+/* Reporters share a libbaton client, and each sees all its events. A grant may
+ * come before the session's id is known, so the namespace in its scope shows
+ * whose it is. */
 static void take_session_event(struct reporter *r, const struct baton_event *e)
 {
     const size_t n = strlen(r->namespace_name);
@@ -416,8 +421,8 @@ static void end_post(struct reporters *all, struct reporter *r)
     r->unsaved = true;
 }
 
-/* POSTs the current or the next batch, but only while the reporter's right
- * lasts. Returns true if it should be called again at once. */
+/* POSTs the current or the next batch, but only while the reporter's right to
+ * lead lasts. Returns true if it should be called again at once. */
 static bool post(struct reporters *all, struct reporter *r)
 {
     const struct change_status stream = change_reader_status(r->reader);
@@ -465,6 +470,8 @@ uint64_t reporters_turn(struct reporters *all, uint64_t now_ms)
         const bool more = r->reader != NULL && !r->post.under_way &&
                           !all->stopping && post(all, r);
         call_if_due(all, r);
+        /* Run again at once if events are left to examine, soon during a POST,
+         * and otherwise in time for the next save. */
         next_ms = min_u64(next_ms, now_ms + (more                ? 0
                                              : r->post.under_way ? POLL_MS
                                                                  : SAVE_MS));

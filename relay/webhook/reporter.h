@@ -3,14 +3,16 @@
  *
  * Each relay has a reporter for each namespace, but only one relay of a mesh
  * may post. So the reporters open sessions in one group, and the holder of its
- * baton posts. The group looks like a slot's, so no user or reader sees it.
+ * baton posts. The group is named like a slot of a pool, because change streams
+ * hide such groups.
  *
  *   granted --> load the cursor --> read events --> POST --2xx--> save the
  *                                        ^------------------'     cursor
  *
  * One batch is under way at a time, and is retried until it succeeds. The
- * cursor is a key of that group, and is written under the reporter's epoch
- * after the delivery. So a successor may repeat events, but skips none. */
+ * cursor, the position after the last delivered event, is a key of that group.
+ * It's written under the reporter's epoch after the delivery. So a successor
+ * may repeat events, but skips none. */
 #ifndef RELAY_WEBHOOK_REPORTER_H
 #define RELAY_WEBHOOK_REPORTER_H
 

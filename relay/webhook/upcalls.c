@@ -47,6 +47,7 @@ bool upcalls_open(struct backend *b, char *error, size_t error_bytes)
     if (b->upcalls.webhook == NULL) {
         return false;
     }
+    /* The caller reads this error only if epoll_ctl() fails. */
     (void)snprintf(error, error_bytes, "out of memory or descriptors");
     return epoll_ctl(b->epoll_fd, EPOLL_CTL_ADD, webhook_fd(b->upcalls.webhook),
                      &event) == 0;
@@ -90,6 +91,7 @@ static void end_post(struct backend *b, struct upcall_post *post,
                      uint64_t now_ms)
 {
     const struct webhook_response *r = &post->attempt.response;
+    /* `left` means that some of the request has left this relay. */
     const struct upcall_result result = {.left = r->sent,
                                          .http_status = r->status,
                                          .whole = r->whole,
@@ -116,6 +118,7 @@ void upcalls_turn(struct backend *b, uint64_t now_ms)
     if (w == NULL) {
         return;
     }
+    /* The list is searched only if a POST has ended since the last turn. */
     struct list_node *next = NULL;
     for (struct list_node *n =
              webhook_has_news(w) ? list_first(&b->upcalls.posts) : NULL;

@@ -1,6 +1,7 @@
 /* Signs, POSTs and retries the calls of webhook.h. The relay's thread queues
  * calls, and the webhook's thread, run(), drives libcurl. One lock guards the
- * queue, and neither thread holds it while it waits for the network. */
+ * queue, and neither thread holds it while it waits for the network. A *call*
+ * is a body to deliver, and an *attempt* is one POST of it. */
 #include "relay/webhook/webhook.h"
 
 #include <pthread.h>
@@ -38,11 +39,12 @@
 #define RUNNING_POLL_MS 100
 /* A stopping relay has only its drain window for the whole queue. */
 #define RUNNING_STOPPING_MAX 64
-/* A receiver's wrong date must not keep a call in the queue for days. */
+/* A wrong date in a receiver's Retry-After must not keep a call in the queue
+ * for days. */
 #define RETRY_AFTER_MAX_S 900
 
 struct hook_call {
-    /* Is in one of the lists `waiting`, or in `under_way`. */
+    /* Links the call into `waiting` or `under_way` of struct webhook. */
     struct list_node node;
     /* The call's position in the heap `retries`. */
     uint32_t timer;
@@ -59,10 +61,10 @@ struct hook_call {
     /* Counts the call in `queue`. A call of webhook_try() has an owner with
      * empty names, and counts 0. */
     struct share_hold queued;
-    /* Is in `untried`, `due` or `running`, except during the pause before a
-     * retry. */
+    /* Holds the call's place in `untried`, `due` or `running`, except during
+     * the pause before a retry. */
     struct share_hold stage;
-    /* As in the options; 0: the response's body is ignored. */
+    /* The longest response body to keep; 0: the body is ignored. */
     size_t response_bytes_max;
     /* These three belong to the current attempt. */
     struct curl_slist *headers;
@@ -76,6 +78,7 @@ struct webhook {
     struct http_client *client;
     CURLSH *pool; /* the connections for new attempts; NULL: none yet */
     CURLM *multi;
+    /* An eventfd that signals the end of an attempt of webhook_try(). */
     int news_fd;
     uint64_t next_log_ms; /* earliest time to log again */
     /* The lock guards the rest. */
@@ -148,6 +151,8 @@ static void move_to(struct resource *s, struct hook_call *call)
     resource_hold(s, resource_owner(&call->queued), 1, &call->stage);
 }
 
+/* Schedules a retry. The message's revision orders retries with the same
+ * time. */
 static void retry_at(struct webhook *w, struct hook_call *call, uint64_t at_ms)
 {
     resource_release(&call->stage);
@@ -308,6 +313,7 @@ static uint64_t begin_due(struct webhook *w)
         struct share_hold *stage = resource_next(&w->untried, &w->running);
         stage = stage != NULL ? stage : resource_next(&w->due, &w->running);
         if (stage == NULL) {
+            /* Position 1 of the heap has the earliest retry. */
             return min_u64(heap_at(&w->retries, 1) - now_ms, IDLE_MS);
         }
         begin_attempt(w, LIST_OWNER(stage, struct hook_call, stage));
@@ -354,6 +360,8 @@ static void take_results(struct webhook *w)
         leave_pool(w, call->pool, code);
         (void)snprintf(why, sizeof why, "HTTP status %ld, expected 2xx",
                        status);
+        /* 2xx is a success. Without any status, libcurl's error is the reason
+         * for the failure, and otherwise the status is. */
         end_attempt(w, call,
                     status / 100 == 2 ? NULL
                     : status == 0     ? curl_easy_strerror(code)
@@ -634,6 +642,7 @@ void webhook_stop(struct webhook *w, uint64_t until_ms)
 bool webhook_is_idle(struct webhook *w)
 {
     (void)pthread_mutex_lock(&w->lock);
+    /* Position 1 of the heap has the earliest retry. */
     const bool idle = w->running.held == 0 && w->due.held == 0 &&
                       w->counts.untried == 0 &&
                       heap_at(&w->retries, 1) >= w->stop_ms;

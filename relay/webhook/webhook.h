@@ -32,8 +32,8 @@ struct webhook_options {
     const char *secret_file;
     const char *ca_file; /* PEM; NULL: the system's authorities */
     uint32_t queue_max;
-    uint32_t running_max; /* attempts at once; 0: 16 */
-    uint32_t timeout_ms;  /* of an attempt; 0: 10,000 */
+    uint32_t running_max; /* concurrent attempts; 0 means 16 */
+    uint32_t timeout_ms;  /* for each attempt; 0: 10,000 ms */
     /* The longest response body that webhook_try() returns; 0: bodies are
      * ignored. */
     uint32_t response_bytes_max;
@@ -89,12 +89,12 @@ void webhook_post(struct webhook *w, struct share_owner owner,
 struct webhook_response {
     /* Some of the request was sent, so the receiver may have acted on it. */
     bool sent;
-    uint32_t status; /* of HTTP; 0: none came */
+    uint32_t status; /* the HTTP status; 0: no response came */
     bool whole;      /* the body came in time, and isn't too long */
     uint8_t *body;   /* the sender frees it; may be NULL */
     size_t body_n;
     char content_type[128];
-    char failure[128]; /* for the log; empty: delivered */
+    char failure[128]; /* the reason, for the log; empty after a 2xx */
 };
 
 /* The outcome of webhook_try(). `delivered` means a status of 2xx. */
@@ -135,10 +135,10 @@ void webhook_stop(struct webhook *w, uint64_t until_ms);
 bool webhook_is_idle(struct webhook *w);
 
 struct webhook_counts {
-    uint64_t queued;  /* now, with those under way */
-    uint64_t untried; /* those of them whose first attempt isn't over */
+    uint64_t queued;  /* calls that wait or are under way now */
+    uint64_t untried; /* queued calls whose first attempt isn't over */
     uint64_t delivered;
-    uint64_t failed; /* attempts */
+    uint64_t failed; /* failed attempts, not calls */
     uint64_t dropped;
 };
 struct webhook_counts webhook_count(struct webhook *w);

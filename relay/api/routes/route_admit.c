@@ -27,6 +27,8 @@ static bool read_rights(const struct request_fields *in, uint32_t *out)
                              "write, send and lead");
 }
 
+/* Rewrites `r` into a write for route_state_write(). On entry, r->user holds
+ * the name of the room's group, and r->member the user (request.h). */
 bool route_admit_read(const struct request_fields *in, struct api_request *r)
 {
     uint32_t rights = 0;
@@ -34,11 +36,15 @@ bool route_admit_read(const struct request_fields *in, struct api_request *r)
         !read_rights(in, &rights)) {
         return false;
     }
+    /* The hidden key's name, a digest of room and user, goes into r->key. */
     room_names_admission(
         (struct room_member){room_of_group(r->user), r->member}, r->key);
-    /* The write goes to the member's own group, not to the room's. */
+    /* r->user names the group that gets the write. That must be the user's own
+     * group, not the room's. */
     memcpy(r->user, r->member, sizeof r->user);
     r->member[0] = 0;
+    /* The key's value is the rights as words. Nothing is decoded here:
+     * r->decoded only owns the buffer, so that request_fini() frees it. */
     char *words = malloc(ROOM_RIGHTS_BYTES);
     ASSERT(words != NULL);
     room_rights_write(rights, words);

@@ -31,7 +31,7 @@ struct named_session {
 struct user_reader {
     struct waiter waiter;
     struct leader_lookup *lookup;
-    uint32_t user_index; /* in the request's list */
+    uint32_t user_index; /* the index in request.users and in `rows` */
     struct named_session holder;
     struct named_session backup;
     uint64_t epoch;
@@ -46,7 +46,7 @@ struct leader_lookup {
     struct backend_job *job;
     char **rows; /* each user's answer, as JSON */
     uint32_t rows_n;
-    uint32_t begun_n;      /* the users that readers have taken so far */
+    uint32_t begun_n;      /* how many users the readers have taken */
     uint32_t references_n; /* one for each reader that still works */
     /* The status, reason and message of the first read that failed. Such a read
      * fails the whole request. */
@@ -54,6 +54,8 @@ struct leader_lookup {
     struct user_reader readers[];
 };
 
+/* Returns the group that the reader reads: a user's name or, for a request with
+ * `room`, the name of that room's group. */
 static const char *user_of(const struct user_reader *reader)
 {
     const struct api_request *r = &reader->lookup->job->request;
@@ -170,6 +172,7 @@ static void release_lookup(struct leader_lookup *lookup)
         answer_list(lookup);
     } else {
         job_finish(lookup->job, 200, lookup->rows[0]);
+        /* The job owns the text now. */
         lookup->rows[0] = NULL;
     }
     for (uint32_t i = 0; i < lookup->rows_n; i++) {
@@ -263,6 +266,8 @@ static void on_holder(struct waiter *w, const struct baton_reply *reply)
         end_user(reader, reply);
         return;
     }
+    /* The reply has only the backup's session id, so read its device and
+     * tab. */
     struct baton_query q = query_of(reader);
     q.session = reply->backup;
     const struct baton_call call = waiter_call(w, on_backup);

@@ -84,9 +84,9 @@ static void end_handoff(struct backend_job *job, const Pb__Event *granted)
     job_answer(job, &w);
 }
 
-/* Follows the hand-off by one event of its scope. The offer and the acceptance
- * each set a deadline in the cluster, and the job waits beyond that. Returns
- * true if the event has ended the job. */
+/* Applies one event of the hand-off's scope to the job. The offer and the
+ * acceptance each set a deadline in the cluster, and the job waits beyond that.
+ * Returns true if the event has ended the job. */
 static bool take_event(struct backend_job *job, const Pb__Event *e)
 {
     switch (e->kind) {
@@ -120,8 +120,8 @@ static void on_events(struct waiter *w, const struct baton_reply *reply)
     struct backend_job *job = job_of(w);
     const Pb__EventsResult *history =
         reply->status == BATON_OK ? job_reply_events(job) : NULL;
-    /* The relay's role lacks the verb `read`, so further polls would fail,
-     * too. */
+    /* The relay's role in the cluster may not read events, so further polls
+     * would fail, too. A deadline of 0 makes poll_again() give up. */
     if (reply->status == BATON_NOT_ALLOWED) {
         job->poll.until_ms = 0;
     }
@@ -190,6 +190,7 @@ bool route_demote_read(const struct request_fields *in, struct api_request *r)
             fields_refuse(in, "reason: expected a string that isn't empty"));
 }
 
+/* reply->id is the demoted session. */
 static void on_demoted(struct waiter *w, const struct baton_reply *reply)
 {
     struct backend_job *job = job_of(w);

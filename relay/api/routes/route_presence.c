@@ -1,9 +1,10 @@
 /* POST /v1/presence: lists a group's devices as a page at this relay would see
  * them (routes.h explains a route's functions).
  *
- * The job subscribes to the group at the hub. Activities and frozen devices
- * aren't in the cluster's log, so the hub then gathers them from the group's
- * other relays. The answer is the hub's View of the group, as JSON. */
+ * The job subscribes to the group at the hub, the part of the relay that serves
+ * pages. Activities and frozen devices aren't in the cluster's log, so the hub
+ * then gathers them from the group's other relays. The answer is the hub's View
+ * of the group, as JSON. */
 #include <stdlib.h>
 
 #include "client/system.h"
@@ -91,6 +92,8 @@ static char *presence_text(const struct backend_job *job, size_t bytes)
     return w.out;
 }
 
+/* Runs in each turn of the relay's loop, and returns true once it has ended the
+ * job. awaited_n is above 0 while the hub waits for other relays. */
 static bool await_relays(struct backend_job *job, uint64_t now_ms)
 {
     if (job->wait.subscription->awaited_n > 0 && now_ms < job->wait.due_ms &&

@@ -21,7 +21,8 @@ static void on_revoked(struct waiter *w, const struct baton_reply *reply)
     if (job_refused(job, reply)) {
         return;
     }
-    /* This command's reply carries its two times in `id` and `detail`. */
+    /* reply->id is the time up to which issued tokens are revoked.
+     * reply->detail is the time at which the revocation expires. */
     job->revoked.revision = reply->revision;
     job->revoked.before_ms = reply->id;
     job->revoked.until_ms = (uint64_t)reply->detail;

@@ -97,7 +97,8 @@ static void correlate(struct backend_job *job)
     memcpy(job->correlation_id, bytes.digest, sizeof job->correlation_id);
 }
 
-/* Builds the wire message. Its texts and bytes point into the job. */
+/* Builds the wire message. Its texts and bytes point into the job. Despite its
+ * name, Pb__KeptMessage also carries direct messages. */
 static void fill_message(struct backend_job *job, Pb__KeptMessage *m,
                          Pb__Delivery *delivery)
 {
@@ -111,12 +112,15 @@ static void fill_message(struct backend_job *job, Pb__KeptMessage *m,
         (struct bytes){job->correlation_id, sizeof job->correlation_id});
     delivery->backend = true;
     pb__kept_message__init(m);
+    /* The narrowest given receiver wins: a tab, a device, or the whole
+     * group. */
     m->target = r->tab[0] != 0      ? PB__TARGET__TARGET_TAB
                 : r->device[0] != 0 ? PB__TARGET__TARGET_DEVICE
                                     : PB__TARGET__TARGET_ALL;
     m->to_device = r->device;
     m->to_tab = r->tab;
     m->delivery = delivery;
+    /* For one member of a room, to_device carries that user's name. */
     if (r->member[0] != 0) {
         m->target = PB__TARGET__TARGET_USER;
         m->to_device = r->member;
@@ -204,6 +208,9 @@ static enum baton_status submit_message(struct backend_job *job,
                                     codec_encode(&m.base, payload, n),
                                     job->request.id};
     ASSERT(post.payload_n == n);
+    /* The cluster also learns which member of a room the message is for, if
+     * any. job->writer is the token's subject, not the request's field
+     * `writer`. */
     char receiver[NAME_BYTES_MAX + 1];
     hub_receiver_of(job->request.user, &m, receiver);
     const struct ops_ordered how = {
@@ -222,12 +229,14 @@ static bool is_request(const struct backend_job *job)
     return job->request.wait_ms != 0;
 }
 
+/* Builds a direct message, which points to *d. Only its type says "kept". */
 static Pb__KeptMessage direct_message(struct backend_job *job, Pb__Delivery *d)
 {
     const struct api_request *r = &job->request;
     Pb__KeptMessage m;
     fill_message(job, &m, d);
-    /* For a request, the hub chooses one tab of a device. */
+    /* Without `to`, the message is a request to one tab. If it names only a
+     * device, the hub chooses the tab. */
     m.target =
         r->role != PB__TARGET__TARGET_NONE ? r->role : PB__TARGET__TARGET_TAB;
     /* The data came as data_base64, so the page must not parse it as JSON. */
@@ -237,6 +246,8 @@ static Pb__KeptMessage direct_message(struct backend_job *job, Pb__Delivery *d)
     return m;
 }
 
+/* Begins the HTTP answer with the message's ids. It builds the message only to
+ * format the correlation id. */
 static struct json_writer begin_answer(struct backend_job *job, size_t bytes)
 {
     Pb__Delivery d;
@@ -250,6 +261,7 @@ static struct json_writer begin_answer(struct backend_job *job, size_t bytes)
 static void answer_sent(struct backend_job *job, bool repeated)
 {
     struct json_writer w = begin_answer(job, 0);
+    /* A direct message isn't in the cluster's log, so it has no revision. */
     json_put_number(&w, "revision", 0);
     json_put_flag(&w, "repeated", repeated);
     job_answer(job, &w);
@@ -355,6 +367,7 @@ static bool send_recorded(struct backend_job *job, uint64_t now_ms)
     return true;
 }
 
+/* reply->detail is 1 if the cluster had recorded this id before. */
 static void on_id_recorded(struct backend_job *job,
                            const struct baton_reply *reply)
 {

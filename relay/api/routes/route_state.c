@@ -78,7 +78,8 @@ static void on_written(struct backend_job *job, const struct baton_reply *reply)
 
 /* While the cluster keeps a version, it takes any write with that key and id
  * for a repeat. An app may use one id for a set and for the later delete. So
- * the id of a delete or a removal is hashed into another one. */
+ * the id of a delete or of /v1/remove is hashed into another id, which is never
+ * 0. /v1/admit counts as a set (route_admit.c). */
 static uint64_t write_id_of(const struct api_request *r)
 {
     static const char op[] = "delete";
@@ -87,6 +88,8 @@ static uint64_t write_id_of(const struct api_request *r)
                : XXH3_64bits_withSeed(op, sizeof op - 1, r->id) | 1;
 }
 
+/* job->writer is the token's subject, which the cluster stores as the author.
+ * The request's field `writer` is unrelated, and has gone into `order`. */
 static enum baton_status submit_write(struct backend_job *job,
                                       const struct baton_call *call,
                                       Pb__WriteOrder *order)
@@ -144,7 +147,8 @@ static char *version_text(const struct backend_job *job,
                           const struct baton_version *v)
 {
     /* An escape takes up to 6 bytes, and base64 less than 2 for a byte. The
-     * writer counts twice, because job_put_member() repeats a part of it. */
+     * author, v->writer, counts twice: in a room, job_put_member() repeats the
+     * user's name from it. */
     struct json_writer w = answer_begin(
         6 * (strlen(v->key) + 2 * strlen(v->writer)) + 2 * v->value_n);
     json_put_text(&w, "key", v->key);
@@ -170,6 +174,7 @@ static char *version_text(const struct backend_job *job,
     return answer_end(&w);
 }
 
+/* Answers `get`. Revision 0 says that the key doesn't exist. */
 static void on_key(struct waiter *w, const struct baton_reply *reply)
 {
     struct backend_job *job = job_of(w);
@@ -239,6 +244,7 @@ static void answer_found(struct backend_job *job,
         }
     }
     const size_t n = json_array_size(texts);
+    /* Each of the n texts may need a comma. */
     struct json_writer w = answer_begin(job->found_bytes + n);
     json_key(&w, all_versions ? "versions" : "keys");
     json_array_begin(&w);
@@ -273,7 +279,9 @@ static void on_page(struct waiter *w, const struct baton_reply *reply)
     }
 }
 
-/* `previous` is the reply with the page before, or NULL for the first page. */
+/* `previous` is the reply with the page before, or NULL for the first page.
+ * `list` reads the group's changes from the beginning, which yields all of its
+ * keys. */
 static void read_page(struct backend_job *job,
                       const struct baton_reply *previous)
 {

@@ -1,17 +1,19 @@
 /* POST /v1/verify: checks whether an epoch is the current one (routes.h
  * explains a route's functions).
  *
- * A read decides, so a true claim costs no entry in the log. A false claim is
- * then reported to the cluster, which records it as an event. That event should
- * name the session that once had the epoch, so the relay looks it up first:
+ * The request *claims* that its epoch is current. A read decides, so a true
+ * claim costs no entry in the log. A false claim is then reported to the
+ * cluster, which records it as an event. That event should name the session
+ * that once had the epoch, so the relay looks it up first:
  *
  *   on_verified() --false--> on_history() --> on_claimed() --> answer()
  */
 #include "client/calls/calls.h"
 #include "relay/api/routes/routes.h"
 
-/* Stands for an unknown claimant. The cluster records no claim of session 0,
- * and a log's first entry never opens a session. */
+/* The session id for an unknown claimant. It can't be 0, because the cluster
+ * records no claim of session 0. No real session has the id 1, because a log's
+ * first entry never opens a session. */
 #define NOBODY 1
 
 bool route_verify_read(const struct request_fields *in, struct api_request *r)
