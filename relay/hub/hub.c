@@ -18,8 +18,8 @@
 #define ELSEWHERE_MIN_MS 2000u
 #define ELSEWHERE_MAX_MS 60000u
 /* If no relay has the cluster, the moves repeat in vain. So the window grows
- * with the outage: up to this much, or to ELSEWHERE_EACH_MS for each connection
- * if that is more. */
+ * with the outage: up to ELSEWHERE_FEW_MS, or to ELSEWHERE_EACH_MS for each
+ * connection if that is more. */
 #define ELSEWHERE_FEW_MS  5000u
 #define ELSEWHERE_EACH_MS 4u
 /* One tick handles at most this many timers, so that sockets are served in
@@ -223,6 +223,7 @@ void hub_frame(struct hub *h, hub_conn id, const Pb__TabFrame *frame,
         return;
     }
     h->counts.frames_in++;
+    /* A connection has a group once its hello was accepted. */
     if (frame->op_case == PB__TAB_FRAME__OP_ROOM && c->group != NULL) {
         hub_member_frame(h, c, frame->room);
     } else {
@@ -273,6 +274,8 @@ void hub_event(struct hub *h, const struct baton_event *e,
     case BATON_LEASE_ENDED:
         h->lease = 0;
         h->right_until_ms = now_ms;
+        /* Clients may now move to other relays, so their earlier signs of life
+         * no longer count. */
         h->sessions.doubt_ms = now_ms;
         break;
     /* Pings already tell tabs how long they may lead. */
@@ -286,6 +289,7 @@ void hub_link_changed(struct hub *h, uint64_t lease, bool open, uint64_t now_ms)
     h->now_ms = now_ms;
     hub_mail_link_result(h, lease, open ? BATON_OK : BATON_UNAVAILABLE);
     if (open) {
+        /* Presence reports sent while the link was down may be lost. */
         hub_presence_resend(h, lease);
     }
 }
@@ -434,6 +438,8 @@ void hub_send_elsewhere(struct hub *h)
     const uint64_t longest_ms = min_u64(
         max_u64((uint64_t)h->conns_n * ELSEWHERE_EACH_MS, ELSEWHERE_FEW_MS),
         ELSEWHERE_MAX_MS);
+    /* A stale hub's outage is the cluster's silence or the watches' lag. A slow
+     * hub's outage began with the first late renewal of its lease. */
     const uint64_t outage_ms =
         h->stale ? max_u64(h->now_ms - h->answered_ms, h->watch_age_ms)
                  : h->now_ms - h->short_first_ms;

@@ -9,17 +9,19 @@
  *    hub_next_frame                 |     |  ---->  hub_next_mail
  *                                   +-----+  <----  hub_mail
  *
- * A *frame* is a message from or to a browser, a *call* is a request to the
- * cluster, and a *mail* is a RelayMail between relays. Inputs return at once.
- * Their results wait in queues, which the caller empties after each round of
- * inputs. This header declares the left side, and hub_uplink.h the right side.
+ * The *edge* is the relay's code for sockets, and a *client* is Baton's library
+ * in a browser. A *frame* is a message from or to a browser, a *call* is a
+ * request to the cluster, and a *mail* is a RelayMail between relays. Inputs
+ * return at once. Their results wait in queues, which the caller empties after
+ * each round of inputs. This header declares the left side, and hub_uplink.h
+ * the right side.
  *
  * A *group* is the devices of one user or room, and a *View* is the frame that
  * shows them to a client. The cluster stores a *kept* message for absent
  * devices; other messages are *direct*. An *echo* is a client's answer to a
  * ping.
  *
- * Each feature has a folder, with a header that tells its story:
+ * Each feature has a folder, with a header that explains the feature:
  *
  *   sessions/  hub_sessions.h  tabs, their sessions, leading, hand-offs
  *   messages/  hub_messages.h  messages between tabs, and with the backend
@@ -55,47 +57,73 @@ struct hub;
 #define HUB_OWN_KEYS ".baton/"
 /* The longest TabSend.kind. */
 #define HUB_KIND_BYTES_MAX 64
-typedef uint32_t hub_conn; /* 0: none; reused after hub_disconnect() */
+/* A connection's id; 0 means none. An id is reused after hub_disconnect(). */
+typedef uint32_t hub_conn;
 
 /* "0: N" means that a field left at 0 gets the default N. */
 struct hub_options {
-    const char *label;            /* the relay's name in Welcome */
+    /* The relay's name, which clients get in the Welcome frame. */
+    const char *label;
     uint32_t connections_max;     /* 0: 65,536 */
     uint32_t tabs_per_connection; /* 0: 64 */
-    uint32_t queue_bytes;         /* per connection; 0: 262,144 */
-    uint32_t hello_ms;            /* time allowed until the hello; 0: 5,000 */
-    uint32_t ping_ms;             /* if the device leads or is next; 0: 1,500 */
-    uint32_t idle_ping_ms;        /* for all other devices; 0: 10,000 */
-    /* a tab must answer a ping within this; at least 1.5 * ping_ms; 0: 2,500 */
+    /* Sizes a connection's queue of outgoing frames (hub_queue.h); 0:
+     * 262,144. */
+    uint32_t queue_bytes;
+    /* A client must send its first frame, the hello, in this time; 0: 5,000. */
+    uint32_t hello_ms;
+    /* The time between pings to a device that leads or is next; 0: 1,500. */
+    uint32_t ping_ms;
+    /* The time between pings to any other device; 0: 10,000. */
+    uint32_t idle_ping_ms;
+    /* A tab must answer a ping within this time, which the hub raises to at
+     * least 1.5 * ping_ms; 0: 2,500. */
     uint32_t timeout_ms;
-    uint32_t drain_window_ms; /* sent in GoAway; 0: 5,000 */
-    /* per connection; a burst may have ten times as many; 0: 100 */
+    /* The time that hub_drain() gives clients to move to another relay; 0:
+     * 5,000. */
+    uint32_t drain_window_ms;
+    /* Limits the frames from one connection; 0: 100. Each of the rate limits
+     * allows a burst of ten times its value. */
     uint32_t messages_per_second;
-    /* per user, for frames with hub_is_work(); burst as above; 0: 1,000 */
+    /* Limits the frames from all of a user's connections. Only frames for which
+     * hub_is_work() is true count; 0: 1,000. */
     uint32_t user_messages_per_second;
-    uint32_t user_connections_max; /* per group; 0: 64 */
-    uint32_t memberships_max;      /* in all rooms; 0: 262,144 */
-    uint32_t room_connections_max; /* per room; 0: 2,000 */
-    /* direct messages per room; burst as above; 0: 5,000 */
+    /* Limits one user's connections, and separately that user's connections in
+     * each room; 0: 64. */
+    uint32_t user_connections_max;
+    /* Limits the relay's *memberships*: a connection has one for each room that
+     * it has joined; 0: 262,144. */
+    uint32_t memberships_max;
+    /* Limits the connections of all users in one room; 0: 2,000. */
+    uint32_t room_connections_max;
+    /* Limits the direct messages in one room; 0: 5,000. */
     uint32_t room_messages_per_second;
-    /* how long a device stays in Views after its relay has gone; 0: 12,000 */
+    /* How long a device stays in Views after its relay has gone; 0: 12,000. */
     uint32_t leave_grace_ms;
-    /* the same after its last tab or connection has ended; 0: 2,500 */
+    /* How long a device stays in Views after its last tab or connection has
+     * ended; 0: 2,500. */
     uint32_t close_grace_ms;
-    uint32_t ttl_ms;        /* of the relay's lease; 0: 5,000 */
-    uint32_t message_bytes; /* data of a message; 0: 65,536, the most */
-    /* backend calls (upcalls) at once; 0: there is no backend to call */
+    /* The TTL of the relay's lease, which keeps its tabs' sessions alive in the
+     * cluster; 0: 5,000. */
+    uint32_t ttl_ms;
+    /* Limits the data of one message; 0: 65,536, which is also the maximum. */
+    uint32_t message_bytes;
+    /* Limits the *upcalls* that run at once: HTTP requests to the app's backend
+     * on behalf of tabs. 0 means that there is no backend. */
     uint32_t upcalls_max;
-    /* how long a backend call may wait for its turn; 0: 10,000 */
+    /* How long an upcall may wait for its turn; 0: 10,000. */
     uint32_t upcall_wait_ms;
-    bool reports_kept;  /* hub_next_kept_report() has a reader */
-    bool reports_steps; /* hub_next_step_report() has a reader */
-    bool probes;        /* the caller follows hub_wants_probe() */
-    uint64_t seed;      /* random */
+    /* True if the caller fetches reports with hub_next_kept_report(). */
+    bool reports_kept;
+    /* True if the caller fetches reports with hub_next_step_report(). */
+    bool reports_steps;
+    /* True if the caller tests the cluster whenever hub_wants_probe() asks. */
+    bool probes;
+    /* A random number that seeds the hub's hashes and ids. */
+    uint64_t seed;
 };
 struct hub *hub_open(const struct hub_options *options);
 void hub_close(struct hub *h);
-/* Replaces the option upcalls_max. Backend calls that have begun continue. */
+/* Replaces the option upcalls_max. Upcalls that have begun continue. */
 void hub_limit_upcalls(struct hub *h, uint32_t upcalls_max);
 
 /* --- browsers ------------------------------------------------------------- */
@@ -120,20 +148,21 @@ const char *hub_device_key(const struct hub *h, hub_conn c);
 Pb__CloseCode hub_hello_error(struct hub *h, const Pb__TabHello *hello,
                               const char **why);
 
-/* Returns a connection that has frames to write or must be closed; 0: none.
- * Each is returned once until the caller has read its frames. */
+/* Returns a connection that has frames to write or must be closed; 0: none. The
+ * connection isn't returned again until it gets another frame, begins to close
+ * or is woken. */
 hub_conn hub_next_ready(struct hub *h);
 /* Gets the connection's most urgent frame (hub_queue.h); it lasts until the hub
  * is used again. False: nothing to send. */
 bool hub_next_frame(struct hub *h, hub_conn c, const Pb__RelayFrame **out);
-/* The same frame encoded, for binary connections. */
+/* Like hub_next_frame(), but gets the frame in protobuf's encoding. */
 bool hub_next_bytes(struct hub *h, hub_conn c, struct bytes *out);
 /* Reports that the connection's link is slow, so the caller would rather leave
  * its frames in the hub. The queue then gets more space, and its Views merge.
  * Returns true if the next frame must be sent all the same, because it is
  * urgent or that space runs out. */
 bool hub_hold_back(struct hub *h, hub_conn c);
-/* Bytes of the frames that wait for the connection. */
+/* Returns the size of the frames that wait for the connection. */
 uint32_t hub_waiting_bytes(const struct hub *h, hub_conn c);
 /* Makes hub_next_ready() return the connection. */
 void hub_wake(struct hub *h, hub_conn c);
@@ -182,34 +211,64 @@ void hub_drain(struct hub *h, uint64_t now_ms);
 void hub_send_elsewhere(struct hub *h);
 uint32_t hub_connections(const struct hub *h);
 
-/* For /metrics, /readyz and tests. */
+/* Figures for /metrics, /readyz and tests. Each is a total since hub_open(),
+ * unless its comment says "now". */
 struct hub_counts {
+    /* How many of each exist now. */
     uint64_t connections, memberships, tabs, sessions, leaders;
+    /* The last three count how often a connection's queue was full, so that the
+     * hub dropped its Views, refused a direct message of any urgency, or closed
+     * the connection. */
     uint64_t frames_in, frames_out, dropped_presence, refused_bulk, closed_slow;
+    /* `closed_rate` counts connections closed with CLOSE_RATE. `fenced` counts
+     * messages refused because their tab didn't lead under the epoch that it
+     * claimed. `silent` counts tabs that stopped answering pings. `resumed` and
+     * `opened` count sessions. `calls_failed` counts only temporary
+     * failures. */
     uint64_t closed_rate, fenced, silent, resumed, opened, calls, calls_failed,
         mails;
-    uint64_t messages_sent; /* accepted from tabs */
-    /* queued for a connection; `recovered`: the kept ones of them that were
-     * older than it */
+    /* Counts the messages that the hub accepted from tabs. */
+    uint64_t messages_sent;
+    /* A message is *delivered* each time it is queued for a connection. A kept
+     * message is *recovered* if the connection gets it while catching up on the
+     * messages that it missed. */
     uint64_t messages_delivered, messages_recovered;
-    /* direct ones that didn't reach a connection or relay, and gaps */
+    /* Counts direct messages that didn't reach a tab or relay, and each notice
+     * to a client that its kept messages have a gap. */
     uint64_t messages_lost;
-    uint64_t messages_unkept;           /* passed on without the cluster */
-    uint64_t state_writes, state_reads; /* calls to the cluster */
-    uint64_t writes_late;               /* also messages */
-    uint64_t upcalls_waiting, upcalls_running; /* now */
-    uint64_t upcalls, upcalls_failed; /* ended; those without 2xx or 4xx */
-    uint64_t upcalls_busy;            /* refused for lack of space or time */
-    uint64_t echo_ms_le[16];          /* [i]: echo round trips up to 2^i ms */
-    uint64_t echo_ms;                 /* sum of all round trips */
-    bool stale;                       /* no majority answers */
+    /* Counts messages that should be kept, but that the hub passed to their
+     * receivers without the cluster having stored them. */
+    uint64_t messages_unkept;
+    /* These count the calls to the cluster that write or read shared state. */
+    uint64_t state_writes, state_reads;
+    /* Counts the writes of keys or kept messages that the cluster refused as
+     * late (state/hub_order.h). */
+    uint64_t writes_late;
+    /* How many upcalls wait for a turn now, and how many run now. */
+    uint64_t upcalls_waiting, upcalls_running;
+    /* `upcalls` counts the upcalls that ran and ended. An upcall has failed
+     * unless the backend answered with the HTTP status 2xx or 4xx. */
+    uint64_t upcalls, upcalls_failed;
+    /* Counts upcalls refused because their queue was full or they waited too
+     * long. */
+    uint64_t upcalls_busy;
+    /* A histogram of the times from ping to echo. It is not cumulative: a time
+     * counts only in the first bucket i for which it is at most 2^i ms. The
+     * last bucket also takes all longer times. */
+    uint64_t echo_ms_le[16];
+    /* The sum of all times in that histogram. */
+    uint64_t echo_ms;
+    /* The result of hub_is_stale() now. */
+    bool stale;
 };
 struct hub_counts hub_count(const struct hub *h);
-/* True if no majority of the cluster has answered for some time. */
+/* True if no majority of the cluster has answered for some time, or if the
+ * cluster's events reach this relay far too late. */
 bool hub_is_stale(const struct hub *h);
 /* True if the cluster answers, but has long renewed the lease too late for tabs
  * to lead without gaps. Unlike a stale hub, a slow one still takes writes. */
 bool hub_is_slow(const struct hub *h);
+/* Asserts the hub's invariants. It is slow, and meant for tests. */
 void hub_check(const struct hub *h);
 
 #endif

@@ -105,6 +105,8 @@ static void offer_turn(struct hub *h, struct user_calls *user)
     const struct pending_call *c = user->first;
     if (c != NULL && user->position == 0 &&
         (c->class != CALLS_SESSIONS || user->out < USER_JOBS_OUT_MAX)) {
+        /* The 0 sets no lower bound for the user's turn
+         * (relay/common/fair.h). */
         (void)fair_put(&h->classes[c->class].users, &user->position,
                        CALL_BYTES + c->write_bytes, 0);
     }

@@ -4,11 +4,12 @@
  *                         ^             the call is *out*   it was answered
  *   hub_call_later() --> timer
  *
- * The features queue calls. hub_dispatch.c takes them, and routes the answers.
+ * The hub's features (sessions, messages and so on; see hub.h) queue calls.
+ * hub_dispatch.c takes them, and routes the answers.
  *
- * Each class has its own limit on the calls that are out, so shared data can't
- * crowd out sessions and leaders. Within a class, users take turns by bytes
- * (relay/common/fair.h), and a user's calls keep their order. */
+ * Each class of calls has its own limit on the calls that are out, so shared
+ * data can't crowd out sessions and leaders. Within a class, users take turns
+ * by bytes (relay/common/fair.h), and a user's calls keep their order. */
 #ifndef RELAY_HUB_HUB_CALL_H
 #define RELAY_HUB_HUB_CALL_H
 
@@ -101,18 +102,21 @@ struct pending_call {
     /* A HUB_GROUP_SET owns a copy of the name, because its group may be freed
      * first. */
     char *group_name;
+    /* Calls about a watch reuse these two for its tag and a group's number
+     * (hub_uplink.h). A catch-up read stores in `epoch` the revision after
+     * which it reads. */
     uint64_t session;
     uint64_t epoch;
     /* The data that a leader leaves to its successor; owned. */
     struct bytes state;
     /* The connection that waits for the result; 0: none. Ids are reused, so
-     * `serial` must match, too. */
+     * `serial` must match browser_conn.serial, too. */
     hub_conn conn;
     uint32_t serial;
     /* The id of the client's frame, which the answer repeats in
      * RelayFrame.re. */
     uint32_t re;
-    /* In a HUB_ANSWER, true if the tab accepts the offered baton. */
+    /* In a HUB_ANSWER, true if the tab accepts the offer to lead. */
     bool accept;
     /* The value of AttachSession.reopens that a HUB_ATTACH has sent. */
     bool reopens;

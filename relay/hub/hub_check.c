@@ -5,6 +5,8 @@
 
 #include "relay/hub/hub_inner.h"
 
+/* `l` is the tab's state as leader of its device or group (sessions/hub_tab.h).
+ * Epoch 0 means that the tab doesn't lead there. */
 static void check_lead(const struct tab *t, const struct lead *l)
 {
     ASSERT_IMPLIES(l->announced, l->epoch != 0);
@@ -79,6 +81,7 @@ static uint32_t check_conn(const struct hub *h, const struct browser_conn *c)
         n++;
     }
     ASSERT(n == c->tabs_n);
+    /* slots_n counts the connection's contenders. */
     ASSERT(slots_n == c->slots_n);
     ASSERT(h->conns[c->id] == c);
     uint32_t frames_n = 0;
@@ -87,6 +90,8 @@ static uint32_t check_conn(const struct hub *h, const struct browser_conn *c)
         frames_n += c->out->frames[i];
     }
     ASSERT((c->out != NULL) == (frames_n > 0));
+    /* A connection takes part in a read of stored messages only while its group
+     * has such a read pending. */
     ASSERT_IMPLIES(c->kept.at.in_read, c->group->reading[CATCHUP_KEPT]);
     /* Each connection has a next deadline, unless it's being closed. */
     ASSERT((c->timer != 0) == (c->closing == PB__CLOSE_CODE__CLOSE_NONE));
@@ -103,8 +108,8 @@ static uint32_t check_members(const struct hub *h, const struct browser_conn *c)
         ASSERT(m->outer == c && m->inner->member == m);
         ASSERT_IMPLIES(m->inner->group != NULL, (m->rights & ROOM_READ) != 0);
         ASSERT_IMPLIES(c->closing != 0, m->inner->closing != 0);
-        /* Only hub_next_ready() ends a closing membership, so it must find
-         * it. */
+        /* Only hub_next_ready() ends a closing membership, so the inner
+         * connection must be in that function's queue. */
         ASSERT_IMPLIES(m->inner->closing != 0, m->inner->ready);
         n++;
     }
@@ -138,6 +143,8 @@ void hub_check(const struct hub *h)
     ASSERT(direct_bytes == h->direct_bytes.held);
     ASSERT(on_conns == on_devices);
     ASSERT(on_conns == h->counts.tabs);
+    /* Exactly the calls for sessions have a tab. `out` counts those that were
+     * sent and await their answers. */
     uint32_t out = 0;
     for (uint32_t i = 0; i < h->calls.size; i++) {
         const struct pending_call *c = h->calls.entries[i].value;

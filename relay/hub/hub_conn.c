@@ -22,8 +22,8 @@ static uint32_t free_member_ids(const struct hub *h)
 }
 
 /* Inner connections have ids above connections_max, so they use up none of the
- * edge's. Their range grows only on demand, which keeps loops over all ids
- * short. */
+ * ids for real connections. Their range grows only on demand, which keeps loops
+ * over all ids short. */
 static hub_conn take_id(struct hub *h, bool is_member)
 {
     if (!is_member) {
@@ -78,6 +78,8 @@ void hub_only_leaves(struct hub *h, hub_conn c)
 void hub_conn_end(struct hub *h, struct browser_conn *c)
 {
     ASSERT(c->is_member || c->rooms == NULL);
+    /* Frames may still wait for the check that the client's sessions belong to
+     * its user. That check can't finish now. */
     hub_owner_abandon(h, c);
     while (c->tabs != NULL) {
         hub_tab_park(h, c->tabs);
@@ -186,6 +188,8 @@ uint32_t hub_keys(struct hub *h, const uint64_t *keys, size_t n,
             i++;
         }
         const bool still_valid = i < n;
+        /* With key 0, the connection has no signing key yet, or an earlier call
+         * has withdrawn it. */
         if (c == NULL || c->key == 0 || still_valid) {
             continue;
         }
@@ -229,7 +233,9 @@ static bool charge_frame(struct hub *h, struct browser_conn *c,
 }
 
 /* The hello must be the first frame, and come only once. A connection has a
- * group exactly if its hello was accepted. */
+ * group exactly if its hello was accepted. hub_owner_buffer() holds a frame
+ * back while the hub checks that the client's sessions belong to the token's
+ * user. */
 static void take_frame(struct hub *h, struct browser_conn *c,
                        const Pb__TabFrame *frame,
                        const struct token_grant *grant)

@@ -71,6 +71,8 @@ static void fill_capabilities(struct hub *h, struct pending_call *c,
     out->capabilities = h->sessions.shown_capabilities;
     out->capabilities_n = n;
     if ((which & HUB_IDLE) != 0) {
+        /* HUB_IDLE stands for the tab's report that it has no work as a
+         * leader. */
         hub_idle_fill(h, c, out);
     }
 }
@@ -81,6 +83,7 @@ static void fill_session_call(struct hub *h, struct pending_call *c,
 {
     struct tab *t = c->tab;
     c->session = t->state.session;
+    /* The tab may have another connection by the time of the answer. */
     c->serial = t->attachment.conn_serial;
     c->correlation = t->call.correlation;
     t->call.correlation.known = false;
@@ -135,6 +138,8 @@ static bool begin_call(struct hub *h, struct pending_call *c,
             fill_session_call(h, c, out);
             return true;
         }
+        /* The tab needs no call, or its call must wait until the client answers
+         * a ping. */
         hub_session_ping_if_needed(h, c->tab);
         hub_tab_free_if_idle(h, c->tab);
         return false;
@@ -205,6 +210,8 @@ static void shared_done(struct hub *h, const struct pending_call *c,
         hub_answered(h);
     }
     h->counts.calls_failed += status_is_temporary(r->status);
+    /* The call served a connection's queue of writes, read a member's rights in
+     * a room, or read the group's new keys or kept messages. */
     if (c->writer != NULL) {
         hub_write_done(h, c->writer, r, page);
     } else if (c->conn != 0) {

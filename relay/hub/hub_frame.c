@@ -11,7 +11,8 @@
 #include "proto/text/utf8.h"
 #include "relay/hub/hub_inner.h"
 
-/* relay.proto promises this limit. Every client of the group gets the text. */
+/* An *activity* is the app's text about what a device does. relay.proto
+ * promises this limit. Every client of the group gets the text. */
 #define ACTIVITY_BYTES_MAX 1024
 
 static void handle_leave(struct hub *h, struct browser_conn *c,
@@ -26,15 +27,15 @@ static void handle_leave(struct hub *h, struct browser_conn *c,
     struct hub_device *d = c->device;
     /* Browsers limit what a closing page may send, so a goodbye by HTTP may
      * lack the state for the successor. The tab's last will, a state that it
-     * has left here in advance, then replaces it. */
+     * has left here in advance, then serves as that state. */
     hub_tab_goodbye(h, t,
                     c->only_leaves && leave->state.len == 0
                         ? hub_tab_last_will(t, h->now_ms)
                         : codec_bytes(leave->state));
     if (leave->frozen && !c->group->is_room && !hub_device_has_tab_here(d)) {
-        /* The last tab that was awake froze, so Views keep showing the device.
-         * A room doesn't show it, because no relay would notice that user's
-         * removal. */
+        /* The last tab that was awake froze, so clients keep seeing the device,
+         * as frozen. A room shows no frozen devices, because no relay would
+         * notice if their users were removed from the room. */
         d->frozen = true;
         hub_presence_publish(h, d);
     }
@@ -50,6 +51,8 @@ static bool set_activity(struct hub *h, struct browser_conn *c,
     if (!utf8_is_text(codec_text(update->activity), ACTIVITY_BYTES_MAX)) {
         return false;
     }
+    /* With activity_seen, the client only repeats a text that a relay has shown
+     * it. Any other activity wins against that text. */
     if (update->activity_seen) {
         hub_activity_seen(h, c->device, update->activity);
     } else {
@@ -88,6 +91,8 @@ void hub_op(struct hub *h, struct browser_conn *c, const Pb__TabFrame *frame)
         return;
     case PB__TAB_FRAME__OP_OPEN:
         if (hub_tab_open(h, c, frame->open, frame->id)) {
+            /* The tab may have lost grants and offers with its last
+             * connection. */
             hub_lead_resend(h, c, frame->open->tab);
         }
         if (c->kept.client_has_cursor) {
@@ -96,6 +101,7 @@ void hub_op(struct hub *h, struct browser_conn *c, const Pb__TabFrame *frame)
              * forgets which it has sent. */
             hub_copies_forget(c);
         }
+        /* Kept messages may wait in the cluster for the new tab. */
         hub_catchup_wake(h, c);
         hub_conn_schedule(h, c);
         return;
@@ -115,6 +121,8 @@ void hub_op(struct hub *h, struct browser_conn *c, const Pb__TabFrame *frame)
         hub_resign(h, c, frame);
         return;
     case PB__TAB_FRAME__OP_SEND:
+        /* A message is deferred if it can't be routed yet, for example before
+         * the relay has loaded the group's state. */
         if (!hub_deferred_add(h, c, frame->send, frame->id)) {
             hub_message_route(h, c, frame->send, frame->id);
         }

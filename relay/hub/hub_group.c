@@ -1,6 +1,7 @@
-/* Creates, finds and frees the hub's namespaces, groups and devices, and keeps
- * the set of each namespace's watch equal to its groups. hub_group.h describes
- * the objects; hub_watch.c handles what the watches report. */
+/* Creates, finds and frees the hub's namespaces, groups and devices, and makes
+ * each namespace's *watch* (its stream of the cluster's events) cover exactly
+ * the hub's groups. hub_group.h describes the objects; hub_watch.c handles what
+ * the watches report. */
 #include "relay/hub/hub_group.h"
 
 #include <stdlib.h>
@@ -12,14 +13,15 @@
 /* An empty namespace loses its watch after this time, because the number of
  * watches is limited (baton_watch). */
 #define NAMESPACE_IDLE_MS 60000
-/* An idle group stays long enough for a reload, or a short loss of the
- * network. */
+/* An *idle* group, one without references, stays long enough for a reload, or a
+ * short loss of the network. */
 #define GROUP_IDLE_MS 15000
 
 /* --- namespaces ----------------------------------------------------------- */
 
-/* A call that is still queued will do. A call that has left may bring the
- * previous cluster's id, so a new call replaces it. */
+/* A request for the cluster's id that is still queued will do. A request that
+ * was sent may bring the previous cluster's id, so a new request replaces
+ * it. */
 void hub_ask_cluster(struct hub *h)
 {
     const bool still_queued =
@@ -36,6 +38,8 @@ void hub_ask_cluster(struct hub *h)
 static void update_watch(struct hub *h, const struct hub_group *g,
                          uint64_t number)
 {
+    /* Calls about a watch carry its tag in `session`, and the number in
+     * `epoch`. */
     const struct pending_call c = {.type = HUB_GROUP_SET,
                                    .group_name = (char *)group_name(g->cached),
                                    .session = g->ns->watch,
@@ -131,8 +135,8 @@ struct hub_group *hub_group_get(struct hub *h, const char *namespace_name,
     struct cached_group *cached = group_hold(h->cache, namespace_name, group);
     struct hub_group *g = group_context(cached);
     if (g != NULL) {
-        /* An idle group has ignored its events, so a message may have been kept
-         * at any revision so far. */
+        /* An idle group has ignored its events, so the cluster may have stored
+         * a message for it at any revision so far. */
         g->kept_at = g->refs == 0 ? group_revision(cached) : g->kept_at;
         h->idle_groups_n -= g->refs == 0;
         /* `g` has its own reference to the cached group already. */

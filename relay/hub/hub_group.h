@@ -51,8 +51,8 @@ struct hub_group {
     /* The size of the group's waiting writes, which hub_writer.c limits. */
     uint64_t writes_bytes;
     /* The watch knows of no kept message (one that the cluster stores) after
-     * this revision. It is that of the last reported message, or of the group's
-     * state. */
+     * this revision. It is the revision of the last reported message, or the
+     * revision at which the group's state was loaded. */
     uint64_t kept_at;
     /* With kept_at and read_to, this lets hub_copies.c judge whether an early
      * copy would overtake a kept message. An *early copy* goes straight to
@@ -79,7 +79,8 @@ struct hub_group {
      * new keys or kept messages for all the group's connections. */
     bool reading[CATCHUP_KINDS];
     /* True once this relay has sent the group's other relays its presence and
-     * asked for theirs. It is cleared whenever some of that may be missed. */
+     * asked for theirs. It is cleared whenever this relay may miss presence
+     * reports. */
     bool presence_exchanged;
 };
 
@@ -108,9 +109,9 @@ struct hub_device {
     char *activity;
     struct activity_order activity_order;
     struct activity_stamp activity_stamp;
-    /* If the group is a slot (TabOpen.slot) or a room, this names the user's
-     * own group, so that erasing the user also ends these sessions. Owned; else
-     * NULL. */
+    /* If the group serves a slot (a named election, TabOpen.slot) or is a room,
+     * this names the user's own group, so that erasing the user also ends these
+     * sessions. Owned; else NULL. */
     char *parent;
     /* True if the last tab left because the browser froze it. */
     bool frozen;
@@ -120,9 +121,10 @@ struct hub_device {
     char name[];
 };
 
-/* Asks for the cluster's id, and stops all Views until the answer comes. After
- * a watch restarts, it may reach another cluster, whose revisions don't
- * continue the clients' cursors. */
+/* Asks for the cluster's id, and stops all Views (the frames that show a group
+ * to clients) until the answer comes. After a watch restarts, it may reach
+ * another cluster, whose revisions don't continue the revisions that clients
+ * have seen. */
 void hub_ask_cluster(struct hub *h);
 /* Starts the namespace's watch, and adds all its groups. */
 void hub_namespace_watch(struct hub *h, struct hub_namespace *ns);

@@ -1,6 +1,6 @@
 /* Handles a connection's first frame, the hello, and the tokens that later
- * renew its access. The edge has verified each token, and passes its claims as
- * a token_grant.
+ * renew its access. The edge (the relay's code for sockets) has verified each
+ * token, and passes its claims as a token_grant.
  *
  * hub_hello() checks the hello and the limits, puts the connection into its
  * group and device, and answers with a Welcome. A hello also brings all that a
@@ -31,8 +31,9 @@ static void set_token(struct hub *h, struct browser_conn *c,
 {
     c->scopes = grant->scopes;
     if (c->is_member) {
-        return; /* the outer connection's token counts */
+        return; /* in a room, the token of the real connection counts */
     }
+    /* The token may also give rights in rooms. */
     hub_admission_claim(h, c, grant);
     c->key = grant->key;
     c->token_until_ms = UINT64_MAX;
@@ -54,7 +55,8 @@ static void set_device_key(struct hub *h, const struct browser_conn *c,
 }
 
 /* `re` is the id of the TabToken to answer, or 0 after a hello. A new client
- * also learns if the relay is stale, since it has missed that broadcast. */
+ * also learns if the relay is stale (has lost the cluster), since it has missed
+ * that broadcast. */
 static void send_welcome(struct hub *h, struct browser_conn *c, uint32_t re)
 {
     Pb__Welcome w = PB__WELCOME__INIT;
@@ -72,6 +74,7 @@ static void send_welcome(struct hub *h, struct browser_conn *c, uint32_t re)
                                        ? UINT32_MAX
                                        : c->token_until_ms - h->now_ms,
                                    UINT32_MAX);
+    /* A membership in a room has no token of its own to renew. */
     w.token_ms = c->is_member ? 0 : w.token_ms;
     w.silence_ms = hub_silence_ms(h);
     w.relay = h->label;
@@ -162,6 +165,7 @@ static const struct token_grant *goodbye_grant(const Pb__TabHello *hello,
     }
     *derived = *grant;
     derived->scopes = TOKEN_SCOPE_SESSION | TOKEN_SCOPE_LEAD;
+    /* A grant's `user` names the group to join, which here is the room. */
     (void)stpcpy(derived->user, slash + 1);
     return derived;
 }
@@ -200,6 +204,8 @@ static struct hub_group *admit(struct hub *h, struct browser_conn *c,
 {
     struct hub_group *group =
         hub_group_get(h, grant->namespace_name, grant->user);
+    /* The first test refuses a client that resumes with another user's state
+     * (sessions/hub_owner.h). */
     if (!hub_owner_hello(h, group, hello, &c->owner)) {
         hub_conn_close(h, c, PB__CLOSE_CODE__CLOSE_FORBIDDEN, hub_other_user);
     } else if (c->is_member && group->conns_n >= h->o.room_connections_max) {
@@ -276,17 +282,21 @@ void hub_hello(struct hub *h, struct browser_conn *c, const Pb__TabFrame *frame,
     set_device_key(h, c, grant);
     hub_order_hello(c, hello);
     hub_activity_hello(h, c, hello);
+    /* The 0 in these two calls is the id of the frame to answer: none. */
     send_welcome(h, c, 0);
     for (size_t i = 0; i < hello->n_tabs; i++) {
         (void)hub_tab_open(h, c, hello->tabs[i], 0);
     }
-    /* First the resignations, so that nothing given up is granted again. */
+    /* Resignations come first, so that no grant is resent for a role that its
+     * tab has given up. */
     for (size_t i = 0; i < hello->n_resigns; i++) {
         hub_resign_from_hello(h, c, hello->resigns[i]);
     }
     for (size_t i = 0; i < hello->n_tabs; i++) {
         hub_lead_resend(h, c, hello->tabs[i]->tab);
     }
+    /* The hello's messages wait in either case: for the check that the sessions
+     * are this user's, or until they can be routed. */
     if (!hub_owner_buffer(h, c, frame)) {
         hub_deferred_add_hello(c, hello);
     }

@@ -94,9 +94,10 @@ const char *hub_name_error(struct hub *h, const char *whose, const char *name);
 bool hub_name_is_canonical(const char *name);
 /* A client labels its writes with a random number, the *writer*, and each
  * message with an id. The cluster drops late writes and repeated messages by
- * these. This returns the value to send to the cluster for either: unchanged in
- * a user's group, but hashed with the device in a room. Otherwise a member
- * could use another member's number, and get that member's data dropped. */
+ * these numbers. Pass either number as `writer`. The result is the value to
+ * send to the cluster: unchanged in a user's group, but hashed with the device
+ * in a room. Otherwise a member could use another member's number, and get that
+ * member's data dropped. */
 uint64_t hub_writer_number(const struct hub_group *g, const char *device,
                            uint64_t writer);
 
@@ -104,7 +105,7 @@ uint64_t hub_writer_number(const struct hub_group *g, const char *device,
 /* Returns zeroed memory. Without memory, an assertion ends the process; a
  * relay's limits keep it from getting there. */
 void *hub_alloc(size_t n);
-/* The caller frees the copy. */
+/* Copies any bytes. The caller frees the copy. */
 struct bytes hub_copy(struct bytes state);
 /* Encodes a message once for many connections. The caller releases its
  * reference with hub_packet_drop(). */

@@ -25,8 +25,8 @@ static void pass_outward(struct hub *h, struct membership *m)
     hub_make_ready(h, m->outer);
 }
 
-/* Views are built only here, after a round of inputs, so that one View covers
- * all changes of the round. */
+/* Views (frames that show a group) of new changes are built only here, after a
+ * round of inputs, so that one View covers all changes of the round. */
 hub_conn hub_next_ready(struct hub *h)
 {
     hub_view_send_changes(h);
@@ -54,6 +54,7 @@ static void respell_name(char **device, const struct browser_conn *c)
     }
 }
 
+/* KeyState.writer is the name of the device that wrote the key. */
 static void respell_writers(Pb__KeyState *const *keys, size_t n,
                             const struct browser_conn *c)
 {
@@ -107,6 +108,8 @@ static struct packet *take_packet(struct hub *h, struct browser_conn *c)
     bool made_space;
     struct packet *p = hub_queue_take(h, c, &made_space);
     if (made_space) {
+        /* Writes, reads and backend calls pause while the queue has no space
+         * for their results. */
         hub_writer_wake(h, c->writer);
         hub_catchup_wake(h, c);
         hub_upcalls_wake(h, c);
@@ -155,9 +158,12 @@ static struct membership *next_turn(struct browser_conn *outer)
  * membership that had its turn moves to the end of the list. */
 static struct packet *take_any(struct hub *h, struct browser_conn *outer)
 {
-    /* A closing connection needs only its own last answers. */
+    /* A closing connection needs only the frames of its own queue, not those of
+     * its rooms. */
     const bool has_rooms =
         outer->rooms != NULL && outer->closing == PB__CLOSE_CODE__CLOSE_NONE;
+    /* As in take_packet(), which busy rooms could keep the outer connection
+     * from reaching. */
     if (has_rooms && outer->out == NULL && !outer->has_view) {
         hub_view_catch_up(h, outer);
     }
@@ -192,7 +198,8 @@ bool hub_next_bytes(struct hub *h, hub_conn id, struct bytes *out)
     return true;
 }
 
-/* Does hub_hold_back() for one queue. */
+/* Marks one queue as held back for a slow link, and merges its Views. Returns
+ * true if its next frame must be sent all the same. */
 static bool hold_back(struct hub *h, struct browser_conn *c)
 {
     const bool merges = c->out != NULL && hub_queue_merge_views(c);

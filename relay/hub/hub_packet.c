@@ -53,8 +53,8 @@ static uint8_t *put_varint(uint8_t *at, uint32_t value)
 }
 
 /* Writes the protobuf encoding of RelayFrame{room: RoomFrame{number, frame}} by
- * hand around the bytes of `p`. Each receiver has its own number, and
- * protobuf-c would encode the whole inner frame again for each of them. */
+ * hand around the bytes of `p`. Each client has its own number for the room,
+ * and protobuf-c would encode the whole inner frame again for each of them. */
 struct packet *hub_packet_in_room(const struct packet *p, uint32_t number)
 {
     enum {

@@ -19,6 +19,8 @@ struct membership *hub_first_member(const struct browser_conn *c)
     return c->is_member || c->rooms == NULL ? NULL : c->rooms->first;
 }
 
+/* In a room, c->group is the room. The user's own group is that of the *outer*
+ * connection, the device's real one. */
 struct share_owner hub_user_of(const struct browser_conn *c)
 {
     const struct hub_group *g =
@@ -35,6 +37,7 @@ struct tab *hub_tab_of(const struct browser_conn *c, uint32_t number)
     return t;
 }
 
+/* Levels count from 1, and the array from 0. */
 struct lead *hub_lead_of(struct tab *t, Pb__Level level)
 {
     return level == PB__LEVEL__LEVEL_DEVICE || level == PB__LEVEL__LEVEL_GROUP
@@ -107,6 +110,8 @@ const char *hub_device_key(const struct hub *h, hub_conn c)
 void hub_receiver_of(const char *group, const Pb__KeptMessage *m,
                      char out[NAME_BYTES_MAX + 1])
 {
+    /* With TARGET_USER, to_device holds a user's name. Otherwise it may name a
+     * device, whose name in a room contains its user's. */
     const struct bytes user = m->target == PB__TARGET__TARGET_USER
                                   ? codec_text(m->to_device)
                                   : room_member_in(group, m->to_device);

@@ -12,14 +12,16 @@
  * the share if their average size is above LONG_BYTES. */
 #define LONG_BYTES        8192
 #define LONG_MESSAGES_MAX 4
-/* The edge may hold back direct messages of one urgency up to this many times
- * queue_bytes, and a user's messages up to the user's share of HOLD_BACK_BYTES.
- * The queue accepts a quarter more, for the time until the edge takes them. */
+/* For a slow link, the edge (the code for sockets) *holds back* frames: it
+ * leaves them in this queue. Direct (not stored) messages of one urgency may
+ * wait up to this many times queue_bytes, and a user's messages up to the
+ * user's share of HOLD_BACK_BYTES. The queue accepts a quarter more, for the
+ * time until the edge takes them. */
 #define HOLD_BACK_QUEUES 4
 #define HOLD_BACK_BYTES  (128u << 20)
 /* This many Views may wait before they merge, and one more for every
- * TABS_PER_VIEW tabs. In a large group, merging pays later, since the replacing
- * View may have all its devices. */
+ * TABS_PER_VIEW tabs. Merging replaces them with a View that may list all the
+ * group's devices, so a large group needs more Views to gain from it. */
 #define VIEWS_MIN     4
 #define TABS_PER_VIEW 4
 
@@ -237,6 +239,7 @@ static bool accepts_frame(struct hub *h, struct browser_conn *c,
             o->bytes[class] + n > (o->frames[class] + 1) * LONG_BYTES) {
             return true;
         }
+        /* Despite its name, this counts all three urgencies. */
         h->counts.refused_bulk++;
         break;
     case HUB_SHARED:
@@ -332,8 +335,8 @@ bool hub_reply_is_too_long(const struct baton_reply *r)
 
 void hub_broadcast(struct hub *h, const Pb__RelayFrame *frame)
 {
-    /* Inner connections need no GoAway: they move with their outer
-     * connection. */
+    /* Ids above connections_max are memberships in rooms. They need no GoAway,
+     * because they move with their device's real connection. */
     const hub_conn last = frame->body_case == PB__RELAY_FRAME__BODY_GO_AWAY
                               ? h->o.connections_max
                               : h->ids_n;
@@ -348,8 +351,8 @@ void hub_broadcast(struct hub *h, const Pb__RelayFrame *frame)
 
 /* Returns the first class with a frame. HUB_KEPT has no fixed rank: it comes
  * right after the class that matches its most urgent message. For example, one
- * urgent kept message puts the kept messages before it, too, right after
- * HUB_URGENT. */
+ * urgent kept message is sent right after HUB_URGENT, together with all kept
+ * messages that were queued before it. */
 static enum hub_class next_class(const struct outbox *o)
 {
     enum hub_class kept_after = HUB_BULK;

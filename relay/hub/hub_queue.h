@@ -1,5 +1,6 @@
 /* hub_queue.h - the frames that wait for a connection. The features queue
- * frames with hub_send() and hub_answer(); hub_output.c gives them to the edge.
+ * frames with hub_send() and hub_answer(); hub_output.c gives them to the
+ * *edge*, the code that writes to the sockets (hub.h).
  *
  * Each class of frames has its own list and its own share of queue_bytes. When
  * a client reads too slowly and a share is full:
@@ -11,10 +12,11 @@
  *
  * For a slow link, the edge *holds frames back* in this queue, so that urgent
  * frames can overtake them. The kernel would otherwise have buffered megabytes
- * of them. To refuse no sender sooner, such a queue has extra space for direct
- * messages, and they go to the link when that runs out, too. An HTTP link needs
- * the extra space even for urgent messages, since no kernel takes them between
- * two of the client's reads. */
+ * of them. Such a queue gets extra space for direct messages, so that holding
+ * back doesn't make it refuse them sooner. When the extra space runs out, the
+ * edge sends the messages after all. An HTTP link needs the extra space even
+ * for urgent messages, since no kernel takes them between two of the client's
+ * reads. */
 #ifndef RELAY_HUB_HUB_QUEUE_H
 #define RELAY_HUB_HUB_QUEUE_H
 
@@ -82,13 +84,14 @@ bool hub_send(struct hub *h, struct browser_conn *c, enum hub_class class,
 bool hub_send_packet(struct hub *h, struct browser_conn *c,
                      enum hub_class class, struct packet *p);
 /* The message for a request of an unknown tab. hub_answer() adds REFUSAL_NO_TAB
- * to it. The library of 0.4.0 matches its words. */
+ * to it. Don't reword it: the browser library of release 0.4.0 compares the
+ * text. */
 extern const char hub_no_tab[];
 /* Answers the client's frame with the id `re` by a status. Does nothing if `re`
  * is 0, since the client wants no answer then. */
 void hub_answer(struct hub *h, struct browser_conn *c, uint32_t re,
                 enum baton_status status, const char *message);
-/* The same, with REFUSAL_BYTES. */
+/* Like hub_answer(), and adds REFUSAL_BYTES: the client's data was too long. */
 void hub_answer_too_long(struct hub *h, struct browser_conn *c, uint32_t re,
                          enum baton_status status, const char *message);
 /* True if the cluster has refused a client's data for its size. */
@@ -99,7 +102,7 @@ uint32_t hub_share_of(const struct hub *h, enum hub_class class);
  * more data from the cluster. */
 bool hub_has_space(const struct hub *h, const struct browser_conn *c,
                    enum hub_class class);
-/* Drops the Shared frames that wait. */
+/* Drops the queued Shared frames, which carry changes of shared state. */
 void hub_queue_drop_updates(struct browser_conn *c);
 /* Drops the Views that wait if they are many, and the group's state can replace
  * them. False: they stay. */

@@ -1,7 +1,7 @@
 /* Judges the relay's contact with the cluster. The hub is *stale* if no
- * majority has answered for some seconds, or if its watches lag. It is *slow*
- * if the cluster answers, but keeps renewing the relay's lease too late for
- * tabs to lead without gaps.
+ * majority has answered for some seconds, or if its watches (streams of the
+ * cluster's events) lag. It is *slow* if the cluster answers, but keeps
+ * renewing the relay's lease too late for tabs to lead without gaps.
  *
  * Clients get a Cluster frame whenever `stale` changes. In both conditions,
  * hub_send_elsewhere() (hub.h) asks them to try another relay. */
@@ -29,7 +29,8 @@ static uint64_t silence_ms(const struct hub *h)
                                          : max_u64(STALE_MS, h->o.ttl_ms / 2);
 }
 
-/* Asks at half time, so that the answer can come before the hub turns stale. */
+/* A *probe* is a read that only tests the cluster. It is due after half of
+ * STALE_MS, so that the answer can come before the hub turns stale. */
 bool hub_wants_probe(const struct hub *h)
 {
     return h->now_ms >= h->answered_ms + STALE_MS / 2;
@@ -52,6 +53,8 @@ void hub_watch_age(struct hub *h, uint64_t age_ms)
 
 void hub_check_stale(struct hub *h)
 {
+    /* The cluster should be heard from if the relay probes it, has sessions
+     * whose lease is renewed, or has calls that are sent or waiting. */
     bool expects_answers =
         h->o.probes || h->sessions.by_id.n > 0 || h->calls.n > 0 ||
         h->classes[CALLS_SESSIONS].users.members.n > 0 ||
@@ -67,6 +70,7 @@ void hub_check_stale(struct hub *h)
         return;
     }
     h->stale = stale;
+    /* hub_send_elsewhere() may now act at once. */
     h->elsewhere_ms = h->now_ms;
     Pb__Cluster cluster = PB__CLUSTER__INIT;
     cluster.stale = stale;
@@ -82,8 +86,9 @@ bool hub_is_stale(const struct hub *h)
     return h->stale;
 }
 
-/* Tracks a series of late renewals. A whole TTL without a late renewal ends the
- * series, and so does becoming stale. */
+/* Tracks a series of late renewals, from short_first_ms to short_last_ms. A
+ * whole TTL without a late renewal ends the series, and so does becoming
+ * stale. */
 void hub_check_right(struct hub *h)
 {
     if (h->stale || h->now_ms > h->short_last_ms + h->o.ttl_ms) {

@@ -84,8 +84,8 @@ struct browser_conn {
     /* Ping number n was sent at ping_ms[n % HUB_PINGS]. */
     uint64_t ping_ms[HUB_PINGS];
     uint64_t next_ping_ms;
-    /* The hub closes the connection then, unless a new token comes. UINT64_MAX:
-     * never. */
+    /* The hub closes the connection at this time, unless a new token comes.
+     * UINT64_MAX: never. */
     uint64_t token_until_ms;
     /* Identifies the key that signed the token; 0 after that key was
      * withdrawn. */
@@ -99,8 +99,8 @@ struct browser_conn {
      * back to it when queued Views are dropped. */
     uint64_t written_revision;
     /* The client knows the group's holders (its leading tabs) up to this
-     * revision, perhaps from a relay that is ahead of this relay. It must not
-     * get them twice. */
+     * revision, perhaps from a relay that is ahead of this relay. The client
+     * must not get those holders twice. */
     uint64_t holders_seen_to;
     /* The state of the connection's rate limit, messages_per_second. */
     rate_mark paid;
@@ -113,8 +113,8 @@ struct browser_conn {
     struct conn_activity activity;
     struct conn_order order;
     struct kept_cursor kept;
-    struct map_cursor *map; /* NULL: not subscribed */
-    struct writer *writer;  /* NULL: no write waits */
+    struct map_cursor *map; /* NULL: not subscribed to shared state */
+    struct writer *writer;  /* the queue of writes; NULL: none waits */
     union {
         /* An outer connection's memberships; NULL if it has needed none. */
         struct memberships *rooms;
@@ -222,7 +222,7 @@ struct hub {
     uint32_t failures;
     uint64_t probe_ms;
 
-    /* Until then, the lease lets this relay's sessions lead. */
+    /* Until this time, the lease lets this relay's sessions lead. */
     uint64_t right_until_ms;
     /* When a majority of the cluster last gave a sign of life. */
     uint64_t answered_ms;
@@ -254,12 +254,12 @@ struct hub {
     struct hub_presence presence;
     struct hub_rooms rooms;
 
-    /* The id of the frame or answer that the hub is handling. New calls inherit
-     * it. */
+    /* The correlation id (for the logs) of the frame or answer that the hub is
+     * handling. New calls inherit it. */
     struct correlation correlation;
-    /* The last call given out, if it gets no answer, and the last frame given
-     * out. The caller still points into both, so each is freed only when the
-     * next is fetched. */
+    /* The last result of hub_next_call(), if that call gets no answer, and the
+     * last result of hub_next_bytes(). The caller still points into both, so
+     * each is freed only when the next is fetched. */
     struct pending_call *one_way_call;
     struct packet *packet;
     /* Holds the message that hub_unpack() decoded last. */

@@ -9,7 +9,9 @@
 
 /* --- cluster -------------------------------------------------------------- */
 /* The requests to the cluster. Each comment lists the fields of struct hub_call
- * that the type uses, besides `tag` and `scope`. */
+ * that the type uses, besides `tag` and `scope`. A *watch* is a stream of the
+ * cluster's events about a set of groups. It is named by the tag of the
+ * HUB_WATCH that started it. */
 enum hub_call_type {
     HUB_OPEN = 1, /* tab, secret, capabilities, observer, parent */
     HUB_ATTACH,   /* session, secret, attachment, reopens, to_close */
@@ -27,23 +29,32 @@ enum hub_call_type {
     HUB_FEATURES, /* session, features */
     HUB_READ,     /* op: a GetShared */
     HUB_WRITE,    /* op: a PutKey or PostMessage */
-    /* scope.group, session (the tag of its HUB_WATCH), epoch (its number; 0
-     * drops it): changes the watch's set; has no answer */
+    /* Adds scope.group to a watch, and gets no answer. Two fields are reused:
+     * `session` holds the watch's tag, and `epoch` a number that the watch
+     * repeats with the group's state. The number 0 removes the group
+     * instead. */
     HUB_GROUP_SET,
-    HUB_UNWATCH, /* session (the tag of its HUB_WATCH); has no answer */
-    HUB_WATCH,   /* scope.namespace_name; its set is empty at first */
+    /* Ends the watch whose tag is in `session`, and gets no answer. */
+    HUB_UNWATCH,
+    /* Starts a watch of scope.namespace_name, with no groups at first. */
+    HUB_WATCH,
 };
 struct hub_call {
     enum hub_call_type type;
-    uint64_t tag; /* returned in BATON_DONE, or names the watch */
+    /* The caller repeats this in the call's BATON_DONE, or in a watch's
+     * events. */
+    uint64_t tag;
     struct baton_scope scope;
     const char *tab;
-    const char *parent; /* both as in OpenSession; NULL: empty */
+    /* These three go into the OpenSession fields of the same names, and
+     * device_key also into AttachSession. NULL stands for the empty text. */
+    const char *parent;
     const char *parent_namespace;
-    const char *device_key; /* of an open or attach, likewise */
+    const char *device_key;
     uint64_t session;
     uint64_t epoch;
-    uint32_t attachment; /* these three as in AttachSession */
+    /* These three go into the AttachSession fields of the same names. */
+    uint32_t attachment;
     bool reopens;
     bool to_close;
     bool accept;
@@ -85,8 +96,8 @@ bool hub_next_mail(struct hub *h, uint64_t *out_lease,
 /* Reports the result of the last mail, before the next one is taken. OK: sent;
  * UNAVAILABLE: that relay can't be reached now; NOT_FOUND: it never can. */
 void hub_mailed(struct hub *h, enum baton_status status);
-/* Alternative result: the mail waits for a link to its relay, and
- * hub_link_changed() reports the outcome. */
+/* Call this instead of hub_mailed() if the mail waits for a link to its relay.
+ * Report the outcome later with hub_link_changed(). */
 void hub_mail_waits(struct hub *h);
 /* The link to a relay opened, so waiting mail was sent; or it failed, and
  * waiting mail is lost. */
@@ -99,19 +110,22 @@ void hub_mail(struct hub *h, const Pb__RelayMail *mail, uint64_t now_ms);
 /* For the log: a step of a message that has a correlation id, the client's id
  * for following an action through the logs. */
 struct hub_step_report {
-    const char *what;  /* sent, kept, delivered, recovered or lost */
-    uint64_t revision; /* of a kept message; else 0 */
+    const char *what; /* sent, kept, delivered, recovered or lost */
+    /* The revision at which the cluster stored the message; 0: not stored. */
+    uint64_t revision;
     uint8_t correlation[16];
 };
 bool hub_next_step_report(struct hub *h, struct hub_step_report *out);
-/* A message of a tab here that the cluster has accepted; not a repeat. */
+/* Reports that the cluster has stored a message from one of this relay's tabs.
+ * A message that the tab sends again isn't reported twice. */
 struct hub_kept_report {
     const char *namespace_name;
     const char *group;
     uint64_t revision;
     const Pb__KeptMessage *message;
 };
-/* Gets the next one; it lasts until the hub is used again. False: none. */
+/* Gets the next report, which lasts until the hub is used again. False:
+ * none. */
 bool hub_next_kept_report(struct hub *h, struct hub_kept_report *out);
 
 #endif

@@ -17,8 +17,9 @@
 /* A failed watch waits this long, so that a lasting refusal causes no busy
  * loop. */
 #define WATCH_RETRY_MS 1000
-/* One step serves about this many connections and messages that waited for
- * their Views, so that pings and sockets are served in between. */
+/* Limits the work of one catch_up_some(), so that pings and sockets are served
+ * in between. A connection counts 1, and so does each message that it has sent
+ * while waiting for a View (the frame that shows its group). */
 #define CATCH_UPS_MAX 32
 
 /* Sends Views to the next few connections that waited for the cluster's id. */
@@ -69,6 +70,8 @@ static void stop_views(struct hub *h, struct hub_group *g)
     g->presence_exchanged = false;
     for (struct browser_conn *c = g->conns; c != NULL; c = c->group_next) {
         c->has_view = false;
+        /* Losing the View can also end the wait of messages that the client has
+         * sent (messages/hub_deferred.c). */
         hub_deferred_send(h, c);
     }
 }
@@ -102,6 +105,8 @@ static void take_mark(struct hub *h, const struct hub_namespace *ns,
         hub_view_catch_up(h, c);
         hub_presence_exchange_once(h, g);
     }
+    /* The watch may have missed changes of the user's rights in rooms. NULL
+     * reads the rights for all rooms again. */
     hub_admission_changed(h, g, NULL);
 }
 
@@ -160,7 +165,8 @@ static void erase_namespace(struct hub *h, const struct hub_namespace *ns,
     }
 }
 
-/* Disconnected tabs of an erased group make no calls, and end by their timers
+/* Handles erasures (FORGOTTEN in the protocol) and changes of shared data.
+ * Disconnected tabs of an erased group make no calls, and end by their timers
  * unless their client returns. */
 static void take_event(struct hub *h, const struct hub_namespace *ns,
                        const Pb__Event *e)
@@ -181,6 +187,8 @@ static void take_event(struct hub *h, const struct hub_namespace *ns,
     if (g == NULL) {
         return;
     }
+    /* Only erasures and changes of shared data get here. In an event about a
+     * key, e->text is the key's name. */
     if (g->is_room && e->kind == PB__EVENT_KIND__SESSION_CLOSED) {
         erase_member(h, g, e->device);
     } else if (erased) {
@@ -227,6 +235,7 @@ uint64_t hub_groups_tick(struct hub *h)
 {
     uint64_t next_ms = hub_namespaces_trim(h);
     next_ms = min_u64(next_ms, group_cache_tick(h->cache, h->now_ms));
+    /* Other relays must learn of the freezes and activities that have ended. */
     hub_presence_endings(h);
     for (struct hub_namespace *ns = h->namespaces; ns != NULL; ns = ns->next) {
         if (ns->watch == 0 && h->now_ms >= ns->retry_ms) {

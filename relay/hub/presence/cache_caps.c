@@ -118,6 +118,7 @@ caps_fallback_session(const struct cached_device *d)
 {
     const struct cached_session *best = d->sessions;
     for (const struct cached_session *s = best; s != NULL; s = s->next) {
+        /* The higher rank wins, and among equals the newer session. */
         if (rank(s) != rank(best) ? rank(s) > rank(best) : s->id > best->id) {
             best = s;
         }
@@ -127,8 +128,8 @@ caps_fallback_session(const struct cached_device *d)
 
 /* --- features ------------------------------------------------------------- */
 
-/* Returns the size of a stored list of names, without the empty name at its
- * end. */
+/* Returns the size of a stored list of features. Each name ends with a NUL. An
+ * empty name ends the list, and isn't counted. */
 static size_t bytes_of(const char *list)
 {
     const char *at = list;
@@ -151,6 +152,8 @@ bool cached_features_set(struct cached_session *s, char *const *names, size_t n)
         bytes += name_bytes;
     }
     char *was = map_get(all, s->id);
+    /* Nothing changes if the lists are equal. An empty list is stored as no
+     * entry. */
     if (was == NULL ? bytes == 0
                     : bytes_of(was) == bytes && memcmp(was, list, bytes) == 0) {
         return false;

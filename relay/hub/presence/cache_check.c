@@ -1,6 +1,6 @@
 /* Asserts the invariants of the group cache (cache_state.h), for tests. It
- * walks all rows, recomputes each stored count, and checks that the maps and
- * lists agree with the rows. */
+ * walks all *rows* (the structs for groups, devices and sessions), recomputes
+ * each stored count, and checks that the maps and lists agree with the rows. */
 #include "relay/hub/presence/cache_state.h"
 
 static void check_device(const struct group_cache *cache,
@@ -42,7 +42,8 @@ static void check_device(const struct group_cache *cache,
 }
 
 /* While a group loads, the watch may name a device's holder before the device's
- * sessions arrive. The invariants don't hold for such a device yet. */
+ * sessions arrive. Returns true for such a device, whose sessions are still
+ * expected. The invariants don't hold for it yet. */
 static bool is_expected(const struct cached_device *d)
 {
     return !group_ready(d->group) && d->sessions_n == 0 && d->status == NULL;
@@ -68,6 +69,7 @@ static void check_group(const struct group_cache *cache,
     }
     ASSERT(sessions_n == g->sessions_n);
     ASSERT(frozen_n == g->frozen_n && frozen_n <= cache->options.frozen_max);
+    /* A device's mask names its changed fields that clients haven't got yet. */
     ASSERT(masks_n == g->unsent.devices_n);
     ASSERT(group_find(g->ns, g->name) == g);
     const struct unsent *u = &g->unsent;
@@ -83,6 +85,7 @@ static void check_group(const struct group_cache *cache,
     }
 }
 
+/* The group's former leaders are listed newest first. */
 static void check_past(const struct cached_group *g)
 {
     for (const struct past_holder *p = g->past; p != NULL; p = p->older) {

@@ -57,10 +57,14 @@ static void session_remove(struct cached_session *s, uint64_t revision,
                            uint64_t now_ms)
 {
     struct cached_device *d = s->device;
+    /* The list of past holders copies the names from the row, before it is
+     * freed. */
     if (d->group->holder.session == s->id) {
         past_add(d->group);
     }
     session_tally(s, -1);
+    /* Clearing the session's features returns true if it had any. Clients get
+     * features as part of the capabilities. */
     if (cached_features_set(s, NULL, 0) || lacks_holder(d)) {
         device_changed(d, PB__DEVICE_FIELD__DEVICE_CAPABILITIES, revision);
     }
@@ -87,7 +91,8 @@ static struct cached_session *known_session(struct cached_group *g,
 }
 
 /* Creates or updates a session's row, and records which fields of its device
- * have changed for clients. */
+ * have changed for clients. session_tally() takes the session out of its
+ * device's counts before the change (-1), and adds it again afterwards (1). */
 static void put_session(struct cached_group *g,
                         const struct session_report *report)
 {
@@ -120,6 +125,9 @@ static void put_session(struct cached_group *g,
     s->lease = report->lease;
     session_tally(s, 1);
     const bool same = !is_new && caps_same(&was, &s->caps);
+    /* Without a holder, any session's capabilities or attachment may change
+     * what the device shows. With a holder, only that session's capabilities
+     * count. */
     const bool caps_changed = lacks_holder(d)
                                   ? !same || was.attached != report->attached
                                   : !same && d->holder.session == s->id;
@@ -238,6 +246,8 @@ static void state_end(struct cached_group *g, const Pb__GroupMark *mark,
     g->unsent.holders_sent_to = revision;
     g->whole_up_to = revision;
     g->phase = GROUP_READY;
+    /* Clients from other relays may show devices that this state lacks. So for
+     * a while, clients that catch up get the whole state instead of changes. */
     whole_only_begin(g, now_ms);
 }
 
@@ -378,7 +388,9 @@ void group_cache_event(struct group_cache *cache, const char *namespace_name,
     }
     if (event->type == BATON_WATCH_EVENT) {
         if (revision > ns->revision) {
-            /* All cursors given out so far are from before this event. */
+            /* No client has a View from this relay at this event's revision
+             * yet. So a period of whole_only_begin() that is over can end just
+             * before it. */
             whole_only_expire(ns, revision - 1, now_ms);
         }
         ns->mid_revision = event->more;

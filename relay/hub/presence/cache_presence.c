@@ -55,8 +55,9 @@ static void presence_expire(struct cached_device *d, uint64_t now_ms)
     }
 }
 
-/* Returns what this relay knows of the device, with its queued endings
- * applied. */
+/* Returns what this relay knows of the device, with its queued endings applied.
+ * The activity is NULL if none was ever reported, empty if its end is queued,
+ * and otherwise the stored text. */
 static struct presence presence_of(const struct device_status *status)
 {
     const bool ends = (status->endings & ENDING_ACTIVITY) != 0;
@@ -109,7 +110,8 @@ bool group_next_presence(const struct cached_group *g, uint64_t *cursor,
 /* --- the state that Views show -------------------------------------------- */
 
 /* Clients have dropped an OFFLINE device, so they need all its fields when it
- * returns. */
+ * returns. Here and in device_changed(), revision 0 means that the change isn't
+ * from the cluster's log. */
 static void set_presence(struct cached_device *d, Pb__Presence presence,
                          uint64_t revision)
 {
@@ -206,8 +208,10 @@ void tombstones_trim(struct group_cache *cache, uint64_t now_ms)
         presence_expire(d, now_ms);
         if (d->mask != 0 || d->status->endings != 0 ||
             tombstones->n <= cache->options.gone_max) {
-            return; /* not sent yet, or still needed */
+            return; /* its removal isn't sent yet, or the limit allows it */
         }
+        /* Without the tombstone, only the group's whole state tells a returning
+         * client that the device is gone. */
         whole_only_begin(d->group, now_ms);
         device_drop(d);
     }
@@ -343,7 +347,8 @@ static bool take_activity(struct cached_device *d, const struct presence *p)
     if (p->activity[0] != '\0') {
         set_endings(status, status->endings & ~(uint32_t)ENDING_ACTIVITY);
     }
-    /* The device has no session yet: keep its activity for one grace period. */
+    /* The device has no session yet: keep its activity for one grace period.
+     * group_presence() makes it a tombstone again, with a new deadline. */
     if (status->absence == ABSENCE_TOMBSTONE && p->activity[0] != '\0') {
         absence_end(d);
     }

@@ -137,6 +137,8 @@ void group_erase(struct cached_group *g, uint64_t revision)
         }
     }
     past_clear(g);
+    /* A client that last saw an earlier revision now needs the whole state, and
+     * can't get the leaders that it has missed. */
     g->whole_up_to = revision;
     g->recoverable_from = revision;
     if (!g->unsent.leader && g->unsent.devices_n == 0) {
@@ -242,6 +244,7 @@ void session_tally(const struct cached_session *s, int by)
 void session_drop(struct cached_session *s)
 {
     struct cached_device *d = s->device;
+    /* Setting no features frees the session's entry in the map of features. */
     (void)cached_features_set(s, NULL, 0);
     if (s->next != NULL) {
         s->next->prev = s->prev;
@@ -413,8 +416,8 @@ void device_unqueue(struct cached_device *d)
 
 /* --- past holders --------------------------------------------------------- */
 
-/* Keeps a group whose holder changes often from evicting the past holders of
- * all other groups. */
+/* A *holder* is the tab that leads. This limit keeps a group whose holder
+ * changes often from evicting the past holders of all other groups. */
 #define PAST_PER_GROUP_MAX 32
 
 /* Drops the group's oldest past holder. A client whose cursor (last seen
@@ -543,6 +546,8 @@ void past_begin(struct cached_group *g, const Pb__GroupMark *mark)
 
 /* --- groups that give only whole Views ------------------------------------ */
 
+/* A *whole* View replaces all that a client knows of the group. The period must
+ * outlast the grace periods of devices at other relays (cache_state.h). */
 void whole_only_begin(struct cached_group *g, uint64_t now_ms)
 {
     g->whole_only_until_ms =

@@ -1,5 +1,6 @@
 /* cache_state.h - the data of the group cache, for the cache's own files. Read
- * group_cache.h first: it says what the cache promises.
+ * group_cache.h first: it says what the cache promises, and defines View,
+ * holder, cursor and tombstone.
  *
  * The cache has one struct, a *row*, for each namespace, group, device and
  * session that it knows. Each row owns the rows to its right:
@@ -294,7 +295,8 @@ struct group_cache {
     struct group_cache_options options;
     /* The id of the cluster whose revisions the cursors count. */
     uint64_t stream;
-    uint64_t last_group_number; /* of the newest group */
+    /* The cached_group.number of the newest group. */
+    uint64_t last_group_number;
     struct cached_namespace *namespaces;
     /* These maps find a session by its id, and a device or group by a hash of
      * its parent row and its name. */
@@ -384,8 +386,8 @@ void session_tally(const struct cached_session *s, int by);
 
 /* Returns d->status, which it allocates on first use. */
 struct device_status *device_status_get(struct cached_device *d);
-/* Moves the device into that queue. A device that is there already keeps its
- * deadline. */
+/* Moves the device into the queue for `absence`. A device that is there already
+ * keeps its deadline. */
 void absence_begin(struct cached_device *d, enum absence absence,
                    uint64_t now_ms);
 /* Takes the device out of its queue, if it is in any. */
@@ -422,8 +424,9 @@ void past_begin(struct cached_group *g, const Pb__GroupMark *mark);
  * Only a whole View removes that device from a client that comes from such a
  * relay. */
 void whole_only_begin(struct cached_group *g, uint64_t now_ms);
-/* Ends that time where it is over. Cursors up to `revision` may date from that
- * time, so they still get whole Views. */
+/* Ends the period of whole_only_begin() for each group whose deadline has
+ * passed. Cursors up to `revision` may date from that period, so they still get
+ * whole Views. */
 void whole_only_expire(struct cached_namespace *ns, uint64_t revision,
                        uint64_t now_ms);
 

@@ -27,7 +27,8 @@ static void begin_view(struct group_cache *cache)
     buffer->view.devices = buffer->device_list;
 }
 
-/* Adds the group's holder. An empty GroupLeader says that no tab leads. */
+/* Adds the group's *holder*, the tab that leads it. An empty GroupLeader says
+ * that no tab leads. */
 static void add_leader(struct group_cache *cache, const struct cached_group *g)
 {
     struct view_buffer *buffer = &cache->buffer;
@@ -97,6 +98,7 @@ static void add_device(struct group_cache *cache, const struct cached_device *d,
     }
     m->features = buffer->features[i];
     m->n_features = cached_features_get(d, buffer->features[i]);
+    /* A device shows its holder's capabilities, or else another session's. */
     s = s != NULL ? s : caps_fallback_session(d);
     if (s != NULL) {
         m->capabilities = buffer->capability_lists[i];
@@ -164,7 +166,8 @@ static uint32_t missed_fields(const struct cached_device *d, bool whole,
         return d->presence == PB__PRESENCE__PRESENCE_OFFLINE ? 0 : DEVICE_ALL;
     }
     /* Changes that only a relay reported, such as frozen or activity, have no
-     * revision; so send them again. */
+     * revision; so a device with a `status`, which stores them, is always sent
+     * again. */
     return d->changed > revision || d->status != NULL ? DEVICE_ALL : 0;
 }
 
@@ -215,8 +218,8 @@ bool group_cache_since(struct group_cache *cache, struct cached_group *g,
     }
     at->next_device = d != NULL ? (uint64_t)(uintptr_t)d : NO_MORE_DEVICES;
     if (d == NULL) {
-        /* A cursor never moves back, even if it came from a relay ahead of
-         * us. */
+        /* Only a whole View can move a cursor back. Otherwise the cursor keeps
+         * its revision if it came from a relay ahead of us. */
         cache->buffer.view.revision =
             max_u64(group_revision(g), whole ? 0 : at->revision);
         cache->buffer.view.recovered = recovered;

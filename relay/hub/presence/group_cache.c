@@ -1,7 +1,7 @@
 /* Opens and closes the group cache, counts the references to its groups, and
- * answers the hub's questions about tabs and holders. group_cache.h describes
- * the cache, and cache_state.h its rows (one struct for each group, device and
- * session) and its other files. */
+ * answers the hub's questions about tabs and *holders*, the tabs that lead.
+ * group_cache.h describes the cache, and cache_state.h its rows (one struct for
+ * each group, device and session) and its other files. */
 #include "relay/hub/presence/group_cache.h"
 
 #include <stdlib.h>
@@ -38,6 +38,7 @@ struct group_cache *group_cache_open(const struct group_cache_options *options)
     if (options->frozen_max == 0) {
         cache->options.frozen_max = FROZEN_MAX;
     }
+    /* `stream` is the cluster's id; 1 stands in until that id is known. */
     cache->stream = 1;
     list_init(&cache->endings);
     list_init(&cache->past);
@@ -197,7 +198,8 @@ bool group_find_tab(const struct cached_group *g, uint64_t session,
     return true;
 }
 
-/* The cursor is the address of the session that the last call returned. */
+/* The cursor is the address of the session that the last call returned. `d` is
+ * the next device to search when the current device has no more sessions. */
 bool group_next_tab(const struct cached_group *g, const char *device,
                     uint64_t *cursor, struct group_tab *out)
 {

@@ -46,14 +46,17 @@
 struct group_cache;
 struct cached_group; /* valid while it has references (group_hold) */
 
+/* "0: N" means that a field left at 0 gets the default N. */
 struct group_cache_options {
     uint32_t gone_max;       /* tombstones to keep; 0: 65,536 */
     uint32_t past_max;       /* past holders to remember; 0: 65,536 */
     uint32_t leave_grace_ms; /* 0: 12,000 */
-    uint32_t close_grace_ms; /* at most leave_grace_ms; 0: the same */
-    uint32_t frozen_ms;      /* how long a device stays FROZEN; 0: 3,600,000 */
-    uint32_t frozen_max;     /* per group; 0: 64 */
-    /* random, so that nobody can choose names that slow down lookups */
+    /* Must not exceed leave_grace_ms; 0: leave_grace_ms. */
+    uint32_t close_grace_ms;
+    uint32_t frozen_ms;  /* how long a device stays FROZEN; 0: 3,600,000 */
+    uint32_t frozen_max; /* FROZEN devices per group; 0: 64 */
+    /* A random seed for hashes, so that no client can choose names that
+     * collide. */
     uint64_t seed;
 };
 struct group_cache *group_cache_open(const struct group_cache_options *options);
@@ -69,7 +72,8 @@ void group_cache_set_stream(struct group_cache *cache, uint64_t stream);
 void group_cache_event(struct group_cache *cache, const char *namespace_name,
                        const struct baton_event *event,
                        const ProtobufCMessage *raw, uint64_t now_ms);
-/* Treats each group of the namespace as forgotten at that revision. */
+/* Treats each group of the namespace as erased at that revision: drops its past
+ * holders and its devices without sessions. */
 void group_cache_erase(struct group_cache *cache, const char *namespace_name,
                        uint64_t revision);
 /* Drops a namespace that isn't watched any more. All its groups must have been
@@ -99,18 +103,19 @@ const char *group_name(const struct cached_group *g);
 /* A tab with a session, at this relay or another. */
 struct group_tab {
     uint64_t session;
-    uint64_t lease; /* of its relay */
+    uint64_t lease; /* identifies the tab's relay */
     const char *device;
     const char *tab;
     bool attached;
 };
-/* A scope's holder, epoch and next holder (backup); 0: none. `device` is NULL
- * for the group's scope. */
+/* The session that leads a device or group, its epoch, and the session that is
+ * next in line (backup); 0: none. */
 struct holder {
     uint64_t session;
     uint64_t epoch;
     uint64_t backup;
 };
+/* Returns the device's holder, or the group's if `device` is NULL. */
 struct holder group_holder(const struct cached_group *g, const char *device);
 /* The last revision up to which the watch has reported everything. */
 uint64_t group_revision(const struct cached_group *g);
@@ -162,7 +167,7 @@ struct presence {
     /* The device has lost the reporting relay. It becomes OFFLINE without a
      * grace period, unless it has an attached session at another relay. */
     bool gone;
-    uint64_t lease;       /* of the reporting relay */
+    uint64_t lease;       /* identifies the reporting relay */
     const char *activity; /* NULL: unchanged */
     struct activity_order activity_order;
     struct activity_stamp activity_stamp;
@@ -182,7 +187,7 @@ bool group_cache_next_ending(struct group_cache *cache,
  * *cursor 0; the cache must not change in between. */
 bool group_next_presence(const struct cached_group *g, uint64_t *cursor,
                          struct presence *out);
-/* Returns the newest known number; 0: none. */
+/* Returns the highest presence.number known for the device; 0: none. */
 uint64_t group_presence_number(const struct cached_group *g,
                                const char *device);
 struct activity_order group_activity_order(const struct cached_group *g,
@@ -223,8 +228,10 @@ struct view_cursor {
  * change between the calls. First comes each missed holder, in a View of its
  * own. The current state follows in one or more Views. The first of these has
  * `whole` if the client must drop its old state, and the last has a revision.
- * Both have `recovered` if no holder was missed. Views last as above. False:
- * the client has everything, or the group isn't ready. */
+ * If the client gets every holder since its cursor, the last View has
+ * `recovered`, and so has a View with `whole`. A View stays valid until the
+ * next call that isn't a query. False: the client has everything, or the group
+ * isn't ready. */
 bool group_cache_since(struct group_cache *cache, struct cached_group *g,
                        struct view_cursor *at, const Pb__View **out);
 /* True if the View's holder dates from revision `seen` or earlier. A client
@@ -233,8 +240,11 @@ bool group_cache_since(struct group_cache *cache, struct cached_group *g,
 bool view_leader_is_old(const Pb__View *view, uint64_t seen);
 
 struct group_cache_counts {
-    uint64_t groups, devices, sessions; /* current rows, with tombstones */
-    uint64_t changes, replays, wholes;  /* Views made so far */
+    /* How many of each the cache holds now. `devices` includes tombstones. */
+    uint64_t groups, devices, sessions;
+    /* `changes` counts the Views from group_cache_next_change(). The others
+     * count clients that caught up: by changes only, or by a whole View. */
+    uint64_t changes, replays, wholes;
 };
 struct group_cache_counts group_cache_count(const struct group_cache *cache);
 

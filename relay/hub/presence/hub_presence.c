@@ -86,7 +86,8 @@ static Pb__MailPresence mail_of_cached(const struct hub *h,
     return p;
 }
 
-/* `to`: a relay's lease; 0: all relays of the group. */
+/* Sends `p` to the relay whose lease has the id `to`, or to all the group's
+ * other relays if `to` is 0. */
 static void send_presence(struct hub *h, const struct hub_group *g,
                           Pb__MailPresence p, uint64_t to)
 {
@@ -266,7 +267,8 @@ static bool has_session(const struct browser_conn *c)
 /* Publishes the connection's waiting activity, if its order is known and no
  * rival stands against it. Otherwise it asks for an echo, after which it is
  * called again. The cached activity is a rival if its `since` is higher than
- * the connection's, or equal and from another relay. */
+ * the connection's, or equal and from another relay. While `since` is unknown
+ * (0), any echo will do, so the request for an echo names revision 0. */
 static void publish_activity(struct hub *h, struct browser_conn *c)
 {
     struct conn_activity *a = &c->activity;
@@ -326,6 +328,8 @@ void hub_activity_seen(struct hub *h, struct hub_device *d, const char *text)
     }
     d->activity = strdup(text);
     ASSERT(d->activity != NULL);
+    /* The client only repeats a text that it has seen, so the text gets the
+     * lowest valid order. */
     d->activity_order = (struct activity_order){1, 1};
     hub_presence_publish(h, d);
 }
@@ -478,7 +482,7 @@ void hub_presence_note_relay(struct hub *h, const struct hub_namespace *ns,
     while (group_next_tab(g->cached, NULL, &cursor, &tab)) {
         if (tab.lease == e->lease && tab.attached &&
             tab.session != e->session) {
-            return; /* that relay has it already */
+            return; /* that relay got our presence with its earlier session */
         }
     }
     hub_presence_send_known(h, g, e->lease);

@@ -49,8 +49,8 @@ struct conn_activity {
     /* The device still used this connection at this time. */
     uint64_t used_ms;
     /* The order of a competing activity from another connection. `text` may
-     * replace that activity once an echo proves that this connection is still
-     * in use. */
+     * replace that activity once an *echo*, the client's answer to a ping,
+     * proves that this connection is still in use. */
     struct activity_order rival;
     /* The number of the ping whose echo gives that proof; 0: no proof is
      * awaited. */
@@ -86,7 +86,8 @@ void hub_activity_set(struct hub *h, struct browser_conn *c, const char *text,
 /* Publishes an activity that the client has only seen in a View. It gets the
  * lowest order, so it counts only at relays that know no other activity. */
 void hub_activity_seen(struct hub *h, struct hub_device *d, const char *text);
-/* The device still used this connection when the cluster had that revision. */
+/* Records that the device still used this connection when the cluster had that
+ * revision, which may let a waiting activity be published. */
 void hub_activity_since(struct hub *h, struct browser_conn *c,
                         uint64_t revision);
 void hub_activity_hello(const struct hub *h, struct browser_conn *c,
@@ -98,8 +99,8 @@ void hub_activity_echo(struct hub *h, struct browser_conn *c, uint32_t seq);
 void hub_activity_leave(struct hub *h, const struct browser_conn *c);
 /* Sends the group's other relays all known presence, and asks for theirs. */
 void hub_presence_exchange(struct hub *h, const struct hub_group *g);
-/* The same, unless it was done already. The group must be ready, because its
- * sessions name the other relays. */
+/* Calls hub_presence_exchange(), unless g->presence_exchanged is set. The group
+ * must be ready, because its sessions name the other relays. */
 void hub_presence_exchange_once(struct hub *h, struct hub_group *g);
 /* Takes any event of a watch. If it reports the group's first session at
  * another relay, that relay gets our presence: it may have missed what we
@@ -122,8 +123,8 @@ void hub_presence_take(struct hub *h, const struct hub_group *g,
 bool hub_device_has_tab_here(const struct hub_device *d);
 /* A device's sessions wait longer for its return than Views should show it. So
  * the relay reports it as gone: a while after its tabs lost their connection
- * (hub_device_disconnected), or at once. It's back when one of its tabs opens.
- */
+ * (hub_device_disconnected), or at once (hub_device_gone). Call
+ * hub_device_back() when one of its tabs opens. */
 void hub_device_disconnected(struct hub *h, struct hub_device *d);
 void hub_device_gone(struct hub *h, struct hub_device *d);
 void hub_device_back(struct hub *h, struct hub_device *d);

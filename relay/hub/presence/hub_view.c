@@ -1,6 +1,7 @@
-/* Sends Views, the frames that show a group's devices and holder, to the
- * group's connections. The group cache builds the Views (hub_presence.h). This
- * file removes what a client's token may not see, and paces the rest:
+/* Sends Views, the frames that show a group's devices and *holder* (its leading
+ * tab), to the group's connections. The group cache builds the Views
+ * (hub_presence.h). This file removes what a client's token may not see, and
+ * paces the rest:
  *
  *   changes:   x x x x       x            x: a change of presence
  *   Views:     V       V        V         after each View comes a pause,
@@ -52,7 +53,8 @@ static struct packet *pack_view(const Pb__View *view,
     frame.view = &visible;
     struct packet *p = hub_packet(&frame.base);
     p->revision = visible.revision;
-    /* A slow client may skip a mere change of devices, but no holder. */
+    /* A slow client may skip a mere change of devices, but must see every
+     * holder. */
     p->replaceable =
         visible.revision != 0 && visible.leader == NULL && !visible.whole;
     return p;
@@ -89,6 +91,7 @@ void hub_view_catch_up(struct hub *h, struct browser_conn *c)
     if (h->cluster_call != 0) {
         return;
     }
+    /* The client may have sent the marked id that pack_view() gave it. */
     hub_owner_unmark(h, c);
     struct view_cursor at = {.stream = c->stream, .revision = c->revision};
     if (c->stream != h->cluster) {
@@ -107,8 +110,10 @@ void hub_view_catch_up(struct hub *h, struct browser_conn *c)
     if (any) {
         c->holders_seen_to = max_u64(c->holders_seen_to, c->revision);
         hub_presence_exchange_once(h, c->group);
+        /* The client may also have missed shared state and stored messages. */
         hub_catchup_join(h, c);
     }
+    /* The client's own messages may have waited for the group's state. */
     hub_deferred_send(h, c);
 }
 

@@ -1,5 +1,6 @@
 /* Decides what a user may do in a room, and expels a member who has lost the
- * right to be there. hub_member.h tells the story.
+ * right to be there. A membership links the device's real, *outer* connection
+ * with an *inner* connection in the room (hub_member.h).
  *
  * Rights have two sources. The *admission* is a key that the app's backend
  * writes into the user's shared state (client/names/room_names.h). If that key
@@ -31,9 +32,9 @@ uint32_t hub_admission_scopes(uint32_t rights)
 }
 
 /* Returns the rights that match a token's scopes. An admission is for all of a
- * user's tokens, so it must not give a restricted token more than these and its
- * claim. For example, a token with only the scope `read` and no claim can only
- * read, even if the admission allows writing. */
+ * user's tokens, so it must not give a restricted token more than these rights
+ * and those in the token's claim. For example, a token with only the scope
+ * `read` and no claim can only read, even if the admission allows writing. */
 static uint32_t rights_within(uint32_t scopes)
 {
     const uint32_t sends = ROOM_READ | ROOM_WRITE | ROOM_SEND;
@@ -113,6 +114,8 @@ void hub_admission_claim(struct hub *h, struct browser_conn *outer,
     free((void *)(uintptr_t)all->claim.data);
     all->claim = hub_copy(grant->rooms);
     for (struct membership *m = all->first; m != NULL; m = m->next) {
+        /* Rights of 0 mean that the first read of the admission is pending. Its
+         * answer will apply the new claim. */
         if (m->rights != 0) {
             hub_admission_judge(h, m);
         }
@@ -125,6 +128,7 @@ void hub_admission_claim(struct hub *h, struct browser_conn *outer,
  * read could be missed. hub_watch.c asks again when the group is ready. */
 void hub_admission_ask(struct hub *h, struct membership *m)
 {
+    /* If a read is under way, this makes hub_member_read() start another. */
     m->behind = true;
     if (m->reading || !group_ready(m->outer->group->cached)) {
         return;
@@ -152,6 +156,7 @@ void hub_admission_changed(struct hub *h, const struct hub_group *user,
     }
 }
 
+/* The ids above connections_max are those of inner connections. */
 void hub_admission_ask_all(struct hub *h)
 {
     for (hub_conn id = h->o.connections_max + 1; id <= h->ids_n; id++) {

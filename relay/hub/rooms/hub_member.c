@@ -109,6 +109,7 @@ static void pass_hello(struct hub *h, struct membership *m,
     struct token_grant grant = {.scopes = hub_admission_scopes(m->rights)};
     char device[NAME_BYTES_MAX + 1];
     (void)stpcpy(grant.namespace_name, outer->group->ns->name);
+    /* A grant's `user` names the group to join, which here is the room. */
     (void)stpcpy(grant.user, m->group);
     (void)stpcpy(grant.device_key, hub_device_key(h, outer->id));
     const bool fits = room_names_device(member, outer->device->name, device);
@@ -195,9 +196,12 @@ void hub_member_read(struct hub *h, const struct pending_call *call,
     }
     hub_admission_judge(h, m);
     pass_buffered(h, m);
+    /* The admission may have changed again during this read. */
     if (m->behind) {
         hub_admission_ask(h, m);
     }
+    /* Reads of the room's state and stored messages have waited for the
+     * rights. */
     hub_catchup_wake(h, m->inner);
 }
 
@@ -286,6 +290,8 @@ void hub_member_frame(struct hub *h, struct browser_conn *outer,
     }
     m = joins ? join(h, outer, room) : m;
     if (m != NULL && room->frame != NULL) {
+        /* The rights are 0 until the cluster has answered the read of the
+         * admission. */
         if (m->rights == 0) {
             buffer_frame(h, m, room->frame);
         } else {

@@ -80,7 +80,7 @@ struct membership {
      * without rights is a removal. */
     uint8_t admitted;
     bool has_admission;
-    /* True while a read of the admission is queued or out. */
+    /* True while a read of the admission is queued or awaits its answer. */
     bool reading;
     /* True if the admission may have changed since the last read began, so that
      * another read is needed. */
@@ -124,12 +124,14 @@ void hub_admission_claim(struct hub *h, struct browser_conn *outer,
                          const struct token_grant *grant);
 /* Reads the membership's admission, now or when that becomes possible. */
 void hub_admission_ask(struct hub *h, struct membership *m);
-/* The same for a user's memberships with that key; NULL: for all. */
+/* Calls hub_admission_ask() for the user's memberships whose admission has that
+ * key, or for all the user's memberships if `key` is NULL. */
 void hub_admission_changed(struct hub *h, const struct hub_group *user,
                            const char *key);
-/* The same for all memberships. */
+/* Calls hub_admission_ask() for every membership at this relay. */
 void hub_admission_ask_all(struct hub *h);
-/* Makes the read, when its turn has come. NULL: the membership has ended. */
+/* Builds the request that reads an admission, when its turn has come. NULL: the
+ * membership has ended. */
 ProtobufCMessage *hub_admission_begin(struct hub *h,
                                       const struct pending_call *call);
 /* Returns the membership that a read is for; NULL: it has ended or is
