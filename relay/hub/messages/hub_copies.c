@@ -83,9 +83,11 @@ static uint64_t complete_up_to(const struct browser_conn *c)
                : cursor->revision;
 }
 
-/* The client may have used another relay between its two connections here. If
- * that relay reached the cluster, it gave the client a cursor beyond any
- * revision that this relay knows, and may have confirmed messages. */
+/* Sets here_since, from which hub_send.c derives `after` for the tab's copies;
+ * 0 means unknown. The page may have used another relay between its two
+ * connections here. If that relay reached the cluster, it may have confirmed
+ * messages, and it gave the page a cursor beyond any revision that this relay
+ * knows. */
 void hub_copies_tab_reconnected(const struct browser_conn *c, struct tab *t)
 {
     const struct hub_group *g = c->group;
@@ -123,6 +125,7 @@ static void offer_here(struct hub *h, const struct hub_group *g,
 {
     const Pb__KeptMessage *m = copy->message;
     Pb__Delivery d = *m->delivery;
+    /* `keep` without a revision marks the Delivery as an early copy. */
     d.revision = 0;
     d.keep = true;
     d.target = m->target;
@@ -155,6 +158,9 @@ void hub_copies_send(struct hub *h, const struct hub_group *g,
     hub_mail_broadcast(h, g, &mail);
 }
 
+/* g->senders has the newest kept revision of a few devices, for
+ * may_be_overtaken(). order_name() only serves as a hash of the device's
+ * name. */
 void hub_copies_note_kept(struct hub_group *g, const Pb__Delivery *d)
 {
     struct recent_senders *senders = &g->senders;

@@ -131,7 +131,8 @@ static bool must_wait(const struct hub *h, const struct browser_conn *c,
 {
     if (!c->has_view) {
         /* A hello's messages get no answer, so a refusal would lose them
-         * silently. Other messages stop waiting when the wait gets long. */
+         * silently. Other messages wait only while the group's state should
+         * come soon. */
         return m->in_hello || may_wait(h, c, m->tab);
     }
     /* A leader's message waits for its tab's session. Later messages of that

@@ -10,7 +10,13 @@
  * Receivers don't acknowledge a direct message.
  *
  * A relay's address is the id of its *lease* at the cluster. A *receipt*
- * collects the results of one message's mails, for the answer to the sender. */
+ * collects the results of one message's mails, for the answer to the sender.
+ *
+ * A *direct* message reaches only connected tabs, while a *kept* message goes
+ * through the cluster's log. Both have the type Pb__KeptMessage here, which
+ * holds the target (`to_device`, `to_tab`) and the Delivery. A Delivery's
+ * `device` and `tab` name the sender. Its `request` isn't 0 if the sender wants
+ * an answer, and the answer repeats that number in `answers`. */
 #include "relay/hub/messages/hub_delivery.h"
 
 #include <stdlib.h>
@@ -152,9 +158,10 @@ static void add_session(struct hub *h, const struct hub_group *g,
     }
 }
 
-/* True if this tab of a receiving device gets the message. The tabs in `had`
- * got it inside the browser. The sender gets its own message only if it names
- * itself as the target. */
+/* True if this tab of a receiving device gets the message. m->had lists the
+ * tabs of the sender's device that already got the message inside the browser.
+ * The sending tab is left out, unless TARGET_TAB names it. Messages for a
+ * leader or backup skip this test, and so can reach their own sender. */
 static bool is_for_tab(const Pb__KeptMessage *m, const char *device,
                        const char *tab)
 {
@@ -170,8 +177,8 @@ static bool is_for_tab(const Pb__KeptMessage *m, const char *device,
 }
 
 /* Chooses the one tab that answers a request to a device: the device's leader,
- * or else its newest tab, which is the most likely to be alive. Returns 0 if
- * the device has no tab. */
+ * or else its newest attached tab, which is the most likely to be alive.
+ * Returns 0 if the device has neither a leader nor an attached tab. */
 static uint64_t session_for_request(const struct hub_group *g,
                                     const char *device)
 {
@@ -188,7 +195,8 @@ static uint64_t session_for_request(const struct hub_group *g,
 void hub_find_receivers(struct hub *h, const struct hub_group *g,
                         const Pb__KeptMessage *m)
 {
-    /* In a message for a user of a room, `to_device` has the user's name. */
+    /* In a message for a user of a room, `to_device` has the user's name. For
+     * the group cache, a NULL device means the whole group. */
     const bool to_user = m->target == PB__TARGET__TARGET_USER;
     const char *device =
         to_user || m->to_device[0] == '\0' ? NULL : m->to_device;
@@ -240,8 +248,9 @@ bool hub_mark_receivers(struct browser_conn *c, const Pb__KeptMessage *m)
 
 /* --- delivery ------------------------------------------------------------- */
 
-/* Kept messages and early copies share one class of the send queue whatever
- * their urgency, because they must not overtake each other. */
+/* Kept messages (with a revision) and their early copies (with `keep`; see
+ * hub_copies.c) share one class of the send queue whatever their urgency,
+ * because they must not overtake each other. */
 static enum hub_class class_of(const Pb__Delivery *d)
 {
     if (d->revision != 0 || d->keep) {
@@ -303,8 +312,8 @@ struct sessions {
     size_t n;
 };
 
-/* Marks all receiving tabs before it sends, so that the tabs of one connection
- * share a frame. */
+/* Marks all receiving tabs as `meant` before it sends, so that the tabs of one
+ * connection share a frame. hub_deliver_to() clears that connection's marks. */
 static struct delivery_counts deliver_here(struct hub *h,
                                            const struct hub_group *g,
                                            struct sessions to, Pb__Delivery *d)
@@ -417,6 +426,8 @@ static const char *error_of(const struct delivery_counts *counts,
         return "the recipient doesn't read fast enough: try again later";
     }
     if (counts->unreachable > 0) {
+        /* A worker is a program with a session on its own lease. No relay has
+         * that lease, so a worker looks like an unreachable relay. */
         *status = BATON_UNAVAILABLE;
         return "the recipient's relay can't be reached now: try again later. "
                "Workers get no messages";
@@ -569,7 +580,10 @@ enum sender_location hub_sender_location(const struct hub_group *g,
                                          const Pb__RelayMail *mail,
                                          const Pb__Delivery *d, uint64_t since)
 {
-    /* A group cache from before `since` may still show the tab's previous
+    /* A tab that has moved to another relay may have sent later messages from
+     * there, so this mail could be out of order. `since` is the revision at
+     * which the tab got its session at the mailing relay, or 0 if unknown. A
+     * group cache from before `since` may still show the tab's previous
      * relay. */
     if (since == 0 || !group_ready(g->cached) ||
         group_revision(g->cached) < since) {
@@ -579,6 +593,9 @@ enum sender_location hub_sender_location(const struct hub_group *g,
     uint64_t cursor = 0;
     while (group_next_tab(g->cached, d->device, &cursor, &sender)) {
         if (strcmp(sender.tab, d->tab) == 0) {
+            /* Lease 0 names no relay, so it is no evidence of a move. With
+             * another relay's lease, the move is certain only while the tab is
+             * attached there. */
             const bool stays = sender.lease == mail->from || sender.lease == 0;
             return stays             ? SENDER_STAYS
                    : sender.attached ? SENDER_MOVED
@@ -592,16 +609,19 @@ void hub_delivery_receive(struct hub *h, const struct hub_group *g,
                           const Pb__RelayMail *mail)
 {
     const Pb__MailDelivery *m = mail->delivery;
-    /* Mail must not pass for a kept message, which would move the client's
-     * cursor. */
+    /* Mail must not pass for a kept message. The receiving page would store the
+     * revision as its position, and skip kept messages before it. */
     m->delivery->revision = 0;
     m->delivery->keep = false;
+    /* An answer to a request of the app's backend goes to the HTTP API, and to
+     * no tab. */
     if (hub_subscription_answered(h, g, m->delivery)) {
         return;
     }
     struct delivery_counts counts = {0};
-    /* An answer can't be out of order, since a request waits for it. So it is
-     * delivered even if its sender has moved. */
+    /* A message whose sender has moved is dropped, because later messages may
+     * have overtaken it. An answer is delivered anyway: the requester matches
+     * it by number, so its order doesn't matter. */
     if (m->delivery->answers == 0 &&
         hub_sender_location(g, mail, m->delivery, m->since) == SENDER_MOVED) {
         h->counts.messages_lost++;

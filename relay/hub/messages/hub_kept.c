@@ -9,13 +9,18 @@
  * A cursor has a `stream`, which is the cluster's id or 0 for a new client, and
  * a `revision` in that cluster's log. A View is the frame that shows a client
  * its group's devices and leaders. A *contender* is an extra tab that a page
- * opens only to compete for a *slot*, a baton that the app names. */
+ * opens only to compete for a *slot*, a baton that the app names.
+ *
+ * c->slots_n counts the contenders among a connection's tabs. A cursor is
+ * `behind` if it needs another read, and `in_read` if the pending read is for
+ * it. */
 #include <stdlib.h>
 #include <string.h>
 
 #include "relay/hub/hub_inner.h"
 
-/* Sends a Kept frame. `caught_up` announces the end of the missed messages,
+/* Sends the cursor in a Kept frame, unless the client keeps no cursor. `gap`
+ * reports lost messages. `caught_up` announces the end of the missed messages,
  * once on each connection. */
 static void send_cursor(struct hub *h, struct browser_conn *c, bool gap,
                         bool caught_up)
@@ -45,6 +50,8 @@ static uint64_t new_session_of(const struct hub *h, const struct tab *t)
     uint64_t cursor = 0;
     while (t->state.session == 0 &&
            group_next_tab(t->user->cached, t->device->name, &cursor, &cached)) {
+        /* A tag means that the tab's call to the cluster is still
+         * unanswered. */
         if (cached.lease == h->lease && t->call.tag != 0 &&
             strcmp(cached.tab, t->name) == 0) {
             return cached.session;

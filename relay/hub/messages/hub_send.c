@@ -3,7 +3,11 @@
  * connected tabs (hub_delivery.c). hub_messages.h tells the story.
  *
  * Each function named *_error returns NULL if its check passes, and otherwise
- * the text for the client. */
+ * the text for the client.
+ *
+ * An *upcall* is a message for the backend. On all three ways, the relay adds
+ * the sender in a Delivery. Pb__KeptMessage joins that Delivery with the
+ * target, also for a direct message. */
 #include <stdio.h>
 #include <string.h>
 #include <xxhash.h>
@@ -203,6 +207,9 @@ static Pb__Delivery delivery_of(struct hub *h, const struct tab *t,
     d.request = send->request;
     d.answers = send->answers;
     d.failed = send->failed;
+    /* `writer` is the id of the sender's series of messages. In a room it is
+     * hashed with the device, so that no member can use another's id. t->user
+     * is the tab's group, which may be a room. */
     d.writer = hub_writer_number(t->user, d.device, send->writer);
     d.sequence = send->sequence;
     if (h->correlation.known) {
@@ -258,6 +265,8 @@ static void route(struct hub *h, struct browser_conn *c,
     if (is_upcall(send)) {
         hub_upcall_add(h, t, &d, re);
     } else if (is_kept(send)) {
+        /* No copy is sent here. The MailCopy hands the message to the queue of
+         * writes, with the revisions that an early copy would need. */
         Pb__MailCopy copy = PB__MAIL_COPY__INIT;
         copy.message = &m;
         copy.after = confirmed_up_to(t, send);
@@ -266,6 +275,8 @@ static void route(struct hub *h, struct browser_conn *c,
     } else {
         struct reply_address reply_to = hub_reply_address(c, re);
         reply_to.since = t->attachment.since;
+        /* An answer to the backend's request goes to the HTTP API instead of a
+         * tab. */
         if (!hub_subscription_reply(h, c->group, &m, reply_to)) {
             hub_send_direct(h, c->group, &m, reply_to);
         }

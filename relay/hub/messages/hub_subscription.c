@@ -3,7 +3,12 @@
  * file; hub_subscription.h tells the story.
  *
  * *Mail* is a RelayMail to another relay, whose address is the id of its lease
- * at the cluster. */
+ * at the cluster.
+ *
+ * A *subscription* keeps a group in the cache for the HTTP API, and collects
+ * the results that the API polls for. All messages here go directly to
+ * connected tabs. Their type is Pb__KeptMessage only because it holds a target
+ * and a Delivery. */
 #include "relay/hub/messages/hub_subscription.h"
 
 #include <inttypes.h>
@@ -118,6 +123,8 @@ bool hub_subscription_reply(struct hub *h, const struct hub_group *g,
                             &lease)) {
         return false;
     }
+    /* The subscription waits at this relay, or has stopped waiting here, or is
+     * at the relay with `lease`. */
     if (hub_subscription_answered(h, g, m->delivery)) {
         hub_answer(h, hub_conn_of(h, reply_to.conn), reply_to.re, BATON_OK, "");
     } else if (lease == h->lease) {

@@ -1,6 +1,9 @@
 /* Queues the tabs' backend calls, chooses which call starts next, and turns the
  * backend's response into the tab's answer. hub_upcall.h tells the story.
- * relay/common/resource.h divides the limits among namespaces and users. */
+ * relay/common/resource.h divides the limits among namespaces and users.
+ *
+ * A *backend call*, or *upcall*, is a tab's message or request that the relay
+ * posts to the app's server by HTTP. Only a request expects data in return. */
 #include "relay/hub/messages/hub_upcall.h"
 
 #include <stdio.h>
@@ -445,6 +448,8 @@ static enum baton_status status_of_result(struct hub *h,
                                : "the relay can't reach the backend: nothing "
                                  "was sent");
     }
+    /* A 4xx is the backend's refusal. After any other failure, the result is
+     * unknown if the POST may have reached the backend (r->left). */
     return class == 4 ? BATON_NOT_ALLOWED
            : r->left  ? BATON_UNKNOWN
                       : BATON_UNAVAILABLE;

@@ -1,6 +1,11 @@
 /* Records a tab's capabilities, idle scopes and features, and tracks which of
  * them the cluster still lacks. hub_capabilities.h explains the three, and the
- * fallback for an older cluster. */
+ * fallback for an older cluster.
+ *
+ * *Capabilities* are numbers that elections weigh. An *idle scope* is the
+ * device or the group, if the tab has no work as its leader. *Features* are
+ * names that the app defines; only conn->features means the protocol's
+ * features. */
 #include "relay/hub/sessions/hub_capabilities.h"
 
 #include <stdlib.h>
@@ -43,6 +48,7 @@ const char *hub_capabilities_error(struct hub *h, Pb__Capability *const *list,
 void hub_capabilities_set(struct tab *t, Pb__Capability *const *list, size_t n)
 {
     for (size_t i = 0; i < n; i++) {
+        /* Keys count from 1; `at` is the index in `values` and the masks. */
         uint32_t at = (uint32_t)list[i]->key - 1;
         uint16_t bit = (uint16_t)(1u << at);
         if (list[i]->key == PB__CAPABILITY_KEY__RTT_MS ||

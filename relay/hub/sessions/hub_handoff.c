@@ -1,7 +1,11 @@
 /* Handles the frames by which a client takes part in a hand-off: it answers an
  * offer (TabReady), yields to a waiting successor (TabYielded), or resigns
  * (TabResign). A valid frame becomes a call to the cluster, whose answer
- * hub_lead.c passes on. hub_lead.h shows the steps. */
+ * hub_lead.c passes on. hub_lead.h shows the steps.
+ *
+ * A *level* says which baton is meant, the device's or the group's. A *state*
+ * is the app's data for the successor. `re` is the id of the frame to
+ * answer. */
 #include <stdlib.h>
 #include <string.h>
 
@@ -205,6 +209,7 @@ void hub_resign(struct hub *h, struct browser_conn *c,
         hub_give_up(h, t, r->level);
         call.state = codec_bytes(r->state);
     } else {
+        /* In a HANDOFF, `session` names the successor, and not the holder. */
         call.session = to;
     }
     call_for_frame(h, c, frame, &call);

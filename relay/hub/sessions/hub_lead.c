@@ -288,6 +288,8 @@ static void granted(struct hub *h, struct tab *t, const struct baton_event *e)
         (void)hub_call(h, &c);
     } else {
         grant_if_due(h, t, level);
+        /* A parked tab can't do the work, so it must not keep the baton
+         * long. */
         hub_tab_shorten_parking(h, t);
     }
     free((void *)(uintptr_t)resigned.state.data);
@@ -541,6 +543,7 @@ void hub_lead_done(struct hub *h, const struct pending_call *call,
                    const struct baton_reply *r)
 {
     struct tab *t = map_get(&h->sessions.by_id, call->session);
+    /* `l` is NULL if the tab is gone or has left, or the call has no level. */
     struct lead *l = t == NULL || !tab_is_open(&t->state) || call->level == 0
                          ? NULL
                          : hub_lead_of(t, call->level);

@@ -1,6 +1,10 @@
 /* Checks that the cursors and sessions that a client brings belong to its
  * token's user, and buffers the client's frames until that is known.
- * hub_owner.h explains the danger and the three checks. */
+ * hub_owner.h explains the danger and the three checks.
+ *
+ * The danger is a page that reconnects with a new user's token, but with the
+ * previous user's data. A *cursor* says how far the page has read: a stream id
+ * and a revision. */
 #include "relay/hub/sessions/hub_owner.h"
 
 #include <stdio.h>

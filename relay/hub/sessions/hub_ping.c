@@ -5,7 +5,12 @@
  * A Ping also extends the right of the tabs that lead; hub_right.c computes
  * those times. An echo proves that the client has read all earlier control
  * frames, so several kinds of work wait for one. hub_sessions.h tells the whole
- * story. */
+ * story.
+ *
+ * A *right* is the time for which a tab may lead without further news. A
+ * *contender* is an extra tab that a page opens only to compete for a baton
+ * that the app names. c->tabs_n counts all tabs of a connection, and c->slots_n
+ * the contenders among them. */
 #include "relay/hub/hub_inner.h"
 
 /* A connection is closed after this many idle ping periods without any echo. */
@@ -30,6 +35,8 @@ void hub_ping(struct hub *h, struct browser_conn *c)
 {
     const uint32_t rtt_ms = last_rtt_ms(c);
     c->pings++;
+    /* The echo will also show that the connection's writes aren't outdated
+     * (state/hub_order.h). */
     hub_order_ping(c);
     c->ping_ms[c->pings % HUB_PINGS] = h->now_ms;
     c->next_ping_ms = h->now_ms + hub_ping_period_ms(h, c);
@@ -57,8 +64,9 @@ void hub_ping(struct hub *h, struct browser_conn *c)
 }
 
 /* Adds a round trip to the metrics' histogram, and to the tab's moving average.
- * Bucket n is for times up to 2^n ms. In the average, the new time weighs an
- * eighth, and is capped at ten minutes. */
+ * Bucket n is for times up to 2^n ms, and the last bucket also takes all longer
+ * times. The average caps the new time at ten minutes, and gives it a weight of
+ * one eighth. */
 static void count_echo(struct hub *h, struct tab *t, uint64_t took_ms)
 {
     uint32_t bucket = 0;
@@ -81,6 +89,8 @@ static void count_echo(struct hub *h, struct tab *t, uint64_t took_ms)
  * but stays while the average is between 384 (3/4) and 1280 (5/2). */
 static void report_rtt(struct hub *h, struct tab *t)
 {
+    /* BATON_RTT_MS is a capability's key, not a time. Keys count from 1, so
+     * `at` is the capability's index in `values` and its bit in the masks. */
     const uint32_t at = BATON_RTT_MS - 1;
     const bool known = (t->capabilities.known & (1u << at)) != 0;
     const uint32_t reported_ms =
@@ -122,7 +132,11 @@ static void echoed(struct hub *h, const struct browser_conn *c, struct tab *t,
         t->call.throttled = false;
         hub_session_schedule(h, t);
     }
+    /* Echoes also pace the retry of values that an older cluster has
+     * refused. */
     hub_capabilities_retry(h, t);
+    /* If the ping followed a Revoke, the echo proves that the tab has stopped
+     * leading. */
     hub_stop_echoed(h, t, seq);
     if (seq == c->pings) {
         count_echo(h, t, h->now_ms - c->ping_ms[seq % HUB_PINGS]);
@@ -150,16 +164,22 @@ void hub_echo(struct hub *h, struct browser_conn *c, const Pb__TabEcho *echo)
     if (hub_order_echo(c, echo->seq)) {
         hub_writer_resume(h, c->writer, c->order.since);
     }
+    /* The echo also shows that this connection is still in use, which helps
+     * decide whose activity text the device's presence shows. */
     hub_activity_echo(h, c, echo->seq);
     c->heard_ms = h->now_ms;
     bool needs_ping = false;
-    /* slots_n of the tabs are contenders, which only compete for an app's named
-     * batons and need an ordinary tab beside them (hub_tab.c). Without one
-     * their echoes are ignored, so they end as silent. */
+    /* Contenders need an ordinary tab beside them (hub_tab.c). If the
+     * connection has only contenders, the loop ignores their echoes, so they
+     * end as silent. */
     for (size_t i = 0; c->tabs_n > c->slots_n && i < echo->n_tabs; i++) {
         struct tab *t = hub_tab_of(c, echo->tabs[i]);
         if (t != NULL) {
             echoed(h, c, t, echo->seq);
+            /* Two kinds of Grant have no timer, so each echo checks whether
+             * they are due: for a tab that has kept its baton after a failed
+             * hand-off, and for a tab that holds the group's baton without the
+             * device's. */
             hub_handoff_lapsed(h, t);
             hub_grant_group_alone(h, t);
             needs_ping = needs_ping || hub_needs_ping(h, c, t);

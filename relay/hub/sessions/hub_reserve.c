@@ -112,6 +112,7 @@ void hub_reservation_fill(struct hub *h, const struct reservation *reservation,
     out->secret = reservation->secret;
     out->observer = true;
     out->session = reservation->session;
+    /* The round-trip capability carries the reservation's duration. */
     h->sessions.shown_capabilities[0] =
         (struct baton_capability){BATON_RTT_MS, (int32_t)reservation->ttl_ms};
     encode_owner(reservation->tab, h->sessions.shown_capabilities + 1);
@@ -249,7 +250,8 @@ static void send_claimed(struct hub *h, const struct reservation *asked,
     (void)hub_send(h, c, HUB_CONTROL, &frame);
 }
 
-/* Returns the owner on this relay; NULL: none, or its time is over. */
+/* Returns the reservation that holds the key at this relay. NULL: there is
+ * none, or its time is over. */
 static const struct reservation *holder_of(const struct hub *h, uint64_t hash)
 {
     const struct reservation *holder = map_get(&h->sessions.reservations, hash);
@@ -359,6 +361,8 @@ static void lookup_done(struct hub *h, struct reservation *reservation,
                         const struct baton_reply *r,
                         const ProtobufCMessage *raw)
 {
+    /* `raw` is the cluster's whole answer, with the session's age (opened_ms)
+     * and capabilities. */
     const Pb__ClientMessage *m = (const Pb__ClientMessage *)raw;
     const Pb__SessionInfo *s = NULL;
     if (m != NULL && m->base.descriptor == &pb__client_message__descriptor &&

@@ -13,7 +13,9 @@
  * The tab counts its right from when it sent the echo, and the relay from when
  * the echo arrived. So the right ends earlier for the tab, however slow the
  * network is. Another tab can lead only after the session is closed, the lease
- * has ended, or the hub has confirmed that this tab has stopped. */
+ * has ended, or the hub has confirmed that this tab has stopped.
+ *
+ * A *parked* tab has lost its connection, and waits for a reconnect. */
 #include "relay/hub/hub_inner.h"
 
 /* A browser's clock may run this many thousandths slower than the relay's, so
@@ -179,6 +181,7 @@ void hub_tab_shorten_parking(struct hub *h, struct tab *t)
 {
     const struct lead *device = &t->lead[HUB_DEVICE];
     const struct lead *group = &t->lead[HUB_GROUP];
+    /* The device's baton decides if the tab holds it, else the group's. */
     const struct lead *first = device->epoch != 0 ? device : group;
     if (t->conn != NULL || first->epoch == 0 || first->given_up) {
         return;
@@ -206,6 +209,7 @@ static void confirm_stop(struct hub *h, const struct tab *t, Pb__Level level,
 {
     const uint64_t at_ms = end_ms == 0 ? 0 : end_ms + h->grace_ms;
     struct pending_call call = hub_lead_call(t, HUB_STOPPED, level);
+    /* Levels count from 1 on the wire, and t->lead from 0. */
     call.epoch = t->lead[level - 1].lost_epoch;
     if (at_ms > h->now_ms) {
         (void)hub_call_later(h, &call, (uint32_t)(at_ms - h->now_ms));

@@ -81,6 +81,9 @@ static bool next_to_end(const struct hub *h, const struct tab *t,
         *out = HUB_CLOSE;
         return true;
     }
+    /* A tab in doubt repeats its OPEN to learn the session's id. Any other
+     * session isn't on this relay's lease, and only a goodbye justifies
+     * attaching it for the CLOSE. */
     *out = tab_is_in_doubt(&t->state) ? HUB_OPEN : call_to_attach(t);
     return tab_is_in_doubt(&t->state) ||
            (tab_said_goodbye(&t->state) && t->state.session != 0 &&

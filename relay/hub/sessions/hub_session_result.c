@@ -161,6 +161,8 @@ static void attach_done(struct hub *h, struct tab *t,
                         const struct baton_reply *r, struct hub_refusal *out)
 {
     if (r->status == BATON_CONFLICT && r->reason == REASON_ATTACHMENT) {
+        /* The ATTACH named an outdated attachment; `detail` is the current
+         * one. */
         require_echo(h, t, (uint32_t)r->detail);
         return;
     }
@@ -230,6 +232,7 @@ static void check_done(struct hub *h, struct tab *t,
     } else {
         hub_session_schedule(h, t);
         if (t->conn != NULL) {
+            /* The page's messages and writes may have waited for this check. */
             hub_op_buffered(h, t->conn);
         }
     }
@@ -260,6 +263,8 @@ static void note_attachment(struct hub *h, struct tab *t,
         hub_lead_begin(h, t);
     }
     if (t->conn != NULL) {
+        /* The revision also orders the device's activity, a text in its
+         * presence, against reports from other connections. */
         hub_activity_since(h, t->conn, t->attachment.since);
     }
 }
@@ -271,6 +276,8 @@ static void call_throttled(struct hub *h, struct tab *t,
                            const struct pending_call *call,
                            const struct baton_reply *r)
 {
+    /* As after a temporary failure, the values that the call carried must be
+     * sent again. */
     static const struct baton_reply busy = {.status = BATON_BUSY};
     (void)hub_capabilities_done(h, call, &busy);
     t->capabilities.changed = t->capabilities.known;
@@ -424,6 +431,8 @@ void hub_session_event(struct hub *h, const struct baton_event *e)
     }
     if (t == NULL) {
         if (e->type == BATON_SESSION_CLOSED) {
+            /* A session without a tab may be a reserved key's
+             * (hub_reserve.h). */
             hub_reservation_closed(h, e);
         }
         return;

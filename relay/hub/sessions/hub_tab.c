@@ -6,7 +6,11 @@
  * A *parked* tab has lost its connection, and waits for a reconnect. A *last
  * will* is the state that a tab leaves to its successor. A *contender* is an
  * extra tab that a page opens only to compete for a *slot*, a baton that the
- * app names. */
+ * app names.
+ *
+ * c->slots_n counts the contenders among a connection's tabs. c->only_leaves
+ * marks a connection that only carries a goodbye. A *right* is the time for
+ * which a tab may lead without further news. */
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
@@ -259,6 +263,7 @@ static void join_conn(struct hub *h, struct browser_conn *c, struct tab *t,
     t->liveness.heard_ms = h->now_ms;
     t->liveness.alive_ms = h->now_ms;
     t->liveness.unanswered_ms = 0;
+    /* Presence must no longer report the device as gone. */
     hub_device_back(h, t->device);
     h->counts.tabs++;
     heap_drop(&h->timers, &t->timer);
@@ -327,6 +332,8 @@ static void take_over(struct hub *h, struct browser_conn *c, struct tab *t,
                            "the device connected again");
         }
     }
+    /* This saves attachment.since, which join_conn() may clear. The revision
+     * keeps the tab's messages in order while the cluster is unreachable. */
     hub_copies_tab_reconnected(c, t);
     join_conn(h, c, t, open->tab);
     /* The client doesn't know the session's id, as after a reload. An ATTACH
@@ -479,6 +486,7 @@ bool hub_tab_open(struct hub *h, struct browser_conn *c,
         t = make_tab(c, d, &named);
         join_conn(h, c, t, open->tab);
     }
+    /* A returning tab may still lead by a right from its last connection. */
     hub_right_inherit(h, t, open->session != 0 || t->resumed);
     t->re = re;
     take_settings(t, open);
@@ -540,6 +548,7 @@ void hub_tab_send_state(struct hub *h, struct tab *t)
     frame.state = &state;
     t->re = 0;
     if (!t->is_contender) {
+        /* Contenders get their sessions only once an ordinary tab has one. */
         hub_slots_admit(h, t->conn);
     }
     (void)hub_send(h, t->conn, HUB_CONTROL, &frame);

@@ -8,7 +8,12 @@
  *   hub_catchup_done    gives each connection what is new to it
  *
  * Reads are linearizable. So a cursor beyond a result's revision can't come
- * from this cluster's present log, and is reset. */
+ * from this cluster's present log, and is reset.
+ *
+ * The *map* has the group's keys and values. A *cursor* says how far a client
+ * has the map or the messages: a `stream`, which is the cluster's id, and a
+ * `revision` in its log. A *page* is one part of a read's result, and
+ * GetShared.cursor only selects the next page. */
 #include <stdlib.h>
 #include <string.h>
 
@@ -245,6 +250,8 @@ void hub_catchup_event(struct hub *h, struct hub_group *g, const Pb__Event *e)
     }
     g->kept_at = kept ? e->revision : g->kept_at;
     for (struct browser_conn *c = g->conns; c != NULL; c = c->group_next) {
+        /* A message concerns every connection, and a key only those that have
+         * subscribed to the map. */
         struct catchup_cursor *cursor = kept ? &c->kept.at : NULL;
         cursor = key && c->map != NULL ? &c->map->at : cursor;
         if (cursor != NULL && cursor->revision < e->revision) {

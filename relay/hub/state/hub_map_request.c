@@ -73,6 +73,8 @@ static const char *put_error(struct hub *h, const struct browser_conn *c,
     if (error != NULL || put->epoch == 0) {
         return error;
     }
+    /* A write with an epoch is valid only if the tab leads the group under that
+     * epoch. */
     const struct leader_claim claim = {put->tab, PB__LEVEL__LEVEL_GROUP,
                                        put->epoch};
     return hub_sender_error(h, c, &claim, status);

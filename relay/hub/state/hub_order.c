@@ -1,13 +1,23 @@
-/* Tracks the newest revision at which a client provably used its connection,
- * and builds the WriteOrder of each write from it, for hub_writer.c.
- * hub_order.h explains why the cluster needs that revision. */
+/* Keeps a write that was delayed at this relay from undoing a later write,
+ * which the page has made through another relay. hub_order.h has an example.
+ *
+ * Each write carries a WriteOrder with `since`: the newest revision (position
+ * in the cluster's log) at which the page provably used this connection. The
+ * cluster answers WRITE_LATE if the device has written through another
+ * connection after that. The proof is the page's echo of a ping: the page was
+ * still here at the revision that the relay knew before the ping.
+ *
+ * A writer_order belongs to a connection's queue of writes (hub_writer.c). A
+ * field named `writer` is something else: the id of a series of writes, which
+ * `sequence` numbers. */
 #include "relay/hub/state/hub_order.h"
 
 #include "relay/hub/hub_inner.h"
 
-/* A client writes only after it has read the Welcome, so such a write proves
- * that the client used the connection at the present revision. Messages inside
- * the hello prove nothing: they may have waited long for a paused relay. */
+/* A page normally writes only after it has read the Welcome, the answer to this
+ * hello. So `since` can start at the present revision. But messages inside the
+ * hello (n_sends) are older, and may have waited long for a paused relay. With
+ * such messages, `since` starts at 0, which proves nothing. */
 void hub_order_hello(struct browser_conn *c, const Pb__TabHello *hello)
 {
     c->order.since = hello->n_sends == 0 ? group_revision(c->group->cached) : 0;
@@ -53,8 +63,9 @@ void hub_order_request_echo(struct hub *h, struct browser_conn *c,
 void hub_order_pause(struct hub *h, struct browser_conn *c, uint64_t revision)
 {
     c->order.paused = true;
-    /* Only a ping that follows the answers proves that the client has read
-     * them. */
+    /* The page must read the refusal of its message before its next write
+     * starts. Only the echo of a ping behind that refusal proves this, so a
+     * ping that is already under way no longer counts. */
     c->order.ping = 0;
     hub_order_request_echo(h, c, revision);
 }
@@ -62,8 +73,9 @@ void hub_order_pause(struct hub *h, struct browser_conn *c, uint64_t revision)
 struct writer_order hub_order_begin(const struct hub *h,
                                     const struct browser_conn *c)
 {
-    /* The random seed keeps the sources of different relays apart. Source 0 is
-     * reserved for clients that number their own writes. */
+    /* `source` identifies the connection to the cluster. The random seed keeps
+     * the sources of different relays apart. Source 0 is reserved for clients
+     * that number their own writes. */
     return (struct writer_order){.source = max_u64(h->o.seed + c->serial, 1),
                                  .since = c->order.since,
                                  .awaits_echo = c->order.paused};
@@ -75,15 +87,18 @@ Pb__WriteOrder *hub_order_of(struct hub *h, const struct writer_order *o,
     Pb__WriteOrder *order = &h->shared.op.order;
     pb__write_order__init(order);
     order->since = o->since;
+    /* This is 0 unless the write was late repeatedly. It then lets the write
+     * pass another connection that writes all the time (proto/order.h). */
     order->contend_until_ms = o->lateness.contend_until_ms;
     if (client.writer != 0 && client.sequence != 0) {
         order->writer = client.writer;
         order->sequence = client.sequence;
         return order;
     }
-    /* The client gives no numbers, so the relay numbers the write. The device
-     * gets two series of writes (WriteOrder.writer), because its messages and
-     * its keys need no common order. */
+    /* The page gives no numbers, so the relay numbers the write. The device
+     * gets two series, because its messages and its keys need no common order.
+     * order_name() hashes the kind and the device into the id of the series,
+     * which is thus the same at every relay. */
     const char *kind = client.is_message ? ".baton/messages" : ".baton/keys";
     order->writer = order_name(order_name(0, kind), client.device);
     order->source = o->source;

@@ -471,7 +471,10 @@ static ProtobufCMessage *post_message(struct hub *h, struct writer *w)
     post->group = hub_shared_path(h, w->group);
     post->payload = codec_binary(
         (struct bytes){w->first->packet->data, w->first->packet->n});
+    /* The cluster drops repeats by this id. In a room it is hashed with the
+     * device, so that no member can use another's id. */
     post->write_id = hub_writer_number(w->group, w->device, m->delivery->id);
+    /* The receiver is the addressed user of a room, or else empty. */
     hub_receiver_of(post->group->group, m, h->shared.op.receiver);
     post->receiver = h->shared.op.receiver;
     post->sender = w->device;
@@ -607,10 +610,13 @@ static ProtobufCMessage *put_key(struct hub *h, struct writer *w)
     put->conditional = request->conditional;
     put->expected = request->conditional ? request->based_on : 0;
     put->epoch = request->epoch;
+    /* PutKey.writer is the writing device's name. */
     put->writer = w->device;
     put->device_key = writer_device_key(w);
     put->base_revision = request->based_on;
     put->write_id = request->id;
+    /* TabPut.writer is the id of the page's series of writes. In a room it is
+     * hashed with the device, so that no member can use another's id. */
     const uint64_t writer =
         hub_writer_number(w->group, w->device, request->writer);
     put->order = hub_order_of(
@@ -785,6 +791,8 @@ void hub_write_done(struct hub *h, struct writer *w,
         put_done(h, w, r);
     }
     if (finished) {
+        /* Only a history that was read to its end has a page here, and so sends
+         * its versions. */
         end_first_job(h, w, page != NULL);
     }
     w->has_call = false;
