@@ -318,8 +318,9 @@ static void on_expired(struct waiter *w, const struct baton_reply *reply)
     wake_requests(s);
 }
 
-/* Sends our own close. If libbaton refuses the call, on_expired() runs at once,
- * and may free the record. */
+/* Sends our own close. A worker of partitions is only detached, so that it gets
+ * them back if it restarts. If libbaton refuses the call, on_expired() runs at
+ * once, and may free the record. */
 static void expire(struct http_session *s)
 {
     const struct baton_call call = waiter_call(&s->waiter, on_expired);
@@ -383,6 +384,7 @@ struct pending_stop {
     char scope[SCOPE_BYTES]; /* NAMESPACE/GROUP, perhaps with /DEVICE */
 };
 
+/* Schedules the confirmation for the baton of a BATON_LOST event. */
 static void stops_add(struct backend_client *c, const struct baton_event *lost,
                       uint64_t at_ms)
 {
@@ -659,6 +661,7 @@ static struct http_session *adopt(struct backend_client *c,
 void sessions_event(struct backend_client *c, const struct baton_event *e)
 {
     if (e->type == BATON_LEASE_OPENED || e->type == BATON_LEASE_ENDED) {
+        /* In these events, the field `session` has the lease's id. */
         c->lease = e->type == BATON_LEASE_OPENED ? e->session : 0;
         return;
     }

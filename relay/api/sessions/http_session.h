@@ -17,8 +17,9 @@
  * In CLOSE_NONE, a record is also freed when an event reports the session's
  * end, or when the attach for which it was made is refused.
  *
- * The *key* is the parsed form of the caller's handle. An *attach* moves the
- * session to our lease.
+ * The *key* is the parsed handle, the string by which the HTTP caller names its
+ * session. An *attach* moves the session to our lease. A *right* is the time
+ * for which an answer lets the caller work as the leader.
  *
  * An attach and a close of ours are never under way at the same time. Suppose
  * the caller has moved to relay B, which gives it a right, and our record
@@ -71,8 +72,9 @@ struct http_role {
     uint64_t yield_until_ms;
     /* The size of the state that the predecessor has left in the cluster. */
     uint32_t state_bytes;
-    /* The newest epoch for which we have scheduled the confirmation of a stop.
-     * No late row or event may revive that epoch. */
+    /* The newest epoch that the session has lost, and for which the relay tells
+     * the cluster that the caller has stopped (rule 4). No late row or event
+     * may revive that epoch. */
     uint64_t lost_epoch;
     /* When the last right from this relay's answers runs out. */
     uint64_t given_until_ms;
@@ -187,8 +189,9 @@ void http_session_limit_inherited(struct http_session *s, uint64_t until_ms);
 /* Points the watch at a record, or with NULL at none. */
 void http_session_watch(struct http_session_watch *w, struct http_session *s);
 /* Returns a number that changes when the session's record is freed, or our
- * close of it fails. The answer to a read may come after that to a later close;
- * by this number, the reader notices that its row is stale. */
+ * close of it fails. A node may read the row just before a close, and its reply
+ * reach us after the close's. So an operation compares this number before and
+ * after its read. */
 uint8_t http_session_end_count(const struct backend_client *c, uint64_t id);
 /* Sends a close that keeps a worker's partitions for a restart under the same
  * name. It doesn't change the record. */

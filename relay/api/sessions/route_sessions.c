@@ -85,8 +85,10 @@ static void admit_waiting(struct session_job *request)
     }
 }
 
-/* Gives each operation its key, and a client whose lease covers the key's
- * rights. Returns false if such a client can't be opened now. */
+/* Gives each operation its key: the parsed handle from the request, or `opened`
+ * for a new session. Also chooses a libbaton client whose lease outlasts the
+ * time for which an answer may let the caller lead. Returns false if such a
+ * client can't be opened now. */
 static bool make_ops(struct session_job *request,
                      const struct session_key *opened)
 {
@@ -114,6 +116,8 @@ static bool make_ops(struct session_job *request,
 void route_sessions_start(struct backend_job *job)
 {
     const struct api_request *r = &job->request;
+    /* An open creates one session, or one for each slot of a pool. Other
+     * requests name existing sessions. */
     const uint32_t n = r->op == OP_OPEN
                            ? (uint32_t)max_u64(r->sessions.slots, 1)
                            : r->sessions.named_n;
@@ -179,6 +183,7 @@ static uint64_t wait_until_ms(const struct session_job *request)
 {
     const struct backend_job *job = request->job;
     uint64_t wait_ms = min_u64(job->request.wait_ms, WAIT_MAX_MS);
+    /* waiting_bytes is held only if admit_waiting() has allowed the wait. */
     if (!resource_is_held(&request->waiting_bytes) || job->caller == NULL ||
         job->backend->stopping) {
         return 0;
@@ -192,10 +197,10 @@ static uint64_t wait_until_ms(const struct session_job *request)
     return request->arrived_ms + wait_ms;
 }
 
-/* A right counts from its read, so a wait uses it up. This reads the sessions
- * that lead again, for a fresh right. But news, such as a grant, isn't delayed
- * by a read while half of the right is left. Returns true if a read has
- * begun. */
+/* A *right*, the time for which the caller may lead, counts from our read of
+ * the session, so a wait uses it up. This reads the leading sessions again, for
+ * a fresh right. But news, such as a grant, isn't delayed by a read while half
+ * of the right is left. Returns true if a read has begun. */
 static bool reread_holders(struct session_job *request, bool has_news)
 {
     const uint64_t now_ms = client_now_ms();
@@ -263,6 +268,7 @@ static void advance(struct session_job *request)
 
 uint64_t sessions_turn(struct backend *b, uint64_t now_ms)
 {
+    /* When the relay shuts down, all deadlines count as due. */
     struct heap_item due;
     while (heap_take(&b->sessions.deadlines, b->stopping ? UINT64_MAX : now_ms,
                      &due)) {

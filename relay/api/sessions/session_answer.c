@@ -39,9 +39,10 @@ static uint64_t yield_until_ms(const struct http_session *s,
                                          : own_ms + device_ms;
 }
 
-/* A plain session may be in an old cluster, whose successors don't wait. There,
- * only the policy's yield_ms is certain: a hand-off that begins right after the
- * read takes that long. */
+/* A plain session (one without the newer options) may be in an old cluster,
+ * where a new holder doesn't wait for the former holder to stop. There, only
+ * the policy's yield_ms is certain: a hand-off that begins right after our read
+ * of the session gives the holder that long. */
 uint64_t session_op_right_ms(const struct session_op *op)
 {
     const uint64_t right_ms = key_right_ms(&op->key);
@@ -56,6 +57,8 @@ static bool lease_holds(const struct session_op *op)
            baton_right_ms(op->client->baton) > 0;
 }
 
+/* The answer hides a baton that the caller didn't ask for, or whose former
+ * holder's state doesn't fit into the answer (`withheld`). */
 uint64_t session_op_epoch(const struct session_op *op, enum session_baton baton)
 {
     const uint64_t epoch = session_op_role(op, baton)->epoch;
@@ -272,6 +275,7 @@ static void put_session(struct json_writer *w, const struct session_op *op)
     struct seen_roles seen = {.yields = 0};
     char handle[REQUEST_HANDLE_BYTES];
     char seen_text[REQUEST_SEEN_BYTES];
+    /* The open of a pool has one operation for each slot, in order. */
     if (r->sessions.slots > 0) {
         json_put_number(w, "slot", (uint64_t)(op - op->request->ops));
     }

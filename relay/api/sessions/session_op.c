@@ -1,19 +1,26 @@
-/* Takes one session of a request to /v1/sessions through the stages that
- * session_op.h draws. session_op_step(), near the end, makes the call of the
- * current stage, and that call's on_...() chooses the next stage. sessions.h
- * has the numbered rules.
+/* Does the work of a request to /v1/sessions for one session. Read the example
+ * at the top of session_op.h first. session_op_step(), near the end, makes the
+ * current stage's call to the cluster, and that call's on_...() chooses the
+ * next stage.
  *
- * A renewal, for example, reads the session. If another relay has it, the
- * operation attaches it (moves it to our lease) and reads again. Then it
- * prolongs the session, and is ready for the answer.
+ * In the usual renewal, read_session() asks the cluster about the session.
+ * on_read() finds it on our lease, and renew_from_row() postpones its expiry.
+ * step_act() has no command to send, and step_ready() fetches what the answer
+ * still lacks. If another relay has the session, attach() first moves it here.
  *
- *   handle          the string by which the HTTP caller names its session
+ *   caller          the program that has sent the HTTP request
+ *   our lease       the lease of op->client, a libbaton client of this relay
+ *   handle          the string by which the caller names its session
  *   key             the parsed handle: id, secret, TTL and traits (options)
  *   cluster secret  the password for an attach, derived from the key
  *   row             the cluster's description of the session, from a read
  *   record          this relay's memory of it, a struct http_session
  *   plain, sealed   a session without traits, and one with traits
- *   right           the time for which an answer lets the caller work */
+ *   right           the time for which an answer lets the caller work
+ *   worker          a session that holds partitions instead of a baton
+ *
+ * session_op_params(op)->op is the request's verb, such as OP_OPEN. sessions.h
+ * has the numbered rules. */
 #include "relay/api/sessions/session_op.h"
 
 #include <stdio.h>
@@ -41,8 +48,9 @@
 #define GIVEN_UP_MS 1000
 /* The limit for all predecessors' states in one answer. */
 #define STATES_BYTES_MAX (1u << 20)
-/* A renewal's wait prolongs its session by at most the TTL divided by this.
- * With full credit, a dead caller would outlive its TTL by a whole wait. */
+/* A renewal may wait for a change of roles. That wait prolongs its session by
+ * at most the TTL divided by this. If the whole wait counted, a dead caller's
+ * session would outlive its TTL by that long. */
 #define WAIT_CREDIT_DIVISOR 10
 /* So much of the secret's hash is in a plain session's tab name. */
 #define TAB_HASH_BYTES 12
@@ -161,7 +169,8 @@ static void fail_moved(struct session_op *op)
          "time");
 }
 
-/* True if the reply's NOT_FOUND isn't merely about this relay's lease. */
+/* True if the call's subject, usually the session, doesn't exist. With
+ * REASON_NO_LEASE, only this relay's lease is missing. */
 static bool reply_is_gone(const struct baton_reply *reply)
 {
     return reply->status == BATON_NOT_FOUND && reply->reason != REASON_NO_LEASE;
@@ -328,6 +337,8 @@ static void open_session(struct session_op *op)
         .observer = r->sessions.observer,
     };
     if ((op->key.traits & TRAIT_SLOT) != 0) {
+        /* Each slot of a pool is a group of its own, whose name
+         * baton_slot_scope() derives. */
         const struct baton_pool pool = {session_op_namespace(op), r->user,
                                         setting_given(r->sessions.pool)};
         /* The request has one operation for each slot, in order. */
@@ -368,6 +379,8 @@ static void attach(struct session_op *op)
 {
     struct backend_client *c = op->client;
     uint8_t secret[SECRET_HASH_BYTES];
+    /* The two checks below protect a sealed session that the caller goes on
+     * using, so a request to close skips them. */
     const bool keeps_sealed =
         !key_is_plain(&op->key) && session_op_params(op)->op != OP_CLOSE;
     if (keeps_sealed && was_given_up(op->request->job)) {
@@ -454,6 +467,7 @@ static void on_read(struct waiter *w, const struct baton_reply *reply)
     if (end_if_refused(op, reply)) {
         return;
     }
+    /* `reply` lacks the row, so take the node's whole message. */
     const Pb__ClientMessage *m =
         (const Pb__ClientMessage *)client_polled(c->baton);
     if (m == NULL || m->result_case != PB__CLIENT_MESSAGE__RESULT_SESSIONS ||
@@ -497,6 +511,9 @@ static void read_session(struct session_op *op)
 
 /* --- commands ------------------------------------------------------------- */
 
+/* Builds the argument by which libbaton's calls name one of the session's
+ * batons. A partition is addressed like a device, with the partition's name as
+ * the device's. */
 static struct baton_handover handover_of(const struct session_op *op,
                                          enum session_baton baton,
                                          uint64_t epoch)
@@ -523,6 +540,8 @@ static uint64_t stopped_epoch(const struct session_op *op,
     if (r->op != OP_YIELD || !key_uses(&op->key, baton)) {
         return 0;
     }
+    /* `epoch` is for the session's main baton. `device_epoch` is for a device's
+     * baton that the session uses in addition. */
     return baton == key_baton(&op->key) ? r->epoch : r->sessions.device_epoch;
 }
 
@@ -545,6 +564,7 @@ static bool may_yield(const struct session_op *op, enum session_baton baton)
             stopped == session_op_role(op, reported)->epoch);
 }
 
+/* The result matters only for a yield or a confirmation. */
 static enum session_baton baton_of(enum session_op_action action)
 {
     return action == ACT_YIELD_GROUP || action == ACT_CONFIRM_GROUP ? OF_GROUP
@@ -740,6 +760,8 @@ static void step_attach(struct session_op *op)
     }
 }
 
+/* Sends the request's next command. If the record was freed meanwhile, a read
+ * must first show whether the session still exists. */
 static void step_act(struct session_op *op)
 {
     if (op->watch.session == NULL) {
@@ -823,9 +845,9 @@ void session_op_begin(struct session_op *op)
     if (op->stage == STAGE_OPEN && was_given_up(op->request->job)) {
         fail_late(op);
     }
-    /* A successor waits for this close, so skip the read. If the session has
-     * moved, the cluster refuses the close, and on_acted() falls back to a
-     * read. */
+    /* The caller's close skips the read, so that the next holder begins sooner.
+     * If the session has moved to another relay, the cluster refuses the close,
+     * and on_acted() falls back to a read. */
     if (session_op_params(op)->op == OP_CLOSE && !key_is_plain(&op->key) &&
         key_matches(op, s)) {
         http_session_watch(&op->watch, s);

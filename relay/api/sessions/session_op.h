@@ -1,79 +1,86 @@
-/* session_op.h - a request to /v1/sessions, and its operations.
+/* session_op.h - the state of an HTTP request to /v1/sessions (struct
+ * session_job), and of its *operations*, one for each of its sessions.
  *
- * A request may name many sessions, or open one for each slot of a pool. An
- * operation does the request's work for one session, in these stages:
+ * An HTTP caller has no connection to the cluster. So the relay keeps the
+ * caller's session on *our lease*, that of one of its own libbaton clients.
+ * Suppose a caller opened session 42 at another relay, and now renews it here.
+ * The operation passes these stages:
  *
- *   (OPEN) --> READ --> ACT --> READY --> the answer
+ *   READ    It asks the cluster for the description of session 42, its *row*.
+ *           The row shows that the session is on the other relay's lease.
+ *   ATTACH  It asks the cluster to move the session to our lease.
+ *   READ    The new row shows our lease, and that the session leads. The
+ *           operation copies the roles into this relay's *record* of the
+ *           session (http_session.h), and postpones the record's expiry.
+ *   ACT     It sends no command. An update, yield or close would be sent here.
+ *   READY   The HTTP answer gives the caller a *right*: a time, such as 3 s,
+ *           for which it may work as the leader without asking again.
  *
- * These are the detours:
+ * The next renewal here needs only READ, ACT and READY. An operation returns to
+ * READ whenever its row may be out of date, for example after its own commands.
+ * Any stage can lead to ENDED or FAILED.
  *
- *   READ --> ATTACH --> READ       the session isn't on our lease, or the
- *                                  cluster must check the caller's handle
- *   READ --> AWAIT_CLOSE --> READ  the relay is closing the expired session
- *   READ --> READ                  a close may have overtaken the read
- *   ACT --> READ                   a command has changed the session, a close
- *                                  found it moved, or its record was freed
- *   READY --> READ                 an event or a wait has made the row stale
- *   any stage --> ENDED, FAILED    also ENDED after a successful close
- *   ENDED --> OPEN                 at most once; see `may_reopen`
- *
- * The *row* is the cluster's description of the session, and the *record* is
- * this relay's (http_session.h). A close may begin at ACT if there is a record.
- *
- * A request runs in rounds: each operation makes at most one call to the
- * cluster, and the last reply wakes the request for its next round.
- *
- * The constants OP_OPEN, OP_RENEW and so on are the request's field `op`, which
- * is the same for all its operations. sessions.h has the numbered rules. */
+ * A request runs in *rounds*: each operation makes at most one call to the
+ * cluster, and the last reply wakes the request for its next round. sessions.h
+ * explains why the rights of two callers never overlap. */
 #ifndef RELAY_API_SESSIONS_SESSION_OP_H
 #define RELAY_API_SESSIONS_SESSION_OP_H
 
 #include "relay/api/sessions/http_session.h"
 
 enum session_op_stage {
-    STAGE_OPEN,
+    STAGE_OPEN,   /* creates the session; only a request to open begins here */
     STAGE_READ,   /* reads the session's row, to learn its lease and roles */
     STAGE_ATTACH, /* moves the session to our lease */
-    STAGE_AWAIT_CLOSE, /* waits for the outcome of the relay's own close */
-    STAGE_ACT,         /* sends the request's commands */
-    STAGE_READY,       /* fetches the policy and states that the answer needs */
-    STAGE_ENDED,       /* the session is gone, or isn't the caller's */
-    STAGE_FAILED,      /* `failure` says why */
+    /* The request came too late: this relay is already closing the expired
+     * session. The operation waits for the outcome. */
+    STAGE_AWAIT_CLOSE,
+    STAGE_ACT,    /* sends the request's commands */
+    STAGE_READY,  /* fetches the policy and states that the answer needs */
+    STAGE_ENDED,  /* the session is gone, or isn't the caller's */
+    STAGE_FAILED, /* `failure` says why */
 };
 
-/* The commands that a request may need, in the order in which they are sent. */
+/* The commands of STAGE_ACT, in the order in which they are sent. An operation
+ * skips the commands that its request doesn't need. A session can hold two
+ * batons (leaderships): its group's and its device's. */
 enum session_op_action {
     ACT_CLOSE,
     ACT_UPDATE,
     ACT_FEATURES,
     ACT_WEIGHT,
+    /* These hand a baton over, after the cluster has asked the session for
+     * it. */
     ACT_YIELD_GROUP,
     ACT_YIELD_DEVICE,
-    /* The caller has stopped, but no hand-off took its yield. A successor may
-     * still wait for this confirmation. */
+    /* These replace the yield if there is nothing to hand over, as when the
+     * cluster has already taken the baton away. They report that the caller has
+     * stopped working, which the next holder may be waiting for. */
     ACT_CONFIRM_GROUP,
     ACT_CONFIRM_DEVICE,
     ACT_END,
 };
 
-/* The state that the former holder of a baton has left for this session. */
+/* The application's data that a baton's former holder has left for this
+ * session. */
 struct predecessor_state {
     /* The epoch of the grant for which we have requested the state. */
     uint64_t epoch;
-    /* The answer has no space left for this state. So it hides the grant, too,
-     * and a later answer has both. */
+    /* The HTTP answer has no space left for the data. So it doesn't show that
+     * the session holds the baton, either; a later answer has both. */
     bool withheld;
     uint8_t *data;
     size_t n;
 };
 
 struct session_op {
-    struct waiter waiter;
+    struct waiter waiter; /* receives the reply to the current call */
     struct session_job *request;
-    struct backend_client *client;
-    struct session_key key; /* the caller's handle, parsed */
+    struct backend_client *client; /* the libbaton client with our lease */
+    struct session_key key;        /* the session's id, secret and options */
     /* The roles that the caller knows from its last answer. */
     struct seen_roles seen;
+    /* Points to the record, and wakes the request when the record changes. */
     struct http_session_watch watch;
     enum session_op_stage stage;
     /* The command that is under way, or the next one to consider. */
@@ -82,25 +89,32 @@ struct session_op {
     bool acted;
     /* The cluster has accepted this operation's yield of that baton. */
     bool yielded[BATONS_N];
-    /* The first open has found a session with the same tab. If that session
-     * ends before we have renewed it, the operation opens once more. */
+    /* The cluster refused this operation's first open, because a session with
+     * that tab name exists, perhaps from the caller's earlier attempt. If that
+     * session ends before we have renewed it, the operation opens again. */
     bool may_reopen;
     /* The number of attaches that this operation has sent. */
     uint8_t attaches_n;
-    /* http_session_end_count() and the session's count of invalidations when
-     * the last read began. If either has changed since, the row may be
-     * stale. */
+    /* Copies of two counters, taken when the last read began. If a counter has
+     * changed since, the operation reads again.
+     *
+     * The first, http_session_end_count(), rises when this relay frees the
+     * record or fails to close the session. The second, the record's
+     * `invalidations`, rises with each event that leaves the roles
+     * uncertain. */
     uint8_t end_count_at_read;
     uint32_t invalidations_at_read;
-    /* When the last read began. No right counts from a later time (rule 2). */
+    /* When the last read was sent. The session may have moved away at any later
+     * moment, so a right of 3 s must end by read_ms + 3 s. */
     uint64_t read_ms;
-    /* Our lease, as the last read found the session on it. The operation gives
-     * no right once the client has lost that lease. */
+    /* The id of our lease when a read last found the session on it. If that
+     * lease has ended by the time of the answer, the caller gets no right. */
     uint64_t lease;
     /* When a read first found the session on our lease; 0: not yet. */
     uint64_t renewed_ms;
-    /* The namespace's time for a yield, which limits a plain session's right.
-     * It's current only if policy_read is set. */
+    /* How long the namespace's policy lets a holder take to yield; valid only
+     * if policy_read is set. It limits the right of a plain session, one
+     * without the newer options (session_request.h). */
     uint64_t policy_yield_ms;
     bool policy_read;
     /* The baton whose state the current call fetches. */
@@ -112,22 +126,23 @@ struct session_op {
 
 /* A request to /v1/sessions, from its start until its answer. */
 struct session_job {
-    /* Is in the route's `woken` while the next round is due. */
+    /* The node in sessions_route.woken (sessions.h) while a round is due. */
     struct list_node woken;
     struct backend_job *job;
     uint64_t arrived_ms;
     /* The number of this round's calls that wait for their reply. */
     uint32_t calls_n;
-    /* The request's position in the route's `deadlines`. */
+    /* The request's position in the heap sessions_route.deadlines. */
     uint32_t timer;
-    /* Counts the request's memory. It's held only by a renewal that was
-     * admitted to wait. */
+    /* A renewal may ask to wait until a role changes (a long poll). If the
+     * relay allows that, this counts the request's memory against a limit. */
     struct share_hold waiting_bytes;
-    /* Counts this round's calls against the owner's share. */
+    /* Counts this round's calls against the caller's share of a limit. */
     struct share_hold calls;
     /* The renewal asked to wait, but too many others wait already. */
     bool crowded;
-    /* The request has waited since its reads, so their rights have shrunk. */
+    /* The renewal has waited since its reads. A right counts from the read, so
+     * the sessions that lead may need another read before the answer. */
     bool waited;
     /* The size of all predecessors' states that were fetched for the answer. */
     size_t state_bytes;
@@ -147,9 +162,13 @@ static inline const char *session_op_namespace(const struct session_op *op)
     return op->request->job->namespace_name;
 }
 
-/* Returns the role for that baton; the operation must watch a record. For a
- * worker, the partition that the request names stands for the device's
- * baton. */
+/* Returns what the record says about that baton; op->watch.session must be set.
+ * A *worker* is a session that holds numbered partitions instead of batons. The
+ * result is:
+ *
+ *   not a worker         the session's role for `baton`
+ *   worker, OF_DEVICE    its role for the request's `partition`, if it has one
+ *   worker, otherwise    an empty role, with epoch 0 */
 static inline const struct http_role *
 session_op_role(const struct session_op *op, enum session_baton baton)
 {

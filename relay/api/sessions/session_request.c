@@ -203,6 +203,7 @@ static bool read_capabilities(const struct request_fields *in,
 {
     const json_t *all = in->values[F_CAPABILITIES];
     size_t known_n = 0;
+    /* BATON_BATTERY is the lowest key. */
     for (enum baton_capability_key key = BATON_BATTERY;
          capability_rule(key) != NULL; key++) {
         const json_t *value = json_object_get(all, capability_rule(key)->name);
@@ -327,6 +328,8 @@ static bool read_open(const struct request_fields *in, struct api_request *r)
     if (r->device[0] == 0) {
         memcpy(r->device, DEFAULT_DEVICE, sizeof DEFAULT_DEVICE);
     }
+    /* An open with only the first release's fields (see is_detailed()) makes a
+     * *plain* session, which has no traits. */
     s->traits = (s->detailed ? TRAIT_SEALED : 0u) |
                 (long_right ? TRAIT_LONG_RIGHT : 0u) |
                 (device_baton ? TRAIT_DEVICE_BATON : 0u);

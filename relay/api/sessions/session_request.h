@@ -98,10 +98,10 @@ struct session_request {
     size_t features_bytes;
 
     /* For `renew`, `yield` and `close`. */
-    uint64_t device_epoch;
+    uint64_t device_epoch; /* the epoch of the device's baton in a yield */
     uint32_t partition;
     char partition_name[BATON_PARTITION_NAME_BYTES]; /* "": no `partition` */
-    bool detach;
+    bool detach; /* the close keeps a worker's partitions for its restart */
 };
 
 /* These write the values of an answer's fields `session` and `seen`. */

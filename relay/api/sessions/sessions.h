@@ -46,15 +46,17 @@ struct backend;
 struct backend_client;
 struct backend_job;
 
-/* The HTTP sessions that are, or may be, on the lease of one client. */
+/* The HTTP sessions that are, or may be, on the lease of one of the relay's
+ * libbaton clients. */
 struct lease_sessions {
     /* Each struct http_session is in both of these. */
     struct map by_id;
     struct list all;
     /* When sessions_tick() next searches for expired sessions. */
     uint64_t next_scan_ms;
-    /* The counters of http_session_end_count(). They must outlive the records,
-     * so sessions share them by id. A collision only costs another read. */
+    /* Counts how often a record was freed or our close failed, so that a read
+     * can notice it (http_session_end_count()). The index is the session's id
+     * modulo 256. A collision only costs another read. */
     uint8_t end_counts[256];
     /* A worker of a pool has a session, its contender, for each slot. This maps
      * the worker to the contender that last took an offer or a grant. */

@@ -115,8 +115,9 @@ static void put_name(struct draft *d, const char *key, const char *name)
 
 /* --- the types of events -------------------------------------------------- */
 
-/* The tab that an event is about. group_scope says whether the event concerns
- * the group's baton or the device's. */
+/* The tab that an event is about. `user` is the name of its group, which may be
+ * a room's. group_scope says whether the event concerns the group's baton or
+ * the device's. */
 struct change_subject {
     const char *user;
     const char *device;
@@ -162,7 +163,7 @@ static void draft_leader(struct draft *d, struct change_subject who,
     d->is_row = epoch != 0;
 }
 
-/* The device is the partition's name, unless the history has erased it. */
+/* who.device holds the partition's name, unless the history has erased it. */
 static void draft_partition(struct draft *d, struct change_subject who,
                             uint64_t epoch)
 {
@@ -266,6 +267,7 @@ static bool draft_event(struct draft *d, const Pb__Event *e)
     case PB__EVENT_KIND__KEY_SET:
     case PB__EVENT_KIND__KEY_DELETED:
         draft_state(d, e);
+        /* Readers don't see the keys that the relay stores for itself. */
         return strncmp(e->text, HUB_OWN_KEYS, strlen(HUB_OWN_KEYS)) != 0;
     case PB__EVENT_KIND__MESSAGE_KEPT:
         draft_message(d, e);
@@ -353,6 +355,8 @@ struct stream_change *change_vacancy(const struct stream_change *end,
 {
     struct draft d;
     char name[PARTITION_NAME_BYTES];
+    /* finish() has put the set of partitions behind the event's text, and the
+     * group's name behind the set. */
     const char *set = end->frame + end->n;
     const uint32_t partition = partition_set_next(
         (struct bytes){(const uint8_t *)set, end->vacated_n}, vacancy);
@@ -360,6 +364,8 @@ struct stream_change *change_vacancy(const struct stream_change *end,
         return NULL;
     }
     struct event_cursor cursor = end->cursor;
+    /* 0 stands for the worker's end itself. The next search also begins at this
+     * number. */
     cursor.vacancy = partition + 1;
     (void)partition_name(partition, name);
     draft_partition(

@@ -18,10 +18,10 @@
 /* change.c fills a change. Its stream sets `number`, `replaced_by` and
  * `replaced`. */
 struct stream_change {
-    /* Is in the stream's rows, or in a reader's page of the history. */
+    /* The node in the stream's rows, or in a reader's page of the history. */
     struct list_node node;
     struct event_cursor cursor;
-    /* change_user() of the group, by which queries filter. */
+    /* The hash of the user's or room's group name, by which queries filter. */
     uint64_t user;
     /* The position in the stream's backlog, from 1. It's 0 for a row that came
      * with the watch's initial state. */
@@ -38,7 +38,7 @@ struct stream_change {
     /* Not 0 for the end of a worker. The frame is then followed by the set of
      * its partitions, with this many bytes, and by its group's name. */
     uint16_t vacated_n;
-    /* The length of the frame's first line, which the initial state leaves
+    /* The length of the frame's line "id:", which the initial state leaves
      * out. */
     uint16_t id_n;
     /* Where the JSON begins in the frame. Two line feeds follow the JSON. */
@@ -46,7 +46,8 @@ struct stream_change {
     /* The length of the JSON's prefix that is the row's key; 0: the change
      * affects no row. */
     uint16_t key_n;
-    /* The server-sent event, with the lines "id:", "event:" and "data:". */
+    /* The frame is the server-sent event, in n bytes: the lines "id:", "event:"
+     * and "data:". */
     uint16_t n;
     char frame[];
 };

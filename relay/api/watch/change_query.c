@@ -35,6 +35,8 @@ bool change_types_read(const char *list, uint32_t *out)
     struct bytes rest = codec_text(list);
     do {
         const struct bytes item = http_take_item(&rest, ',');
+        /* A query can name only the types before CHANGE_FORGOTTEN, so reaching
+         * that type means that the name is unknown. */
         enum change_type type = CHANGE_LEADER;
         while (type < CHANGE_FORGOTTEN &&
                !http_is_word(item, change_type_name(type))) {
@@ -103,6 +105,8 @@ static int compare_users(const void *a, const void *b)
 bool change_query_wants(const struct change_query *q, enum change_type type,
                         uint64_t user)
 {
+    /* No reader can opt out of erasures. A query without users wants all
+     * users. */
     return (type == CHANGE_FORGOTTEN || (q->types >> type & 1) != 0) &&
            (q->users_n == 0 || bsearch(&user, q->users, q->users_n, sizeof user,
                                        compare_users) != NULL);
@@ -133,6 +137,7 @@ static const char *read_group(const char *given, bool room,
     _Static_assert(ROOM_NAME_BYTES_MAX == 117, "as in the sentence");
     char name[NAME_BYTES_MAX + 1] = "";
     struct canon_fault name_error;
+    /* A canon_room is an output buffer, and unrelated to `room`. */
     const struct bytes canonical = canon_name(
         codec_text(given), (struct canon_room){(uint8_t *)name, sizeof name},
         &name_error);

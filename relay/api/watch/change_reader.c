@@ -61,6 +61,7 @@ void change_reader_restart(struct change_reader *r, const char *reason)
 void change_reader_close(struct change_reader *r)
 {
     if (r != NULL) {
+        /* This frees the page, and disowns a pending read of the history. */
         change_reader_restart(r, NULL);
         list_remove(&r->node);
         free(r->own_change);
@@ -106,6 +107,7 @@ static void request_page(struct change_reader *r)
         i++;
         ASSERT(i < CHANGE_READS_MAX);
     }
+    /* By the tag, change_reader_page() finds this entry of `reads`. */
     const struct baton_call call = {.tag = i + 1};
     const struct baton_query q = {
         .scope = {r->stream->namespace_name, NULL, NULL},

@@ -51,6 +51,7 @@ struct change_streams *change_streams_open(const struct uplinks *uplinks,
     ASSERT(all != NULL);
     all->uplinks = uplinks;
     all->backend = backend;
+    /* The tags up to this number are for reads of the history. */
     all->last_tag = CHANGE_READS_MAX;
     list_init(&all->streams);
     list_init(&all->trash);
@@ -206,6 +207,8 @@ static void restart_before(struct change_stream *s, uint64_t number,
 
 static bool is_overfull(const struct change_stream *s)
 {
+    /* Asking for 0 more bytes tests whether the namespace is within its
+     * share. */
     const bool within =
         resource_allows(&s->all->backlog_shares,
                         (struct share_owner){s->namespace_name, ""}, 0);
@@ -222,6 +225,7 @@ static void limit_backlog(struct change_stream *s)
             if (r->phase == READER_WAITS || r->passed > s->backlog.dropped) {
                 continue;
             }
+            /* Without a cursor, the reader gets a new initial state. */
             if (!r->query.resumes_when_slow) {
                 r->query.after = (struct event_cursor){0};
             }
@@ -364,6 +368,7 @@ static void take_change(struct change_stream *s, const struct baton_event *e,
     }
     s->index = e->more ? s->index + 1 : 0;
     if (!e->more) {
+        /* A rise of `news` makes the readers' owners poll them again. */
         s->all->counts.news += s->backlog.complete != s->backlog.last;
         s->cursor.revision = e->revision;
         s->backlog.complete = s->backlog.last;
@@ -494,6 +499,7 @@ static void take_events(struct change_streams *all, struct baton *baton)
          baton_poll(baton, 0, &e);
          n++) {
         struct change_stream *s = map_get(&all->by_tag, e.tag);
+        /* The only calls of these libbaton clients are reads of the history. */
         if (e.type == BATON_DONE) {
             change_reader_page(all, &e,
                                (const Pb__ClientMessage *)client_polled(baton));
@@ -537,6 +543,8 @@ uint64_t change_streams_turn(struct change_streams *all, uint64_t now_ms)
         scan_streams(all, now_ms);
     }
     empty_trash(all);
+    /* The next turn is due at once while rows remain to be freed. Otherwise
+     * it's due at the next scan, if there is a stream. */
     return list_first(&all->trash) != NULL ? now_ms
            : all->counts.streams > 0       ? all->next_scan_ms
                                            : UINT64_MAX;

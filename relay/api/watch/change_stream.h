@@ -65,8 +65,8 @@ struct change_status {
     bool lags;
     enum baton_status status; /* not OK: no event follows */
     const char *message;
-    /* No erasure of a user that the stream has passed is newer than this
-     * revision. */
+    /* The revision of the latest erasure of a user that the stream has seen.
+     * Until then it's the revision of the stream's initial state. */
     uint64_t forgotten;
     /* The stream's revision when the reader last began to catch up. */
     uint64_t began;

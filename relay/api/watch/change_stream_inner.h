@@ -134,8 +134,8 @@ struct change_streams {
     /* The rows of cleared streams. They are freed over several turns, because a
      * large namespace would stall the relay. */
     struct list trash;
-    /* How many partitions the current client's events have changed in this
-     * turn. */
+    /* The number of partitions that the events of one libbaton client have
+     * changed in this turn of the event loop. It bounds the turn's work. */
     uint32_t partitions_n;
     uint64_t now_ms;
     uint64_t next_scan_ms;
