@@ -1,5 +1,6 @@
-/* backplane.c - forwards each call of backplane.h, which tells the story, to
- * the mesh or to Redis. */
+/* backplane.c - the backplane carries messages (mail) between relays, each
+ * known by the id of its lease. This file forwards each call of backplane.h,
+ * which tells the story, to the mesh (direct connections) or to Redis. */
 #include "relay/backplane/backplane.h"
 
 #include <stdlib.h>

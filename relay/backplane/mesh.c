@@ -1,7 +1,8 @@
 /* mesh.c - the mesh backplane's table of other relays (peers). It dials a peer
  * when the first mail for it is sent, queues mail until the stream is open, and
  * redials after failures. mesh.h tells the story; mesh_conn.c handles each
- * stream. */
+ * stream. A mail is a message between relays, and a relay is known by the id of
+ * its lease. mesh_inner.h explains the fields. */
 #include "relay/backplane/mesh_inner.h"
 
 #include <inttypes.h>
@@ -24,6 +25,8 @@
 
 /* --- peers ---------------------------------------------------------------- */
 
+/* Queues a notice for mesh_next_change(): the stream to that peer has opened,
+ * or else the mail that waited for it was dropped. */
 static void report_change(struct mesh *m, uint64_t lease, bool open)
 {
     struct mesh_change *n = calloc(1, sizeof *n);
@@ -56,7 +59,8 @@ static void drop_waiting(struct mesh *m, struct mesh_peer *p)
     buffers_give(&m->env.pool, &p->waiting);
 }
 
-/* Closes the connection on purpose: that's no failure. */
+/* Closes our stream to the peer on purpose. It is detached first, so that its
+ * close neither counts as a failure nor causes a redial. */
 static void hang_up(struct mesh_peer *p)
 {
     struct mesh_conn *c = p->conn;
@@ -149,6 +153,7 @@ void mesh_peer(struct mesh *m, uint64_t lease, const char *address)
 
 /* --- dialling ------------------------------------------------------------- */
 
+/* Handles a failed dial: schedules the next one, and drops the queued mail. */
 static void failed(struct mesh *m, struct mesh_peer *p, const char *why)
 {
     static const struct backoff redial = {50, 1000};
@@ -165,6 +170,8 @@ static bool send_over(struct mesh_conn *c, struct bytes mail)
     return mail.n <= c->mail_max && stream_send(&c->stream, mail);
 }
 
+/* Sends the queued mail over the stream that has just opened. Mail that the
+ * stream refuses stays in waiting_mails, and so counts as dropped. */
 void mesh_went_up(struct mesh *m, struct mesh_peer *p)
 {
     struct bytes in = {p->waiting.data, p->waiting_n};
@@ -209,6 +216,9 @@ void mesh_went_down(struct mesh *m, struct mesh_peer *p, const char *why)
     start_dial(m, p);
 }
 
+/* The peer has dialled us, so it is reachable, and a redial needn't wait. If
+ * its acknowledgements on our own stream are overdue (a faint pulse), that
+ * stream is probably dead. */
 void mesh_came_in(struct mesh *m, uint64_t lease)
 {
     struct mesh_peer *p = map_get(&m->peers, lease);
@@ -221,6 +231,7 @@ void mesh_came_in(struct mesh *m, uint64_t lease)
     p->redial_ms = host_now_ms();
 }
 
+/* Handles the end of a dial. A cancelled dial has no peer. */
 static void dialed(struct mesh *m, struct net_dialer *d)
 {
     nng_stream *nng = NULL;
@@ -504,6 +515,7 @@ struct mesh *mesh_open(const struct backplane_options *options, char *error,
     m->queue_bytes =
         options->queue_bytes == 0 ? 4u << 20 : options->queue_bytes;
     m->answer_ms = options->answer_ms == 0 ? 10000 : options->answer_ms;
+    /* mesh_close() may run before the listener has opened. */
     m->listener.closed = true;
     list_init(&m->all);
     list_init(&m->ready);
@@ -512,6 +524,7 @@ struct mesh *mesh_open(const struct backplane_options *options, char *error,
         mesh_close(m);
         return NULL;
     }
+    /* From now on, completed I/O wakes the loop through mesh_fd(). */
     (void)inbox_doze(&m->env.inbox);
     return m;
 }

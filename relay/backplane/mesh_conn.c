@@ -21,6 +21,7 @@
 
 /* --- opening and closing -------------------------------------------------- */
 
+/* Queues the stream for reading by mesh_next(). */
 static void make_ready(struct mesh_conn *c)
 {
     if (!list_is_in(&c->in_ready)) {
@@ -127,14 +128,16 @@ struct mesh_conn *mesh_conn_open(struct mesh *m, nng_stream *nng,
     }
     c->lease = peer->lease;
     peer->conn = c;
+    /* This hello has no proof, which needs the other relay's nonce. */
     send_hello(c, false);
     return c;
 }
 
 /* --- greeting ------------------------------------------------------------- */
 
-/* Version 0.1.0 treats spaces and quotes around the secret as part of it. It
- * doesn't know pulses either, which identifies it. */
+/* Returns the shared secret as the other relay reads it from its file. Version
+ * 0.1.0 treats spaces and quotes around the secret as part of it. That version
+ * is recognized by a hello without a pulse interval (every_ms is 0). */
 static struct bytes secret_for(const struct mesh_conn *c)
 {
     const struct mesh *m = c->mesh;
@@ -151,8 +154,9 @@ static void send_frame(struct mesh_conn *c, const struct hello *h,
     stream_say(&c->stream, (struct bytes){body, n});
 }
 
-/* Returns this relay's hello. It reuses the nodes' fields: `incarnation` is the
- * sender's lease, and `boot` the receiver's. */
+/* Returns this relay's hello. The struct was made for the cluster's nodes, so
+ * two fields differ from their names: `incarnation` holds the lease that
+ * identifies the sending relay, and `boot` that of the receiving relay. */
 static struct hello own_hello(const struct mesh_conn *c)
 {
     struct hello h = {
@@ -215,7 +219,9 @@ static const char secret_differs[] =
     "the secrets differ, or one relay has none: all relays of a mesh need the "
     "same one";
 
-/* The first hello of a relay that dialled us. */
+/* Handles the first hello of a relay that dialled us. `incarnation` is its
+ * lease, and `boot` the lease that it expects us to have. Only a cluster node
+ * sets `node`. */
 static void greet_in(struct mesh_conn *c, const struct hello *h)
 {
     if (h->incarnation == 0 || h->node != 0) {
@@ -248,7 +254,8 @@ static void greet_proof(struct mesh_conn *c, const struct hello *h)
     become_open(c);
 }
 
-/* The hello of a relay that we dialled. */
+/* Handles the hello of a relay that we dialled. It must name that relay's lease
+ * and ours, and have a proof exactly if we have a secret. */
 static void greet_out(struct mesh_conn *c, const struct hello *h)
 {
     if (h->incarnation != c->lease || h->boot != c->mesh->lease) {
@@ -270,6 +277,8 @@ static void greet_out(struct mesh_conn *c, const struct hello *h)
     become_open(c);
 }
 
+/* Handles a frame that is neither mail nor a pulse: a hello, or the other
+ * relay's refusal. */
 static void greet(struct mesh_conn *c, struct bytes body)
 {
     struct hello h;
@@ -326,6 +335,7 @@ static bool take_pulse(struct mesh_conn *c, struct bytes body)
 
 void mesh_conn_io_done(struct mesh_conn *c, enum inbox_kind kind)
 {
+    /* True if stream_next() may now have input or an error to report. */
     const bool due = stream_took(&c->stream, kind);
     if (kind == INBOX_STREAM_RX) {
         send_pulse(c, host_now_ms());
@@ -380,7 +390,8 @@ void mesh_conn_sweep(struct mesh_conn *c, uint64_t now_ms)
         return;
     }
     send_pulse(c, now_ms);
-    /* An idle connection needn't answer. */
+    /* Only overdue acknowledgements of sent bytes close the stream, so an idle
+     * stream needs no pulses. */
     if (c->dialed &&
         pulse_look(&c->pulse, s->sent_n, host_now_ms()) == PULSE_LOST) {
         mesh_conn_close(c, "it doesn't answer");

@@ -1,6 +1,7 @@
 /* redis.c - opens and closes the Redis backplane, and runs its part of the
  * relay's loop: completed I/O, timers and incoming mail. redis.h tells the
- * story. */
+ * story. A mail is a message from another relay; redis_inner.h explains the
+ * fields. */
 #include <arpa/inet.h>
 #include <stdio.h>
 #include <stdlib.h>
@@ -63,6 +64,7 @@ static bool next_ready(struct redis *r, uint64_t *out_from, struct bytes *out)
         if (!redis_link_next(l, &mail)) {
             continue;
         }
+        /* A mail starts with the sender's lease, in big-endian order. */
         *out_from = 0;
         for (size_t i = 0; i < REDIS_HEAD_BYTES; i++) {
             *out_from = *out_from << 8 | mail.data[i];
@@ -96,14 +98,15 @@ bool redis_next(struct redis *r, uint64_t now_ms, uint64_t *out_from,
 
 /* --- opening and closing -------------------------------------------------- */
 
-/* A file for TLS, with its setting for messages. path NULL: none. */
+/* A file for TLS, and the name of its setting for error messages. `path` is
+ * NULL if no file is set. */
 struct tls_file {
     const char *setting;
     const char *path;
 };
 
-/* The TLS files of the Baton cluster are used for Redis only if redis-ca isn't
- * set. */
+/* Returns the certificate authority that verifies Redis: redis-ca, else the
+ * Baton cluster's, else the system's. */
 static struct tls_file authority_of(const struct backplane_options *o)
 {
     if (o->redis_ca_file != NULL) {
@@ -115,6 +118,8 @@ static struct tls_file authority_of(const struct backplane_options *o)
                                    tls_system_authorities()};
 }
 
+/* Returns the relay's client certificate for Redis. Its certificate for the
+ * Baton cluster is used only if neither TLS setting for Redis is set. */
 static struct tls_file identity_of(const struct backplane_options *o)
 {
     return o->redis_cert_key_file != NULL || o->redis_ca_file != NULL
@@ -196,6 +201,7 @@ struct redis *redis_open(const struct backplane_options *options, char *error,
         options->queue_bytes == 0 ? 4u << 20 : options->queue_bytes;
     r->answer_ms = options->answer_ms == 0 ? 10000 : options->answer_ms;
     list_init(&r->ready);
+    /* All hash slots use the first sending link until Redis redirects them. */
     memset(r->routes, REDIS_FIRST_SENDER, sizeof r->routes);
     if (url.tls && !make_tls(r, options, error, error_bytes)) {
         redis_close(r);
@@ -203,6 +209,7 @@ struct redis *redis_open(const struct backplane_options *options, char *error,
     }
     redis_link_start(r, REDIS_LISTENS, url.address);
     redis_link_start(r, REDIS_FIRST_SENDER, url.address);
+    /* From now on, completed I/O wakes the loop through redis_fd(). */
     (void)inbox_doze(&r->env.inbox);
     return r;
 }

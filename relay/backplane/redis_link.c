@@ -1,6 +1,7 @@
 /* redis_link.c - one connection to Redis: it dials, sends commands, parses
  * replies for redis_replies.c, and redials after a failure. redis_link.h shows
- * a link's steps; redis.h tells the story. */
+ * a link's steps; redis.h tells the story. A link either listens (subscribes)
+ * or sends (publishes); redis_inner.h explains its fields. */
 #include "relay/backplane/redis_link.h"
 
 #include <stdio.h>
@@ -18,6 +19,7 @@
 /* No reply to a relay is longer. */
 #define ANSWER_BYTES_MAX (1u << 20)
 
+/* Queues the link for reading by redis_next(). */
 static void make_ready(struct redis_link *l)
 {
     if (!list_is_in(&l->in_ready)) {
@@ -33,7 +35,8 @@ static size_t put(uint8_t *out, const void *bytes, size_t n)
     return n;
 }
 
-/* RESP: an array of strings, each with its length in front. */
+/* Encodes a command in RESP, the protocol of Redis: an array of strings, each
+ * with its length in front. */
 struct redis_command *redis_command_new(const struct bytes *words,
                                         size_t words_n)
 {
@@ -116,12 +119,16 @@ static void send_untracked(struct redis_link *l, struct redis_command *c)
     free(c);
 }
 
+/* Until the reply sets has_slots again, redirections don't repeat this
+ * request. */
 void redis_link_ask_slots(struct redis_link *l)
 {
-    l->has_slots = false; /* one question at a time */
+    l->has_slots = false;
     ask(l, REDIS_SLOTS_ASKED, command("CLUSTER", "SLOTS", NULL));
 }
 
+/* The reply to HELLO shows whether the server has become a replica. "2" is the
+ * version of RESP. */
 void redis_link_ask_role(struct redis_link *l)
 {
     if (l->conn != NULL && l->standalone) {
@@ -129,6 +136,8 @@ void redis_link_ask_role(struct redis_link *l)
     }
 }
 
+/* `before` is the channel of this relay's previous lease, or NULL. A relay
+ * without a lease has no channel to subscribe to. */
 void redis_link_subscribe(struct redis_link *l, const char *before)
 {
     if (l->conn != NULL && before != NULL) {
@@ -319,6 +328,7 @@ void redis_link_dialed(struct redis *r, struct net_dialer *d)
     redisReader *reader = redisReaderCreate();
     ASSERT(c != NULL);
     ASSERT(reader != NULL);
+    /* The link reads raw bytes, not frames, so body_max is a placeholder. */
     struct stream_options o = {
         .body_max = 1, .queue_max = r->queue_bytes, .tls = r->tls, .user = c};
     if (!stream_init(&c->stream, &r->env, nng, &o)) {
@@ -341,6 +351,7 @@ void redis_link_dialed(struct redis *r, struct net_dialer *d)
     if (redis_link_listens(l)) {
         redis_link_subscribe(l, NULL);
     }
+    /* The relay can publish again, so it tests which relays it reaches. */
     r->probe_all |= l == &r->links[REDIS_FIRST_SENDER];
     stream_flush(&c->stream);
     stream_read(&c->stream);
@@ -412,6 +423,9 @@ bool redis_link_next(struct redis_link *l, struct bytes *out)
 
 /* --- time ----------------------------------------------------------------- */
 
+/* Times out a dial, or starts a redial that is due. A connected link sends a
+ * PING after half of answer_ms without input, and fails if the other half
+ * passes without input too. */
 void redis_link_tick(struct redis_link *l, uint64_t now_ms)
 {
     if (l->redis == NULL) {

@@ -56,6 +56,7 @@ bool redis_nodes_moved(const struct redis_link *l, const char *text,
     return true;
 }
 
+/* `node` is an array from the reply to CLUSTER SLOTS: [host, port, ...]. */
 static void add_node(const struct redis_link *l, const redisReply *node)
 {
     char address[REDIS_ADDRESS_BYTES];
@@ -72,8 +73,9 @@ static void add_node(const struct redis_link *l, const redisReply *node)
     }
 }
 
-/* Each range of slots has its first and last slot, then master and replicas. A
- * refusal keeps the known nodes, unless Redis says that it's no cluster. */
+/* Replaces the known nodes by those in a reply to CLUSTER SLOTS. Each element
+ * is [first slot, last slot, primary, replicas ...]. An error reply keeps the
+ * known nodes, unless it says that the server is no cluster. */
 void redis_nodes_take(const struct redis_link *l, const redisReply *reply)
 {
     const bool listed = reply->type == REDIS_REPLY_ARRAY;

@@ -1,14 +1,16 @@
 /* redis_peers.c - publishes mail to other relays (peers) through Redis, and
  * tracks which of them are reachable. It tests that with probes, which are
- * empty mails, also to this relay itself. redis.h has the rules. */
+ * empty mails, also to this relay itself. redis.h has the rules. A relay is
+ * known by the id of its lease, and a link is a connection to Redis.
+ * redis_inner.h explains a peer's states. */
 #include <stdlib.h>
 #include <string.h>
 
 #include "proto/codec.h"
 #include "relay/backplane/redis_link.h"
 
-/* The relay sends a probe to itself this often; so many in a row may be
- * lost. */
+/* The relay sends a probe to itself every PROBE_MS. If PROBES_MAX in a row
+ * don't arrive, it reconnects its listening links. */
 #define PROBE_MS   5000
 #define PROBES_MAX 2
 /* The backoff between the probes of an unreachable relay. */
@@ -40,6 +42,9 @@ struct redis_channel redis_channel_of(const struct redis_link *l)
                          r->own.lease);
 }
 
+/* Returns the channel for mail to a peer. It has the legacy prefix if the peer
+ * is an older relay and that prefix is usable, or if Redis' ACL allows us only
+ * that prefix. */
 static struct redis_channel channel_to(const struct redis *r,
                                        const struct redis_peer *p)
 {
@@ -102,6 +107,8 @@ bool redis_peer_set_reachable(struct redis *r, uint64_t lease, bool reachable)
     return true;
 }
 
+/* Redis had no subscriber on the peer's channel. Each such reply is reported,
+ * because a sender may wait for the outcome of its mail. */
 void redis_peer_set_unheard(struct redis *r, uint64_t lease)
 {
     struct redis_peer *p = map_get(&r->peers, lease);
@@ -188,6 +195,8 @@ static void remove_peer(struct redis *r, struct redis_peer *p)
     free(p);
 }
 
+/* Adds a peer, or removes it if `address` is NULL. The address is never
+ * dialled: it only shows whether the peer is an older relay. */
 void redis_peer(struct redis *r, uint64_t lease, const char *address)
 {
     struct redis_peer *p = map_get(&r->peers, lease);
@@ -211,6 +220,7 @@ void redis_set_lease(struct redis *r, uint64_t lease)
     if (lease == before) {
         return;
     }
+    /* Our new lease may already have been added as a peer's. */
     redis_peer(r, lease, NULL);
     r->own = (struct redis_peer){.lease = lease};
     const char *const prefixes[] = {[REDIS_LISTENS] = r->url.prefix,
@@ -247,6 +257,8 @@ static void probe_self(struct redis *r, uint64_t now_ms)
         return;
     }
     probe(r, &r->own);
+    /* A failover may have made the server a replica, whose messages don't reach
+     * the primary's subscribers. */
     redis_link_ask_role(&r->links[REDIS_FIRST_SENDER]);
     if (!r->links[redis_listener(r)].up) {
         r->probes_unheard = 0;

@@ -1,7 +1,9 @@
 /* redis_replies.c - acts on everything that Redis sends (redis_take_reply(), at
  * the end). A sending link gets replies to its commands, which show whether a
  * relay is reachable, or redirect mail to another shard. A listening link gets
- * mail, and notices about its subscription. redis.h tells the story. */
+ * mail, and notices about its subscription. redis.h tells the story. A link is
+ * a connection to Redis, a mail is a message between relays, and a probe is an
+ * empty mail that tests the path. redis_inner.h explains the fields. */
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
@@ -108,6 +110,7 @@ static bool redirect(struct redis_link *l, struct redis_command *c,
             forward(to, later);
         }
     }
+    /* A moved slot may mean that the cluster's list of nodes has changed. */
     if (l->has_slots) {
         redis_link_ask_slots(l);
     }
@@ -120,6 +123,7 @@ static void take_refusal(struct redis_link *l, struct redis_command *c,
                          const char *text)
 {
     struct redis *r = l->redis;
+    /* A usable redirection shows that this link works. */
     if (begins(text, "MOVED ") && redirect(l, c, text)) {
         redis_link_came_up(l);
         return;
@@ -128,6 +132,8 @@ static void take_refusal(struct redis_link *l, struct redis_command *c,
     const bool only_this_channel =
         forbids_channel(text) || begins(text, "ASK ") ||
         begins(text, "TRYAGAIN ") || begins(text, "CLUSTERDOWN Hash slot");
+    /* If that relay has only now become unreachable, others may be affected
+     * too. */
     if (redis_peer_set_reachable(r, c->lease, false)) {
         r->probe_all = true;
         l->up = false;
@@ -160,6 +166,7 @@ static void take_published(struct redis_link *l, const struct redis_command *c,
     const bool both_unsubscribed =
         unheard && !own && r->links[redis_listener(r)].failed;
     r->counts.dropped += unheard && c->kind == REDIS_MAIL;
+    /* Our probes to ourselves show whether this server counts subscribers. */
     r->counted = own ? !unheard : r->counted;
     if (unheard && !own && !both_unsubscribed && l->standalone && r->counted) {
         redis_peer_set_unheard(r, c->lease);
@@ -192,7 +199,7 @@ static void take_listener_error(struct redis_link *l, const char *text)
 
 /* An unsubscription that the relay didn't ask for: Redis Cluster sends it when
  * the channel's slot moves or the shard has a new primary. The reply to a new
- * SUBSCRIBE names the right node. */
+ * SSUBSCRIBE names the right node. */
 static void subscribe_again(struct redis_link *l)
 {
     log_write(LOG_WARN,
@@ -225,6 +232,7 @@ static bool take_push(struct redis_link *l, const redisReply *reply,
     if (reply->type != REDIS_REPLY_ARRAY || reply->elements != 3) {
         return false;
     }
+    /* The array is [kind, channel, message or count of subscriptions]. */
     if (is_text(reply->element[0], "smessage")) {
         return reply->element[2]->type == REDIS_REPLY_STRING &&
                take_message(l, reply->element[2], out);
@@ -258,7 +266,8 @@ static bool has_field(const redisReply *hello, const char *name,
     return false;
 }
 
-/* A replica takes messages, but doesn't pass them to its primary. */
+/* Fails the link if its server is a Sentinel or a standalone replica. Such a
+ * replica accepts messages, but doesn't pass them to its primary. */
 static void take_hello(struct redis_link *l, const redisReply *reply)
 {
     if (reply->type != REDIS_REPLY_ARRAY) {
@@ -280,6 +289,8 @@ static void take_answer(struct redis_link *l, struct redis_command *c,
     switch (c->kind) {
     case REDIS_OTHER:
         break;
+    /* A failed AUTH is reported only now, because the reply to HELLO may show a
+     * better reason, such as a Sentinel. */
     case REDIS_HELLO:
         take_hello(l, reply);
         if (l->auth_refusal[0] != 0) {
@@ -320,6 +331,7 @@ bool redis_take_reply(struct redis_link *l, const redisReply *reply,
         redis_link_fail(l, reply->str);
         return false;
     }
+    /* Redis replies in order, so this takes the oldest pending command. */
     struct redis_command *c = redis_link_answered(l);
     if (c != NULL) {
         take_answer(l, c, reply);

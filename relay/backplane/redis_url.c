@@ -12,7 +12,8 @@
 /* Redis counts its databases in 32 bits. */
 #define DATABASE_DIGITS_MAX 10
 
-/* Decodes text with %41 for A. False: invalid or too long. */
+/* Decodes percent-encoding, such as %41 for A. Returns false if the text is
+ * invalid or too long. */
 static bool decode(struct bytes in, char *out, size_t out_bytes)
 {
     size_t n = 0;
@@ -61,7 +62,9 @@ static bool take_address(const char *from, const char *to,
            address_ok(out->address, false);
 }
 
-/* Braces are refused: they would put all channels into one shard. */
+/* Takes the URL's path as the prefix of all channel names. Braces are refused:
+ * Redis hashes only the text within them, which would put all channels into one
+ * shard. */
 static bool take_prefix(const char *from, struct redis_url *out)
 {
     int n = snprintf(out->prefix, sizeof out->prefix, "%s",
@@ -70,8 +73,9 @@ static bool take_prefix(const char *from, struct redis_url *out)
            strpbrk(out->prefix, "{}/ ") == NULL;
 }
 
-/* If the path is a database's number, derives the prefix from it, and keeps the
- * path as the legacy prefix. Providers append options for other clients, as in
+/* If the path is a database's number, derives the prefix from it: /0 gives
+ * "baton", and /3 gives "baton:3". Older relays use the path itself, which is
+ * kept as the legacy prefix. Providers append options for other clients, as in
  * /0?ssl=true. */
 static void take_database(struct redis_url *u)
 {
@@ -142,6 +146,7 @@ struct redis_channel redis_channel(const char *prefix, uint64_t lease)
     return c;
 }
 
+/* The hash of Redis Cluster: CRC-16 (XMODEM) modulo the number of slots. */
 uint16_t redis_slot(const char *channel)
 {
     uint32_t crc = 0;

@@ -162,6 +162,7 @@ static enum token_verdict refuse_key(const json_t *header, bool tried,
                            json_object_get(header, "alg"),
                            "one that this relay has a key for");
     }
+    /* The login service may have a new key that the relay has yet to fetch. */
     why->newer_key = !named;
     return why->verdict;
 }
@@ -207,6 +208,8 @@ static enum token_verdict check_signature(const struct token_keys *keys,
 
 /* --- verify --------------------------------------------------------------- */
 
+/* Reads the token's rights in rooms into `rooms`, to which the grant then
+ * points. */
 static enum token_verdict read_rooms(const json_t *claims,
                                      struct token_rooms *rooms,
                                      struct token_grant *grant,
@@ -220,6 +223,7 @@ static enum token_verdict read_rooms(const json_t *claims,
     if (expected != NULL) {
         (void)token_refuse(why, TOKEN_BAD_CLAIMS, TOKEN_ROOMS_CLAIM, claim,
                            expected);
+        /* The refusal quotes names of rooms, which may be personal data. */
         why->personal = true;
         return TOKEN_BAD_CLAIMS;
     }
@@ -235,6 +239,7 @@ enum token_verdict token_verify(const struct token_question *question,
     const enum token_verdict verdict =
         token_verify_rooms(question, &rooms, out, why);
     if (verdict == TOKEN_OK) {
+        /* The grant must not point into the local variable `rooms`. */
         out->rooms = (struct bytes){0};
     }
     return verdict;
@@ -279,6 +284,7 @@ enum token_verdict token_verify_rooms(const struct token_question *question,
         verdict = read_rooms(claims, rooms, &grant, why);
     }
     if (verdict == TOKEN_OK) {
+        /* The token may be bound to a device's key (token_proof.h). */
         verdict = token_proof_read_claim(claims, question, &grant, why);
     }
     json_decref(claims);

@@ -37,6 +37,8 @@ static const struct token_cache_entry *find(const struct token_cache *cache,
     return NULL;
 }
 
+/* Caches a verified token with its grant (its names and permissions), unless
+ * the cache is full. */
 static void keep(struct token_cache *cache, struct bytes token, uint64_t hash,
                  const struct token_grant *grant)
 {
@@ -44,7 +46,8 @@ static void keep(struct token_cache *cache, struct bytes token, uint64_t hash,
         cache->n < TOKEN_CACHE_MAX ? malloc(sizeof *known + token.n) : NULL;
     if (known != NULL) {
         /* Each request looks up revocations by hashes of the user's and
-         * device's names, so those are cached too. */
+         * device's names, so those are cached too. The call needs no device
+         * beyond the token's own (""), and no leeway (0). */
         const struct token_stamp stamp = token_stamp_of(grant, "", 0);
         known->grant = *grant;
         known->grant.user_digest = stamp.user;
@@ -61,8 +64,9 @@ enum token_verdict token_cache_verify(struct token_cache *cache,
                                       struct token_grant *out,
                                       struct token_refusal *why)
 {
-    /* The verdict also depends on these two inputs, which entries don't
-     * store. */
+    /* The verdict also depends on a page's Origin, and on whether the client
+     * offers to prove a device key. Entries store neither, so such requests
+     * bypass the cache. */
     if (question->origin != NULL || question->proves) {
         return token_verify(question, out, why);
     }

@@ -116,6 +116,8 @@ static enum token_verdict check_times(const json_t *claims, uint32_t leeway_s,
                             "the time at which the token ends");
     }
     grant->expires_at = expires + leeway_s;
+    /* Revocations compare this time. nbf replaces a missing iat; without both,
+     * the time is 0. */
     const json_t *start = json_object_get(claims, issued != 0 ? "iat" : "nbf");
     grant->issued_ms = (uint64_t)(json_number_value(start) * 1000);
     if (now_s >= grant->expires_at) {
@@ -159,7 +161,8 @@ static bool is_issuer(const json_t *value, const char *issuer)
     return a.n == b.n && memcmp(a.data, b.data, a.n) == 0;
 }
 
-/* `aud` is a string or a list of strings (RFC 7519, 4.1.3). */
+/* `aud` is a string or a list of strings (RFC 7519, 4.1.3). If the relay has no
+ * audience set (`us`), the token must name none. */
 static bool is_for_us(const json_t *audience, const char *us)
 {
     if (!is_given(us)) {
@@ -211,6 +214,7 @@ static bool read_name(const json_t *claims, const char *claim,
     const json_t *value = find(claims, claim);
     const struct bytes name = json_scan_id(value, digits);
     struct canon_fault error = {0};
+    /* A canon_room is an output buffer; it is unrelated to Baton's rooms. */
     const struct canon_room buffer = {(uint8_t *)out, NAME_BYTES_MAX + 1};
     const struct bytes canonical =
         name.data == NULL ? name : canon_name(name, buffer, &error);
@@ -248,8 +252,9 @@ static bool check_no_room(const json_t *claims, const char *claim,
     return false;
 }
 
-/* Anyone can sign up at some service with another person's email address, as
- * long as the service hasn't verified it. */
+/* If users are named by their email address, refuses a token that marks the
+ * address as unverified. Anyone could have signed up with another person's
+ * address. */
 static bool check_verified(const json_t *claims, const char *user_claim,
                            struct token_refusal *why)
 {
@@ -269,10 +274,10 @@ static bool check_verified(const json_t *claims, const char *user_claim,
     return false;
 }
 
-/* Returns the name of the claim to read: the setting's if there is one, and
- * otherwise Baton's `own`. A token with only a backend's permissions may use
- * `own` in place of the setting's claim, since the login service doesn't make
- * it. */
+/* Returns the name of the claim to read: `setting` if the operator has set it,
+ * and otherwise the default, `own`. A token with only a backend's permissions
+ * may still use the default, since such tokens don't come from the login
+ * service. */
 static const char *choose_claim(const json_t *claims,
                                 const struct token_grant *grant,
                                 const char *setting, const char *own)
@@ -364,9 +369,9 @@ struct claim_words {
     bool meant;    /* a word is ours, or was meant to be */
 };
 
-/* True for words such as "Lead", "session,lead" or "baton:lead", which consist
- * of our words in another spelling. Their author wanted to limit the token, so
- * they never grant everything. */
+/* True for words such as "Lead", "session,lead" or "baton:lead", which are
+ * Baton's scopes in another spelling. Their author wanted to limit the token,
+ * so read_shared_scope() must not grant its default of all scopes. */
 static bool resembles_scope(const char *word, size_t n)
 {
     bool any = false;
@@ -440,6 +445,8 @@ static bool read_shared_scope(const json_t *value, uint32_t *out)
     return true;
 }
 
+/* Reads the permissions from the claim that the operator has named, else from
+ * baton_scope if the token has it, else from the standard claim `scope`. */
 static bool read_scopes(const json_t *claims, const struct token_rules *rules,
                         struct token_grant *grant, struct token_refusal *why)
 {

@@ -21,7 +21,7 @@
 
 /* --- the address ---------------------------------------------------------- */
 
-/* NULL: invalid URL. */
+/* Returns NULL for an invalid URL. */
 static CURLU *parse(const char *url)
 {
     CURLU *parts = curl_url();
@@ -83,6 +83,7 @@ struct body {
     bool full;
 };
 
+/* libcurl's write callback. Returning 0 aborts the download. */
 static size_t take_body(char *data, size_t size, size_t n, void *arg)
 {
     struct body *b = arg;
@@ -98,7 +99,8 @@ static size_t take_body(char *data, size_t size, size_t n, void *arg)
     return more;
 }
 
-/* NULL: the last answer has no such header. */
+/* Returns a header of the last HTTP response (-1), after any redirects, or NULL
+ * if it has none of this name. */
 static const char *header(CURL *curl, const char *name)
 {
     struct curl_header *found = NULL;
@@ -108,6 +110,8 @@ static const char *header(CURL *curl, const char *name)
                : NULL;
 }
 
+/* Converts the body to plain UTF-8, and parses it as a JWKS. `name` is the URL
+ * as error messages show it. */
 static void read_keys(const struct body *body, const char *name,
                       struct token_fetched *out)
 {
@@ -130,6 +134,8 @@ static void read_keys(const struct body *body, const char *name,
 
 /* --- the request ---------------------------------------------------------- */
 
+/* Redirects are followed only from https to https, so that keys never cross the
+ * network unprotected. */
 static bool set_up(CURL *curl, CURLU *parts, struct body *body)
 {
     const bool safe = has_scheme(parts, "https");
@@ -176,6 +182,8 @@ void token_fetch(const struct token_fetch *from, struct token_fetched *out)
     struct body body = {malloc(BODY_BYTES_MAX), 0, false};
     CURLU *parts = parse(from->url);
     CURL *curl = curl_easy_init();
+    /* `client` resolves the host and sets the connection's options; `curl`
+     * makes the request. */
     struct http_client *client = http_client_open(
         (struct http_client_options){from->url, from->ca_file});
     struct curl_slist *addresses = NULL;

@@ -42,8 +42,8 @@ static const struct {
 #define RSA_PUBLIC_PARTS 2
 
 #define ED25519_BYTES 32
-/* Some programs omit leading zero bytes of coordinates, or add some; this
- * is the highest number accepted. */
+/* Some programs omit leading zero bytes of coordinates, or add some. At most
+ * this many bytes may be missing or extra. */
 #define ZEROS_MAX 2
 
 /* The longest text of a value: its characters, padding, and a line break after
@@ -118,7 +118,8 @@ static size_t read_part(const json_t *jwk, const char *name, uint8_t *out,
     return n;
 }
 
-/* Reads a value that must have exactly the curve's size. */
+/* Reads the public point or the private key of Ed25519. Both have exactly
+ * ED25519_BYTES. */
 static bool read_point(const json_t *jwk, const char *name,
                        uint8_t out[ED25519_BYTES],
                        char reason[TOKEN_REASON_BYTES])
@@ -153,7 +154,8 @@ static bool read_number(const json_t *jwk, const char *name, uint8_t *out,
     return good;
 }
 
-/* NULL: the numbers form no key. */
+/* Builds an OpenSSL key, with its private half if `to_sign`. Returns NULL if
+ * the numbers form no key. */
 static EVP_PKEY *from_parts(const char *type, OSSL_PARAM_BLD *parts,
                             bool to_sign)
 {
@@ -279,7 +281,8 @@ static EVP_PKEY *read_secret(const json_t *jwk, char reason[TOKEN_REASON_BYTES])
 
 /* True if anyone can sign for this Ed25519 key. If the key is a point of small
  * order n (at most 8), the signature R = identity, S = 0 fits each n-th text. A
- * key of all zeros is such a point. */
+ * key of all zeros is such a point. With 64 texts, the test very probably finds
+ * such a fit. */
 static bool is_forgeable(const struct token_key *key)
 {
     static const uint8_t signature[2 * ED25519_BYTES] = {1};
@@ -370,7 +373,8 @@ static bool read_type(const json_t *jwk, enum token_alg *out,
                       curve != NULL ? curve : "(missing)", curves);
 }
 
-/* Narrows a key with its default algorithm to the one that it names. */
+/* On entry, key->alg is the default for the key's type. If the JWK has an
+ * "alg", the key is restricted to that algorithm. */
 static bool read_alg(const json_t *jwk, struct token_key *key,
                      char reason[TOKEN_REASON_BYTES])
 {
@@ -469,7 +473,8 @@ static bool write_part(json_t *jwk, const char *name, struct bytes part)
     return good;
 }
 
-/* Writes a number of the key, padded to `bytes` bytes. */
+/* Writes a number of the key, padded with zeros to at least `bytes` bytes.
+ * RSA's numbers need no padding, and pass 1. */
 static bool write_number(json_t *jwk, const char *name, const EVP_PKEY *pkey,
                          const char *parameter, int bytes)
 {

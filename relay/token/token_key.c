@@ -16,7 +16,8 @@
  * need a leading zero */
 #define DER_BYTES_MAX (3 + 2 * (3 + TOKEN_CURVE_BYTES_MAX))
 
-/* RFC 7518, 3.1, and RFC 8037 */
+/* From RFC 7518, 3.1, and RFC 8037. The columns are the name, key type, digest,
+ * use of PSS padding, curve, and bytes of a coordinate. */
 static const struct token_alg_info algorithms[TOKEN_ALGS] = {
     [TOKEN_HS256] = {"HS256", TOKEN_TYPE_SECRET, "SHA256", false, NULL, 0},
     [TOKEN_HS384] = {"HS384", TOKEN_TYPE_SECRET, "SHA384", false, NULL, 0},
@@ -83,6 +84,8 @@ bool token_key_for(const struct token_key *key, enum token_alg alg,
     return true;
 }
 
+/* Derives the key's id from the SHA-256 of its secret, or of its public
+ * half. */
 uint64_t token_key_hash(const struct token_key *key)
 {
     uint8_t secret[TOKEN_SECRET_BYTES_MAX];

@@ -86,6 +86,8 @@ static bool add_key(struct token_keys *keys, struct token_key *key,
     return false;
 }
 
+/* Counts an unusable key, and records the reason for the log. `position` counts
+ * from 1. */
 static void skip_key(struct token_keys *keys, size_t position,
                      const json_t *jwk, const char reason[TOKEN_REASON_BYTES])
 {
@@ -102,7 +104,8 @@ static void skip_key(struct token_keys *keys, size_t position,
     keys->skipped_n++;
 }
 
-/* Writes all reasons into one sentence, as far as they fit. */
+/* Writes the error for a JWKS without a usable key. It lists why each key was
+ * skipped, as far as the reasons fit. */
 static bool fail_with_skipped(const struct token_keys *keys, const char *path,
                               struct token_error error)
 {
@@ -135,7 +138,7 @@ bool token_jwks_add(struct token_keys *keys, const json_t *jwks, bool to_sign,
     return keys->n > before || fail_with_skipped(keys, path, error);
 }
 
-/* True for a JWKS, JWK or PEM in one line. */
+/* True if a supposed secret looks like a JWKS, a JWK or a PEM key. */
 static bool is_key_file(struct bytes text)
 {
     static const char *const marks[] = {"\"kty\"", "-----BEGIN "};
@@ -177,7 +180,8 @@ static bool add_secret(struct token_keys *keys, struct bytes secret,
 }
 
 /* Adds another interpretation of the secret's file as a key, if it differs from
- * `known` and is long enough. */
+ * `known` and is long enough. Interpretations differ only in what they trim, so
+ * their lengths are compared. */
 static void add_variant(struct token_keys *keys, struct bytes secret,
                         struct bytes known, const char *path)
 {

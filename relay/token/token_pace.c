@@ -18,8 +18,10 @@ void token_pace_ask(struct token_pace *p)
 
 uint64_t token_pace_due_ms(const struct token_pace *p)
 {
-    /* Each fetch adds one interval to asked_ms. An early fetch may begin while
-     * that debt leaves space in the burst for one more, hence the - 1. */
+    /* `asked` means that an early fetch is wanted, and asked_ms limits the rate
+     * of those. Each fetch moves asked_ms one interval into the future. An
+     * early fetch may begin once asked_ms is at most burst_ms ahead, which
+     * allows TOKEN_PACE_ASKED_MAX fetches in a row. */
     const uint64_t burst_ms =
         (uint64_t)(TOKEN_PACE_ASKED_MAX - 1) * TOKEN_PACE_ASKED_MS;
     const uint64_t allowed_ms =
@@ -50,7 +52,8 @@ void token_pace_failed(struct token_pace *p, uint64_t now_ms)
     p->next_ms = now_ms + backoff_ms(retry, ++p->failures);
 }
 
-/* Reads the number at the start of `text`, up to one day. */
+/* Reads the number at the start of `text`. It ignores further digits once the
+ * value has reached a day, so it can't overflow. */
 static uint32_t read_seconds(const char *text)
 {
     uint32_t seconds = 0;

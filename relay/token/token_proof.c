@@ -1,6 +1,7 @@
 /* token_proof.c - checks that a client has the private key to which its token
  * is bound, so that a stolen token alone is useless. token_proof.h shows the
- * exchange. */
+ * exchange. The token's claim cnf.jkt holds the thumbprint (a hash) of the
+ * public key; a proof is that public key with a signature. */
 #include "relay/token/token_proof.h"
 
 #include <inttypes.h>
@@ -33,6 +34,8 @@ static void hash(struct bytes in, char out[TOKEN_DIGEST_BYTES])
     (void)token_base64_encode((struct bytes){digest, sizeof digest}, out);
 }
 
+/* Refuses the proof. `expected` follows the word "expected" in the error
+ * message. */
 static bool refuse(struct token_refusal *why, const char *expected)
 {
     (void)token_refuse(why, TOKEN_UNPROVEN, "", NULL, expected);
@@ -49,6 +52,7 @@ bool token_proof_is_thumbprint(const char *text)
            n == SHA256_DIGEST_LENGTH;
 }
 
+/* A client offers a proof by putting TOKEN_PROOF_SCHEME before its token. */
 void token_proof_unwrap(const char *text, struct token_question *question)
 {
     const size_t n = sizeof TOKEN_PROOF_SCHEME - 1;
@@ -79,6 +83,8 @@ enum token_verdict token_proof_read_claim(const json_t *claims,
     }
     if (!json_is_string(jkt) ||
         !token_proof_is_thumbprint(json_string_value(jkt))) {
+        /* The claim is malformed, or missing although the client offers a
+         * proof, or missing although the setting requires it. */
         return token_refuse(why, TOKEN_BAD_CLAIMS, "cnf.jkt", jkt,
                             jkt != NULL ? TOKEN_THUMBPRINT_TEXT
                             : question->proves
@@ -164,6 +170,9 @@ bool token_proof_answers(const struct token_challenge *challenge,
     return check(challenge->device_key, proof, text, why);
 }
 
+/* Checks the proof of a goodbye, the request by which a closing page ends its
+ * session. That page can't wait for a challenge, so it signs the session and
+ * device instead of a nonce. */
 bool token_proof_covers(const struct token_goodbye *goodbye,
                         const struct token_grant *grant,
                         struct token_proof proof, struct token_refusal *why)

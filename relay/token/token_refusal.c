@@ -83,5 +83,6 @@ void token_refusal_text(const struct token_refusal *why, char *out,
         (void)snprintf(detail, sizeof detail, "expected %s", why->expected);
     }
     (void)snprintf(all, sizeof all, "%s: %s", verdict, detail);
+    /* If the whole sentence doesn't fit, the detail is the more useful part. */
     show(strlen(all) < bytes ? all : detail, out, bytes);
 }

@@ -16,6 +16,8 @@
 #define ALL_DEVICES 0
 #define SOME_DEVICE UINT64_MAX
 
+/* Revokes the tokens that were issued up to before_ms. The revocation itself
+ * ends at until_ms. */
 struct revoked_entry {
     uint64_t user;
     uint64_t device;
@@ -39,9 +41,15 @@ uint64_t token_digest(const char *outer, const char *inner)
     for (size_t i = 0; i < sizeof digest; i++) {
         digest = digest << 8 | hash[i];
     }
+    /* 0 is reserved: it means ALL_DEVICES, or a digest that isn't computed
+     * yet. */
     return max_u64(digest, 1);
 }
 
+/* A stamp is the part of a token that revocations are compared with. `device`
+ * is the name that the client gave, and counts only if the token names no
+ * device. The grant's expiry includes the leeway for clocks; the stamp's
+ * doesn't. */
 struct token_stamp token_stamp_of(const struct token_grant *grant,
                                   const char *device, uint32_t leeway_s)
 {
@@ -132,6 +140,8 @@ static void lift(struct token_revoked *set, const Pb__Revocation *m)
     }
 }
 
+/* A record may lift an earlier revocation, add a new one, or both. If until_ms
+ * is 0, it adds none. */
 void token_revoked_add(struct token_revoked *set, const Pb__Revocation *m)
 {
     lift(set, m);

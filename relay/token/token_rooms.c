@@ -43,6 +43,8 @@ static const char *add_pattern(const char *pattern, const json_t *value,
     uint8_t buffer[NAME_BYTES_MAX + 1];
     struct canon_fault error;
     uint32_t rights = 0;
+    /* Patterns get the same canonical spelling as names. A canon_room is only
+     * the output buffer; it is unrelated to Baton's rooms. */
     const struct bytes canonical =
         canon_name(codec_text(pattern),
                    (struct canon_room){buffer, sizeof buffer}, &error);
@@ -94,6 +96,8 @@ bool token_rooms_next(struct bytes *rooms, struct token_room *out)
     return true;
 }
 
+/* An exact name wins; otherwise the longest matching prefix does. The rights of
+ * several patterns don't add up. */
 uint32_t token_rooms_rights(struct bytes rooms, const char *room)
 {
     struct token_room one;

@@ -40,6 +40,7 @@ static bool is_given(const char *text)
     return text != NULL && text[0] != '\0';
 }
 
+/* Turns an empty setting into NULL. */
 static const char *given(const char *text)
 {
     return is_given(text) ? text : NULL;
@@ -52,6 +53,7 @@ struct token_source *token_source_open(const struct token_source_from *from)
         return NULL;
     }
     s->from = *from;
+    /* Joining no sets gives an empty set. */
     s->all = token_keys_join(NULL, NULL);
     s->ended_fd =
         is_given(from->url) ? eventfd(0, EFD_NONBLOCK | EFD_CLOEXEC) : -1;
@@ -93,6 +95,7 @@ static bool replace_keys(struct token_source *s, struct token_keys **part,
     return true;
 }
 
+/* Reloads the files, and also requests an early fetch of keys-url. */
 bool token_source_read(struct token_source *s, struct token_error error)
 {
     token_pace_ask(&s->pace);
@@ -234,8 +237,10 @@ uint64_t token_source_fetches(const struct token_source *s)
     return s->begun;
 }
 
-/* Fetches are numbered from 1, and fetches_n had begun when the token arrived.
- * So a higher number belongs to a fetch that began after its key was made. */
+/* Decides whether a token with an unknown key should wait for a fetch. Fetches
+ * are numbered from 1, and fetches_n had begun when the token arrived. A fetch
+ * with a higher number would have found the token's key, so waiting is useless
+ * after it, as it is without keys-url (ended_fd < 0). */
 enum token_ask token_source_ask(struct token_source *s, uint64_t fetches_n)
 {
     if (s->ended_fd < 0 || s->done > fetches_n) {

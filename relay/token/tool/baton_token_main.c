@@ -10,6 +10,8 @@
 #include "proto/text/value.h"
 #include "relay/token/tool/token_tool.h"
 
+/* Each verb has its name, usage line, allowed options, number of arguments,
+ * function, summary and help. */
 static const struct tool_verb verbs[] = {
     {"new-key", "[--alg ES256] [--kid NAME] [--add] -o FILE",
      "--alg --kid --add --out -o --help -h ", 0, tool_new_key,
@@ -77,7 +79,8 @@ static const struct tool_verb verbs[] = {
      "TOKEN is -, the token comes from standard input.\n"},
 };
 
-/* Types of options. A path is OPTION_TEXT, and keeps its quotes. */
+/* This program's own types of options, which take() parses. Paths have the
+ * common type OPTION_TEXT instead, so that quotes in them aren't removed. */
 enum {
     TOOL_WORDS = OPTION_OWN, /* const char * */
     TOOL_SECONDS,            /* int64_t: a whole number with s, m, h or d */
@@ -212,6 +215,7 @@ static int parse(struct tool_options *options, int argc, char **argv,
 
 int main(int argc, char **argv)
 {
+    /* A leeway of -1 means that the relay's setting applies. */
     struct tool_options options = {
         .alg = TOKEN_ES256, .ttl_s = 3600, .leeway_s = -1};
     const char *name = argc > 1 ? argv[1] : "--help";

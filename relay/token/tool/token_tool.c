@@ -111,8 +111,8 @@ void tool_warn_skipped(const struct token_keys *keys, const char *path)
     }
 }
 
-/* Reads the keys, with `to_sign` including private halves. NULL: failed, with a
- * message. */
+/* Reads the keys of a JWKS, and their private halves if `to_sign`. On failure,
+ * prints why and returns NULL. */
 static struct token_keys *read_keys(const json_t *jwks, const char *path,
                                     bool to_sign)
 {
@@ -157,7 +157,8 @@ static bool name_key(char kid[TOKEN_KID_BYTES_MAX + 1])
     return true;
 }
 
-/* Returns the new key as JSON. NULL: failed, with a message. */
+/* Returns a new key as JSON, with its private half, and writes its name to
+ * `kid`. On failure, prints why and returns NULL. */
 static json_t *make_jwk(const struct tool_options *options,
                         char kid[TOKEN_KID_BYTES_MAX + 1])
 {
@@ -347,6 +348,8 @@ static json_t *rooms_claim(const char *text)
     return claim;
 }
 
+/* Checks --rooms with the relay's parser. It also refuses a user who is named
+ * like a room's group, and so would be in that room without any right. */
 static int check_rooms(const struct tool_options *options)
 {
     static struct token_rooms rooms;
@@ -454,7 +457,8 @@ static void put(json_t **object, const char *name, const char *text)
     }
 }
 
-/* Returns the object in base64url; the caller frees it. NULL: out of memory. */
+/* Releases the object, and returns its JSON in base64url, which the caller
+ * frees. Returns NULL if memory is short. */
 static char *encoded(json_t *object)
 {
     char *text = json_dumps(object, JSON_COMPACT);
@@ -509,8 +513,9 @@ static json_t *make_claims(const struct tool_options *options,
         json_decref(claims);
         claims = NULL;
     }
-    /* The oldest relays read only `scope`, and one with ignore-scope only the
-     * other claim. */
+    /* Both claims are written: the oldest relays read only `scope`, and a relay
+     * with ignore-scope only baton_scope. `scope` never grants a backend's
+     * permissions. */
     put(&claims, "scope", options->backend ? NULL : options->scope);
     put(&claims, "baton_scope", scope);
     if (c->scope_claim[0] != '\0') {

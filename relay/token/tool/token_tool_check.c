@@ -119,6 +119,9 @@ static bool has_relay_environment(void)
     return *at != NULL;
 }
 
+/* Turns the options into a relay's command line, and has the relay's own parser
+ * read that. BATON_RELAY_* in the environment counts only with --config, or if
+ * no option names keys. */
 int tool_read_settings(const struct tool_options *options,
                        struct relay_config *out)
 {
@@ -177,7 +180,7 @@ int tool_read_settings(const struct tool_options *options,
 
 /* --- the relay's keys ----------------------------------------------------- */
 
-/* NULL: failed, with a message. */
+/* Loads the keys from files. On failure, prints why and returns NULL. */
 static struct token_keys *load_files(const struct relay_config *c)
 {
     char error[TOOL_MESSAGE_BYTES];
@@ -231,7 +234,8 @@ static struct token_keys *load_keys(const struct relay_config *c)
 
 /* --- check ---------------------------------------------------------------- */
 
-/* Returns the exit code. */
+/* Verifies the token, prints the result, and returns the exit code. tool_fail()
+ * only prints, so it also serves for warnings. */
 static int check(const char *token, const struct token_keys *keys,
                  const struct token_rules *rules, const char *origin)
 {
