@@ -56,8 +56,8 @@ static void convert_open_tab(Pb__TabOpen *o, struct arena *a)
         (char *)(uintptr_t)canonical(o->slot, canon_text, NAME_BYTES_MAX, a);
 }
 
-/* The hub handles the device's name, because it answers with the client's own
- * spelling. */
+/* The hello's own device name stays as it is: the hub converts that name,
+ * because it must answer in the page's spelling. */
 static void convert_hello(Pb__TabHello *h, struct arena *a)
 {
     for (size_t i = 0; i < h->n_tabs; i++) {

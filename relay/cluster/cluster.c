@@ -48,7 +48,8 @@ struct timed_command {
  * It had then queued events_n events in all. See pass_right(). */
 struct right_reading {
     uint64_t until_ms;
-    uint64_t events_n; /* pushed until then */
+    /* The events that must reach the hub before this reading applies. */
+    uint64_t events_n;
     uint64_t at_ms;
 };
 
@@ -244,6 +245,7 @@ static enum baton_status watch(struct baton *b, const struct hub_call *h)
 {
     const struct baton_watch w = {.tag = h->tag,
                                   .namespace_name = h->scope.namespace_name};
+    /* The watch covers no group until HUB_GROUP_SET adds one. */
     return ops_watch(b, &w, &(struct watch_groups){.set = true});
 }
 
@@ -281,6 +283,8 @@ static enum baton_status carry_out(struct baton *b, const struct hub_call *h)
     case HUB_HANDOFF:
         return baton_handoff(b, &call, &h->scope, h->session, NULL);
     case HUB_ACCUSE:
+        /* A tab wrongly says that it leads. Making that claim for the tab
+         * records it in the cluster's history. */
         return baton_claim(b, &call, &handover, NULL);
     case HUB_STATE:
         return baton_state(b, &call, &handover, NULL);
@@ -296,6 +300,9 @@ static enum baton_status carry_out(struct baton *b, const struct hub_call *h)
     case HUB_WRITE:
         return ops_command(b, &call, h->op, NULL);
     case HUB_GROUP_SET:
+        /* Changes which groups a watch covers. Here and in HUB_UNWATCH,
+         * h->session holds the watch's tag. h->epoch holds the group's number
+         * in the watch, or 0 to remove the group. */
         ops_watch_group(b, h->session, h->scope.group, h->epoch);
         return BATON_OK;
     case HUB_UNWATCH:
@@ -373,6 +380,8 @@ static void poll_policy(struct cluster *c, uint64_t now_ms)
     }
 }
 
+/* Handles the answer to a read or a write of the reservations' policy. Writes
+ * the policy if the read shows that it is missing. */
 static void take_policy(struct cluster *c, const struct baton_event *e)
 {
     const struct baton_call call = {.tag = TAG_SET_POLICY};
@@ -527,6 +536,8 @@ static void receive_events(struct cluster *c, struct slice slice)
 
 /* --- mail ----------------------------------------------------------------- */
 
+/* Reports changed links to the hub, and sends the hub's mail to other relays,
+ * which are addressed by their leases. Returns true if there was any work. */
 static bool send_mail(struct cluster *c, uint64_t now_ms)
 {
     uint8_t *bytes = c->mail;
@@ -610,6 +621,7 @@ void cluster_take(struct cluster *c, struct slice slice)
     pass_right(c, slice.now_ms);
     if (slice.now_ms >= c->watch_age_ms) {
         c->watch_age_ms = slice.now_ms + WATCH_AGE_MS;
+        /* The tag 0 asks for the highest lag of all watches. */
         hub_watch_age(c->o.hub, baton_watch_age_ms(c->o.baton, 0));
     }
     cluster_give(c, slice.now_ms);

@@ -74,6 +74,7 @@ static struct known_relay *find(const struct discovery *d, uint64_t session)
     return NULL;
 }
 
+/* Forgets a relay. A NULL address removes it from the backplane's peers. */
 static void remove_relay(struct discovery *d, uint64_t session)
 {
     struct known_relay *k = find(d, session);
@@ -96,8 +97,8 @@ static void announce_stop(const struct discovery *d,
     mail.cluster = client_cluster(d->b);
     size_t n = codec_encode(&mail.base, bytes, sizeof bytes);
     ASSERT(n > 0);
-    /* If this is lost, that relay only waits in vain for its clients to move
-     * here. */
+    /* If this mail is lost and the other relay stops too, it only waits in vain
+     * for its clients to move here. */
     (void)backplane_send(d->backplane, k->lease, (struct bytes){bytes, n});
 }
 
@@ -135,6 +136,7 @@ static void detach(struct discovery *d, uint64_t session)
     }
 }
 
+/* In a relay's session, the field `device` holds the relay's address. */
 static void take_change(struct discovery *d, const Pb__Event *e)
 {
     switch ((int)e->kind) {

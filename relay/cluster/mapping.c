@@ -75,6 +75,7 @@ static uint32_t find_or_open_uplink(struct mapping *m, struct uplinks *u,
     if (uplinks_add(u, c, error, sizeof error)) {
         return u->n - 1;
     }
+    /* Only the first failure for a map is logged, not its retries. */
     if (m->retry_ms == 0) {
         log_write(LOG_ERROR,
                   "cluster_not_opened name=%s why=\"%s\" action=\"its "

@@ -40,7 +40,8 @@ struct revocations {
     uint64_t cluster;
     uint64_t since;
     uint64_t sent_ms; /* when the pending read was sent; 0: none */
-    uint64_t next_ms; /* of the next read */
+    /* When the next read is due. */
+    uint64_t next_ms;
     /* When the last successful linearizable read was sent. The set has all
      * revocations that were made before; 0: no such read yet. */
     uint64_t known_ms;
@@ -48,7 +49,8 @@ struct revocations {
     /* Since when the relay has been trying to get an answer, across retries. It
      * is 0 between polls, and restarts after a pause of this process. */
     uint64_t trying_ms;
-    uint64_t turn_ms;  /* of the last revocations_tick() */
+    /* When revocations_tick() last ran. */
+    uint64_t turn_ms;
     bool linearizable; /* the consistency of the pending or next read */
     /* A majority has confirmed the list in an earlier turn, so the edge has
      * checked the pages that connected before. Until then, the hub's calls

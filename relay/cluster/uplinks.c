@@ -11,9 +11,9 @@
 #include "client/client.h"
 #include "host/log/log.h"
 
-/* the most that log_set() keeps */
+/* The longest prefix of log lines that log_set() keeps. */
 #define WHO_BYTES 160
-/* how much of the label stays beside a cluster's name */
+/* The relay's label is cut to this length if a cluster's name follows it. */
 #define WHO_LABEL_BYTES 64
 
 /* Makes the following log lines name this uplink's cluster, whichever module
@@ -72,6 +72,9 @@ static bool open_baton(const struct uplink_opening *k)
                        k->error_bytes) != BATON_OK) {
         return false;
     }
+    /* All namespaces share this libbaton client. So a call beyond one
+     * namespace's write rate must fail with LIMIT: waiting would delay the
+     * others. */
     client_share(k->up->baton);
     return true;
 }
@@ -162,7 +165,8 @@ bool uplinks_open(struct uplinks *u, const struct uplinks_options *options,
     const struct cluster_map *map = &options->config->map;
     *u = (struct uplinks){.o = *options, .n = map->clusters_n, .map = *map};
     for (uint32_t i = 0; i < u->n; i++) {
-        /* After a failure, the caller's line names this cluster. */
+        /* A failure leaves the log's prefix set, so that the caller's error
+         * names this cluster. */
         if (!open_uplink(u, i, error, error_bytes)) {
             return false;
         }
@@ -207,6 +211,7 @@ bool uplinks_add(struct uplinks *u, const struct mapped_cluster *c, char *error,
     u->map.clusters_n = ++u->n;
     if (open_uplink(u, at, error, error_bytes)) {
         for (uint32_t i = 0; i < at; i++) {
+            /* One more hub now shares the limit for calls to the backend. */
             hub_limit_upcalls(u->all[i].hub,
                               relay_config_upcalls_max(u->o.config) / u->n);
         }
@@ -275,9 +280,11 @@ static void log_slow(struct uplink *up)
  * after this time it assumes that there are others. */
 #define RELAYS_OLD_MS 15000u
 
-/* Runs the hub's due timers for one slice; a single hub_tick() runs only some
- * of them. The slice is the time allowed in this turn; each call counts as
- * SLICE_TICK_US of it. Returns when the next timer is due. */
+/* Runs the hub's due timers, and returns when the next one is due. A single
+ * hub_tick() runs only some of them, so it is repeated for the slice: the time
+ * allowed in this turn. Each call counts as SLICE_TICK_US. slice_for() extends
+ * the slice by how overdue the next timer is, so the limit shrinks as the hub
+ * catches up. */
 static uint64_t tick(struct hub *h, struct slice slice)
 {
     uint64_t next_ms = hub_tick(h, slice.now_ms);
@@ -299,12 +306,17 @@ uint64_t uplinks_turn(struct uplinks *u, struct slice slice)
         next_ms = min_u64(next_ms, tick(up->hub, slice));
         log_stale(up);
         log_slow(up);
+        /* With a stale or slow hub, tabs can't lead reliably. They stay only if
+         * a recent list of relays shows no other relay. A watch supplies that
+         * list; the tag 0 asks for the highest lag of all watches. */
         if ((up->stale || up->slow) &&
             (!cluster_is_last(up->cluster) ||
              baton_watch_age_ms(up->baton, 0) > RELAYS_OLD_MS)) {
             hub_send_elsewhere(up->hub);
         }
         cluster_give(up->cluster, slice.now_ms);
+        /* True: the first list of revoked tokens has come. The hub's calls
+         * waited for it, so another turn is due at once. */
         if (revocations_tick(&up->revocations, up->baton, slice.now_ms)) {
             next_ms = slice.now_ms;
         }
@@ -414,5 +426,7 @@ const char *uplinks_leave(struct uplinks *u, uint32_t timeout_ms)
         }
     }
     log_as(u, NULL);
+    /* "none": the relay had no lease. "handed_over": every cluster with a lease
+     * confirmed the leave. Otherwise some sessions must expire. */
     return !any ? "none" : handed_over ? "handed_over" : "left_to_expire";
 }

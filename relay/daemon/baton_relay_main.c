@@ -216,6 +216,7 @@ static void check_files(struct relay *r, uint64_t now_ms)
         reload_asked = 0;
         r->files = hash_files(&r->config);
         reload(r);
+        /* Rereads http-token-file; `true`: even if it seems unchanged. */
         http_guard_look(r->guard, true);
         if (r->cluster_tls != NULL) {
             tls_reload(r->cluster_tls);
@@ -225,6 +226,8 @@ static void check_files(struct relay *r, uint64_t now_ms)
         return;
     }
     r->check_ms = now_ms + CHECK_MS;
+    /* These two reread the cluster's certificate and http-token-file, if
+     * changed. */
     tls_look(r->cluster_tls);
     http_guard_look(r->guard, false);
     set_wall(r, now_ms);
@@ -283,7 +286,8 @@ static bool complain(const char *name, const char *why, char *error)
     return dry_run_goes_on(name, error);
 }
 
-/* libbaton and the backplane read these files themselves, but can't log. */
+/* Opens the TLS files for the cluster, only to report their errors, changes and
+ * expiry. libbaton and the backplane read the files themselves. */
 static bool open_cluster_tls(struct relay *r, char *error)
 {
     const struct tls_files files = {.ca = r->config.cluster_tls_ca,
@@ -301,7 +305,8 @@ static bool open_cluster_tls(struct relay *r, char *error)
                     why, error);
 }
 
-/* Otherwise a wrong file would show only when a connection fails. */
+/* Validates the CA files at the start. Otherwise a wrong file would show only
+ * when a connection fails. */
 static bool check_authorities(const struct relay_config *c, char *error)
 {
     const char *const files[][2] = {{"keys-url-ca", c->keys_url_ca},
@@ -592,6 +597,7 @@ static bool follow_map(struct relay *r, uint64_t now_ms)
         log_write(LOG_ERROR, "cluster_not_opened why=\"out of memory\" "
                              "action=\"restart this relay\"");
     }
+    /* A new uplink's hub needs the wall clock at once. */
     r->wall_ms = 0;
     set_wall(r, now_ms);
     edge_close_moved(r->edge);
@@ -688,6 +694,8 @@ int main(int argc, char **argv)
         end(&r, 1);
     }
     log_started(&r);
+    /* From here on, a thread writes the log, so that it can't block the
+     * loop. */
     log_start();
     loop(&r);
     backend_log_lost(r.backend);

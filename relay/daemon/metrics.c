@@ -97,6 +97,8 @@ static void add_hub(struct cluster_metrics *m, const struct uplink *up)
     add(m, all, countof(all));
 }
 
+/* An upcall is a POST that carries a page's message to the app's backend.
+ * add_hub() must have filled m->hub. */
 static void add_upcalls(struct cluster_metrics *m)
 {
     const struct hub_counts *c = &m->hub;

@@ -57,6 +57,7 @@ static struct verdict verdict_of(const struct readiness_question *q,
         fault == NULL || q->uplinks->o.config->ready_without_redis != 0, fault};
 }
 
+/* Writes "503 FAULT", "ok, but FAULT" or "ok". Returns the HTTP status. */
 static uint32_t write_one(struct verdict v, char out[READINESS_BYTES])
 {
     (void)snprintf(out, READINESS_BYTES, "%s%s\n",
@@ -81,8 +82,9 @@ uint32_t readiness_write(const struct readiness_question *q,
     }
     const uint32_t only = uplinks_find(u, q->namespace_name);
     for (uint32_t i = 0; i < u->n; i++) {
-        /* A namespace's own cluster counts, or else all that the map still
-         * has. */
+        /* A probe for one namespace checks only that namespace's cluster.
+         * Otherwise all clusters in the map are checked, and one ready cluster
+         * is enough. */
         if (q->namespace_name == NULL ? !u->all[i].retired : i == only) {
             each[i] = verdict_of(q, &u->all[i]);
         }

@@ -261,6 +261,8 @@ static bool check_origins(const struct relay_check *k)
     return true;
 }
 
+/* `listening` is true for an address that the relay binds, and false for one
+ * that other relays dial. */
 static bool check_address(const struct relay_check *k, const char *name,
                           char *address, bool listening)
 {
@@ -369,7 +371,8 @@ static bool check_profile(const struct relay_check *k)
     return true;
 }
 
-/* Each clause has the form "the rule holds, or complain". */
+/* Each clause has the form "the rule holds, or complain". binding_of() maps any
+ * unknown word to TOKEN_BINDING_CHECK, so that result needs a second look. */
 static bool check_keys(const struct relay_check *k)
 {
     const struct relay_config *c = k->c;

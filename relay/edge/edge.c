@@ -60,6 +60,7 @@ static void divide_connections(struct edge *e, uint32_t descriptors)
         min_u64(limits.reserve, spare - min_u64(spare, REQUEST_FDS) * 3 / 4);
     ASSERT(share_capacity(limits) <= e->o.connections_max);
     resource_init(&e->shares.connections, limits);
+    /* The descriptors get the same reserve as the connections. */
     limits.limit = descriptors - limits.reserve;
     resource_init(&e->shares.descriptors, limits);
 }

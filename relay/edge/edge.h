@@ -63,8 +63,8 @@ struct edge_options {
     const char *listen;
     const char *tls_cert; /* PEM files; both or NULL */
     const char *tls_key;
-    /* patterns of relay/common/origin.h, with commas; empty: only the relay's
-     * host */
+    /* The allowed Origins: patterns of relay/common/origin.h, separated by
+     * commas. Empty: only pages from the relay's own host. */
     const char *origins;
     const char *web;  /* directory served as /baton/; NULL: none */
     const char *demo; /* directory served as / and /demo/; NULL: none */
@@ -86,7 +86,8 @@ struct edge_options {
     uint32_t backend_requests_per_second; /* per address */
     /* shortest frame that is compressed; 0: no permessage-deflate */
     uint32_t deflate_bytes;
-    uint32_t idle_ms; /* between two HTTP requests of a connection */
+    /* An HTTP connection closes after this long without a request. */
+    uint32_t idle_ms;
     uint64_t seed;
     struct token_rules rules;
     struct token_source *source; /* fetches unknown keys */
@@ -94,8 +95,9 @@ struct edge_options {
     struct backend *backend;
     struct change_streams *change_streams;
     const struct metrics_from *metrics;
-    struct http_guard *guard; /* of the status pages */
-    bool open_metrics;        /* /metrics needs no token */
+    /* Checks the bearer token for /metrics and for the details of /readyz. */
+    struct http_guard *guard;
+    bool open_metrics; /* /metrics needs no token */
 };
 
 /* Returns how many descriptors the process needs for so many connections. */

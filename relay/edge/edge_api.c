@@ -44,7 +44,8 @@ struct edge_call {
     enum edge_user kind;
     struct http_conn *conn;
     enum request_path path; /* PATH_NONE: a goodbye */
-    char *origin;           /* of a goodbye's page */
+    /* For a goodbye, the Origin of the closing page; otherwise NULL. */
+    char *origin;
     /* The header Content-Encoding. It may be cut off, since no known encoding
      * is that long. */
     char encoding[64];
@@ -86,6 +87,7 @@ static void answer(struct edge *e, struct edge_call *call, uint32_t status,
                    char *json)
 {
     const size_t n = strlen(json);
+    /* The newline replaces the NUL, since the body is sent by length. */
     json[n] = '\n';
     e->counts.requests_failed += status != 200 && call->path != PATH_NONE;
     http_answer(call->conn,
@@ -141,6 +143,7 @@ static bool check_token(struct edge *e, struct edge_call *call,
             VERDICT(401, BATON_NOT_ALLOWED,
                     "expected the header Authorization: Bearer TOKEN"));
     }
+    /* NULL, false: a backend has no Origin, and proves no device key. */
     const struct token_question question = {
         e->keys, &e->o.rules, codec_text(token), (int64_t)time(NULL),
         NULL,    false};
@@ -180,7 +183,7 @@ static bool admit(struct edge *e, struct edge_call *call,
     return check_token(e, call, http_bearer(incoming->request));
 }
 
-/* A goodbye counts as a new connection. */
+/* A goodbye counts against its address' rate limit for new connections. */
 static bool admit_goodbye(struct edge *e, struct edge_call *call,
                           const struct http_event *incoming)
 {
@@ -270,6 +273,7 @@ static struct caller_state caller_state_of(void *caller)
 static void start(struct edge *e, struct edge_call *call, struct bytes body)
 {
     struct token_refusal why;
+    /* The device's name is empty, since a backend has no device. */
     if (!edge_revoke_admits(e, &call->grant, "", &why)) {
         (void)refuse_token(e, call, &why);
         return;

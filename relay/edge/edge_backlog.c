@@ -97,6 +97,7 @@ void edge_backlog_put(struct edge *e, struct socket *s, struct bytes in,
         if (b->queue.n >= PAUSE_MESSAGES) {
             set_paused(s, true);
         }
+        /* The index is 0 for a new backlog, which isn't scheduled yet. */
         if (b->heap_index == 0) {
             (void)schedule(e, b, 0);
         }
@@ -131,6 +132,7 @@ void edge_backlog_turn(struct edge *e)
         struct socket *s = BACKLOG_AT(heap_index)->socket;
         fair_take(&e->backlogs);
         handle_first(e, s);
+        /* The socket of a disconnected client was kept only for its backlog. */
         if (s->transport == NULL && s->backlog == NULL) {
             edge_socket_end(e, s);
         }

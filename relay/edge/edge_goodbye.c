@@ -87,6 +87,7 @@ static bool read_goodbye(struct edge *e, struct bytes body, struct goodbye *out)
         return false;
     }
     const Pb__TabHello *hello = out->hello->hello;
+    /* The hello may only name the leaving tab and its existing session. */
     return hello->n_tabs == 1 && hello->n_sends == 0 && hello->n_resigns == 0 &&
            hello->tabs[0]->session != 0 &&
            hello->tabs[0]->tab == out->leave->leave->tab;
@@ -105,6 +106,7 @@ static struct edge_verdict pass_to_hub(struct edge *e, const struct goodbye *g,
         e->counts.refused_busy++;
         return (struct edge_verdict){503, BATON_BUSY, EDGE_FULL_TEXT};
     }
+    /* This connection must not replace the device's real one. */
     hub_only_leaves(h, c);
     hub_frame(h, c, g->hello, grant, now_ms);
     hub_frame(h, c, g->leave, NULL, now_ms);

@@ -128,14 +128,16 @@ struct edge {
          * connections were last checked against them. */
         uint64_t judged_n[CLUSTER_MAP_CLUSTERS_MAX];
         uint32_t waiting; /* bits of the uplinks for which tokens wait */
-        uint32_t suspect_until_s; /* the earliest of all sockets; 0: none */
+        /* The earliest suspect_until_s of all sockets; 0: none. */
+        uint32_t suspect_until_s;
         /* The earliest time to log that a revocation ends before its token. */
         uint64_t short_log_ms;
     } revoke;
     /* The state of edge_stream.c. */
     struct {
         struct list all;
-        struct list ready; /* they may have something to write */
+        /* The streams that may have something to write. */
+        struct list ready;
         uint64_t woken_ms; /* when all were last made ready */
         uint64_t news; /* the change streams' count of changes at that time */
     } streams;
@@ -163,7 +165,8 @@ struct edge {
     struct arena arena; /* holds the decoded form of the current message */
     char *json;         /* a buffer for one outgoing message in JSON */
     size_t json_bytes;
-    struct token_rooms rooms; /* of the token in the current message */
+    /* The rooms that the current message's token allows. */
+    struct token_rooms rooms;
     struct edge_counts counts;
     struct bucket buckets[BUCKETS_N];
     _Alignas(max_align_t) uint8_t arena_memory[1u << 20];

@@ -23,9 +23,9 @@
 
 /* An answer ends after so many bytes, which limits what a link keeps. */
 #define ANSWER_BYTES (128u << 10)
-/* An answer also ends with its first records after this time. A ping provides a
- * record within 10 s more, which is before some load balancers cut the answer
- * off at 30 s. */
+/* A read's answer that is this old ends as soon as it has a record. The hub's
+ * ping provides one within another 10 s. So the answer ends before the 30 s at
+ * which some load balancers cut it off. */
 #define ANSWER_MS 15000
 /* A closed link stays this long, so that its client can read the close code. */
 #define LINGER_MS     5000
@@ -40,7 +40,8 @@
 
 /* The CORS headers allow any origin, since even a refused page must learn the
  * reason. They allow cookies because a load balancer may choose the relay by
- * one; no answer depends on cookies. */
+ * one; no answer depends on cookies. x-accel-buffering makes an nginx proxy
+ * pass each record on at once, instead of buffering the answer. */
 static void write_headers(const struct link_call *call, char out[HEADERS_BYTES])
 {
     (void)snprintf(out, HEADERS_BYTES,
@@ -55,7 +56,8 @@ void edge_link_answer(struct link_call *call, uint32_t status,
 {
     char headers[HEADERS_BYTES];
     write_headers(call, headers);
-    /* After a refusal, a new connection may lead to another relay. */
+    /* A refusal closes the HTTP connection (`last`), so that a load balancer
+     * may send the client's next request to another relay. */
     http_answer(call->conn,
                 &(struct http_answer){.status = status,
                                       .type = status == 200 ? TYPE : HTTP_TEXT,
@@ -210,6 +212,7 @@ void edge_link_read(struct edge *e, struct http_link *l, struct link_call *call)
                                             .body = {empty, sizeof empty}});
     write_to_reader(l, (struct bytes){l->out, l->out_n});
     if (l->socket != NULL) {
+        /* Frames may have waited in the hub while the link had no reader. */
         hub_wake(edge_hub(e, l->socket), l->socket->conn);
     } else {
         end_reader(l);
@@ -286,6 +289,7 @@ void edge_link_close(struct edge *e, struct http_link *l, struct edge_close how)
 static void end_socket(struct edge *e, struct http_link *l)
 {
     struct socket *s = l->socket;
+    /* Ending the pause answers a delayed write. */
     edge_link_pause(l, false);
     list_remove(&l->in_closed);
     list_append(&e->links.closed, &l->in_closed);

@@ -122,6 +122,8 @@ void edge_link_request(struct edge *e, const struct http_event *incoming)
         if (l == NULL) {
             return;
         }
+        /* If the link's client has shown a valid token, the server must not
+         * evict this request to free memory for clients without one. */
         if (l->trusted) {
             http_trust(call->conn);
         }
@@ -164,6 +166,8 @@ static bool are_records(struct bytes rest)
 static void take_frames(struct edge *e, struct http_link *l, uint64_t from,
                         struct bytes rest)
 {
+    /* The socket gets each frame as if a WebSocket had delivered it. `user` is
+     * the object attached to a connection, not a person. */
     struct http_event event = {.user = l->socket};
     for (uint64_t number = from; take_record(&rest, &event.data); number++) {
         if (number == l->received) {
@@ -243,6 +247,7 @@ void edge_link_event(struct edge *e, const struct http_event *event)
     } else if (event->type == HTTP_TOO_LONG) {
         refuse(call, 413, "a link's request has at most 131072 bytes\n");
     } else if (event->type == HTTP_ROOM) {
+        /* The read's answer can take more output. */
         if (l->socket != NULL) {
             edge_socket_flush(e, l->socket);
         }

@@ -90,6 +90,9 @@ static void begin_wait(struct socket *s)
     s->token_wait->socket = s;
 }
 
+/* True if n more bytes may wait. A connection that owes a proof has its own
+ * limit, which is lower once the common limit is reached. Other connections
+ * have only the common limit. */
 static bool has_space(const struct edge *e, const struct socket *s, size_t n)
 {
     const bool shared = e->token_wait_bytes + n <= WAIT_BYTES_MAX;
@@ -215,7 +218,8 @@ static bool waits_for_proof(struct edge *e, struct socket *s,
                             const struct current_message *message,
                             struct bytes token, const struct token_grant *grant)
 {
-    edge_message_drop(e, s); /* earlier renewals */
+    /* This token replaces earlier renewals that still wait. */
+    edge_message_drop(e, s);
     begin_wait(s);
     s->token_wait->challenged = true;
     if (!token_proof_challenge(token, grant, &s->token_wait->challenge) ||
@@ -385,8 +389,9 @@ static bool charge_address(struct edge *e, const struct socket *s,
                    ? frame->hello->n_sends + in_room
                    : hub_is_work(frame);
     if (s->token_s == 0) {
-        /* The hub will close this connection. Clients without a token must not
-         * use up the limit of others at the same address. */
+        /* No hello has come, so the hub will close this connection. Clients
+         * without a token must not use up the limit of others at the same
+         * address. */
         return true;
     }
     while (n > 0 && edge_admit_message(e, s->address)) {
@@ -447,6 +452,8 @@ static void handle(struct edge *e, struct socket *s,
     } else if (!edge_pace_takes(e, s, message->frame) &&
                admit(e, s, message, &grant)) {
         if (message->frame->op_case == PB__TAB_FRAME__OP_HELLO) {
+            /* A connection starts in the default cluster's hub. Only its token
+             * says which cluster serves it. */
             edge_socket_move(e, s,
                              uplinks_find(e->o.uplinks, grant.namespace_name));
         }
@@ -454,6 +461,8 @@ static void handle(struct edge *e, struct socket *s,
                   has_token(message->frame) ? &grant : NULL, client_now_ms());
         if (message->frame->op_case == PB__TAB_FRAME__OP_HELLO &&
             is_open(e, s)) {
+            /* The webhook can then name this device if a later message finds it
+             * absent. */
             backend_seen(e->o.backend, &grant, message->frame->hello->device);
         }
     }
@@ -463,6 +472,7 @@ void edge_message(struct edge *e, struct socket *s, struct bytes in,
                   struct edge_arrival arrival)
 {
     struct current_message message = {.raw = in, .arrival = arrival};
+    /* A refusal is a queued order to close; `in` then holds the reason. */
     if (arrival.refusal != 0) {
         refuse(e, s, (Pb__CloseCode)arrival.refusal, (const char *)in.data);
     } else if (is_open(e, s)) {

@@ -34,6 +34,7 @@ bool edge_pace_takes(struct edge *e, struct socket *s,
         return false;
     }
     if (s->window != NULL && window_answered(s->window, client_now_ms())) {
+        /* The window may now have space for frames that wait in the hub. */
         hub_wake(edge_hub(e, s), s->conn);
     } else {
         hub_close_connection(edge_hub(e, s), s->conn,

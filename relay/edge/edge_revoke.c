@@ -62,6 +62,8 @@ bool edge_revoke_waits(struct edge *e, const struct token_grant *grant)
     const uint32_t uplink = uplinks_find(e->o.uplinks, grant->namespace_name);
     const bool waits =
         revocations_are_late(list_of(e, uplink), client_now_ms());
+    /* edge_revoke_turn() retries the token when this uplink's list is no longer
+     * late. */
     e->revoke.waiting |= (uint32_t)waits << uplink;
     return waits;
 }
@@ -114,6 +116,7 @@ bool edge_revoke_admits_on(struct edge *e, struct socket *s,
                            struct token_refusal *why)
 {
     struct token_stamp stamp = stamp_of(e, grant, device != NULL ? device : "");
+    /* A renewed token comes without `device`, and keeps that of the hello. */
     stamp.device = device != NULL ? stamp.device : s->stamp.device;
     s->stamp = stamp;
     s->suspect_until_s = 0;
@@ -218,6 +221,8 @@ void edge_revoke_turn(struct edge *e, uint64_t now_ms)
         if (grace_ended || e->revoke.judged_n[i] != list_of(e, i)->read_n) {
             e->revoke.judged_n[i] = list_of(e, i)->read_n;
             judge_sockets(e, i, now_s);
+            /* This makes edge_api_resume() recheck the tokens of the backend's
+             * waiting requests too. */
             e->waiting_check_ms = now_ms;
         }
         resumes = resumes || ((e->revoke.waiting >> i & 1) != 0 &&

@@ -165,6 +165,7 @@ void edge_socket_end(struct edge *e, struct socket *s)
     e->connections--;
     resource_release(&s->connection_share);
     resource_release(&s->descriptor);
+    /* token_s is 0 until the hello's token has been checked. */
     e->silent -= s->token_s == 0;
     hub_disconnect(edge_hub(e, s), s->conn, client_now_ms());
     free(s->window);
@@ -249,6 +250,7 @@ void edge_socket_event(struct edge *e, const struct http_event *event)
         e->counts.malformed++;
         refuse(e, s, PB__CLOSE_CODE__CLOSE_PROTOCOL, "the text isn't UTF-8");
         break;
+    /* The connection can take more output. */
     case HTTP_ROOM:
         edge_socket_flush(e, s);
         break;
@@ -333,8 +335,8 @@ static void close_transport(struct edge *e, const struct socket *s,
                             struct edge_close how)
 {
     struct bytes message;
-    /* The hub never saw a hello that waits here, so its reason would
-     * mislead. */
+    /* The hello did arrive, but waits in the edge for the check of its token.
+     * The hub's reason, that no hello came, would mislead. */
     if (how.code == PB__CLOSE_CODE__CLOSE_NO_HELLO && s->token_wait != NULL) {
         how.why = edge_message_wait_reason(s);
     }

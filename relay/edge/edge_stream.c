@@ -73,6 +73,7 @@ static void refuse(struct edge *e, struct http_conn *conn,
 {
     char *json = backend_error(v.status, v.text);
     const size_t n = strlen(json);
+    /* The newline replaces the NUL, since the body is sent by length. */
     json[n] = '\n';
     e->counts.requests_failed++;
     http_answer(conn, &(struct http_answer){.status = v.code,
@@ -106,7 +107,8 @@ static void end(struct edge *e, struct edge_stream *s, struct edge_verdict v)
         put_end(s, v);
         http_answer_end(s->conn);
     }
-    /* A stopping relay would wait for a reader that doesn't read. */
+    /* If the HTTP client has stopped reading, its unsent output would delay the
+     * relay's exit. */
     if (s->begun && http_is_blocked(s->conn)) {
         (void)shutdown(http_socket(s->conn), SHUT_RDWR);
     }
@@ -158,6 +160,8 @@ static struct edge_verdict reason_to_end(struct edge *e, struct edge_stream *s,
                                                                          : 503,
                                      changes.status, changes.message};
     }
+    /* A running stream counts from its last contact with the cluster, and a new
+     * one from its request's arrival. */
     if (now_ms >= (s->begun ? s->reached_ms : s->wrote_ms) + CLUSTER_WAIT_MS) {
         return (struct edge_verdict){
             503, BATON_NO_QUORUM,
@@ -174,7 +178,8 @@ static struct edge_verdict reason_to_end(struct edge *e, struct edge_stream *s,
 
 static void begin(struct edge_stream *s)
 {
-    /* The header turns off nginx's buffering. */
+    /* The header turns off nginx's buffering. `retry` sets the client's delay
+     * before it reconnects, in ms. */
     http_answer_begin(
         s->conn, &(struct http_answer){.status = 200,
                                        .type = "text/event-stream",

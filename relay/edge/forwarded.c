@@ -31,6 +31,7 @@ static struct bytes address_in(struct bytes element)
             break;
         }
     }
+    /* If the address is quoted, the text before the first quote is empty. */
     const struct bytes unquoted = http_take_item(&address, '"');
     return unquoted.n > 0 ? unquoted : http_take_item(&address, '"');
 }

@@ -100,6 +100,7 @@ static bool read_number(const struct json_reader *r,
                        (long long)json_integer_value(value));
         text = digits;
     } else if (!wide) {
+        /* Only 64-bit numbers may be given as strings. */
         text = NULL;
     }
     if (text == NULL || !read_digits(text, range, &number)) {
@@ -245,6 +246,7 @@ static bool read_array(const struct json_reader *r,
             return false;
         }
     }
+    /* protobuf-c keeps an array's length at quantifier_offset. */
     memcpy(message + f->quantifier_offset, &n, sizeof n);
     memcpy(message + f->offset, (const void *)&elements, sizeof elements);
     return true;
@@ -314,6 +316,8 @@ ProtobufCMessage *json_read(const ProtobufCMessageDescriptor *type,
 {
     json_error_t at;
     const struct json_reader r = {a, error, error_bytes, false};
+    /* A byte order mark is skipped, and half of a surrogate pair becomes
+     * U+FFFD. */
     json_t *root = json_scan_load(json_scan_unmarked(text),
                                   JSON_REJECT_DUPLICATES, JSON_HALF_SHOWN, &at);
     if (root == NULL) {
