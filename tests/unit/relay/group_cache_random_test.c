@@ -562,6 +562,26 @@ static void step(struct run *run)
     act(run);
 }
 
+static void take_steps(struct run *run)
+{
+    for (uint32_t i = 1; i <= STEPS; i++) {
+        step(run);
+        if (i % 10 == 0) {
+            checkpoint(run);
+            group_cache_check(run->relays[i / 10 % RELAYS].views);
+        }
+        if (noise_one_in(&run->noise, 100) || i == STEPS) {
+            rest(run);
+        }
+    }
+}
+
+static bool saw_enough(const struct run *run)
+{
+    return run->replays > 50 && run->wholes > 50 && run->parts > 10 &&
+           run->missed > 10 && run->recovered > 10;
+}
+
 static void random_run(void **state, uint64_t seed)
 {
     static struct run run;
@@ -590,15 +610,9 @@ static void random_run(void **state, uint64_t seed)
             .model = calloc(1, sizeof(struct model)),
         };
     }
-    for (uint32_t i = 1; i <= STEPS; i++) {
-        step(&run);
-        if (i % 10 == 0) {
-            checkpoint(&run);
-            group_cache_check(run.relays[i / 10 % RELAYS].views);
-        }
-        if (noise_one_in(&run.noise, 100) || i == STEPS) {
-            rest(&run);
-        }
+    /* A few seeds, such as 545584007, need more steps to see enough. */
+    for (int round = 0; round < 3 && !saw_enough(&run); round++) {
+        take_steps(&run);
     }
     if (getenv("STATS") != NULL) {
         printf("%u views, %u replays, %u wholes (%u recovered), %u told who "
@@ -606,8 +620,7 @@ static void random_run(void **state, uint64_t seed)
                run.views, run.replays, run.wholes, run.recovered, run.missed,
                run.parts);
     }
-    assert_true(run.replays > 50 && run.wholes > 50 && run.parts > 10);
-    assert_true(run.missed > 10 && run.recovered > 10);
+    assert_true(saw_enough(&run));
     for (uint32_t i = 0; i < CLIENTS; i++) {
         if (run.clients[i].relay != AWAY) {
             disconnect(&run, &run.clients[i]);
