@@ -23,10 +23,16 @@
 #define WATCH_AGE_MS 100  /* between looks at the age of all watches */
 #define MAIL_ARENA   (256u << 10)
 
-/* A page's claim() reserves a key by a session in CLAIMS_NAMESPACE, which needs
- * this policy. Such a session must outlive a dead relay for as long as others
- * wait for it: up to twice the longest reservation. All users share the number
- * of sessions per lease, so each user also has a limit. */
+/* The policy of CLAIMS_NAMESPACE. A page's claim() reserves a key by opening a
+ * session there, with a group for the user and a device for the key
+ * (hub/sessions/hub_reserve.h).
+ *
+ * The grace keeps that session after its relay has died. A reservation lasts up
+ * to 10 minutes, but other relays know only its rounded duration, and may
+ * honour it for twice as long: hence 20 minutes.
+ *
+ * The limit on devices caps one user's reserved keys, so that one user can't
+ * take all the sessions that the relay's lease may have. */
 #define CLAIMS_GRACE    "\"session_grace_ms\":1200000"
 #define CLAIMS_POLICY   "{" CLAIMS_GRACE ",\"devices_per_group_max\":1024}"
 #define CLAIMS_RETRY_MS 5000
@@ -428,12 +434,15 @@ static void take_lease(struct cluster *c, const struct baton_event *e)
  *   2. libbaton renews the lease, or opens a new one.
  *   3. The hub gets the longer right, and lets the tab lead on.
  *
- * So a reading of the right waits in c->reading until all events before it are
- * fetched. With an empty queue, or if it is shorter, it applies at once. */
+ * So the right's end, as read from libbaton, waits in c->reading. It moves to
+ * c->right_until_ms once we have fetched all events that were queued at the
+ * time of that reading. */
 static void pass_right(struct cluster *c, uint64_t now_ms)
 {
     const uint64_t until_ms = now_ms + baton_right_ms(c->o.baton);
     const struct event_counts events = client_event_counts(c->o.baton);
+    /* An empty queue has no event to overtake, so the newest value needn't
+     * wait. */
     if (events.fetched_n == events.pushed_n) {
         c->reading.until_ms = until_ms;
     }
@@ -441,6 +450,8 @@ static void pass_right(struct cluster *c, uint64_t now_ms)
         c->right_until_ms = c->reading.until_ms;
         c->reading = (struct right_reading){until_ms, events.pushed_n, now_ms};
     }
+    /* Only an extension waits. A right that has become shorter applies at once.
+     */
     const uint64_t sure_ms = min_u64(c->right_until_ms, until_ms);
     hub_right(c->o.hub, max_u64(sure_ms, now_ms) - now_ms, now_ms);
 }

@@ -31,7 +31,10 @@ static void set_token(struct hub *h, struct browser_conn *c,
 {
     c->scopes = grant->scopes;
     if (c->is_member) {
-        return; /* in a room, the token of the real connection counts */
+        /* `c` has no socket: it represents a browser's connection
+         * (c->member->outer) in a room. That outer connection keeps the token's
+         * key and expiry. */
+        return;
     }
     /* The token may also give rights in rooms. */
     hub_admission_claim(h, c, grant);
@@ -146,11 +149,14 @@ static void write_canonical(const char *name, char out[NAME_BYTES_MAX + 1])
     out[form.n] = '\0';
 }
 
-/* A closing page sends its goodbye by HTTP. That hello may name a room, as
- * "NAMESPACE/baton-room:NAME" in `user`. The connection then acts as the user's
- * device in that room, whose name replaces `device`. It needs no right in the
- * room, because it can only end a session of that device. Returns the grant
- * that counts: `grant` or `derived`. */
+/* A closing page ends its session by a *goodbye*: an HTTP request that reaches
+ * the hub as a connection with its own hello. If the session is in a room,
+ * hello->user is "NAMESPACE/baton-room:NAME".
+ *
+ * For such a hello, this returns `derived`, a copy of `grant` for the room. It
+ * also overwrites `device` with the name that the device has in the room. The
+ * token needs no right in the room, because a goodbye can only end a session of
+ * that device. For any other hello, this returns `grant`. */
 static const struct token_grant *goodbye_grant(const Pb__TabHello *hello,
                                                const struct token_grant *grant,
                                                struct token_grant *derived,
@@ -183,11 +189,15 @@ static uint32_t count_user_memberships(const struct hub_group *group,
     return n;
 }
 
-/* Connections whose tokens allow nothing must not lock out the user's other
- * devices. So they count only against further tokens of that kind. */
+/* True if the user has too many connections to add one with `grant`.
+ * Connections whose tokens allow nothing (scopes == 0) must not lock out the
+ * user's other devices. So they count only if the new token allows nothing
+ * either. */
 static bool user_is_full(const struct hub *h, const struct hub_group *group,
                          const struct token_grant *grant)
 {
+    /* Subtracts the connections that don't count, and stops as soon as the rest
+     * is below the limit. */
     uint32_t n = group->conns_n;
     for (const struct browser_conn *o = group->conns;
          o != NULL && n >= h->o.user_connections_max; o = o->group_next) {
@@ -287,8 +297,8 @@ void hub_hello(struct hub *h, struct browser_conn *c, const Pb__TabFrame *frame,
     for (size_t i = 0; i < hello->n_tabs; i++) {
         (void)hub_tab_open(h, c, hello->tabs[i], 0);
     }
-    /* Resignations come first, so that no grant is resent for a role that its
-     * tab has given up. */
+    /* Resignations come first, so that hub_lead_resend() doesn't tell a tab
+     * that it leads in a role that it has given up. */
     for (size_t i = 0; i < hello->n_resigns; i++) {
         hub_resign_from_hello(h, c, hello->resigns[i]);
     }
@@ -304,8 +314,9 @@ void hub_hello(struct hub *h, struct browser_conn *c, const Pb__TabFrame *frame,
     hub_ping(h, c);
 }
 
-/* A new token extends the connection's time, and may change its rights in
- * rooms. Any other change needs a new connection. */
+/* A new token replaces the connection's expiry, even with an earlier one, and
+ * may change its rights in rooms. Another user, device, device key or set of
+ * scopes needs a new connection. */
 void hub_token(struct hub *h, struct browser_conn *c,
                const struct token_grant *grant, uint32_t re)
 {

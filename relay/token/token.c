@@ -142,7 +142,8 @@ static uint64_t try_keys(const struct token_keys *keys, enum token_alg alg,
 }
 
 /* Writes why none of our keys fits the token. `tried`: a key was tried, and the
- * signature was wrong. `named`: we have a key with the token's kid. */
+ * signature was wrong. `named`: one of our keys matches both the token's kid
+ * (key id) and its algorithm. */
 static enum token_verdict refuse_key(const json_t *header, bool tried,
                                      bool named, struct token_refusal *why)
 {
@@ -198,8 +199,8 @@ static enum token_verdict check_signature(const struct token_keys *keys,
     int tries = 0;
     *out_key = try_keys(keys, alg, kid, &part, &tries);
     const bool named = kid != NULL && tries > 0;
-    /* If no key has the token's kid, the keys without a kid are tried, such as
-     * that of secret-file. */
+    /* If no key matches both the token's kid and its algorithm, the keys
+     * without a kid are tried, such as that of secret-file. */
     if (*out_key == 0 && tries == 0 && kid != NULL) {
         *out_key = try_keys(keys, alg, "", &part, &tries);
     }

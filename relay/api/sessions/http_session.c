@@ -278,9 +278,11 @@ void http_session_attach_end(struct backend_client *c,
 
 /* Returns when the relay closes the session: usually at the end of its TTL.
  *
- * An offer that ends without a grant gives a contender a cooldown, during which
- * its slot could stay empty. So we close such a contender early, and its worker
- * opens a new one. */
+ * Before the cluster hands a slot over, it *offers* the slot to a contender,
+ * and take_offer() may ignore that offer. The cluster then doesn't choose the
+ * contender for the policy's cooldown_ms, even if the slot is empty. So we
+ * close a contender once its offer has ended without a grant and its rights
+ * have run out. Its worker opens a new contender, which has no cooldown. */
 static uint64_t close_due_ms(const struct http_session *s)
 {
     return s->offer_ends_ms == 0
@@ -454,9 +456,11 @@ static void on_accepted(struct waiter *w, const struct baton_reply *reply)
 
 /* Decides on the offer of a slot; libbaton itself accepts all other offers.
  *
- * A better worker gets offers for all slots at once. If it accepted them all,
- * every holder would stop. So we ignore the offer while another contender of
- * the worker holds a slot, or waits for the grant of an accepted offer. */
+ * A pool's worker competes for every slot, but should hold only one. If the
+ * policy ranks it above the present holders, it gets offers for all slots at
+ * once. If it accepted them all, every holder would stop. So we ignore the
+ * offer while another contender of the worker holds a slot, or waits for the
+ * grant of an accepted offer. */
 static void take_offer(struct http_session *s, const struct baton_event *e)
 {
     struct backend_client *c = s->client;
@@ -614,8 +618,11 @@ static void take_role_event(struct http_session *s, const struct baton_event *e)
     struct http_role *role = partition >= 0
                                  ? partition_need(s, (uint32_t)partition)
                                  : &s->roles[baton];
-    /* If the caller may have a right to the lost baton, baton_stopping() keeps
-     * libbaton from confirming the stop at once. */
+    /* The HTTP caller may still be working under the lost baton.
+     * baton_stopping() has an effect: it keeps libbaton from confirming the
+     * stop to the cluster at the next poll. It returns true if a successor
+     * waits for that confirmation, which stops_add() then schedules for the end
+     * of the caller's right. */
     if (e->type == BATON_LOST && key_uses(&s->key, baton) &&
         baton_stopping(s->client->baton)) {
         role->lost_epoch = max_u64(role->lost_epoch, e->epoch);
@@ -691,9 +698,10 @@ void sessions_event(struct backend_client *c, const struct baton_event *e)
     } else if (e->type == BATON_SESSION_CLOSED ||
                e->type == BATON_SESSION_TAKEN) {
         /* The event may be older than an attach of ours, so the record stays
-         * until its TTL. Its partitions go, because the cluster's limit no
-         * longer bounds their memory. If the session is still ours, the next
-         * read restores them. */
+         * until its TTL. But we free its map of partitions: the cluster limits
+         * only the partitions that sessions hold now, so stale maps could pile
+         * up here. If the session is still ours, the next read restores the
+         * map. */
         drop_partitions(s);
         s->invalidations++;
         wake_requests(s);

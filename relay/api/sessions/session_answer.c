@@ -2,10 +2,13 @@
  * writes the answer's JSON. sessions.h explains rights and has the numbered
  * rules.
  *
- * A *right* is the time for which the caller may work without another answer. A
- * *worker* is a session that holds partitions instead of a baton. `seen` sums
- * up an answer's roles; the caller sends it back, so that any relay can find
- * out what is news to that caller. */
+ * A *right* is the time for which the caller may work without another answer.
+ * `seen` sums up an answer's roles; the caller sends it back, so that any relay
+ * can find out what is news to that caller.
+ *
+ * OF_GROUP and OF_DEVICE usually index the group's and the device's baton. A
+ * *worker* is a session that holds numbered partitions. For a worker, OF_DEVICE
+ * stands for its partitions, and key_baton() returns that index. */
 #include <stdlib.h>
 #include <string.h>
 
@@ -96,12 +99,14 @@ bool session_op_leads(const struct session_op *op)
 /* Records a right, and returns its `leads_ms`. The right outlasts neither the
  * session's TTL nor our lease.
  *
- * The caller counts leads_ms from when it sent the request, and we count from
- * the arrival, which is later. So the caller stops first.
+ * leads_ms is the time from the request's arrival to the right's end. The
+ * caller counts it from when it sent the request, which is earlier. So the
+ * caller stops before the end that we record.
  *
- * A wait would use such a right up, so the right of a renewal that may wait
- * begins at its last read. With the arrival at 0 s, that read at 4 s and a
- * right of 3 s, the right ends at 7 s, and leads_ms is 98 % of 7 s. */
+ * A right usually begins at the arrival. But a renewal may wait here for news
+ * (a long poll), which would use the right up. So its right begins at our last
+ * read of the session from the cluster. With the arrival at 0 s, that read at 4
+ * s and a right of 3 s, the right ends at 7 s, and leads_ms is 98 % of 7 s. */
 static uint64_t give_right(const struct session_op *op,
                            enum session_baton baton)
 {
@@ -117,11 +122,13 @@ static uint64_t give_right(const struct session_op *op,
         if (yield_until_ms(s, baton) != 0) {
             until_ms = min_u64(until_ms, yield_until_ms(s, baton));
         }
-        /* If the session has moved here, we assumed that its former relay gave
-         * a right of a whole TTL (rule 3). Now we know the policy's limit,
-         * which binds that relay, too. The limit counts from now, not from the
-         * arrival: this request may have arrived at 0 s, the former relay given
-         * a right at 1 s, and our attach followed at 2 s. */
+        /* If the session came from another relay, the caller may still have an
+         * *inherited* right from there. We assumed that it lasts a whole TTL
+         * (rule 3). But the policy's yield_ms, which we now know, limited that
+         * relay's rights too, so we shorten the assumed right.
+         *
+         * The limit counts from now, because that relay could still give a
+         * right between this request's arrival and the session's move. */
         http_session_limit_inherited(s, now_ms + session_op_right_ms(op));
     }
     http_session_note_right(s, baton, until_ms);
@@ -220,6 +227,8 @@ static void put_partition(struct json_writer *w, const struct session_op *op,
                           const struct map_entry *entry)
 {
     const struct http_role *role = entry->value;
+    /* In this function, OF_DEVICE selects the partition that the request names.
+     */
     const struct predecessor_state *state = &op->states[OF_DEVICE];
     json_object_begin(w);
     json_put_number(w, "partition", entry->key);
@@ -243,8 +252,9 @@ static void put_worker(struct json_writer *w, const struct session_op *op,
 {
     const struct map *all = &op->watch.session->partitions;
     const uint64_t hash = hash_partitions(op);
-    /* A worker holds neither baton, so both indexes are free for other uses:
-     * OF_DEVICE for the partitions' right, and OF_GROUP for their hash. */
+    /* The partitions' shared right is recorded under OF_DEVICE. In `seen`,
+     * their hash takes the place of the group's epoch, which a worker doesn't
+     * use. */
     const uint64_t leads_ms = hash != 0 ? give_right(op, OF_DEVICE) : 0;
     seen->epochs[OF_GROUP] = leads_ms > 0 ? hash : 0;
     json_put_flag(w, "leads", leads_ms > 0);
@@ -324,11 +334,15 @@ static size_t answer_bytes(const struct session_job *request)
     return n;
 }
 
-/* Returns the operation whose failure fails the whole request; NULL: none.
+/* Returns the operation whose failure fails the whole request; NULL: none. A
+ * request has one operation for each of its sessions.
  *
- * A close fails if any operation has failed; a session that has ended is a
- * success. Another request for a list fails only if all operations have failed,
- * because its answer has an error for each session. */
+ *   request               fails if
+ *   a close               any operation has failed; a session that had
+ *                         already ended counts as closed
+ *   other, one session    the operation has failed, or the session has ended
+ *   other, list (`many`)  all operations have failed; otherwise the answer
+ *                         reports each error next to its session */
 static const struct session_op *
 decisive_failure(const struct session_job *request)
 {
@@ -339,6 +353,7 @@ decisive_failure(const struct session_job *request)
         if (op->stage == STAGE_FAILED) {
             first = first != NULL ? first : op;
         } else if (r->op != OP_CLOSE) {
+            /* Not all operations have failed, so a list succeeds. */
             return op->stage == STAGE_ENDED && !r->sessions.many ? op : NULL;
         }
     }

@@ -83,17 +83,25 @@ static uint64_t complete_up_to(const struct browser_conn *c)
                : cursor->revision;
 }
 
-/* Sets here_since, from which hub_send.c derives `after` for the tab's copies;
- * 0 means unknown. The page may have used another relay between its two
- * connections here. If that relay reached the cluster, it may have confirmed
- * messages, and it gave the page a cursor beyond any revision that this relay
- * knows. */
+/* Lets a tab that reconnects during an outage go on sending copies. For their
+ * `after`, hub_send.c may need a revision since which the tab has used only
+ * this relay. The tab's attachment has two such revisions, each 0 if unknown:
+ *
+ *   since        when the cluster opened or attached the tab's session for
+ *                its connection; a new connection may clear it
+ *   here_since   the `since` of an earlier connection, which is saved here */
 void hub_copies_tab_reconnected(const struct browser_conn *c, struct tab *t)
 {
     const struct hub_group *g = c->group;
+    /* The tab may have used another relay between its two connections. If that
+     * relay reached the cluster, it gave the tab a cursor beyond both our last
+     * read of kept messages (read_to) and our group cache. */
     const bool stayed =
         c->kept.client_has_cursor &&
         c->kept.at.revision <= max_u64(g->read_to, group_revision(g->cached));
+    /* A known `since` is the newer revision. But it may be 0 at a second
+     * reconnect in the same outage, and then the maximum keeps the saved one.
+     */
     t->attachment.here_since =
         stayed ? max_u64(t->attachment.here_since, t->attachment.since) : 0;
 }
@@ -203,6 +211,10 @@ void hub_copies_receive(struct hub *h, const struct hub_group *g,
     if (copy->message == NULL || copy->message->delivery == NULL) {
         return;
     }
+    /* If the sending tab has moved to another relay, its later messages may
+     * have arrived from there already, so the copy is dropped. copy->since is
+     * the revision at which the tab got its session at the mailing relay; an
+     * older group cache can't show a move. */
     const enum sender_location location =
         hub_sender_location(g, mail, copy->message->delivery, copy->since);
     if (location != SENDER_MOVED) {

@@ -10,8 +10,9 @@
 
 /* --- capabilities --------------------------------------------------------- */
 
-/* Returns false for a key or value that the packed struct can't represent. The
- * capability then counts as unknown. */
+/* Returns false for an unknown key, or a value out of range: a battery above
+ * 100 %, or a number that doesn't fit its field. The capability then counts as
+ * unknown, whatever was written to the field. */
 static bool set_capability(struct cached_caps *caps, uint32_t key,
                            int32_t value)
 {

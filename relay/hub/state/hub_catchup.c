@@ -4,7 +4,8 @@
  *
  *   hub_catchup_event   marks cursors as behind
  *   hub_catchup_wake    queues one read for the whole group
- *   hub_catchup_begin   reads from the oldest cursor that is behind
+ *   hub_catchup_begin   reads from the oldest cursor that is behind or, for
+ *                       CATCHUP_PAGES, the page that a connection needs next
  *   hub_catchup_done    gives each connection what is new to it
  *
  * Reads are linearizable. So a cursor beyond a result's revision can't come
@@ -162,8 +163,9 @@ static struct catchup_cursor *cursor_for(struct browser_conn *c,
         return c->kept.started ? &c->kept.at : NULL;
     }
     struct map_cursor *map = c->map;
-    /* kept.started also says that hub_catchup_join() has checked the map's
-     * cursor. */
+    /* The map's cursor comes from the client, and may belong to another
+     * cluster. So it is unusable before the first hub_catchup_join(), which
+     * checks both cursors and sets kept.started. */
     if (map == NULL || !c->kept.started) {
         return NULL;
     }
@@ -180,6 +182,10 @@ static struct catchup_cursor *cursor_for(struct browser_conn *c,
 static bool membership_in_doubt(const struct hub *h,
                                 const struct browser_conn *c)
 {
+    /* The relay could miss a removal if it has lost the cluster (`stale`), if a
+     * read of the member's admission to the room is pending (`reading`) or due
+     * (`behind`), or if the cache of the user's own group (outer->group) isn't
+     * ready. */
     return c->is_member &&
            (h->stale || c->member->reading || c->member->behind ||
             !group_ready(c->member->outer->group->cached));
@@ -187,10 +193,13 @@ static bool membership_in_doubt(const struct hub *h,
 
 /* True if the connection is behind and can take a page now.
  *
- * Until the client has got its group's state (has_view), the cursor may belong
- * to another cluster; hub_catchup_join() checks that later. Kept messages also
- * wait while the connection has no ordinary tab: the slots_n others only
- * compete for named batons, and get no messages. */
+ * has_view says that the client has its group's state. Unlike kept.started, it
+ * turns false again when that state must be resent, perhaps from another
+ * cluster. Reads then wait until hub_catchup_join() has checked the cursors
+ * again.
+ *
+ * Kept messages also wait while the connection has no ordinary tab: the slots_n
+ * others only compete for named batons, and get no messages. */
 static bool needs_read(struct hub *h, struct browser_conn *c,
                        enum catchup_kind kind)
 {
@@ -339,10 +348,13 @@ void hub_catchup_done(struct hub *h, const struct pending_call *call,
                       const struct baton_reply *r, const Pb__SharedResult *page)
 {
     struct hub_group *group = call->group;
-    /* BEHIND means that the log never reached the cursors, as after a restore
-     * from a backup. An empty page with an earlier revision resets them.
-     * call->epoch holds the read's `since`, so one less is before all its
-     * cursors. */
+    /* REASON_BEHIND: the cluster's log ends before the read's `since`, as after
+     * a restore from a backup. The read's cursors must then be reset.
+     * take_map_page() and hub_kept_page() reset a cursor that is beyond a
+     * page's revision, so we make up an empty page from before `since`.
+     *
+     * call->epoch isn't an epoch here: hub_catchup_begin() stored `since` in
+     * it. */
     Pb__SharedResult rewind_page = PB__SHARED_RESULT__INIT;
     if (r->status == BATON_INVALID && r->reason == REASON_BEHIND &&
         call->epoch != 0) {
