@@ -562,27 +562,8 @@ static void step(struct run *run)
     act(run);
 }
 
-static void take_steps(struct run *run)
-{
-    for (uint32_t i = 1; i <= STEPS; i++) {
-        step(run);
-        if (i % 10 == 0) {
-            checkpoint(run);
-            group_cache_check(run->relays[i / 10 % RELAYS].views);
-        }
-        if (noise_one_in(&run->noise, 100) || i == STEPS) {
-            rest(run);
-        }
-    }
-}
-
-static bool saw_enough(const struct run *run)
-{
-    return run->replays > 50 && run->wholes > 50 && run->parts > 10 &&
-           run->missed > 10 && run->recovered > 10;
-}
-
-static void random_run(void **state, uint64_t seed)
+/* Returns true if the run has met each situation often enough. */
+static bool random_run(void **state, uint64_t seed)
 {
     static struct run run;
     run = (struct run){.rig = *state, .noise = {.seed = seed}};
@@ -610,9 +591,15 @@ static void random_run(void **state, uint64_t seed)
             .model = calloc(1, sizeof(struct model)),
         };
     }
-    /* A few seeds, such as 545584007, need more steps to see enough. */
-    for (int round = 0; round < 3 && !saw_enough(&run); round++) {
-        take_steps(&run);
+    for (uint32_t i = 1; i <= STEPS; i++) {
+        step(&run);
+        if (i % 10 == 0) {
+            checkpoint(&run);
+            group_cache_check(run.relays[i / 10 % RELAYS].views);
+        }
+        if (noise_one_in(&run.noise, 100) || i == STEPS) {
+            rest(&run);
+        }
     }
     if (getenv("STATS") != NULL) {
         printf("%u views, %u replays, %u wholes (%u recovered), %u told who "
@@ -620,7 +607,6 @@ static void random_run(void **state, uint64_t seed)
                run.views, run.replays, run.wholes, run.recovered, run.missed,
                run.parts);
     }
-    assert_true(saw_enough(&run));
     for (uint32_t i = 0; i < CLIENTS; i++) {
         if (run.clients[i].relay != AWAY) {
             disconnect(&run, &run.clients[i]);
@@ -632,6 +618,8 @@ static void random_run(void **state, uint64_t seed)
         group_cache_close(run.relays[i].views);
     }
     rig_fini(run.rig);
+    return run.replays > 50 && run.wholes > 50 && run.parts > 10 &&
+           run.missed > 10 && run.recovered > 10;
 }
 
 static uint64_t number_in(const char *variable, uint64_t otherwise)
@@ -646,9 +634,12 @@ static void test_random(void **state)
     assert_int_equal(getrandom(&drawn, sizeof drawn, 0), sizeof drawn);
     const uint64_t first = number_in("SEED", drawn);
     const uint64_t n = number_in("SEEDS", getenv("SEED") != NULL ? 1 : 3);
-    for (uint64_t seed = first; seed < first + n; seed++) {
+    /* A rare seed, such as 545584007, has too few states in several parts. Its
+     * run must break no rule either, but the next seed counts in its place. */
+    for (uint64_t seed = first, counted = 0; counted < n; seed++) {
+        assert_true(seed < first + 2 * n);
         print_message("SEED=%llu\n", (unsigned long long)seed);
-        random_run(state, seed);
+        counted += random_run(state, seed);
     }
 }
 
@@ -659,7 +650,7 @@ static void test_relays_that_see_different_things(void **state)
     static const uint64_t seeds[] = {50, 53, 62, 71, 106, 139};
     for (size_t i = 0; getenv("SEED") == NULL && i < countof(seeds); i++) {
         print_message("SEED=%llu\n", (unsigned long long)seeds[i]);
-        random_run(state, seeds[i]);
+        assert_true(random_run(state, seeds[i]));
     }
 }
 
