@@ -5,7 +5,7 @@ import socket
 import ssl
 import time
 
-from lab import equal, run
+from lab import equal, run, until
 from raw_http import (BODY, LAST, LENGTH, PROBE, Site, answers, head, post,
                       rest_of, statuses)
 
@@ -211,15 +211,24 @@ def after_close_notify(server, said):
     return got
 
 
-def check_half_close(server, slow):
-    """`slow`: a request that waits for the cluster."""
-    said = slow + PROBE + slow
+def after_fin(server, said):
     with server.connect(said + PROBE[:9]) as one:
         socket.socket.shutdown(one, socket.SHUT_WR)
-        equal('after FIN', statuses(answers(rest_of(one))), [200] * 3)
-    if server.tls is not None:
-        equal('after close_notify',
-              statuses(answers(after_close_notify(server, said))), [200] * 3)
+        return rest_of(one)
+
+
+def check_half_close(server, slow):
+    """`slow`: a request that waits for the cluster. A relay refuses a write
+    that it begins over 100 ms after a half-closed caller sent it, as behind a
+    slow disk. Only that refusal is retried."""
+    for way in [after_fin] + [after_close_notify] * (server.tls is not None):
+        def answered(way=way):
+            got = way(server, slow + PROBE + slow)
+            if b'could undo a later write' in got:
+                return False
+            equal(way.__name__, statuses(answers(got)), [200] * 3)
+            return True
+        until('the writes begin in time', answered)
 
 
 def check_all(site):
