@@ -5,22 +5,56 @@ A worker reads orders from its input, one JSON object a line. Each has a number
 its `error`. Bytes are {"hex": TEXT}, a room is {"room": NAME}, and times are
 ms.
 
-    do      fields
-    lead    group, options. It sets `state` when it begins. With `hold_ms`, it
-            leaves after that time, and contends again
-    share   group, count, options. The work on each partition sets `state`, or
-            its worker, partition and epoch. Then it `returns`, `fails`, or
-            goes on until `stop_ms` after its term
-    end     ends the order `of`, whether that waits or leads; optional: `state`
-    watch   options
-    call    name, args and options of a method, as Python has them. It is
-            cancelled after `cancel_ms`, except with threads
-    sign    secret or keys (a file's text), user
-    hook    secret, header, body
+    do       fields
+    lead     group, options. It sets `state` when it begins. With `hold_ms`, it
+             leaves after that time, and contends again. If its term ends, the
+             work goes on for `stop_ms`
+    once     job, options. Its work is that of a lead whose group is the job,
+             but returns for good after `hold_ms` (1 or more), and with `fails`
+             throws "the work fails" at its end. `date` (2027-01-31) is the key,
+             in the language's type for a day if it has one. The value is
+             {ran, status, key}; the status is `finished`, also after its own
+             run, `running` or `failed`
+    elect    group, options: starts an elector. Each term's work is that of a
+             lead. The order ends when `end` has stopped the elector
+    share    group, count, options. The work on each partition sets `state`, or
+             its worker, partition and epoch. Then it `returns`, `fails`, or
+             goes on until `stop_ms` after its term. With `failures`, the work
+             on partition 0 throws "the work fails" so many times at first
+    end      ends the order `of`, whether that waits or leads; optional: `state`
+    term     uses the latest term of the order `of` (a share's: on `partition`),
+             also after its end. `name` is `save` or `publish`, with `value`;
+             `verify`; or `set_state`, with `group`, `key` and `value`, which
+             the term fences
+    leading  the value is whether the elector of the order `of` leads
+    observe  group. Records `observed` for each leader, with `epoch` (0 for
+             none) and `value` (null or absent for none)
+    watch    options
+    call     name, args and options of a method, as Python has them. It is
+             cancelled after `cancel_ms`, except with threads. `jobs` takes no
+             or one name, and gives the list of the HTTP API
+    copy     group, key, to: reads a key into the language's ordinary values,
+             and writes those to the key `to`
+    keys     group: lists its state. The value has only the keys' names
+    sign     secret or keys (a file's text), user
+    hook     secret, header, body
 
-A lead records `begins`, and a share `takes`. Both record `right` and
-`right_ends` for the judge of tests/fault/users/rights.py. A watch records each
-`event`.
+    option                          of
+    wait_ms                         lead, once: limits the wait; 0 tries
+    stop_timeout_ms                 lead, once, elect, share
+    key, every_ms, attempts, skip   once
+    value                           elect: to publish. `leader`: true reads it
+    retry, repartition              share
+    partition, slot, pool           verify, leader, demote, set_state and
+                                    delete_state
+
+A lead records `begins`, with the `key` and `attempt` of a once, and a share
+`takes`. Both record `right` and `right_ends` for the judge of
+tests/fault/users/rights.py. An elector records `lost` from that callback. A
+watch records each `event`.
+
+An error's `status` is Baton's, or the reason of a term's end, or `held` if
+another has the baton, or `cancelled`, or `other`.
 
     variable     effect
     IMPATIENT    calls time out after 3 s
