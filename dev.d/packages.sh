@@ -166,10 +166,38 @@ need_proxies() {
     for name in nginx haproxy; do
         ! "build/proxies/usr/sbin/$name" -v &>/dev/null || continue
         unpack_package "$name" build/proxies
-        mapfile -t libraries < <(apt-cache depends "$name" |
-            awk '$1 ~ /Depends:$/ && $2 ~ /^lib/ { print $2 }')
+        mapfile -t libraries < <(dependencies_of ^lib "$name")
         need_packages "${libraries[@]}"
     done
+}
+
+# dependencies_of PATTERN PACKAGE...: prints their direct dependencies that match.
+dependencies_of() {
+    apt-cache depends "${@:2}" |
+        awk -v wanted="$1" '$1 ~ /Depends:$/ && $2 ~ wanted { print $2 }'
+}
+
+# For examples/kit/postgres.sh. Installing PostgreSQL would start a server, and
+# bring LLVM, which only its JIT compiler needs.
+need_postgres() {
+    local folder=build/postgres server libraries
+    ! { "$folder/bin/postgres" -V && "$folder/bin/psql" -V; } &>/dev/null ||
+        return 0
+    has_apt || fail "this system has no apt. Install PostgreSQL with its own" \
+        "tools, and link $folder/bin to the folder that has its initdb and psql"
+    apt-cache show postgresql &>/dev/null || apt update || true
+    server=$(dependencies_of '^postgresql-[0-9]+$' postgresql) ||
+        fail "apt knows no package postgresql; run this as root: apt-get update"
+    local version=${server#*-} client=${server/-/-client-}
+    rm -rf "$folder"
+    unpack_package "$server" "$folder"
+    unpack_package "$client" "$folder"
+    mapfile -t libraries < <(dependencies_of ^lib "$server" "$client" |
+        grep -v ^libllvm)
+    need_packages tzdata "${libraries[@]}"
+    rm -rf "$folder/usr/lib/postgresql/$version/lib/bitcode" \
+        "$folder/usr/share/locale"
+    ln -s "usr/lib/postgresql/$version/bin" "$folder/bin"
 }
 
 # Debian 12 has no Valkey. Where none can be had, its test is skipped.

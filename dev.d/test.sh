@@ -43,6 +43,7 @@ run_tests() {
     ! grep -q '/peers_test$' <<<"$chosen" || need_packages golang-go
     ! grep -q '/sdk_install_test$' <<<"$chosen" || need_modules examples/chat
     ! grep -q '^example/' <<<"$chosen" || need_packages redis-server
+    ! grep -Eq '^example/|/sql_fence_test$' <<<"$chosen" || need_postgres
     ! grep -Eq '/(deploy|packages)_test$' <<<"$chosen" ||
         need_packages "${DEPLOY_PACKAGES[@]}"
     ! grep -q '/websocket_rules_test$' <<<"$chosen" || need_modules tests/bench

@@ -59,8 +59,8 @@ function lacksPartOf(vector) {
 }
 
 /** Merges the backend's document, and returns it. */
-async function load(signal) {
-  const answer = await fetch("/api/doc", { signal });
+async function load(signal, epoch = 0) {
+  const answer = await fetch(`/api/doc?epoch=${epoch}`, { signal });
   if (!answer.ok) throw new Error(`/api/doc: ${answer.status}`);
   const stored = new Uint8Array(await answer.arrayBuffer());
   Y.applyUpdate(doc, stored);
@@ -82,7 +82,7 @@ async function catchUp() {
 
 // If this throws, Baton runs it again after a pause.
 baton.lead("user", async ({ epoch, signal }) => {
-  await load(signal);
+  await load(signal, epoch);
   while (!signal.aborted) {
     const changed = new Promise((done) => {
       doc.once("update", done);

@@ -1,3 +1,5 @@
+import assert from "node:assert/strict";
+
 import * as Y from "yjs";
 
 import { eventually } from "../kit/site.mjs";
@@ -61,6 +63,15 @@ export default {
       "the backend's copy",
       async () => (await stored(site.laptop)) === all,
     );
+  },
+
+  "a leader's read shuts its predecessor out": async (site) => {
+    const url = `${site.laptop.url}api/doc?epoch=`;
+    const put = async (epoch) =>
+      (await fetch(url + epoch, { method: "PUT" })).status;
+    assert.equal(await put(13), 204);
+    await fetch(url + 16);
+    assert.deepEqual([await put(13), await put(16)], [409, 204]);
   },
 
   "the overview shows both devices and their leader": async (site) => {

@@ -53,6 +53,7 @@ export class Site {
       BATON_TOKEN: this.token(),
       BATON_BACKEND_TOKEN: this.token({ baton_scope: "baton:backend" }),
       APP_URL: this.laptop.url,
+      ...(await this.setup.env?.(this)),
     };
     Object.assign(process.env, this.env);
     this.backend = await this.#load("backend.mjs");

@@ -1,80 +1,54 @@
-// The queue, the results and their metrics. In your app these are tables of a
-// database, and each route is one transaction.
+// Accepts scans, and serves the queue's metrics.
 import { json } from "node:stream/consumers";
 
-const OVERDUE_MS = 10_000; // longer than any scan
-const waiting = []; // by priority, then by age
-const running = new Map(); // slot -> its job
-const epochs = new Map(); // slot or "scheduler" -> the newest epoch seen
-const errors = {};
-export const results = [];
-let lastId = 0;
+import { openDatabase } from "./database.mjs";
 
-function enqueue(...jobs) {
-  waiting.push(...jobs);
-  waiting.sort((a, b) => b.priority - a.priority || a.id - b.id);
-}
+export const database = openDatabase();
 
-function giveBack(slot) {
-  if (running.has(slot)) enqueue(running.get(slot));
-  running.delete(slot);
-}
+const SHARES = [0.5, 0.95, 0.99];
+const SUBMIT = `INSERT INTO scans (input, priority)
+  SELECT job - 'priority', coalesce((job->>'priority')::integer, 0)
+  FROM jsonb_array_elements($1) AS job`;
+const STATUSES = `SELECT status, count(id)
+  FROM unnest('{waiting,running,done,failed}'::text[]) AS status
+  LEFT JOIN scans USING (status) GROUP BY status`;
+const TIMES = `SELECT count(took), coalesce(sum(took), 0) AS sum,
+    percentile_disc($1::float8[]) WITHIN GROUP (ORDER BY took)
+      FILTER (WHERE ended > now() - interval '10 minutes') AS recent
+  FROM attempts, date_part('epoch', ended - began) AS took`;
+const ERRORS = `SELECT to_json(error)::text AS type, count(*) FROM attempts
+  WHERE error IS NOT NULL GROUP BY error`;
 
-const routes = {
-  submit: ({ jobs }) =>
-    enqueue(...jobs.map((job) => ({ priority: 0, ...job, id: ++lastId }))),
-  take({ slot }) {
-    giveBack(slot); // the job that the slot's previous holder didn't finish
-    const job = waiting.shift();
-    if (job) running.set(slot, { ...job, since: Date.now() });
-    return job;
-  },
-  finish({ slot, id, worker, error }) {
-    const job = running.get(slot);
-    if (job?.id !== id) return; // a repeat, or the job was given back
-    running.delete(slot);
-    results.push({ ...job, slot, worker, error, ms: Date.now() - job.since });
-    if (error) errors[error] = (errors[error] ?? 0) + 1;
-  },
-  // A dead worker's slot gets no new holder if no worker waits.
-  sweep() {
-    for (const [slot, { since }] of running) {
-      if (Date.now() - since > OVERDUE_MS) giveBack(slot);
-    }
-    return { depth: waiting.length + running.size };
-  },
-};
-
-function metrics() {
-  const all = results.map(({ ms }) => ms / 1000);
-  const recent = all.slice(-1000).sort((a, b) => a - b);
-  const at = (share) => recent[Math.ceil(share * recent.length) - 1] ?? NaN;
-  return [
-    `# TYPE scans_waiting gauge\nscans_waiting ${waiting.length}`,
-    `# TYPE scans_running gauge\nscans_running ${running.size}`,
-    "# TYPE scan_seconds summary",
-    ...[0.5, 0.95, 0.99].map((q) => `scan_seconds{quantile="${q}"} ${at(q)}`),
-    `scan_seconds_sum ${all.reduce((sum, one) => sum + one, 0)}`,
-    `scan_seconds_count ${results.length}\n# TYPE scan_errors_total counter`,
-    ...Object.entries(errors).map(
-      ([type, n]) => `scan_errors_total{type=${JSON.stringify(type)}} ${n}`,
-    ),
-  ].join("\n");
+async function* metrics() {
+  for (const { status, count } of await database.rows(STATUSES)) {
+    yield `# TYPE scans_${status} gauge\nscans_${status} ${count}`;
+  }
+  const [{ count, sum, recent }] = await database.rows(TIMES, SHARES);
+  yield "# TYPE scan_seconds summary";
+  for (const [at, share] of SHARES.entries()) {
+    yield `scan_seconds{quantile="${share}"} ${recent?.[at] ?? NaN}`;
+  }
+  yield `scan_seconds_sum ${sum}\nscan_seconds_count ${count}`;
+  yield "# TYPE scan_errors_total counter";
+  for (const { type, count } of await database.rows(ERRORS)) {
+    yield `scan_errors_total{type=${type}} ${count}`;
+  }
 }
 
 export default async function answer(request, response) {
   if (request.url === "/api/metrics") {
     response.setHeader("Content-Type", "text/plain; version=0.0.4");
-    return response.end(`${metrics()}\n`);
+    for await (const lines of metrics()) response.write(`${lines}\n`);
+    return response.end();
   }
+  if (request.url !== "/api/submit") return response.writeHead(404).end();
   try {
-    const body = await json(request);
-    // The fence: a former holder that doesn't know it yet changes nothing.
-    if (body.epoch < epochs.get(body.slot)) throw new Error("stale epoch");
-    epochs.set(body.slot, body.epoch);
-    const route = routes[request.url.slice("/api/".length)];
-    response.end(JSON.stringify(route(body) ?? null));
+    const jobs = (await json(request))?.jobs ?? null;
+    await database.rows(SUBMIT, JSON.stringify(jobs));
+    response.writeHead(204).end();
   } catch (error) {
-    response.writeHead(400).end(error.message);
+    // PostgreSQL's codes for bad data begin with 22.
+    const isBad = error instanceof SyntaxError || /^22/.test(error.code);
+    response.writeHead(isBad ? 400 : 503).end(error.message);
   }
 }

@@ -1,5 +1,42 @@
-// Starts the example's programs, and gives them work.
+// Starts the example's database and programs, and gives them work.
+import { spawn as spawnProgram } from "node:child_process";
+import { once } from "node:events";
+import { readFileSync } from "node:fs";
+
+import { openDatabase } from "./database.mjs";
+
 const LOOK_MS = 5000;
+
+/** Starts a PostgreSQL with the queue's tables, until the site stops. */
+export async function env(site) {
+  // Its own session, so that Ctrl-C doesn't end it before its clients.
+  const keeper = spawnProgram(`${site.folder}/../kit/postgres.sh`, {
+    detached: true,
+    stdio: ["pipe", "pipe", "inherit"],
+  });
+  const ended = once(keeper, "exit").then(() => []);
+  site.atEnd(async () => {
+    await site.backend?.database.close();
+    keeper.stdin.destroy();
+    await ended;
+  });
+  const [line] = await Promise.race([once(keeper.stdout, "data"), ended]);
+  if (!line) {
+    throw new Error("PostgreSQL doesn't start");
+  }
+  const DATABASE_URL = String(line).trim();
+  const database = openDatabase(DATABASE_URL);
+  await database.rows(readFileSync(`${site.folder}/queue.sql`, "utf8"));
+  await database.close();
+  return { DATABASE_URL };
+}
+
+export async function unfinished(site) {
+  const [{ count }] = await site.backend.database.rows(
+    "SELECT count(*) FROM scans WHERE status IN ('waiting', 'running')",
+  );
+  return Number(count);
+}
 
 /** Starts `n` processes of a program. Returns them by their devices' names. */
 export function spawn(site, program, n) {
@@ -9,12 +46,13 @@ export function spawn(site, program, n) {
   );
 }
 
-/** Returns jobs of which each 10th is urgent, and each 50th fails. */
+/** Returns jobs. Of 50, five are urgent, one fails once, and one always. */
 export function batch(n, takes) {
   return Array.from({ length: n }, (_, at) => ({
     target: at % 50 === 49 ? "no address" : `https://host-${at}.example/`,
     priority: at % 10 === 0 ? 1 : 0,
     takes: takes(at),
+    first: at % 50 === 24 ? "fails" : undefined,
   }));
 }
 
@@ -29,20 +67,18 @@ export async function start(site) {
     console.log(`${name} has the pid ${pid}`);
   }
   console.log(`Kill some, and watch ${site.env.APP_URL}api/metrics`);
+  console.log(`The queue: build/postgres/bin/psql '${site.env.DATABASE_URL}'`);
   const takes = () => 10 + 100 * Math.random() ** 3;
-  let submitted = 0;
   const more = async () => {
-    if (site.backend.results.length < submitted) {
+    if ((await unfinished(site)) > 0) {
       return;
     }
-    submitted += 1200;
     await submit(site, batch(1200, takes));
     console.log("1,200 jobs are submitted");
   };
   const pool = (await site.connect()).state("pool");
-  pool.subscribe("slots", (slots = 1) => {
-    const done = site.backend.results.length;
-    console.log(`${done} jobs are done; slots: ${slots}`);
+  pool.subscribe("slots", async (slots = 1) => {
+    console.log(`${await unfinished(site)} jobs are left; slots: ${slots}`);
   });
   const timer = setInterval(more, LOOK_MS);
   site.atEnd(() => clearInterval(timer));

@@ -3,15 +3,17 @@ import { setTimeout as pause } from "node:timers/promises";
 
 import { baton, call, device, pool } from "./common.mjs";
 
-/** Replace this by your scan. It may run twice, but is recorded once. */
-async function scan({ target, takes }) {
-  await pause(takes);
+/** Replace this by your scan. It may run twice, but is recorded as done once. */
+async function scan({ input: { target, takes, first }, attempt }) {
+  const trouble = attempt === 1 && first;
+  await pause(trouble === "hangs" ? 3600_000 : takes);
+  if (trouble) throw Object.assign(new Error(target), { code: "ETIMEDOUT" });
   new URL(target);
 }
 
 async function run(job, term) {
   const error = await scan(job).catch(({ code, name }) => code ?? name);
-  await call("finish", term, { id: job.id, worker: device, error });
+  await call("finish", term, job.id, job.attempt, error);
 }
 
 let held; // the term of our slot
@@ -20,7 +22,7 @@ let contest; // how many slots we contend for, and how to stop
 async function work(term) {
   held = term;
   while (!term.signal.aborted) {
-    const job = await call("take", term);
+    const job = await call("take", term, device);
     await (job ? run(job, term) : pause(100));
   }
   resize();

@@ -12,18 +12,12 @@ import sys
 
 from gateway import Gateway, backend_token
 from lab import BIN, clean_environment, equal, free_port, run, until
+from manual_blocks import ROOT, blocks
 
-ROOT = pathlib.Path(__file__).resolve().parents[2]
 STARTS = {'node': 'npm init --yes', 'go': 'go mod init example',
           'python': '/usr/bin/python3 -m venv --without-pip '
                     '--system-site-packages venv'}
 RUNS = {'.mjs': 'node %s', '.py': 'python3 -X dev %s', '.go': 'go run %s'}
-
-
-def blocks(page, *kinds):
-    return [text for kind, text in re.findall(
-        r'^```(\w+)\n(.*?)^```', (ROOT / page).read_text(), re.M | re.S)
-        if kind in kinds]
 
 
 class Desk:

@@ -1,0 +1,16 @@
+"""Finds the blocks of code in the manual's pages."""
+import pathlib
+import re
+
+ROOT = pathlib.Path(__file__).resolve().parents[2]
+
+
+def blocks(page: str, *kinds: str) -> list[str]:
+    """`page` is a path from the root. With "#Heading" after it, only that
+    section counts."""
+    path, _, heading = page.partition('#')
+    text = (ROOT / path).read_text()
+    if heading:
+        text = text.split('\n## %s\n' % heading)[1].split('\n## ')[0]
+    return [code for kind, code in re.findall(
+        r'^ *```(\w+)\n(.*?)^ *```', text, re.M | re.S) if kind in kinds]
