@@ -53,13 +53,16 @@ static inline bool bytes_same(struct bytes a, struct bytes b)
 #define LEASE_TTL_MIN_MS 1000u
 #define LEASE_TTL_MAX_MS 600000u
 
+/* The only device of a slot's group (client/names/slot_names.h). */
+#define SLOT_DEVICE "slot"
+
 /* Highest number of a node. */
 #define NODE_MAX 1000000u
 
 /* Versions of the wire protocol and of the commands in the log. They change
  * independently. */
 #define PROTOCOL_VERSION 1
-#define COMMAND_VERSION  10
+#define COMMAND_VERSION  11
 /* The first command version with: */
 /* EndGrace.wanted. Without it, a detached session keeps its name for its whole
  * grace. */
@@ -107,6 +110,9 @@ static inline bool bytes_same(struct bytes a, struct bytes b)
 #define COMMAND_VERSION_KEEP 10
 /* A user's data in rooms has a share of its namespace. */
 #define COMMAND_VERSION_MEMBER_SHARES 10
+/* The work of servers: slow stops, waiters in order, saved progress, writes
+ * that another scope fences, and the records of jobs. */
+#define COMMAND_VERSION_WORK 11
 /* An upgraded node in the simulator: a new version number with the same
  * commands. */
 #define COMMAND_VERSION_NEXT (COMMAND_VERSION + 1)

@@ -515,6 +515,14 @@ static const struct status_message by_reason[] = {
     {BATON_LIMIT, REASON_MEMBER_SHARE,
      "The user's data in rooms would take more than its share of the "
      "namespace, {} bytes: delete some, or raise the namespace's limit."},
+    {BATON_CONFLICT, REASON_HELD,
+     "Another session holds the baton, under epoch {}: try again later, or "
+     "wait for it."},
+    {BATON_INVALID, REASON_STOP_TIME,
+     "The time to stop is too long: give at most {} ms."},
+    {BATON_INVALID, REASON_SAVED_SCOPE,
+     "This scope can't save that state: name a group, a slot or a partition, "
+     "and say stopped only for a partition."},
     {BATON_NOT_ALLOWED, REASON_RESERVED_NAMESPACE,
      "The namespace is the relays' own, and serves all tenants: forget a user "
      "or namespace of your app instead."},

@@ -210,6 +210,9 @@ enum baton_reason {
     REASON_ADMISSIONS,         /* LIMIT */
     REASON_RESERVED_NAMESPACE, /* NOT_ALLOWED */
     REASON_MEMBER_SHARE,       /* LIMIT; detail: the user's share */
+    REASON_HELD,               /* CONFLICT; detail: the holder's epoch */
+    REASON_STOP_TIME,          /* INVALID; detail: the highest value */
+    REASON_SAVED_SCOPE,        /* INVALID */
     REASON_END,
 };
 

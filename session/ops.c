@@ -16,6 +16,8 @@
 #include "session/shared/shared.h"
 #include "session/table/spelling.h"
 
+#define STOP_MAX_MS 86400000u /* a day */
+
 /* --- names ---------------------------------------------------------------- */
 
 static Pb__Path *scope_names(struct asked *out, Pb__Path *scope,
@@ -86,6 +88,14 @@ static Pb__Path *stopped_names(const Pb__Command *c, struct asked *out)
 {
     return scope_names(out, c->stopped->scope, c->stopped->session,
                        c->stopped->epoch);
+}
+
+static Pb__Path *save_names(const Pb__Command *c, struct asked *out)
+{
+    Pb__Path *scope =
+        scope_names(out, c->save_state->scope, 0, c->save_state->epoch);
+    out->makes = c->save_state->state.len > 0;
+    return scope;
 }
 
 static Pb__Path *resign_names(const Pb__Command *c, struct asked *out)
@@ -271,6 +281,10 @@ static enum baton_status check_open_session(const Pb__Command *command,
     if (c->secret.len != 16) {
         return invalid(REASON_SECRET, out_reason);
     }
+    if (command->version >= COMMAND_VERSION_WORK && c->stop_ms > STOP_MAX_MS) {
+        *out_detail = STOP_MAX_MS;
+        return invalid(REASON_STOP_TIME, out_reason);
+    }
     if (op_has_parent(command) && check_parent(c, out_reason) != BATON_OK) {
         return BATON_INVALID;
     }
@@ -381,6 +395,15 @@ static enum baton_status check_resign(const Pb__Command *command,
                               : check_state(&c->state, out_reason, out_detail);
 }
 
+static enum baton_status check_save(const Pb__Command *command,
+                                    uint32_t *out_reason, int64_t *out_detail)
+{
+    const Pb__SaveState *c = command->save_state;
+    enum baton_status status = check_held(c->scope, c->epoch, out_reason);
+    return status != BATON_OK ? status
+                              : check_state(&c->state, out_reason, out_detail);
+}
+
 static enum baton_status check_demote(const Pb__Command *command,
                                       uint32_t *out_reason, int64_t *out_detail)
 {
@@ -458,6 +481,8 @@ static const struct op ops[] = {
     OP(DEMOTE) = {OP_CLIENT, demote_names, check_demote, election_demote, 1, 0},
     OP(STOPPED) = {OP_CLIENT, stopped_names, check_stopped, former_stopped, 7,
                    OP_ROUTINE},
+    OP(SAVE_STATE) = {OP_CLIENT, save_names, check_save, election_save,
+                      COMMAND_VERSION_WORK, OP_TAKES_SPACE | OP_METERED},
     OP(SET_POLICY) = {OP_CLIENT, set_policy_names, check_set_policy,
                       settings_policy, 1, OP_METERED},
     OP(SET_LIMITS) = {OP_EITHER, NULL, NULL, settings_limits, 1, 0},
@@ -561,9 +586,32 @@ static bool is_about_workers(const Pb__Command *c)
             c->update_session->set_weight);
 }
 
-static uint32_t version_to_revoke(const Pb__RevokeTokens *c)
+/* Returns the version that all nodes must know before a client may send this
+ * command. */
+static uint32_t version_needed(const Pb__Command *c)
 {
-    return c != NULL && c->lift ? COMMAND_VERSION_LIFT : COMMAND_VERSION_REVOKE;
+    switch (c->op_case) {
+    case PB__COMMAND__OP_CHANGE_ACCESS:
+    case PB__COMMAND__OP_FORGET_NAMESPACE:
+    case PB__COMMAND__OP_SET_CLUSTER_MAP:
+    case PB__COMMAND__OP_SET_QUOTA:
+    case PB__COMMAND__OP_SAVE_STATE:
+        return ops[c->op_case].since;
+    case PB__COMMAND__OP_REVOKE:
+        return c->revoke != NULL && c->revoke->lift ? COMMAND_VERSION_LIFT
+                                                    : COMMAND_VERSION_REVOKE;
+    case PB__COMMAND__OP_PUT_KEY:
+        if (c->put_key != NULL && c->put_key->fence != NULL) {
+            return COMMAND_VERSION_WORK;
+        }
+        break;
+    default:
+        break;
+    }
+    if (is_about_workers(c)) {
+        return COMMAND_VERSION_PARTITIONS;
+    }
+    return needs_version_4(c) ? COMMAND_VERSION_SHARED : 1;
 }
 
 enum baton_status registry_check_command(const Pb__Command *command,
@@ -574,35 +622,10 @@ enum baton_status registry_check_command(const Pb__Command *command,
         *out_reason = REASON_NONE;
         return BATON_UNSUPPORTED;
     }
-    if (command->version < COMMAND_VERSION_ACCESS &&
-        command->op_case == PB__COMMAND__OP_CHANGE_ACCESS) {
+    if (command->version < COMMAND_VERSION &&
+        command->version < version_needed(command)) {
         *out_reason = REASON_UPGRADE;
-        *out_detail = COMMAND_VERSION_ACCESS;
-        return BATON_UNSUPPORTED;
-    }
-    if (command->op_case == PB__COMMAND__OP_REVOKE &&
-        command->version < version_to_revoke(command->revoke)) {
-        *out_reason = REASON_UPGRADE;
-        *out_detail = version_to_revoke(command->revoke);
-        return BATON_UNSUPPORTED;
-    }
-    if (command->version < COMMAND_VERSION_TENANTS &&
-        (command->op_case == PB__COMMAND__OP_FORGET_NAMESPACE ||
-         command->op_case == PB__COMMAND__OP_SET_CLUSTER_MAP ||
-         command->op_case == PB__COMMAND__OP_SET_QUOTA)) {
-        *out_reason = REASON_UPGRADE;
-        *out_detail = COMMAND_VERSION_TENANTS;
-        return BATON_UNSUPPORTED;
-    }
-    if (command->version < COMMAND_VERSION_PARTITIONS &&
-        is_about_workers(command)) {
-        *out_reason = REASON_UPGRADE;
-        *out_detail = COMMAND_VERSION_PARTITIONS;
-        return BATON_UNSUPPORTED;
-    }
-    if (command->version < COMMAND_VERSION_SHARED && needs_version_4(command)) {
-        *out_reason = REASON_UPGRADE;
-        *out_detail = COMMAND_VERSION_SHARED;
+        *out_detail = version_needed(command);
         return BATON_UNSUPPORTED;
     }
     /* All fields of the union are pointers to messages. */

@@ -239,10 +239,10 @@ static void carve_all(struct carve *c, struct registry *r)
     carve_pool(c, &r->feature_lists, sizeof(struct feature_list),
                l->session_extras_n);
     carve_pool(c, &r->states, sizeof(struct state_blob), l->states_n);
-    /* One name each, and all may have the same size. Unused address space costs
-     * nothing. */
+    /* One name each, and one for a parent. All may have the same size. Unused
+     * address space costs nothing. */
     uint32_t names_n = l->namespaces_n + l->groups_n + l->devices_n +
-                       l->sessions_n + l->leases_n;
+                       l->sessions_n + l->leases_n + l->session_extras_n;
     for (size_t i = 0; i < countof(name_bytes); i++) {
         carve_pool(c, &r->names.classes[i], name_bytes[i], names_n);
     }

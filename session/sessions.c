@@ -197,6 +197,21 @@ static bool is_idle(const struct capabilities *caps)
     return caps->idle_device != 0 || caps->idle_group != 0;
 }
 
+/* Refuses the command, and returns true, if it only tries a baton that is held.
+ */
+static bool refuse_held(struct apply *a, const Pb__OpenSession *c, slot group)
+{
+    if (!c->if_vacant || group == 0 || a->version < COMMAND_VERSION_WORK) {
+        return false;
+    }
+    const struct scope *scope = &group_at(a->r, group)->scope;
+    const bool held = scope->holder != 0 && !scope->idle;
+    if (held) {
+        apply_refuse(a, BATON_CONFLICT, REASON_HELD, (int64_t)scope->epoch);
+    }
+    return held;
+}
+
 /* Refuses the command unless the session can open there. */
 static bool may_open(struct apply *a, const Pb__OpenSession *c,
                      const struct session_place *p)
@@ -209,7 +224,7 @@ static bool may_open(struct apply *a, const Pb__OpenSession *c,
         return false;
     }
     if (p->tab_session == 0) {
-        return has_space(a, p);
+        return !refuse_held(a, c, p->group) && has_space(a, p);
     }
     const struct session *old = session_at(r, find_session(r, p->tab_session));
     if (p->partitions_n == 0 || !c->replace ||
@@ -226,6 +241,39 @@ static bool may_open(struct apply *a, const Pb__OpenSession *c,
         return false;
     }
     return true;
+}
+
+/* Returns the rotation (shares.h) of the group that the new worker joins. */
+static uint32_t rotation_of(const struct registry *r, slot worker)
+{
+    const struct session *s = session_at(r, worker);
+    const slot first = device_at(r, s->device)->sessions;
+    const slot other = first != worker ? first : s->next;
+    return other != 0 ? session_extra(r, session_at(r, other))->rotation
+                      : session_namespace(r, worker)->partitions_n;
+}
+
+static bool contends_for_slot(const Pb__OpenSession *c)
+{
+    return c->parent[0] != '\0' && c->parent_namespace[0] == '\0' &&
+           bytes_same(check_bytes(c->path->device), check_bytes(SLOT_DEVICE));
+}
+
+/* Takes the fields that count since COMMAND_VERSION_WORK. */
+static void set_work(struct registry *r, slot session, const Pb__OpenSession *c)
+{
+    struct session *s = session_at(r, session);
+    s->object.flags |= c->in_order ? FLAG_IN_ORDER : 0;
+    if (c->stop_ms != 0) {
+        session_extra_need(r, s)->stop_ms = c->stop_ms;
+    }
+    if (c->partitions != 0) {
+        session_extra_need(r, s)->process = c->process;
+        session_extra_need(r, s)->rotation = rotation_of(r, session);
+    } else if (contends_for_slot(c)) {
+        session_extra_need(r, s)->parent_name =
+            name_put(&r->names, check_bytes(c->parent));
+    }
 }
 
 /* A worker with the same name ends only now, so that the partitions stay. */
@@ -277,6 +325,9 @@ void session_open(struct apply *a, const Pb__Command *command)
     memcpy(session->secret, c->secret.data, sizeof session->secret);
     if (op_has_parent(command)) {
         parents_add(r, s, parent_asked(c, a->version));
+    }
+    if (a->version >= COMMAND_VERSION_WORK) {
+        set_work(r, s, c);
     }
     if (place.partitions_n != 0) {
         open_worker(a, c, s, place.tab_session);
@@ -491,6 +542,7 @@ void session_close(struct apply *a, const Pb__Command *command)
         return;
     }
     a->out->reply.id = c->session;
+    election_session_closes(a, s, c);
     if (c->detach && session_is_worker(session_at(a->r, s)) &&
         lease_part_with(a, s)) {
         return;

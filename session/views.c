@@ -6,6 +6,7 @@
 #include "session/election/election.h"
 #include "session/election/former.h"
 #include "session/partition/partitions.h"
+#include "session/shared/progress.h"
 #include "session/table/extras.h"
 #include "session/table/features.h"
 #include "session/table/find.h"
@@ -127,19 +128,21 @@ static void view_session(const struct registry *r, slot s,
         .detached = (session->object.flags & FLAG_DETACHED) != 0,
         .opened_ms = session->opened_ms,
         .worker = session_worker(r, session),
+        .stop_ms = session->extra == 0 ? 0 : session_extra(r, session)->stop_ms,
     };
     const struct scope_ref of_group = {.group = d->group};
     if (d->scope.holder_session == session->id) {
         out->device_epoch = d->scope.epoch;
         out->device_yield_ms = yield_ms_of(r, &d->scope);
-        out->device_state_bytes = scope_state_bytes(r, &d->scope);
+        out->device_state_bytes = progress_state_bytes(
+            r, (struct scope_ref){d->group, session->device});
         out->device_waits = former_runs(r, &d->scope);
     }
     if (g->scope.holder_session == session->id) {
         out->group_leader = true;
         out->group_epoch = g->scope.epoch;
         out->group_yield_ms = yield_ms_of(r, &g->scope);
-        out->group_state_bytes = scope_state_bytes(r, &g->scope);
+        out->group_state_bytes = progress_state_bytes(r, of_group);
         out->group_waits = former_runs(r, &g->scope);
     }
     out->group_backup =
@@ -209,24 +212,27 @@ enum baton_status registry_policy(const struct registry *r,
 }
 
 /* NOLINTNEXTLINE(readability-function-size): three questions, two answers */
-enum baton_status registry_state(const struct registry *r, const Pb__Path *path,
-                                 uint64_t session, uint64_t epoch,
-                                 struct bytes *out, uint32_t *out_reason)
+enum baton_status registry_state(const struct registry *r,
+                                 struct scope_holder holder,
+                                 struct arena *arena, struct bytes *out,
+                                 uint32_t *out_reason)
 {
     struct scope_ref ref;
-    enum baton_status status = find_scope(r, path, &ref, out_reason);
+    enum baton_status status = find_scope(r, holder.scope, &ref, out_reason);
     if (status != BATON_OK) {
         return status;
     }
     const struct scope *scope = scope_at(r, ref);
-    if (scope->epoch != epoch || scope->holder_session != session) {
+    if (scope->epoch != holder.epoch ||
+        scope->holder_session != holder.session) {
         *out_reason = REASON_EPOCH_CURRENT;
         return BATON_STALE_EPOCH;
     }
     const struct state_blob *blob = state_of(r, scope);
     if (blob == NULL) {
-        *out_reason = REASON_NO_STATE;
-        return BATON_NOT_FOUND;
+        status = progress_get(r, ref, arena, out);
+        *out_reason = status == BATON_NOT_FOUND ? REASON_NO_STATE : REASON_NONE;
+        return status;
     }
     *out = (struct bytes){blob->data, blob->n};
     return BATON_OK;
@@ -474,8 +480,9 @@ bool registry_worker_holds(const struct registry *r,
         return false;
     }
     const struct scope *scope = &device_at(r, p)->scope;
+    const struct scope_ref ref = {worker->group_slot, p};
     *out = (struct held_view){.partition = device_at(r, p)->number,
-                              .state_bytes = scope_state_bytes(r, scope),
+                              .state_bytes = progress_state_bytes(r, ref),
                               .epoch = scope->epoch,
                               .yield_ms = yield_ms_of(r, scope),
                               .waits = former_runs(r, scope)};

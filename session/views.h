@@ -64,6 +64,7 @@ struct session_view {
     bool device_waits; /* for the former holder */
     bool group_waits;
     struct worker worker;
+    uint32_t stop_ms;
 };
 
 /* A partition, for its holder. The fields are as in struct session_view. */
@@ -73,6 +74,13 @@ struct held_view {
     uint64_t epoch;
     uint64_t yield_ms;
     bool waits;
+};
+
+/* A session that claims to lead a scope under an epoch. */
+struct scope_holder {
+    const Pb__Path *scope;
+    uint64_t session;
+    uint64_t epoch;
 };
 
 struct lease_view {
@@ -125,10 +133,11 @@ MUST_USE enum baton_status registry_policy(const struct registry *r,
                                            struct bytes namespace_name,
                                            struct arena *arena,
                                            Pb__Policy *out);
-/* Returns the state that was handed over to this holder, under this epoch. */
+/* Returns the state that was handed over to this holder, else a copy of the
+ * saved progress. */
 MUST_USE enum baton_status
-registry_state(const struct registry *r, const Pb__Path *path, uint64_t session,
-               uint64_t epoch, struct bytes *out, uint32_t *out_reason);
+registry_state(const struct registry *r, struct scope_holder holder,
+               struct arena *arena, struct bytes *out, uint32_t *out_reason);
 /* Judges a claim: CAUSE_NONE (true), STALE or FORGED. out_scope as in
  * registry_scope(). */
 enum cause registry_claim(const struct registry *r, const Pb__Path *path,

@@ -11,6 +11,7 @@
 #include "client/watches/watch_progress.h"
 #include "client/watches/watches.h"
 #include "proto/feature.h"
+#include "proto/order.h"
 #include "transport/dial.h"
 
 enum baton_status ops_refuse(struct baton_reply *out, enum baton_status status,
@@ -142,6 +143,12 @@ enum baton_status ops_open(struct baton *b, const struct baton_call *call,
     op.replace = more.replace;
     op.partitions = more.partitions;
     op.weight = more.weight;
+    op.stop_ms = more.stop_ms;
+    op.in_order = more.in_order;
+    op.if_vacant = more.if_vacant;
+    if (more.process != NULL) {
+        op.process = (uint32_t)order_name(0, more.process) | 1;
+    }
     if (more.parent != NULL) {
         op.parent = (char *)more.parent;
     }

@@ -31,11 +31,18 @@ static uint64_t fingerprint_of(struct ops_ordered how, uint64_t write_id,
     return XXH3_64bits_withSeed(data.data, data.len, write_id) | 1;
 }
 
-/* Returns the fields that setting and deleting have in common. */
-static Pb__PutKey put_of(const struct baton_write *w, Pb__Path *group)
+/* Returns the fields that setting and deleting have in common. `paths` is the
+ * memory for the group and the fence. */
+static Pb__PutKey put_of(struct ops_ordered how, const struct baton_write *w,
+                         Pb__Path paths[2])
 {
     Pb__PutKey op = PB__PUT_KEY__INIT;
-    op.group = group;
+    paths[0] = path_of(&w->scope);
+    op.group = &paths[0];
+    if (how.fence != NULL) {
+        paths[1] = path_of(how.fence);
+        op.fence = &paths[1];
+    }
     op.key = text_of(w->key);
     op.conditional = w->conditional;
     op.expected = w->conditional ? w->expected : 0;
@@ -54,8 +61,8 @@ enum baton_status ops_set(struct baton *b, struct ops_ordered how,
                           "the value is too long: at most 65536 bytes "
                           "(value_bytes_max)");
     }
-    Pb__Path path = path_of(&w->scope);
-    Pb__PutKey op = put_of(w, &path);
+    Pb__Path paths[2];
+    Pb__PutKey op = put_of(how, w, paths);
     op.value = codec_binary((struct bytes){w->value, w->value_n});
     op.fingerprint = fingerprint_of(how, op.write_id, op.value);
     op.ttl_ms = w->ttl_ms;
@@ -68,8 +75,8 @@ enum baton_status ops_delete(struct baton *b, struct ops_ordered how,
                              const struct baton_write *w,
                              struct baton_reply *out)
 {
-    Pb__Path path = path_of(&w->scope);
-    Pb__PutKey op = put_of(w, &path);
+    Pb__Path paths[2];
+    Pb__PutKey op = put_of(how, w, paths);
     op.erase = true;
     op.fingerprint = op.write_id == 0 ? 0 : DELETION_FINGERPRINT;
     op.order = how.order;

@@ -47,6 +47,7 @@ struct contender {
     /* An offer that lapses gives the session a cooldown, in which its slot
      * could stay empty. So it's spent at this time. 0: it had no offer. */
     uint64_t lapse_ms;
+    uint64_t told_epoch; /* of the last grant that the program has got */
 };
 
 struct baton_slots {
@@ -85,7 +86,12 @@ static enum baton_status make_call(struct baton_slots *s, int slot,
     const struct baton_call call = {.tag = BATON_SLOTS_TAG + (uint64_t)slot};
     const uint64_t session = s->contenders[slot].session;
     if (what == CONTENDER_CLOSES) {
-        return baton_session_close(s->b, &call, session, NULL, 0);
+        /* A grant that the program never saw keeps its state for the next
+         * holder. */
+        Pb__CloseSession op = PB__CLOSE_SESSION__INIT;
+        op.session = session;
+        op.unseen_from = s->contenders[slot].told_epoch + 1;
+        return ops_command(s->b, &call, &op.base, NULL);
     }
     if (what == CONTENDER_REPORTS) {
         return baton_session_features(s->b, &call, session, s->features,
@@ -356,6 +362,7 @@ bool baton_slots_poll(struct baton_slots *s, int timeout_ms,
         settle(s, now_ms);
         if (grant_is_ready(s)) {
             s->told = true;
+            s->contenders[s->chosen].told_epoch = s->grant.epoch;
             *out = s->grant;
             return true;
         }

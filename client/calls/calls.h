@@ -140,6 +140,11 @@ struct ops_opening {
     uint32_t partitions;          /* not 0: a worker */
     uint32_t weight;
     const char *device_key; /* NULL: none */
+    uint32_t stop_ms;
+    bool in_order;
+    bool if_vacant;
+    const char
+        *process; /* any text, of which the cluster gets a hash; NULL: none */
 };
 enum baton_status ops_open(struct baton *b, const struct baton_call *call,
                            const struct baton_session_options *o,
@@ -166,6 +171,7 @@ struct ops_ordered {
     const char *kind;
     const char *receiver; /* as in PostMessage; NULL: none */
     uint64_t fingerprint; /* as in PutKey; 0: that of the data's bytes */
+    const struct baton_scope *fence; /* as in PutKey; NULL: the group's scope */
 };
 enum baton_status ops_set(struct baton *b, struct ops_ordered how,
                           const struct baton_write *w, struct baton_reply *out);

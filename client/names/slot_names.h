@@ -4,9 +4,9 @@
 #define CLIENT_NAMES_SLOT_NAMES_H
 
 #include "client/baton.h"
+#include "proto/base.h"
 
 #define SLOT_GROUP_PREFIX "#slot-"
-#define SLOT_DEVICE       "slot"
 
 /* Returns what is wrong with the pool's names, as a sentence; NULL: nothing. */
 const char *slot_names_fault(const struct baton_pool *pool);

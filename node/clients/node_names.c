@@ -46,6 +46,28 @@ void node_names_proposed(struct node *n, const Pb__Command *c, raft_index index)
     }
 }
 
+static void set_path(Pb__Path *path, const struct asked *asked)
+{
+    path->namespace_ = asked->parts[ASKED_NAMESPACE];
+    path->group = asked->parts[ASKED_GROUP];
+    path->device = asked->parts[ASKED_DEVICE];
+}
+
+static bool canonical_fence(struct node *n, Pb__PutKey *c, struct refusal *out)
+{
+    struct asked *asked = arena_alloc(&n->input, sizeof *asked);
+    if (asked == NULL) {
+        *out = (struct refusal){BATON_BUSY, REASON_NONE, 0};
+        return false;
+    }
+    asked_of(asked, c->fence);
+    out->status = registry_ask(n->registry, asked, &out->reason, &out->detail);
+    if (out->status == BATON_OK) {
+        set_path(c->fence, asked);
+    }
+    return out->status == BATON_OK;
+}
+
 bool node_names_command(struct node *n, Pb__Command *c, struct refusal *out)
 {
     if (c->open_lease == NULL) {
@@ -65,9 +87,7 @@ bool node_names_command(struct node *n, Pb__Command *c, struct refusal *out)
         return false;
     }
     if (path != NULL) {
-        path->namespace_ = asked->parts[ASKED_NAMESPACE];
-        path->group = asked->parts[ASKED_GROUP];
-        path->device = asked->parts[ASKED_DEVICE];
+        set_path(path, asked);
     }
     if (c->op_case == PB__COMMAND__OP_OPEN_SESSION) {
         if (is_too_early(n, asked)) {
@@ -81,6 +101,9 @@ bool node_names_command(struct node *n, Pb__Command *c, struct refusal *out)
         c->set_policy->namespace_ = asked->parts[ASKED_NAMESPACE];
     } else if (c->op_case == PB__COMMAND__OP_SET_QUOTA) {
         c->set_quota->namespace_ = asked->parts[ASKED_NAMESPACE];
+    } else if (c->op_case == PB__COMMAND__OP_PUT_KEY &&
+               c->put_key->fence != NULL) {
+        return canonical_fence(n, c->put_key, out);
     }
     return true;
 }

@@ -155,8 +155,9 @@ static enum baton_status build_state(struct node *n, const struct read *read,
                                      struct building *b)
 {
     struct bytes state = {NULL, 0};
-    enum baton_status status = registry_state(
-        n->registry, &b->path, read->session, read->epoch, &state, &b->reason);
+    const struct scope_holder holder = {&b->path, read->session, read->epoch};
+    enum baton_status status =
+        registry_state(n->registry, holder, &n->answer, &state, &b->reason);
     if (status == BATON_OK) {
         pb__state_result__init(&b->result.state);
         b->result.state.state = codec_binary(state);

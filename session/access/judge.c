@@ -249,6 +249,8 @@ static struct access_verdict operation(const struct judging *j, Pb__Command *c)
         return need(j, VERB_POLICY, codec_text(c->set_policy->namespace_));
     case PB__COMMAND__OP_PUT_KEY:
         return need_in(j, VERB_WRITE, c->put_key->group);
+    case PB__COMMAND__OP_SAVE_STATE:
+        return need_in(j, VERB_LEAD | VERB_WRITE, c->save_state->scope);
     case PB__COMMAND__OP_POST_MESSAGE:
         return need_in(j, VERB_WRITE, c->post_message->group);
     case PB__COMMAND__OP_FORGET:

@@ -8,6 +8,7 @@
 #include "session/election/settle.h"
 #include "session/emit.h"
 #include "session/partition/partitions.h"
+#include "session/shared/progress.h"
 #include "session/table/extras.h"
 #include "session/table/find.h"
 
@@ -112,13 +113,13 @@ void scope_grant(struct apply *a, struct scope_ref ref, const struct grant *g)
     if (g->reason == GRANT_BETTER) {
         count_move(a, ref);
     }
-    uint32_t state_bytes = handoff_keep_state(a, ref, g->state);
+    (void)handoff_keep_state(a, ref, g->state);
     scope_extra_trim(r, scope);
     dirty_scope(r, ref);
     struct event *e = emit_scope(a, EVENT_GRANTED, ref);
     e->cause = g->cause;
     e->waits = former_runs(r, scope);
-    e->state_bytes = scope->idle ? 0 : state_bytes;
+    e->state_bytes = scope->idle ? 0 : progress_state_bytes(r, ref);
     ASSERT(scope->holder_session != 0);
 }
 
@@ -205,7 +206,8 @@ static void settle_backup(struct apply *a, struct scope_ref ref,
 }
 
 /* True if the holder can't continue. Nor can a device whose new delegate may
- * not lead (S9), or is idle while another device has work. */
+ * not lead (S9), is idle while another device has work, or waits in order
+ * behind one. */
 static bool holder_is_over(struct apply *a, struct scope_ref ref)
 {
     const struct registry *r = a->r;
@@ -218,6 +220,11 @@ static bool holder_is_over(struct apply *a, struct scope_ref ref)
     }
     if (!contender_may_lead(r, ref, scope->holder)) {
         return true;
+    }
+    const slot delegate = scope_session_slot(r, ref, scope->holder);
+    if ((session_at(r, delegate)->object.flags & FLAG_IN_ORDER) != 0) {
+        const slot next = find_backup(a, ref, scope->holder);
+        return next != 0 && contender_before(r, ref, next, scope->holder);
     }
     if (!contender_is_idle(r, ref, scope->holder)) {
         return false;

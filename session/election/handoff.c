@@ -6,6 +6,7 @@
 #include "session/election/settle.h"
 #include "session/emit.h"
 #include "session/partition/partitions.h"
+#include "session/shared/progress.h"
 #include "session/table/extras.h"
 #include "session/table/find.h"
 
@@ -58,6 +59,14 @@ void handoff_offer(struct apply *a, struct scope_ref ref, slot to,
     ASSERT(handoff_is_sound(r, ref));
     dirty_scope(r, ref);
     emit_handoff(a, EVENT_OFFERED, ref, CAUSE_NONE);
+}
+
+uint64_t handoff_yield_ms(const struct registry *r, struct scope_ref ref)
+{
+    const slot holder = find_session(r, scope_at(r, ref)->holder_session);
+    const struct session_extra *e = session_extra(r, session_at(r, holder));
+    return max_u64(policy_of(r, ref.group)->yield_ms,
+                   e == NULL ? 0 : e->stop_ms);
 }
 
 void handoff_clear(struct apply *a, struct scope_ref ref)
@@ -349,7 +358,7 @@ void election_answer(struct apply *a, const Pb__Command *command)
     } else {
         scope->phase = PHASE_YIELDING;
         scope_extra_need(r, scope)->deadline_ms =
-            a->time_ms + policy_of(r, ref.group)->yield_ms;
+            a->time_ms + handoff_yield_ms(r, ref);
         dirty_scope(r, ref);
         emit_handoff(a, EVENT_ACCEPTED, ref, CAUSE_NONE);
         (void)settled_and_followed(a, ref);
@@ -406,6 +415,7 @@ void election_yield(struct apply *a, const Pb__Command *command)
         return;
     }
     const struct bytes state = {c->state.data, c->state.len};
+    progress_replace(a, ref, state);
     give_up(a, ref);
     complete(a, ref, CAUSE_NONE, state);
     answer_holder(a, ref);
@@ -426,6 +436,7 @@ void election_resign(struct apply *a, const Pb__Command *command)
     if (session_at(r, session)->lease == a->lease) {
         give_up(a, ref); /* otherwise an operator takes the baton away */
     }
+    progress_replace(a, ref, (struct bytes){c->state.data, c->state.len});
     cooldown_start(a, session);
     if (device_delegate_apart(r, device.device) == session) {
         /* It may have been the device's backup. */
@@ -446,6 +457,112 @@ void election_resign(struct apply *a, const Pb__Command *command)
     scope_settled(a, ref);
     group_follow(a, ref, &change);
     answer_holder(a, ref);
+}
+
+/* The scope's state, if it has one, is for the next holder from now on. */
+static void pass_state(struct registry *r, struct scope_ref ref)
+{
+    struct scope *scope = scope_at(r, ref);
+    if (scope_state_bytes(r, scope) != 0) {
+        scope_extra_need(r, scope)->state_epoch = 0;
+        dirty_scope(r, ref);
+    }
+}
+
+static void pass_unseen(struct registry *r, struct scope_ref ref,
+                        const Pb__CloseSession *c)
+{
+    const struct scope *scope = scope_at(r, ref);
+    if (scope->holder_session == c->session && scope->epoch >= c->unseen_from) {
+        pass_state(r, ref);
+    }
+}
+
+void election_session_closes(struct apply *a, slot session,
+                             const Pb__CloseSession *c)
+{
+    struct registry *r = a->r;
+    const struct session *s = session_at(r, session);
+    const struct scope_ref group = {.group = device_at(r, s->device)->group};
+    if (scope_at(r, group)->holder_session == s->id) {
+        progress_replace(a, group, (struct bytes){c->state.data, c->state.len});
+    }
+    if (c->unseen_from == 0 || a->version < COMMAND_VERSION_WORK) {
+        return;
+    }
+    pass_unseen(r, group, c);
+    pass_unseen(r, (struct scope_ref){group.group, s->device}, c);
+    for (slot p = session_is_worker(s) ? partitions_first(r, group.group) : 0;
+         p != 0; p = device_at(r, p)->next) {
+        pass_unseen(r, (struct scope_ref){group.group, p}, c);
+    }
+}
+
+/* The worker keeps the partition until it closes, unless a hand-off waits. */
+static void leave_state(struct apply *a, struct scope_ref ref,
+                        struct bytes state)
+{
+    if (!scope_is_partition(a->r, ref)) {
+        apply_refuse(a, BATON_INVALID, REASON_SAVED_SCOPE, 0);
+        return;
+    }
+    if (!state_fits(a, ref, state.n)) {
+        return;
+    }
+    progress_replace(a, ref, state);
+    if (scope_at(a->r, ref)->phase == PHASE_YIELDING) {
+        give_up(a, ref);
+        partition_pass(a, ref, CAUSE_NONE, state);
+        return;
+    }
+    (void)handoff_keep_state(a, ref, state);
+    pass_state(a->r, ref);
+    scope_extra_trim(a->r, scope_at(a->r, ref));
+    dirty_scope(a->r, ref);
+    scope_schedule(a->r, ref);
+}
+
+/* The saved progress is newer than the state that the holder began with. */
+static void drop_outdated(struct registry *r, struct scope_ref ref)
+{
+    struct scope *scope = scope_at(r, ref);
+    if (scope_state_bytes(r, scope) == 0) {
+        return;
+    }
+    struct scope_extra *e = scope_extra_need(r, scope);
+    const uint64_t handoff_ms = scope->phase == PHASE_IDLE ? 0 : e->deadline_ms;
+    drop_state(r, e);
+    e->deadline_ms = handoff_ms;
+    scope_extra_trim(r, scope);
+    dirty_scope(r, ref);
+    scope_schedule(r, ref);
+}
+
+void election_save(struct apply *a, const Pb__Command *command)
+{
+    const Pb__SaveState *c = command->save_state;
+    struct scope_ref ref = {0, 0};
+    uint32_t reason = REASON_NONE;
+    if (find_scope(a->r, c->scope, &ref, &reason) != BATON_OK ||
+        scope_at(a->r, ref)->holder == 0) {
+        apply_refuse(a, BATON_STALE_EPOCH, REASON_EPOCH_CURRENT, 0);
+        return;
+    }
+    if (!held_scope(a, c->scope, c->epoch, &ref)) {
+        return;
+    }
+    /* A successor must be able to hand on the state that it begins with. */
+    const uint32_t max = policy_of(a->r, ref.group)->state_bytes_max;
+    if (c->state.len > max) {
+        apply_refuse(a, BATON_INVALID, REASON_STATE_BYTES, max);
+    } else if (c->stopped) {
+        leave_state(a, ref, (struct bytes){c->state.data, c->state.len});
+    } else {
+        progress_save(a, ref, c);
+        if (a->out->reply.status == BATON_OK) {
+            drop_outdated(a->r, ref);
+        }
+    }
 }
 
 /* Handles a deadline of a scope without a hand-off. Returns false if there was

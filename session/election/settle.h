@@ -151,6 +151,8 @@ bool handoff_may_follow(const struct registry *r, struct scope_ref ref,
                         slot contender);
 /* True while the successor can still take over. */
 bool handoff_is_sound(const struct registry *r, struct scope_ref ref);
+/* Returns the time that the scope's holder gets to yield. */
+uint64_t handoff_yield_ms(const struct registry *r, struct scope_ref ref);
 /* Keeps `state` for the current holder, or for the next one with work if the
  * scope is vacant or idle. Returns its size, or 0 if there is none, it exceeds
  * the policy, or the cluster keeps too many. */

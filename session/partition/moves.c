@@ -3,6 +3,7 @@
 #include "session/emit.h"
 #include "session/partition/partitions.h"
 #include "session/partition/shares.h"
+#include "session/shared/progress.h"
 
 /* Grants, vacancies and new hand-offs in one entry. */
 #define STEPS_MAX 64u
@@ -56,12 +57,12 @@ static void ask_to_yield(struct apply *a, struct scope_ref ref, slot to)
     scope->phase = PHASE_YIELDING;
     scope->backup = to;
     extra->offer = a->index;
-    extra->deadline_ms = a->time_ms + policy_of(r, ref.group)->yield_ms;
+    extra->deadline_ms = a->time_ms + handoff_yield_ms(r, ref);
     dirty_scope(r, ref);
     scope_schedule(r, ref);
     struct event *e = emit_scope(a, EVENT_PARTITION_CHANGED, ref);
     e->deadline_ms = extra->deadline_ms;
-    e->state_bytes = scope_state_bytes(r, scope);
+    e->state_bytes = progress_state_bytes(r, ref);
 }
 
 /* A hand-off never fails, because the holder has stopped by now. Without its

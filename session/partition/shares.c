@@ -2,6 +2,10 @@
 
 #include "proto/heap.h"
 
+/* Dealing can move half of a group at a join, which only a small one affords.
+ */
+#define SMALL_GROUP_MAX 16u
+
 static bool is_demoted(const struct registry *r, slot worker)
 {
     return session_extra(r, session_at(r, worker))->demoted_until_ms != 0;
@@ -91,6 +95,47 @@ static void set_targets(const struct registry *r, struct shares *shares,
     }
 }
 
+static const struct session_extra *extra_of(const struct registry *r,
+                                            const struct share *s)
+{
+    return session_extra(r, session_at(r, s->worker));
+}
+
+/* Deals a small group's partitions out (shares.h). Returns false, and sets no
+ * target, for any other group. */
+static bool deal_targets(const struct registry *r, struct shares *shares)
+{
+    struct heap_item items[WORKERS_MAX + 1];
+    struct heap order = {.items = items, .size = countof(items)};
+    const uint32_t n = shares->partitions_n;
+    uint32_t weight = 0;
+    for (const struct share *s = shares->all; s < shares->all + shares->n;
+         s++) {
+        const uint32_t process = extra_of(r, s)->process;
+        if (s->weight == 0) {
+            continue;
+        }
+        if (n > SMALL_GROUP_MAX || process == 0 ||
+            (weight != 0 && s->weight != weight)) {
+            return false;
+        }
+        weight = s->weight;
+        heap_set(&order, (struct heap_item){process, s->id, NULL});
+    }
+    const uint32_t workers_n = order.n;
+    if (n >= 2 * workers_n) {
+        return false;
+    }
+    struct heap_item next;
+    for (uint32_t i = 0; heap_take(&order, UINT64_MAX, &next); i++) {
+        struct share *s = shares_of(r, shares, find_session(r, next.id));
+        const uint32_t first = extra_of(r, s)->rotation % workers_n;
+        const uint32_t turn = (i + workers_n - first) % workers_n;
+        s->target = n / workers_n + (turn < n % workers_n);
+    }
+    return true;
+}
+
 void shares_compute(struct registry *r, struct scope_ref workers,
                     struct shares *out)
 {
@@ -109,7 +154,7 @@ void shares_compute(struct registry *r, struct scope_ref workers,
             shares_of(r, out, shares_owner(scope))->n++;
         }
     }
-    if (weights > 0) {
+    if (weights > 0 && !deal_targets(r, out)) {
         set_targets(r, out, weights);
     }
 }

@@ -8,7 +8,13 @@
  * larger fraction counts, then the older session. A partition in a hand-off
  * counts for its successor, so steps towards the targets don't change them.
  *
- * Shares follow from the registry, and last for one entry. */
+ * Shares follow from the registry, and last for one entry.
+ *
+ * In groups with fewer than two partitions for each worker, that would favour
+ * the same workers everywhere. So a small group with equal weights deals its
+ * partitions out like cards, in the order of the workers' processes. It begins
+ * where the namespace's earlier groups have stopped: its *rotation* is the
+ * number of partitions that the namespace had before it. */
 #ifndef SESSION_PARTITION_SHARES_H
 #define SESSION_PARTITION_SHARES_H
 

@@ -143,7 +143,9 @@ void partition_check(const struct registry *r, struct scope_ref ref)
         ASSERT(!former_runs(r, scope)); /* a waiting holder has no work */
     }
     if (e != NULL && e->state != 0) {
-        ASSERT(e->state_epoch == (scope->holder == 0 ? 0 : scope->epoch));
+        /* A worker that is about to close leaves states for the next holder. */
+        ASSERT(e->state_epoch == 0 ||
+               (scope->holder != 0 && e->state_epoch == scope->epoch));
     }
     ASSERT(heap_at(&r->scopes_due, scope->heap_at) == scope_due_ms(r, ref));
 }

@@ -2,11 +2,21 @@
 
 #include <string.h>
 
+#include "proto/codec.h"
 #include "proto/policy.h"
 #include "session/emit.h"
 
 /* After the limit was lowered, each write frees so much more than it takes. */
 #define SHRINK_BYTES 4096u
+
+/* A job's record must outlast the pause of a yearly job. */
+static bool has_job(const struct registry *r, slot group_data)
+{
+    const slot s = r->commands < COMMAND_VERSION_WORK
+                       ? 0
+                       : item_find_key(r, group_data, codec_text(".baton/job"));
+    return s != 0 && !item_at(r, s)->deleted;
+}
 
 uint64_t change_kept_until_ms(const struct apply *a,
                               const struct shared_place *p)
@@ -17,7 +27,8 @@ uint64_t change_kept_until_ms(const struct apply *a,
     }
     /* Keys that stay need another look, too: a policy may come, or they may
      * expire. */
-    const bool stays = a->r->shared.keeps_state && group_data->keys_n > 0;
+    const bool stays = a->r->shared.keeps_state ? group_data->keys_n > 0
+                                                : has_job(a->r, p->group_data);
     return (stays ? a->time_ms : group_data->idle_ms) + SHARED_IDLE_MS;
 }
 

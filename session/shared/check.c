@@ -37,6 +37,22 @@ static uint32_t put_fault(const Pb__PutKey *c)
     return c->leader_only && c->epoch == 0 ? REASON_EPOCH : REASON_NONE;
 }
 
+/* The answer to a stale write has the scope's epoch, which a writer of another
+ * namespace must not learn. */
+static uint32_t fence_fault(const Pb__PutKey *c)
+{
+    uint32_t reason = REASON_NONE;
+    if (c->fence == NULL ||
+        check_path(c->fence, CHECK_SCOPE, &reason) != BATON_OK) {
+        return reason;
+    }
+    if (!bytes_same(check_bytes(c->fence->namespace_),
+                    check_bytes(c->group->namespace_))) {
+        return REASON_NAMESPACE;
+    }
+    return c->epoch == 0 ? REASON_EPOCH : REASON_NONE;
+}
+
 enum baton_status shared_check_put(const Pb__Command *command,
                                    uint32_t *out_reason, int64_t *out_detail)
 {
@@ -45,7 +61,10 @@ enum baton_status shared_check_put(const Pb__Command *command,
     if (status != BATON_OK) {
         return status;
     }
-    const uint32_t fault = put_fault(c);
+    uint32_t fault = put_fault(c);
+    if (fault == REASON_NONE && command->version >= COMMAND_VERSION_WORK) {
+        fault = fence_fault(c);
+    }
     if (fault != REASON_NONE) {
         *out_reason = fault;
         *out_detail = fault == REASON_KEY_TTL ? (int64_t)KEY_TTL_MAX_MS : 0;

@@ -107,6 +107,15 @@ void place_find(const struct registry *r, struct bytes namespace_name,
     }
 }
 
+slot group_data_named(const struct registry *r, struct bytes namespace_name,
+                      struct bytes group)
+{
+    uint8_t buffer[GROUP_DATA_NAME_BYTES_MAX];
+    const struct shared_place p = {.namespace_name = namespace_name,
+                                   .group_name = group};
+    return group_data_find(r, RECORD_GROUP_DATA, place_name(&p, buffer));
+}
+
 void place_of_path(const struct registry *r, const Pb__Path *path,
                    struct shared_place *out)
 {

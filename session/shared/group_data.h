@@ -108,6 +108,9 @@ uint64_t shared_bytes_highest(const struct registry *r);
 /* Finds group data by its name, or a tombstone by its digest. */
 slot group_data_find(const struct registry *r, enum record_kind kind,
                      struct bytes name);
+/* The same as place_find(), for a caller that needs only the group data. */
+slot group_data_named(const struct registry *r, struct bytes namespace_name,
+                      struct bytes group);
 /* Adds empty group data, or a tombstone. The name is new. */
 slot group_data_add(struct registry *r, enum record_kind kind, uint64_t born,
                     struct bytes name);

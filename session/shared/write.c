@@ -8,6 +8,7 @@
 #include "session/shared/order.h"
 #include "session/shared/shared.h"
 #include "session/shared/tally.h"
+#include "session/table/find.h"
 #include "session/usage.h"
 
 /* more than all of a user's admissions need */
@@ -143,14 +144,28 @@ static uint64_t first_revision(const struct registry *r, slot newest,
     return 0;
 }
 
-/* Returns the epoch under which the group is led; 0: it isn't. */
-static uint64_t current_epoch(const struct registry *r,
-                              const struct shared_place *p)
+/* Returns the scope whose epoch the write names. Its group is 0 if it doesn't
+ * exist. */
+static struct scope_ref fence_of(const struct apply *a,
+                                 const struct shared_place *p,
+                                 const Pb__PutKey *c)
 {
-    if (p->group == 0) {
+    struct scope_ref ref = {.group = p->group};
+    uint32_t reason = REASON_NONE;
+    if (c->fence != NULL && a->version >= COMMAND_VERSION_WORK &&
+        find_scope(a->r, c->fence, &ref, &reason) != BATON_OK) {
+        ref.group = 0;
+    }
+    return ref;
+}
+
+/* Returns the epoch under which the scope is led; 0: it isn't. */
+static uint64_t current_epoch(const struct registry *r, struct scope_ref ref)
+{
+    if (ref.group == 0) {
         return 0;
     }
-    const struct scope *scope = &group_at(r, p->group)->scope;
+    const struct scope *scope = scope_at(r, ref);
     return scope->holder_session == 0 ? 0 : scope->epoch;
 }
 
@@ -158,14 +173,18 @@ static uint64_t current_epoch(const struct registry *r,
 static bool may_write(struct apply *a, const struct shared_place *p,
                       const Pb__PutKey *c, const struct shared_item *present)
 {
-    const uint64_t epoch = current_epoch(a->r, p);
+    const struct scope_ref fence = fence_of(a, p, c);
+    const uint64_t epoch = current_epoch(a->r, fence);
+    const bool by_leader =
+        c->epoch != 0 && fence.group == p->group && fence.device == 0;
     const uint64_t revision = present == NULL ? 0 : present->revision;
     if (c->epoch != 0 && c->epoch != epoch) {
         apply_refuse(a, BATON_STALE_EPOCH, REASON_EPOCH_CURRENT,
                      (int64_t)epoch);
         return false;
     }
-    if (c->epoch == 0 && present != NULL && present->leader_only) {
+    if (!by_leader &&
+        (c->leader_only || (present != NULL && present->leader_only))) {
         apply_refuse(a, BATON_NOT_ALLOWED, REASON_LEADERS_KEY, 0);
         return false;
     }

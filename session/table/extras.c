@@ -46,7 +46,7 @@ void session_extra_trim(struct registry *r, struct session *s)
     const struct session_extra *e = session_extra(r, s);
     if (e != NULL && e->detached_ms == 0 && e->cooldown_until_ms == 0 &&
         e->demoted_until_ms == 0 && e->slow_since_ms == 0 && e->features == 0 &&
-        e->parent.head == 0 && e->worker.partitions_n == 0) {
+        e->parent.head == 0 && e->worker.partitions_n == 0 && e->stop_ms == 0) {
         session_extra_drop(r, s);
     }
 }
@@ -72,6 +72,7 @@ void session_extra_drop(struct registry *r, struct session *s)
     if (e->features != 0) {
         pool_give(&r->feature_lists, e->features);
     }
+    name_drop(&r->names, e->parent_name);
     pool_give(&r->session_extras, s->extra);
     s->extra = 0;
 }

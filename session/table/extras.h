@@ -66,6 +66,11 @@ struct session_extra {
     slot features; /* struct feature_list; 0: none */
     struct worker worker;
     uint32_t share_at; /* in struct shares, within one entry */
+    uint32_t process;  /* these two spread a worker's group: see shares.h */
+    uint32_t rotation;
+    uint32_t stop_ms; /* as in OpenSession */
+    /* Only a contender for a slot has it, to find its saved progress. */
+    name_ref parent_name;
 };
 
 /* NULL: none, which means the same as all zero. */
@@ -73,7 +78,7 @@ const struct session_extra *session_extra(const struct registry *r,
                                           const struct session *s);
 const struct scope_extra *scope_extra(const struct registry *r,
                                       const struct scope *scope);
-/* Returns the size of the state that the scope's holder can fetch. */
+/* Returns the size of the state that was handed to the scope's holder. */
 uint32_t scope_state_bytes(const struct registry *r, const struct scope *scope);
 /* Returns the extra, creating a zeroed one if needed. */
 struct session_extra *session_extra_need(struct registry *r, struct session *s);

@@ -253,19 +253,25 @@ static void load_session_fields(struct registry *r, slot s,
     session->object.flags |=
         row->holder_grace_over ? FLAG_HOLDER_GRACE_OVER : 0;
     session->object.flags |= row->reopened ? FLAG_REOPENED : 0;
+    session->object.flags |= row->in_order ? FLAG_IN_ORDER : 0;
     if ((row->detached_ms | row->cooldown_until_ms | row->demoted_until_ms |
-         row->slow_since_ms) != 0) {
+         row->slow_since_ms | row->stop_ms | row->partitions) != 0) {
         *session_extra_need(r, session) = (struct session_extra){
             .detached_ms = row->detached_ms,
             .cooldown_until_ms = row->cooldown_until_ms,
             .demoted_until_ms = row->demoted_until_ms,
             .slow_since_ms = row->slow_since_ms,
+            .stop_ms = row->stop_ms,
+            .process = row->process,
+            .rotation = row->rotation,
         };
     }
     if (row->parent != 0) {
         parents_add(r, s,
                     (struct parent){row->parent, row->parent_rest,
                                     row->parent_namespace});
+        session_extra_need(r, session)->parent_name =
+            name_put(&r->names, check_bytes(row->parent_name));
     }
     if (row->n_features > 0) {
         features_set(r, session, row->features, row->n_features);
@@ -301,8 +307,9 @@ static bool load_session(struct registry *r, const Pb__SessionRow *row,
     int64_t detail = 0;
     struct capabilities caps = {.known = 0};
     if (row == NULL || row->id == 0 || row->secret.len != 16 ||
-        !check_name(row->tab) || !has_slot(r, OBJECT_SESSION) ||
-        find_session(r, row->id) != 0 ||
+        !check_name(row->tab) ||
+        check_bytes(row->parent_name).n > NAME_BYTES_MAX ||
+        !has_slot(r, OBJECT_SESSION) || find_session(r, row->id) != 0 ||
         !features_are_valid(row->features, row->n_features) ||
         row->path == NULL ||
         check_capabilities(row->capabilities, row->n_capabilities, &caps,

@@ -48,6 +48,8 @@ struct object {
 #define FLAG_PARTITION 1024u
 /* session: a tab has resumed it without its id (AttachSession.reopens) */
 #define FLAG_REOPENED 2048u
+/* session: OpenSession.in_order */
+#define FLAG_IN_ORDER 4096u
 
 enum scope_phase {
     PHASE_IDLE = 0,     /* vacant or held */

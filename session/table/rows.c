@@ -280,6 +280,7 @@ static struct bytes encode_session(const struct registry *r, slot s,
     row.holder_grace_over =
         (session->object.flags & FLAG_HOLDER_GRACE_OVER) != 0;
     row.reopened = (session->object.flags & FLAG_REOPENED) != 0;
+    row.in_order = (session->object.flags & FLAG_IN_ORDER) != 0;
     row.opened_ms = session->opened_ms;
     row.score = session->score;
     row.policy_version = session->policy_version;
@@ -293,6 +294,10 @@ static struct bytes encode_session(const struct registry *r, slot s,
         row.parent_namespace = extra->parent.namespace_;
         row.partitions = extra->worker.partitions_n;
         row.weight = extra->worker.weight;
+        row.stop_ms = extra->stop_ms;
+        row.process = extra->process;
+        row.rotation = extra->rotation;
+        row.parent_name = text_of(r, extra->parent_name);
         row.n_features = features_split(features_of(r, session), features);
         row.features = features;
     }

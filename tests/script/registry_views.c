@@ -72,9 +72,14 @@ static void show_state(const struct kit *k,
 {
     struct bytes state = {NULL, 0};
     uint32_t reason = REASON_NONE;
-    enum baton_status status = registry_state(
-        k->r, scope_of(text), datadriven_number(text, "session", 0),
-        datadriven_number(text, "epoch", 0), &state, &reason);
+    _Alignas(max_align_t) uint8_t memory[1024];
+    struct arena arena;
+    arena_init(&arena, memory, sizeof memory);
+    const struct scope_holder holder = {scope_of(text),
+                                        datadriven_number(text, "session", 0),
+                                        datadriven_number(text, "epoch", 0)};
+    enum baton_status status =
+        registry_state(k->r, holder, &arena, &state, &reason);
     if (status == BATON_OK) {
         (void)fprintf(f, "%.*s\n", (int)state.n, (const char *)state.data);
     } else {

@@ -32,8 +32,9 @@ static void assert_state(struct rig *g, const char *path, uint64_t session,
     struct bytes out = {NULL, 0};
     uint32_t reason = 0;
     uint64_t epoch = rig_scope(g, path).epoch;
-    enum baton_status status = registry_state(g->k.r, rig_path(g, path),
-                                              session, epoch, &out, &reason);
+    const struct scope_holder holder = {rig_path(g, path), session, epoch};
+    enum baton_status status =
+        registry_state(g->k.r, holder, NULL, &out, &reason);
     if (expected == NULL) {
         assert_int_not_equal(status, BATON_OK);
         return;

@@ -1,0 +1,37 @@
+/* progress.h - the progress that a holder saves for its successors
+ * (docs/internals/adr/0060-slow-work.md).
+ *
+ * A hand-off's state ends with its scope, and a crash leaves none. Saved
+ * progress outlasts both, because it is a hidden key of shared data:
+ *
+ *     scope                  group          key
+ *     a group                the same       .baton/saved/
+ *     a partition            the same       .baton/saved/partition-17
+ *     a slot                 its parent     .baton/saved/#slot-HASH
+ *
+ * A holder that got no state from its predecessor reads that key as its state,
+ * so clients need no second way. The key's writer names the last partition:
+ * progress of another numbering doesn't count. */
+#ifndef SESSION_SHARED_PROGRESS_H
+#define SESSION_SHARED_PROGRESS_H
+
+#include "session/apply.h"
+
+/* Returns the size of the state that the scope's holder can fetch: the one that
+ * was handed over, else the saved progress. */
+uint32_t progress_state_bytes(const struct registry *r, struct scope_ref ref);
+/* Copies the saved progress of a held scope. OK, NOT_FOUND; BUSY: the arena is
+ * full. */
+MUST_USE enum baton_status progress_get(const struct registry *r,
+                                        struct scope_ref ref,
+                                        struct arena *arena, struct bytes *out);
+/* Writes the progress of a held scope, and sets the reply as PutKey does. */
+void progress_save(struct apply *a, struct scope_ref ref,
+                   const Pb__SaveState *c);
+/* The holder leaves this state for its successor. It also replaces the saved
+ * progress, if there is one, which would otherwise be older after the next
+ * crash. If a limit refuses that, the older progress stays. */
+void progress_replace(struct apply *a, struct scope_ref ref,
+                      struct bytes state);
+
+#endif
