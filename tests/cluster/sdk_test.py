@@ -1,7 +1,8 @@
 """The libraries of sdk/ pass the same scenarios (tests/sdk/), all at once on
 one cluster. At the end, no two of their rights may have overlapped.
 
-    sdk_test.py [NAME...]    a NAME is a scenario or a language"""
+    sdk_test.py [NAME...]    a NAME is a scenario, its module, a language, or
+                             SCENARIO-LANGUAGE"""
 import concurrent.futures
 import os
 import sys
@@ -32,6 +33,12 @@ def play(crew, scenario, *language):
         return False
 
 
+def is_chosen(scenario, *language):
+    return not NAMES or NAMES & {
+        scenario.__name__, scenario.__module__, *language,
+        '-'.join((scenario.__name__,) + language)}
+
+
 def in_each_language(chosen):
     return [(scenario, language) for scenario in chosen
             for language in workers.LANGUAGES]
@@ -46,14 +53,15 @@ def rights_never_overlap(lab):
             (12, in_each_language(scenarios.BUSY)),
             (64, [(scenario,) for scenario in scenarios.ALL]
              + in_each_language(scenarios.WAITING)),
+            (64, [(scenario,) for scenario in scenarios.ALL_SLOW]
+             + in_each_language(scenarios.SLOW)),
             (64, [(scenario,) for scenario in progress.ALL]
              + in_each_language(progress.EACH)),
             (12, [(scenarios.python_rules,)]
              + in_each_language(scenarios.ERASING))):
         with concurrent.futures.ThreadPoolExecutor(threads) as pool:
             good += pool.map(lambda one: play(crew, *one), [
-                one for one in plays
-                if not NAMES or NAMES & {one[0].__name__, *one[1:]}])
+                one for one in plays if is_chosen(*one)])
     crew.judge()
     assert all(good), 'a scenario has failed'
 

@@ -24,6 +24,7 @@ class Stream:
         host, port = target.split(':')
         self.says = says
         self.was_reset = False
+        self.last_request = b''
         self.ends = near, socket.create_connection((host, int(port)))
         for source, sink in (self.ends, self.ends[::-1]):
             source.setsockopt(socket.IPPROTO_TCP, socket.TCP_NODELAY, 1)
@@ -35,6 +36,8 @@ class Stream:
             while data := self.receive(source):
                 if self.says is None:
                     sink.sendall(data)
+                    if source is self.ends[0]:
+                        self.last_request = data
                 elif data.startswith((b'GET ', b'POST ')):
                     source.sendall(self.says)
         if self.says != SILENCE:

@@ -1,5 +1,6 @@
 """What the scenarios share: a cluster, relays, and workers whose rights are
 judged at the end."""
+import hashlib
 import http.client
 import http.server
 import itertools
@@ -23,6 +24,12 @@ LONG_MS = 240000
 SHORT_MS = 4000
 # For a relay's lease and the grace, on a busy machine.
 EXPIRY_S = 60
+# These fields of an order are about the work, and no options of the library.
+OF_THE_WORK = ('state', 'date', 'hold_ms', 'stop_ms', 'returns', 'fails',
+               'failures')
+# A relay of 0.4.0 refuses these fields of /v1/sessions.
+NEWER = {'stop_ms', 'in_order', 'process', 'try', 'repartition', 'sequence',
+         'stopped', 'value'}
 
 
 def token(user='server', **claims):
@@ -43,15 +50,31 @@ def let_pass(seconds):
     time.sleep(seconds)
 
 
+def part(found, **expected):
+    equal('fields of %r' % (found,),
+          {name: found.get(name) for name in expected}, expected)
+
+
 class Lead:
     """One order to lead."""
 
-    def __init__(self, worker, group, ttl_ms=LONG_MS, state=None, **options):
+    def __init__(self, worker, group, ttl_ms=LONG_MS, **options):
         self.worker, self.ttl_ms = worker, ttl_ms
         self.name = '%s in %s' % (worker.name, group)
-        self.n = worker.order('lead', group=group,
-                              options=dict(options, ttl_ms=ttl_ms),
-                              **({'state': state} if state else {}))
+        work = {name: options.pop(name) for name in OF_THE_WORK
+                if name in options}
+        self.n = self.order(group, **work, options=dict(options, ttl_ms=ttl_ms))
+
+    def order(self, group, **fields):
+        return self.worker.order('lead', group=group, **fields)
+
+    def use(self, name, **fields):
+        """Calls a method of the term."""
+        return self.worker.value('term', of=self.n, name=name, **fields)
+
+    def refusal(self, name, **fields):
+        return self.worker.result(self.worker.order(
+            'term', of=self.n, name=name, **fields)).get('error', {})
 
     def has(self, what):
         return self.worker.records(what, self.n)
@@ -86,16 +109,43 @@ class Lead:
         self.lasts('from_us', now_us() + self.ttl_ms * 1375)
 
 
+class Once(Lead):
+    """One order to run a job."""
+
+    def order(self, group, **fields):
+        return self.worker.order('once', job=group, **fields)
+
+    def outcome(self):
+        """Returns whether it ran, and the key's status."""
+        result = self.worker.result(self.n)
+        assert 'error' not in result, (self.name, result['error'])
+        return result['value']['ran'], result['value']['status']
+
+
+class Elector(Lead):
+    """One order to start an elector."""
+
+    def order(self, group, **fields):
+        return self.worker.order('elect', group=group, **fields)
+
+    def is_leader(self):
+        return self.worker.value('leading', of=self.n)
+
+    def leads_again(self):
+        return until(self.name + ' leads again',
+                     lambda: self.has('begins')[1:], EXPIRY_S)[0]
+
+
 class Share(Lead):
     """One order to share partitions."""
 
-    def __init__(self, worker, group, count, ttl_ms=LONG_MS, **options):
-        self.worker, self.ttl_ms = worker, ttl_ms
-        self.name = '%s in %s' % (worker.name, group)
-        work = {name: options.pop(name) for name in
-                ('state', 'stop_ms', 'returns', 'fails') if name in options}
-        self.n = worker.order('share', group=group, count=count, **work,
-                              options=dict(options, ttl_ms=ttl_ms))
+    def __init__(self, worker, group, count, *more, **options):
+        self.count = count
+        super().__init__(worker, group, *more, **options)
+
+    def order(self, group, **fields):
+        return self.worker.order('share', group=group, count=self.count,
+                                 **fields)
 
     def held(self):
         """Returns the terms whose work runs, by partition."""
@@ -115,6 +165,12 @@ class Hand(Worker):
 
     def lead(self, group, *more, **options):
         return Lead(self, group, *more, **options)
+
+    def once(self, job, *more, **options):
+        return Once(self, job, *more, **options)
+
+    def elect(self, group, *more, **options):
+        return Elector(self, group, *more, **options)
 
     def result(self, n):
         return until('%s answers order %d' % (self.name, n),
@@ -146,10 +202,24 @@ class Forwarding(http.server.BaseHTTPRequestHandler):
     protocol_version = 'HTTP/1.1'
 
     def do_POST(self):
-        loses = self.path.startswith('/loses/')
-        relay = http.client.HTTPConnection(self.server.relay.address)
         place, _, path = self.path.partition('/v1/')
         asked = self.rfile.read(int(self.headers['Content-Length']))
+        if place in self.server.closed:
+            self.refuse(503, 'UNAVAILABLE', 'no majority')
+        elif place == '/older' and path == 'jobs':
+            self.refuse(404, 'NOT_FOUND', 'no such route')
+        elif place == '/older' and path == 'sessions' and any(
+                json.loads(asked).get(name) is not None for name in NEWER):
+            self.refuse(400, 'INVALID', 'a field is unknown')
+        else:
+            self.forward(place, path, asked)
+
+    def forward(self, place, path, asked):
+        loses = place == '/loses'
+        if place.startswith('/stutters/') and path == 'jobs':
+            loses = asked not in self.server.asked
+            self.server.asked.add(asked)
+        relay = http.client.HTTPConnection(self.server.relay.address)
         relay.request('POST', '/v1/' + path, asked,
                       {'Authorization': self.headers['Authorization']})
         answer = relay.getresponse()
@@ -160,7 +230,14 @@ class Forwarding(http.server.BaseHTTPRequestHandler):
         if place in self.server.forgets and answer.status == 200:
             body = json.dumps(dict(json.loads(body), leads=False, leads_ms=0,
                                    partitions=[], seen='0.0.0')).encode()
-        self.send_response(502 if loses else answer.status)
+        self.answer(502 if loses else answer.status, body)
+
+    def refuse(self, code, error, message):
+        self.answer(code,
+                    json.dumps({'error': error, 'message': message}).encode())
+
+    def answer(self, code, body):
+        self.send_response(code)
         self.send_header('Transfer-Encoding', 'chunked')
         self.end_headers()
         for piece in (body[:1], body[1:], b''):
@@ -171,15 +248,22 @@ class Forwarding(http.server.BaseHTTPRequestHandler):
 
 
 class Proxy(http.server.ThreadingHTTPServer):
-    """Passes requests on to a relay. Below /loses, it loses the answers.
-    Below each path in `forgets`, answers have no partitions until a yield, as
-    if the relay had lost the cluster."""
+    """Passes requests on to a relay.
+
+    below                 it
+    /loses                loses the answers
+    /stutters/NAME        loses the first answer to each request about jobs
+    /older                refuses what a relay of 0.4.0 doesn't know
+    a path in `closed`    answers with 503
+    a path in `forgets`   shows no partitions until a yield, as if the relay had
+                          lost the cluster"""
 
     request_queue_size = 128
 
     def __init__(self, relay):
         super().__init__(('127.0.0.1', 0), Forwarding)
         self.relay, self.forgets = relay, set()
+        self.closed, self.asked = set(), set()
         self.url = 'http://127.0.0.1:%d' % self.server_port
         threading.Thread(target=self.serve_forever, daemon=True).start()
 
@@ -197,6 +281,8 @@ class Crew:
         lab.baton(self.cluster, 'policy', 'set', 'patient', '-',
                   stdin='{"holder_grace_ms": 120000, "yield_ms": 30000, '
                         '"session_grace_ms": 120000}')
+        lab.baton(self.cluster, 'policy', 'set', 'hasty', '-',
+                  stdin='{"offer_ms": 30000, "yield_ms": 1000}')
         self.numbers = itertools.count()
         self.workers, self.kills = [], []
         self.relay = self.new_relay()
@@ -208,6 +294,8 @@ class Crew:
         self.hiring = threading.Semaphore(2)
         # For scenarios that neither harm a worker nor need special settings.
         self.regulars = {name: self.hire(name) for name in LANGUAGES}
+        self.hasty = {name: self.hire(name, bearer=token(ns='hasty'))
+                      for name in LANGUAGES}
 
     def new_relay(self, cluster=None, **settings):
         relay = Gateway(self.lab, cluster or self.cluster,
@@ -239,6 +327,11 @@ class Crew:
     def sessions(self, group):
         return sum(device['tabs'] for device in self.relay.ok(
             '/v1/presence', user=group)['devices'])
+
+    def contenders(self, group, slot):
+        digest = hashlib.sha256(b'%s/slots/%d' % (group.encode(), slot))
+        return len(self.lab.sessions(
+            self.cluster, 'acme/#slot-' + digest.hexdigest()[:32]))
 
     def joined(self, group, n):
         until('%s has %d sessions' % (group, n),

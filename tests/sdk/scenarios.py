@@ -1,14 +1,18 @@
-"""The scenarios of BUSY and WAITING get a language, and a group of their own.
-Those of ALL have workers of all languages."""
-import hashlib
+"""The scenarios of BUSY, WAITING and SLOW get a language, and a group of their
+own. Those of ALL and ALL_SLOW have workers of all languages."""
 import hmac
 import os
 import signal
 import subprocess
 import time
 
+import electors
+import jobs_once
+import locks
 import partitions
-from crew import EXPIRY_S, SHORT_MS, let_pass, token, until
+import slow_work
+import values
+from crew import EXPIRY_S, SHORT_MS, let_pass, part, token, until
 from gateway import SECRET
 from lab import BIN, equal, free_port
 from relay_ask_test import Page
@@ -19,11 +23,6 @@ from workers import HERE, LANGUAGES, PYTHON, now_us
 BYTES = {'hex': 'ff00'}
 # A library must leave the names in an app's values alone.
 VALUE = {'row_id': 7, 'text_base64': 'é', 'list': [None, False]}
-
-
-def part(found, **expected):
-    equal('fields of %r' % (found,),
-          {name: found.get(name) for name in expected}, expected)
 
 
 def succession(crew, language, group):
@@ -129,9 +128,7 @@ def slots(crew, language, group):
     equal('slots', sorted(lead.leads()['slot'] for lead in holders), [0, 1, 2])
     waiter = one.lead(group, slots=3)
     slot = holders[1].leads()['slot']
-    scope = 'acme/#slot-' + hashlib.sha256(
-        b'%s/slots/%d' % (group.encode(), slot)).hexdigest()[:32]
-    until('it waits', lambda: len(crew.lab.sessions(crew.cluster, scope)) == 2)
+    until('it waits', lambda: crew.contenders(group, slot) == 2)
     holders[1].end(state='next')
     part(waiter.leads(), slot=slot, state='next')
     # All of them start at once, and win several slots each.
@@ -435,10 +432,26 @@ ALONE = (partitions.most_partitions,)
 BUSY = (a_hundred_scopes, succession, slots, questions, state, signatures,
         refusals, new_tokens, lost_answers, tls, partitions.shares,
         partitions.work_that_ends, partitions.a_refused_state,
-        partitions.a_demotion)
+        partitions.a_demotion, jobs_once.once_for_each_key,
+        jobs_once.once_that_fails, jobs_once.once_that_skips, locks.tries,
+        locks.waiters_in_order, electors.an_elector, electors.published_values,
+        electors.a_waiter_that_has_gone, slow_work.states_of_a_pool,
+        slow_work.states_of_a_restart, slow_work.fences,
+        slow_work.a_failing_partition, slow_work.another_count,
+        values.values_of_others, values.states_at_their_size,
+        values.deep_values, values.saved_secrets)
 WAITING = (a_short_pause, a_long_pause, a_killed_worker,
            partitions.lost_workers, partitions.restarts,
            partitions.a_pause_within_the_grace, partitions.epochs_that_return)
 ALL = (failing_relays, no_relay, taking_turns, pages, partitions.all_languages)
+# These mostly wait, too. Beside the others, too many workers would start at
+# once.
+SLOW = (locks.a_silent_relay, slow_work.a_slow_worker, slow_work.a_slow_holder,
+        slow_work.a_holder_that_never_stops, slow_work.saved_progress,
+        jobs_once.once_that_dies, jobs_once.once_with_lost_answers,
+        electors.an_elector_that_is_cut_off, locks.limited_waits,
+        locks.an_older_relay)
+ALL_SLOW = (electors.node_rules, jobs_once.once_in_all_languages,
+            slow_work.small_groups)
 # An erasure resets each watch that resumes across it, so these come last.
 ERASING = (operators, rooms, partitions.an_erasure)

@@ -7,6 +7,7 @@ import { setTimeout as sleep } from "node:timers/promises";
 import {
   Baton,
   checkWebhook,
+  HeldError,
   Room,
   signToken,
 } from "../../sdk/node/dist/index.js";
@@ -21,6 +22,9 @@ const baton = new Baton({
 });
 const who = { page: WORKER, device: WORKER, pid: process.pid };
 const ends = new Map();
+const electors = new Map();
+/** By order and partition. */
+const terms = new Map();
 const camel = (name) => name.replace(/_(.)/g, (_, c) => c.toUpperCase());
 
 async function token() {
@@ -37,12 +41,14 @@ function note(what, n, fields) {
   console.log(JSON.stringify(record, hex));
 }
 
-async function work({ n, group, options, state, hold_ms }, term) {
-  const { epoch, slot } = term;
+async function work(order, term) {
+  const { n, job, group = job, options, state, hold_ms, stop_ms } = order;
+  const { epoch, slot, key, attempt } = term;
   const names = { term: `${n}-${epoch}`, scope: `job/${group}/${slot}`, epoch };
   const last = now() + (hold_ms ?? Infinity) * 1000;
   let ended = false;
-  note("begins", n, { ...names, slot, state: term.state });
+  terms.set(`${n}/0`, term);
+  note("begins", n, { ...names, slot, key, attempt, state: term.state });
   term.state = state ?? term.state;
   const wake = new AbortController();
   term.signal.addEventListener("abort", () => wake.abort());
@@ -56,9 +62,18 @@ async function work({ n, group, options, state, hold_ms }, term) {
       term.check();
       const until_us = now() + Math.floor(term.right() * 1000);
       note("right", n, { ...names, from_us: now(), until_us, by: "right()" });
-      await sleep(options.ttlMs / 40, 0, wake).catch(() => {});
+      const pauseMs = job && hold_ms ? hold_ms : Infinity;
+      await sleep(Math.min(options.ttlMs / 40, pauseMs), 0, wake).catch(
+        () => {},
+      );
+    }
+    if (order.fails) {
+      throw new Error("the work fails");
     }
   } finally {
+    if (stop_ms && term.signal.aborted) {
+      await sleep(stop_ms);
+    }
     note("right_ends", n, names);
   }
 }
@@ -68,10 +83,11 @@ async function serve(order, term) {
   const { epoch, partition, signal } = term;
   const scope = `part/${group}/${partition}`;
   const names = { term: `${n}-${partition}-${now()}`, scope, epoch };
+  terms.set(`${n}/${partition}`, term);
   note("takes", n, { ...names, partition, state: term.state });
   term.state = state ?? [WORKER, partition, epoch];
   try {
-    if (order.fails) {
+    if (order.fails || (partition == 0 && order.failures-- > 0)) {
       throw new Error("the work fails");
     }
     while (!order.returns) {
@@ -107,14 +123,54 @@ const orders = {
         );
     } while (order.hold_ms);
   },
-  end: ({ of, state }) => ends.get(of)(state),
+  async once(order) {
+    const waiting = new AbortController();
+    const options = {
+      key: order.date,
+      ...order.options,
+      signal: waiting.signal,
+    };
+    ends.set(order.n, () => waiting.abort({ status: "cancelled" }));
+    return baton.once(order.job, (run) => work(order, run), options);
+  },
+  elect(order) {
+    const elector = baton.elector(order.group, {
+      ...order.options,
+      onElected: (term) => work(order, term),
+      onLost: () => note("lost", order.n),
+    });
+    return new Promise((resolve) => {
+      const stop = () => resolve(elector.stop());
+      electors.set(order.n, { elector: elector.start(), stop });
+    });
+  },
+  end({ of, state }) {
+    ends.get(of)?.(state);
+    electors.get(of)?.stop();
+  },
+  term({ of, partition = 0, name, group, key, value }) {
+    const term = terms.get(`${of}/${partition}`);
+    return name == "set_state"
+      ? baton.setState(group, key, value, { term })
+      : term[name](value);
+  },
+  leading: ({ of }) => electors.get(of).elector.isLeader,
+  async observe({ n, group }) {
+    for await (const { epoch, value } of baton.observe(group)) {
+      note("observed", n, { epoch, value });
+    }
+  },
+  copy: async ({ group, key, to }) =>
+    baton.setState(group, to, (await baton.getState(group, key)).value),
+  keys: async ({ group }) =>
+    (await baton.listState(group)).map(({ key }) => key),
   async watch({ n, options }) {
     for await (const event of baton.watch(options)) {
       note("event", n, { event });
     }
   },
   call: ({ name, args, cancel_ms, options: { member, ...options } }) =>
-    baton[camel(name)](...args, {
+    baton[camel(name)](...(args.length ? args : [undefined]), {
       ...options,
       user: member,
       signal: cancel_ms && AbortSignal.timeout(cancel_ms),
@@ -144,7 +200,8 @@ async function obey(line) {
   } catch (error) {
     const { status, reason, code, revision, message } = error;
     const said = {
-      status: status ?? reason ?? "other",
+      status:
+        error instanceof HeldError ? "held" : (status ?? reason ?? "other"),
       code,
       revision,
       message,

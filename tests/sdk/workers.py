@@ -137,8 +137,9 @@ class Worker:
         """Returns the order's number."""
         with self.lock:
             n = next(self.numbers)
-            self.orders.write(
-                json.dumps(dict(fields, do=do, n=n)).encode() + b'\n')
+            line = json.dumps(dict(fields, do=do, n=n)).encode() + b'\n'
+            while line:
+                line = line[self.orders.write(line):]
         return n
 
     def records(self, what=None, n=None):

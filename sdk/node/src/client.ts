@@ -1,10 +1,14 @@
 import { randomUUID } from "node:crypto";
 
+import { BackgroundElector } from "./elector.js";
 import { BatonError, TermEnded } from "./errors.js";
-import { Candidate } from "./lead.js";
+import { lead } from "./lead.js";
+import { observe } from "./observe.js";
+import { Once } from "./once.js";
 import { Worker } from "./partitions.js";
 import { Relays } from "./relays.js";
 import { Route } from "./route.js";
+import type { HeldTerm } from "./term.js";
 import type * as t from "./types.js";
 import { watch } from "./watch.js";
 import type { Fields } from "./wire.js";
@@ -41,7 +45,7 @@ export class Baton {
   /**
    * Waits until this worker leads the group, and calls `work` for one term.
    * When that settles, the successor leads at once, and gets `term.state`.
-   * Returns or throws what `work` does.
+   * Returns or throws what `work` does. After `waitMs`, it throws a `HeldError`.
    */
   async lead<T, State = unknown>(
     group: string,
@@ -49,12 +53,39 @@ export class Baton {
     options: t.LeadOptions = {},
   ): Promise<T> {
     const job = { ...options, user: group, work: work as t.Work };
-    let outcome;
-    while (!outcome) {
-      options.signal?.throwIfAborted();
-      outcome = await new Candidate(this.#relays, job).run(options.signal);
-    }
-    return outcome.value as T;
+    return (await lead(this.#relays, job)) as T;
+  }
+
+  /**
+   * Runs `work` on one of the replicas that call this with the same key or in
+   * the same period. The others wait, and one takes over if it throws or dies.
+   * Throws what `work` does.
+   */
+  async once<T, State = unknown>(
+    job: string,
+    work: (run: t.Run<State>) => T | Promise<T>,
+    options: t.OnceOptions,
+  ): Promise<t.OnceResult<T>> {
+    const call = new Once<T>(this.#relays, job, options);
+    return call.run((run) => work(run as t.Run<State>));
+  }
+
+  /** Returns the last runs of all jobs, or of one. */
+  jobs(job?: string, options?: t.Abortable) {
+    return this.#ask<t.Job[]>("jobs", { ...options, op: "list", job }, "jobs");
+  }
+
+  /** Returns an elector, which contends in the background once you start it. */
+  elector<State = unknown>(
+    group: string,
+    options: t.ElectorOptions<State> = {},
+  ) {
+    const untyped = options as t.ElectorOptions;
+    return new BackgroundElector(
+      this.#relays,
+      group,
+      untyped,
+    ) as t.Elector as t.Elector<State>;
   }
 
   /**
@@ -63,7 +94,8 @@ export class Baton {
    *
    * When `signal` aborts, it stops all work, hands the partitions over with their
    * states, and returns. If `work` throws while its term lasts, it does the same
-   * and throws that error. If `work` just returns, its partition rests.
+   * and throws that error, unless `retry` is set. If `work` just returns, its
+   * partition rests.
    */
   async leadPartitions<State = unknown>(
     group: string,
@@ -78,8 +110,25 @@ export class Baton {
     }
   }
 
-  leader(group: Group, options?: t.ScopeOptions & t.ReadOptions) {
-    return this.#ask<t.Leader>("leader", { ...options, ...fieldOf(group) });
+  leader<Value = unknown>(group: Group, options?: t.LeaderOptions) {
+    return this.#ask<t.Leader<Value>>("leader", {
+      ...options,
+      ...fieldOf(group),
+    });
+  }
+
+  /**
+   * Yields the leader with its published value: now, and after each change. A
+   * slow reader gets only the latest one.
+   */
+  observe<Value = unknown>(
+    group: Group,
+    { signal, ...scope }: t.ScopeOptions & t.PartOptions = {},
+  ): AsyncGenerator<t.Leader<Value>, void> {
+    return observe(new Route(this.#relays, signal), {
+      ...scope,
+      ...fieldOf(group),
+    });
   }
 
   /** Takes up to 1,000 users, and keeps their order. */
@@ -88,7 +137,11 @@ export class Baton {
   }
 
   /** True if the scope is led under this epoch now. */
-  verify(group: Group, epoch: number, options?: t.ScopeOptions) {
+  verify(
+    group: Group,
+    epoch: number,
+    options?: t.ScopeOptions & t.PartOptions,
+  ) {
     return this.#ask<boolean>(
       "verify",
       { ...options, ...fieldOf(group), epoch },
@@ -145,9 +198,14 @@ export class Baton {
   }
 
   /** Writes JSON or bytes, and returns the revision. */
-  setState(group: Group, key: string, value: unknown, options?: t.SetOptions) {
+  async setState(
+    group: Group,
+    key: string,
+    value: unknown,
+    options?: t.SetOptions,
+  ) {
     const fields = {
-      ...withId(options),
+      ...withId(fenced(group, options)),
       op: "set",
       ...fieldOf(group),
       key,
@@ -157,8 +215,13 @@ export class Baton {
   }
 
   /** Returns the revision of the deletion, or 0 if the key was absent. */
-  deleteState(group: Group, key: string, options?: t.DeleteOptions) {
-    const fields = { ...withId(options), op: "delete", ...fieldOf(group), key };
+  async deleteState(group: Group, key: string, options?: t.DeleteOptions) {
+    const fields = {
+      ...withId(fenced(group, options)),
+      op: "delete",
+      ...fieldOf(group),
+      key,
+    };
     return this.#ask<number>("state", fields, "revision");
   }
 
@@ -168,7 +231,11 @@ export class Baton {
   }
 
   /** Takes the baton away without asking. Returns the new epoch. */
-  demote(group: Group, reason: string, options?: t.MoveOptions) {
+  demote(
+    group: Group,
+    reason: string,
+    options?: t.MoveOptions & t.PartOptions,
+  ) {
     return this.#move("demote", group, { ...options, reason });
   }
 
@@ -203,8 +270,13 @@ export class Baton {
   }
 
   /** Always names an epoch, so that a retry can't move the baton twice. */
-  async #move(verb: string, group: Group, options: t.MoveOptions & Fields) {
-    const scope = { device: options.device, signal: options.signal };
+  async #move(
+    verb: string,
+    group: Group,
+    options: t.MoveOptions & t.PartOptions & Fields,
+  ) {
+    const { device, partition, slot, pool, signal } = options;
+    const scope = { device, partition, slot, pool, signal };
     const epoch = options.epoch ?? (await this.leader(group, scope)).epoch;
     if (!epoch) {
       throw new BatonError("NOT_FOUND", "this scope has no holder", 404);
@@ -229,5 +301,22 @@ type Call = Fields & t.Abortable & { waitMs?: number };
 
 const fieldOf = (group: Group) =>
   group instanceof Room ? { room: group.name } : { user: group };
+
+/** Replaces the option `term` by its scope and epoch. */
+function fenced(group: Group, options?: t.DeleteOptions): t.Order {
+  const { term, ...others } = options ?? {};
+  if (!options || !("term" in options)) {
+    return others;
+  }
+  // An elector that doesn't lead has no term, and must not write without a fence.
+  if (!term) {
+    throw new BatonError("STALE_EPOCH", "the option term has no term", 409);
+  }
+  const { fence } = term as HeldTerm;
+  if (fence?.user !== group) {
+    throw new TypeError("expected a term of the group that has the key");
+  }
+  return { ...others, ...fence };
+}
 
 const withId = (how?: t.Order) => ({ ...how, id: how?.id ?? randomUUID() });

@@ -1,3 +1,5 @@
+import { inspect } from "node:util";
+
 /** A relay's refusal, or the lack of an answer. */
 export class BatonError extends Error {
   override name = "BatonError";
@@ -12,6 +14,15 @@ export class BatonError extends Error {
     readonly revision?: number,
   ) {
     super(message);
+  }
+}
+
+/** The wait has reached its limit, and a relay has just said that another holds the baton. */
+export class HeldError extends BatonError {
+  override name = "HeldError";
+
+  constructor(message: string) {
+    super("CONFLICT", message, 409);
   }
 }
 
@@ -41,6 +52,17 @@ export const hasCode = (error: unknown, ...codes: number[]): boolean =>
   error instanceof BatonError &&
   !(error instanceof ForeignAnswer) &&
   codes.includes(error.code);
+
+/** The cluster's records keep only the beginning of a message. */
+const MESSAGE_MAX = 200;
+
+/** Describes anything that an app may throw, briefly and never as empty text. */
+export function messageOf(error: unknown): string {
+  const said = (error as Error | undefined)?.message ?? error;
+  const text = said && typeof said == "string" ? said : inspect(error);
+  // The cut must not leave half of a surrogate pair.
+  return Buffer.from(text.slice(0, MESSAGE_MAX)).toString();
+}
 
 const REASONS = {
   handoff: "a successor waits",

@@ -1,5 +1,5 @@
 export { Baton, type Group, Room } from "./client.js";
-export { BatonError, TermEnded } from "./errors.js";
+export { BatonError, HeldError, TermEnded } from "./errors.js";
 export {
   checkWebhook,
   type Claims,

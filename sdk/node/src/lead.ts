@@ -1,20 +1,67 @@
 // A candidate is a session with one part, which ends with its first term.
-import { hostname } from "node:os";
-
 import { now } from "./clock.js";
-import { TermEnded } from "./errors.js";
+import { HeldError, TermEnded } from "./errors.js";
+import { WaitLimit } from "./limit.js";
 import type { Relays } from "./relays.js";
-import { type Job, type Role, Session } from "./session.js";
+import { type Job, processName, type Role, Session } from "./session.js";
 import { type HeldTerm, unwrapped } from "./term.js";
+import type { Term } from "./types.js";
+import type { Fields } from "./wire.js";
 
-export class Candidate extends Session {
+/** With this `seen`, a close leaves a grant's state to the next holder. */
+const NOTHING_SEEN = "0.0.0";
+/** A lock that is released within this time costs no renewal. */
+const BRIEF_MS = 20;
+
+/** Opens sessions until one has had a term. Returns or throws what the work does. */
+export async function lead<T>(
+  relays: Relays,
+  job: Job<T>,
+  limit = new WaitLimit(relays, job.waitMs),
+): Promise<T> {
+  let outcome;
+  while (!outcome) {
+    job.signal?.throwIfAborted();
+    outcome = await new Candidate(relays, job, limit).run(job.signal);
+  }
+  return outcome.value as T;
+}
+
+class Candidate extends Session {
   /** A session in each slot, until one of them has won. */
   #contenders: Role[] = [];
   #closing?: Promise<unknown>;
+  readonly #limit: WaitLimit;
+  /** Unlike the part's, it stays after the work. */
+  #term?: HeldTerm;
 
-  constructor(relays: Relays, job: Job) {
-    const ours = job.slots ? undefined : `${hostname()}-${process.pid}`;
-    super(relays, { ...job, device: job.device ?? ours });
+  constructor(relays: Relays, job: Job, limit: WaitLimit) {
+    const isUnnamed = !job.slots && job.device == undefined;
+    const device = isUnnamed ? processName() : job.device;
+    const optional = {
+      inOrder: isUnnamed || undefined,
+      try: !limit.leftMs || undefined,
+    };
+    super(relays, { ...job, device }, optional);
+    this.#limit = limit;
+  }
+
+  scopeOf({ slot }: Term): Fields {
+    const { user, slots, pool } = this.opening;
+    return slots ? { user, slot, pool } : { user };
+  }
+
+  override get isWorking(): boolean {
+    return super.isWorking && !this.#closing;
+  }
+
+  get #isWaiting(): boolean {
+    return !this.#term && !this.leaving;
+  }
+
+  protected override get longestWaitMs(): number {
+    const leftMs = this.#isWaiting ? this.#limit.leftMs : Infinity;
+    return Math.min(super.longestWaitMs, leftMs);
   }
 
   protected async step(): Promise<void> {
@@ -26,6 +73,34 @@ export class Candidate extends Session {
       await this.#contend();
     } else {
       await this.renew();
+      this.#checkLimit(this.parts.size ? "a grant came too late" : undefined);
+      if (!term && this.#term) {
+        await this.pause(BRIEF_MS);
+      }
+    }
+  }
+
+  /** Follows an answer. Without a `doubt`, that has shown another holder. */
+  #checkLimit(doubt?: string): void {
+    if (!this.#isWaiting || this.#limit.leftMs) {
+      return;
+    }
+    if (!doubt) {
+      throw new HeldError(`another worker holds ${this.opening.user}`);
+    }
+    this.#limit.failed(doubt);
+  }
+
+  protected override async recover(error: unknown): Promise<void> {
+    if (
+      error instanceof HeldError ||
+      (this.#isWaiting && this.#limit.hasGivenUp)
+    ) {
+      throw error;
+    }
+    await super.recover(error);
+    if (this.#isWaiting) {
+      this.#limit.failed(error);
     }
   }
 
@@ -37,7 +112,7 @@ export class Candidate extends Session {
     const fields = waits ? { op: "renew", sessions } : this.opening;
     const answer = await this.post<Role & { sessions: Role[] }>(fields, waits);
     const roles = answer.sessions.map((role, slot) =>
-      failed(role) ? { ...role, session: sessions[slot] } : { ...role, slot },
+      failed(role) ? { ...role, session: sessions[slot] } : { slot, ...role },
     );
     const grants = roles.filter((role) => role.leads);
     const won = grants.find((role) => "state" in role) ?? grants.at(0);
@@ -46,13 +121,17 @@ export class Candidate extends Session {
       // The next renewal brings the right, and begins the work.
       this.session = won.session;
       this.parts.set(0, won);
-      await this.#closeContenders();
+      await this.#closeAll(closesOf(this.#contenders));
+      this.#contenders = [];
+    } else if (!this.#limit.leftMs) {
+      this.#checkLimit(roles.find(failed)?.error);
     } else if (answer.crowded || (!waits && roles.some(failed))) {
       await this.pause();
     }
   }
 
   protected async serve(term: HeldTerm): Promise<void> {
+    this.#term = term;
     try {
       this.outcome = { value: await this.work(term) };
     } catch (error) {
@@ -62,34 +141,53 @@ export class Candidate extends Session {
     // The close overtakes the waiting renewal, which saves its connection. So a
     // late answer may still show the grant, and must not begin the work again.
     this.leaving = this.spent = true;
-    const refused = await this.finish(term);
+    const refused = await this.finish();
     if (refused && "value" in this.outcome) {
       this.outcome = { error: refused };
     }
   }
 
-  /** A grant without a term passes its state on, too. */
-  protected finish(term?: HeldTerm): Promise<unknown> {
-    const { state } = term ?? this.parts.get(0) ?? {};
-    return (this.#closing ??= this.session
-      ? this.close({ session: this.session, state })
-      : this.#closeContenders());
+  protected finish(): Promise<unknown> {
+    return (this.#closing ??= this.#closeAll(this.#closes()));
   }
 
-  /** Passes on the states of further granted slots. */
-  async #closeContenders(): Promise<void> {
-    const sessions = [];
-    for (const { session, state } of this.#contenders) {
-      if (state != undefined) {
-        await this.close({ session, state });
-      } else if (session) {
-        sessions.push(session);
-      }
-    }
-    if (sessions.length) {
-      await this.close({ sessions });
+  /** A second close follows each one with a state, which may be refused. */
+  protected lastRequests(): Fields[] {
+    return this.#closes()
+      .flatMap((one) =>
+        one.state == undefined ? [one] : [one, { session: one.session }],
+      )
+      .map((fields) => ({ ...fields, op: "close" }));
+  }
+
+  #closes(): Fields[] {
+    const { session } = this;
+    return this.#term
+      ? [{ session, state: this.#term.state }]
+      : closesOf([{ ...this.parts.get(0), session }, ...this.#contenders]);
+  }
+
+  /** Returns the refusal of a state. */
+  async #closeAll(closes: Fields[]): Promise<unknown> {
+    // A caller that has given up on the relays waits for only one more attempt.
+    const mostMs = this.#limit.hasGivenUp && !this.#term ? 0 : undefined;
+    const all = closes.map((fields) => this.close(fields, mostMs));
+    return (await Promise.all(all)).find(Boolean);
+  }
+}
+
+/** Sessions without a term pass on the states of their grants, seen or not. */
+function closesOf(roles: Partial<Role>[]): Fields[] {
+  const closes: Fields[] = [];
+  const sessions = [];
+  for (const { session, state } of roles) {
+    if (state != undefined) {
+      closes.push({ session, state });
+    } else if (session) {
+      sessions.push({ session, seen: NOTHING_SEEN });
     }
   }
+  return sessions.length ? [...closes, { sessions }] : closes;
 }
 
 const failed = (role: Role) => Boolean(role.error);

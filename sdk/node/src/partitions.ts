@@ -1,35 +1,50 @@
 // A worker is a session with many parts, which it yields one by one.
-import { randomBytes } from "node:crypto";
+import { randomBytes, randomUUID } from "node:crypto";
 import { hostname } from "node:os";
 
+import { Backoff } from "./backoff.js";
 import { now } from "./clock.js";
-import { hasCode, passes } from "./errors.js";
+import { hasCode, messageOf, passes } from "./errors.js";
 import type { Relays } from "./relays.js";
-import { type Job, type Part, Session } from "./session.js";
-import { type Grant, type HeldTerm, unwrapped } from "./term.js";
+import { type Job, type Part, processName, Session } from "./session.js";
+import { type Grant, type HeldTerm, isEndOf } from "./term.js";
+import type { Term } from "./types.js";
+import type { Fields } from "./wire.js";
 
 /**
- * A worker that leaves waits this long for each request to yield. Other hand-offs
- * can delay one by the policy's `yield_ms`, and the last worker gets none.
+ * A worker that leaves gives up after this time without passing a state on. If
+ * it can't leave one in the cluster, it waits so long for a request to yield.
  */
 const LEAVE_MS = 5000;
+/** The key of a failing partition outlasts the longest pause before a retry. */
+const FAILING_MS = 90_000;
 
 export class Worker extends Session {
   /** The last such epoch of each partition. */
   readonly #yielded = new Map<number | undefined, number>();
   readonly #keep: boolean;
+  readonly #retries: boolean;
+  /** A yield makes the cluster ask for the next partition, which the last list lacks. */
+  #hasYielded = false;
   /** When the last list of partitions arrived. */
   #listed = 0;
   #weightless = false;
   #giveUp?: number;
 
-  constructor(relays: Relays, { name, keep = false, ...job }: Job) {
+  constructor(relays: Relays, { name, keep = false, retry, ...job }: Job) {
     const ours = `${process.pid}@${hostname()}.${randomBytes(3).toString("hex")}`;
-    super(relays, { ...job, tab: name || ours });
+    const repartition = job.repartition || undefined;
+    const optional = { process: name || processName() };
+    super(relays, { ...job, repartition, tab: name || ours }, optional);
     if (keep && !name) {
       throw new TypeError("keep needs a name");
     }
     this.#keep = keep;
+    this.#retries = Boolean(retry);
+  }
+
+  scopeOf({ partition }: Term): Fields {
+    return { user: this.opening.user, partition };
   }
 
   protected async step(): Promise<void> {
@@ -37,11 +52,15 @@ export class Worker extends Session {
     const part =
       parts.find(({ over, term }) => over && !term) ??
       parts.find(({ unread }) => unread);
-    if (this.leaving && !parts.some(({ term }) => term) && !this.#owes(parts)) {
+    const hasStopped = this.leaving && !this.isWorking;
+    const unasked = hasStopped && !part && parts.find(isToLeave);
+    if (hasStopped && !this.#owes(parts)) {
       this.spent = true;
     } else if (this.leaving && !this.#keep && !this.#weightless) {
       await this.renew({ op: "update", weight: 0 });
       this.#weightless = true;
+    } else if (unasked) {
+      await (this.#hasYielded ? this.renew() : this.#leaveState(unasked));
     } else if (!part || (part.unread && part.over != "lost")) {
       await this.renew(part && { partition: part.partition });
     } else {
@@ -51,8 +70,10 @@ export class Worker extends Session {
 
   /** True while a worker that leaves may still hand a state over. */
   #owes(parts: Part[]): boolean {
-    const owed = ({ unread, state, over }: Part) =>
-      (unread || state != undefined) && (over || !this.#keep);
+    const owed = (part: Part) =>
+      part.unread ||
+      isToLeave(part) ||
+      (part.left?.refusal && (part.over || !this.#keep));
     this.#giveUp ??= now() + LEAVE_MS;
     return now() <= this.#giveUp && parts.some(owed);
   }
@@ -61,7 +82,7 @@ export class Worker extends Session {
     if (this.session || !hasCode(error, 409)) {
       return super.recover(error);
     }
-    // Another worker has our name.
+    // Another worker has our name, or the others still have another count.
     this.route.relays.report(error);
     await this.pause();
   }
@@ -72,7 +93,7 @@ export class Worker extends Session {
     try {
       await this.post({ op: "yield", partition, epoch, state });
     } catch (error) {
-      if (state === undefined || passes(error) || hasCode(error, 401, 410)) {
+      if (state === undefined || !isRefusal(error)) {
         throw error;
       }
       // The next attempt goes without the refused state.
@@ -81,8 +102,37 @@ export class Worker extends Session {
     }
     this.parts.delete(partition);
     this.#yielded.set(partition, epoch);
+    this.#hasYielded = true;
+    await this.#passedOn();
+  }
+
+  /** Leaves a state that no successor has asked for to the next holder. */
+  async #leaveState(part: Part): Promise<void> {
+    try {
+      await this.post(this.#lastSave(part));
+      part.left = {};
+    } catch (refusal) {
+      if (!isRefusal(refusal)) {
+        throw refusal;
+      }
+      part.left = { refusal };
+    }
+    await this.#passedOn();
+  }
+
+  #lastSave({ partition, epoch, state }: Part): Fields {
+    return this.numbered({
+      op: "save",
+      partition,
+      epoch,
+      state,
+      stopped: true,
+    });
+  }
+
+  /** Yields and saves bring no right, so a long row of them needs renewals in between. */
+  async #passedOn(): Promise<void> {
     this.#giveUp = undefined;
-    // Yields bring no right, so a long row of them needs renewals in between.
     if (now() - this.#listed > this.waitMs / 2) {
       await this.renew();
     }
@@ -90,6 +140,7 @@ export class Worker extends Session {
 
   protected override take(grants: Grant[], until: number, read: unknown) {
     this.#listed = now();
+    this.#hasYielded = false;
     // A yielded epoch returns after a relay had lost the cluster. An earlier
     // attempt to yield may still take effect, so only a new session works safely.
     if (grants.some((one) => this.#yielded.get(one.partition) == one.epoch)) {
@@ -100,21 +151,76 @@ export class Worker extends Session {
   }
 
   protected async serve(term: HeldTerm): Promise<void> {
+    let backoff;
+    do {
+      try {
+        await this.work(term);
+        return;
+      } catch (error) {
+        if (term.signal.aborted) {
+          if (!isEndOf(term, error)) {
+            this.route.relays.report(error);
+          }
+        } else if (this.#retries) {
+          backoff ??= new Backoff();
+          await this.#showFailure(term, error, backoff.failed());
+          await backoff.pause(term.signal);
+        } else {
+          this.fail(error);
+        }
+      }
+    } while (!term.signal.aborted);
+  }
+
+  /** Tells the app, and writes the key that `baton partitions` prints. */
+  async #showFailure(term: HeldTerm, error: unknown, failures: number) {
+    const { relays } = this.route;
+    const { partition, signal } = term;
+    relays.reportFailure(
+      `partition ${partition} of ${this.opening.user}`,
+      error,
+    );
     try {
-      await this.work(term);
-    } catch (error) {
-      if (!term.signal.aborted) {
-        this.fail(error);
-      } else if (unwrapped(error, term) !== term.signal.reason) {
-        this.route.relays.report(error);
+      await this.fork(signal).call("/v1/state", {
+        ...term.fence,
+        op: "set",
+        id: randomUUID(),
+        key: `failing/partition-${partition}`,
+        value: { error: messageOf(error), failures },
+        ttlMs: FAILING_MS,
+      });
+    } catch (refusal) {
+      if (!signal.aborted) {
+        relays.report(refusal);
       }
     }
   }
 
   protected async finish(): Promise<void> {
     const { session, leaving } = this;
+    const lost = [...this.parts.values()].find(({ left }) => left?.refusal);
+    if (lost) {
+      this.route.relays.report(lost.left?.refusal);
+    }
     if (session) {
       await this.close({ session, detach: this.#keep && leaving });
     }
   }
+
+  protected lastRequests(): Fields[] {
+    const { session } = this;
+    const saves = [...this.parts.values()]
+      .map((part) => ({ ...part, state: (part.term ?? part).state }))
+      .filter(isToLeave)
+      .map((part) => this.#lastSave(part));
+    return session
+      ? [...saves, { op: "close", session, detach: this.#keep }]
+      : [];
+  }
 }
+
+const isToLeave = ({ state, left }: Part) => state != undefined && !left;
+
+/** True if a repeat with the same state is of no use, though the session lasts. */
+const isRefusal = (error: unknown) =>
+  !passes(error) && !hasCode(error, 401, 410);

@@ -3,6 +3,7 @@ import * as http from "node:http";
 import * as https from "node:https";
 
 import { now } from "./clock.js";
+import { BatonError, messageOf } from "./errors.js";
 import { Resolver } from "./resolver.js";
 import type { Options } from "./types.js";
 
@@ -58,6 +59,11 @@ export class Relays {
     this.#secure = options.agent ?? new https.Agent(POOL);
   }
 
+  /** The app's own agent. */
+  get agent(): http.Agent | undefined {
+    return this.#options.agent;
+  }
+
   request(relay: number, path: string, options: http.RequestOptions) {
     const url = this.urls[relay] + path;
     const { lookup } = this.#resolvers[relay];
@@ -103,6 +109,16 @@ export class Relays {
     if (!this.#warnings.has(text) && this.#warnings.size < WARNINGS_MAX) {
       this.#warnings.add(text);
       console.warn(`baton: ${text}`);
+    }
+  }
+
+  /** No call throws such a failure of the app's work, so the console shows each. */
+  reportFailure(what: string, cause: unknown): void {
+    if (this.#options.onError) {
+      const message = `${what} has failed: ${messageOf(cause)}`;
+      this.report(Object.assign(new BatonError("FAILED", message), { cause }));
+    } else {
+      console.warn("baton: %s has failed:", what, cause);
     }
   }
 

@@ -8,6 +8,7 @@ import {
   BatonError,
   ForeignAnswer,
   hasCode,
+  HeldError,
   NoToken,
   passes,
 } from "./errors.js";
@@ -25,7 +26,10 @@ const SUSPECT_MS = 250;
 const NOT_SENT = ["connect", "getaddrinfo"];
 
 /** An error as a relay sends it. */
-export type Refusal = Omit<BatonError, "status"> & { error: string };
+export type Refusal = Omit<BatonError, "status"> & {
+  error: string;
+  held?: boolean;
+};
 
 interface Attempt extends Abortable {
   /** For how long the relay itself may wait before it answers. */
@@ -80,11 +84,19 @@ export class Route {
   }
 
   /** Returns a route for a request beside this one's. */
-  fork(): Route {
-    const route = new Route(this.relays);
+  fork(signal?: AbortSignal): Route {
+    const route = new Route(this.relays, signal);
     route.#relay = this.#relay;
     route.#tokens = this.#tokens;
     return route;
+  }
+
+  /** Returns what another thread needs to go on with this route. */
+  describe(path: string) {
+    const { urls, agent } = this.relays;
+    const inOrder = [...urls.slice(this.#relay), ...urls.slice(0, this.#relay)];
+    const token = this.#tokens.last;
+    return { urls: inOrder.map((url) => url + path), token, agent };
   }
 
   get #url(): string {
@@ -181,7 +193,9 @@ export class Route {
 
   #refusal(code: number, said?: Refusal): BatonError {
     if (typeof said?.message == "string" && /^[A-Z_]+$/.test(said.error)) {
-      return new BatonError(said.error, said.message, code, said.revision);
+      return said.held
+        ? new HeldError(said.message)
+        : new BatonError(said.error, said.message, code, said.revision);
     }
     return code >= 500 || code == 429
       ? this.failure(`HTTP ${code}`)

@@ -2,21 +2,39 @@
 // partitions, or one baton. It sends one request at a time, because each renews
 // it and lists all its parts: so the last answer is the truth.
 import { randomUUID } from "node:crypto";
+import { hostname } from "node:os";
 
 import { now, sleep } from "./clock.js";
 import { hasCode, passes, TermEnded } from "./errors.js";
+import { closeAtExit, type Exiting, type LastRequests } from "./exit.js";
 import { PATIENCE_MS, type Relays } from "./relays.js";
 import { Route } from "./route.js";
-import { type Grant, HeldTerm } from "./term.js";
-import type { LeadOptions, PartitionOptions, Work } from "./types.js";
-import type { Fields } from "./wire.js";
+import { type Grant, HeldTerm, type Holder } from "./term.js";
+import type { LeadOptions, PartitionOptions, Term } from "./types.js";
+import { encodeSync, type Fields } from "./wire.js";
 
 const PATH = "/v1/sessions";
 /** Timers stand still while the machine sleeps, so we read the clock this often. */
 const LOOK_MS = 250;
+const STOP_MS = { usual: 300_000, longest: 86_400_000 };
+
+export const processName = () => `${hostname()}-${process.pid}`;
+
+export function checkTimes({ ttlMs, stopTimeoutMs: stopMs }: LeadOptions) {
+  if (ttlMs !== undefined && !(ttlMs >= 1000 && ttlMs <= 240_000)) {
+    throw new RangeError(`expected a ttlMs of 1000 to 240000, not ${ttlMs}`);
+  }
+  if (stopMs !== undefined && !(stopMs >= 0 && stopMs <= STOP_MS.longest)) {
+    throw new RangeError(
+      `expected a stopTimeoutMs of up to a day, not ${stopMs}`,
+    );
+  }
+}
 
 /** A caller's work and options, and further fields for the `open`. */
-export type Job = LeadOptions & PartitionOptions & Fields & { work: Work };
+export type Job<T = unknown> = LeadOptions &
+  PartitionOptions &
+  Fields & { work: (term: HeldTerm) => T | Promise<T> };
 
 /** A relay's answer about one session. */
 export interface Role extends Grant {
@@ -38,14 +56,15 @@ export interface Part extends Grant {
   unread?: boolean;
   /** The work has returned, and not because its right ran out. */
   done?: boolean;
+  /** The outcome of leaving its state in the cluster, when the worker stops. */
+  left?: { refusal?: unknown };
   /** Asked for, or gone. */
   over?: "handoff" | "lost";
 }
 
-export abstract class Session {
+export abstract class Session implements Holder, Exiting {
   protected readonly route: Route;
-  protected readonly work: Work;
-  protected readonly opening: Fields;
+  protected readonly work: Job["work"];
   protected readonly waitMs: number;
   /** By partition. A baton is part 0. */
   protected readonly parts = new Map<number, Part>();
@@ -59,6 +78,10 @@ export abstract class Session {
   /** Ends the caller's call. Without one, the caller may begin another session. */
   protected outcome?: { value?: unknown; error?: unknown };
   readonly #ttlMs: number;
+  readonly #opening: Fields;
+  /** Fields of the `open` that the caller didn't ask for, and an older relay refuses. */
+  #optional?: Fields;
+  #sequence = 0;
   /** Ends a pause or the waiting renewal. */
   #wake = new AbortController();
   #seen?: string;
@@ -66,16 +89,19 @@ export abstract class Session {
   #calm = false;
   #timer?: NodeJS.Timeout;
 
-  constructor(relays: Relays, { work, ttlMs = 8000, ...fields }: Job) {
-    if (!(ttlMs >= 1000 && ttlMs <= 240_000)) {
-      throw new RangeError(`expected a ttlMs of 1000 to 240000, not ${ttlMs}`);
-    }
+  constructor(relays: Relays, job: Job, optional: Fields) {
+    const { work, ttlMs = 8000, stopTimeoutMs, ...fields } = job;
+    checkTimes(job);
     // The session's TTL is a quarter longer than the caller's, and a renewal
     // waits for a tenth of it. So the right never falls below the caller's TTL.
     this.#ttlMs = Math.round(ttlMs * 1.25);
     this.waitMs = Math.floor(this.#ttlMs / 10);
     const ours = { id: randomUUID(), ttlMs: this.#ttlMs, longRight: true };
-    this.opening = { ...fields, ...ours, op: "open", signal: undefined };
+    this.#opening = { ...fields, ...ours, op: "open", signal: undefined };
+    this.#optional = { ...optional, stopMs: STOP_MS.usual };
+    if (stopTimeoutMs !== undefined) {
+      this.#opening.stopMs = Math.ceil(stopTimeoutMs);
+    }
     this.route = new Route(relays);
     this.work = work;
     relays.prefetch();
@@ -87,15 +113,63 @@ export abstract class Session {
   protected abstract serve(term: HeldTerm): Promise<void>;
   /** Closes the session. All work has returned. */
   protected abstract finish(): Promise<unknown>;
+  /** Returns the requests that close the session, for a process that exits. */
+  protected abstract lastRequests(): Fields[];
+  abstract scopeOf(term: Term): Fields;
+
+  protected get opening(): Fields {
+    return { ...this.#optional, ...this.#opening };
+  }
+
+  /** For how long the next renewal may wait for news. */
+  protected get longestWaitMs(): number {
+    return Math.min(this.waitMs, this.leaving ? 1000 : Infinity);
+  }
+
+  fork(signal?: AbortSignal): Route {
+    return this.route.fork(signal);
+  }
+
+  async write(term: Term, fields: Fields, signal?: AbortSignal) {
+    const { partition } = this.scopeOf(term);
+    const body = this.numbered({ ...fields, partition, epoch: term.epoch });
+    await this.fork(signal).call(PATH, body);
+  }
+
+  /** With its number, a late repeat of a write can't undo a later write. */
+  protected numbered(fields: Fields): Fields {
+    return { ...fields, session: this.session, sequence: ++this.#sequence };
+  }
+
+  get isWorking(): boolean {
+    return [...this.parts.values()].some((part) => part.term);
+  }
+
+  exit(): LastRequests {
+    const warn = (text: string) => this.route.relays.warn(text);
+    this.#leave(new TermEnded("stopped"));
+    const bodies = this.lastRequests().flatMap((fields) => {
+      try {
+        return encodeSync(fields, warn);
+      } catch (error) {
+        warn(`a state is lost at the exit: ${error}`);
+        return [];
+      }
+    });
+    return { ...this.route.describe(PATH), bodies };
+  }
 
   /** The signal ends the terms, with `reason` or its own. */
   async run(signal?: AbortSignal, reason?: TermEnded) {
     const leave = () => this.#leave(reason ?? signal?.reason);
     signal?.addEventListener("abort", leave);
+    const withdraw = closeAtExit(this);
     try {
       while (!this.spent) {
         this.#wake = new AbortController();
-        await this.step().catch((error) => this.recover(error));
+        await this.step().catch((error) =>
+          this.#dropOptional(error) ? undefined : this.recover(error),
+        );
       }
     } catch (error) {
       this.fail(error);
@@ -103,7 +177,7 @@ export abstract class Session {
     this.parts.forEach((part) => end(part, "lost"));
     await Promise.all([...this.parts.values()].map((part) => part.returned));
     signal?.removeEventListener("abort", leave);
-    await this.finish();
+    await this.finish().finally(withdraw);
     if (this.outcome && "error" in this.outcome) {
       throw this.outcome.error;
     }
@@ -128,8 +202,7 @@ export abstract class Session {
    * `open`, for example, tells which sessions to close.
    */
   protected post<T>(fields: Fields, waits = false): Promise<T> {
-    const longest = Math.min(this.waitMs, this.leaving ? 1000 : Infinity);
-    const waitMs = waits ? longest : undefined;
+    const waitMs = waits ? this.longestWaitMs : undefined;
     const patienceMs = fields.op == "open" ? Infinity : this.waitMs + 500;
     const body = { ...fields, session: this.session, waitMs };
     this.#calm = false;
@@ -138,7 +211,7 @@ export abstract class Session {
       leastMs: Math.min(patienceMs, PATIENCE_MS),
       deadline: now() < this.until ? this.until : Infinity,
       signal: waits ? this.#wake.signal : undefined,
-      expects: '"session', // or "sessions"
+      expects: fields.op == "save" ? "{" : '"session', // or "sessions"
       // Thousands of partitions in each answer would make the next yields late.
       skips: fields.op == "yield",
     });
@@ -193,7 +266,7 @@ export abstract class Session {
   }
 
   async #begin(part: Part, until: number): Promise<void> {
-    const term = (part.term = new HeldTerm(part, until));
+    const term = (part.term = new HeldTerm(this, part, until));
     await this.serve(term);
     part.done = term.signal.reason?.reason != "expired";
     term.end(new TermEnded("closed"));
@@ -213,6 +286,15 @@ export abstract class Session {
     }
   }
 
+  /** Returns true if the `open` is worth repeating as an older relay knows it. */
+  #dropOptional(error: unknown): boolean {
+    if (this.session || !this.#optional || !hasCode(error, 400)) {
+      return false;
+    }
+    this.#optional = undefined;
+    return true;
+  }
+
   /** Prepares the next attempt, or throws the error that forbids one. */
   protected async recover(error: unknown): Promise<void> {
     const { aborted, reason } = this.#wake.signal;
@@ -224,18 +306,21 @@ export abstract class Session {
     }
   }
 
-  protected pause(): Promise<void> {
-    return sleep(Math.min(this.waitMs, 1000), this.#wake.signal);
+  protected pause(ms = Math.min(this.waitMs, 1000)): Promise<void> {
+    return sleep(ms, this.#wake.signal);
   }
 
   /**
    * Closes a session even if its state is refused, and returns that error.
    * Without an answer, the sessions expire.
    */
-  protected async close(fields: Fields): Promise<unknown> {
+  protected async close(
+    fields: Fields,
+    mostMs = this.#ttlMs,
+  ): Promise<unknown> {
     const route = this.route.fork();
     try {
-      await route.call(PATH, { op: "close", ...fields }, 0, this.#ttlMs);
+      await route.call(PATH, { op: "close", ...fields }, 0, mostMs);
     } catch (error) {
       if (passes(error)) {
         return;

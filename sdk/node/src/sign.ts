@@ -1,7 +1,9 @@
 import * as crypto from "node:crypto";
 
-/** The text of the relays' `secret-file`, or a parsed file of `baton-token new-key`. */
-export type SigningKey = string | { keys: crypto.JsonWebKey[] };
+import { readSecret, type Secret, unquoted } from "./secret.js";
+
+/** The text or bytes of the relays' `secret-file`, or a parsed file of `baton-token new-key`. */
+export type SigningKey = Secret | { keys: crypto.JsonWebKey[] };
 
 export interface Claims {
   user: string;
@@ -14,10 +16,6 @@ export interface Claims {
   /** Further claims, such as `iss` and `aud`. */
   more?: Record<string, unknown>;
 }
-
-/** Reads a secret as relays read its file: without blanks or quotes around it. */
-export const bare = (secret: string) =>
-  secret.trim().replace(/^(["'])(.*)\1$/, "$2");
 
 const part = (json: object) =>
   Buffer.from(JSON.stringify(json)).toString("base64url");
@@ -42,12 +40,14 @@ function signatureOf(text: string, jwk: crypto.JsonWebKey): Buffer {
 }
 
 function lastKeyOf(key: SigningKey): crypto.JsonWebKey {
-  if (typeof key != "string") {
+  if (typeof key != "string" && !ArrayBuffer.isView(key)) {
     return key.keys.at(-1) ?? {};
   }
-  const secret = Buffer.from(bare(key));
+  const whole = readSecret(key);
+  // Relays take a secret both with and without its quotes, if it is long enough.
+  const secret = unquoted(whole).length < 32 ? whole : unquoted(whole);
   // The unparsed text of keys would make tokens that every relay refuses.
-  if (secret.length < 32 || key.trim().startsWith("{")) {
+  if (secret.length < 32 || /^\{\s*"/.test(`${whole}`)) {
     throw new TypeError(
       "expected a secret of 32 bytes or more, or parsed keys",
     );
@@ -72,19 +72,25 @@ export function signToken(key: SigningKey, claims: Claims): string {
  * of the relays' `webhook-secret-file`, and the header `Baton-Signature`.
  */
 export function checkWebhook(
-  secret: string,
+  secret: Secret,
   header: string | string[] | null | undefined,
   body: string | Uint8Array,
 ): boolean {
   const said = new URLSearchParams(`${header}`.replaceAll(",", "&"));
   const time = said.get("t") ?? "";
   const given = Buffer.from(said.get("v1") ?? "");
-  const mac = crypto.createHmac("sha256", bare(secret)).update(`${time}.`);
-  const expected = Buffer.from(mac.update(body).digest("hex"));
+  const signs = (key: Buffer) => {
+    const mac = crypto.createHmac("sha256", key).update(`${time}.`);
+    const expected = Buffer.from(mac.update(body).digest("hex"));
+    return (
+      given.length == expected.length && crypto.timingSafeEqual(given, expected)
+    );
+  };
+  // A relay signs with its file's quotes, but only the app's copy may have some.
+  const whole = readSecret(secret);
   return (
-    bare(secret) != "" &&
+    unquoted(whole).length > 0 &&
     Math.abs(Date.now() / 1000 - Number(time)) < 300 &&
-    given.length == expected.length &&
-    crypto.timingSafeEqual(given, expected)
+    [whole, unquoted(whole)].some(signs)
   );
 }

@@ -1,6 +1,8 @@
 import { now } from "./clock.js";
 import { TermEnded } from "./errors.js";
-import type { Term } from "./types.js";
+import type { Route } from "./route.js";
+import type { Abortable, Term } from "./types.js";
+import type { Fields } from "./wire.js";
 
 /** A baton or a partition in a relay's answer. */
 export interface Grant extends Partial<Pick<Term, "slot" | "partition">> {
@@ -10,6 +12,16 @@ export interface Grant extends Partial<Pick<Term, "slot" | "partition">> {
   yieldMs?: number;
 }
 
+/** What a term needs of its session. */
+export interface Holder {
+  /** Returns a route for a request beside the renewals. */
+  fork(signal?: AbortSignal): Route;
+  /** Returns the fields that name the term's scope. */
+  scopeOf(term: Term): Fields;
+  /** Sends a `save` or `publish`. */
+  write(term: Term, fields: Fields, signal?: AbortSignal): Promise<void>;
+}
+
 /** Each look at the term reads the clock, because work may resume before a timer. */
 export class HeldTerm implements Term {
   readonly #controller = new AbortController();
@@ -17,9 +29,11 @@ export class HeldTerm implements Term {
   readonly slot: number;
   readonly partition: number;
   state: unknown;
+  readonly #holder: Holder;
   #until: number;
 
-  constructor(grant: Grant, until: number) {
+  constructor(holder: Holder, grant: Grant, until: number) {
+    this.#holder = holder;
     this.epoch = grant.epoch;
     this.slot = grant.slot ?? 0;
     this.partition = grant.partition ?? 0;
@@ -45,6 +59,38 @@ export class HeldTerm implements Term {
     return this.#controller.signal.aborted ? 0 : left;
   }
 
+  save(state: unknown, options?: Abortable): Promise<void> {
+    // Otherwise the hand-over would replace the progress by an older state.
+    this.state = state;
+    const fields = { op: "save", state: state ?? undefined };
+    return this.#holder.write(this, fields, options?.signal);
+  }
+
+  publish(value: unknown, options?: Abortable): Promise<void> {
+    const fields = { op: "publish", value: value ?? null };
+    return this.#holder.write(this, fields, options?.signal);
+  }
+
+  async verify(options?: Abortable): Promise<boolean> {
+    const route = this.#holder.fork(options?.signal);
+    const answer = await route.call<Fields>("/v1/verify", this.fence);
+    return answer.valid === true;
+  }
+
+  /** An app that logs a term must not log the session's token, so it is no field. */
+  get holder(): Holder {
+    return this.#holder;
+  }
+
+  get fence(): Fields {
+    return { ...this.#holder.scopeOf(this), epoch: this.epoch };
+  }
+
+  /** Unlike `right`, it stays true while the work stops. */
+  get isHeld(): boolean {
+    return now() < this.#until;
+  }
+
   /** An earlier right holds even if a later answer gives less. */
   extend(until: number): void {
     this.#until = Math.max(this.#until, until);
@@ -56,6 +102,10 @@ export class HeldTerm implements Term {
     this.#controller.abort(reason);
   }
 }
+
+/** True if the work has only passed on the end of its term. */
+export const isEndOf = (term: Term, error: unknown): boolean =>
+  term.signal.aborted && unwrapped(error, term) === term.signal.reason;
 
 /** Node's own functions wrap the reason of a signal. */
 export function unwrapped(error: unknown, term: Term): unknown {

@@ -17,6 +17,11 @@ export class Tokens {
 
   constructor(readonly relays: Relays) {}
 
+  get last(): string | undefined {
+    const { token } = this.relays;
+    return typeof token == "string" ? token.trim() : this.#last;
+  }
+
   /** A relay has refused the last token. */
   discard(): void {
     this.#last = undefined;

@@ -1,5 +1,7 @@
 import type { Agent } from "node:http";
 
+import type { TermEnded } from "./errors.js";
+
 export interface Options {
   /** Tried in this order. Default: `BATON_RELAYS`, with commas. */
   relays?: string | readonly string[];
@@ -26,9 +28,16 @@ interface WorkOptions extends Abortable {
    * replaced after up to 1.4 times as long. Default: 8,000.
    */
   ttlMs?: number;
+  /**
+   * For how long a successor waits for work that was asked to stop: up to a day.
+   * Default: 300,000.
+   */
+  stopTimeoutMs?: number;
 }
 
 export interface LeadOptions extends WorkOptions {
+  /** Limits the wait for the baton, but not the work. 0 only tries. */
+  waitMs?: number;
   /** Names the worker. Default: the host's name and the process id. */
   device?: string;
   /** -100 to 100. Like `features`, it counts towards the worker's score. */
@@ -47,8 +56,80 @@ export interface PartitionOptions extends WorkOptions {
    * same partitions, unless the others have them by then.
    */
   name?: string;
-  /** The partitions wait for a restart under `name` also after a stop, and lose their states. */
+  /** The partitions wait for a restart under `name` also after a stop. */
   keep?: boolean;
+  /** Work that throws runs again after a pause, instead of stopping the worker. */
+  retry?: boolean;
+  /** If the others have another count, the worker waits for their end instead of failing. */
+  repartition?: boolean;
+}
+
+/** Needs `key`, `everyMs` or both. */
+export interface OnceOptions
+  extends WorkOptions, Pick<LeadOptions, "device" | "waitMs"> {
+  /** Names the run alike on all replicas, such as "2027-01-31". */
+  key?: string | number;
+  /** The job's period. Without `key`, the job runs once in each period. */
+  everyMs?: number;
+  /** The offset of the time zone in which the periods begin. Default: 0. */
+  utcOffsetMs?: number;
+  /** How often a key may begin, on all replicas together. Default: 3. */
+  attempts?: number;
+  /** Returns instead of waiting while another replica runs this key. */
+  skip?: boolean;
+}
+
+/** The term in which a job runs. */
+export interface Run<State = unknown> extends Term<State> {
+  readonly key: string;
+  /** Counts from 1. */
+  readonly attempt: number;
+}
+
+/** `ran` tells whether this call ran the work. `failed`: no attempt is left. */
+export type OnceResult<T> = { key: string } & (
+  | { ran: true; status: "finished"; value: T }
+  | { ran: false; status: "finished" | "running" | "failed"; value?: undefined }
+);
+
+export interface Job {
+  job: string;
+  everyMs?: number;
+  overdue: boolean;
+  runs: {
+    key: string;
+    attempt: number;
+    epoch: number;
+    device: string;
+    beganMs: number;
+    tookMs?: number;
+    outcome: string;
+    error?: string;
+  }[];
+}
+
+export interface ElectorOptions<State = unknown> extends Omit<
+  LeadOptions,
+  "waitMs"
+> {
+  /** Published in each term, before `onElected`. */
+  value?: unknown;
+  /** May return at once, or work until the term ends. If it throws, the term ends. */
+  onElected?: Work<State>;
+  /** Called as soon as the term ends. The successor waits for both callbacks. */
+  onLost?: (reason: TermEnded["reason"], term: Term<State>) => unknown;
+}
+
+/** Contends in the background, and again after each term or error. */
+export interface Elector<State = unknown> {
+  /** Reads the clock, so it is also right after a pause. */
+  readonly isLeader: boolean;
+  /** Only while it leads. */
+  readonly term: Term<State> | undefined;
+  /** Does nothing if it has started. It keeps the process alive until `stop`. */
+  start(): this;
+  /** Resolves after the hand-over. That needs the callbacks' end, so they must not await it. */
+  stop(): Promise<void>;
 }
 
 /** One time as the leader. */
@@ -67,6 +148,12 @@ export interface Term<State = unknown> {
   check(): void;
   /** For how many ms no other worker can lead, or 0 after the end. */
   right(): number;
+  /** Sets `state` and stores it, so that it survives a crash. `undefined` erases it. */
+  save(state: State | undefined, options?: Abortable): Promise<void>;
+  /** Shows up to 4 KiB of JSON to `leader` and `observe`, until the term ends. */
+  publish(value: unknown, options?: Abortable): Promise<void>;
+  /** Asks the cluster whether this epoch still leads. */
+  verify(options?: Abortable): Promise<boolean>;
 }
 
 /** Runs for one term. */
@@ -75,6 +162,18 @@ export type Work<State = unknown, T = unknown> = (term: Term<State>) => T;
 /** Chooses one device's baton instead of the user's. */
 export interface ScopeOptions extends Abortable {
   device?: string;
+}
+
+/** Chooses a partition, or a slot of a pool, instead of the group's baton. */
+export interface PartOptions {
+  partition?: number;
+  slot?: number;
+  pool?: string;
+}
+
+export interface LeaderOptions extends ScopeOptions, PartOptions, ReadOptions {
+  /** Also reads what the holder has published. */
+  value?: boolean;
 }
 
 export interface ReadOptions extends Abortable {
@@ -95,7 +194,7 @@ interface Member {
 
 export type Right = "read" | "write" | "send" | "lead";
 
-export interface Leader {
+export interface Leader<Value = unknown> {
   /** One of these two names the group. */
   user?: string;
   room?: string;
@@ -105,6 +204,8 @@ export interface Leader {
   epoch: number;
   sinceMs: number;
   handingOver: boolean;
+  /** What the holder has published in this term, if you asked for it. */
+  value?: Value;
   /** Only stale answers have these. */
   ageMs?: number;
   ageUnknown?: boolean;
@@ -164,11 +265,13 @@ export interface Sent {
   repeated: boolean;
 }
 
-export interface DeleteOptions extends Order {
+export interface DeleteOptions extends Order, PartOptions {
   /** Must be the key's revision, or 0 for an absent key. */
   ifRevision?: number;
-  /** Must be that of the user's leader. */
+  /** Must be that of the user's leader, or of the partition or slot. */
   epoch?: number;
+  /** Stands for its epoch, partition and slot. With `undefined`, the write fails. */
+  term?: Term;
 }
 
 export interface SetOptions extends DeleteOptions {

@@ -32,11 +32,23 @@ export async function encode(
   fields: object,
   warn: (loss: string) => void,
 ): Promise<string> {
+  const read: Fields = { ...fields };
+  for (const [name, value] of Object.entries(read)) {
+    if (isBlob(value)) {
+      read[name] = await readBlob(value);
+    }
+  }
+  return encodeSync(read, warn);
+}
+
+/** Throws for a Blob, which only `encode` can read. */
+export function encodeSync(fields: object, warn: (loss: string) => void) {
   const body: Fields = {};
   for (const [name, value] of Object.entries(fields)) {
-    if (isBinary(value)) {
-      const bytes = isBlob(value) ? await readBlob(value) : copyBytes(value);
-      body[name + BYTES] = Buffer.from(bytes).toString("base64");
+    if (isBlob(value)) {
+      throw new TypeError(`the Blob in ${name} can't be read at once`);
+    } else if (isBinary(value)) {
+      body[name + BYTES] = Buffer.from(copyBytes(value)).toString("base64");
     } else {
       if (OPAQUE.includes(name)) {
         check(name, value, warn);

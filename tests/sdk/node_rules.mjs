@@ -1,0 +1,191 @@
+// What only the library for Node.js has: its exit, its cluster, its types. No
+// session expires within these tests, so each hand-over is an orderly one.
+import assert from "node:assert/strict";
+import cluster from "node:cluster";
+import { createHmac } from "node:crypto";
+import { once } from "node:events";
+import { get } from "node:http";
+import { connect, createServer } from "node:net";
+import { json, text } from "node:stream/consumers";
+import { afterEach, test } from "node:test";
+import { setTimeout as sleep } from "node:timers/promises";
+import { fileURLToPath } from "node:url";
+
+import { Baton, signToken } from "../../sdk/node/dist/index.js";
+
+const { BATON_RELAYS, SECURE } = process.env;
+const ttlMs = 240_000;
+const reports = [];
+const baton = new Baton({ onError: (error) => reports.push(error) });
+const exec = fileURLToPath(new URL("node_server.mjs", import.meta.url));
+cluster.setupPrimary({ exec, silent: true });
+
+afterEach(() => {
+  Object.values(cluster.workers).forEach((one) => one.process.kill("SIGKILL"));
+  reports.length = 0;
+});
+
+async function until(condition) {
+  for (let left = 600; left; left--, await sleep(50)) {
+    const found = await condition();
+    if (found) {
+      return found;
+    }
+  }
+  assert.fail(`not in time: ${condition}`);
+}
+
+const joined = (group, n) =>
+  until(async () => (await baton.presence(group)).devices.length == n);
+
+const leaderOf = (group) =>
+  until(async () => {
+    const { value } = await baton.leader(group, { value: true });
+    return Object.values(cluster.workers).find(
+      (one) => one.process.pid == value,
+    );
+  });
+
+/** Returns what the worker has printed. */
+async function end(worker, how = () => worker.process.kill("SIGTERM")) {
+  const ends = [once(worker, "exit"), text(worker.process.stderr)];
+  how();
+  const [[code], printed] = await Promise.all(ends);
+  assert.equal(code, 0, printed);
+  return printed;
+}
+
+const inherited = (group) =>
+  baton.lead(group, (term) => term.state, { ttlMs, waitMs: 60_000 });
+
+test("one worker of a cluster leads, and each exit hands over", async () => {
+  const GROUP = "node-cluster";
+  const workers = [1, 2, 3].map(() => cluster.fork({ GROUP }));
+  const [[{ port }]] = await Promise.all(
+    workers.map((one) => once(one, "listening")),
+  );
+  const first = await leaderOf(GROUP);
+  const answers = new Map();
+  const ask = async () => {
+    const request = get({ host: "127.0.0.1", port, agent: false });
+    return json((await once(request, "response"))[0]);
+  };
+  await until(async () => {
+    answers.set(...(await ask()));
+    return answers.size == 3 && answers.get(first.process.pid);
+  });
+  assert.deepEqual([...answers.values()].sort(), [false, false, true]);
+  await joined(GROUP, 3);
+  const state = inherited(GROUP);
+  await joined(GROUP, 4);
+  const [follower, second] = workers.filter((one) => one != first);
+  assert.equal(await end(follower), "");
+  assert.equal(await end(first), "");
+  assert.equal(await leaderOf(GROUP), second);
+  await until(async () => (await ask())[1]);
+  assert.equal(await end(second, () => second.disconnect()), "");
+  assert.deepEqual(await state, ["stopped", "stopped"]);
+});
+
+test("an exit leaves a partition's state, also with an own authority", async () => {
+  const worker = cluster.fork({ GROUP: "node-exit", BATON_RELAYS: SECURE });
+  await leaderOf("node-exit");
+  worker.send("share");
+  await once(worker, "message");
+  assert.equal(await end(worker), "");
+  const stopping = new AbortController();
+  const { signal } = stopping;
+  const work = (term) => stopping.abort(term.state);
+  await baton.leadPartitions("node-exit-parts", 1, work, { ttlMs, signal });
+  assert.equal(signal.reason, "partition 0");
+});
+
+test("an exit keeps the baton while a child process may work", async () => {
+  const worker = cluster.fork({ GROUP: "node-child" });
+  await leaderOf("node-child");
+  worker.send("spawn");
+  await once(worker, "message");
+  assert.match(await end(worker), /child process/);
+  assert.ok((await baton.leader("node-child")).holder);
+});
+
+test("an exit passes a silent relay, and ends without any", async () => {
+  const { hostname, port } = new URL(BATON_RELAYS);
+  let isSilent = false;
+  const proxy = createServer((near) => {
+    near.on("error", () => {}).unref();
+    if (!isSilent) {
+      const far = connect(port, hostname).on("error", () => {});
+      near.pipe(far.unref()).pipe(near);
+    }
+  });
+  await once(proxy.unref().listen(0, "127.0.0.1"), "listening");
+  const url = `http://127.0.0.1:${proxy.address().port}`;
+  cluster.fork({ GROUP: "node-two", BATON_RELAYS: `${url},${BATON_RELAYS}` });
+  cluster.fork({ GROUP: "node-one", BATON_RELAYS: url });
+  const workers = await Promise.all(["node-two", "node-one"].map(leaderOf));
+  isSilent = true;
+  const [, printed] = await Promise.all(workers.map((one) => end(one)));
+  assert.match(printed, /no answer/);
+  assert.equal((await baton.leader("node-two")).holder, null);
+});
+
+test("an elector outlasts its callbacks' errors, and can start again", async (t) => {
+  const listeners = process.listenerCount("exit");
+  const reasons = [];
+  const elector = baton.elector("node-errors", {
+    ttlMs,
+    onElected: () => assert.ok(reasons.length, "no database"),
+    onLost: async (reason) => reasons.push(await sleep(20, reason)),
+  });
+  t.after(() => elector.stop());
+  elector.start().start();
+  const { epoch } = await until(() => elector.term);
+  assert.ok(reports.some(({ cause }) => cause?.message == "no database"));
+  void elector.stop();
+  assert.equal(elector.isLeader, false);
+  const unfenced = baton.setState("node-errors", "a/b", 1, {
+    term: elector.term,
+  });
+  await assert.rejects(unfenced, { status: "STALE_EPOCH" });
+  elector.start();
+  const term = await until(() => elector.term);
+  assert.ok(term.epoch > epoch);
+  await assert.rejects(baton.setState("other", "a/b", 1, { term }), TypeError);
+  await elector.stop();
+  assert.deepEqual(reasons, ["closed", "stopped", "stopped"]);
+  assert.equal(process.listenerCount("exit"), listeners);
+});
+
+test("once returns the work's value, and reports a key without attempts", async () => {
+  const run = (work, options) => baton.once("node-once", work, options);
+  const result = await run(({ key }) => `ran ${key}`, { key: 7 });
+  assert.deepEqual(result, {
+    ran: true,
+    status: "finished",
+    key: "7",
+    value: "ran 7",
+  });
+  const last = { key: 8, attempts: 1 };
+  await assert.rejects(run(() => Promise.reject(), last));
+  assert.equal((await run(assert.fail, last)).status, "failed");
+  assert.ok(reports.some(({ message }) => /node-once for 8/.test(message)));
+  await assert.rejects(run(assert.fail, { key: new Date() }), TypeError);
+  await assert.rejects(run(assert.fail, { key: 9, waitMs: NaN }), RangeError);
+  assert.throws(() => baton.elector("x", { stopTimeoutMs: -1 }), RangeError);
+});
+
+test("a secret may be a file's bytes, also in UTF-16", () => {
+  const secret = "correct-horse-battery-staple-0123456789";
+  const wide = (words) => Buffer.from(words, "utf16le");
+  const binary = Buffer.alloc(32, 0xc3);
+  for (const [file, key] of [
+    [wide(`\ufeff${secret}\r\n`), secret],
+    [wide(secret).swap16(), secret],
+    [Buffer.concat([binary, Buffer.from("\n")]), binary],
+  ]) {
+    const [head, body, signature] = signToken(file, { user: "a" }).split(".");
+    const mac = createHmac("sha256", key).update(`${head}.${body}`);
+    assert.equal(signature, mac.digest("base64url"));
+  }
+});
