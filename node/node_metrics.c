@@ -337,6 +337,34 @@ static void put_namespaces(const struct node *n, struct exposition *x)
     put_fullest(n, limit, true, x);
 }
 
+/* --- overdue jobs --------------------------------------------------------- */
+
+static void put_jobs(const struct node *n, struct exposition *x)
+{
+    const struct metric all = {"jobs_overdue",
+                               "Periodic jobs that haven't finished in time.",
+                               node_overdue_count(n)};
+    struct metric one = {"job_overdue_seconds",
+                         "For how long, for up to 32 of these jobs.", 0};
+    struct job_view jobs[OVERDUE_NAMED_MAX];
+    const uint32_t count = node_overdue(n, jobs);
+    exposition_put_all(x, &all, 1);
+    if (count > 0) {
+        exposition_head(x, &one);
+    }
+    for (uint32_t i = 0; i < count; i++) {
+        char name[NAME_LABEL_BYTES];
+        char job[NAME_LABEL_BYTES];
+        char labels[2 * NAME_LABEL_BYTES + 64];
+        label_of(n, codec_text(jobs[i].namespace_name), i + 1, name);
+        label_of(n, codec_text(jobs[i].job), i + 1, job);
+        (void)snprintf(labels, sizeof labels,
+                       "baton_namespace=\"%s\",baton_job=\"%s\"", name, job);
+        one.value = jobs[i].overdue_ms * 1000;
+        exposition_sample_us(x, &one, labels);
+    }
+}
+
 /* --- all metrics ---------------------------------------------------------- */
 
 static void put_info(const struct node *n, struct exposition *x)
@@ -360,6 +388,7 @@ size_t node_metrics(struct node *n, enum metrics_names names,
     put_registry(n, &x);
     put_shared(n, &x);
     put_namespaces(n, &x);
+    put_jobs(n, &x);
     put_requests(n, &x);
     put_streams(n, &x);
     put_store(n, names, &x);

@@ -8,8 +8,8 @@
 #include "node/node.h"
 
 /* Enough for the metrics of a leader with the most peers, and for the longest
- * names of namespaces. */
-#define NODE_METRICS_BYTES (192u << 10)
+ * names of namespaces and jobs. */
+#define NODE_METRICS_BYTES (216u << 10)
 
 enum metrics_names {
     METRICS_ALL,

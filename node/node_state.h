@@ -40,6 +40,7 @@
 #include "node/node_member.h"
 #include "node/node_prefer.h"
 #include "node/node_status.h"
+#include "node/overview/node_overdue.h"
 #include "node/overview/node_overview.h"
 #include "node/reads/node_read.h"
 #include "node/reads/node_save.h"
@@ -171,6 +172,7 @@ struct node {
     struct trend trend;                  /* node_trend.c */
     struct recent_events recent;         /* recent_events.c */
     struct survey survey;                /* node_fullest.c */
+    struct overdue_survey overdue;       /* node_overdue.c */
     struct member_status member_status;  /* member_status.c */
 };
 

@@ -51,7 +51,7 @@ def field_rows(api: Api, names: list[str]) -> Rows:
         for name, field in op.fields.items():
             if op.name in names and name != 'op':
                 row = name, values(field), meaning(field, name in op.required)
-                takers.setdefault(row, []).append(code(op.name))
+                takers.setdefault(row, []).append(code(op.word))
     order = [row[0] for row in takers]
     rows = [['field', 'of', 'value', 'meaning']] + [
         [code(name), 'all' if len(ops) == len(names) else ', '.join(ops), *rest]

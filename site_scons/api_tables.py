@@ -21,7 +21,8 @@ Schema = dict[str, Any]
 
 
 class Operation(NamedTuple):
-    name: str           # the value of `op`, or else the route's name
+    name: str           # its word, unless another route has that: then x-name
+    word: str           # the value of `op`, or else the route's name
     fields: dict[str, Schema]
     required: list[str]
     needs_group: bool
@@ -67,13 +68,17 @@ class Api:
         return [word for way in method.get('security', self.whole['security'])
                 for word in way['token']]
 
+    def operation(self, route: str, schema: Schema) -> Operation:
+        word = schema['properties'].get('op', {}).get('const', route)
+        return Operation(schema.get('x-name', word), word,
+                         self.fields_of(schema), schema.get('required', []),
+                         OF_GROUP in schema.get('allOf', []))
+
     def route(self, path: str, post: Schema) -> Route:
         name = post['operationId']
         body = post['requestBody']['content']['application/json']['schema']
         return Route(name, path, self.permissions(post), [
-            Operation(one['properties'].get('op', {}).get('const', name),
-                      self.fields_of(one), one.get('required', []),
-                      OF_GROUP in one.get('allOf', []))
+            self.operation(name, one)
             for one in map(self.resolve, body.get('oneOf', [body]))])
 
 
@@ -140,7 +145,7 @@ def field_tables(api: Api) -> Iterator[str]:
         yield f'    {{"{name}", {json.dumps(raw)}}},'
     yield '};\nconst struct api_operation api_operations[] = {'
     for op in api.operations:
-        yield f'    {{"{op.name}", {json.dumps(op.needs_group)}, {{'
+        yield f'    {{"{op.word}", {json.dumps(op.needs_group)}, {{'
         for name, field in op.fields.items():
             yield '        [F_%s] = &(const struct api_rule)%s,' % (
                 name.upper(), rule(name, field, name in op.required))
@@ -156,11 +161,12 @@ def route_table(api: Api) -> Iterator[str]:
     yield 'const struct api_route api_routes[] = {'
     for route in api.routes:
         ops = [op.name for op in route.operations]
+        words = either(op.word for op in route.operations)
         yield '    [PATH_%s] = {%s},' % (route.name.upper(), ', '.join([
             f'"{route.path}"',
             ' | '.join(word.replace('baton:', 'TOKEN_SCOPE_').upper()
                        for word in route.permissions),
-            'OP_' + ops[0].upper(), 'OP_' + ops[-1].upper(), f'"{either(ops)}"',
+            'OP_' + ops[0].upper(), 'OP_' + ops[-1].upper(), f'"{words}"',
             f'route_{route.name}_read' if has_reader(route) else 'NULL',
             f'route_{route.name}_start']))
     yield '};'

@@ -85,6 +85,9 @@ struct ask ask_of(const Pb__ClientRequest *request)
     case PB__CLIENT_REQUEST__OP_GET_CLUSTER_MAP:
         ask.place = place_of(request->get_cluster_map->consistency);
         break;
+    case PB__CLIENT_REQUEST__OP_GET_JOBS:
+        ask.place = place_of(request->get_jobs->consistency);
+        break;
     case PB__CLIENT_REQUEST__OP_GET_SHARED:
         ask.place = place_of(request->get_shared->consistency);
         break;

@@ -98,6 +98,16 @@ groups:
           summary: '{{ $labels.baton_namespace }} in {{ $labels.baton_cluster }} uses {{ $value | humanizePercentage }} of its {{ $labels.quota }}.'
           runbook_url: file:///usr/share/doc/baton/docs/operate/runbook.md#batonquotanear
 
+      - alert: BatonJobOverdue
+        expr: |
+          max by (baton_cluster, baton_namespace, baton_job) (baton_job_overdue_seconds) > 0
+        for: 5m
+        labels:
+          severity: warning
+        annotations:
+          summary: 'The job {{ $labels.baton_namespace }}/{{ $labels.baton_job }} in {{ $labels.baton_cluster }} is overdue by {{ $value | humanizeDuration }}.'
+          runbook_url: file:///usr/share/doc/baton/docs/operate/runbook.md#batonjoboverdue
+
       - alert: BatonFalseClaims
         expr: |
           max by (baton_cluster) (increase(baton_claims_rejected_total[10m])) > 0

@@ -383,6 +383,15 @@ static const Pb__Path *read_of(const Pb__ClientRequest *request,
         read->session = request->get_state->session;
         read->epoch = request->get_state->epoch;
         return request->get_state->scope;
+    case PB__CLIENT_REQUEST__OP_GET_JOBS:
+        read->kind = READ_JOBS;
+        read->consistency = (uint8_t)request->get_jobs->consistency;
+        read->cursor = request->get_jobs->cursor;
+        read->since = request->get_jobs->place;
+        read->digest = request->get_jobs->digest;
+        scratch->namespace_ = request->get_jobs->namespace_;
+        scratch->group = request->get_jobs->job;
+        return scratch;
     case PB__CLIENT_REQUEST__OP_GET_SHARED:
         node_shared_of(request->get_shared, read);
         return request->get_shared->group;

@@ -71,6 +71,9 @@ bool node_is_for_leader(const Pb__ClientRequest *request)
     case PB__CLIENT_REQUEST__OP_GET_CLUSTER_MAP:
         how = request->get_cluster_map->consistency;
         break;
+    case PB__CLIENT_REQUEST__OP_GET_JOBS:
+        how = request->get_jobs->consistency;
+        break;
     case PB__CLIENT_REQUEST__OP_GET_SHARED:
         how = request->get_shared->consistency;
         break;

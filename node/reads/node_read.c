@@ -69,7 +69,7 @@ static bool is_costly(const struct read *read)
            read->kind == READ_EXPLAIN || read->kind == READ_POLICIES ||
            read->kind == READ_STATE || read->kind == READ_SHARED ||
            read->kind == READ_REVOCATIONS || read->kind == READ_NAMESPACES ||
-           read->kind == READ_USAGE;
+           read->kind == READ_USAGE || read->kind == READ_JOBS;
 }
 
 /* The read needs no round, or has had it. */

@@ -41,6 +41,7 @@ enum read_kind {
     READ_CLUSTER_MAP,
     READ_STATE,
     READ_SHARED,
+    READ_JOBS,
     READ_REVISION, /* answered with nothing else */
     READ_RENEW,
     READ_UPDATED, /* an update that changes nothing; epoch: the attachment */
@@ -63,9 +64,12 @@ struct read {
         /* SHARED at a follower: the leader's cluster time after its arrival */
         uint64_t leader_ms;
     };
-    uint64_t lease;
+    union {
+        uint64_t lease;
+        uint64_t digest; /* JOBS: see GetJobs */
+    };
     uint64_t cursor; /* RENEW: its number */
-    /* SHARED, like the last four: see GetShared. USAGE: its `place` */
+    /* SHARED, like the last four: see GetShared. USAGE, JOBS: `place` */
     uint64_t since;
     uint64_t seen;        /* REVOCATIONS: map_known, or UINT64_MAX for no map */
     struct viewer viewer; /* unless `http` */

@@ -7,6 +7,7 @@
 #include "node/reads/node_usage.h"
 #include "session/access/revoked.h"
 #include "session/namespaces.h"
+#include "session/shared/jobs.h"
 
 #define SESSIONS_PAGE_DEFAULT 1000u
 #define SESSIONS_PAGE_MAX     5000u
@@ -29,6 +30,7 @@ struct building {
         Pb__RevocationsResult revocations;
         Pb__StateResult state;
         Pb__SharedResult shared;
+        Pb__JobsResult jobs;
     } result;
     Pb__Policy policy;
     uint32_t reason;
@@ -198,6 +200,28 @@ static enum baton_status build_usage(struct node *n, const struct read *read,
     return BATON_OK;
 }
 
+static enum baton_status build_jobs(struct node *n, const struct read *read,
+                                    struct building *b)
+{
+    _Static_assert(JOBS_PAGE_ARENA_BYTES < ARENA_ANSWER_BYTES, "a page fits");
+    if (b->path.namespace_[0] == '\0') {
+        b->reason = REASON_NAMESPACE;
+        return BATON_INVALID;
+    }
+    Pb__GetJobs get = PB__GET_JOBS__INIT;
+    get.namespace_ = b->path.namespace_;
+    get.job = b->path.group;
+    get.cursor = read->cursor;
+    get.place = (uint32_t)read->since;
+    get.digest = read->digest;
+    turn_charge(n, WORK_STEP,
+                registry_jobs(n->registry, &get, &n->answer, &b->result.jobs));
+    b->result.jobs.wall_ms = n->wall_ms;
+    b->message.result_case = PB__CLIENT_MESSAGE__RESULT_JOBS;
+    b->message.jobs = &b->result.jobs;
+    return BATON_OK;
+}
+
 static enum baton_status build_explain(struct node *n, struct building *b)
 {
     Pb__ExplainResult *out = &b->result.explain;
@@ -279,6 +303,8 @@ static enum baton_status build(struct node *n, const struct named_read *named,
         return build_state(n, read, b);
     case READ_SHARED:
         return build_shared(n, named, b);
+    case READ_JOBS:
+        return build_jobs(n, read, b);
     case READ_REVISION:
         return BATON_OK;
     case READ_RENEW:

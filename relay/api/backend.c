@@ -140,6 +140,7 @@ bool backend_next_answer(struct backend *b, struct backend_answer *out)
         resource_release(&job->share);
         request_fini(&job->request);
         json_decref(job->found);
+        free(job->jobs.decision);
         free(job);
         b->counts.jobs--;
         if (answer.caller != NULL) {

@@ -96,6 +96,11 @@ struct backend_job {
         uint64_t until_ms;
         uint64_t settled_ms;
     } revoked;
+    struct { /* route_jobs.c, which also lists into `found` */
+        struct jobs_decision *decision; /* owned; may be NULL */
+        uint32_t written_n;
+        uint32_t conflicts_n;
+    } jobs;
     struct { /* route_send.c */
         bool caller_gave_id;
     } send;

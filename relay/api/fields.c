@@ -138,9 +138,10 @@ static bool take_field(struct request_fields *in)
     /* A group's name must not have half of a surrogate pair. Replacing it could
      * turn two users into one. */
     if (!api_fields[f].raw) {
-        in->values[f] = parse_value(
-            text, f == F_USER || f == F_USERS || f == F_ROOM ? JSON_HALF_REFUSED
-                                                             : JSON_HALF_SHOWN);
+        in->values[f] = parse_value(text, f == F_USER || f == F_USERS ||
+                                                  f == F_ROOM || f == F_JOB
+                                              ? JSON_HALF_REFUSED
+                                              : JSON_HALF_SHOWN);
     }
     return true;
 }

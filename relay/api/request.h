@@ -9,6 +9,7 @@
 #ifndef RELAY_API_REQUEST_H
 #define RELAY_API_REQUEST_H
 
+#include "proto/jobs.h"
 #include "relay/api/schema.h"
 #include "relay/api/sessions/session_request.h"
 #include "relay/hub/hub.h"
@@ -64,6 +65,9 @@ struct api_request {
     /* /v1/handoff and /v1/demote */
     uint64_t successor; /* the field `to`: a session's id */
     char reason[REQUEST_REASON_BYTES_MAX + 1];
+
+    /* /v1/jobs; `user` is the job */
+    struct jobs_call run;
 
     /* /v1/sessions */
     struct session_request sessions;

@@ -19,6 +19,7 @@
  *   x-checked-by-route   The route itself reports this missing field.
  *   x-default            Stands for `default`, which would make the field
  *                        required in a generated TypeScript client.
+ *   x-name               Replaces y, if another route has the same `op`.
  *   x-manual, x-values   A link and a text for the manual's tables.
  *
  * Write a rule such as "data or data_base64" as an anyOf inside an allOf. An

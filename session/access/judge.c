@@ -357,6 +357,8 @@ static struct access_verdict of_identity(const struct judging *j,
         return need(j, VERB_READ, codec_text(q->get_usage->namespace_));
     case PB__CLIENT_REQUEST__OP_GET_EVENTS:
         return need(j, VERB_READ, codec_text(q->get_events->namespace_));
+    case PB__CLIENT_REQUEST__OP_GET_JOBS:
+        return need(j, VERB_READ, codec_text(q->get_jobs->namespace_));
     case PB__CLIENT_REQUEST__OP_GET_SHARED:
         return need_in(j, VERB_READ, q->get_shared->group);
     /* Relays read this namespace, which has such digests of all users, too. */

@@ -3,6 +3,7 @@
 #include <string.h>
 
 #include "proto/codec.h"
+#include "proto/jobs.h"
 #include "proto/policy.h"
 #include "session/emit.h"
 
@@ -12,9 +13,10 @@
 /* A job's record must outlast the pause of a yearly job. */
 static bool has_job(const struct registry *r, slot group_data)
 {
-    const slot s = r->commands < COMMAND_VERSION_WORK
-                       ? 0
-                       : item_find_key(r, group_data, codec_text(".baton/job"));
+    const slot s =
+        r->commands < COMMAND_VERSION_WORK
+            ? 0
+            : item_find_key(r, group_data, codec_text(JOBS_RECORD_KEY));
     return s != 0 && !item_at(r, s)->deleted;
 }
 

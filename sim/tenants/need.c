@@ -203,6 +203,8 @@ struct tenant_need need_of_request(struct sim_world *w,
     case PB__CLIENT_REQUEST__OP_GET_EVENTS:
         return on_names(q->get_events->namespace_, q->get_events->group,
                         VERB_READ);
+    case PB__CLIENT_REQUEST__OP_GET_JOBS:
+        return on_names(q->get_jobs->namespace_, q->get_jobs->job, VERB_READ);
     case PB__CLIENT_REQUEST__OP_GET_SHARED:
         return on_path(q->get_shared->group, VERB_READ);
     case PB__CLIENT_REQUEST__OP_WATCH:

@@ -26,6 +26,7 @@ def requests(session, epoch):
         (read, 'get_verify', {'scope': GROUP, 'epoch': epoch}),
         (read, 'get_policy', {'namespace': 'acme'}),
         (read, 'get_usage', {'namespace': 'acme'}),
+        (read, 'get_jobs', {'namespace': 'acme'}),
         (read, 'get_events', {'namespace': 'acme'}),
         (read, 'get_shared', {'group': GROUP, 'keys': True}),
         (read, 'watch', {'namespace': 'acme', 'group': 'g'}),

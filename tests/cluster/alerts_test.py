@@ -98,6 +98,8 @@ CASES = [
     ('BatonLimitNear', one_node(namespaces=81)),
     ('BatonLimitNear', one_node(shared_bytes=81)),
     ('BatonQuotaNear', one_node(**{'namespace_used' + SHOP: 81})),
+    ('BatonJobOverdue', one_node(**{
+        'job_overdue_seconds{baton_namespace="shop",baton_job="bills"}': 9})),
     ('BatonFalseClaims', one_node(claims_rejected_total='0x65 1x4')),
     ('BatonNodeRestarts', one_node(process_start_time_seconds=rising(60))),
     ('BatonPeerMissing', one_node(raft_learners=1)),

@@ -28,7 +28,7 @@ RULES = {
 }
 OTHERS = {'$ref', 'type', 'allOf', 'anyOf', 'oneOf', 'items', 'properties',
           'additionalProperties', 'discriminator', 'description', 'x-default',
-          'x-values', 'x-checked-by-route', 'contentEncoding'}
+          'x-values', 'x-name', 'x-checked-by-route', 'contentEncoding'}
 
 
 class Description:

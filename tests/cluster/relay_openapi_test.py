@@ -38,6 +38,8 @@ def check_fields(refusal, schema, words):
               if 'anyOf' in rule]
     group = ['user'] if OF_GROUP in rules else []
     least = dict.fromkeys(needed + either + group, WRONG)
+    if list(least) == ['op']:  # that alone would be carried out
+        least = dict.fromkeys(fields, WRONG)
     if 'op' in fields:
         least['op'] = fields['op']['const']
     taken = {word for word in words | set(fields)

@@ -1,0 +1,95 @@
+"""Jobs that run once for each key: /v1/jobs, `baton once` and `baton jobs`."""
+import time
+from typing import Any
+
+from lab import Lab, equal, run, until
+from openapi import DescribedGateway
+
+DAY_MS = 86400000
+
+
+class Jobs:
+    """A backend that calls /v1/jobs."""
+
+    def __init__(self, lab: Lab) -> None:
+        self.cluster = lab.cluster(1)
+        self.relay = DescribedGateway(
+            lab, self.cluster, backend_requests_per_second=0).start()
+
+    def lock(self, job: str) -> Any:
+        return self.relay.ok('/v1/sessions', op='open', user=job, ttl_ms=300000)
+
+    def ask(self, op: str, **fields: Any) -> Any:
+        return self.relay.ok('/v1/jobs', op=op, **fields)
+
+    def refusal(self, op: str, **fields: Any) -> str:
+        status, answer = self.relay.post('/v1/jobs', {'op': op, **fields})
+        return '%d %s %s' % (status, answer['error'], answer['message'])
+
+    def run(self, job: str, epoch: int, **fields: Any) -> None:
+        begun = self.ask('begin', job=job, epoch=epoch, **fields)
+        equal('status', begun['status'], 'begun')
+        self.ask('finish', job=job, epoch=epoch, key=begun['key'])
+
+
+def runs_over_http(lab: Lab) -> None:
+    jobs = Jobs(lab)
+    now_ms = int(time.time()) * 1000
+    call = {'job': 'bills', 'every_ms': DAY_MS, 'time_ms': now_ms,
+            'utc_offset_ms': -DAY_MS}
+    key = time.strftime('%F', time.gmtime((now_ms - DAY_MS) / 1000))
+    equal('first', jobs.ask('begin', **call),
+          {'status': 'due', 'key': key, 'attempt': 1})
+    equal('nothing is written', jobs.ask('list', job='bills'), {'jobs': []})
+    lost = jobs.lock('bills')
+    jobs.ask('begin', epoch=lost['epoch'], device='a', **call)
+    equal('meanwhile', jobs.ask('begin', **call)['status'], 'running')
+    jobs.relay.ok('/v1/sessions', op='close', session=lost['session'])
+    epoch = jobs.lock('bills')['epoch']
+    jobs.ask('begin', epoch=epoch, device='b', **call)
+    jobs.ask('finish', job='bills', key=key, epoch=epoch, error='é\n\0' * 999)
+    (listed,) = jobs.ask('list')['jobs']
+    equal('runs', [(one['device'], one['attempt'], one['outcome'])
+                   for one in listed['runs']],
+          [('b', 2, 'failed'), ('a', 1, 'lost')])
+    for change, said in (({'epoch': lost['epoch']}, '409 STALE_EPOCH'),
+                         ({'epoch': epoch}, '409 CONFLICT'),
+                         ({'time_ms': now_ms + 999 * DAY_MS}, 'ahead'),
+                         ({'time_ms': now_ms - 999 * DAY_MS}, 'behind'),
+                         ({'time_ms': now_ms // 1000}, 'these are seconds'),
+                         ({'time_ms': None}, 'needs key'),
+                         ({'key': ''}, 'key:'), ({'epoch': 0}, 'epoch:'),
+                         ({'attempts': 0}, 'attempts:'),
+                         ({'utc_offset_ms': 0.5}, 'utc_offset_ms:')):
+        found = jobs.refusal('begin', **{**call, **change})
+        assert said in found, (change, found)
+
+
+def records_and_the_alert_outlast_a_restart(lab: Lab) -> None:
+    jobs = Jobs(lab)
+    (node,) = jobs.cluster
+    epoch = jobs.lock('many')['epoch']
+    for key in range(280):  # enough for a page of the archive
+        jobs.run('many', epoch, key=str(key), every_ms=1000)
+    names = ['job-%d' % i for i in range(26)]  # more than a page of the list
+    for name in names:
+        jobs.run(name, jobs.lock(name)['epoch'], key='k', every_ms=DAY_MS)
+    jobs.relay.ok('/v1/state', op='set', user='alice', key='k', value=1)
+    node.kill()
+    node.start()
+    jobs.cluster.leader()
+    until('the job is overdue', lambda: (
+        'baton_job_overdue_seconds{baton_namespace="acme",baton_job="many"}'
+        in node.get('/metrics')[2]))
+    until('the relay has reconnected',
+          lambda: jobs.relay.post('/v1/jobs', {'op': 'list'})[0] == 200)
+    equal('list', [(one['job'], one['overdue'], len(one['runs']))
+                   for one in jobs.ask('list')['jobs']],
+          [('many', True, 16)] + [(name, False, 1) for name in names])
+    equal('keys', [jobs.ask('begin', job='many', key=str(key))['status']
+                   for key in (0, 255, 256, 279, 280)],
+          ['finished'] * 4 + ['due'])
+
+
+if __name__ == '__main__':
+    run([runs_over_http, records_and_the_alert_outlast_a_restart])
