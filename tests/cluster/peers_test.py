@@ -75,7 +75,8 @@ def measures_servers(lab: Lab) -> None:
     with open(out, encoding='utf-8') as file:
         rows = json.load(file)
     equal('samples', [(row['work'], row['rounds'][0]['total']) for row in rows],
-          [('succession', 8), ('watching', 12), ('watching', 12)])
+          [('succession', 8), ('watching', 12), ('watching', 12),
+           ('locking', 200), ('locking', 200)])
     assert all('| Baton | %s |' % row['how'] in said for row in rows), said
 
 

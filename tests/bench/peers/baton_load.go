@@ -2,7 +2,7 @@
 // a line of JSON. BATON_BACKEND_TOKEN has the token, and SSL_CERT_FILE names the
 // relay's authority, so that the library keeps its own HTTP client.
 //
-//	baton_load -endpoints URL -scopes N -rounds N succeed|stream
+//	baton_load -endpoints URL -scopes N -rounds N succeed|stream|lock
 package main
 
 import (
@@ -44,11 +44,16 @@ type batonHost struct {
 }
 
 func (h batonHost) lead(scope string, work func()) {
-	must(h.client.Lead(background, scope, baton.LeadOptions{Device: h.name},
-		func(_ context.Context, term *baton.Term) error {
-			work()
-			return term.Check()
-		}))
+	h.hold(scope, baton.LeadOptions{Device: h.name}, work)
+}
+
+func (h batonHost) lock(name string, work func()) { h.hold(name, baton.LeadOptions{}, work) }
+
+func (h batonHost) hold(scope string, o baton.LeadOptions, work func()) {
+	must(h.client.Lead(background, scope, o, func(_ context.Context, term *baton.Term) error {
+		work()
+		return term.Check()
+	}))
 }
 
 func (h batonHost) watch(ctx context.Context, changed func(change)) {
@@ -79,9 +84,9 @@ func (h batonHost) close() { h.client.Close() }
 
 func main() {
 	flag.Parse()
-	work, known := map[string]func(service){"succeed": succeed, "stream": stream}[flag.Arg(0)]
+	work, known := map[string]func(service){"succeed": succeed, "stream": stream, "lock": lock}[flag.Arg(0)]
 	if !known {
-		log.Fatal("which work? succeed or stream")
+		log.Fatal("which work? succeed, stream or lock")
 	}
 	work(batonService{newClient()})
 }

@@ -9,7 +9,7 @@
 //	etcd_load -endpoints H:P,... -clients N -watches N -rounds N watchers
 //	etcd_load -endpoints H:P,... -clients 1 gap|leads
 //	etcd_load -endpoints H:P -clients 1 -total N serves
-//	etcd_load -endpoints H:P -clients 1 -scopes N -rounds N -way WAY succeed|stream
+//	etcd_load -endpoints H:P -clients 1 -scopes N -rounds N -way WAY succeed|stream|lock
 package main
 
 import (
@@ -378,10 +378,11 @@ func main() {
 		"leads":      leads,
 		"succeed":    func() { succeed(etcdService{}) },
 		"stream":     func() { stream(etcdService{}) },
+		"lock":       func() { lock(etcdService{}) },
 	}
 	work, known := works[flag.Arg(0)]
 	if !known {
-		log.Fatal("which work? open, leader, fill, renew, succession, relay, leases, watchers, serves, gap, leads, succeed or stream")
+		log.Fatal("which work? open, leader, fill, renew, succession, relay, leases, watchers, serves, gap, leads, succeed, stream or lock")
 	}
 	for i := 0; i < *clients; i++ {
 		connections = append(connections, connect())

@@ -64,6 +64,14 @@ func (h *etcdHost) lead(scope string, work func()) {
 	}
 }
 
+// All locks of a host share its session, so none waits for a new lease.
+func (h *etcdHost) lock(name string, work func()) {
+	mutex := concurrency.NewMutex(h.session(), name)
+	must(mutex.Lock(background))
+	work()
+	must(mutex.Unlock(background))
+}
+
 // Only holders give up, so each deletion is a change of the leader. The server
 // leaves out the keys of new candidates.
 func (h *etcdHost) watch(ctx context.Context, changed func(change)) {

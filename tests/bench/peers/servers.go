@@ -9,15 +9,17 @@ import (
 	"log"
 	"os"
 	"path/filepath"
+	"runtime"
 	"strings"
 	"sync"
+	"sync/atomic"
 	"time"
 )
 
 var (
 	scopes   = flag.Int("scopes", 100, "elections")
 	rounds   = flag.Int("rounds", 100, "repetitions")
-	hosts    = flag.Int("hosts", 1, "clients that the holders are spread over, and likewise the successors")
+	hosts    = flag.Int("hosts", 1, "clients that the holders are spread over, and likewise the successors; lock: contenders")
 	audience = flag.Int("audience", 100, "stream: watchers")
 	every    = flag.Duration("every", 0, "time between two holders' closes")
 	front    = flag.String("front", "", "pid of the server that the clients connect to")
@@ -42,6 +44,8 @@ type service interface {
 type host interface {
 	// lead waits for its turn, calls work, and then gives up the scope.
 	lead(scope string, work func())
+	// lock calls work under a lock, as the library's manual shows it.
+	lock(name string, work func())
 	// watch returns when the service has the watch. From then on, it reports
 	// each change of a scope's leader.
 	watch(ctx context.Context, changed func(change))
@@ -231,6 +235,51 @@ func succeed(s service) {
 		all.add(t, t.began)
 	}
 	r.end()
+	all.report()
+}
+
+// contend lets the hosts take one lock n times in all. It returns how long each
+// call took, from asking for the lock until it was released.
+func contend(contenders []host, n int) []time.Duration {
+	took := make([]time.Duration, n)
+	var begun, inside atomic.Int64
+	work := func() {
+		if inside.Add(1) > 1 {
+			log.Fatal("two workers have held the lock")
+		}
+		runtime.Gosched()
+		inside.Add(-1)
+	}
+	var all sync.WaitGroup
+	for _, h := range contenders {
+		all.Add(1)
+		go func(h host) {
+			defer all.Done()
+			for at := begun.Add(1); at <= int64(n); at = begun.Add(1) {
+				start := time.Now()
+				h.lock(scopePrefix+"lock", work)
+				took[at-1] = time.Since(start)
+			}
+		}(h)
+	}
+	all.Wait()
+	return took
+}
+
+// lock measures how often one lock can be taken and released.
+func lock(s service) {
+	contenders := make([]host, *hosts)
+	for i := range contenders {
+		contenders[i] = s.newHost("contender")
+		defer contenders[i].close()
+	}
+	contend(contenders, *rounds/10+2**hosts) // opens the connections
+	all := tally{frontCPU: -cpu(*front), restCPU: -cpu(*behind)}
+	start := time.Now()
+	all.took = contend(contenders, *rounds)
+	all.busy = time.Since(start)
+	all.frontCPU += cpu(*front)
+	all.restCPU += cpu(*behind)
 	all.report()
 }
 

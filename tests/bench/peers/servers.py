@@ -1,8 +1,9 @@
 """Compares an app's servers that use sdk/go and a relay with servers that use
-etcd's Go client: how soon a successor leads, and how changes reach watchers.
+etcd's Go client: how soon a successor leads, how changes reach watchers, and
+how often a lock can be taken.
 
-    ./dev bench servers                    three rounds, under three minutes
-    ./dev bench servers --only succession  or watching
+    ./dev bench servers                    three rounds, under four minutes
+    ./dev bench servers --only succession  or watching, or locking
     ./dev bench servers --hosts 100        each worker has its own client
 
 Both clusters run all the time, and their loads take turns. Without etcd, only
@@ -29,6 +30,7 @@ from stores import Etcd  # noqa: E402
 LOAD = os.path.join(PROGRAMS, 'baton_load')
 RESULTS = os.path.join(os.path.dirname(PROGRAMS), 'bench/servers.json')
 GOAL = 0.5  # Baton's p99 of a succession, as a multiple of etcd's
+LOCK_GOAL = 2  # Baton's locks a second, likewise
 
 
 class Run(NamedTuple):
@@ -45,6 +47,10 @@ LEAD = Run('succession', 'Baton', 'the work of `Lead` returns', ('succeed',))
 RESIGN = Run('succession', 'etcd', '`Resign`', ('-way', 'resign', 'succeed'))
 CLOSE = Run('succession', 'etcd', '`Close` of its own session',
             ('-way', 'close', 'succeed'))
+LOCKS = tuple(
+    Run('locking', side, how, ('-hosts', str(contenders), 'lock'), 100)
+    for how, contenders in (('alone', 1), ('16 contenders', 16))
+    for side in ('Baton', 'etcd'))
 RUNS = (
     LEAD, RESIGN, CLOSE,
     Run('succession', 'etcd', "one `Close` of a client's shared session",
@@ -52,7 +58,8 @@ RUNS = (
     Run('watching', 'Baton', '100 a second', STEADY, 0.1),
     Run('watching', 'etcd', '100 a second', STEADY, 0.1),
     Run('watching', 'Baton', 'all at once', ('stream',), 0.2),
-    Run('watching', 'etcd', 'all at once', ('stream',), 0.2))
+    Run('watching', 'etcd', 'all at once', ('stream',), 0.2),
+    *LOCKS)
 
 Rounds = dict[Run, list[Figures]]
 
@@ -133,6 +140,12 @@ def ratios(found: Rounds, *others: Run) -> list[float]:
             for at, ours in enumerate(found[LEAD])]
 
 
+def lock_ratios(found: Rounds, etcd: Run) -> list[float]:
+    """Returns Baton's rate of each round, divided by etcd's."""
+    return [ours['per_second'] / theirs['per_second'] for ours, theirs
+            in zip(found[etcd._replace(side='Baton')], found[etcd])]
+
+
 def spread(values: list[float]) -> str:
     return '%.3g (%.3g to %.3g)' % (statistics.median(values), min(values),
                                     max(values))
@@ -141,7 +154,7 @@ def spread(values: list[float]) -> str:
 def cells(found: Rounds, run: Run) -> list[str]:
     def median(key: str) -> float:
         return statistics.median(one[key] for one in found[run])
-    if run.work == 'watching':
+    if run.work != 'succession':
         last = format(round(median('per_second')), ',')
     else:
         last = '' if run == LEAD else spread(ratios(found, run))
@@ -175,6 +188,16 @@ def summary(found: Rounds) -> str:
         parts += [table(found, 'watching', 'leaders change',
                         'deliveries a second'),
                   'Each watcher got each change once, and in order.\n']
+    if LOCKS[0] in found:
+        parts.append(table(found, 'locking', 'one lock', 'locks a second'))
+    for run in LOCKS:
+        if run.side == 'etcd' and run in found:
+            each = lock_ratios(found, run)
+            parts.append(
+                "Baton's rate by that of etcd's `Mutex`, %s: %s. The goal of "
+                'at least %g is %s.\n' % (
+                    run.how, spread(each), LOCK_GOAL, 'met'
+                    if statistics.median(each) >= LOCK_GOAL else 'missed'))
     return '\n'.join(parts)
 
 
@@ -184,12 +207,12 @@ def options_of(arguments: list[str]) -> argparse.Namespace:
             raise argparse.ArgumentTypeError('expected at least 1')
         return int(text)
     parser = argparse.ArgumentParser(prog='./dev bench servers')
-    parser.add_argument('--only', choices=['succession', 'watching'])
+    parser.add_argument('--only', choices=['succession', 'watching', 'locking'])
     parser.add_argument('--alone', action='store_true', help='without etcd')
     for name, default, meaning in (
             ('rounds', 3, 'runs of each row'),
             ('turns', 12, 'times that a run of successions replaces all '
-             'holders; watching takes fewer'),
+             'holders; watching takes fewer, and locking 100 locks for each'),
             ('scopes', SCOPES, 'elections'),
             ('hosts', 1, 'clients that the holders are spread over'),
             ('watchers', 100, 'each has its own connection')):
