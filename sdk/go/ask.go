@@ -3,6 +3,7 @@ package baton
 import (
 	"context"
 	"encoding/json"
+	"fmt"
 	"time"
 )
 
@@ -10,10 +11,16 @@ import (
 const operatorWait = 30 * time.Second
 
 // Scope is a user's group or a room, or with Device one device of it.
-type Scope struct{ User, Device, Room string }
+type Scope struct {
+	User, Device, Room string
+	// Partition, or Slot with its Pool, names that baton of the group instead.
+	Partition, Slot *int
+	Pool            string
+}
 
 func (s Scope) fields() fields {
-	return fields{}.with(fields{"user": s.User, "room": s.Room, "device": s.Device})
+	body := fields{}.with(fields{"user": s.User, "room": s.Room, "device": s.Device})
+	return body.with(fields{"partition": s.Partition, "slot": s.Slot, "pool": s.Pool})
 }
 
 // Tab is a page or a worker.
@@ -124,7 +131,7 @@ func (o Order) stamp(body fields) fields {
 }
 
 func (m Message) fields() fields {
-	body := m.stamp(Scope{m.User, m.Device, m.Room}.fields()).carrying("data", m.Data)
+	body := m.stamp(Scope{User: m.User, Device: m.Device, Room: m.Room}.fields()).carrying("data", m.Data)
 	return body.with(fields{"tab": m.Tab, "to": m.To, "kind": m.Kind, "urgency": m.Urgency})
 }
 
@@ -262,8 +269,12 @@ func (c *Client) versions(ctx context.Context, body fields) ([]Version, error) {
 type WriteOptions struct {
 	// IfRevision must be the key's revision, or 0 for an absent key.
 	IfRevision *uint64
-	// Epoch must be that of the user's leader.
-	Epoch uint64
+	// Epoch must be that of the user's leader, or of the holder of Partition or Slot.
+	Epoch           uint64
+	Partition, Slot *int
+	Pool            string
+	// Term replaces these four by those of a term in the same group.
+	Term *Term
 	// TTL lets the key expire.
 	TTL time.Duration
 	// LeaderOnly lets the key take only writes with the current epoch.
@@ -272,6 +283,14 @@ type WriteOptions struct {
 }
 
 func (c *Client) write(ctx context.Context, body fields, o WriteOptions) (uint64, error) {
+	if o.Term != nil {
+		s := o.Term.scope()
+		if body["user"] != s.User {
+			return 0, fmt.Errorf("baton: a term of %q fences only the state of that group", s.User)
+		}
+		o.Epoch, o.Partition, o.Slot, o.Pool = o.Term.Epoch, s.Partition, s.Slot, s.Pool
+	}
+	body.with(fields{"partition": o.Partition, "slot": o.Slot, "pool": o.Pool})
 	body.with(fields{"if_revision": o.IfRevision, "epoch": o.Epoch, "leader_only": o.LeaderOnly})
 	body.with(fields{"ttl_ms": o.TTL.Milliseconds()})
 	answer, err := ask[Version](ctx, c, statePath, o.stamp(body), 0)

@@ -1,5 +1,5 @@
-// Package baton lets a server lead, ask who leads, watch changes, and reach
-// its users' pages, through the HTTP API of Baton's relays.
+// Package baton lets a server run a job once, take a lock, lead, watch changes,
+// and reach its users' pages, through the HTTP API of Baton's relays.
 //
 // A Client is safe for concurrent use. It repeats a failed request at the next
 // relay, and gives each write an id, so that the write takes effect once.
@@ -8,7 +8,6 @@ package baton
 import (
 	"context"
 	"crypto/rand"
-	"encoding/json"
 	"errors"
 	"fmt"
 	"log"
@@ -122,6 +121,14 @@ func due(next *atomic.Int64, interval time.Duration) bool {
 	return int64(at) >= was && next.CompareAndSwap(was, int64(at+interval))
 }
 
+// A limited wait for a baton ends with an error that matches one of these.
+var (
+	// ErrHeld says that a relay has just found another holder.
+	ErrHeld = errors.New("baton: another worker holds the baton")
+	// ErrUnavailable matches each *Error with the status UNAVAILABLE.
+	ErrUnavailable = errors.New("baton: no relay or no majority answers")
+)
+
 // Error is a relay's refusal, or the lack of an answer.
 type Error struct {
 	// Status is a word such as CONFLICT. After UNKNOWN, the call may have
@@ -134,6 +141,7 @@ type Error struct {
 	Revision uint64 `json:"revision"`
 
 	origin origin
+	held   bool  // a try has found a holder
 	cause  error // what TokenFunc has returned
 }
 
@@ -146,6 +154,9 @@ const (
 )
 
 func (e *Error) Error() string { return "baton: " + e.Status + ": " + e.Message }
+
+// Is lets errors.Is match ErrUnavailable.
+func (e *Error) Is(target error) bool { return target == ErrUnavailable && e.Status == "UNAVAILABLE" }
 
 // passes reports whether a repeat can succeed.
 func (e *Error) passes() bool {
@@ -186,7 +197,7 @@ type fields map[string]any
 func (f fields) with(optional fields) fields {
 	for name, value := range optional {
 		switch value {
-		case "", false, 0, int64(0), uint64(0), (*uint64)(nil):
+		case "", false, 0, int64(0), uint64(0), (*uint64)(nil), (*int)(nil):
 		default:
 			f[name] = value
 		}
@@ -205,19 +216,12 @@ func (f fields) carrying(name string, value any) fields {
 	return f
 }
 
-// Payload is an app's value as Baton has it: JSON, or any bytes.
-type Payload []byte
+// errorText shortens an error of the app's work for operators' tables.
+func errorText(err error) string { return fmt.Sprintf("%.200s", err.Error()) }
 
-// Decode reads the payload as JSON. An empty one leaves v unchanged.
-func (p Payload) Decode(v any) error {
-	if len(p) == 0 {
-		return nil
-	}
-	return json.Unmarshal(p, v)
-}
+var hostname, _ = os.Hostname()
 
-// payloadOf joins the two forms of a value, of which an answer has at most one.
-func payloadOf(text json.RawMessage, raw []byte) Payload { return append(Payload(text), raw...) }
+func processName() string { return fmt.Sprintf("%s-%d", hostname, os.Getpid()) }
 
 func newID() string {
 	var id [16]byte

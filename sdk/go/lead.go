@@ -2,10 +2,18 @@ package baton
 
 import (
 	"context"
-	"fmt"
-	"os"
+	"errors"
 	"sync/atomic"
 	"time"
+)
+
+const (
+	// A term renews no sooner than this. So a lock that is held briefly costs two
+	// requests on one connection.
+	firstRenewal = 20 * time.Millisecond
+	// A close makes the relay answer the waiting renewal. That gets so much time,
+	// because cancelling it would cost the next term a TLS handshake.
+	lastRenewal = 250 * time.Millisecond
 )
 
 // LeadOptions describe a candidate. The zero value suits most workers.
@@ -14,6 +22,7 @@ type LeadOptions struct {
 	// is replaced after up to 1.4 times as long. Default: 8 s.
 	TTL time.Duration
 	// Device names the worker. Default: the host's name and the process id.
+	// Equal waiters lead in order, but a named device's own waiters come first.
 	Device string
 	// Priority, from -100 to 100, and Features count towards its score.
 	Priority int
@@ -21,6 +30,12 @@ type LeadOptions struct {
 	// Slots lets this many workers lead at once, each in a slot of Pool.
 	Slots int
 	Pool  string
+	// Wait limits the wait for the baton, but not the work. Zero sets no limit,
+	// and a negative one is like TryLead.
+	Wait time.Duration
+	// StopTimeout is how long a hand-off waits for the work to return: up to a
+	// day. Default: 5 min.
+	StopTimeout time.Duration
 }
 
 // Lead waits until this worker leads the group, and calls work for one term.
@@ -29,44 +44,85 @@ type LeadOptions struct {
 //
 // Lead returns the error of work. If that is only the end of its context, Lead
 // returns the reason instead, which matches ErrTermEnded unless ctx has ended.
-func (c *Client) Lead(ctx context.Context, group string, o LeadOptions, work Work) (err error) {
-	if o.Device == "" && o.Slots == 0 {
-		host, _ := os.Hostname()
-		o.Device = fmt.Sprintf("%s-%d", host, os.Getpid())
-	}
-	s := &candidate{roles: map[int]*role{}}
-	options := fields{"device": o.Device, "priority": o.Priority, "features": o.Features, "slots": o.Slots, "pool": o.Pool}
-	if s.session, err = c.newSession(group, o.TTL, options); err != nil {
-		return err
-	}
-	// Renewals outlast ctx, because the work needs its right while it stops.
-	running, abort := context.WithCancel(context.Background())
-	defer abort()
-	go c.keepSpare(running)
-	won, until, err := s.win(ctx)
+// At the end of Wait, the error matches ErrHeld or ErrUnavailable.
+func (c *Client) Lead(ctx context.Context, group string, o LeadOptions, work Work) error {
+	s, err := c.newCandidate(group, o, newWaitLimit(o.Wait))
 	if err != nil {
-		s.closeOthers(nil)
 		return err
 	}
-	term := newTerm(ctx, won, won.state())
-	term.extend(until)
-	go s.keep(running, term, won)
-	defer func() {
-		// The close overtakes the waiting renewal, which saves its connection.
-		s.leaving.Store(true)
-		if refused := s.leave(won.Session, term.State()); err == nil {
-			err = refused
-		}
-	}()
-	_, err = term.run(work)
-	return err
+	return s.lead(ctx, work)
+}
+
+// TryLead is Lead that returns ErrHeld instead of waiting for another holder.
+func (c *Client) TryLead(ctx context.Context, group string, o LeadOptions, work Work) error {
+	if o.Wait > 0 {
+		return errors.New("baton: TryLead takes no Wait")
+	}
+	o.Wait = -1
+	return c.Lead(ctx, group, o, work)
 }
 
 // A candidate has one session, or one in each slot until it has won one.
 type candidate struct {
 	*session
-	roles   map[int]*role // the last one of each slot's session
-	leaving atomic.Bool
+	waiting *waitLimit
+	// whileHeld, if set, is called at least once a second while another worker
+	// has the baton. Its error ends the wait.
+	whileHeld func(context.Context) error
+	began     time.Duration // by now()
+	roles     map[int]*role // the last one of each slot's session
+	leaving   atomic.Bool
+}
+
+func (c *Client) newCandidate(group string, o LeadOptions, waiting *waitLimit) (*candidate, error) {
+	s, err := c.newSession(group, o.TTL, o.StopTimeout, fields{
+		"device": o.Device, "priority": o.Priority, "features": o.Features,
+		"slots": o.Slots, "pool": o.Pool,
+	})
+	if err != nil {
+		return nil, err
+	}
+	s.slots, s.pool = o.Slots, o.Pool
+	s.defaults["try"] = waiting.tries // without it, an open that doesn't lead tells as much
+	if o.Device == "" && o.Slots == 0 {
+		s.opening["device"], s.defaults["in_order"] = processName(), true
+	}
+	return &candidate{session: s, waiting: waiting, began: now(), roles: map[int]*role{}}, nil
+}
+
+func (s *candidate) lead(ctx context.Context, work Work) (err error) {
+	running, done := context.WithCancel(context.Background())
+	defer done()
+	go s.client.keepSpare(running)
+	won, until, err := s.win(ctx)
+	if errors.Is(err, ErrUnavailable) {
+		go s.closeOthers(nil) // its retries would take the caller far beyond the limit
+		return err
+	} else if err != nil {
+		s.closeOthers(nil)
+		return err
+	}
+	term := s.newTerm(ctx, won.Session, won, won.state())
+	term.extend(until)
+	stopRenewals := s.startRenewals(term, won)
+	defer func() {
+		s.leaving.Store(true)
+		if refused := s.leave(won.Session, term.State()); err == nil {
+			err = refused
+		}
+		stopRenewals()
+	}()
+	_, err = term.run(work)
+	return err
+}
+
+// pollWait returns for how long a waiter's next renewal may wait for news.
+func (s *candidate) pollWait() time.Duration {
+	wait := shorter(s.wait, s.waiting.left())
+	if s.whileHeld != nil {
+		wait = shorter(wait, shorter(now()-s.began, time.Second)) // so the intervals double
+	}
+	return longer(wait, time.Millisecond)
 }
 
 // poll opens the missing sessions and renews the others, or else waits for news.
@@ -74,16 +130,18 @@ func (s *candidate) poll(ctx context.Context, opens bool) (answer role, err erro
 	if opens {
 		a := s.attempt(0, deadlineOf(ctx))
 		a.least = patience
-		// Only the answer tells which sessions to close, so ctx can't end this request.
-		err = s.post(context.Background(), sessionsPath, s.opening, a, &answer)
+		err = s.open(a, &answer)
 	} else {
-		handles := make([]string, len(s.roles))
+		handles, wait := make([]string, len(s.roles)), s.pollWait()
 		for slot := range handles {
 			handles[slot] = s.roles[slot].Session
 		}
 		// Without "seen", each answer with a grant also has its state.
-		body := fields{"op": "renew", "sessions": handles, "wait_ms": s.wait.Milliseconds()}
-		err = s.post(ctx, sessionsPath, body, s.attempt(s.wait, deadlineOf(ctx)), &answer)
+		body := fields{"op": "renew", "sessions": handles, "wait_ms": wait.Milliseconds()}
+		err = s.post(ctx, sessionsPath, body, s.attempt(wait, deadlineOf(ctx)), &answer)
+		for slot := range answer.Sessions {
+			answer.Sessions[slot].Slot = slot // only an open's answer has the numbers
+		}
 	}
 	if answer.Sessions == nil {
 		answer.Sessions = []role{answer}
@@ -91,50 +149,94 @@ func (s *candidate) poll(ctx context.Context, opens bool) (answer role, err erro
 	return answer, err
 }
 
-// win returns a grant and the end of its right. Only its session is left then.
-func (s *candidate) win(ctx context.Context) (*role, time.Duration, error) {
-	for complete := false; ctx.Err() == nil; {
-		sent, opens := now(), !complete
-		answer, err := s.poll(ctx, opens)
-		if err != nil {
-			if err = s.retry(ctx, err); err != nil {
-				return nil, 0, err
-			}
+// take returns an answer's best grant, and whether a session waits in each slot.
+func (s *candidate) take(answer *role) (won *role, queued bool) {
+	queued = len(answer.Sessions) >= s.slots // a try lists only the free slots
+	for i := range answer.Sessions {
+		r := &answer.Sessions[i]
+		if r.Error != "" {
+			queued = false
 			continue
 		}
-		var won *role
-		complete = true
-		for slot := range answer.Sessions {
-			r := &answer.Sessions[slot]
-			if r.Error != "" {
-				complete = false
-				continue
-			}
-			r.Slot, s.roles[slot] = slot, r
-			if r.Leads && (won == nil || won.state() == nil && r.state() != nil) {
-				won = r
-			}
-		}
-		if won != nil && ctx.Err() == nil {
-			s.closeOthers(won)
-			if until := s.rightUntil(sent, won); until-now() > s.wait {
-				return won, until, nil
-			}
-			complete = false
-		}
-		if won != nil || answer.Crowded || opens && !complete {
-			s.pause(ctx)
+		s.roles[r.Slot] = r
+		if r.Leads && (won == nil || won.state() == nil && r.state() != nil) {
+			won = r
 		}
 	}
-	return nil, 0, ctx.Err()
+	return won, queued
 }
 
-// keep renews until the work has returned, or the baton is gone.
-func (s *candidate) keep(ctx context.Context, term *Term, last *role) {
+// win returns a grant and the end of its right. Only its session is left then.
+func (s *candidate) win(ctx context.Context) (won *role, until time.Duration, err error) {
+	for queued := false; err == nil; {
+		if ctx.Err() != nil {
+			return nil, 0, ctx.Err()
+		}
+		sent, opens := now(), !queued
+		answer, failure := s.poll(ctx, opens)
+		if asError(failure).held {
+			err = s.foundHeld(ctx)
+			continue
+		} else if failure != nil {
+			err = s.waiting.retry(ctx, s.route, failure)
+			continue
+		}
+		if won, queued = s.take(&answer); ctx.Err() != nil {
+			continue
+		}
+		if won != nil {
+			s.closeOthers(won)
+			if until = s.rightUntil(sent, won); until-now() > s.wait {
+				return won, until, nil
+			}
+			queued = false
+		}
+		if queued {
+			err = s.foundHeld(ctx)
+		} else {
+			err = s.waiting.missed(s.client, "no relay has given a right in time")
+		}
+		if err == nil && (won != nil || answer.Crowded || opens && !queued) {
+			sleep(ctx, shorter(s.waiting.left(), s.pauseTime()))
+		}
+	}
+	return nil, 0, err
+}
+
+// foundHeld returns nil if the wait goes on.
+func (s *candidate) foundHeld(ctx context.Context) (err error) {
+	s.waiting.undecided = 0
+	over := s.waiting.left() == 0 // now, while the answer is fresh
+	if s.whileHeld != nil {
+		err = s.whileHeld(ctx)
+	}
+	if err == nil && over {
+		err = ErrHeld
+	}
+	return err
+}
+
+// startRenewals takes no context, because the work needs its right while it stops.
+func (s *candidate) startRenewals(term *Term, grant *role) (stop func()) {
 	// The grant's right may have begun a whole wait ago, so its age shortens the
 	// first wait. A new right has 97 % of the TTL, after both margins.
 	age := s.ttl*97/100 - term.left()
-	for wait := shorter(s.wait-shorter(age, s.wait), s.wait); !s.leaving.Load() && term.left() > 0; {
+	wait := shorter(s.wait-shorter(age, s.wait), s.wait)
+	delay := shorter(wait, firstRenewal)
+	ctx, abort := context.WithCancel(context.Background())
+	start := time.AfterFunc(delay, func() { s.keep(ctx, term, grant, wait-delay) })
+	return func() {
+		if start.Stop() {
+			abort()
+		} else {
+			time.AfterFunc(lastRenewal, abort)
+		}
+	}
+}
+
+// keep renews until the work has returned, or the baton is gone.
+func (s *candidate) keep(ctx context.Context, term *Term, last *role, wait time.Duration) {
+	for !s.leaving.Load() && term.left() > 0 {
 		if last.YieldMs > 0 {
 			term.end(ErrHandoff)
 		}
@@ -152,8 +254,8 @@ func (s *candidate) keep(ctx context.Context, term *Term, last *role) {
 		default:
 			term.extend(s.rightUntil(sent, answer))
 			last, wait = answer, s.wait
-			if answer.Crowded && answer.YieldMs == 0 {
-				s.pause(ctx)
+			if answer.Crowded && (answer.YieldMs == 0 || term.Check() != nil) {
+				sleep(ctx, s.pauseTime())
 			}
 		}
 	}
@@ -175,7 +277,7 @@ func (s *candidate) leave(session string, state Payload) (refused error) {
 
 // closeOthers passes on the states of the grants that no work will use.
 func (s *candidate) closeOthers(kept *role) {
-	var rest []string
+	var rest []fields
 	for slot, r := range s.roles {
 		if r == kept {
 			continue
@@ -184,7 +286,8 @@ func (s *candidate) closeOthers(kept *role) {
 		if r.state() != nil {
 			_ = s.leave(r.Session, r.state())
 		} else {
-			rest = append(rest, r.Session)
+			// A grant may have come since the last answer. Its state stays, as unseen.
+			rest = append(rest, fields{"session": r.Session, "seen": "0.0.0"})
 		}
 	}
 	if len(rest) > 0 {

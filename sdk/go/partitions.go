@@ -10,9 +10,15 @@ import (
 	"time"
 )
 
-// A worker that leaves waits this long for each request to yield. Other
-// hand-offs can delay one by the policy's yield_ms, and the last worker gets none.
-const leaveWait = 5 * time.Second
+const (
+	// A worker that can't save its states waits this long for each request to yield.
+	// Other hand-offs can delay one by the policy's yield_ms, and the last worker gets none.
+	leaveWait = 5 * time.Second
+	// Work begins only after an answer, so retries that are this close share one.
+	retryStep = 50 * time.Millisecond
+	// The key that shows a failure outlasts the longest pause between two retries.
+	failureShown = 3 * backoffMax
+)
 
 // PartitionOptions describe a worker. The zero value suits most.
 type PartitionOptions struct {
@@ -24,8 +30,17 @@ type PartitionOptions struct {
 	// crash gets the same partitions, unless the others have them by then.
 	Name string
 	// Keep lets the partitions wait for a restart under Name also after a
-	// stop, instead of handing them over. Their states are lost.
+	// stop, instead of handing them over.
 	Keep bool
+	// Retry runs work that has failed again, after a pause of up to 30 s, instead
+	// of stopping the worker. Options.OnError and "baton partitions" tell of it.
+	Retry bool
+	// Repartition waits until the workers with another number of partitions have
+	// stopped, instead of failing.
+	Repartition bool
+	// StopTimeout is how long a move waits for the work to return: up to a day.
+	// Default: 5 min.
+	StopTimeout time.Duration
 }
 
 // LeadPartitions shares n partitions with the group's other workers. It calls
@@ -34,20 +49,22 @@ type PartitionOptions struct {
 //
 // When ctx ends, LeadPartitions stops all work, hands the partitions over with
 // their states, and returns nil. If work fails while its term lasts, it does
-// the same and returns that error. If work returns nil, its partition rests.
+// the same and returns that error, except with Retry. If work returns nil, its
+// partition rests.
 func (c *Client) LeadPartitions(ctx context.Context, group string, n int, o PartitionOptions, work Work) error {
 	if o.Keep && o.Name == "" {
 		return errors.New("baton: Keep needs a Name")
 	}
+	process := o.Name
 	if o.Name == "" {
-		host, _ := os.Hostname()
-		o.Name = fmt.Sprintf("%d@%s.%.6s", os.Getpid(), host, newID())
+		process = processName()
+		o.Name = fmt.Sprintf("%d@%s.%.6s", os.Getpid(), hostname, newID())
 	}
-	s, err := c.newSession(group, o.TTL, fields{"tab": o.Name, "weight": o.Weight})
+	s, err := c.newSession(group, o.TTL, o.StopTimeout, fields{"tab": o.Name, "weight": o.Weight, "repartition": o.Repartition})
 	if err != nil {
 		return err
 	}
-	s.opening["partitions"] = n
+	s.hasPartitions, s.opening["partitions"], s.defaults["process"] = true, n, process
 	// Work may fail in any goroutine, and the first failure stops the worker.
 	ctx, stop := context.WithCancel(ctx)
 	defer stop()
@@ -55,7 +72,7 @@ func (c *Client) LeadPartitions(ctx context.Context, group string, n int, o Part
 	fail := func(failure error) { first.Do(func() { err = failure; stop() }) }
 	for ctx.Err() == nil {
 		s.opening["id"] = newID()
-		w := worker{session: s, ctx: ctx, work: work, fail: fail, keep: o.Keep}
+		w := worker{session: s, ctx: ctx, work: work, fail: fail, keep: o.Keep, retries: o.Retry}
 		w.run()
 	}
 	return err
@@ -68,7 +85,29 @@ type part struct {
 	busy   atomic.Bool // the work runs
 	unread bool        // the predecessor's state is still in the cluster
 	over   bool        // asked for or gone, so a yield is due
+
+	// A worker that leaves saves the states that nobody has asked for.
+	saved       bool
+	saveRefused bool
+
+	// While busy, these belong to the work's goroutine.
+	pauses  backoff
+	retryAt time.Duration // by now(); 0 unless the work has failed
 }
+
+// mayBegin reports whether work that doesn't run is due.
+func (p *part) mayBegin() bool {
+	if p.unread || p.over {
+		return false
+	}
+	if p.retryAt != 0 {
+		return now() >= p.retryAt
+	}
+	return p.Check() == ErrExpired
+}
+
+// hasUnsavedState reports whether a close could lose this part's state.
+func (p *part) hasUnsavedState() bool { return !p.saved && (p.unread || len(p.State()) > 0) }
 
 // A worker lasts for one session. It sends one request at a time, because each
 // renews the session and lists all partitions: so the last answer is the truth.
@@ -78,14 +117,18 @@ type worker struct {
 	work    Work
 	fail    func(error)
 	keep    bool
+	retries bool
 	running sync.WaitGroup
+	showing sync.Mutex                         // so that thousands of failures need one connection
 	wake    atomic.Pointer[context.CancelFunc] // ends the waiting renewal
 
 	handle, seen  string
 	calm          bool // the last answer had no news, so the next renewal may wait
+	justListed    bool // a save doesn't renew, so renewals must come between the saves
 	weightless    bool
 	listed, until time.Duration // by now(): the last list's request, and the end of its right
-	giveUp        time.Duration
+	stalledSince  time.Duration // by now(), while it leaves: since when no state has gone out
+	saveRefusal   error         // the last one
 	parts         map[int]*part
 	yielded       map[int]uint64 // the last such epoch of each partition
 }
@@ -114,10 +157,16 @@ func (w *worker) step() bool {
 	w.wake.Store(&wake) // before next looks at the parts, so that no work returns unnoticed
 	body, p := w.next()
 	if body == nil {
+		w.reportUnsaved()
 		return false
+	}
+	if body["op"] == "save" {
+		w.saveStopped(body, p)
+		return true
 	}
 	ctx, a := context.Background(), w.attempt(0, w.until)
 	if w.calm && body["op"] == "renew" && p == nil {
+		wait = shorter(wait, w.untilRetry())
 		body["seen"], body["wait_ms"] = w.seen, wait.Milliseconds()
 		ctx, a.wait = woken, wait
 	}
@@ -128,43 +177,63 @@ func (w *worker) step() bool {
 		out = nil // thousands of partitions in each answer would make the next yields late
 	}
 	w.calm = false
-	if err := w.post(ctx, sessionsPath, body, a, out); err != nil {
+	var err error
+	if w.handle == "" {
+		err = w.open(a, out)
+	} else {
+		err = w.post(ctx, sessionsPath, body, a, out)
+	}
+	if err != nil {
 		return ctx.Err() != nil || w.survives(woken, err, body, p)
 	}
 	w.weightless = w.weightless || body["op"] == "update"
 	if yields {
 		delete(w.parts, p.Partition)
-		w.yielded[p.Partition], w.giveUp = p.Epoch, 0
+		w.yielded[p.Partition], w.stalledSince = p.Epoch, 0
 	}
 	if out != nil && !w.take(&answer, sent, p) {
 		return false
 	}
 	if answer.Crowded && w.calm {
-		w.pause(woken)
+		sleep(woken, w.pauseTime())
 	}
 	return true
 }
 
 // next returns the most urgent request and its part, or nil if the worker can close.
 func (w *worker) next() (fields, *part) {
-	var due, unread *part
-	var busy, owes bool
+	var due, unread, unsaved *part
+	var busy, awaitsYield bool
 	for _, p := range w.parts {
-		works := p.busy.Load() // before the state, which is final once the work has returned
-		busy = busy || works
-		owes = owes || (p.unread || len(p.State()) > 0) && (p.over || !w.keep)
-		if p.unread && (unread == nil || p.over) {
-			unread = p
-		} else if p.over && !works && !p.unread {
-			due = p
+		switch {
+		case p.busy.Load(): // before the state, which is final once the work has returned
+			busy = true
+		case p.unread:
+			if unread == nil || p.over {
+				unread = p
+			}
+		case p.over:
+			if due == nil || p.hasUnsavedState() {
+				due = p
+			}
+		case p.saveRefused:
+			awaitsYield = !w.keep
+		case p.hasUnsavedState():
+			unsaved = p
 		}
 	}
 	leaving := w.ctx.Err() != nil
-	if leaving && !busy && w.giveUp == 0 {
-		w.giveUp = now() + leaveWait
+	if leaving && !busy && w.stalledSince == 0 {
+		w.stalledSince = now()
+	}
+	var grace time.Duration // for the next state to go out
+	if unread != nil || unsaved != nil || due != nil && due.hasUnsavedState() {
+		grace = longer(leaveWait, w.client.options.Timeout)
+	} else if awaitsYield {
+		grace = leaveWait
 	}
 	switch {
-	case leaving && !busy && (!owes || now() > w.giveUp):
+	case leaving && !busy && now() >= w.stalledSince+grace:
 		return nil, nil
 	case w.handle == "":
 		return w.opening, nil
@@ -176,10 +245,51 @@ func (w *worker) next() (fields, *part) {
 			body["state_base64"] = state
 		}
 		return body, due
+	case leaving && !busy && unsaved != nil && (w.justListed || now()-w.listed < w.wait):
+		return unsaved.saveRequest(unsaved.State()).with(fields{"stopped": true}), unsaved
 	case unread != nil:
 		return fields{"op": "renew", "session": w.handle, "partition": unread.Partition}, unread
 	}
 	return fields{"op": "renew", "session": w.handle}, nil
+}
+
+// untilRetry returns the time until failed work is due again.
+func (w *worker) untilRetry() time.Duration {
+	first := never
+	for _, p := range w.parts {
+		if !p.busy.Load() && p.retryAt != 0 && !p.over && w.ctx.Err() == nil {
+			first = shorter(first, p.retryAt)
+		}
+	}
+	return longer(first-now(), retryStep)
+}
+
+// saveStopped makes one attempt to leave a state for the partition's next holder.
+// After a refusal, as by a relay of 0.4.0, only a yield can pass the state on.
+func (w *worker) saveStopped(body fields, p *part) {
+	ctx, a := context.Background(), w.attempt(0, w.until)
+	a.expects = "{"
+	w.calm, w.justListed = false, false
+	if err := w.post(ctx, sessionsPath, body, a, &struct{}{}); err == nil {
+		p.saved, w.stalledSince = true, 0
+	} else if w.retry(ctx, err) != nil {
+		p.saveRefused, w.saveRefusal = true, shown(err)
+	}
+}
+
+func (w *worker) reportUnsaved() {
+	n, why := 0, w.saveRefusal
+	for _, p := range w.parts {
+		if p.hasUnsavedState() {
+			n++
+		}
+	}
+	if why == nil {
+		why = ErrUnavailable
+	}
+	if n > 0 {
+		w.client.report(fmt.Errorf("baton: the states of %d partitions of %q weren't handed over: %w", n, w.group, why))
+	}
 }
 
 // survives prepares the next attempt, unless the session or the worker must end.
@@ -187,9 +297,9 @@ func (w *worker) survives(woken context.Context, err error, body fields, p *part
 	switch e := asError(err); {
 	case e.hasCode(410):
 		return false
-	case e.hasCode(409) && w.handle == "": // another worker has our name
+	case e.hasCode(409) && w.handle == "": // another worker has our name, or another number of partitions
 		w.client.report(err)
-		w.pause(woken)
+		sleep(woken, w.pauseTime())
 	case body["state_base64"] != nil && !e.passes() && e.Code != 401:
 		w.client.report(err)
 		_ = p.SetState(nil)
@@ -205,7 +315,7 @@ func (w *worker) survives(woken context.Context, err error, body fields, p *part
 
 // take follows the answer to a request that named the part asked.
 func (w *worker) take(answer *role, sent time.Duration, asked *part) bool {
-	w.calm = answer.Seen == w.seen
+	w.calm, w.justListed = answer.Seen == w.seen, true
 	w.handle, w.seen, w.listed, w.until = answer.Session, answer.Seen, sent, w.rightUntil(sent, answer)
 	fresh := w.until-now() > w.wait && w.ctx.Err() == nil
 	listed := make(map[*part]bool, len(w.parts))
@@ -218,7 +328,7 @@ func (w *worker) take(answer *role, sent time.Duration, asked *part) bool {
 		}
 		p := w.parts[item.Partition]
 		if p == nil {
-			p = &part{Term: newTerm(w.ctx, item, nil), unread: item.StateBytes > 0}
+			p = &part{Term: w.newTerm(w.ctx, w.handle, item, nil), unread: item.StateBytes > 0}
 			w.parts[p.Partition] = p
 		}
 		if p.Epoch != item.Epoch {
@@ -235,8 +345,9 @@ func (w *worker) take(answer *role, sent time.Duration, asked *part) bool {
 			p.end(ErrHandoff)
 		case p.busy.Load():
 			p.extend(w.until)
-		case fresh && !p.unread && !p.over && p.Check() == ErrExpired:
-			p.Term = newTerm(w.ctx, item, p.State())
+		case fresh && p.mayBegin():
+			p.retryAt = 0
+			p.Term = w.newTerm(w.ctx, w.handle, item, p.State())
 			p.extend(w.until)
 			p.busy.Store(true)
 			w.running.Add(1)
@@ -254,11 +365,32 @@ func (w *worker) take(answer *role, sent time.Duration, asked *part) bool {
 
 func (w *worker) serve(p *part) {
 	defer w.running.Done()
-	if reason, err := p.run(w.work); err != nil && reason == nil {
-		w.fail(err)
-	} else if err != nil && !errors.Is(err, reason) {
+	began := now()
+	switch reason, err := p.run(w.work); {
+	case err == nil || errors.Is(err, reason):
+	case reason != nil:
 		w.client.report(err)
+	case w.retries:
+		p.retryAt = now() + p.pauses.failed(now()-began)
+		w.showFailure(p, err)
+	default:
+		w.fail(err)
 	}
 	p.busy.Store(false)
 	(*w.wake.Load())()
+}
+
+// showFailure tells the app and its operators. One attempt at the key is enough,
+// because the next failure writes it again.
+func (w *worker) showFailure(p *part, failure error) {
+	w.client.report(fmt.Errorf("baton: partition %d of %q will be retried: %w", p.Partition, w.group, failure))
+	body := p.scope().fields().with(fields{
+		"op": "set", "key": fmt.Sprint("failing/partition-", p.Partition), "epoch": p.Epoch,
+		"value": fields{"error": errorText(failure), "failures": p.pauses.failures}, "ttl_ms": failureShown.Milliseconds(),
+	})
+	ctx, cancel := context.WithTimeout(w.ctx, patience) // a move waits for this
+	defer cancel()
+	w.showing.Lock()
+	defer w.showing.Unlock()
+	_ = w.fork().post(ctx, statePath, body, attempt{least: patience, deadline: never}, nil)
 }

@@ -180,8 +180,12 @@ func (r *route) send(ctx context.Context, method, path string, header http.Heade
 		return answer.Body, nil
 	}
 	defer answer.Body.Close()
-	if e := new(Error); json.NewDecoder(answer.Body).Decode(e) == nil && isStatus(e.Status) && e.Message != "" {
-		e.Code = code
+	var refusal struct {
+		Error
+		Held bool
+	}
+	if e := &refusal.Error; json.NewDecoder(answer.Body).Decode(&refusal) == nil && isStatus(e.Status) && e.Message != "" {
+		e.Code, e.held = code, refusal.Held
 		return nil, e
 	}
 	if code >= 500 || code == 429 {
@@ -196,7 +200,7 @@ func isStatus(word string) bool {
 
 // post makes one attempt. With a nil out, it doesn't decode the answer.
 func (r *route) post(ctx context.Context, path string, body fields, a attempt, out any) error {
-	text, err := json.Marshal(body)
+	text, err := marshal(body)
 	if err != nil {
 		return err
 	}
@@ -326,6 +330,6 @@ func (r *route) moveOn(ctx context.Context, err error) {
 	}
 	if r.failures++; r.failures >= len(c.options.Relays) || e.origin == fromTokenFunc {
 		pause := shorter(time.Duration(r.failures)*50*time.Millisecond, 500*time.Millisecond)
-		sleep(ctx, pause/2+time.Duration(time.Now().UnixNano())%(pause/2))
+		sleep(ctx, jittered(pause))
 	}
 }

@@ -9,7 +9,11 @@ import (
 	"time"
 )
 
-const sessionsPath = "/v1/sessions"
+const (
+	sessionsPath       = "/v1/sessions"
+	defaultTTL         = 8 * time.Second
+	defaultStopTimeout = 5 * time.Minute
+)
 
 // role is what a relay says about one session, or about one of its partitions.
 type role struct {
@@ -30,25 +34,55 @@ func (r *role) state() Payload { return payloadOf(r.State, r.StateBase64) }
 // session has what Lead and LeadPartitions share.
 type session struct {
 	*route
-	opening fields
+	group, pool   string
+	slots         int
+	hasPartitions bool
+	// The fields of an open. The session also works without the defaults.
+	opening, defaults fields
 	// The session's TTL is a quarter longer than the caller's, and a renewal
 	// waits for a tenth of it. So the right never falls below the caller's TTL.
 	ttl, wait, patience time.Duration
+	sequence            atomic.Uint64 // of the last save or publish
 }
 
-func (c *Client) newSession(group string, ttl time.Duration, options fields) (*session, error) {
+func checkTimes(ttl, stopTimeout time.Duration) error {
+	if ttl != 0 && (ttl < time.Second || ttl > 240*time.Second) {
+		return fmt.Errorf("baton: expected a TTL of 1 to 240 s, not %v", ttl)
+	}
+	if stopTimeout != 0 && (stopTimeout < time.Millisecond || stopTimeout > 24*time.Hour) {
+		return fmt.Errorf("baton: expected a StopTimeout of 1 ms to 24 h, not %v", stopTimeout)
+	}
+	return nil
+}
+
+func (c *Client) newSession(group string, ttl, stopTimeout time.Duration, options fields) (*session, error) {
+	if err := checkTimes(ttl, stopTimeout); err != nil {
+		return nil, err
+	}
 	if ttl == 0 {
-		ttl = 8 * time.Second
+		ttl = defaultTTL
 	}
-	if ttl < time.Second || ttl > 240*time.Second {
-		return nil, fmt.Errorf("baton: expected a TTL of 1 to 240 s, not %v", ttl)
-	}
-	s := &session{route: c.newRoute(), ttl: ttl * 5 / 4}
+	s := &session{route: c.newRoute(), group: group, ttl: ttl * 5 / 4}
 	s.wait, s.patience = s.ttl/10, shorter(s.ttl/10+time.Second/2, patience)
 	s.opening = fields{"op": "open", "user": group, "id": newID(), "long_right": true}
-	s.opening.with(options)["ttl_ms"] = s.ttl.Milliseconds()
+	s.opening.with(options).with(fields{"ttl_ms": s.ttl.Milliseconds(), "stop_ms": stopTimeout.Milliseconds()})
+	s.defaults = fields{"stop_ms": defaultStopTimeout.Milliseconds()}
 	c.prefetched.Do(c.prefetch)
 	return s, nil
+}
+
+// open makes one attempt. Only its answer tells which sessions to close, so no
+// context can end it. Relays of 0.4.0 refuse the defaults, and get a repeat without.
+func (s *session) open(a attempt, out any) error {
+	body := fields{}.with(s.defaults)
+	for name, value := range s.opening {
+		body[name] = value
+	}
+	err := s.post(context.Background(), sessionsPath, body, a, out)
+	if asError(err).hasCode(400) {
+		err = s.post(context.Background(), sessionsPath, s.opening, a, out)
+	}
+	return err
 }
 
 // attempt describes a request that may wait. A deadline that has passed, such as
@@ -65,7 +99,8 @@ func (s *session) rightUntil(sent time.Duration, r *role) time.Duration {
 	return sent + time.Duration(r.LeadsMs)*time.Millisecond - s.ttl/100
 }
 
-func (s *session) pause(ctx context.Context) { sleep(ctx, shorter(s.wait, time.Second)) }
+// pauseTime spaces the requests that a relay doesn't let wait.
+func (s *session) pauseTime() time.Duration { return shorter(s.wait, time.Second) }
 
 // close reports and returns only a refusal. Without an answer, the sessions expire.
 func (s *session) close(body fields) error {

@@ -28,21 +28,20 @@ type Key struct {
 	sign     func(text []byte) ([]byte, error)
 }
 
-// mac reads the secret as relays read its file: without blanks or quotes around it.
 func mac(secret string, text []byte) []byte {
-	secret = strings.TrimSpace(secret)
-	if n := len(secret); n > 1 && secret[0] == secret[n-1] && strings.ContainsAny(secret[:1], `"'`) {
-		secret = secret[1 : n-1]
-	}
 	h := hmac.New(sha256.New, []byte(secret))
 	h.Write(text)
 	return h.Sum(nil)
 }
 
-// SecretKey takes the text of the relays' secret-file.
+// SecretKey takes the content of the relays' secret-file, and reads it as they do.
 func SecretKey(secret string) (*Key, error) {
-	if len(strings.TrimSpace(secret)) < 32 {
+	const least = 32
+	if secret = readSecret(secret); len(secret) < least {
 		return nil, errors.New("baton: expected a secret of at least 32 bytes")
+	}
+	if len(unquoted(secret)) >= least {
+		secret = unquoted(secret)
 	}
 	return &Key{alg: "HS256", sign: func(text []byte) ([]byte, error) { return mac(secret, text), nil }}, nil
 }
@@ -127,7 +126,12 @@ func (k *Key) SignToken(c Claims) (string, error) {
 func CheckWebhook(secret, header string, body []byte) bool {
 	said, _ := url.ParseQuery(strings.ReplaceAll(header, ",", "&"))
 	at, err := strconv.ParseInt(said.Get("t"), 10, 64)
-	expected := fmt.Appendf(nil, "%x", mac(secret, append([]byte(said.Get("t")+"."), body...)))
+	signedBy := func(secret string) bool {
+		expected := fmt.Appendf(nil, "%x", mac(secret, append([]byte(said.Get("t")+"."), body...)))
+		return secret != "" && hmac.Equal(expected, []byte(said.Get("v1")))
+	}
 	recent := err == nil && time.Since(time.Unix(at, 0)).Abs() < 5*time.Minute
-	return recent && strings.TrimSpace(secret) != "" && hmac.Equal(expected, []byte(said.Get("v1")))
+	// The relays' file may have the quotes, too, or only the app's copy.
+	secret = readSecret(secret)
+	return recent && (signedBy(secret) || signedBy(unquoted(secret)))
 }

@@ -33,6 +33,10 @@ type Term struct {
 	// Partition counts from 0, and is 0 outside of LeadPartitions.
 	Partition int
 
+	session *session
+	handle  string
+	saving  sync.Mutex // gives concurrent saves the same order here and in the cluster
+
 	ctx    context.Context
 	cancel context.CancelFunc
 	until  atomic.Int64 // by now()
@@ -45,8 +49,8 @@ type Term struct {
 type Work = func(context.Context, *Term) error
 
 // newTerm returns a term without a right.
-func newTerm(ctx context.Context, grant *role, state Payload) *Term {
-	t := &Term{Epoch: grant.Epoch, Slot: grant.Slot, Partition: grant.Partition}
+func (s *session) newTerm(ctx context.Context, handle string, grant *role, state Payload) *Term {
+	t := &Term{Epoch: grant.Epoch, Slot: grant.Slot, Partition: grant.Partition, session: s, handle: handle}
 	t.ctx, t.cancel = context.WithCancel(ctx)
 	t.state.Store(&state)
 	return t
@@ -69,26 +73,80 @@ func (t *Term) Right() time.Duration {
 }
 
 // State returns what the successor will get. At first that is what the
-// predecessor left, or nil.
+// predecessor left or saved, or nil.
 func (t *Term) State() Payload { return *t.state.Load() }
 
 // SetState replaces it by bytes, by another value as JSON, or by nothing for
 // nil. Baton gets it when the work returns, so a crash loses it.
-func (t *Term) SetState(value any) (err error) {
-	var state Payload
-	switch raw := value.(type) {
-	case nil:
-	case []byte:
-		state = append(state, raw...)
-	case Payload:
-		state = append(state, raw...)
-	default:
-		if state, err = json.Marshal(value); err != nil {
-			return err
-		}
+func (t *Term) SetState(value any) error {
+	state, err := newPayload(value)
+	if err == nil {
+		t.state.Store(&state)
 	}
-	t.state.Store(&state)
-	return nil
+	return err
+}
+
+// Save is SetState that outlasts a crash: later terms begin with this state, until
+// one of them leaves another. Saving nil erases it. Save works while this worker
+// has the baton, also during a hand-off, and then fails with STALE_EPOCH.
+func (t *Term) Save(ctx context.Context, value any) error {
+	state, err := newPayload(value)
+	if err != nil {
+		return err
+	}
+	t.saving.Lock()
+	before, body := t.state.Swap(&state), t.saveRequest(state)
+	t.saving.Unlock()
+	err = t.call(ctx, body)
+	if e := asError(err); e.hasCode(400) || e.hasCode(413) {
+		t.state.CompareAndSwap(&state, before) // or the hand-over would be refused, too
+	}
+	return err
+}
+
+// Publish shows up to 4 KiB of JSON to LeaderValue and Observe, until the term
+// ends. Bytes must be JSON already, and nil removes the value.
+func (t *Term) Publish(ctx context.Context, value any) error {
+	text, err := newPayload(value)
+	if err != nil {
+		return err
+	}
+	body := t.request("publish")
+	body["value"] = json.RawMessage(text)
+	return t.call(ctx, body)
+}
+
+// Verify asks the cluster whether this term's epoch is the current one.
+func (t *Term) Verify(ctx context.Context) (bool, error) {
+	return t.session.client.Verify(ctx, t.scope(), t.Epoch)
+}
+
+func (t *Term) scope() Scope {
+	switch s := t.session; {
+	case s.hasPartitions:
+		return Scope{User: s.group, Partition: &t.Partition}
+	case s.slots > 0:
+		return Scope{User: s.group, Slot: &t.Slot, Pool: s.pool}
+	default:
+		return Scope{User: s.group}
+	}
+}
+
+// request has a sequence number, so that a late repeat can't undo a later request.
+func (t *Term) request(op string) fields {
+	return fields{"op": op, "session": t.handle, "epoch": t.Epoch, "sequence": t.session.sequence.Add(1)}
+}
+
+func (t *Term) saveRequest(state Payload) fields {
+	body := t.request("save").with(fields{"partition": t.scope().Partition})
+	if len(state) > 0 {
+		body["state_base64"] = state
+	}
+	return body
+}
+
+func (t *Term) call(ctx context.Context, body fields) error {
+	return t.session.fork().call(ctx, sessionsPath, body, 0, t.session.client.options.Timeout, &struct{}{})
 }
 
 func (t *Term) left() time.Duration { return time.Duration(t.until.Load()) - now() }
@@ -121,10 +179,15 @@ func (t *Term) run(work Work) (reason, err error) {
 	}()
 	defer t.end(ErrClosed)
 	err = work(termContext{t.ctx, t}, t)
-	if reason = t.Check(); reason != nil && errors.Is(err, context.Canceled) {
-		err = reason
+	return t.Check(), t.explain(err)
+}
+
+// explain replaces the error of the term's context by the reason of its end.
+func (t *Term) explain(err error) error {
+	if reason := t.Check(); reason != nil && errors.Is(err, context.Canceled) {
+		return reason
 	}
-	return reason, err
+	return err
 }
 
 // termContext reads the clock, because the work may resume before a timer.

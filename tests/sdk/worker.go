@@ -21,23 +21,27 @@ import (
 type record = map[string]any
 
 type order struct {
-	N, Of, Count                     int
-	Do, Group, Name                  string
-	Secret, Keys, User, Header, Body string
-	State                            any
-	HoldMs                           int64 `json:"hold_ms"`
-	StopMs                           int64 `json:"stop_ms"`
-	CancelMs                         int64 `json:"cancel_ms"`
-	Returns, Fails                   bool
-	Args                             []any
-	Options                          struct {
+	N, Of, Count, Failures, Partition   int
+	Do, Group, Name, Job, Date, Key, To string
+	Secret, Keys, User, Header, Body    string
+	State, Value                        any
+	HoldMs                              int64 `json:"hold_ms"`
+	StopMs                              int64 `json:"stop_ms"`
+	CancelMs                            int64 `json:"cancel_ms"`
+	Returns, Fails                      bool
+	Args                                []any
+	Options                             struct {
 		TTLMs                                       int64   `json:"ttl_ms"`
-		WaitMs                                      int64   `json:"wait_ms"`
+		StopTimeoutMs                               int64   `json:"stop_timeout_ms"`
+		EveryMs                                     int64   `json:"every_ms"`
+		WaitMs                                      *int64  `json:"wait_ms"`
 		IfRevision                                  *uint64 `json:"if_revision"`
 		LeaderOnly                                  bool    `json:"leader_only"`
-		Keep                                        bool
-		Name, Member                                string
-		Slots, Priority, Weight                     int
+		Partition, Slot                             *int
+		Value                                       any
+		Keep, Skip, Retry, Repartition              bool
+		Name, Member, Key, Pool                     string
+		Slots, Priority, Weight, Attempts           int
 		Epoch, Sequence                             uint64
 		Device, To, Kind, ID, Writer, Prefix, After string
 		Consistency                                 baton.Consistency
@@ -46,8 +50,12 @@ type order struct {
 }
 
 var (
-	client *baton.Client
-	ends   sync.Map // by order: a function that takes a state
+	client   *baton.Client
+	ends     sync.Map // by order: a function that takes a state
+	terms    sync.Map // by order and partition: the latest term
+	electors sync.Map // by order
+
+	errWork = errors.New("the work fails")
 )
 
 func nowUs() int64 {
@@ -86,6 +94,10 @@ func shown(p baton.Payload) (value any) {
 	return value
 }
 
+func shownLeader(leader baton.Observation) record {
+	return record{"holder": leader.Holder, "epoch": leader.Epoch, "value": shown(leader.Value)}
+}
+
 func shownVersions(versions ...baton.Version) []record {
 	all := []record{}
 	for _, v := range versions {
@@ -95,46 +107,143 @@ func shownVersions(versions ...baton.Version) []record {
 }
 
 func (o order) work(ctx context.Context, term *baton.Term) error {
+	return o.run(ctx, &baton.Run{Term: term})
+}
+
+func (o order) run(ctx context.Context, run *baton.Run) error {
+	term := run.Term
+	terms.Store([2]int{o.N, 0}, term)
 	names := record{
 		"term": fmt.Sprint(o.N, "-", term.Epoch), "epoch": term.Epoch,
 		"scope": fmt.Sprint("job/", o.Group, "/", term.Slot),
 	}
 	ended := make(chan any, 1)
-	ends.Store(o.N, func(state any) { ended <- state })
-	o.note("begins", names, record{"slot": term.Slot, "state": shown(term.State())})
+	if o.Do != "elect" {
+		ends.Store(o.N, func(state any) { ended <- state })
+	}
+	o.note("begins", names, record{"slot": term.Slot, "state": shown(term.State()), "key": run.Key, "attempt": run.Attempt})
 	defer o.note("right_ends", names)
 	if o.State != nil {
 		term.SetState(taken(o.State))
 	}
-	for last := nowUs() + o.HoldMs*1000; o.HoldMs == 0 || nowUs() < last; {
+	var held <-chan time.Time
+	if o.HoldMs > 0 {
+		held = time.After(ms(o.HoldMs))
+	}
+	for {
 		until := nowUs() + term.Right().Microseconds()
 		o.note("right", names, record{"from_us": nowUs(), "until_us": until, "by": "Right()"})
 		select {
 		case <-ctx.Done():
+			time.Sleep(ms(o.StopMs))
 			return ctx.Err()
 		case state := <-ended:
 			if state != nil {
 				return term.SetState(taken(state))
 			}
 			return nil
+		case <-held:
+			return nil
 		case <-time.After(ms(o.Options.TTLMs / 40)):
 		}
 	}
-	return nil
 }
+
+func (o order) leadOptions() baton.LeadOptions {
+	p := o.Options
+	options := baton.LeadOptions{
+		TTL: ms(p.TTLMs), StopTimeout: ms(p.StopTimeoutMs), Slots: p.Slots, Pool: p.Pool,
+		Priority: p.Priority, Device: p.Device, Features: p.Features,
+	}
+	if p.WaitMs != nil {
+		options.Wait = ms(*p.WaitMs)
+	}
+	return options
+}
+
+func (o order) tries() bool { return o.Options.WaitMs != nil && *o.Options.WaitMs == 0 }
 
 func (o order) lead(ctx context.Context) error {
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
 	ends.Store(o.N, func(any) { cancel() })
-	p := o.Options
-	options := baton.LeadOptions{TTL: ms(p.TTLMs), Slots: p.Slots, Priority: p.Priority, Device: p.Device, Features: p.Features}
+	lead := client.Lead
+	if o.tries() {
+		lead = client.TryLead
+	}
 	for {
-		err := client.Lead(ctx, o.Group, options, o.work)
+		err := lead(ctx, o.Group, o.leadOptions(), o.work)
 		if o.HoldMs == 0 || err != nil && !errors.Is(err, baton.ErrTermEnded) {
 			return err
 		}
 	}
+}
+
+func (o order) once(ctx context.Context) (any, error) {
+	ctx, cancel := context.WithCancel(ctx)
+	defer cancel()
+	ends.Store(o.N, func(any) { cancel() })
+	p, lock := o.Options, o.leadOptions()
+	options := baton.OnceOptions{
+		Key: p.Key, Every: ms(p.EveryMs), Attempts: p.Attempts, Skip: p.Skip,
+		Wait: lock.Wait, TTL: lock.TTL, StopTimeout: lock.StopTimeout, Device: lock.Device,
+	}
+	if o.tries() {
+		options.Wait = -1
+	}
+	if day, err := time.Parse("2006-01-02", o.Date); err == nil {
+		options.Key = baton.Date(day)
+	}
+	o.Group = o.Job
+	result, err := client.Once(ctx, o.Job, options, func(ctx context.Context, run *baton.Run) error {
+		if err := o.run(ctx, run); err != nil || !o.Fails {
+			return err
+		}
+		return errWork
+	})
+	if errors.Is(err, baton.ErrNoAttempts) {
+		// Go returns the error that the other libraries report.
+		order{}.note("report", record{"message": err.Error()})
+		return result, nil
+	}
+	return result, err
+}
+
+func (o order) elect(ctx context.Context) error {
+	ended := make(chan any, 1)
+	ends.Store(o.N, func(state any) { ended <- state })
+	elector := client.Elector(o.Group, baton.ElectorOptions{
+		LeadOptions: o.leadOptions(), Value: o.Options.Value, OnElected: o.work,
+		OnLost: func(reason error) { o.note("lost", record{"reason": described(reason)["status"]}) },
+	})
+	electors.Store(o.N, elector)
+	if err := elector.Start(ctx); err != nil {
+		return err
+	}
+	defer elector.Stop()
+	state := <-ended
+	if term := elector.Term(); term != nil && state != nil {
+		return term.SetState(taken(state))
+	}
+	return nil
+}
+
+func (o order) useTerm(ctx context.Context) (any, error) {
+	latest, found := terms.Load([2]int{o.Of, o.Partition})
+	if !found {
+		return nil, errors.New("no such term")
+	}
+	switch term := latest.(*baton.Term); o.Name {
+	case "save":
+		return nil, term.Save(ctx, taken(o.Value))
+	case "publish":
+		return nil, term.Publish(ctx, o.Value)
+	case "verify":
+		return term.Verify(ctx)
+	case "set_state":
+		return client.SetState(ctx, o.Group, o.Key, taken(o.Value), baton.WriteOptions{Term: term})
+	}
+	return nil, errors.New("no such method")
 }
 
 func (o order) serve(ctx context.Context, term *baton.Term) error {
@@ -142,6 +251,7 @@ func (o order) serve(ctx context.Context, term *baton.Term) error {
 		"term": fmt.Sprint(o.N, "-", term.Partition, "-", nowUs()), "epoch": term.Epoch,
 		"scope": fmt.Sprint("part/", o.Group, "/", term.Partition),
 	}
+	terms.Store([2]int{o.N, term.Partition}, term)
 	o.note("takes", names, record{"partition": term.Partition, "state": shown(term.State())})
 	defer o.note("right_ends", names)
 	if o.State == nil {
@@ -149,7 +259,7 @@ func (o order) serve(ctx context.Context, term *baton.Term) error {
 	}
 	term.SetState(o.State)
 	if o.Fails {
-		return errors.New("the work fails")
+		return errWork
 	}
 	for !o.Returns {
 		until := nowUs() + term.Right().Microseconds()
@@ -169,8 +279,18 @@ func (o order) share(ctx context.Context) error {
 	defer cancel()
 	ends.Store(o.N, func(any) { cancel() })
 	p := o.Options
-	options := baton.PartitionOptions{TTL: ms(p.TTLMs), Weight: p.Weight, Name: p.Name, Keep: p.Keep}
-	return client.LeadPartitions(ctx, o.Group, o.Count, options, o.serve)
+	options := baton.PartitionOptions{
+		TTL: ms(p.TTLMs), Weight: p.Weight, Name: p.Name, Keep: p.Keep,
+		Retry: p.Retry, Repartition: p.Repartition, StopTimeout: ms(p.StopTimeoutMs),
+	}
+	failures := o.Failures
+	return client.LeadPartitions(ctx, o.Group, o.Count, options, func(ctx context.Context, term *baton.Term) error {
+		o := o
+		if term.Partition == 0 && failures > 0 {
+			o.Fails, failures = true, failures-1
+		}
+		return o.serve(ctx, term)
+	})
 }
 
 func names(list any) (all []string) {
@@ -220,12 +340,19 @@ func (o order) call(ctx context.Context) (any, error) {
 	}
 	user, _ := args[0].(string)
 	word, _ := args[1].(string)
-	scope := baton.Scope{User: user, Device: p.Device}
+	scope := baton.Scope{User: user, Device: p.Device, Partition: p.Partition, Slot: p.Slot, Pool: p.Pool}
 	once := baton.Order{ID: p.ID, Writer: p.Writer, Sequence: p.Sequence}
 	message := baton.Message{User: user, Device: p.Device, To: p.To, Kind: p.Kind, Data: taken(args[1]), Order: once}
 	write := baton.WriteOptions{IfRevision: p.IfRevision, Epoch: p.Epoch, TTL: ms(p.TTLMs), LeaderOnly: p.LeaderOnly, Order: once}
+	write.Partition, write.Slot, write.Pool = p.Partition, p.Slot, p.Pool
 	switch o.Name {
+	case "jobs":
+		return client.Jobs(ctx, user)
 	case "leader":
+		if p.Value == true {
+			leader, err := client.LeaderValue(ctx, user)
+			return shownLeader(leader), err
+		}
 		return client.Leader(ctx, scope, p.Consistency)
 	case "leaders":
 		return client.Leaders(ctx, names(args[0]), p.Consistency)
@@ -236,7 +363,7 @@ func (o order) call(ctx context.Context) (any, error) {
 	case "send":
 		return client.Send(ctx, message)
 	case "request":
-		answer, err := client.Request(ctx, message, ms(p.WaitMs))
+		answer, err := client.Request(ctx, message, ms(*p.WaitMs))
 		return shown(answer), err
 	case "get_state":
 		version, err := client.GetState(ctx, user, word)
@@ -266,6 +393,23 @@ func (o order) call(ctx context.Context) (any, error) {
 	return nil, errors.New("no such method")
 }
 
+func (o order) copyKey(ctx context.Context) (any, error) {
+	version, err := client.GetState(ctx, o.Group, o.Key)
+	if err != nil {
+		return nil, err
+	}
+	return client.SetState(ctx, o.Group, o.To, taken(shown(version.Value)), baton.WriteOptions{})
+}
+
+func (o order) listKeys(ctx context.Context) (any, error) {
+	versions, err := client.ListState(ctx, o.Group, "")
+	keys := []string{}
+	for _, version := range versions {
+		keys = append(keys, version.Key)
+	}
+	return keys, err
+}
+
 func (o order) sign() (any, error) {
 	key, err := baton.SecretKey(o.Secret)
 	if o.Keys != "" {
@@ -281,6 +425,24 @@ func (o order) obey(ctx context.Context) (any, error) {
 	switch o.Do {
 	case "lead":
 		return nil, o.lead(ctx)
+	case "once":
+		return o.once(ctx)
+	case "elect":
+		return nil, o.elect(ctx)
+	case "leading":
+		elector, started := electors.Load(o.Of)
+		return started && elector.(*baton.Elector).IsLeader(), nil
+	case "observe":
+		return nil, client.Observe(ctx, o.Group, func(leader baton.Observation) error {
+			o.note("observed", shownLeader(leader))
+			return nil
+		})
+	case "term":
+		return o.useTerm(ctx)
+	case "copy":
+		return o.copyKey(ctx)
+	case "keys":
+		return o.listKeys(ctx)
 	case "share":
 		return nil, o.share(ctx)
 	case "end":
@@ -313,7 +475,7 @@ func described(err error) record {
 	}
 	for status, known := range map[string]error{
 		"handoff": baton.ErrHandoff, "lost": baton.ErrLost,
-		"expired": baton.ErrExpired, "cancelled": context.Canceled,
+		"expired": baton.ErrExpired, "cancelled": context.Canceled, "held": baton.ErrHeld,
 	} {
 		if errors.Is(err, known) {
 			return record{"status": status}

@@ -1,0 +1,54 @@
+package baton
+
+import (
+	"bytes"
+	"encoding/json"
+	"strings"
+)
+
+// Payload is an app's value as Baton has it: JSON, or any bytes.
+type Payload []byte
+
+// Decode reads the payload as JSON. An empty one leaves v unchanged.
+func (p Payload) Decode(v any) error {
+	if len(p) == 0 {
+		return nil
+	}
+	return json.Unmarshal(p, v)
+}
+
+// payloadOf joins the two forms of a value, of which an answer has at most one.
+func payloadOf(text json.RawMessage, raw []byte) Payload { return append(Payload(text), raw...) }
+
+// newPayload copies bytes, and encodes any other value. It returns nil for nil.
+func newPayload(value any) (Payload, error) {
+	switch raw := value.(type) {
+	case nil:
+		return nil, nil
+	case []byte:
+		return append(Payload(nil), raw...), nil
+	case Payload:
+		return append(Payload(nil), raw...), nil
+	}
+	return marshal(value)
+}
+
+// No option turns these escapes off. The first pair skips an escaped backslash,
+// so that its second half begins no escape.
+var shortEscapes = strings.NewReplacer(`\\`, `\\`, `\u2028`, "\u2028", `\u2029`, "\u2029", `\u0008`, `\b`, `\u000c`, `\f`)
+
+// marshal writes JSON as briefly as a browser does. json.Marshal takes six bytes
+// for a "<", so a value that a page has written might not fit again.
+func marshal(value any) ([]byte, error) {
+	var buffer bytes.Buffer
+	encoder := json.NewEncoder(&buffer)
+	encoder.SetEscapeHTML(false)
+	if err := encoder.Encode(value); err != nil {
+		return nil, err
+	}
+	text := bytes.TrimSuffix(buffer.Bytes(), []byte("\n"))
+	if bytes.Contains(text, []byte(`\u`)) {
+		text = []byte(shortEscapes.Replace(string(text)))
+	}
+	return text, nil
+}
