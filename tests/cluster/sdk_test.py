@@ -57,7 +57,7 @@ def rights_never_overlap(lab):
              + in_each_language(scenarios.SLOW)),
             (64, [(scenario,) for scenario in progress.ALL]
              + in_each_language(progress.EACH)),
-            (12, [(scenarios.python_rules,)]
+            (12, [(scenarios.python_rules,), (scenarios.go_rules,)]
              + in_each_language(scenarios.ERASING))):
         with concurrent.futures.ThreadPoolExecutor(threads) as pool:
             good += pool.map(lambda one: play(crew, *one), [

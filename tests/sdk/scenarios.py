@@ -358,6 +358,10 @@ def python_rules(crew):
     equal('its end', (made.returncode, made.stderr), (0, ''))
 
 
+def go_rules(crew):
+    equal('broken rules', crew.regulars['go'].value('rules'), [])
+
+
 def failing_relays(crew):
     """Terms, waits, partitions, writes and watches go on at the next relay."""
     relays = [crew.new_relay() for _ in range(3)]

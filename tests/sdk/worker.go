@@ -439,6 +439,8 @@ func (o order) obey(ctx context.Context) (any, error) {
 		})
 	case "term":
 		return o.useTerm(ctx)
+	case "rules":
+		return brokenRules(ctx), nil
 	case "copy":
 		return o.copyKey(ctx)
 	case "keys":

@@ -38,6 +38,7 @@ ms.
     keys     group: lists its state. The value has only the keys' names
     sign     secret or keys (a file's text), user
     hook     secret, header, body
+    rules    only in Go: the value lists the broken rules of go_rules.go
 
     option                          of
     wait_ms                         lead, once: limits the wait; 0 tries

@@ -1,0 +1,163 @@
+// The promises that only the library for Go makes. The order "rules" checks them.
+package main
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"net"
+	"net/http"
+	"reflect"
+	"strings"
+	"sync/atomic"
+	"time"
+
+	baton "baton.example/baton.git/sdk/go"
+)
+
+// A checker keeps the promises that were broken.
+type checker struct{ broken []string }
+
+func (c *checker) equal(what string, got, want any) {
+	if !reflect.DeepEqual(got, want) {
+		c.broken = append(c.broken, fmt.Sprintf("%s: expected %v, not %v", what, want, got))
+	}
+}
+
+func (c *checker) is(what string, got, want error) {
+	if !errors.Is(got, want) {
+		c.equal(what, got, want)
+	}
+}
+
+func newClient(o baton.Options) *baton.Client {
+	made, err := baton.New(o)
+	if err != nil {
+		panic(err)
+	}
+	return made
+}
+
+func idle(context.Context, *baton.Term) error { return nil }
+
+func locksReuseConnections(ctx context.Context, c *checker) {
+	const locks = 40
+	var dials atomic.Int32
+	dial := func(ctx context.Context, network, address string) (net.Conn, error) {
+		dials.Add(1)
+		return new(net.Dialer).DialContext(ctx, network, address)
+	}
+	own := newClient(baton.Options{HTTPClient: &http.Client{Transport: &http.Transport{DialContext: dial}}})
+	defer own.Close()
+	for i := 0; i < locks; i++ {
+		c.is("a lock", own.Lead(ctx, "go-brief", baton.LeadOptions{}, idle), nil)
+	}
+	c.equal(fmt.Sprint(dials.Load(), " connections are few"), dials.Load() < locks/4, true)
+}
+
+func heldIsNotUnavailable(ctx context.Context, c *checker) {
+	err := client.TryLead(ctx, "go-try", baton.LeadOptions{}, func(ctx context.Context, term *baton.Term) error {
+		_, err := client.SetState(ctx, "go-other", "a/b", 1, baton.WriteOptions{Term: term})
+		c.equal("a term of another group is refused", err != nil, true)
+		return client.TryLead(ctx, "go-try", baton.LeadOptions{}, idle)
+	})
+	c.equal("held", []bool{errors.Is(err, baton.ErrHeld), errors.Is(err, baton.ErrUnavailable)}, []bool{true, false})
+	noWay := func(context.Context, string, string) (net.Conn, error) { return nil, errors.New("no way") }
+	cutOff := newClient(baton.Options{HTTPClient: &http.Client{Transport: &http.Transport{DialContext: noWay}}})
+	err = cutOff.TryLead(ctx, "go-try", baton.LeadOptions{}, idle)
+	c.equal("cut off", []bool{errors.Is(err, baton.ErrHeld), errors.Is(err, baton.ErrUnavailable)}, []bool{false, true})
+}
+
+func unfinishedRunsAreRecorded(ctx context.Context, c *checker) {
+	options := baton.OnceOptions{Key: "a", Attempts: 2, Every: 24 * time.Hour, UTCOffset: -5 * time.Hour}
+	func() {
+		defer func() { c.equal("the panic", recover(), "boom") }()
+		client.Once(ctx, "go-job", options, func(context.Context, *baton.Run) error { panic("boom") })
+	}()
+	stopping, stop := context.WithCancel(ctx)
+	defer stop()
+	result, err := client.Once(stopping, "go-job", options, func(ctx context.Context, _ *baton.Run) error {
+		stop()
+		return ctx.Err()
+	})
+	c.is("a cancelled run", err, context.Canceled)
+	c.equal("its result", result, baton.OnceResult{Ran: true, Key: "a"})
+	_, err = client.Once(ctx, "go-job", options, func(context.Context, *baton.Run) error { return nil })
+	c.is("a third call", err, baton.ErrNoAttempts)
+	jobs, err := client.Jobs(ctx, "go-job")
+	c.is("the list", err, nil)
+	var failures []string
+	for _, job := range jobs {
+		for _, run := range job.Runs {
+			failures = append(failures, run.Error)
+		}
+	}
+	c.equal("the records", failures, []string{"context canceled", "the work has panicked"})
+}
+
+func electorsOutlastErrors(ctx context.Context, c *checker) {
+	var reported atomic.Int32
+	own := newClient(baton.Options{OnError: func(err error) {
+		if errors.Is(err, errWork) {
+			reported.Add(1)
+		}
+	}})
+	var reasons []error
+	elected := make(chan *baton.Term, 1)
+	elector := own.Elector("go-elector", baton.ElectorOptions{
+		LeadOptions: baton.LeadOptions{TTL: 240 * time.Second},
+		OnElected: func(_ context.Context, term *baton.Term) error {
+			if len(reasons) == 0 {
+				return errWork
+			}
+			elected <- term
+			return nil
+		},
+		OnLost: func(reason error) { reasons = append(reasons, reason) },
+	})
+	elector.Stop()
+	for i := 0; i < 2; i++ {
+		c.is("a start", elector.Start(ctx), nil)
+		c.equal("a second start is refused", elector.Start(ctx) != nil, true)
+		term := <-elected
+		valid, err := term.Verify(ctx)
+		c.equal("the term goes on", []any{valid, err, elector.IsLeader()}, []any{true, nil, true})
+		elector.Stop()
+		valid, err = term.Verify(ctx)
+		c.equal("it has handed over", []any{valid, err, elector.IsLeader()}, []any{false, nil, false})
+	}
+	c.equal("reasons", reasons, []error{baton.ErrClosed, context.Canceled, context.Canceled})
+	c.equal("reports", reported.Load(), int32(1))
+}
+
+// A string in Go has a file's bytes, whatever their encoding is.
+func secretsInUTF16(_ context.Context, c *checker) {
+	sign := func(file string) string {
+		key, err := baton.SecretKey(file)
+		if c.is("a secret", err, nil); err != nil {
+			return ""
+		}
+		token, _ := key.SignToken(baton.Claims{More: record{"iat": 1, "exp": 2}})
+		return token
+	}
+	plain, little, big := strings.Repeat("s", 32), strings.Repeat("s\x00", 32), strings.Repeat("\x00s", 32)
+	for file, secret := range map[string]string{
+		little:                                plain,
+		big:                                   plain,
+		"\xff\xfe" + little + "\r\x00\n\x00":  plain,
+		"\xfe\xff" + big + "\xd8\x3c\xdf\xbc": plain + "\U0001f3bc",
+		"\xfe\xff" + big + "\xd8\x3c\r\n":     "\xfe\xff" + big + "\xd8\x3c", // half a character makes it bytes
+	} {
+		c.equal(fmt.Sprintf("the token of %q", file), sign(file), sign(secret))
+	}
+}
+
+func brokenRules(ctx context.Context) []string {
+	c := &checker{broken: []string{}}
+	for _, rule := range []func(context.Context, *checker){
+		locksReuseConnections, heldIsNotUnavailable, unfinishedRunsAreRecorded, electorsOutlastErrors, secretsInUTF16,
+	} {
+		rule(ctx, c)
+	}
+	return c.broken
+}
