@@ -4,6 +4,7 @@
 import asyncio
 import concurrent.futures
 import contextlib
+import datetime
 import json
 import logging
 import os
@@ -16,7 +17,7 @@ import baton  # noqa: E402
 
 NAME = os.environ['WORKER']
 CANCELLED = (asyncio.CancelledError, concurrent.futures.CancelledError)
-ends = {}
+ends, terms, electors = {}, {}, {}
 
 
 def now_us():
@@ -63,6 +64,12 @@ def read(line):
     order['options'] = dict(
         (name[:-3], value / 1000) if name.endswith('_ms') else (name, value)
         for name, value in order.get('options', {}).items())
+    if order['do'] in ('lead', 'once') and 'wait' in order['options']:
+        order['options']['timeout'] = order['options'].pop('wait')
+    if 'date' in order:
+        order['options']['key'] = datetime.date.fromisoformat(order['date'])
+    if 'job' in order:
+        order['group'] = order['job']
     return order
 
 
@@ -71,6 +78,8 @@ def result(order):
     found = {}
     try:
         yield found
+    except baton.HeldError:
+        found['error'] = {'status': 'held'}
     except baton.BatonError as error:
         found['error'] = vars(error)
     except baton.TermEnded as error:
@@ -87,11 +96,46 @@ def plain(order):
     if order['do'] == 'end':
         ends[order['of']](order.get('state'))
         return None
+    if order['do'] == 'leading':
+        return electors[order['of']].is_leader
     if order['do'] == 'sign':
         return baton.sign_token(order['secret'], order['user'],
                                 namespace='acme', permissions=['baton:backend'])
     return baton.check_webhook(order['secret'], order['header'],
                                order['body'].encode())
+
+
+def use_term(client, order):
+    """With asyncio, it returns an awaitable."""
+    term = terms[order['of'], order.get('partition', 0)]
+    if order['name'] == 'verify':
+        return term.verify()
+    if order['name'] == 'set_state':
+        return client.set_state(order['group'], order['key'], order['value'],
+                                term=term)
+    return getattr(term, order['name'])(order.get('value'))
+
+
+def observed(order, leader):
+    note('observed', order, epoch=leader['epoch'], value=leader.get('value'))
+
+
+def outcome(run):
+    return {'ran': bool(run), 'status': run.status, 'key': run.key}
+
+
+def new_elector(client, order, work, stopped):
+    def end(state):
+        if state is not None and elector.term:
+            elector.term.state = state
+        stopped.set()
+
+    elector = electors[order['n']] = client.elector(
+        order['group'], on_elected=lambda term: work(order, term),
+        on_lost=lambda reason: note('lost', order, reason=reason),
+        **order['options'])
+    ends[order['n']] = end
+    return elector
 
 
 class Work:
@@ -103,13 +147,15 @@ class Work:
                       'scope': 'job/%s/%d' % (order['group'], term.slot),
                       'epoch': term.epoch}
         self.last = now_us() + order.get('hold_ms', 1e12) * 1000
-        self.pause = order['options']['ttl'] / 40
 
     def __enter__(self):
-        ends[self.order['n']] = self.end
-        note('begins', self.order, **self.names, slot=self.term.slot,
-             state=self.term.state)
-        self.term.state = self.order.get('state', self.term.state)
+        if self.order['do'] != 'elect':
+            ends[self.order['n']] = self.end
+        terms[self.order['n'], 0] = term = self.term
+        inherited, term.state = term.state, self.order.get('state', term.state)
+        note('begins', self.order, **self.names, slot=term.slot,
+             state=inherited, **{'key': term.key, 'attempt': term.attempt}
+             if self.order['do'] == 'once' else {})
         return self
 
     def __exit__(self, *_):
@@ -118,6 +164,10 @@ class Work:
     def end(self, state):
         self.term.state = self.term.state if state is None else state
         self.ended.set()
+
+    def pause(self):
+        return min(self.order['options']['ttl'] / 40,
+                   (self.last - now_us()) / 1e6)
 
     def goes_on(self):
         until_us = now_us() + int(self.term.right() * 1e6)
@@ -139,10 +189,15 @@ def serving(order, term):
     names = {'term': '%d-%d-%d' % (order['n'], term.partition, now_us()),
              'scope': 'part/%s/%d' % (order['group'], term.partition),
              'epoch': term.epoch}
-    note('takes', order, **names, partition=term.partition, state=term.state)
+    terms[order['n'], term.partition] = term
+    inherited = term.state
     term.state = order.get('state', [NAME, term.partition, term.epoch])
+    note('takes', order, **names, partition=term.partition, state=inherited)
     try:
         assert not order.get('fails'), 'the work fails'
+        if term.partition == 0 and order.get('failures'):
+            order['failures'] -= 1
+            raise RuntimeError('the work fails')
         yield pauses()
     finally:
         note('right_ends', order, **names)
@@ -183,19 +238,40 @@ def survives(order):
     return contextlib.suppress(*[baton.TermEnded] * ('hold_ms' in order))
 
 
+def hold(order, term):
+    def wake():
+        with contextlib.suppress(baton.TermEnded):
+            term.sleep()
+        work.ended.set()
+
+    with Work(order, term, threading.Event()) as work:
+        threading.Thread(target=wake, daemon=True).start()
+        try:
+            while work.goes_on():
+                work.ended.wait(work.pause())
+            term.check()
+        except baton.TermEnded:
+            time.sleep(order.get('stop_ms', 0) / 1000)
+            raise
+        assert not order.get('fails'), 'the work fails'
+
+
 def lead(client, order):
     ends[order['n']] = lambda _: client.close()
     while True:
         with survives(order), \
-                client.lead(order['group'], **order['options']) as term, \
-                Work(order, term, threading.Event()) as work:
-            while work.goes_on():
-                # Only a term with a state must stop in time for a hand-off.
-                (term.sleep if 'state' in order else work.ended.wait)(
-                    work.pause)
-                term.check()
+                client.lead(order['group'], **order['options']) as term:
+            hold(order, term)
         if 'hold_ms' not in order:
             return
+
+
+def once(client, order):
+    ends[order['n']] = lambda _: client.close()
+    with client.once(order['job'], **order['options']) as run:
+        if run:
+            hold(order, run)
+    return outcome(run)
 
 
 def obey(client, order):
@@ -204,6 +280,22 @@ def obey(client, order):
             lead(client, order)
         elif order['do'] == 'share':
             share(order)
+        elif order['do'] == 'once':
+            found['value'] = once(client, order)
+        elif order['do'] == 'elect':
+            with new_elector(client, order, hold, stopped := threading.Event()):
+                stopped.wait()
+        elif order['do'] == 'term':
+            found['value'] = use_term(client, order)
+        elif order['do'] == 'observe':
+            for leader in client.observe(order['group']):
+                observed(order, leader)
+        elif order['do'] == 'copy':
+            old = client.get_state(order['group'], order['key'])
+            client.set_state(order['group'], order['to'], old['value'])
+        elif order['do'] == 'keys':
+            found['value'] = [
+                one['key'] for one in client.list_state(order['group'])]
         elif order['do'] == 'watch':
             for event in client.watch(**order['options']):
                 note('event', order, event=event)
@@ -214,20 +306,37 @@ def obey(client, order):
             found['value'] = plain(order)
 
 
-async def lead_async(client, order):
+async def hold_async(order, term):
     """Never calls check(), so only the cancellation can end its work."""
+    with Work(order, term, asyncio.Event()) as work:
+        try:
+            while work.goes_on():
+                with contextlib.suppress(asyncio.TimeoutError):
+                    await asyncio.wait_for(work.ended.wait(), work.pause())
+        except asyncio.CancelledError:
+            await asyncio.sleep(order.get('stop_ms', 0) / 1000)
+            raise
+        assert not order.get('fails'), 'the work fails'
+
+
+async def lead_async(client, order):
     task = asyncio.current_task()
     ends[order['n']] = lambda _: task.cancel()
     while True:
         with survives(order):
             async with client.lead(order['group'], **order['options']) as term:
-                with Work(order, term, asyncio.Event()) as work:
-                    while work.goes_on():
-                        with contextlib.suppress(asyncio.TimeoutError):
-                            await asyncio.wait_for(work.ended.wait(),
-                                                   work.pause)
+                await hold_async(order, term)
         if 'hold_ms' not in order:
             return
+
+
+async def once_async(client, order):
+    task = asyncio.current_task()
+    ends[order['n']] = lambda _: task.cancel()
+    async with client.once(order['job'], **order['options']) as run:
+        if run:
+            await hold_async(order, run)
+    return outcome(run)
 
 
 async def obey_async(client, order):
@@ -236,6 +345,23 @@ async def obey_async(client, order):
             await lead_async(client, order)
         elif order['do'] == 'share':
             await share_async(client, order)
+        elif order['do'] == 'once':
+            found['value'] = await once_async(client, order)
+        elif order['do'] == 'elect':
+            stopped = asyncio.Event()
+            async with new_elector(client, order, hold_async, stopped):
+                await stopped.wait()
+        elif order['do'] == 'term':
+            found['value'] = await use_term(client, order)
+        elif order['do'] == 'observe':
+            async for leader in client.observe(order['group']):
+                observed(order, leader)
+        elif order['do'] == 'copy':
+            old = await client.get_state(order['group'], order['key'])
+            await client.set_state(order['group'], order['to'], old['value'])
+        elif order['do'] == 'keys':
+            found['value'] = [
+                one['key'] for one in await client.list_state(order['group'])]
         elif order['do'] == 'watch':
             async for event in client.watch(**order['options']):
                 note('event', order, event=event)

@@ -1,23 +1,28 @@
 from __future__ import annotations
 
 import asyncio
+import datetime
 import json
+import math
 import secrets
 import ssl
 from typing import (Any, AsyncGenerator, Callable, Coroutine, Literal, Sequence,
                     cast)
 from urllib.parse import urlencode
 
+from ._elector import AsyncElector
 from ._http import fields_of
 from ._lead import Candidate
+from ._once import Key, Once, text_of
 from ._partitions import Worker
 from ._relays import Relays
 from ._route import Route
+from ._session import process_name
 from ._term import AsyncTerm
-from ._time import milliseconds, within
+from ._time import milliseconds, now, within
 from ._tokens import Token
-from ._types import (BatonError, Consistency, Event, Fields, Group, Leader,
-                     Presence, Right, Room, Sent, Version)
+from ._types import (BatonError, Consistency, Event, Fields, Group, Job, Leader,
+                     Presence, Reason, Right, Room, Sent, Version)
 
 # How long a relay may work on these calls before it answers.
 PRESENCE = 5.0
@@ -26,6 +31,8 @@ OPERATOR = 30.0
 # A relay sends a watch a line each second, and refuses it within 6 s, which
 # the patience on top covers.
 SILENCE = 5.0
+# An observer leaves a silent relay after this wait and the patience.
+OBSERVE = 5.0
 
 
 def _new_id() -> str:
@@ -34,6 +41,17 @@ def _new_id() -> str:
 
 def _named(group: Group) -> Fields:
     return {'room': group.name} if isinstance(group, Room) else {'user': group}
+
+
+def _fenced(group: Group, term: AsyncTerm | None, **fence: Any) -> Fields:
+    """Names the group, and the scope whose epoch a write depends on."""
+    if term is None:
+        return dict(fence, **_named(group))
+    if any(one is not None for one in fence.values()):
+        raise ValueError('term takes the place of epoch, partition and slot')
+    if term._link.scope['user'] != group:
+        raise ValueError('a term fences only the keys of its own group')
+    return dict(term._link.scope, epoch=term.epoch)
 
 
 def _event_of(block: bytes, last_id: str) -> tuple[Any, str]:
@@ -72,7 +90,8 @@ class AsyncClient:
     def lead(self, group: str, *, ttl: float = 8, device: str | None = None,
              priority: int | None = None, features: Sequence[str] | None = None,
              slots: int | None = None, pool: str | None = None,
-             timeout: float | None = None) -> Candidate:
+             timeout: float | None = None,
+             stop_timeout: float | None = None) -> Candidate:
         """A context manager that waits until this worker leads, and runs its
         block for one term. When the block ends, the successor leads at once,
         and gets term.state. With asyncio, the term's end cancels the block,
@@ -81,24 +100,71 @@ class AsyncClient:
         `ttl` is the longest pause that a term survives, from 1 to 240. A dead
         holder is replaced after up to 1.4 times as long. `device` names the
         worker; `priority` and `features` count towards its score. `slots` lets
-        that many workers of `pool` lead at once. After `timeout` without a
-        turn, it raises TimeoutError."""
+        that many workers of `pool` lead at once. A hand-off waits up to
+        `stop_timeout` for the block's end: by default, five minutes.
+
+        `timeout` limits only the wait, and 0 tries. Then it raises HeldError if
+        another has the baton, or else a BatonError with the status UNAVAILABLE.
+        Both are TimeoutErrors."""
         return Candidate(self._relays, group, ttl, timeout, device=device,
                          priority=priority, features=features, slots=slots,
-                         pool=pool)
+                         pool=pool, stop_timeout=stop_timeout)
+
+    def once(self, job: str, *, key: Key | None = None,
+             every: float | datetime.timedelta | None = None,
+             utc_offset: float | datetime.timedelta | None = None,
+             attempts: int = 3, skip: bool = False,
+             timeout: float | None = None, ttl: float = 8,
+             device: str | None = None,
+             stop_timeout: float | None = None) -> Once:
+        """A context manager whose run is true on one replica for each `key`.
+        Work only `if run:`. If that block raises or its process dies, a waiting
+        or later caller gets the next of the `attempts`.
+
+        Without `key`, the key is the present period of the length `every`, in
+        the time zone of `utc_offset`. With `key`, `every` only says when the
+        job is overdue. With `skip`, the caller doesn't wait while this key runs
+        elsewhere. lead() explains the other keywords."""
+        return Once(self._relays, {
+            'job': job, 'key': text_of(key), 'every_ms': milliseconds(every),
+            'utc_offset_ms': milliseconds(utc_offset), 'attempts': attempts,
+            'device': device or process_name(),
+        }, skip, timeout, ttl=ttl, device=device, stop_timeout=stop_timeout)
+
+    async def jobs(self, job: str | None = None) -> list[Job]:
+        """Returns all jobs or one, each with its last runs, newest first."""
+        return list((await self._ask('jobs', op='list', job=job))['jobs'])
+
+    def elector(self, group: str, *, value: Any = None,
+                on_elected: Callable[[AsyncTerm], object] | None = None,
+                on_lost: Callable[[Reason], object] | None = None,
+                ttl: float = 8, device: str | None = None,
+                priority: int | None = None,
+                features: Sequence[str] | None = None,
+                slots: int | None = None, pool: str | None = None,
+                stop_timeout: float | None = None) -> AsyncElector:
+        """Returns an elector that contends in a task. The callbacks may be
+        `async`, and the term's end cancels `on_elected`. Client.elector()
+        explains the rest."""
+        return AsyncElector(lambda: self.lead(
+            group, ttl=ttl, device=device, priority=priority, features=features,
+            slots=slots, pool=pool, stop_timeout=stop_timeout),
+            value, on_elected, on_lost)
 
     async def lead_partitions(
             self, group: str, count: int,
             work: Callable[[AsyncTerm], Coroutine[Any, Any, object]], *,
             ttl: float = 8, weight: int = 1, name: str | None = None,
-            keep: bool = False) -> None:
+            keep: bool = False, retry: bool = False, repartition: bool = False,
+            stop_timeout: float | None = None) -> None:
         """Runs `work` in a task for each partition that this worker gets, and
         cancels that when its term ends. Cancel this call to stop the worker.
         Client.lead_partitions() explains the rest."""
         failure = await Worker(
             self._relays, group, ttl, keep, AsyncTerm,
-            lambda term: asyncio.create_task(work(term)),
-            partitions=count, weight=weight, tab=name).run()
+            lambda term: asyncio.create_task(work(term)), retry,
+            partitions=count, weight=weight, tab=name,
+            repartition=repartition or None, stop_timeout=stop_timeout).run()
         if failure:
             raise failure
 
@@ -130,11 +196,37 @@ class AsyncClient:
             except BatonError as error:
                 await route.retry(error)
 
+    async def observe(self, user: Group) -> AsyncGenerator[Leader, None]:
+        """Yields the leader with its `value`: at once, and whenever the holder,
+        the epoch or the value has changed. A slow reader gets the newest."""
+        route, seen = Route(self._relays), None
+        while True:
+            wait, sent = OBSERVE if seen else 0, now()
+            try:
+                answer = await route.post('/v1/leader', dict(
+                    _named(user), value=True, seen=seen,
+                    wait_ms=milliseconds(wait) or None),
+                    wait=wait, deadline=math.inf, expects=b'"seen"')
+            except BatonError as error:
+                await route.retry(error)
+                continue
+            if answer['seen'] != seen:
+                seen = answer.pop('seen')
+                yield cast(Leader, answer)
+            else:  # a crowded or stopping relay doesn't wait
+                await asyncio.sleep(sent + 1 - now())
+
     async def leader(self, user: Group, *, device: str | None = None,
-                     consistency: Consistency | None = None) -> Leader:
-        """Without a holder, the epoch is 0."""
+                     consistency: Consistency | None = None,
+                     value: bool = False, partition: int | None = None,
+                     slot: int | None = None,
+                     pool: str | None = None) -> Leader:
+        """Without a holder, the epoch is 0. With `value`, the answer has the
+        value that the holder has published, if any."""
+        asked: Fields = {'value': True} if value else {}
         return cast(Leader, await self._ask(
-            'leader', **_named(user), device=device, consistency=consistency))
+            'leader', **_named(user), **asked, device=device,
+            consistency=consistency, partition=partition, slot=slot, pool=pool))
 
     async def leaders(self, users: Sequence[str], *,
                       consistency: Consistency | None = None) -> list[Leader]:
@@ -143,10 +235,12 @@ class AsyncClient:
         return list(answer['leaders'])
 
     async def verify(self, user: Group, epoch: int, *,
-                     device: str | None = None) -> bool:
+                     device: str | None = None, partition: int | None = None,
+                     slot: int | None = None, pool: str | None = None) -> bool:
         """True if the scope is led under this epoch now."""
         answer = await self._ask('verify', **_named(user), epoch=epoch,
-                                 device=device)
+                                 device=device, partition=partition, slot=slot,
+                                 pool=pool)
         return bool(answer['valid'])
 
     async def presence(self, user: Group) -> Presence:
@@ -201,11 +295,18 @@ class AsyncClient:
                         epoch: int | None = None, ttl: float | None = None,
                         leader_only: bool = False, id: str | None = None,
                         writer: str | None = None,
-                        sequence: int | None = None) -> int:
-        """Writes JSON or bytes, and returns the revision."""
+                        sequence: int | None = None,
+                        term: AsyncTerm | None = None,
+                        partition: int | None = None,
+                        slot: int | None = None,
+                        pool: str | None = None) -> int:
+        """Writes JSON or bytes, and returns the revision. With `term`, it
+        writes only while that term's epoch leads."""
+        fence = _fenced(user, term, epoch=epoch, partition=partition, slot=slot,
+                        pool=pool)
         answer = await self._ask(
-            'state', op='set', **_named(user), key=key, value=value,
-            if_revision=if_revision, epoch=epoch, ttl_ms=milliseconds(ttl),
+            'state', op='set', **fence, key=key, value=value,
+            if_revision=if_revision, ttl_ms=milliseconds(ttl),
             leader_only=leader_only or None, id=id or _new_id(), writer=writer,
             sequence=sequence)
         return int(answer['revision'])
@@ -214,25 +315,33 @@ class AsyncClient:
                            if_revision: int | None = None,
                            epoch: int | None = None, id: str | None = None,
                            writer: str | None = None,
-                           sequence: int | None = None) -> int:
+                           sequence: int | None = None,
+                           term: AsyncTerm | None = None,
+                           partition: int | None = None,
+                           slot: int | None = None,
+                           pool: str | None = None) -> int:
         """Returns the revision of the deletion, or 0 if the key was absent."""
+        fence = _fenced(user, term, epoch=epoch, partition=partition, slot=slot,
+                        pool=pool)
         answer = await self._ask(
-            'state', op='delete', **_named(user), key=key,
-            if_revision=if_revision, epoch=epoch, id=id or _new_id(),
-            writer=writer, sequence=sequence)
+            'state', op='delete', **fence, key=key, if_revision=if_revision,
+            id=id or _new_id(), writer=writer, sequence=sequence)
         return int(answer['revision'])
 
     async def handoff(self, user: Group, *, device: str | None = None,
                       epoch: int | None = None, to: int | None = None) -> int:
         """Asks the holder to hand over, to a session or the backup. Returns
         the new epoch."""
-        return await self._move('handoff', user, device, epoch, to=to)
+        return await self._move('handoff', user, {'device': device}, epoch,
+                                to=to)
 
     async def demote(self, user: Group, reason: str, *,
                      device: str | None = None,
-                     epoch: int | None = None) -> int:
+                     epoch: int | None = None, partition: int | None = None,
+                     slot: int | None = None, pool: str | None = None) -> int:
         """Takes the baton away without asking. Returns the new epoch."""
-        return await self._move('demote', user, device, epoch, reason=reason)
+        scope = dict(device=device, partition=partition, slot=slot, pool=pool)
+        return await self._move('demote', user, scope, epoch, reason=reason)
 
     async def forget(self, user: Group) -> None:
         """Erases a user or a room."""
@@ -263,14 +372,14 @@ class AsyncClient:
         await self._ask('revoke', REVOKE, user=user, device=device,
                         ttl_ms=milliseconds(ttl))
 
-    async def _move(self, verb: str, user: Group, device: str | None,
+    async def _move(self, verb: str, user: Group, scope: Fields,
                     epoch: int | None, **more: Any) -> int:
         """Always names an epoch, so that a retry can't move the baton twice."""
         if epoch is None:
-            epoch = (await self.leader(user, device=device))['epoch']
+            epoch = (await self.leader(user, **scope))['epoch']
         if not epoch:
             raise BatonError('NOT_FOUND', 'this scope has no holder', 404)
-        answer = await self._ask(verb, OPERATOR, **_named(user), device=device,
+        answer = await self._ask(verb, OPERATOR, **_named(user), **scope,
                                  epoch=epoch, **more)
         return int(answer['epoch'])
 

@@ -6,10 +6,13 @@ import collections
 import contextlib
 import ipaddress
 import itertools
+import os
 import socket
 import ssl
 import struct
-from typing import Any, NamedTuple
+import sys
+import weakref
+from typing import Any, AsyncGenerator, NamedTuple
 from urllib.parse import SplitResult
 
 from ._time import now, start
@@ -21,8 +24,26 @@ HEAD_START = 0.25
 # Balancers commonly forget an idle connection after a minute.
 IDLE = 60.0
 IDLE_MAX = 1024
+# Among more loops than this, one that stands still counts as abandoned.
+LOOPS_MAX = 8
 
 Address = tuple[socket.AddressFamily, tuple[Any, ...]]
+
+_sockets: weakref.WeakSet[socket.socket] = weakref.WeakSet()
+
+
+def _leave_to_parent() -> None:
+    """A forked child's copy would keep a connection open, and hide the parent's
+    end from the relay. The descriptors stay taken, because their objects will
+    close them."""
+    for sock in _sockets:
+        with contextlib.suppress(OSError), socket.socket() as unconnected:
+            if sock.fileno() >= 0:
+                os.dup2(unconnected.fileno(), sock.fileno(), inheritable=False)
+
+
+if hasattr(os, 'register_at_fork'):
+    os.register_at_fork(after_in_child=_leave_to_parent)
 
 
 class Connection(NamedTuple):
@@ -32,7 +53,10 @@ class Connection(NamedTuple):
     address: Address
 
     def close(self) -> None:
-        self.writer.transport.abort()
+        try:
+            self.writer.transport.abort()
+        except RuntimeError:  # its loop is closed
+            self.sock.close()
 
     def reset(self) -> None:
         """Closes, and drops the unsent bytes. Otherwise TCP could deliver an
@@ -107,6 +131,7 @@ class Resolver:
 async def _dial(address: Address) -> socket.socket:
     # asyncio sets TCP_NODELAY only if the socket names its protocol.
     sock = socket.socket(address[0], socket.SOCK_STREAM, socket.IPPROTO_TCP)
+    _sockets.add(sock)
     try:
         sock.setblocking(False)
         await asyncio.get_running_loop().sock_connect(sock, address[1])
@@ -141,6 +166,70 @@ async def _race(addresses: list[Address]) -> tuple[socket.socket, Address]:
                 dial.result().close()
 
 
+class _Idle:
+    """The idle connections of one event loop. They end with the loop, because a
+    task queue may give each task a new one."""
+
+    # By process, too, so that a forked child leaves its parent's alone.
+    _all: dict[tuple[int, asyncio.AbstractEventLoop], _Idle] = {}
+
+    def __init__(self) -> None:
+        self.pools: dict[object, collections.deque[tuple[Connection, float]]]
+        self.pools = {}
+        self.closed = False
+        # asyncio has no callback for a loop's end, but closes its generators
+        # then. The loop's finalizer would leave a task in an abandoned loop.
+        self._closer = self._close_with_loop()
+        hooks = sys.get_asyncgen_hooks()
+        sys.set_asyncgen_hooks(finalizer=lambda _: None)
+        next(self._closer.asend(None).__await__(), None)
+        sys.set_asyncgen_hooks(*hooks)
+
+    @classmethod
+    def here(cls) -> _Idle:
+        key = os.getpid(), asyncio.get_running_loop()
+        if not (idle := cls._all.get(key)):
+            cls._sweep()
+            idle = cls._all[key] = cls()
+        return idle
+
+    @classmethod
+    def close_everywhere(cls, pool: object) -> None:
+        for (process, loop), idle in cls._all.copy().items():
+            if process == os.getpid() and pool in idle.pools:
+                with contextlib.suppress(RuntimeError):  # left to the sweep
+                    loop.call_soon_threadsafe(idle.close_pool, pool)
+
+    def close_pool(self, pool: object) -> None:
+        for connection, _ in self.pools.pop(pool, ()):
+            connection.close()
+
+    @classmethod
+    def _sweep(cls) -> None:
+        """Finds the loops that have ended without closing their generators."""
+        for key in cls._all.copy():
+            process, loop = key
+            ended = process == os.getpid() and (loop.is_closed() or (
+                len(cls._all) > LOOPS_MAX and not loop.is_running()))
+            if ended and (idle := cls._all.pop(key, None)):
+                try:
+                    # If it never runs again, the garbage collector does this.
+                    loop.call_soon_threadsafe(idle._close)
+                except RuntimeError:
+                    idle._close()
+
+    async def _close_with_loop(self) -> AsyncGenerator[None, None]:
+        try:
+            yield
+        finally:
+            self._close()
+
+    def _close(self) -> None:
+        self.closed = True
+        for pool in list(self.pools):
+            self.close_pool(pool)
+
+
 class Pool:
     """The connections to one URL."""
 
@@ -149,12 +238,12 @@ class Pool:
         self._tls = tls if url.scheme == 'https' else None
         self.resolver = Resolver(url.hostname,
                                  url.port or (443 if self._tls else 80))
-        # By event loop, so that a forked child leaves its parent's alone.
-        self._idle: dict[object, collections.deque[tuple[Connection, float]]]
-        self._idle = collections.defaultdict(collections.deque)
+        # Stands for the pool, so that a client that the app drops is freed.
+        self._key = object()
+        weakref.finalize(self, _Idle.close_everywhere, self._key).atexit = False
 
     async def take(self) -> Connection:
-        idle = self._idle[asyncio.get_running_loop()]
+        idle = _Idle.here().pools.get(self._key)
         while idle and now() - idle[0][1] > IDLE:
             idle.popleft()[0].close()
         while idle:
@@ -173,11 +262,11 @@ class Pool:
         return Connection(reader, writer, sock, address)
 
     def put(self, connection: Connection) -> None:
-        idle = self._idle[asyncio.get_running_loop()]
+        here = _Idle.here()
+        idle = here.pools.setdefault(self._key, collections.deque())
         idle.append((connection, now()))
-        if len(idle) > IDLE_MAX:
+        if here.closed or len(idle) > IDLE_MAX:
             idle.popleft()[0].close()
 
     def close_idle(self) -> None:
-        for connection, _ in self._idle.pop(asyncio.get_running_loop(), ()):
-            connection.close()
+        _Idle.here().close_pool(self._key)

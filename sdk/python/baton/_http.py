@@ -10,7 +10,7 @@ import re
 
 from ._connections import Connection, Pool
 from ._time import now, within
-from ._types import BatonError
+from ._types import BatonError, HeldError
 
 # The time that a relay may add to a request's wait, while answers are fast.
 PATIENCE = 2.0
@@ -73,8 +73,9 @@ class Exchange:
         with contextlib.suppress(ValueError, KeyError, TypeError):
             said = json.loads(text)
             if re.fullmatch('[A-Z_]+', said['error']):
-                raise BatonError(said['error'], said['message'], code,
-                                 said.get('revision'))
+                kind = HeldError if said.get('held') else BatonError
+                raise kind(said['error'], said['message'], code,
+                           said.get('revision'))
         if code >= 500 or code == 429:
             raise ConnectionError(f'HTTP {code}')
         raise ForeignAnswer('INVALID', f'{url.netloc} says HTTP {code}', code)

@@ -3,81 +3,70 @@ from __future__ import annotations
 
 import asyncio
 import math
-import os
-import socket
-import sys
-from typing import Any, TypeVar, cast
+from typing import Any, TypeVar
 
 from ._http import PATIENCE
 from ._relays import Relays
 from ._route import code_of
-from ._session import EXPECTED, PATH, Part, Session
-from ._term import AsyncTerm
-from ._time import milliseconds, now, start, within
-from ._types import BatonError, Fields
+from ._session import EXPECTED, Part, Session, process_name
+from ._term import PATH, AsyncTerm
+from ._time import milliseconds, now, start
+from ._turn import Turn
+from ._types import BatonError, Fields, HeldError, Unreachable
 
 T = TypeVar('T', bound=AsyncTerm)
 
+# A close with this `seen` leaves any granted state for the next holder.
+NEVER_LED = '0.0.0'
+# A lock that is held more briefly needs no renewal, and no second connection.
+FIRST_RENEWAL = 0.02
 
-class Candidate(Session):
-    """Has one session, or one in each slot until it has won one. Call win(),
-    and then in any case leave(). `async with` does both, and cancels its block
-    at the term's end, as asyncio.timeout() does at its deadline."""
+
+class Candidate(Session, Turn[AsyncTerm]):
+    """Has one session, or one in each slot until it has won one."""
+
+    _kind = AsyncTerm
 
     def __init__(self, relays: Relays, group: str, ttl: float,
                  timeout: float | None, **more: Any) -> None:
-        if more['device'] is None and not more['slots']:
-            more['device'] = f'{socket.gethostname()}-{os.getpid()}'
         super().__init__(relays, group, ttl, **more)
-        self._timeout = timeout
-        self._deadline = math.inf  # of the wait for a grant
+        if more.get('device') is None and not more.get('slots'):
+            self._opening['device'] = process_name()
+            self._defaults['in_order'] = True
+        self._timeout = math.inf if timeout is None else timeout
+        if self._timeout <= 0:
+            self._defaults['try'] = True
+        self._limit = math.inf  # of the wait for the holder
+        self._deadline = math.inf  # of the wait for a relay
         self._roles: dict[int, Fields] = {}  # of the living sessions, by slot
         self._opened: asyncio.Future[Fields] | None = None
         self._keeping: asyncio.Future[None] | None = None
 
-    async def __aenter__(self) -> AsyncTerm:
-        try:
-            term = await self.win(AsyncTerm)
-        except BaseException:
-            await self.leave()
-            raise
-        self._task = cast('asyncio.Task[Any]', asyncio.current_task())
-        if sys.version_info >= (3, 11):
-            self._others = self._task.cancelling()
-        self._parts[0].cancel = self._task.cancel
-        return term
-
-    async def __aexit__(self, kind: object, *_: object) -> None:
-        ours, self._parts[0].cancel = not self._parts[0].cancel, None
-        if sys.version_info >= (3, 11):
-            ours = ours and self._task.uncancel() <= self._others
-        refused = await self.leave()
-        if ours and kind is asyncio.CancelledError:
-            self._term.check()
-        if refused and not kind:
-            raise refused
-
     async def win(self, kind: type[T]) -> T:
-        """Returns a term, and renews it from now on."""
-        self._route.relays.prefetch()
-        if self._timeout is not None:
-            self._deadline = now() + self._timeout
-        await within(self._timeout, self._contend())
+        relays = self._route.relays
+        relays.prefetch()
+        # Even the shortest limit must leave the time to get a free baton.
+        self._limit = now() + self._timeout
+        self._deadline = max(self._limit, now() + relays.timeout)
+        await self._contend()
+        slot = self._last['slot']
         term = kind(self._last['epoch'], self._last.get('state'), self._until(),
-                    slot=self._last['slot'])
+                    slot=slot)
+        term._linked = (self._link(slot=slot, pool=self._opening['pool'])
+                        if self._opening.get('slots') else self._link())
         self._term: AsyncTerm = term
-        self._parts[0] = Part(term.slot, term.epoch, term=term)
-        self._keeping = start(self._keep(self._parts[0], term))
+        self.part = self._parts[0] = Part(slot, term.epoch, term=term)
+        self._start_keeping(self.part)
         self._timer = asyncio.get_running_loop().call_later(0, self._guard)
         return term
 
-    async def leave(self) -> Exception | None:
+    async def leave(self, failure: BaseException | None) -> Exception | None:
         """Closes all sessions. Returns the error if the state was refused."""
         # The close overtakes the waiting renewal, which saves its connection.
         self._leaving = True
-        if self._keeping:
+        if self.part:
             self._timer.cancel()
-            self._parts[0].end('closed')
+            self.part.end('closed')
             self._roles[self._term.slot]['state'] = self._term.state
         try:
             if self._opened and not self._opened.done():
@@ -92,10 +81,19 @@ class Candidate(Session):
         answer = await self._route.post(
             PATH, fields, wait=wait, least=self._patience if wait else PATIENCE,
             deadline=self._deadline, expects=EXPECTED)
-        roles = answer.setdefault('sessions', [dict(answer)])
-        self._roles.update((slot, role) for slot, role in enumerate(roles)
-                           if 'error' not in role)
+        for n, role in enumerate(answer.setdefault('sessions', [dict(answer)])):
+            role.setdefault('slot', n)
+            if 'error' not in role:
+                self._roles[role['slot']] = role
         return answer
+
+    async def _await_grant(self) -> Fields:
+        wait = max(0, min(self._wait, self._limit - now()))
+        # Without `seen`, each grant comes with its state.
+        return await self._ask({
+            'op': 'renew', 'wait_ms': milliseconds(wait),
+            'sessions': [self._roles[slot]['session']
+                         for slot in sorted(self._roles)]}, wait)
 
     async def _contend(self) -> None:
         """Ends with a fresh grant as the last answer, and only its session."""
@@ -106,33 +104,47 @@ class Candidate(Session):
                 if opens:
                     # This also renews the living sessions. Only its answer
                     # tells which sessions to close.
-                    self._opened = start(self._ask(self._opening))
+                    self._opened = start(self._open(self._ask))
                     answer = await asyncio.shield(self._opened)
                 else:
-                    # Without `seen`, each grant comes with its state.
-                    answer = await self._ask({
-                        'op': 'renew', 'wait_ms': milliseconds(self._wait),
-                        'sessions': [self._roles[slot]['session']
-                                     for slot in sorted(self._roles)],
-                    }, self._wait)
+                    answer = await self._await_grant()
             except BatonError as error:
                 await self._route.retry(error)
+                self._check_deadline(error.message)
                 continue
             roles = answer['sessions']
-            grants = [dict(role, slot=slot) for slot, role in enumerate(roles)
-                      if role.get('leads')]
+            grants = [role for role in roles if role.get('leads')]
             if grants:
                 self._last = max(grants, key=lambda role: 'state' in role)
                 await self._close_all_but(self._last['slot'])
                 if self._is_fresh():
                     return
             complete = not grants and not any('error' in role for role in roles)
+            if not complete:
+                self._check_deadline('no relay has given a right in time')
+            elif now() >= self._limit:
+                raise HeldError('CONFLICT', f'another holds {self.group}', 409)
             if grants or answer.get('crowded') or (opens and not complete):
                 await asyncio.sleep(self._pause)
+
+    def _check_deadline(self, why: str) -> None:
+        if now() >= self._deadline:
+            raise Unreachable('UNAVAILABLE', why)
+
+    def _start_keeping(self, part: Part) -> None:
+        # The loop's end cancels all tasks, while the block may still tidy up.
+        def restart(keeping: asyncio.Future[None]) -> None:
+            if (keeping.cancelled() and not self._leaving
+                    and part.task and not part.task.done()):
+                self._start_keeping(part)
+
+        self._keeping = start(self._keep(part, self._term))
+        self._keeping.add_done_callback(restart)
 
     async def _keep(self, part: Part, term: AsyncTerm) -> None:
         """Renews until the work has returned, or the baton is gone."""
         part.follow(self._last, term._until)
+        await asyncio.sleep(FIRST_RENEWAL)
         while not self._leaving and now() < term._until:
             try:
                 await self._post({'op': 'renew', 'seen': self._last['seen']},
@@ -159,8 +171,10 @@ class Candidate(Session):
                                             state=role['state'])
                 if not refused:
                     del self._roles[n]
-        if rest := [n for n in self._roles if n != slot]:
-            await self._close(
-                sessions=[self._roles[n]['session'] for n in rest])
+        if rest := [role for n, role in self._roles.items() if n != slot]:
+            await self._close(sessions=[
+                {'session': role['session'],
+                 'seen': role['seen'] if self.part else NEVER_LED}
+                for role in rest])
         self._roles = {} if slot is None else {slot: self._roles[slot]}
         return refused

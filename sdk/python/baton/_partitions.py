@@ -8,17 +8,18 @@ import secrets
 import socket
 from typing import Any, Callable
 
-from ._relays import Relays
+from ._relays import LOG, Relays
 from ._route import code_of, passes
-from ._session import Part, Session
+from ._session import Part, Session, process_name
 from ._term import AsyncTerm
 from ._time import now, start
-from ._types import Fields, TermEnded
+from ._types import Fields, TermEnded, describe
 
-# A worker that leaves waits this long for each request to yield. Other
-# hand-offs can delay one by the policy's yield_ms, and the last worker gets
-# none.
+# A worker that leaves has this long to pass each state on. If the relay doesn't
+# keep a state, that takes a request to yield, and the last worker gets none.
 LEAVE = 5.0
+# The key that shows a failure outlasts three of the longest pauses.
+FAILING_MS = 90000
 
 
 class Worker(Session):
@@ -28,16 +29,22 @@ class Worker(Session):
     def __init__(self, relays: Relays, group: str, ttl: float, keep: bool,
                  kind: type[AsyncTerm],
                  begin: Callable[[Any], asyncio.Future[Any]],
-                 **more: Any) -> None:
+                 retry: bool, **more: Any) -> None:
         if keep and not more['tab']:
             raise ValueError('keep needs a name')
+        process = more['tab'] or process_name()
         more['tab'] = more['tab'] or (
             f'{os.getpid()}@{socket.gethostname()}.{secrets.token_hex(3)}')
         super().__init__(relays, group, ttl, **more)
         self._keep, self._kind, self._begin = keep, kind, begin
+        self._defaults['process'] = process
+        self._retry = retry
+        self._unshown: dict[int, Fields] = {}  # each partition's last failure
+        self._showing: asyncio.Future[None] | None = None
         self._yielded: dict[int, int] = {}  # each partition's last such epoch
         self._unanswered = False  # a cancellation has cut a request short
         self._weightless = False
+        self._op = ''  # of the last request
         self._give_up: float | None = None
         self._failure: BaseException | None = None
         self._woken: asyncio.Future[None] | None = None
@@ -63,6 +70,8 @@ class Worker(Session):
             await self._serve()
         finally:
             witness.cancel()
+            if self._showing:
+                self._showing.cancel()
             self._timer.cancel()
         return self._failure
 
@@ -101,10 +110,14 @@ class Worker(Session):
         fields, part = self._next()
         if not fields:
             return False
+        self._op = fields['op']
         waits = self._calm and fields['op'] == 'renew' and not part
         # Thousands of partitions in each answer would make later yields late.
-        skips = fields['op'] == 'yield' and now() - self._sent < self._wait / 2
-        request = start(self._post(fields, waits, skips))
+        skips = fields['op'] == 'save' or (
+            fields['op'] == 'yield' and not self._must_renew())
+        request = start(
+            self._post(fields, waits, skips) if self._last
+            else self._open(lambda opening: self._post(opening, False)))
         self._unanswered = True
         try:
             await asyncio.wait([request, woken] if waits else [request],
@@ -117,44 +130,74 @@ class Worker(Session):
         try:
             request.result()
         except Exception as error:
+            if part and fields['op'] == 'save' and not passes(error):
+                self._route.relays.report(error)
+                part.save_refused = True
+                return True
             return await self._survives(
                 error, None if fields.get('state') is None else part)
         self._weightless |= fields['op'] == 'update'
         if part and fields['op'] == 'yield':
             del self._parts[part.number]
             self._yielded[part.number], self._give_up = part.epoch, None
+        elif part and fields['op'] == 'save':
+            part.saved, self._give_up = True, None
         return skips or self._take(part)
+
+    def _must_renew(self) -> bool:
+        return now() - self._sent >= self._wait / 2
 
     def _next(self) -> tuple[Fields, Part | None]:
         """Returns the most urgent request and its part. The request is empty
         if the worker can close."""
         parts = self._parts.values()
-        if self._leaving and not any(part.term for part in parts):
+        stopped = self._leaving and not any(part.term for part in parts)
+        if stopped:
             self._give_up = self._give_up or now() + LEAVE
-            owes = self._unanswered or any(
-                (part.unread or part.state is not None)
-                and (part.over or not self._keep) for part in parts)
+            owes = self._unanswered or any(map(self._owes, parts))
             if not owes or now() > self._give_up:
                 return {}, None
         if not self._last:
             return self._opening, None
-        if self._leaving and not self._keep and not self._weightless:
+        # Without stop_ms, the hand-offs wouldn't wait for the work.
+        if (self._leaving and not self._keep and not self._weightless
+                and (stopped or self._has_defaults)):
             return {'op': 'update', 'weight': 0}, None
         due = ([part for part in parts if part.over and not part.term]
                or [part for part in parts if part.unread])
         if not due:
-            return {'op': 'renew'}, None
+            return self._next_save() if stopped else ({'op': 'renew'}, None)
         if (part := due[0]).unread:
             return {'op': 'renew', 'partition': part.number}, part
         return {'op': 'yield', 'partition': part.number, 'epoch': part.epoch,
                 'state': part.state}, part
+
+    def _owes(self, part: Part) -> bool:
+        """True if the part has a state that can still reach a successor."""
+        return ((part.unread or part.state is not None) and not part.saved
+                and (part.over or not self._keep or self._can_save(part)))
+
+    def _can_save(self, part: Part) -> bool:
+        return self._has_defaults and not part.save_refused
+
+    def _next_save(self) -> tuple[Fields, Part | None]:
+        """Leaves a state that nobody has asked for in the cluster. A save
+        doesn't renew, so a long row has renewals in between."""
+        part = next((part for part in self._parts.values()
+                     if self._owes(part) and self._can_save(part)), None)
+        if not part or (self._op == 'save' and self._must_renew()):
+            return {'op': 'renew'}, None
+        return {'op': 'save', 'partition': part.number, 'epoch': part.epoch,
+                'state': part.state, 'stopped': True,
+                'sequence': next(self._sequence)}, part
 
     async def _survives(self, error: Exception, carrier: Part | None) -> bool:
         """Prepares the next attempt. `carrier` has sent its state."""
         code = code_of(error)
         if code == 410:
             return False
-        if code == 409 and not self._last:  # another worker has our name
+        if code == 409 and not self._last:
+            # Another worker has our name, or another number of partitions.
             self._route.relays.report(error)
             await asyncio.sleep(self._pause)
         elif carrier and not passes(error) and code != 401:
@@ -184,7 +227,7 @@ class Worker(Session):
                 part.state, part.unread = item.get('state'), False
             part.follow(item, until)
             if fresh and not (part.term or part.unread or part.done
-                              or part.over):
+                              or part.over or part.resting):
                 self._start(part, until)
         for part in gone:
             part.end('lost')
@@ -199,7 +242,9 @@ class Worker(Session):
             term._end('closed')
             part.term = part.cancel = None
             part.state, part.done = term.state, term._reasons[0] != 'expired'
-            if error and lasted:
+            if isinstance(error, Exception) and lasted and self._retry:
+                self._retry_later(part, error)
+            elif error and lasted:
                 self.leave(error)
             elif (isinstance(error, Exception)
                   and not isinstance(error, TermEnded)):
@@ -207,7 +252,38 @@ class Worker(Session):
             self._wake()
 
         term = self._kind(part.epoch, part.state, until, partition=part.number)
+        term._linked = self._link(partition=part.number)
         work = self._begin(term)
         work.add_done_callback(returned)
         part.term = term
         part.cancel = work.cancel if isinstance(work, asyncio.Task) else None
+
+    def _retry_later(self, part: Part, error: Exception) -> None:
+        def resume() -> None:
+            part.resting = False
+            self._wake()
+
+        pause = part.backoff.failed()
+        part.done, part.resting = False, True
+        asyncio.get_running_loop().call_later(pause, resume)
+        LOG.error('baton: partition %d of %s runs again in %.1f s: %s',
+                  part.number, self.group, pause, error, exc_info=error)
+        self._unshown[part.number] = {
+            'op': 'set', 'user': self.group, 'partition': part.number,
+            'epoch': part.epoch, 'key': f'failing/partition-{part.number}',
+            'ttl_ms': FAILING_MS, 'value': {
+                'error': describe(error), 'failures': part.backoff.failures}}
+        if not self._showing or self._showing.done():
+            self._showing = start(self._show_failures())
+
+    async def _show_failures(self) -> None:
+        """Writes the keys that `baton partitions` prints: one at a time,
+        because thousands of partitions can fail together."""
+        relays = self._route.relays
+        while self._unshown:
+            write = self._unshown.pop(next(iter(self._unshown)))
+            try:
+                await self._route.fork().call('/v1/state', write, 0,
+                                              relays.timeout)
+            except Exception as error:
+                relays.report(error)

@@ -1,8 +1,6 @@
-"""A client's relays, and the JSON that they speak."""
+"""A client's relays."""
 from __future__ import annotations
 
-import base64
-import json
 import logging
 import os
 import ssl
@@ -12,32 +10,10 @@ from urllib.parse import urlsplit
 from ._connections import Connection, Pool
 from ._time import now
 from ._tokens import Token
-from ._types import Fields
 
-BYTES = '_base64'
+LOG = logging.getLogger('baton')
 # A busy relay must not get a new connection for each of its refusals.
 RECONNECT = 1.0
-
-
-def encode(fields: Fields) -> bytes:
-    body = {}
-    for name, value in fields.items():
-        if isinstance(value, (bytes, bytearray)):
-            body[name + BYTES] = base64.b64encode(value).decode()
-        elif value is not None or name in ('data', 'value'):
-            body[name] = value
-    return json.dumps(body, separators=(',', ':'), allow_nan=False).encode()
-
-
-def with_bytes(answer: Fields) -> Fields:
-    """Decodes fields such as data_base64, but none in an app's own values."""
-    for name in ('data', 'value', 'state'):
-        if name + BYTES in answer:
-            answer[name] = base64.b64decode(answer.pop(name + BYTES))
-    for name in ('sessions', 'partitions', 'keys', 'versions'):
-        for item in answer.get(name, ()):
-            with_bytes(item)
-    return answer
 
 
 class Relays:
@@ -69,8 +45,7 @@ class Relays:
         loud = now() >= self._quiet_until
         if loud:
             self._quiet_until = now() + 10
-        logging.getLogger('baton').log(
-            logging.WARNING if loud else logging.DEBUG, 'baton: %s', error)
+        LOG.log(logging.WARNING if loud else logging.DEBUG, 'baton: %s', error)
 
     def prefetch(self) -> None:
         """A holder that must change relays has no time for a slow look-up."""

@@ -2,13 +2,13 @@
 from __future__ import annotations
 
 import asyncio
-import json
 import math
 import random
 from typing import Any
 
 from ._http import PATIENCE, Exchange, ForeignAnswer
-from ._relays import Relays, encode, with_bytes
+from ._json import decode, encode, with_bytes
+from ._relays import Relays
 from ._time import now, within
 from ._tokens import NoToken, Tokens
 from ._types import BatonError, Fields
@@ -109,7 +109,7 @@ class Route:
                 took = now() - sent
                 self._we_paused = took > 1.5 * (wait + patience)
             text = await within(max(patience, PATIENCE), exchange.rest())
-            answer = {} if skips else json.loads(text)
+            answer = {} if skips else decode(text)
             if not isinstance(answer, dict) or expects not in text:
                 raise ValueError("the body is no relay's")
         # A wait that news has ended tells nothing about the round trip.
@@ -120,7 +120,7 @@ class Route:
         return with_bytes(answer)
 
     async def call(self, path: str, fields: Fields, wait: float,
-                   timeout: float) -> Any:
+                   timeout: float, expects: bytes = b'{') -> Any:
         """Repeats a request until it is answered, or the time is over."""
         deadline = now() + wait + timeout
         self._is_call, unknown = True, None
@@ -128,7 +128,7 @@ class Route:
             began = now()
             try:
                 return await self.post(path, fields, wait=wait,
-                                       deadline=deadline)
+                                       deadline=deadline, expects=expects)
             except asyncio.CancelledError:
                 # Otherwise callers with short timeouts stay at a silent relay.
                 if self._exchange and now() - began > wait + SUSPECT:

@@ -4,22 +4,32 @@ from __future__ import annotations
 
 import asyncio
 import dataclasses
+import itertools
 import math
+import os
 import secrets
-from typing import Any, Callable
+import socket
+from typing import Any, Awaitable, Callable, TypeVar
 
 from ._http import PATIENCE
 from ._relays import Relays
-from ._route import Route, passes
-from ._term import AsyncTerm
-from ._time import milliseconds, now
-from ._types import Fields, Reason
+from ._route import Route, code_of, passes
+from ._term import PATH, AsyncTerm, Link
+from ._time import Backoff, milliseconds, now
+from ._types import BatonError, Fields, Reason
 
-PATH = '/v1/sessions'
-# Each answer about sessions has this text, except that to a close.
+T = TypeVar('T')
+
+# Each answer about sessions has this text, except those to close and save.
 EXPECTED = b'"session'
 # Timers stand still while the machine sleeps, so we read the clock this often.
 LOOK = 0.25
+# By default, a hand-off waits this long for work that is stopping.
+STOP_TIMEOUT = 300.0
+
+
+def process_name() -> str:
+    return f'{socket.gethostname()}-{os.getpid()}'
 
 
 @dataclasses.dataclass(eq=False)
@@ -33,6 +43,11 @@ class Part:
     cancel: Callable[[], object] | None = None  # interrupts the work, once
     done: bool = False  # the work has returned, and not because it expired
     over: bool = False  # asked for or gone, so a yield is due
+    task: asyncio.Task[Any] | None = None  # runs a candidate's block
+    backoff: Backoff = dataclasses.field(default_factory=Backoff)
+    resting: bool = False  # the work has failed, and waits for its retry
+    saved: bool = False  # the cluster keeps the last state for the successor
+    save_refused: bool = False
 
     def end(self, reason: Reason) -> None:
         self.over = self.over or reason in ('handoff', 'lost')
@@ -53,9 +68,13 @@ class Part:
 
 class Session:
     def __init__(self, relays: Relays, group: str, ttl: float,
-                 **more: Any) -> None:
+                 stop_timeout: float | None, **more: Any) -> None:
         if not 1 <= ttl <= 240:
             raise ValueError(f'expected a ttl of 1 to 240 seconds, not {ttl}')
+        if stop_timeout is not None and not 0 <= stop_timeout <= 86400:
+            raise ValueError('expected a stop_timeout of 0 to 86,400 seconds, '
+                             f'not {stop_timeout}')
+        self.group, self.stop_timeout = group, stop_timeout
         # The session's TTL is a quarter longer than the caller's, and a renewal
         # waits for a tenth of it. So the right never falls below the caller's.
         self._ttl = ttl * 1.25
@@ -64,13 +83,35 @@ class Session:
         self._patience = min(self._wait + 0.5, PATIENCE)
         self._opening = dict(
             more, op='open', user=group, id=secrets.token_hex(16),
-            ttl_ms=milliseconds(self._ttl), long_right=True)
+            ttl_ms=milliseconds(self._ttl), long_right=True,
+            stop_ms=milliseconds(stop_timeout) or None)
+        # Further fields of the opening, which the session can do without.
+        self._defaults: Fields = {}
+        if stop_timeout is None:
+            self._defaults['stop_ms'] = milliseconds(STOP_TIMEOUT)
+        self._has_defaults = True
+        self._sequence = itertools.count(1)
         self._route = Route(relays)
         self._parts: dict[int, Part] = {}
         self._last: Fields = {}  # the last answer
         self._sent = 0.0  # its request's time
         self._calm = False  # it had no news, so a renewal may wait
         self._leaving = False
+
+    async def _open(self, post: Callable[[Fields], Awaitable[T]]) -> T:
+        """Makes one attempt. Relays of 0.4.0 refuse the defaults."""
+        try:
+            self._has_defaults = True
+            return await post({**self._opening, **self._defaults})
+        except BatonError as error:
+            if code_of(error) != 400 or not self._defaults:
+                raise
+        self._has_defaults = False
+        return await post(self._opening)
+
+    def _link(self, **scope: Any) -> Link:
+        return Link(self._route, self._last['session'],
+                    dict(scope, user=self.group), self._sequence)
 
     def _until(self) -> float:
         """The end of the last answer's right, less a margin for late timers."""
@@ -94,8 +135,7 @@ class Session:
 
     async def _post(self, fields: Fields, waits: bool,
                     skips: bool = False) -> None:
-        """Makes one attempt, which renews the session. With `skips`, its answer
-        isn't read."""
+        """Makes one attempt. With `skips`, its answer isn't read."""
         wait = (self._pause if self._leaving else self._wait) if waits else 0
         fields = dict(fields, session=self._last.get('session'))
         if waits:
@@ -106,7 +146,7 @@ class Session:
         answer = await self._route.post(
             PATH, fields, wait=wait, least=self._patience,
             deadline=self._until() if sent < self._until() else math.inf,
-            expects=EXPECTED, skips=skips)
+            expects=b'{' if fields['op'] == 'save' else EXPECTED, skips=skips)
         if not skips:
             self._calm = answer['seen'] == self._last.get('seen')
             self._last, self._sent = answer, sent

@@ -1,10 +1,28 @@
 from __future__ import annotations
 
 import threading
-from typing import Any
+from typing import Any, Iterator, NamedTuple, TypeVar
 
+from . import _background
+from ._route import Route, passes
 from ._time import now
-from ._types import Reason, TermEnded
+from ._types import Fields, Reason, Status, TermEnded
+
+R = TypeVar('R', bound='AsyncRun')
+
+PATH = '/v1/sessions'
+
+
+class Link(NamedTuple):
+    """A term's way to its session."""
+    route: Route
+    session: str
+    scope: Fields  # names the group, and the partition or slot
+    sequence: Iterator[int]  # so that a late repeat undoes no later write
+
+    async def call(self, path: str, **fields: Any) -> Any:
+        return await self.route.fork().call(path, fields, 0,
+                                            self.route.relays.timeout)
 
 
 class AsyncTerm:
@@ -14,6 +32,8 @@ class AsyncTerm:
     and `partition` count from 0, and are 0 if they don't apply. `state` comes
     from the predecessor, or is None. The successor gets it when the work
     ends."""
+
+    _linked: Link | None = None
 
     def __init__(self, epoch: int, state: Any, until: float, *, slot: int = 0,
                  partition: int = 0) -> None:
@@ -35,7 +55,45 @@ class AsyncTerm:
     def check(self) -> None:
         """Raises TermEnded once the term has ended."""
         if not self.right():
-            raise TermEnded(self._reasons[0])
+            raise self._error()
+
+    async def save(self, state: Any) -> None:
+        """Sets `state`, and stores it in the cluster, so that a successor
+        begins from there also after a crash. None erases it. It also works
+        while the work winds up, until the baton has moved."""
+        former, self.state = self.state, state
+        try:
+            await self._write('save', state=b'' if state is None else state,
+                              partition=self._link.scope.get('partition'))
+        except Exception as error:
+            # The hand-over would refuse this state, too.
+            if not passes(error) and self.state is state:
+                self.state = former
+            raise
+
+    async def publish(self, value: Any) -> None:
+        """Shows followers up to 4 KiB of JSON, such as the leader's URL, until
+        the term ends. None removes it."""
+        await self._write('publish', value=value)
+
+    async def verify(self) -> bool:
+        """Asks the cluster whether this epoch leads now."""
+        return bool(self.epoch and (await self._link.call(
+            '/v1/verify', **self._link.scope, epoch=self.epoch))['valid'])
+
+    @property
+    def _link(self) -> Link:
+        if not self._linked:
+            raise RuntimeError('this caller has no term: check `if run:` first')
+        return self._linked
+
+    async def _write(self, op: str, **fields: Any) -> None:
+        link = self._link
+        await link.call(PATH, op=op, session=link.session, epoch=self.epoch,
+                        sequence=next(link.sequence), **fields)
+
+    def _error(self) -> TermEnded:
+        return TermEnded(self._reasons[0])
 
     def _end(self, reason: Reason) -> None:
         if not self._reasons:
@@ -51,3 +109,39 @@ class Term(AsyncTerm):
         `seconds`, it only waits for that."""
         self._ended.wait(seconds)
         self.check()
+
+    def save(self, state: Any) -> None:  # type: ignore[override]
+        _background.run(super().save(state))
+
+    def publish(self, value: Any) -> None:  # type: ignore[override]
+        _background.run(super().publish(value))
+
+    def verify(self) -> bool:  # type: ignore[override]
+        return _background.run(super().verify())
+
+
+class AsyncRun(AsyncTerm):
+    """The term of one attempt at a job's `key`. `attempt` counts from 1.
+
+    It is false if this caller must not run the job, and `status` tells why:
+    the key is `finished`, is `running` elsewhere, or has `failed` in all its
+    attempts. After the block of a true run, `status` is its own outcome."""
+
+    key: str
+    attempt: int
+    status: Status = 'running'
+
+    def __bool__(self) -> bool:
+        return self.epoch != 0
+
+    @classmethod
+    def _omitted(cls: type[R], answer: Fields) -> R:
+        run = cls(0, None, 0)
+        run._end('closed')
+        run.key, run.status = answer['key'], answer['status']
+        run.attempt = answer.get('attempt', 0)
+        return run
+
+
+class Run(Term, AsyncRun):
+    """The same for threads."""

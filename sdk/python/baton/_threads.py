@@ -1,72 +1,29 @@
-"""The client for threads. One event loop in a background thread does the work
-of all such clients, so renewals go on whatever the callers do."""
+"""The client for threads. It runs an AsyncClient in the background."""
 from __future__ import annotations
 
 import asyncio
 import atexit
 import concurrent.futures
-import contextlib
 import functools
-import os
+import inspect
 import ssl
-import sys
-import threading
-from typing import (TYPE_CHECKING, Any, AsyncGenerator, Callable, Coroutine,
-                    Generator, Iterator, Sequence, TypeVar)
+from typing import (TYPE_CHECKING, Any, AsyncGenerator, Callable,
+                    ContextManager, Coroutine, Generator, Sequence, TypeVar)
 
+from . import _background, _exit
 from ._asyncio import AsyncClient
+from ._elector import Elector
 from ._lead import Candidate
+from ._once import Once
 from ._partitions import Worker
-from ._term import Term
-from ._types import Event
+from ._term import Run, Term
+from ._types import Reason
 
 if TYPE_CHECKING:
     from typing_extensions import Concatenate, ParamSpec
     P = ParamSpec('P')
 A = TypeVar('A')
 T = TypeVar('T')
-
-# By process id: a forked child has no thread for its parent's loop.
-_loops: dict[int, asyncio.AbstractEventLoop] = {}
-
-
-class _Threads(concurrent.futures.ThreadPoolExecutor):
-    """Gives each job a thread. A real pool would limit the partitions, and
-    refuse names to resolve and tokens once the main thread has ended."""
-
-    def submit(self, job: Callable[..., T], /, *args: Any,
-               **kwargs: Any) -> concurrent.futures.Future[T]:
-        def run() -> None:
-            try:
-                future.set_result(job(*args, **kwargs))
-            except StopIteration as error:  # asyncio's futures refuse it
-                future.set_exception(RuntimeError(error))
-            except BaseException as error:
-                future.set_exception(error)
-
-        future: concurrent.futures.Future[T] = concurrent.futures.Future()
-        future.set_running_or_notify_cancel()
-        threading.Thread(target=run, daemon=True).start()
-        return future
-
-
-def _loop() -> asyncio.AbstractEventLoop:
-    loop = _loops.get(os.getpid())
-    if loop is None:
-        # Without a lock, which a fork could leave held.
-        new = asyncio.new_event_loop()
-        new.set_default_executor(_Threads())
-        loop = _loops.setdefault(os.getpid(), new)
-        if loop is new:
-            threading.Thread(target=loop.run_forever, name='baton',
-                             daemon=True).start()
-        else:
-            new.close()
-    return loop
-
-
-def _submit(work: Coroutine[Any, Any, T]) -> concurrent.futures.Future[T]:
-    return asyncio.run_coroutine_threadsafe(work, _loop())
 
 
 def _adapted(
@@ -84,6 +41,26 @@ def _blocking(
     method: Callable[Concatenate[AsyncClient, P], Coroutine[Any, Any, T]],
 ) -> Callable[Concatenate[Client, P], T]:
     return _adapted(method, lambda client, work: client._run(work))
+
+
+def _iterating(
+    method: Callable[Concatenate[AsyncClient, P], AsyncGenerator[T, None]],
+) -> Callable[Concatenate[Client, P], Generator[T, None, None]]:
+    return _adapted(method, lambda client, items: client._iterate(items))
+
+
+class _Block:
+    """Is no decorator, unlike its `inner`: a decorated job would run on every
+    replica, because it can't look at its run."""
+
+    def __init__(self, inner: ContextManager[Run]) -> None:
+        self._inner = inner
+
+    def __enter__(self) -> Run:
+        return self._inner.__enter__()
+
+    def __exit__(self, *failure: Any) -> None:
+        self._inner.__exit__(*failure)
 
 
 class Client:
@@ -107,15 +84,40 @@ class Client:
 
     def close(self) -> None:
         """Closes the idle connections. Calls that wait in other threads raise
-        concurrent.futures.CancelledError; terms go on."""
+        concurrent.futures.CancelledError; terms and electors go on."""
         for future in self._waiting.copy():
             future.cancel()
         self._close_idle()
 
+    def elector(self, group: str, *, value: Any = None,
+                on_elected: Callable[[Term], object] | None = None,
+                on_lost: Callable[[Reason], object] | None = None,
+                ttl: float = 8, device: str | None = None,
+                priority: int | None = None,
+                features: Sequence[str] | None = None,
+                slots: int | None = None, pool: str | None = None,
+                stop_timeout: float | None = None) -> Elector:
+        """Returns an elector, which contends in a thread from its start() to
+        its stop() or the process's exit. Each term begins by publishing
+        `value`.
+
+        `on_elected` may work until the term ends, or return at once; the term
+        goes on then. If it raises, the elector hands over, and contends again
+        after a pause. `on_lost` follows at the term's end, and the hand-over
+        waits for both. lead() explains the other keywords."""
+        if any(map(inspect.iscoroutinefunction, (on_elected, on_lost))):
+            raise TypeError('an async callback needs AsyncClient.elector()')
+        return Elector(lambda: self._client.lead(
+            group, ttl=ttl, device=device, priority=priority, features=features,
+            slots=slots, pool=pool, stop_timeout=stop_timeout),
+            value, on_elected, on_lost)
+
     def lead_partitions(self, group: str, count: int,
                         work: Callable[[Term], object], *, ttl: float = 8,
                         weight: int = 1, name: str | None = None,
-                        keep: bool = False) -> None:
+                        keep: bool = False, retry: bool = False,
+                        repartition: bool = False,
+                        stop_timeout: float | None = None) -> None:
         """Shares `count` partitions with the group's other workers, by their
         weights. Runs `work` in a thread for each one that this worker gets.
         The partition moves when `work` has ended; if that returns earlier, the
@@ -123,7 +125,11 @@ class Client:
 
         Ctrl-C, SystemExit, close() or an error of `work` stops all work, hands
         the partitions over with their states, and is raised. With `keep`, they
-        wait for a restart under `name` instead, and lose their states."""
+        wait for a restart under `name` instead.
+
+        With `retry`, an error of `work` is logged, and only that partition
+        pauses and runs again. With `repartition`, the worker waits while the
+        others have another `count`. lead() explains the other keywords."""
         def begin(term: Term) -> asyncio.Future[object]:
             return asyncio.get_running_loop().run_in_executor(None, work, term)
 
@@ -131,46 +137,42 @@ class Client:
             await asyncio.wait([asyncio.wrap_future(running)])
 
         worker = Worker(self._client._relays, group, ttl, keep, Term, begin,
-                        partitions=count, weight=weight, tab=name)
-        running = _submit(worker.run())
-        try:
-            self._run(has_left())
-        finally:
-            _loop().call_soon_threadsafe(worker.leave)
-            failure = running.result()
+                        retry, partitions=count, weight=weight, tab=name,
+                        repartition=repartition or None,
+                        stop_timeout=stop_timeout)
+        with _exit.awaits(group, lambda: worker.leave(SystemExit()),
+                          stop_timeout):
+            running = _background.submit(worker.run())
+            try:
+                self._run(has_left())
+            finally:
+                _background.call_soon(worker.leave)
+                failure = running.result()
         if failure:
             raise failure
 
     def _run(self, work: Coroutine[Any, Any, T]) -> T:
-        future = _submit(work)
-        self._waiting.add(future)
-        try:
-            return future.result()
-        finally:
-            self._waiting.discard(future)
-            future.cancel()  # after Ctrl-C
+        return _background.run(work, self._waiting)
 
-    @contextlib.contextmanager
-    def _hold(self, candidate: Candidate) -> Iterator[Term]:
-        refused, owner = None, os.getpid()
-        try:
-            yield self._run(candidate.win(Term))
-        finally:
-            if os.getpid() == owner and not sys.is_finalizing():
-                refused = _submit(candidate.leave()).result()
-        if refused:
-            raise refused
+    def _hold(self, candidate: Candidate) -> ContextManager[Term]:
+        return candidate.hold(Term, self._waiting)
 
-    def _iterate(self, events: AsyncGenerator[Event, None]
-                 ) -> Generator[Event, None, None]:
+    def _hold_once(self, once: Once) -> ContextManager[Run]:
+        return _Block(once.hold(Run, self._waiting))
+
+    def _iterate(self,
+                 items: AsyncGenerator[T, None]) -> Generator[T, None, None]:
         # The loop that begins a generator also closes it once it is dropped.
-        async def step() -> Event:
-            return await events.__anext__()
+        async def step() -> T:
+            return await items.__anext__()
         while True:
             yield self._run(step())
 
     lead = _adapted(AsyncClient.lead, _hold)
-    watch = _adapted(AsyncClient.watch, _iterate)
+    once = _adapted(AsyncClient.once, _hold_once)
+    watch = _iterating(AsyncClient.watch)
+    observe = _iterating(AsyncClient.observe)
+    jobs = _blocking(AsyncClient.jobs)
     leader = _blocking(AsyncClient.leader)
     leaders = _blocking(AsyncClient.leaders)
     verify = _blocking(AsyncClient.verify)
@@ -190,8 +192,8 @@ class Client:
     revoke = _blocking(AsyncClient.revoke)
 
     def _close_idle(self) -> None:
-        if os.getpid() in _loops:
-            _submit(self._client.aclose()).result()
+        if _background.is_running():
+            _background.submit(self._client.aclose()).result()
 
 
 @functools.cache
@@ -211,3 +213,5 @@ def _of_default(method: Callable[Concatenate[Client, P], T]) -> Callable[P, T]:
 # With the relays and the token of the environment.
 lead = _of_default(Client.lead)
 lead_partitions = _of_default(Client.lead_partitions)
+once = _of_default(Client.once)
+elector = _of_default(Client.elector)

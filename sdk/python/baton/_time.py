@@ -1,11 +1,15 @@
 from __future__ import annotations
 
 import asyncio
+import datetime
+import random
 import sys
 import time
 from typing import Awaitable, TypeVar
 
 T = TypeVar('T')
+
+BACKOFF_MIN, BACKOFF_MAX = 0.5, 30.0
 
 
 def now() -> float:
@@ -18,7 +22,9 @@ def now() -> float:
         return time.monotonic()
 
 
-def milliseconds(seconds: float | None) -> int | None:
+def milliseconds(seconds: float | datetime.timedelta | None) -> int | None:
+    if isinstance(seconds, datetime.timedelta):
+        seconds = seconds.total_seconds()
     return None if seconds is None else round(seconds * 1000)
 
 
@@ -39,3 +45,20 @@ async def within(seconds: float | None, work: Awaitable[T]) -> T:
         return task.result()
     finally:
         task.cancel()
+
+
+class Backoff:
+    """The pauses between the attempts of work that keeps failing."""
+
+    def __init__(self) -> None:
+        self.failures = 0  # in a row
+        self._pause = self._forget_at = 0.0
+
+    def failed(self) -> float:
+        """Returns the pause before the next attempt."""
+        if now() > self._forget_at:
+            self.failures, self._pause = 0, 0
+        self.failures += 1
+        self._pause = min(max(2 * self._pause, BACKOFF_MIN), BACKOFF_MAX)
+        self._forget_at = now() + self._pause + 2 * BACKOFF_MAX
+        return self._pause * random.uniform(0.5, 1)

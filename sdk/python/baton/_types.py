@@ -8,6 +8,7 @@ Fields = dict[str, Any]
 Consistency = Literal['linearizable', 'stale']
 Reason = Literal['handoff', 'lost', 'expired', 'stopped', 'closed']
 Right = Literal['read', 'write', 'send', 'lead']
+Status = Literal['running', 'finished', 'failed']
 
 
 @dataclasses.dataclass(frozen=True)
@@ -33,6 +34,27 @@ class BatonError(Exception):
 
     def __str__(self) -> str:
         return f'{self.status}: {self.message}'
+
+
+class _WaitError(BatonError, TimeoutError):
+    def __reduce__(self) -> tuple[Any, ...]:
+        # Task queues pickle errors, and an OSError drops its arguments.
+        return type(self), (self.status, self.message, self.code)
+
+
+class HeldError(_WaitError):
+    """The wait is over, and a relay has just said that another has the
+    baton."""
+
+
+class Unreachable(_WaitError):
+    """The wait is over, and the baton may be free."""
+
+
+def describe(error: BaseException) -> str:
+    """Returns a short text for the records that operators read."""
+    name, text = type(error).__name__, str(error)[:200]
+    return f'{name}: {text}' if text else name
 
 
 @dataclasses.dataclass(eq=False)
@@ -63,6 +85,7 @@ class _Optional(TypedDict, total=False):
     room: str
     age_ms: int  # only stale answers have these two
     age_unknown: bool
+    value: Any  # if it was asked for, and the holder has published one
 
 
 class Leader(_Optional):
@@ -107,6 +130,24 @@ class Version(TypedDict, total=False):
     leader_only: bool
     deleted: bool
     expired: bool
+
+
+class JobRun(TypedDict, total=False):
+    key: str
+    attempt: int
+    epoch: int
+    device: str
+    began_ms: int
+    took_ms: int
+    outcome: Literal['running', 'finished', 'failed', 'lost']
+    error: str
+
+
+class Job(TypedDict):
+    job: str
+    every_ms: int
+    overdue: bool
+    runs: list[JobRun]
 
 
 class Event(TypedDict, total=False):

@@ -1,0 +1,237 @@
+"""Electors lead in the background, one term after another."""
+from __future__ import annotations
+
+import asyncio
+import concurrent.futures
+import inspect
+import os
+import threading
+import weakref
+from typing import Any, Callable, Generic, TypeVar
+
+from . import _background, _gevent
+from ._json import encode
+from ._lead import Candidate
+from ._relays import LOG
+from ._session import STOP_TIMEOUT
+from ._term import AsyncTerm, Term
+from ._time import Backoff, start
+from ._types import Reason, TermEnded
+
+T = TypeVar('T', bound=AsyncTerm)
+
+_electors: weakref.WeakSet[_Elector[Any]] = weakref.WeakSet()
+
+
+def _after_fork() -> None:
+    for elector in _electors:
+        elector._leave_to_parent()
+
+
+if hasattr(os, 'register_at_fork'):
+    os.register_at_fork(after_in_child=_after_fork)
+
+
+class _Elector(Generic[T]):
+    def __init__(self, candidate: Callable[[], Candidate], value: Any,
+                 on_elected: Callable[[T], object] | None,
+                 on_lost: Callable[[Reason], object] | None) -> None:
+        # Wrong arguments must fail here, and not in the background.
+        encode({'value': value})
+        self._candidate = candidate()
+        self._new_candidate, self._value = candidate, value
+        self._on_elected, self._on_lost = on_elected, on_lost
+        self._term: T | None = None
+        self._backoff = Backoff()
+        self._started = False  # in this process
+        self._inherited = False  # only the parent has started it
+        _electors.add(self)
+
+    @property
+    def is_leader(self) -> bool:
+        """Reads the clock, so it is false before another process can lead."""
+        return self.term is not None
+
+    @property
+    def term(self) -> T | None:
+        """The present term, or None."""
+        if self._inherited:
+            self._inherited = False
+            LOG.warning('baton: the elector of %s was started before a fork, '
+                        'so only the parent contends; call start() in each '
+                        "worker instead, as in gunicorn's post_worker_init",
+                        self._candidate.group)
+        term = self._term
+        return term if term and term.right() else None
+
+    def _leave_to_parent(self) -> None:
+        self._inherited, self._started = self._started, False
+        if self._term:
+            # Under gevent, the child has a copy of the running work.
+            self._term._until = 0
+
+    def _pause_after(self, error: Exception) -> float:
+        pause = self._backoff.failed()
+        LOG.error('baton: the elector of %s contends again in %.1f s: %s',
+                  self._candidate.group, pause, error, exc_info=error)
+        return pause
+
+    def _report_slow_stop(self) -> None:
+        LOG.warning('baton: the elector of %s still waits for its callbacks to '
+                    'return', self._candidate.group)
+
+
+class Elector(_Elector[Term]):
+    """Comes from Client.elector(). `with` starts and stops it."""
+
+    def __enter__(self) -> Elector:
+        return self.start()
+
+    def __exit__(self, *_: object) -> None:
+        self.stop()
+
+    def start(self) -> Elector:
+        """Begins to contend, unless it does so already. Returns at once."""
+        if not self._started:
+            self._started, self._inherited = True, False
+            self._stopped = threading.Event()
+            self._thread = threading.Thread(
+                target=self._contend, args=(self._stopped,), daemon=True,
+                name=f'baton {self._candidate.group}')
+            self._thread.start()
+        return self
+
+    def stop(self) -> None:
+        """Ends the term or the wait. Returns after the callbacks and the
+        hand-over, unless a callback itself calls it."""
+        if not self._started:
+            return
+        self._stopped.set()
+        if term := self._term:
+            term._end('stopped')
+        _background.call_soon(self._candidate.stop)
+        thread = self._thread
+        if thread is not threading.current_thread():
+            thread.join(self._candidate.stop_timeout or STOP_TIMEOUT)
+            if thread.is_alive():
+                self._report_slow_stop()
+                thread.join()
+
+    def _contend(self, stopped: threading.Event) -> None:
+        owner = os.getpid()
+        try:
+            while os.getpid() == owner:
+                # In this order, stop() finds the candidate or we find its flag.
+                self._candidate = self._new_candidate()
+                if stopped.is_set():
+                    return
+                try:
+                    with self._candidate.hold(Term) as term:
+                        self._lead(term, owner)
+                except Exception as error:
+                    if not (stopped.is_set() and isinstance(
+                            error, concurrent.futures.CancelledError)):
+                        stopped.wait(self._pause_after(error))
+        finally:
+            if os.getpid() == owner:
+                self._started = False
+            elif _gevent.has_patched():
+                _gevent.halt()
+
+    def _lead(self, term: Term, owner: int) -> None:
+        if self._value is not None:
+            term.publish(self._value)
+        if not term.right():
+            return
+        self._term = term
+        try:
+            if self._on_elected:
+                self._on_elected(term)
+            term.sleep()
+        except TermEnded:
+            if term.right():  # it is that of another term
+                raise
+        finally:
+            term._end('closed')
+            if self._on_lost and os.getpid() == owner:
+                self._on_lost(term._error().reason)
+
+
+async def _call(callback: Callable[[Any], object] | None, given: Any) -> None:
+    if callback and inspect.isawaitable(result := callback(given)):
+        await result
+
+
+class AsyncElector(_Elector[AsyncTerm]):
+    """Comes from AsyncClient.elector(). `async with` starts and stops it."""
+
+    async def __aenter__(self) -> AsyncElector:
+        return self.start()
+
+    async def __aexit__(self, *_: object) -> None:
+        await self.stop()
+
+    def start(self) -> AsyncElector:
+        """Begins to contend in the running loop, unless it does so already."""
+        if not self._started or self._task.done():
+            loop = asyncio.get_running_loop()
+            self._started, self._inherited = True, False
+            self._stopped = asyncio.Event()
+            self._task: asyncio.Task[None] = loop.create_task(self._contend())
+        return self
+
+    async def stop(self) -> None:
+        """Ends the term or the wait. Returns after the callbacks and the
+        hand-over, unless a callback itself calls it."""
+        if not self._started or self._task.done():
+            return
+        self._stopped.set()
+        self._candidate.stop()
+        task = self._task
+        if task is asyncio.current_task():
+            return await asyncio.sleep(0)  # takes the term's cancellation
+        await asyncio.wait(
+            [task], timeout=self._candidate.stop_timeout or STOP_TIMEOUT)
+        if not task.done():
+            self._report_slow_stop()
+            await asyncio.wait([task])
+
+    async def _contend(self) -> None:
+        # This task shows the loop's end, also if a callback has swallowed its
+        # own cancellation.
+        ending = start(self._stopped.wait())
+        try:
+            while not self._stopped.is_set() and not ending.done():
+                self._candidate = self._new_candidate()
+                try:
+                    async with self._candidate as term:
+                        await self._lead(term, ending)
+                except Exception as error:
+                    await asyncio.wait([ending],
+                                       timeout=self._pause_after(error))
+        finally:
+            ending.cancel()
+
+    async def _lead(self, term: AsyncTerm, ending: asyncio.Future[Any]) -> None:
+        try:
+            if self._value is not None:
+                await term.publish(self._value)
+            term.check()
+            self._term = term
+            await _call(self._on_elected, term)
+            term.check()
+            await asyncio.wait([ending])
+            term._end('stopped')
+        except (TermEnded, asyncio.CancelledError) as error:
+            self._candidate.spare_block()
+            await asyncio.sleep(0)  # lets the loop's end reach `ending`
+            if ending.done():
+                term._end('stopped')
+            elif term.right():
+                raise RuntimeError('on_elected was interrupted while its term '
+                                   'lasted') from error
+        finally:
+            self._candidate.spare_block()
+            term._end('closed')
+            if self._term is term:
+                await _call(self._on_lost, term._error().reason)

@@ -1,0 +1,77 @@
+"""Hands over when the process exits in order. Python freezes daemon threads
+after the functions of atexit, so their blocks can still end during those."""
+from __future__ import annotations
+
+import atexit
+import concurrent.futures
+import contextlib
+import os
+import threading
+from typing import Callable, Iterator, NamedTuple
+
+from . import _background
+from ._relays import LOG
+from ._time import now
+from ._types import TermEnded
+
+# Work that never looks at its term must not delay an exit for minutes.
+WAIT = 10.0
+
+
+class _Block(NamedTuple):
+    group: str
+    stop: Callable[[], object]
+    wait: float
+    process: int
+    thread: threading.Thread
+    ended: threading.Event
+
+
+_blocks: set[_Block] = set()
+_exiting: threading.Thread | None = None
+
+
+@contextlib.contextmanager
+def awaits(group: str, stop: Callable[[], object],
+           stop_timeout: float | None) -> Iterator[None]:
+    """An exit calls `stop` in the background loop, and waits for the block.
+    SystemExit then ends the block's thread quietly, so that it doesn't contend
+    again."""
+    block = _Block(group, stop, max(WAIT, stop_timeout or 0), os.getpid(),
+                   threading.current_thread(), threading.Event())
+    _blocks.add(block)
+    try:
+        _end_other_thread()
+        yield
+    except (TermEnded, concurrent.futures.CancelledError):
+        _end_other_thread()
+        raise
+    finally:
+        _blocks.discard(block)
+        block.ended.set()
+
+
+def _end_other_thread() -> None:
+    if _exiting not in (None, threading.current_thread()):
+        raise SystemExit
+
+
+@atexit.register
+def _hand_over() -> None:
+    """Never closes a session itself, because the work may still act."""
+    global _exiting
+    _exiting, began = threading.current_thread(), now()
+    others = set(threading.enumerate()) - {_exiting}
+    blocks = [block for block in _blocks.copy()
+              if block.process == os.getpid() and block.thread in others]
+    for block in blocks:
+        _background.call_soon(block.stop)
+    for block in blocks:
+        while not block.ended.is_set() and now() < began + block.wait:
+            # gevent passes a greenlet's SystemExit on to the main greenlet.
+            with contextlib.suppress(SystemExit):
+                block.ended.wait(began + block.wait - now())
+        if not block.ended.is_set():
+            LOG.warning('baton: %s is not handed over after %g s, so its '
+                        'successor waits for the TTL; the work must call '
+                        'term.check() or term.sleep()', block.group, block.wait)
