@@ -10,14 +10,16 @@
  *   touched leases=(1,4)
  *   open lease=1 path=ns/g/d/t secret=7 priority=5 battery=80 observer=1
  *        [parent=g [parent_namespace=ns]] [version=5]
+ *        [stop=MS] [in_order=1] [if_vacant=1] [process=N]
  *   open lease=1 path=ns/g//worker partitions=8 weight=1 [replace=1]
  *   update lease=1 session=2 attachment=1 battery=20 observer=0 weight=2
- *   close lease=1 session=2 attachment=1 state=TEXT [detach=1]
+ *   close lease=1 session=2 attachment=1 state=TEXT [detach=1] [unseen=3]
  *   attach lease=4 session=2 secret=7 attachment=1 [reopens=1] [to_close=1]
  *   end-grace session=2 attachment=1
  *   handoff lease=1 scope=ns/g to=5 epoch=3
  *   answer lease=1 scope=ns/g session=5 offer=6 accept=1
  *   yield lease=1 scope=ns/g session=2 epoch=3 state=TEXT
+ *   save lease=1 scope=ns/g epoch=3 state=TEXT [number=N] [stopped=1]
  *   resign lease=1 scope=ns/g epoch=3 state=TEXT
  *   demote lease=1 scope=ns/g epoch=3 text=slow
  *   stopped lease=1 scope=ns/g session=2 epoch=3
@@ -256,6 +258,10 @@ static void run_open(struct world *w, struct build *b, FILE *f)
     m.n_capabilities = caps_of(b);
     m.capabilities = b->cap_list;
     m.observer = num(b, "observer") != 0;
+    m.stop_ms = (uint32_t)num(b, "stop");
+    m.in_order = num(b, "in_order") != 0;
+    m.if_vacant = num(b, "if_vacant") != 0;
+    m.process = (uint32_t)num(b, "process");
     m.parent = text(b, "parent");
     m.parent_namespace = text(b, "parent_namespace");
     m.replace = num(b, "replace") != 0;
@@ -289,6 +295,7 @@ static void run_close(struct world *w, struct build *b, FILE *f)
     m.attachment = (uint32_t)num(b, "attachment");
     m.state = state_of(b);
     m.detach = num(b, "detach") != 0;
+    m.unseen_from = num(b, "unseen");
     b->command.op_case = PB__COMMAND__OP_CLOSE_SESSION;
     b->command.close_session = &m;
     from_client(w, b, f);
@@ -352,6 +359,19 @@ static void run_yield(struct world *w, struct build *b, FILE *f)
     m.state = state_of(b);
     b->command.op_case = PB__COMMAND__OP_YIELD;
     b->command.yield = &m;
+    from_client(w, b, f);
+}
+
+static void run_save(struct world *w, struct build *b, FILE *f)
+{
+    Pb__SaveState m = PB__SAVE_STATE__INIT;
+    m.scope = path_of(b, "scope");
+    m.epoch = num(b, "epoch");
+    m.state = state_of(b);
+    m.sequence = num(b, "number");
+    m.stopped = num(b, "stopped") != 0;
+    b->command.op_case = PB__COMMAND__OP_SAVE_STATE;
+    b->command.save_state = &m;
     from_client(w, b, f);
 }
 
@@ -584,6 +604,7 @@ static const struct {
     {"handoff", run_handoff},
     {"answer", run_answer},
     {"yield", run_yield},
+    {"save", run_save},
     {"resign", run_resign},
     {"demote", run_demote},
     {"stopped", run_stopped},

@@ -53,7 +53,12 @@ static Pb__WriteOrder *order_of(const struct datadriven_command *text)
 static Pb__PutKey *put_of(const struct datadriven_command *text)
 {
     static Pb__PutKey m;
+    static struct kit_path fence;
     pb__put_key__init(&m);
+    if (word(text, "fence")[0] != '\0') {
+        kit_path(&fence, word(text, "fence"));
+        m.fence = &fence.path;
+    }
     m.group = group_of(text);
     m.key = word(text, "key");
     m.value = value_of(text);

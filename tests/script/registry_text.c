@@ -128,6 +128,9 @@ static const char *const reasons[REASON_END] = {
     NAME(CLUSTER_MAP),
     NAME(MAP_CHANGED),
     NAME(NAMESPACE_IN_USE),
+    NAME(HELD),
+    NAME(STOP_TIME),
+    NAME(SAVED_SCOPE),
 };
 
 const char *text_reason(uint32_t reason)

@@ -168,9 +168,12 @@ static void make_session_op(struct noise *noise, struct message *m)
         m->open_session.n_capabilities = make_caps(noise, m);
         m->open_session.capabilities = m->cap_list;
         m->open_session.observer = noise_one_in(noise, 8);
-        /* Draws no number, so log_meaning_test shows that older versions
-         * ignore it. */
+        /* These draw no number, so log_meaning_test shows that older versions
+         * ignore them. */
         m->open_session.parent = id % 3 == 0 ? "alice" : "";
+        m->open_session.stop_ms = id % 4 == 0 ? 9000 : 0;
+        m->open_session.in_order = id % 5 < 2;
+        m->open_session.if_vacant = id % 11 == 0;
         set_op(m, PB__COMMAND__OP_OPEN_SESSION, &m->open_session);
         return;
     }
@@ -193,6 +196,7 @@ static void make_session_op(struct noise *noise, struct message *m)
         m->close_session.session = id;
         m->close_session.attachment = pick_attachment(noise, id);
         m->close_session.state = make_state(noise, m);
+        m->close_session.unseen_from = id % 2;
         set_op(m, PB__COMMAND__OP_CLOSE_SESSION, &m->close_session);
         return;
     default:
@@ -260,6 +264,16 @@ static void make_scope_op(struct noise *noise, struct message *m)
     uint64_t epoch = noise_one_in(noise, 9)
                          ? noise_draw(noise) % (registry_applied(noise->r) + 2)
                          : v.epoch;
+    if (registry_command_version(noise->r) >= COMMAND_VERSION_WORK &&
+        noise_one_in(noise, 6)) {
+        pb__save_state__init(&m->save_state);
+        m->save_state.scope = &m->path;
+        m->save_state.epoch = epoch;
+        m->save_state.state = make_state(noise, m);
+        m->save_state.sequence = noise_below(noise, 4);
+        set_op(m, PB__COMMAND__OP_SAVE_STATE, &m->save_state);
+        return;
+    }
     if (v.handing_over && !noise_one_in(noise, 3)) {
         make_offer_op(noise, m, &v);
         return;

@@ -44,6 +44,7 @@ struct message {
     Pb__Handoff handoff;
     Pb__AnswerOffer answer_offer;
     Pb__Yield yield;
+    Pb__SaveState save_state;
     Pb__Resign resign;
     Pb__Demote demote;
     Pb__ScopeDue scope_due;

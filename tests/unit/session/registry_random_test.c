@@ -274,10 +274,10 @@ static void random_run(uint64_t seed)
         PB__COMMAND__OP_ATTACH_SESSION, PB__COMMAND__OP_END_GRACE,
         PB__COMMAND__OP_HANDOFF,        PB__COMMAND__OP_ANSWER_OFFER,
         PB__COMMAND__OP_YIELD,          PB__COMMAND__OP_RESIGN,
-        PB__COMMAND__OP_DEMOTE,         PB__COMMAND__OP_SCOPE_DUE,
-        PB__COMMAND__OP_RECORD_CLAIM,   PB__COMMAND__OP_RESCORE,
-        PB__COMMAND__OP_SET_POLICY,     PB__COMMAND__OP_TOUCHED,
-        PB__COMMAND__OP_SET_QUOTA,
+        PB__COMMAND__OP_SAVE_STATE,     PB__COMMAND__OP_DEMOTE,
+        PB__COMMAND__OP_SCOPE_DUE,      PB__COMMAND__OP_RECORD_CLAIM,
+        PB__COMMAND__OP_RESCORE,        PB__COMMAND__OP_SET_POLICY,
+        PB__COMMAND__OP_TOUCHED,        PB__COMMAND__OP_SET_QUOTA,
     };
     for (size_t i = 0; i < countof(some); i++) {
         if (run.ops[some[i]] == 0) {
