@@ -7,8 +7,10 @@
  *   key         the caller's handle, parsed; `proof` says if it's verified
  *   attach      the command that moves a session to our lease
  *   right       the time for which an answer lets the caller work
- *   contender   a session that competes for one slot of a pool; a worker of
- *               the pool has one for each slot */
+ *   grant       the cluster's decision that a session holds a baton
+ *   worker      a session that holds partitions
+ *   contender   a session that competes for one slot of a pool; its caller
+ *               has one for each slot */
 #include "relay/api/sessions/http_session.h"
 
 #include <stdlib.h>
@@ -46,9 +48,9 @@ uint32_t plain_tab_ttl_ms(const char *tab)
                : 0;
 }
 
-/* Returns a number that identifies a pool's worker. One request opens all its
- * contenders, so they have the same secret. */
-static uint64_t worker_of(const struct http_session *s)
+/* Returns a number that identifies a contender's caller. One request opens all
+ * its contenders, so they have the same secret. */
+static uint64_t caller_id_of(const struct http_session *s)
 {
     uint64_t worker = 0;
     memcpy(&worker, s->key.secret, sizeof worker);
@@ -159,7 +161,7 @@ static void free_record(struct http_session *s)
         http_session_watch(LIST_OWNER(n, struct http_session_watch, node),
                            NULL);
     }
-    (void)map_take(&c->sessions.chosen_contenders, worker_of(s), s);
+    (void)map_take(&c->sessions.chosen_contenders, caller_id_of(s), s);
     (void)map_take(&c->sessions.by_id, s->key.id, s);
     drop_partitions(s);
     list_remove(&s->node);
@@ -188,15 +190,14 @@ void http_session_limit_inherited(struct http_session *s, uint64_t until_ms)
 void http_session_note_right(struct http_session *s, enum session_baton baton,
                              uint64_t until_ms)
 {
-    struct http_role *role = &s->roles[baton];
-    role->given_until_ms = max_u64(role->given_until_ms, until_ms);
+    s->given_until_ms[baton] = max_u64(s->given_until_ms[baton], until_ms);
 }
 
 /* Returns the time from which the caller has no right from any relay. */
 static uint64_t rights_end_ms(const struct http_session *s,
                               enum session_baton baton)
 {
-    return max_u64(s->roles[baton].given_until_ms, s->inherited_until_ms);
+    return max_u64(s->given_until_ms[baton], s->inherited_until_ms);
 }
 
 /* --- transitions: proof and attach ---------------------------------------- */
@@ -204,10 +205,11 @@ static uint64_t rights_end_ms(const struct http_session *s,
 void http_session_verify(struct http_session *s, const struct session_key *key,
                          const char *namespace_name)
 {
-    /* The new key changes worker_of(), so an entry under the old key must
+    /* The new key changes caller_id_of(), so an entry under the old key must
      * go. */
     if (s->proof == SESSION_UNVERIFIED) {
-        (void)map_take(&s->client->sessions.chosen_contenders, worker_of(s), s);
+        (void)map_take(&s->client->sessions.chosen_contenders, caller_id_of(s),
+                       s);
         s->key = *key;
         s->proof = SESSION_VERIFIED;
         memcpy(s->namespace_name, namespace_name,
@@ -282,7 +284,7 @@ void http_session_attach_end(struct backend_client *c,
  * and take_offer() may ignore that offer. The cluster then doesn't choose the
  * contender for the policy's cooldown_ms, even if the slot is empty. So we
  * close a contender once its offer has ended without a grant and its rights
- * have run out. Its worker opens a new contender, which has no cooldown. */
+ * have run out. Its caller opens a new contender, which has no cooldown. */
 static uint64_t close_due_ms(const struct http_session *s)
 {
     return s->offer_ends_ms == 0
@@ -438,12 +440,12 @@ uint64_t sessions_tick(struct backend_client *c, uint64_t now_ms)
 
 /* --- offers of slots ------------------------------------------------------ */
 
-/* Makes this the contender through which its worker holds or expects a slot. */
+/* Makes this the contender through which its caller holds or expects a slot. */
 static void choose_contender(struct http_session *s)
 {
     struct map *choices = &s->client->sessions.chosen_contenders;
-    (void)map_take(choices, worker_of(s), map_get(choices, worker_of(s)));
-    map_put(choices, worker_of(s), s);
+    (void)map_take(choices, caller_id_of(s), map_get(choices, caller_id_of(s)));
+    map_put(choices, caller_id_of(s), s);
 }
 
 /* If the acceptance has failed, no grant comes, and the contender is closed at
@@ -456,17 +458,17 @@ static void on_accepted(struct waiter *w, const struct baton_reply *reply)
 
 /* Decides on the offer of a slot; libbaton itself accepts all other offers.
  *
- * A pool's worker competes for every slot, but should hold only one. If the
+ * A caller competes for every slot, but should hold only one. If the
  * policy ranks it above the present holders, it gets offers for all slots at
  * once. If it accepted them all, every holder would stop. So we ignore the
- * offer while another contender of the worker holds a slot, or waits for the
+ * offer while another contender of the caller holds a slot, or waits for the
  * grant of an accepted offer. */
 static void take_offer(struct http_session *s, const struct baton_event *e)
 {
     struct backend_client *c = s->client;
     const uint64_t now_ms = client_now_ms();
     const struct http_session *chosen =
-        map_get(&c->sessions.chosen_contenders, worker_of(s));
+        map_get(&c->sessions.chosen_contenders, caller_id_of(s));
     s->offer_accepted =
         chosen == NULL || chosen == s ||
         (chosen->roles[OF_DEVICE].epoch == 0 &&
@@ -585,7 +587,7 @@ void http_session_take_row(struct http_session *s, const Pb__SessionInfo *row,
     memcpy(s->device, row->device, strnlen(row->device, NAME_BYTES_MAX));
     count_for_owner(s);
     s->read_revision = max_u64(s->read_revision, revision);
-    for (enum session_baton baton = 0; baton < BATONS_N; baton++) {
+    for (enum session_baton baton = OF_GROUP; baton <= OF_DEVICE; baton++) {
         const bool group = baton == OF_GROUP;
         const uint64_t epoch = group ? row->group_epoch : row->device_epoch;
         const uint64_t yield_ms =
@@ -613,9 +615,11 @@ void http_session_take_row(struct http_session *s, const Pb__SessionInfo *row,
  * can't be ordered against the rows, so it forces a new read instead. */
 static void take_role_event(struct http_session *s, const struct baton_event *e)
 {
-    const enum session_baton baton = e->group_scope ? OF_GROUP : OF_DEVICE;
     const int partition = key_is_worker(&s->key) ? baton_partition_of(e) : -1;
-    struct http_role *role = partition >= 0
+    const enum session_baton baton = partition >= 0   ? OF_PARTITION
+                                     : e->group_scope ? OF_GROUP
+                                                      : OF_DEVICE;
+    struct http_role *role = baton == OF_PARTITION
                                  ? partition_need(s, (uint32_t)partition)
                                  : &s->roles[baton];
     /* The HTTP caller may still be working under the lost baton.

@@ -62,7 +62,7 @@ enum http_session_close {
     CLOSE_RESENT,
 };
 
-/* What the relay knows about a session and one baton. */
+/* A session's role for one baton, as far as the relay knows it. */
 struct http_role {
     /* The epoch under which the caller may work; 0: it may not. */
     uint64_t epoch;
@@ -76,8 +76,6 @@ struct http_role {
      * the cluster that the caller has stopped (rule 4). No late row or event
      * may revive that epoch. */
     uint64_t lost_epoch;
-    /* When the last right from this relay's answers runs out. */
-    uint64_t given_until_ms;
 };
 
 struct http_session {
@@ -105,11 +103,13 @@ struct http_session {
     /* When the right runs out that another relay may have given before the
      * session moved here (rule 3); 0: the session has not moved here. */
     uint64_t inherited_until_ms;
+    /* When the last right from this relay's answers runs out. All partitions of
+     * a worker share one right. */
+    uint64_t given_until_ms[BATONS_N];
 
-    struct http_role roles[BATONS_N];
-    /* For a worker of partitions, this maps a partition's number to its struct
-     * http_role. A lost partition stays until the next row. All partitions
-     * share one right, which roles[OF_DEVICE] records. */
+    struct http_role roles[OF_DEVICE + 1];
+    /* For a worker, this maps a partition's number to its struct
+     * http_role. A lost partition stays until the next row. */
     struct map partitions;
     /* The revision of the newest row, which includes all events up to there. */
     uint64_t read_revision;
@@ -141,7 +141,7 @@ static inline bool key_is_plain(const struct session_key *key)
 {
     return key->traits == 0;
 }
-/* True for a worker of partitions, but not for a contender in a pool. */
+/* True for a session that holds partitions. */
 static inline bool key_is_worker(const struct session_key *key)
 {
     return (key->traits & TRAIT_WORKER) != 0;
@@ -149,11 +149,12 @@ static inline bool key_is_worker(const struct session_key *key)
 /* Returns the session's main baton, which an answer's `leads` is about. */
 static inline enum session_baton key_baton(const struct session_key *key)
 {
-    return (key->traits & (TRAIT_SLOT | TRAIT_WORKER)) != 0 ? OF_DEVICE
-                                                            : OF_GROUP;
+    return key_is_worker(key)                ? OF_PARTITION
+           : (key->traits & TRAIT_SLOT) != 0 ? OF_DEVICE
+                                             : OF_GROUP;
 }
 /* True if the caller gets rights to that baton. The cluster may grant the
- * session the other baton as well, but the caller never hears of that. */
+ * session another baton as well, but the caller never hears of that. */
 static inline bool key_uses(const struct session_key *key,
                             enum session_baton baton)
 {

@@ -6,9 +6,8 @@
  * `seen` sums up an answer's roles; the caller sends it back, so that any relay
  * can find out what is news to that caller.
  *
- * OF_GROUP and OF_DEVICE usually index the group's and the device's baton. A
- * *worker* is a session that holds numbered partitions. For a worker, OF_DEVICE
- * stands for its partitions, and key_baton() returns that index. */
+ * A *grant* is the cluster's decision that a session holds a baton. A *worker*
+ * is a session that holds numbered partitions. */
 #include <stdlib.h>
 #include <string.h>
 
@@ -153,8 +152,7 @@ bool session_op_has_news(const struct session_op *op)
         return true;
     }
     if (key_is_worker(&op->key)) {
-        /* The hash takes the position of an epoch, as in put_worker(). */
-        now.epochs[OF_GROUP] = hash_partitions(op);
+        now.partitions_hash = hash_partitions(op);
     } else {
         note_seen(op, OF_GROUP, session_op_epoch(op, OF_GROUP), &now);
         note_seen(op, OF_DEVICE, session_op_epoch(op, OF_DEVICE), &now);
@@ -227,9 +225,7 @@ static void put_partition(struct json_writer *w, const struct session_op *op,
                           const struct map_entry *entry)
 {
     const struct http_role *role = entry->value;
-    /* In this function, OF_DEVICE selects the partition that the request names.
-     */
-    const struct predecessor_state *state = &op->states[OF_DEVICE];
+    const struct predecessor_state *state = &op->states[OF_PARTITION];
     json_object_begin(w);
     json_put_number(w, "partition", entry->key);
     json_put_number(w, "epoch", role->epoch);
@@ -239,7 +235,7 @@ static void put_partition(struct json_writer *w, const struct session_op *op,
     if (role->state_bytes != 0) {
         json_put_number(w, "state_bytes", role->state_bytes);
     }
-    if (role == session_op_role(op, OF_DEVICE) && state->n > 0 &&
+    if (role == session_op_role(op, OF_PARTITION) && state->n > 0 &&
         state->epoch == role->epoch) {
         put_state(w, (struct bytes){state->data, state->n});
     }
@@ -252,11 +248,8 @@ static void put_worker(struct json_writer *w, const struct session_op *op,
 {
     const struct map *all = &op->watch.session->partitions;
     const uint64_t hash = hash_partitions(op);
-    /* The partitions' shared right is recorded under OF_DEVICE. In `seen`,
-     * their hash takes the place of the group's epoch, which a worker doesn't
-     * use. */
-    const uint64_t leads_ms = hash != 0 ? give_right(op, OF_DEVICE) : 0;
-    seen->epochs[OF_GROUP] = leads_ms > 0 ? hash : 0;
+    const uint64_t leads_ms = hash != 0 ? give_right(op, OF_PARTITION) : 0;
+    seen->partitions_hash = leads_ms > 0 ? hash : 0;
     json_put_flag(w, "leads", leads_ms > 0);
     json_put_number(w, "epoch", 0);
     json_put_number(w, "leads_ms", leads_ms);
@@ -325,7 +318,10 @@ static size_t answer_bytes(const struct session_job *request)
     size_t n = 0;
     for (uint32_t i = 0; i < request->ops_n; i++) {
         const struct session_op *op = &request->ops[i];
-        n += SESSION_BYTES + 2 * (op->states[0].n + op->states[1].n) +
+        for (enum session_baton baton = 0; baton < BATONS_N; baton++) {
+            n += 2 * op->states[baton].n;
+        }
+        n += SESSION_BYTES +
              (op->failure != NULL ? 6 * strlen(op->failure->message) : 0);
         if (op->watch.session != NULL) {
             n += (size_t)PARTITION_BYTES * op->watch.session->partitions.n;

@@ -16,6 +16,7 @@
  *   row             the cluster's description of the session, from a read
  *   record          this relay's memory of it, a struct http_session
  *   plain, sealed   a session without traits, and one with traits
+ *   grant           the cluster's decision that a session holds a baton
  *   right           the time for which an answer lets the caller work
  *   worker          a session that holds partitions instead of a baton
  *
@@ -519,16 +520,15 @@ static struct baton_handover handover_of(const struct session_op *op,
                                          uint64_t epoch)
 {
     const struct http_session *s = op->watch.session;
-    const char *device = key_is_worker(&op->key)
+    const char *device = baton == OF_PARTITION
                              ? session_op_params(op)->sessions.partition_name
                              : s->device;
-    return (struct baton_handover){
-        .scope = {s->namespace_name, s->group,
-                  baton == OF_DEVICE ? device : NULL},
-        .session = op->key.id,
-        .epoch = epoch,
-        .state = session_op_params(op)->data.data,
-        .state_n = session_op_params(op)->data.n};
+    return (struct baton_handover){.scope = {s->namespace_name, s->group,
+                                             baton == OF_GROUP ? NULL : device},
+                                   .session = op->key.id,
+                                   .epoch = epoch,
+                                   .state = session_op_params(op)->data.data,
+                                   .state_n = session_op_params(op)->data.n};
 }
 
 /* Returns the epoch under which the caller says that it has stopped working; 0:
@@ -567,8 +567,17 @@ static bool may_yield(const struct session_op *op, enum session_baton baton)
 /* The result matters only for a yield or a confirmation. */
 static enum session_baton baton_of(enum session_op_action action)
 {
-    return action == ACT_YIELD_GROUP || action == ACT_CONFIRM_GROUP ? OF_GROUP
-                                                                    : OF_DEVICE;
+    if (action == ACT_YIELD_GROUP || action == ACT_CONFIRM_GROUP) {
+        return OF_GROUP;
+    }
+    return action == ACT_YIELD_DEVICE || action == ACT_CONFIRM_DEVICE
+               ? OF_DEVICE
+               : OF_PARTITION;
+}
+
+static bool is_yield(enum session_op_action action)
+{
+    return action >= ACT_YIELD_GROUP && action <= ACT_YIELD_PARTITION;
 }
 
 static bool action_is_wanted(const struct session_op *op)
@@ -589,9 +598,11 @@ static bool action_is_wanted(const struct session_op *op)
         return r->op == OP_UPDATE && r->sessions.set_weight;
     case ACT_YIELD_GROUP:
     case ACT_YIELD_DEVICE:
+    case ACT_YIELD_PARTITION:
         return may_yield(op, baton);
     case ACT_CONFIRM_GROUP:
     case ACT_CONFIRM_DEVICE:
+    case ACT_CONFIRM_PARTITION:
         return stopped_epoch(op, baton) != 0 && !op->yielded[baton];
     case ACT_END:
         break;
@@ -602,8 +613,7 @@ static bool action_is_wanted(const struct session_op *op)
 static void on_acted(struct waiter *w, const struct baton_reply *reply)
 {
     struct session_op *op = end_call(w);
-    const bool yields =
-        op->action == ACT_YIELD_GROUP || op->action == ACT_YIELD_DEVICE;
+    const bool yields = is_yield(op->action);
     if (op->action == ACT_CLOSE) {
         if (reply->reason == REASON_OTHER_LEASE) {
             /* A late renewal has moved the session to another relay. */
@@ -653,7 +663,7 @@ static enum baton_status send_command(const struct session_op *op,
         return baton_session_features(b, call, op->key.id,
                                       (const char *const *)names, n);
     }
-    if (op->action == ACT_YIELD_GROUP || op->action == ACT_YIELD_DEVICE) {
+    if (is_yield(op->action)) {
         const struct baton_handover h =
             handover_of(op, baton, session_op_role(op, baton)->epoch);
         return baton_yield(b, call, &h, NULL);
@@ -663,7 +673,7 @@ static enum baton_status send_command(const struct session_op *op,
     return baton_stopped(b, call, &h);
 }
 
-/* --- what the answer needs ------------------------------------------------ */
+/* --- reads for the answer ------------------------------------------------- */
 
 static void on_policy(struct waiter *w, const struct baton_reply *reply)
 {
@@ -745,6 +755,8 @@ static void step_ready(struct session_op *op)
         const struct baton_call call = begin_call(op, on_policy);
         waiter_submitted(&op->waiter,
                          baton_policy(op->client->baton, &call, &q, NULL));
+    } else if (key_is_worker(&op->key)) {
+        (void)fetch_state_if_needed(op, OF_PARTITION);
     } else if (!fetch_state_if_needed(op, OF_GROUP)) {
         (void)fetch_state_if_needed(op, OF_DEVICE);
     }
@@ -858,7 +870,8 @@ void session_op_begin(struct session_op *op)
 void session_op_fini(struct session_op *op)
 {
     http_session_watch(&op->watch, NULL);
-    free(op->states[OF_GROUP].data);
-    free(op->states[OF_DEVICE].data);
+    for (enum session_baton baton = 0; baton < BATONS_N; baton++) {
+        free(op->states[baton].data);
+    }
     free(op->failure);
 }

@@ -42,8 +42,7 @@ enum session_op_stage {
 };
 
 /* The commands of STAGE_ACT, in the order in which they are sent. An operation
- * skips the commands that its request doesn't need. A session can hold two
- * batons (leaderships): its group's and its device's. */
+ * skips the commands that its request doesn't need. */
 enum session_op_action {
     ACT_CLOSE,
     ACT_UPDATE,
@@ -53,11 +52,13 @@ enum session_op_action {
      * it. */
     ACT_YIELD_GROUP,
     ACT_YIELD_DEVICE,
+    ACT_YIELD_PARTITION,
     /* These replace the yield if there is nothing to hand over, as when the
      * cluster has already taken the baton away. They report that the caller has
      * stopped working, which the next holder may be waiting for. */
     ACT_CONFIRM_GROUP,
     ACT_CONFIRM_DEVICE,
+    ACT_CONFIRM_PARTITION,
     ACT_END,
 };
 
@@ -162,26 +163,22 @@ static inline const char *session_op_namespace(const struct session_op *op)
     return op->request->job->namespace_name;
 }
 
-/* Returns what the record says about that baton; op->watch.session must be set.
- * A *worker* is a session that holds numbered partitions instead of batons. The
- * result is:
- *
- *   not a worker         the session's role for `baton`
- *   worker, OF_DEVICE    its role for the request's `partition`, if it has one
- *   worker, otherwise    an empty role, with epoch 0 */
+/* Returns the record's role for that baton, or else an empty role, with epoch
+ * 0. The partition is the one that the request names. op->watch.session must be
+ * set. */
 static inline const struct http_role *
 session_op_role(const struct session_op *op, enum session_baton baton)
 {
+    static const struct http_role none;
     const struct http_session *s = op->watch.session;
     const struct session_request *r = &session_op_params(op)->sessions;
-    const struct http_role *named =
-        baton == OF_DEVICE && r->partition_name[0] != 0
-            ? map_get(&s->partitions, r->partition)
-            : NULL;
-    static const struct http_role none;
-    return !key_is_worker(&op->key) ? &s->roles[baton]
-           : named != NULL          ? named
-                                    : &none;
+    if (baton != OF_PARTITION) {
+        return key_is_worker(&op->key) ? &none : &s->roles[baton];
+    }
+    const struct http_role *named = r->partition_name[0] != 0
+                                        ? map_get(&s->partitions, r->partition)
+                                        : NULL;
+    return named != NULL ? named : &none;
 }
 
 /* --- session_op.c --------------------------------------------------------- */

@@ -79,22 +79,29 @@ void request_handle(const struct session_key *key,
     }
 }
 
-/* Accepts the text of request_seen(). A missing value leaves *seen
- * unchanged. */
-static bool parse_seen(const json_t *value, struct seen_roles *seen)
+/* Accepts the text of request_seen() for the session with out->key. A missing
+ * value leaves *out unchanged. */
+static bool parse_seen(const json_t *value, struct session_named *out)
 {
     struct bytes pieces[3];
+    struct seen_roles *seen = &out->seen;
+    uint64_t *first = (out->key.traits & TRAIT_WORKER) != 0
+                          ? &seen->partitions_hash
+                          : &seen->epochs[OF_GROUP];
     return value == NULL || json_is_null(value) ||
            (split_at_dots(value_string(value), pieces, countof(pieces)) == 3 &&
-            decimal_read_bytes(pieces[0], UINT64_MAX, &seen->epochs[0]) &&
-            decimal_read_bytes(pieces[1], UINT64_MAX, &seen->epochs[1]) &&
+            decimal_read_bytes(pieces[0], UINT64_MAX, first) &&
+            decimal_read_bytes(pieces[1], UINT64_MAX,
+                               &seen->epochs[OF_DEVICE]) &&
             decimal_read_bytes(pieces[2], UINT64_MAX, &seen->yields));
 }
 
 void request_seen(const struct seen_roles *seen, char out[REQUEST_SEEN_BYTES])
 {
     (void)snprintf(out, REQUEST_SEEN_BYTES, "%" PRIu64 ".%" PRIu64 ".%" PRIu64,
-                   seen->epochs[0], seen->epochs[1], seen->yields);
+                   seen->partitions_hash != 0 ? seen->partitions_hash
+                                              : seen->epochs[OF_GROUP],
+                   seen->epochs[OF_DEVICE], seen->yields);
 }
 
 static bool read_handle(const struct request_fields *in, const json_t *handle,
@@ -108,7 +115,7 @@ static bool read_handle(const struct request_fields *in, const json_t *handle,
 static bool read_seen(const struct request_fields *in, const json_t *seen,
                       struct session_named *out)
 {
-    return parse_seen(seen, &out->seen) ||
+    return parse_seen(seen, out) ||
            fields_refuse(in, "seen: expected the string from the last answer");
 }
 

@@ -16,7 +16,8 @@
 /* A handle is ID.SECRET, followed by .TTL.TRAITS unless the session is
  * plain. */
 #define REQUEST_HANDLE_BYTES (20 + 1 + 2 * BATON_SECRET_BYTES + 11 + 11 + 1)
-/* `seen` is EPOCH.EPOCH.YIELDS, the three numbers of struct seen_roles. */
+/* `seen` is EPOCH.EPOCH.YIELDS, or for a worker HASH.0.0 (struct seen_roles).
+ */
 #define REQUEST_SEEN_BYTES (3 * (20 + 1))
 /* The relay names a plain session's tab with this prefix, so callers must not
  * use it. */
@@ -48,19 +49,21 @@ struct session_key {
     uint32_t traits; /* bits of enum session_trait */
 };
 
-/* The two batons that a session can hold, as an index. */
+/* The batons that a request can be about, as an index. A worker has only
+ * partitions, and any other session only the first two. */
 enum session_baton {
     OF_GROUP,
-    OF_DEVICE,
+    OF_DEVICE, /* A slot is the only device of a group of its own. */
+    OF_PARTITION,
     BATONS_N
 };
 
 /* The roles that an answer has shown to the caller. A waiting renewal ends when
  * the session's roles differ from these. */
 struct seen_roles {
-    /* The epoch of each baton, or 0 if the session didn't hold it. A worker has
-     * a hash of all its partitions instead of the group's epoch. */
+    /* The epochs of the group's and the device's baton; 0: not held. */
     uint64_t epochs[BATONS_N];
+    uint64_t partitions_hash; /* stands for all partitions of a worker */
     uint64_t yields; /* a bit for each baton that the session had to yield */
 };
 

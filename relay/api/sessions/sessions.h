@@ -58,8 +58,8 @@ struct lease_sessions {
      * can notice it (http_session_end_count()). The index is the session's id
      * modulo 256. A collision only costs another read. */
     uint8_t end_counts[256];
-    /* A worker of a pool has a session, its contender, for each slot. This maps
-     * the worker to the contender that last took an offer or a grant. */
+    /* A caller has a session, its contender, for each slot of a pool. This maps
+     * the caller to the contender that last took an offer or a grant. */
     struct map chosen_contenders;
     /* Lost batons, by the time at which we confirm that their holders have
      * stopped (rule 4). */
