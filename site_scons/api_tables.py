@@ -47,12 +47,13 @@ class Api:
                        for path, methods in self.whole['paths'].items()
                        if 'post' in methods]
         self.operations = [op for r in self.routes for op in r.operations]
-        # For each field, in the order of the checks: whether it's any JSON.
-        self.raw = dict.fromkeys(self.whole['x-check-order'], True)
+        # For each field, in the order of the checks: whether an operation
+        # takes any JSON in it.
+        self.raw = dict.fromkeys(self.whole['x-check-order'], False)
         for op in self.operations:
             for name, field in op.fields.items():
-                self.raw[name] = (self.raw.get(name, True)
-                                  and 'type' not in field)
+                self.raw[name] = (self.raw.get(name, False)
+                                  or 'type' not in field)
 
     def resolve(self, schema: Schema) -> Schema:
         if '$ref' not in schema:

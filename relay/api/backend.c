@@ -48,6 +48,8 @@ struct backend *backend_open(const struct uplinks *uplinks, char *error,
     resource_init(&b->shares.requests, share_among_users(BACKEND_REQUESTS_MAX));
     wait_init(b);
     sessions_init(b);
+    followers_init(b);
+    group_watch_init(&b->group_watches);
     absent_init(b);
     forgotten_init(b);
     for (size_t i = 0; i < countof(b->clients); i++) {
@@ -66,8 +68,8 @@ struct backend *backend_open(const struct uplinks *uplinks, char *error,
 }
 
 /* Dispatches a libbaton client's events. A finished call's tag is its struct
- * waiter. Any other event with a tag comes from a watch, and only forgotten.c
- * has watches here. The rest is about the lease and its sessions. */
+ * waiter. Any other event with a tag comes from a watch of group_watch.c or
+ * forgotten.c. The rest is about the lease and its sessions. */
 static void take_events(struct backend_client *c)
 {
     struct baton_event e;
@@ -75,6 +77,8 @@ static void take_events(struct backend_client *c)
         if (e.type == BATON_DONE) {
             struct waiter *w = (struct waiter *)(uintptr_t)e.tag;
             w->done(w, e.reply);
+        } else if ((e.tag & GROUP_WATCH_TAG) != 0) {
+            group_watch_event(c, &e);
         } else if (e.tag != 0) {
             forgotten_event(c, &e);
         } else {
@@ -112,6 +116,8 @@ uint64_t backend_turn(struct backend *b, uint64_t now_ms)
         }
     }
     next_ms = min_u64(next_ms, sessions_turn(b, now_ms));
+    next_ms = min_u64(next_ms, group_watch_tick(&b->group_watches, now_ms));
+    next_ms = min_u64(next_ms, followers_turn(b, now_ms));
     if (b->webhook != NULL) {
         next_ms = min_u64(next_ms, absent_tick(b, now_ms));
         next_ms = min_u64(next_ms, forgotten_tick(b, now_ms));
@@ -212,13 +218,15 @@ struct backend_job *backend_start(struct backend *b,
 
 bool backend_job_waits(const struct backend_job *job)
 {
-    return job->wait.admitted || sessions_may_wait(job);
+    return job->wait.admitted || sessions_may_wait(job) ||
+           job->follower.scope != NULL;
 }
 
 void backend_abandon(struct backend_job *job)
 {
     job->caller = NULL;
     sessions_abandon(job);
+    followers_abandon(job);
 }
 
 /* --- for the relay's main loop -------------------------------------------- */

@@ -19,9 +19,10 @@
  * An error in steps 2 to 4 ends the job at once, and step 6 follows. All of
  * this runs in the relay's main loop, and no function blocks.
  *
- * sessions/ has the route /v1/sessions. watch/ has GET /v1/watch, which is a
- * stream and not a job. struct backend also drives the calls in the other
- * direction, from the relay to the app's servers (relay/webhook/outbound.h).
+ * sessions/ has the route /v1/sessions, and leader/ the parts of /v1/leader.
+ * watch/ has GET /v1/watch, which is a stream and not a job. struct backend
+ * also drives the calls in the other direction, from the relay to the app's
+ * servers (relay/webhook/outbound.h).
  *
  * The API has libbaton clients of its own, which open at their first use. So
  * the hubs see its sessions and messages like those of any other program.
@@ -117,11 +118,12 @@ char *backend_error(enum baton_status status, const char *message);
 void backend_seen(struct backend *b, const struct token_grant *grant,
                   const char *device);
 
-/* For the relay's metrics. The first three are current numbers, and the others
+/* For the relay's metrics. The first four are current numbers, and the others
  * are totals. */
 struct backend_counts {
     uint64_t jobs, sessions;
-    uint64_t renewals_waiting; /* jobs that wait to renew HTTP sessions */
+    uint64_t renewals_waiting;  /* jobs that wait to renew HTTP sessions */
+    uint64_t followers_waiting; /* jobs that wait for a change of leader */
     uint64_t sent, writes, reads, sessions_expired;
     uint64_t direct;          /* messages sent without the cluster's log */
     uint64_t late;            /* writes and messages refused as too old */

@@ -12,6 +12,8 @@
 #include "proto/room.h"
 #include "proto/text/json.h"
 #include "relay/api/backend.h"
+#include "relay/api/leader/followers.h"
+#include "relay/api/leader/group_watch.h"
 #include "relay/api/sessions/sessions.h"
 #include "relay/webhook/outbound.h"
 
@@ -22,6 +24,8 @@
  * this many more clients for each cluster, each with a longer lease. */
 #define BACKEND_LONG_LEASES  4
 #define BACKEND_RIGHT_MAX_MS 300000
+/* Proxies commonly end a silent request after a minute. */
+#define LONG_POLL_MAX_MS 30000
 #define BACKEND_NO_CLIENT                                                      \
     "this relay is out of memory, threads or descriptors, or can't use its "   \
     "files; its log says which: try another one"
@@ -70,7 +74,8 @@ struct backend_job {
     struct api_request request;
     uint8_t correlation_id[16]; /* marks the job's calls in the logs */
     /* The job counts against one limit at a time: first shares.requests, and if
-     * it may wait, shares.waits or the limit for waiting renewals. */
+     * it may wait, shares.waits or the limit for waiting renewals or followers.
+     */
     struct share_hold share;
 
     struct { /* backend_order.c */
@@ -88,6 +93,8 @@ struct backend_job {
 
     /* The state that single routes keep between their callbacks. */
     struct session_job *sessions; /* /v1/sessions, until the answer */
+    void (*term_found)(struct backend_job *job); /* session_term.c */
+    struct follower follower;                    /* /v1/leader, with wait_ms */
     json_t *found; /* route_state.c: the key versions read so far */
     size_t found_bytes;
     struct { /* route_revoke.c: the answer, and when to give it */
@@ -131,6 +138,8 @@ struct backend {
     struct backend_client long_clients[CLUSTER_MAP_CLUSTERS_MAX]
                                       [BACKEND_LONG_LEASES];
     struct sessions_route sessions;
+    struct followers followers;
+    struct group_watches group_watches;
     /* The limits for jobs, shared fairly among namespaces and users. */
     struct {
         struct resource requests;
@@ -194,14 +203,14 @@ static inline struct baton_scope job_group(const struct backend_job *job)
 {
     return (struct baton_scope){job->namespace_name, job->request.user, NULL};
 }
-/* That group, or one device of it if the request has `device`. */
+/* That group, or the device, partition or slot that the request names. */
 static inline struct baton_scope job_scope(const struct backend_job *job)
 {
-    return (struct baton_scope){job->namespace_name, job->request.user,
-                                job->request.device};
+    const struct api_request *r = &job->request;
+    return (struct baton_scope){job->namespace_name,
+                                r->slot_group[0] != 0 ? r->slot_group : r->user,
+                                r->device};
 }
-/* True if the event is about job_scope(). */
-bool job_matches_event(const struct backend_job *job, const Pb__Event *e);
 /* A job counts against the share of the user or room that it names, or else
  * against that of its token's subject. */
 static inline struct share_owner job_owner(const struct backend_job *job)
@@ -210,6 +219,24 @@ static inline struct share_owner job_owner(const struct backend_job *job)
     return (struct share_owner){job->namespace_name,
                                 named[0] != 0 ? named : job->writer};
 }
+
+/* --- backend_job.c: scopes ------------------------------------------------ */
+
+/* A copy of a scope's names, padded with zeros, for work that outlives a job.
+ * Here and in the functions' arguments, a group's scope has the device "". */
+struct scope_names {
+    char namespace_name[NAME_BYTES_MAX + 1];
+    char group[NAME_BYTES_MAX + 1];
+    char device[NAME_BYTES_MAX + 1];
+};
+struct scope_names scope_names_of(struct baton_scope scope);
+static inline struct baton_scope scope_of_names(const struct scope_names *names)
+{
+    return (struct baton_scope){names->namespace_name, names->group,
+                                names->device};
+}
+/* True if the event is about the scope. */
+bool scope_matches_event(struct baton_scope scope, const Pb__Event *e);
 
 /* --- backend_job.c: answers ----------------------------------------------- */
 

@@ -161,15 +161,6 @@ const Pb__EventsResult *job_reply_events(const struct backend_job *job)
                : &none;
 }
 
-bool job_matches_event(const struct backend_job *job, const Pb__Event *e)
-{
-    const bool group = job->request.device[0] == 0;
-    return e->group_scope == group &&
-           names_same(e->namespace_, job->namespace_name) &&
-           names_same(e->group, job->request.user) &&
-           (group || names_same(e->device, job->request.device));
-}
-
 struct correlation_text backend_correlation(const Pb__Delivery *d)
 {
     struct correlation_text text = {""};
@@ -178,6 +169,27 @@ struct correlation_text backend_correlation(const Pb__Delivery *d)
         hex_write(text.hex, d->correlation_id.data, n);
     }
     return text;
+}
+
+/* --- scopes --------------------------------------------------------------- */
+
+struct scope_names scope_names_of(struct baton_scope scope)
+{
+    struct scope_names names = {"", "", ""};
+    memcpy(names.namespace_name, scope.namespace_name,
+           strnlen(scope.namespace_name, NAME_BYTES_MAX));
+    memcpy(names.group, scope.group, strnlen(scope.group, NAME_BYTES_MAX));
+    memcpy(names.device, scope.device, strnlen(scope.device, NAME_BYTES_MAX));
+    return names;
+}
+
+bool scope_matches_event(struct baton_scope scope, const Pb__Event *e)
+{
+    const bool group = scope.device[0] == 0;
+    return e->group_scope == group &&
+           (group || names_same(e->device, scope.device)) &&
+           names_same(e->group, scope.group) &&
+           names_same(e->namespace_, scope.namespace_name);
 }
 
 /* --- answers -------------------------------------------------------------- */
@@ -318,6 +330,8 @@ bool job_refused(struct backend_job *job, const struct baton_reply *reply)
     } else if (reply->reason == REASON_SUPERSEDED) {
         (void)json_object_set_new(error, "sequence",
                                   json_integer(reply->detail));
+    } else if (reply->reason == REASON_HELD) {
+        (void)json_object_set_new(error, "held", json_true());
     }
     job_finish(job, http_status(reply->status), backend_dump(error));
     return true;

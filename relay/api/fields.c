@@ -355,8 +355,10 @@ bool field_flag(const struct request_fields *in, enum field f, bool *out)
     if (!field_given(in, f)) {
         return true;
     }
-    *out = json_is_true(in->values[f]);
-    return json_is_boolean(in->values[f]) ||
+    /* This goes by the text, because another operation's field of that name may
+     * be raw. */
+    *out = is_same(in->texts[f], "true");
+    return *out || is_same(in->texts[f], "false") ||
            fields_refuse(in, "%s: expected true or false", api_fields[f].name);
 }
 
@@ -398,7 +400,14 @@ bool fields_read_order(const struct request_fields *in, struct api_request *r)
             ID_BYTES_MAX);
     }
     r->writer = max_u64(XXH3_64bits(name.data, name.n), 1);
-    return (value_is_number(in->values[F_SEQUENCE], &r->sequence) &&
+    return fields_read_sequence(in, r);
+}
+
+bool fields_read_sequence(const struct request_fields *in,
+                          struct api_request *r)
+{
+    return !field_given(in, F_SEQUENCE) ||
+           (value_is_number(in->values[F_SEQUENCE], &r->sequence) &&
             r->sequence > 0 && r->sequence <= INT64_MAX) ||
            fields_refuse(
                in, "sequence: expected a whole number from 1 to 2^63 - 1");

@@ -69,10 +69,22 @@ bool field_base64(const struct request_fields *in, enum field f,
 
 /* Reads `writer` and `sequence`, which are optional but need each other. */
 bool fields_read_order(const struct request_fields *in, struct api_request *r);
+/* Reads only the optional `sequence`. */
+bool fields_read_sequence(const struct request_fields *in,
+                          struct api_request *r);
 /* Reads r->data from either the raw field `plain` or its twin in base64,
  * `coded`. The request must have exactly one of them. */
 bool fields_read_data(const struct request_fields *in, enum field plain,
                       enum field coded, struct api_request *r);
+
+/* --- request_scope.c ------------------------------------------------------ */
+
+/* Reads the optional `partition`, or `slot` and `pool`, into r->device and
+ * r->slot_group. */
+bool fields_read_scope(const struct request_fields *in, struct api_request *r);
+/* Reads the optional `pool` into an empty text. */
+bool fields_read_pool(const struct request_fields *in,
+                      char out[NAME_BYTES_MAX + 1]);
 
 /* --- single values, such as the items of a list --------------------------- */
 

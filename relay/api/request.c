@@ -40,7 +40,7 @@ bool request_read(enum request_path path, struct bytes body,
     ASSERT(body.n <= REQUEST_BYTES_MAX);
     const struct api_route *route = &api_routes[path];
     /* OP_SEND is only a placeholder until read_op() sets the operation. */
-    *out = (struct api_request){.op = OP_SEND};
+    *out = (struct api_request){.op = OP_SEND, .body_bytes = body.n};
     const bool good = fields_split(&in) && read_op(&in, route, &out->op) &&
                       fields_check(&in, out->op) &&
                       fields_read_group(&in, out) &&

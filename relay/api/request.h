@@ -28,11 +28,15 @@ struct api_request {
      * `room` the name of that room's group (proto/room.h). */
     char user[NAME_BYTES_MAX + 1];
     char member[NAME_BYTES_MAX + 1]; /* with `room`: the field `user` */
+    /* The cluster addresses a partition or a slot like a device. A slot also
+     * has a group of its own. */
     char device[NAME_BYTES_MAX + 1];
+    char slot_group[BATON_SLOT_GROUP_BYTES];
     char tab[NAME_BYTES_MAX + 1];
     uint64_t ttl_ms;
     uint64_t wait_ms;
     uint64_t epoch;
+    size_t body_bytes; /* counts against the limits for waiting requests */
 
     /* A message's data, a key's value, or a hand-off's state. It points into
      * the body, or into `decoded`, which the request owns. */
@@ -61,6 +65,8 @@ struct api_request {
     char (*users)[NAME_BYTES_MAX + 1]; /* NULL without the field `users` */
     uint32_t users_n;
     bool stale;
+    bool with_value;
+    char seen[REQUEST_SEEN_BYTES];
 
     /* /v1/handoff and /v1/demote */
     uint64_t successor; /* the field `to`: a session's id */

@@ -32,8 +32,8 @@
 
 struct api_field {
     const char *name;
-    /* The field has no `type`: it's the app's own JSON, which stays
-     * unparsed. */
+    /* In some operation, the field has no `type`: it's the app's own JSON,
+     * which stays unparsed. */
     bool raw;
 };
 

@@ -286,8 +286,11 @@ static void put_backend(struct exposition *x, const struct backend *b)
          c.sessions},
         {"backend_renewals_waiting",
          "Renewals with wait_ms that have no answer yet.", c.renewals_waiting},
+        {"backend_followers_waiting",
+         "Requests to /v1/leader with wait_ms that have no answer yet.",
+         c.followers_waiting},
         {"backend_sessions_expired_total",
-         "Those closed because they weren't renewed.", c.sessions_expired},
+         "Sessions closed because they weren't renewed.", c.sessions_expired},
     };
     exposition_put_all(x, api, countof(api));
     if (backend_webhook(b) == NULL) {

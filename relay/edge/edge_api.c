@@ -369,9 +369,10 @@ static bool has_given_up(struct edge_call *call)
     return caller.closed && caller.waited_ms > HALF_CLOSED_MS;
 }
 
-/* Ends the calls whose token or time has lapsed while they waited, and two
+/* Ends the calls whose token or time has lapsed while they waited, and three
  * kinds of calls whose caller has hung up: a session's renewal that waits for
- * news (/v1/sessions), and a request to a page (/v1/send). */
+ * news (/v1/sessions), a request to a page (/v1/send), and a follower
+ * (/v1/leader). */
 static void check_waiting_calls(struct edge *e, uint64_t now_ms)
 {
     if (now_ms < e->waiting_check_ms) {
@@ -399,6 +400,11 @@ static void check_waiting_calls(struct edge *e, uint64_t now_ms)
                          VERDICT(504, BATON_UNKNOWN,
                                  "a request waits for a page only while its "
                                  "connection is open"));
+        } else if (call->path == PATH_LEADER && has_given_up(call)) {
+            (void)refuse(
+                e, call,
+                VERDICT(503, BATON_UNAVAILABLE,
+                        "a follower waits only while its connection is open"));
         } else if (call->path != PATH_SESSIONS &&
                    now_ms >= call->complete_ms + WAIT_MAX_MS) {
             (void)refuse(e, call,

@@ -17,7 +17,7 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size);
 
 static void check(const struct api_request *r)
 {
-    const bool by_handle = r->op >= OP_RENEW && r->op <= OP_CLOSE;
+    const bool by_handle = r->op >= OP_RENEW && r->op <= OP_PUBLISH;
     ASSERT(r->users_n <= API_LEADER_USERS_MAX);
     for (uint32_t i = 0; i < r->users_n; i++) {
         ASSERT(utf8_is_name(codec_text(r->users[i]), NAME_BYTES_MAX));

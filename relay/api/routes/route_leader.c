@@ -1,44 +1,23 @@
 /* POST /v1/leader: reports the holder of a baton and its backup, for one user
  * or a list (routes.h explains a route's functions).
  *
- * Each user takes one read for the holder, and a second one for the names of
- * the backup. Several readers work through the list in parallel:
- *
- *   take_next_user() --> on_holder() --> on_backup() --> end_user() --> repeat
- *
- * The last reader that finishes ends the job. */
-#include <stdio.h>
+ * Several readers work through the list in parallel, each with one user at a
+ * time (leader/leader_read.h). The last reader that finishes ends the job. A
+ * request that waits for a change goes to leader/followers.h instead. */
 #include <stdlib.h>
 #include <string.h>
 
+#include "relay/api/leader/leader_read.h"
 #include "relay/api/routes/routes.h"
 
 /* Each reader has one call in flight. With this limit for a job, all jobs
  * together stay below libbaton's CALLS_MAX. */
 #define READERS_MAX 64
-/* One user's answer has up to seven names, and JSON's escape for a byte takes
- * up to 6 bytes. */
-#define ROW_BYTES (7 * 6 * NAME_BYTES_MAX)
 
-struct named_session {
-    uint64_t session; /* 0: none */
-    char device[NAME_BYTES_MAX + 1];
-    char tab[NAME_BYTES_MAX + 1];
-};
-
-/* Reads one user at a time, and keeps the results until it writes the *row*:
- * that user's JSON object in the answer. */
 struct user_reader {
-    struct waiter waiter;
+    struct leader_read read;
     struct leader_lookup *lookup;
     uint32_t user_index; /* the index in request.users and in `rows` */
-    struct named_session holder;
-    struct named_session backup;
-    uint64_t epoch;
-    uint64_t since_ms;
-    uint64_t age_ms;
-    bool age_unknown;
-    bool handing_over;
 };
 
 /* The state of one request. */
@@ -84,6 +63,20 @@ static bool read_users(const struct request_fields *in, struct api_request *r)
     return true;
 }
 
+/* `seen` covers the value, so a request that waits gets the value, too. */
+static bool read_wait(const struct request_fields *in, struct api_request *r)
+{
+    if (!field_flag(in, F_VALUE, &r->with_value) ||
+        !field_text(in, F_SEEN, r->seen, sizeof r->seen) ||
+        !field_number(in, F_WAIT_MS, &r->wait_ms)) {
+        return false;
+    }
+    r->with_value |= field_given(in, F_SEEN) || field_given(in, F_WAIT_MS);
+    return r->wait_ms == 0 || (!r->stale && !field_given(in, F_USERS)) ||
+           fields_refuse(
+               in, "wait_ms is for a linearizable read of one user or room");
+}
+
 bool route_leader_read(const struct request_fields *in, struct api_request *r)
 {
     if (!field_in_enum(in, F_CONSISTENCY)) {
@@ -94,6 +87,9 @@ bool route_leader_read(const struct request_fields *in, struct api_request *r)
     if (single == field_given(in, F_USERS)) {
         return fields_refuse(in, "leader needs either user, room or users");
     }
+    if (!fields_read_scope(in, r) || !read_wait(in, r)) {
+        return false;
+    }
     if (single) {
         return true;
     }
@@ -103,46 +99,6 @@ bool route_leader_read(const struct request_fields *in, struct api_request *r)
 }
 
 /* --- answers -------------------------------------------------------------- */
-
-static void put_session(const struct user_reader *reader, struct json_writer *w,
-                        const char *key, const struct named_session *s)
-{
-    json_key(w, key);
-    if (s->session == 0) {
-        json_nothing(w);
-        return;
-    }
-    json_object_begin(w);
-    json_put_text(w, "device", s->device);
-    job_put_member(reader->lookup->job, w, s->device);
-    json_put_text(w, "tab", s->tab);
-    json_put_number(w, "session", s->session);
-    json_object_end(w);
-}
-
-/* Returns the answer about the reader's user; the caller frees it. The text is
- * copied out of its worst-case buffer, because a job may keep many rows. */
-static char *row_of(const struct user_reader *reader)
-{
-    struct json_writer w = answer_begin(ROW_BYTES);
-    const char *room = room_of_group(user_of(reader));
-    json_put_text(&w, room != NULL ? "room" : "user",
-                  room != NULL ? room : user_of(reader));
-    put_session(reader, &w, "holder", &reader->holder);
-    json_put_number(&w, "epoch", reader->epoch);
-    put_session(reader, &w, "backup", &reader->backup);
-    json_put_number(&w, "since_ms", reader->since_ms);
-    json_put_flag(&w, "handing_over", reader->handing_over);
-    if (reader->lookup->job->request.stale) {
-        json_put_number(&w, "age_ms", reader->age_ms);
-        json_put_flag(&w, "age_unknown", reader->age_unknown);
-    }
-    char *buffer = answer_end(&w);
-    char *row = strdup(buffer);
-    ASSERT(row != NULL);
-    free(buffer);
-    return row;
-}
 
 static void answer_list(const struct leader_lookup *lookup)
 {
@@ -184,15 +140,8 @@ static void release_lookup(struct leader_lookup *lookup)
 
 /* --- readers -------------------------------------------------------------- */
 
-static void on_holder(struct waiter *w, const struct baton_reply *reply);
-
-static struct baton_query query_of(const struct user_reader *reader)
-{
-    const struct backend_job *job = reader->lookup->job;
-    return (struct baton_query){
-        .scope = {job->namespace_name, user_of(reader), job->request.device},
-        .consistency = job->request.stale ? BATON_STALE : BATON_LINEARIZABLE};
-}
+static void end_user(struct leader_read *read,
+                     const struct baton_reply *failure);
 
 static bool has_more_users(const struct leader_lookup *lookup)
 {
@@ -203,27 +152,37 @@ static bool has_more_users(const struct leader_lookup *lookup)
 static void take_next_user(struct user_reader *reader,
                            struct leader_lookup *lookup)
 {
-    *reader =
-        (struct user_reader){.lookup = lookup, .user_index = lookup->begun_n++};
-    const struct baton_query q = query_of(reader);
-    const struct baton_call call = waiter_call(&reader->waiter, on_holder);
-    waiter_submitted(&reader->waiter,
-                     baton_leader(lookup->job->client->baton, &call, &q, NULL));
+    const struct backend_job *job = lookup->job;
+    *reader = (struct user_reader){
+        .read = {.client = job->client,
+                 .scope = job_scope(job),
+                 .consistency =
+                     job->request.stale ? BATON_STALE : BATON_LINEARIZABLE,
+                 .with_value = job->request.with_value,
+                 .done = end_user},
+        .lookup = lookup,
+        .user_index = lookup->begun_n++};
+    if (job->request.users != NULL) {
+        reader->read.scope.group = user_of(reader);
+    }
+    leader_read_start(&reader->read);
 }
 
-/* Takes the last reply about the reader's user. NOT_FOUND isn't an error here:
- * the user has no holder, or no backup. */
-static void end_user(struct user_reader *reader,
-                     const struct baton_reply *reply)
+static void end_user(struct leader_read *read,
+                     const struct baton_reply *failure)
 {
+    struct user_reader *reader = LIST_OWNER(read, struct user_reader, read);
     struct leader_lookup *lookup = reader->lookup;
-    if (reply->status == BATON_OK || reply->status == BATON_NOT_FOUND) {
-        lookup->rows[reader->user_index] = row_of(reader);
+    if (failure == NULL) {
+        lookup->rows[reader->user_index] =
+            leader_read_json(read, lookup->job, user_of(reader));
     } else if (lookup->failure.status == BATON_OK) {
-        lookup->failure.status = reply->status;
-        lookup->failure.reason = reply->reason;
-        memcpy(lookup->failure.message, reply->message, sizeof reply->message);
+        lookup->failure.status = failure->status;
+        lookup->failure.reason = failure->reason;
+        memcpy(lookup->failure.message, failure->message,
+               sizeof failure->message);
     }
+    leader_read_fini(read);
     if (has_more_users(lookup)) {
         take_next_user(reader, lookup);
     } else {
@@ -231,53 +190,13 @@ static void end_user(struct user_reader *reader,
     }
 }
 
-static void set_session(struct named_session *s, uint64_t session,
-                        const char *device, const char *tab)
-{
-    s->session = session;
-    (void)snprintf(s->device, sizeof s->device, "%s", device);
-    (void)snprintf(s->tab, sizeof s->tab, "%s", tab);
-}
-
-/* A backup that has closed since the first read counts as none. */
-static void on_backup(struct waiter *w, const struct baton_reply *reply)
-{
-    struct user_reader *reader = LIST_OWNER(w, struct user_reader, waiter);
-    if (reply->status == BATON_OK && reply->sessions_n == 1) {
-        const struct baton_session *s = reply->sessions;
-        set_session(&reader->backup, s->session, s->device, s->tab);
-    }
-    end_user(reader, reply);
-}
-
-static void on_holder(struct waiter *w, const struct baton_reply *reply)
-{
-    struct user_reader *reader = LIST_OWNER(w, struct user_reader, waiter);
-    const bool has_holder = reply->status == BATON_OK && reply->session != 0;
-    reader->age_ms = reply->age_ms;
-    reader->age_unknown = reply->age_unknown;
-    if (has_holder) {
-        set_session(&reader->holder, reply->session, reply->device, reply->tab);
-        reader->epoch = reply->epoch;
-        reader->since_ms = reply->since_ms;
-        reader->handing_over = reply->handing_over;
-    }
-    if (!has_holder || reply->backup == 0) {
-        end_user(reader, reply);
-        return;
-    }
-    /* The reply has only the backup's session id, so read its device and
-     * tab. */
-    struct baton_query q = query_of(reader);
-    q.session = reply->backup;
-    const struct baton_call call = waiter_call(w, on_backup);
-    waiter_submitted(
-        w, baton_sessions(reader->lookup->job->client->baton, &call, &q, NULL));
-}
-
 void route_leader_start(struct backend_job *job)
 {
     const struct api_request *r = &job->request;
+    if (r->wait_ms > 0 && r->seen[0] != 0) {
+        followers_add(job);
+        return;
+    }
     const uint32_t rows_n = r->users != NULL ? r->users_n : 1;
     const uint32_t readers_n = (uint32_t)min_u64(rows_n, READERS_MAX);
     struct leader_lookup *lookup =

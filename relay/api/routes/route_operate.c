@@ -129,7 +129,7 @@ static void on_events(struct waiter *w, const struct baton_reply *reply)
         const Pb__EventBatch *batch = history->batches[i];
         job->poll.revision = batch->revision + 1;
         for (size_t j = 0; j < batch->n_events; j++) {
-            if (job_matches_event(job, batch->events[j]) &&
+            if (scope_matches_event(job_scope(job), batch->events[j]) &&
                 take_event(job, batch->events[j])) {
                 return;
             }
@@ -184,7 +184,7 @@ void route_handoff_start(struct backend_job *job)
 
 bool route_demote_read(const struct request_fields *in, struct api_request *r)
 {
-    return read_epoch(in, r) &&
+    return read_epoch(in, r) && fields_read_scope(in, r) &&
            field_text(in, F_REASON, r->reason, sizeof r->reason) &&
            (r->reason[0] != 0 ||
             fields_refuse(in, "reason: expected a string that isn't empty"));

@@ -213,9 +213,13 @@ static enum baton_status submit_message(struct backend_job *job,
      * `writer`. */
     char receiver[NAME_BYTES_MAX + 1];
     hub_receiver_of(job->request.user, &m, receiver);
-    const struct ops_ordered how = {
-        call,          order,    job->writer,
-        delivery.kind, receiver, order_fingerprint(&job->request)};
+    const struct ops_ordered how = {.call = call,
+                                    .order = order,
+                                    .sender = job->writer,
+                                    .kind = delivery.kind,
+                                    .receiver = receiver,
+                                    .fingerprint =
+                                        order_fingerprint(&job->request)};
     const enum baton_status status =
         ops_post(job->client->baton, how, &post, NULL);
     free(payload);

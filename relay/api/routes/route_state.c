@@ -46,8 +46,13 @@ static bool read_key_and_conditions(const struct request_fields *in,
         return fields_refuse(in,
                              "epoch: expected the epoch of a leader, not 0");
     }
-    if (!field_flag(in, F_LEADER_ONLY, &r->leader_only)) {
+    if (!field_flag(in, F_LEADER_ONLY, &r->leader_only) ||
+        !fields_read_scope(in, r)) {
         return false;
+    }
+    if (r->device[0] != 0 && (r->epoch == 0 || r->leader_only)) {
+        return fields_refuse(
+            in, "partition and slot need epoch, and take no leader_only");
     }
     return !r->leader_only || r->epoch != 0 ||
            fields_refuse(in, "leader_only needs epoch");
@@ -109,8 +114,11 @@ static enum baton_status submit_write(struct backend_job *job,
         .base = r->if_revision,
         .write_id = write_id_of(r),
     };
-    const struct ops_ordered how = {
-        .call = call, .order = order, .fingerprint = order_fingerprint(r)};
+    const struct baton_scope fence = job_scope(job);
+    const struct ops_ordered how = {.call = call,
+                                    .order = order,
+                                    .fingerprint = order_fingerprint(r),
+                                    .fence = r->device[0] != 0 ? &fence : NULL};
     return (r->op == OP_DELETE ? ops_delete : ops_set)(job->client->baton, how,
                                                        &write, NULL);
 }

@@ -18,7 +18,7 @@
 
 bool route_verify_read(const struct request_fields *in, struct api_request *r)
 {
-    return field_number(in, F_EPOCH, &r->epoch);
+    return field_number(in, F_EPOCH, &r->epoch) && fields_read_scope(in, r);
 }
 
 static void answer(struct backend_job *job, bool valid)
@@ -60,7 +60,8 @@ static uint64_t holder_in(const struct backend_job *job,
             const Pb__Event *e = history->batches[i]->events[j];
             if ((e->kind == PB__EVENT_KIND__GRANTED ||
                  e->kind == PB__EVENT_KIND__PARTITION_GRANTED) &&
-                job_matches_event(job, e) && e->epoch == job->request.epoch) {
+                scope_matches_event(job_scope(job), e) &&
+                e->epoch == job->request.epoch) {
                 return e->session;
             }
         }
@@ -93,7 +94,9 @@ static void on_verified(struct waiter *w, const struct baton_reply *reply)
         report_false_claim(job, NOBODY);
     } else {
         const struct baton_query q = {
-            .scope = job_group(job), .from = epoch, .to = epoch};
+            .scope = {job->namespace_name, job_scope(job).group, NULL},
+            .from = epoch,
+            .to = epoch};
         const struct baton_call call = job_call(job, on_history);
         waiter_submitted(w, baton_events(job->client->baton, &call, &q, NULL));
     }

@@ -19,6 +19,7 @@
 #include "client/calls/calls.h"
 #include "client/events.h"
 #include "client/system.h"
+#include "relay/api/leader/leader_value.h"
 
 /* A scan for expired sessions visits every record, so scans are at least this
  * far apart. */
@@ -27,8 +28,10 @@
 /* The right of a sealed session without `long_right`. It equals a plain
  * session's right under the default policy. */
 #define SHORT_RIGHT_MS 3000
-/* A hand-off that we accepted has failed if it takes this long. */
+/* After this time, we ask whether a hand-off that we accepted has failed. */
 #define HANDOFF_MS 10000
+/* A living caller that hangs up sends its next request within this time. */
+#define RETURN_MS 1000
 
 uint64_t key_right_ms(const struct session_key *key)
 {
@@ -154,6 +157,11 @@ static void free_record(struct http_session *s)
 {
     struct backend_client *c = s->client;
     ASSERT(!close_is_unanswered(s));
+    if (s->may_have_value && s->group[0] != 0 && !key_is_worker(&s->key)) {
+        const char *device = key_baton(&s->key) == OF_DEVICE ? s->device : "";
+        leader_value_tidy(
+            c, (struct baton_scope){s->namespace_name, s->group, device});
+    }
     count_end(s);
     wake_requests(s);
     for (struct list_node *n = list_first(&s->watches); n != NULL;
@@ -180,6 +188,9 @@ static void inherit_right(struct http_session *s)
     http_session_renew(s, now_ms);
     s->inherited_until_ms =
         max_u64(s->inherited_until_ms, now_ms + key_right_ms(&s->key));
+    /* That relay may also have delivered states, and taken a value. */
+    s->unseen_from = 0;
+    s->may_have_value = true;
 }
 
 void http_session_limit_inherited(struct http_session *s, uint64_t until_ms)
@@ -198,6 +209,68 @@ static uint64_t rights_end_ms(const struct http_session *s,
                               enum session_baton baton)
 {
     return max_u64(s->given_until_ms[baton], s->inherited_until_ms);
+}
+
+static uint64_t all_rights_end_ms(const struct http_session *s)
+{
+    return max_u64(rights_end_ms(s, key_baton(&s->key)),
+                   rights_end_ms(s, OF_DEVICE));
+}
+
+/* --- the caller ----------------------------------------------------------- */
+
+void http_session_note_request(struct http_session *s, uint64_t number)
+{
+    s->last_request = number;
+    s->hung_up_ms = 0;
+}
+
+/* A caller may cancel its wait in order to send another request, which can
+ * arrive before we notice the hang-up. */
+void http_session_note_hang_up(struct http_session *s, uint64_t number)
+{
+    const uint64_t now_ms = client_now_ms();
+    if (number >= s->last_request &&
+        s->given_until_ms[key_baton(&s->key)] <= now_ms) {
+        s->hung_up_ms = now_ms;
+        schedule_scan(s->client, now_ms + RETURN_MS);
+    }
+}
+
+void http_session_note_shown(struct http_session *s, uint64_t epoch)
+{
+    if (s->unseen_from != 0) {
+        s->unseen_from = max_u64(s->unseen_from, epoch + 1);
+    }
+}
+
+void http_session_note_fetched(struct http_session *s, uint32_t partition)
+{
+    struct http_role *role = map_get(&s->partitions, partition);
+    role->fetched_epoch = role->epoch;
+    http_session_note_shown(s, role->epoch);
+}
+
+void http_session_note_published(struct http_session *s)
+{
+    s->may_have_value = true;
+}
+
+/* A worker fetches its states in any order, so the epoch of its oldest
+ * unfetched state may also cover fetched ones. A worker with stop_ms replaces
+ * those by `save` before it closes. Other workers don't, and their successors
+ * must not get an outdated state. */
+uint64_t http_session_unfetched_from(const struct http_session *s)
+{
+    uint64_t from = s->unseen_from;
+    for (uint32_t i = 0; s->has_stop_ms && i < s->partitions.size; i++) {
+        const struct http_role *role = s->partitions.entries[i].value;
+        if (role != NULL && role->epoch != 0 && role->state_bytes != 0 &&
+            role->fetched_epoch != role->epoch) {
+            from = min_u64(from, role->epoch);
+        }
+    }
+    return from;
 }
 
 /* --- transitions: proof and attach ---------------------------------------- */
@@ -221,6 +294,7 @@ void http_session_verify(struct http_session *s, const struct session_key *key,
 void http_session_answered(struct http_session *s)
 {
     s->proof = SESSION_ANSWERED;
+    s->hung_up_ms = 0;
 }
 
 /* True if an attach that we sent may still move the session to our lease. */
@@ -239,6 +313,8 @@ void http_session_opened(struct backend_client *c,
          * a TTL and assumed an inherited right. A new session needs neither. */
         s->expires_ms = 0;
         s->inherited_until_ms = 0;
+        s->unseen_from = 1;
+        s->may_have_value = false;
     }
     http_session_verify(s, key, namespace_name);
     http_session_renew(s, client_now_ms());
@@ -278,7 +354,8 @@ void http_session_attach_end(struct backend_client *c,
 
 /* --- transitions: close --------------------------------------------------- */
 
-/* Returns when the relay closes the session: usually at the end of its TTL.
+/* Returns when the relay closes the session: usually at the end of its TTL, but
+ * sooner after its caller has hung up.
  *
  * Before the cluster hands a slot over, it *offers* the slot to a contender,
  * and take_offer() may ignore that offer. The cluster then doesn't choose the
@@ -287,19 +364,55 @@ void http_session_attach_end(struct backend_client *c,
  * have run out. Its caller opens a new contender, which has no cooldown. */
 static uint64_t close_due_ms(const struct http_session *s)
 {
-    return s->offer_ends_ms == 0
-               ? s->expires_ms
-               : min_u64(s->expires_ms, max_u64(s->offer_ends_ms,
-                                                rights_end_ms(s, OF_DEVICE)));
+    const uint64_t early_ms =
+        min_u64(s->offer_ends_ms != 0 ? s->offer_ends_ms : UINT64_MAX,
+                s->hung_up_ms != 0 ? s->hung_up_ms + RETURN_MS : UINT64_MAX);
+    return min_u64(s->expires_ms, max_u64(early_ms, all_rights_end_ms(s)));
 }
 
-enum baton_status http_session_detach(const struct http_session *s,
-                                      const struct baton_call *call)
+/* The question whether a contender's hand-off goes on. It may outlive the
+ * record. */
+struct handoff_check {
+    struct waiter waiter;
+    struct backend_client *client;
+    uint64_t session;
+    uint64_t
+        offer_ends_ms; /* the record's, which a grant or a new offer changes */
+};
+
+static void on_handoff_checked(struct waiter *w,
+                               const struct baton_reply *reply)
 {
-    Pb__CloseSession op = PB__CLOSE_SESSION__INIT;
-    op.session = s->key.id;
-    op.detach = true;
-    return ops_command(s->client->baton, call, &op.base, NULL);
+    struct handoff_check *check = LIST_OWNER(w, struct handoff_check, waiter);
+    struct http_session *s = http_session_find(check->client, check->session);
+    const bool goes_on =
+        reply->status == BATON_OK &&
+        (reply->handing_over || reply->session == check->session);
+    if (s != NULL && s->offer_ends_ms == check->offer_ends_ms && !goes_on) {
+        s->offer_accepted = false;
+        s->offer_ends_ms = client_now_ms();
+        schedule_scan(s->client, s->offer_ends_ms);
+    }
+    free(check);
+}
+
+/* A holder with stop_ms may take hours to yield, and closing its successor
+ * would fail the hand-off. So an accepted offer lasts while the slot is being
+ * handed over. */
+static void prolong_offer(struct http_session *s, uint64_t now_ms)
+{
+    struct handoff_check *check = malloc(sizeof *check);
+    ASSERT(check != NULL);
+    s->offer_ends_ms = now_ms + HANDOFF_MS;
+    *check = (struct handoff_check){.client = s->client,
+                                    .session = s->key.id,
+                                    .offer_ends_ms = s->offer_ends_ms};
+    const struct baton_query q = {
+        .scope = {s->namespace_name, s->group, s->device}};
+    const struct baton_call call =
+        waiter_call(&check->waiter, on_handoff_checked);
+    waiter_submitted(&check->waiter,
+                     baton_leader(s->client->baton, &call, &q, NULL));
 }
 
 /* Takes the answer to our own close. The three refusals below mean that the
@@ -315,6 +428,7 @@ static void on_expired(struct waiter *w, const struct baton_reply *reply)
         return;
     }
     s->close = CLOSE_IN_DOUBT;
+    s->hung_up_ms = 0;
     s->offer_ends_ms = 0;
     s->expires_ms = client_now_ms() + CLOSE_RETRY_MS;
     schedule_scan(s->client, s->expires_ms);
@@ -322,18 +436,19 @@ static void on_expired(struct waiter *w, const struct baton_reply *reply)
     wake_requests(s);
 }
 
-/* Sends our own close. A worker of partitions is only detached, so that it gets
- * them back if it restarts. If libbaton refuses the call, on_expired() runs at
- * once, and may free the record. */
+/* Sends our own close. A silent worker is only detached, so that it gets
+ * its partitions back if it restarts. If libbaton refuses the call,
+ * on_expired() runs at once, and may free the record. */
 static void expire(struct http_session *s)
 {
     const struct baton_call call = waiter_call(&s->waiter, on_expired);
     s->close = s->close == CLOSE_NONE ? CLOSE_SENT : CLOSE_RESENT;
-    waiter_submitted(
-        &s->waiter,
-        key_is_worker(&s->key)
-            ? http_session_detach(s, &call)
-            : baton_session_close(s->client->baton, &call, s->key.id, NULL, 0));
+    Pb__CloseSession op = PB__CLOSE_SESSION__INIT;
+    op.session = s->key.id;
+    op.detach = key_is_worker(&s->key) && s->hung_up_ms == 0;
+    op.unseen_from = s->unseen_from;
+    waiter_submitted(&s->waiter,
+                     ops_command(s->client->baton, &call, &op.base, NULL));
 }
 
 /* This early close cuts off no right. Another relay gives a right only after it
@@ -361,6 +476,10 @@ static uint64_t expire_due(struct backend_client *c, uint64_t now_ms)
         next = list_after(&c->sessions.all, n);
         if (close_is_unanswered(s)) {
             continue;
+        }
+        if (s->offer_accepted && s->offer_ends_ms != 0 &&
+            now_ms >= s->offer_ends_ms) {
+            prolong_offer(s, now_ms);
         }
         /* A close after our attach could cut off another relay's right. */
         if (now_ms < close_due_ms(s) || s->attaching_n > 0) {
@@ -579,6 +698,17 @@ static bool take_partitions(struct http_session *s, const Pb__SessionInfo *row,
     return changed;
 }
 
+const Pb__SessionInfo *http_session_polled_row(const struct backend_client *c)
+{
+    /* libbaton's reply lacks the row, so take the node's whole message. */
+    const Pb__ClientMessage *m =
+        (const Pb__ClientMessage *)client_polled(c->baton);
+    const bool found = m != NULL &&
+                       m->result_case == PB__CLIENT_MESSAGE__RESULT_SESSIONS &&
+                       m->sessions->n_sessions == 1;
+    return found ? m->sessions->sessions[0] : NULL;
+}
+
 void http_session_take_row(struct http_session *s, const Pb__SessionInfo *row,
                            uint64_t revision, uint64_t asked_ms)
 {
@@ -586,6 +716,9 @@ void http_session_take_row(struct http_session *s, const Pb__SessionInfo *row,
     memcpy(s->group, row->group, strnlen(row->group, NAME_BYTES_MAX));
     memcpy(s->device, row->device, strnlen(row->device, NAME_BYTES_MAX));
     count_for_owner(s);
+    s->has_stop_ms = row->stop_ms != 0;
+    /* An epoch is the revision of its grant, and the session is ours now. */
+    s->unseen_from = s->unseen_from != 0 ? s->unseen_from : revision + 1;
     s->read_revision = max_u64(s->read_revision, revision);
     for (enum session_baton baton = OF_GROUP; baton <= OF_DEVICE; baton++) {
         const bool group = baton == OF_GROUP;

@@ -72,6 +72,8 @@ struct http_role {
     uint64_t yield_until_ms;
     /* The size of the state that the predecessor has left in the cluster. */
     uint32_t state_bytes;
+    /* For a partition: the last epoch whose state one of our answers had. */
+    uint64_t fetched_epoch;
     /* The newest epoch that the session has lost, and for which the relay tells
      * the cluster that the caller has stopped (rule 4). No late row or event
      * may revive that epoch. */
@@ -116,6 +118,18 @@ struct http_session {
     /* Counts the events that make the roles uncertain, such as those without a
      * revision. An operation reads again if this has changed since its read. */
     uint32_t invalidations;
+
+    /* No answer of any relay had the state of a grant from this epoch on, so a
+     * close leaves such states to the next holder; 0: unknown. */
+    uint64_t unseen_from;
+    /* The caller has published a value here, or perhaps at its former relay. */
+    bool may_have_value;
+    bool has_stop_ms; /* the session was opened with that option */
+    /* The number of the caller's latest request at this relay. */
+    uint64_t last_request;
+    /* When we noticed that the caller had hung up on that request; 0: it
+     * hasn't. */
+    uint64_t hung_up_ms;
 
     /* For a contender, a session that competes for a pool's slot: when its last
      * offer is over, unless a grant comes first (0: no offer is open), and
@@ -178,6 +192,9 @@ struct http_session *http_session_need(struct backend_client *c,
                                        const struct session_key *key);
 /* Makes the session last at least for its TTL, counted from from_ms. */
 void http_session_renew(struct http_session *s, uint64_t from_ms);
+/* In the `done` of a successful read of one session, returns its row; NULL: the
+ * session is gone. */
+const Pb__SessionInfo *http_session_polled_row(const struct backend_client *c);
 /* Takes the names and roles from the answer to a read that began at asked_ms.
  */
 void http_session_take_row(struct http_session *s, const Pb__SessionInfo *row,
@@ -194,10 +211,23 @@ void http_session_watch(struct http_session_watch *w, struct http_session *s);
  * reach us after the close's. So an operation compares this number before and
  * after its read. */
 uint8_t http_session_end_count(const struct backend_client *c, uint64_t id);
-/* Sends a close that keeps a worker's partitions for a restart under the same
- * name. It doesn't change the record. */
-enum baton_status http_session_detach(const struct http_session *s,
-                                      const struct baton_call *call);
+
+/* --- the caller ----------------------------------------------------------- */
+
+/* A request with this number has arrived, so the caller is alive. */
+void http_session_note_request(struct http_session *s, uint64_t number);
+/* The caller has hung up on that request. Unless the caller has a right or
+ * sends another request, the relay closes the session soon. */
+void http_session_note_hang_up(struct http_session *s, uint64_t number);
+/* An answer has the grant of this epoch, with its state. */
+void http_session_note_shown(struct http_session *s, uint64_t epoch);
+/* An answer has the state of this partition, which the worker holds. */
+void http_session_note_fetched(struct http_session *s, uint32_t partition);
+/* The caller publishes a value, which the relay deletes after the session's
+ * end. */
+void http_session_note_published(struct http_session *s);
+/* Returns CloseSession.unseen_from for a caller's close without `seen`. */
+uint64_t http_session_unfetched_from(const struct http_session *s);
 
 /* --- transitions ---------------------------------------------------------- */
 

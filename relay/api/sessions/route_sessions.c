@@ -14,12 +14,11 @@
 
 #include "client/system.h"
 #include "relay/api/sessions/session_op.h"
+#include "relay/api/sessions/session_term.h"
 
 /* Beyond this number of HTTP sessions, a relay refuses opens by the owners'
  * shares (relay/common/resource.h). */
 #define SESSIONS_MAX 65536
-/* Proxies commonly end a silent request after a minute. */
-#define WAIT_MAX_MS 30000
 /* The limits for a relay's waiting renewals. A renewal beyond its share is
  * answered without a wait, and with the flag `crowded`. */
 #define WAITING_MAX       4096
@@ -70,7 +69,7 @@ static void admit_waiting(struct session_job *request)
 {
     struct backend *b = request->job->backend;
     const size_t bytes = sizeof *request->job + sizeof *request +
-                         request->job->request.sessions.body_bytes +
+                         request->job->request.body_bytes +
                          request->ops_n * (sizeof(struct session_op) +
                                            sizeof(struct session_named));
     const struct share_owner owner = job_owner(request->job);
@@ -113,7 +112,7 @@ static bool make_ops(struct session_job *request,
 
 /* Unless the request is refused at once, a later sessions_turn() ends the
  * job. */
-void route_sessions_start(struct backend_job *job)
+static void start_ops(struct backend_job *job)
 {
     const struct api_request *r = &job->request;
     /* An open creates one session, or one for each slot of a pool. Other
@@ -123,10 +122,6 @@ void route_sessions_start(struct backend_job *job)
                            : r->sessions.named_n;
     struct session_key opened = {.ttl_ms = (uint32_t)r->ttl_ms,
                                  .traits = r->sessions.traits};
-    if (r->data.n > BATON_STATE_BYTES_MAX) {
-        job_too_long(job, "a state has at most 65536 bytes");
-        return;
-    }
     if (r->op == OP_OPEN &&
         (!resource_allows(&job->backend->sessions.shares.sessions,
                           job_owner(job), n) ||
@@ -140,6 +135,7 @@ void route_sessions_start(struct backend_job *job)
     ASSERT(request != NULL);
     request->job = job;
     request->ops_n = n;
+    request->number = ++job->backend->sessions.requests_n;
     request->arrived_ms = client_now_ms();
     if (!make_ops(request, &opened)) {
         free(request);
@@ -156,6 +152,19 @@ void route_sessions_start(struct backend_job *job)
     sessions_wake(job->backend, &request->woken);
 }
 
+void route_sessions_start(struct backend_job *job)
+{
+    if (job->request.op == OP_PUBLISH) {
+        session_publish_start(job);
+    } else if (job->request.data.n > BATON_STATE_BYTES_MAX) {
+        job_too_long(job, "a state has at most 65536 bytes");
+    } else if (job->request.op == OP_SAVE) {
+        session_save_start(job);
+    } else {
+        start_ops(job);
+    }
+}
+
 /* --- rounds --------------------------------------------------------------- */
 
 /* Answers the request, and frees it. */
@@ -163,7 +172,7 @@ static void finish(struct session_job *request)
 {
     struct backend *b = request->job->backend;
     for (uint32_t i = 0; i < request->ops_n; i++) {
-        session_op_undo_abandoned(&request->ops[i]);
+        session_op_conclude(&request->ops[i]);
     }
     sessions_answer(request);
     for (uint32_t i = 0; i < request->ops_n; i++) {
@@ -182,7 +191,7 @@ static void finish(struct session_job *request)
 static uint64_t wait_until_ms(const struct session_job *request)
 {
     const struct backend_job *job = request->job;
-    uint64_t wait_ms = min_u64(job->request.wait_ms, WAIT_MAX_MS);
+    uint64_t wait_ms = min_u64(job->request.wait_ms, LONG_POLL_MAX_MS);
     /* waiting_bytes is held only if admit_waiting() has allowed the wait. */
     if (!resource_is_held(&request->waiting_bytes) || job->caller == NULL ||
         job->backend->stopping) {

@@ -208,6 +208,7 @@ static void put_role(struct json_writer *w, const struct session_op *op,
     const uint64_t leads_ms = epoch != 0 ? give_right(op, baton) : 0;
     epoch = leads_ms > 0 ? epoch : 0;
     note_seen(op, baton, epoch, seen);
+    http_session_note_shown(op->watch.session, epoch);
     json_put_flag(w, "leads", epoch != 0);
     json_put_number(w, "epoch", epoch);
     json_put_number(w, "leads_ms", leads_ms);
@@ -237,6 +238,7 @@ static void put_partition(struct json_writer *w, const struct session_op *op,
     }
     if (role == session_op_role(op, OF_PARTITION) && state->n > 0 &&
         state->epoch == role->epoch) {
+        http_session_note_fetched(op->watch.session, (uint32_t)entry->key);
         put_state(w, (struct bytes){state->data, state->n});
     }
     json_object_end(w);
@@ -270,6 +272,12 @@ static struct baton_reply failure_of(const struct session_op *op)
         .status = BATON_EXPIRED,
         .message = "this session has ended, or never was: open a new one"};
     return op->stage == STAGE_FAILED ? *op->failure : ended;
+}
+
+/* True if the operation's `try` has found a holder. */
+static bool found_held(const struct session_op *op)
+{
+    return op->stage == STAGE_FAILED && op->failure->reason == REASON_HELD;
 }
 
 static void put_session(struct json_writer *w, const struct session_op *op)
@@ -347,7 +355,8 @@ decisive_failure(const struct session_job *request)
     for (uint32_t i = 0; i < request->ops_n; i++) {
         const struct session_op *op = &request->ops[i];
         if (op->stage == STAGE_FAILED) {
-            first = first != NULL ? first : op;
+            /* A pool counts as held only if each of its slots is. */
+            first = first != NULL && !found_held(first) ? first : op;
         } else if (r->op != OP_CLOSE) {
             /* Not all operations have failed, so a list succeeds. */
             return op->stage == STAGE_ENDED && !r->sessions.many ? op : NULL;
@@ -362,7 +371,11 @@ void sessions_answer(struct session_job *request)
     const struct session_op *failed = decisive_failure(request);
     if (failed != NULL) {
         const struct baton_reply failure = failure_of(failed);
-        job_fail(job, failure.status, failure.message);
+        if (found_held(failed)) {
+            (void)job_refused(job, &failure);
+        } else {
+            job_fail(job, failure.status, failure.message);
+        }
         return;
     }
     struct json_writer w = answer_begin(answer_bytes(request));
@@ -370,6 +383,9 @@ void sessions_answer(struct session_job *request)
         json_key(&w, "sessions");
         json_array_begin(&w);
         for (uint32_t i = 0; i < request->ops_n; i++) {
+            if (found_held(&request->ops[i])) {
+                continue;
+            }
             json_object_begin(&w);
             put_session(&w, &request->ops[i]);
             json_object_end(&w);

@@ -28,19 +28,11 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include <openssl/crypto.h>
-#include <openssl/sha.h>
-
 #include "client/calls/calls.h"
 #include "client/events.h"
 #include "client/system.h"
-#include "proto/text/digits.h"
+#include "relay/api/sessions/session_secret.h"
 
-/* The start of a sealed session's tab name if the caller gives none. */
-#define DEFAULT_TAB "worker"
-/* The size of cluster_secret()'s buffer. The cluster gets only the first
- * BATON_SECRET_BYTES. */
-#define SECRET_HASH_BYTES 32
 /* A caller's late renewals may move the session to another relay while we close
  * it. The close then attaches it again, up to this number of times in all. */
 #define CLOSE_ATTACHES_MAX 3
@@ -53,77 +45,11 @@
  * at most the TTL divided by this. If the whole wait counted, a dead caller's
  * session would outlive its TTL by that long. */
 #define WAIT_CREDIT_DIVISOR 10
-/* So much of the secret's hash is in a plain session's tab name. */
-#define TAB_HASH_BYTES 12
 
-_Static_assert(SECRET_HASH_BYTES == SHA256_DIGEST_LENGTH, "a secret is a hash");
-
-/* --- secrets and names ---------------------------------------------------- */
-
-/* Derives the cluster secret, which an open stores and an attach must repeat.
- *
- *   plain    key.secret itself
- *   sealed   SHA-256 of "0.SECRET.TTL.TRAITS/NAMESPACE"
- *
- * So a caller that alters a sealed handle's TTL or traits can't attach the
- * session. The 0 replaces the id, which isn't known before the open. */
-static void cluster_secret(const struct session_op *op,
-                           uint8_t out[SECRET_HASH_BYTES])
-{
-    char text[REQUEST_HANDLE_BYTES + NAME_BYTES_MAX + 1];
-    struct session_key key = op->key;
-    if (key_is_plain(&key)) {
-        memcpy(out, key.secret, sizeof key.secret);
-        return;
-    }
-    key.id = 0;
-    request_handle(&key, text);
-    const size_t n = strlen(text);
-    (void)snprintf(text + n, sizeof text - n, "/%s", session_op_namespace(op));
-    (void)SHA256((const uint8_t *)text, strlen(text), out);
-}
-
-/* Writes the name of the session's tab. HASH is a hash of the cluster secret:
- *
- *   plain                          backend-TTL-HASH
- *   sealed, with the field `tab`   TAB, or TAB#HASH for a pool's slot
- *   sealed, without it             worker#HASH
- *
- * An open that is repeated with the same `id` gets the same name, and finds its
- * session by the conflict. By a plain session's name, any relay can check a key
- * against the row. */
-static void tab_name(const struct session_op *op, char out[NAME_BYTES_MAX + 1])
-{
-    const char *given = session_op_params(op)->tab;
-    uint8_t secret[SECRET_HASH_BYTES];
-    uint8_t hash[SHA256_DIGEST_LENGTH];
-    char hex[2 * TAB_HASH_BYTES + 1];
-    cluster_secret(op, secret);
-    (void)SHA256(secret, BATON_SECRET_BYTES, hash);
-    hex_write(hex, hash, TAB_HASH_BYTES);
-    if (key_is_plain(&op->key)) {
-        (void)snprintf(out, NAME_BYTES_MAX + 1, PLAIN_TAB_PREFIX "%u-%s",
-                       op->key.ttl_ms, hex);
-    } else if (given[0] != 0 && (op->key.traits & TRAIT_SLOT) == 0) {
-        memcpy(out, given, NAME_BYTES_MAX + 1);
-    } else {
-        (void)snprintf(out, NAME_BYTES_MAX + 1, "%.*s#%.*s",
-                       NAME_BYTES_MAX - TAB_SUFFIX_BYTES,
-                       given[0] != 0 ? given : DEFAULT_TAB,
-                       TAB_SUFFIX_BYTES - 1, hex);
-    }
-}
-
-/* True if the cluster has accepted the record's key, and the operation has that
- * same key and namespace. `s` may be NULL. */
 static bool key_matches(const struct session_op *op,
                         const struct http_session *s)
 {
-    return s != NULL && http_session_is_verified(s) &&
-           s->key.traits == op->key.traits && s->key.ttl_ms == op->key.ttl_ms &&
-           CRYPTO_memcmp(s->key.secret, op->key.secret, BATON_SECRET_BYTES) ==
-               0 &&
-           strcmp(s->namespace_name, session_op_namespace(op)) == 0;
+    return key_matches_record(op->key, op->request->job, s);
 }
 
 /* --- calls and failures --------------------------------------------------- */
@@ -170,6 +96,12 @@ static void fail_moved(struct session_op *op)
          "time");
 }
 
+static void fail_held(struct session_op *op)
+{
+    fail(op, BATON_CONFLICT, "another session holds the baton");
+    op->failure->reason = REASON_HELD;
+}
+
 /* True if the call's subject, usually the session, doesn't exist. With
  * REASON_NO_LEASE, only this relay's lease is missing. */
 static bool reply_is_gone(const struct baton_reply *reply)
@@ -188,9 +120,13 @@ static bool end_if_refused(struct session_op *op,
         op->stage = STAGE_ENDED;
     } else if (reply->reason == REASON_OTHER_LEASE) {
         fail_moved(op);
-    } else if (reply->reason == REASON_PARTITION_COUNT) {
+    } else if (reply->reason == REASON_HELD) {
+        fail_held(op);
+    } else if (reply->reason == REASON_PARTITION_COUNT &&
+               !session_op_params(op)->sessions.repartition) {
         /* On CONFLICT, a worker would retry until its name is free. But waiting
-         * doesn't cure a wrong number of partitions. */
+         * cures another number of partitions only while a deploy replaces all
+         * workers. */
         fail(op, BATON_INVALID, reply->message);
     } else if (reply->status == BATON_EXPIRED ||
                reply->reason == REASON_NO_LEASE) {
@@ -217,7 +153,7 @@ static void end_as_foreign(struct session_op *op)
     }
 }
 
-/* --- callers that have left ----------------------------------------------- */
+/* --- sessions that no caller wants ---------------------------------------- */
 
 /* True if the caller has probably turned to another relay. Its stale request
  * must not open a session, or take a sealed session away from that relay. */
@@ -242,19 +178,60 @@ static void fail_late(struct session_op *op)
     fail(op, BATON_UNAVAILABLE, "this request has waited too long");
 }
 
-void session_op_undo_abandoned(struct session_op *op)
+/* Fails a `try` whose session gets no right. The cluster opens such a session
+ * while a former holder may still work, and an older cluster always does. */
+static void check_try(struct session_op *op)
 {
-    if (session_op_params(op)->op != OP_OPEN ||
-        !has_hung_up(op->request->job)) {
-        return;
+    const enum session_baton baton = key_baton(&op->key);
+    if (session_op_role(op, baton)->epoch == 0 &&
+        op->lease == op->client->lease &&
+        baton_right_ms(op->client->baton) > 0) {
+        fail_held(op);
+    } else if (session_op_epoch(op, baton) == 0) {
+        fail(op, BATON_UNAVAILABLE,
+             "this relay can't give a right now: try again");
     }
-    struct http_session *s = http_session_find(op->client, op->key.id);
-    http_session_watch(&op->watch, NULL);
-    if (op->failure == NULL) {
+}
+
+static void conclude_open(struct session_op *op)
+{
+    const bool only_try = session_op_params(op)->sessions.only_try;
+    const bool hung_up = has_hung_up(op->request->job);
+    if (hung_up && op->failure == NULL) {
         fail_late(op);
+    } else if (only_try && op->stage == STAGE_READY) {
+        check_try(op);
     }
-    if (key_matches(op, s)) {
-        http_session_end_unused(s);
+    if (op->stage == STAGE_FAILED && (hung_up || only_try)) {
+        struct http_session *s = http_session_find(op->client, op->key.id);
+        http_session_watch(&op->watch, NULL);
+        if (key_matches(op, s)) {
+            http_session_end_unused(s);
+        }
+    }
+}
+
+/* True if the caller knows of no baton, and has closed the connection on which
+ * it waited for one. Callers without stop_ms may rely on their whole TTL. */
+static bool waiter_has_left(const struct session_op *op)
+{
+    static const struct seen_roles none;
+    const struct backend_job *job = op->request->job;
+    return op->stage == STAGE_READY && op->watch.session->has_stop_ms &&
+           resource_is_held(&op->request->waiting_bytes) &&
+           memcmp(&op->seen, &none, sizeof none) == 0 &&
+           (job->caller == NULL || job->caller_state(job->caller).closed);
+}
+
+void session_op_conclude(struct session_op *op)
+{
+    if (session_op_params(op)->op == OP_OPEN) {
+        conclude_open(op);
+    } else if (waiter_has_left(op)) {
+        /* An answer could give a right, for which a successor would wait. */
+        fail(op, BATON_UNAVAILABLE,
+             "a renewal waits only while its connection is open");
+        http_session_note_hang_up(op->watch.session, op->request->number);
     }
 }
 
@@ -328,7 +305,11 @@ static void open_session(struct session_op *op)
     uint8_t secret[SECRET_HASH_BYTES];
     /* With `replace`, a detached session (one that has lost its lease) gives up
      * its tab's name, so a restarted caller can use the name at once. */
-    struct ops_opening more = {.replace = !key_is_plain(&op->key)};
+    struct ops_opening more = {.replace = !key_is_plain(&op->key),
+                               .stop_ms = r->sessions.stop_ms,
+                               .in_order = r->sessions.in_order,
+                               .if_vacant = r->sessions.only_try,
+                               .process = setting_given(r->sessions.process)};
     struct baton_session_options o = {
         .scope = {session_op_namespace(op), r->user, r->device},
         .tab = tab,
@@ -355,8 +336,8 @@ static void open_session(struct session_op *op)
         more.partitions = r->sessions.partitions;
         more.weight = r->sessions.weight;
     }
-    tab_name(op, tab);
-    cluster_secret(op, secret);
+    key_tab_name(op->key, op->request->job, tab);
+    key_cluster_secret(op->key, op->request->job, secret);
     const struct baton_call call = begin_call(op, on_opened);
     waiter_submitted(&op->waiter,
                      ops_open(op->client->baton, &call, &o, more, NULL));
@@ -395,7 +376,7 @@ static void attach(struct session_op *op)
              "this relay is losing the cluster: try another one");
         return;
     }
-    cluster_secret(op, secret);
+    key_cluster_secret(op->key, op->request->job, secret);
     op->attaches_n++;
     http_session_attach_begin(c, &op->key);
     const struct baton_call call = begin_call(op, on_attached);
@@ -420,7 +401,7 @@ static bool row_fits_key(struct session_op *op, const Pb__SessionInfo *row)
                 key_matches(op, s));
     }
     op->key.ttl_ms = plain_tab_ttl_ms(row->tab);
-    tab_name(op, tab);
+    key_tab_name(op->key, op->request->job, tab);
     return strcmp(row->tab, tab) == 0;
 }
 
@@ -429,9 +410,9 @@ static bool row_fits_key(struct session_op *op, const Pb__SessionInfo *row)
  *
  * A waiting renewal may come here twice. With a TTL of 10 s and reads at 0 s
  * and 5 s, the second TTL counts from 1 s (WAIT_CREDIT_DIVISOR). */
-static void renew_from_row(struct session_op *op, const Pb__ClientMessage *m)
+static void renew_from_row(struct session_op *op, const Pb__SessionInfo *row,
+                           uint64_t revision)
 {
-    const Pb__SessionInfo *row = m->sessions->sessions[0];
     struct http_session *s = http_session_need(op->client, &op->key);
     const uint64_t now_ms = client_now_ms();
     op->renewed_ms = op->renewed_ms != 0 ? op->renewed_ms : now_ms;
@@ -439,7 +420,7 @@ static void renew_from_row(struct session_op *op, const Pb__ClientMessage *m)
     http_session_renew(
         s,
         min_u64(now_ms, op->renewed_ms + op->key.ttl_ms / WAIT_CREDIT_DIVISOR));
-    http_session_take_row(s, row, m->revision, op->read_ms);
+    http_session_take_row(s, row, revision, op->read_ms);
     http_session_watch(&op->watch, s);
     op->lease = row->lease;
     op->may_reopen = false;
@@ -468,15 +449,11 @@ static void on_read(struct waiter *w, const struct baton_reply *reply)
     if (end_if_refused(op, reply)) {
         return;
     }
-    /* `reply` lacks the row, so take the node's whole message. */
-    const Pb__ClientMessage *m =
-        (const Pb__ClientMessage *)client_polled(c->baton);
-    if (m == NULL || m->result_case != PB__CLIENT_MESSAGE__RESULT_SESSIONS ||
-        m->sessions->n_sessions != 1) {
+    const Pb__SessionInfo *row = http_session_polled_row(c);
+    if (row == NULL) {
         op->stage = STAGE_ENDED;
         return;
     }
-    const Pb__SessionInfo *row = m->sessions->sessions[0];
     struct http_session *s = http_session_find(c, op->key.id);
     if (!row_fits_key(op, row)) {
         end_as_foreign(op);
@@ -489,7 +466,7 @@ static void on_read(struct waiter *w, const struct baton_reply *reply)
         op->stage = STAGE_AWAIT_CLOSE;
     } else if (row->lease == c->lease && !row->detached &&
                (key_is_plain(&op->key) || key_matches(op, s))) {
-        renew_from_row(op, m);
+        renew_from_row(op, row, reply->revision);
     } else if (may_attach(op)) {
         op->stage = STAGE_ATTACH;
     } else {
@@ -635,6 +612,25 @@ static void on_acted(struct waiter *w, const struct baton_reply *reply)
     }
 }
 
+/* The caller's `seen` is better than our record, because the caller may not
+ * have read our last answer. */
+static enum baton_status send_close(const struct session_op *op,
+                                    const struct baton_call *call)
+{
+    const struct api_request *r = session_op_params(op);
+    const uint64_t *seen = op->seen.epochs;
+    Pb__CloseSession command = PB__CLOSE_SESSION__INIT;
+    command.session = op->key.id;
+    command.detach = r->sessions.detach;
+    if (!command.detach) {
+        command.state = codec_binary(r->data);
+    }
+    command.unseen_from = r->sessions.named[op - op->request->ops].has_seen
+                              ? max_u64(seen[OF_GROUP], seen[OF_DEVICE]) + 1
+                              : http_session_unfetched_from(op->watch.session);
+    return ops_command(op->client->baton, call, &command.base, NULL);
+}
+
 static enum baton_status send_command(const struct session_op *op,
                                       const struct baton_call *call)
 {
@@ -643,9 +639,7 @@ static enum baton_status send_command(const struct session_op *op,
     const enum session_baton baton = baton_of(op->action);
     struct baton *b = op->client->baton;
     if (op->action == ACT_CLOSE) {
-        return s->detach ? http_session_detach(op->watch.session, call)
-                         : baton_session_close(b, call, op->key.id,
-                                               r->data.data, r->data.n);
+        return send_close(op, call);
     }
     if (op->action == ACT_WEIGHT) {
         return baton_worker_weight(b, call, op->key.id, s->weight);
@@ -804,7 +798,7 @@ static bool close_failed_since_read(const struct session_op *op)
 void session_op_step(struct session_op *op)
 {
     /* A caller hangs up during an open, and repeats it. The repeat finds the
-     * first request's session, which session_op_undo_abandoned() then closes.
+     * first request's session, which session_op_conclude() then closes.
      * So the repeat starts over. Its key keeps the closed session's id, by
      * which on_opened() knows not to allow a third open. */
     if (op->stage == STAGE_ENDED && op->may_reopen) {
@@ -856,6 +850,9 @@ void session_op_begin(struct session_op *op)
     op->stage = session_op_params(op)->op == OP_OPEN ? STAGE_OPEN : STAGE_READ;
     if (op->stage == STAGE_OPEN && was_given_up(op->request->job)) {
         fail_late(op);
+    }
+    if (key_matches(op, s)) {
+        http_session_note_request(s, op->request->number);
     }
     /* The caller's close skips the read, so that the next holder begins sooner.
      * If the session has moved to another relay, the cluster refuses the close,

@@ -121,7 +121,8 @@ struct session_op {
     /* The baton whose state the current call fetches. */
     enum session_baton fetching;
     struct predecessor_state states[BATONS_N];
-    /* Allocated in STAGE_FAILED. Only its status and message are set. */
+    /* Allocated in STAGE_FAILED. It has only a status, a message, and perhaps
+     * REASON_HELD. */
     struct baton_reply *failure;
 };
 
@@ -131,6 +132,7 @@ struct session_job {
     struct list_node woken;
     struct backend_job *job;
     uint64_t arrived_ms;
+    uint64_t number; /* higher for each later request at this relay */
     /* The number of this round's calls that wait for their reply. */
     uint32_t calls_n;
     /* The request's position in the heap sessions_route.deadlines. */
@@ -186,10 +188,10 @@ session_op_role(const struct session_op *op, enum session_baton baton)
 void session_op_begin(struct session_op *op);
 /* Makes the operation's next call to the cluster, if it needs one. */
 void session_op_step(struct session_op *op);
-/* Call it before the answer. If the caller of an open has hung up, the
- * operation fails, and closes the session, which would hold a baton for
- * nobody. */
-void session_op_undo_abandoned(struct session_op *op);
+/* Call it before the answer. If the caller has hung up, or its `try` has got no
+ * right, the session could later hold a baton for nobody. Then the operation
+ * fails, and the relay closes the session. */
+void session_op_conclude(struct session_op *op);
 void session_op_fini(struct session_op *op);
 
 /* --- session_answer.c ----------------------------------------------------- */

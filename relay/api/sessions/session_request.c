@@ -21,8 +21,6 @@ _Static_assert(API_UPDATE_WEIGHT_MAX == BATON_WEIGHT_MAX, "update's weight");
 _Static_assert(API_OPEN_FEATURES_MAX == FEATURES_MAX, "features");
 
 #define DEFAULT_DEVICE "backend"
-/* The limit for a pool's name in client/baton_slots.h. */
-#define POOL_BYTES_MAX 124
 
 /* --- handles -------------------------------------------------------------- */
 
@@ -80,7 +78,7 @@ void request_handle(const struct session_key *key,
 }
 
 /* Accepts the text of request_seen() for the session with out->key. A missing
- * value leaves *out unchanged. */
+ * value leaves out->seen unchanged. */
 static bool parse_seen(const json_t *value, struct session_named *out)
 {
     struct bytes pieces[3];
@@ -88,7 +86,8 @@ static bool parse_seen(const json_t *value, struct session_named *out)
     uint64_t *first = (out->key.traits & TRAIT_WORKER) != 0
                           ? &seen->partitions_hash
                           : &seen->epochs[OF_GROUP];
-    return value == NULL || json_is_null(value) ||
+    out->has_seen = value != NULL && !json_is_null(value);
+    return !out->has_seen ||
            (split_at_dots(value_string(value), pieces, countof(pieces)) == 3 &&
             decimal_read_bytes(pieces[0], UINT64_MAX, first) &&
             decimal_read_bytes(pieces[1], UINT64_MAX,
@@ -291,9 +290,7 @@ static bool read_slots(const struct request_fields *in, struct api_request *r)
     }
     s->traits |= TRAIT_SLOT;
     s->many = true;
-    return field_text(in, F_POOL, s->pool, POOL_BYTES_MAX + 1) &&
-           (s->pool[0] != 0 || !field_given(in, F_POOL) ||
-            fields_refuse(in, "pool: expected a name that isn't empty"));
+    return fields_read_pool(in, s->pool);
 }
 
 /* With `partitions`, the request opens a worker, which gets a share of the
@@ -313,6 +310,24 @@ static bool read_partitions(const struct request_fields *in,
            fields_refuse(in,
                          "partitions takes no device, device_baton, observer "
                          "or slots");
+}
+
+/* Reads how the session waits for a baton, and how long it may take to stop. */
+static bool read_succession(const struct request_fields *in,
+                            struct session_request *s)
+{
+    if (!read_u32(in, F_STOP_MS, &s->stop_ms) ||
+        !field_flag(in, F_IN_ORDER, &s->in_order) ||
+        !field_flag(in, F_TRY, &s->only_try) ||
+        !field_flag(in, F_REPARTITION, &s->repartition) ||
+        !field_text(in, F_PROCESS, s->process, sizeof s->process)) {
+        return false;
+    }
+    if (s->partitions == 0 && (s->process[0] != 0 || s->repartition)) {
+        return fields_refuse(in, "process and repartition need partitions");
+    }
+    return !s->only_try || (s->partitions == 0 && !s->observer) ||
+           fields_refuse(in, "try takes no partitions or observer");
 }
 
 static bool read_open(const struct request_fields *in, struct api_request *r)
@@ -345,7 +360,8 @@ static bool read_open(const struct request_fields *in, struct api_request *r)
         s->capabilities[s->capabilities_n++] =
             (struct baton_capability){BATON_PRIORITY, 0};
     }
-    return read_slots(in, r) && read_partitions(in, s);
+    return read_slots(in, r) && read_partitions(in, s) &&
+           read_succession(in, s);
 }
 
 /* Reads the state for a successor, and the epochs under which the caller has
@@ -400,10 +416,36 @@ static bool read_worker_fields(const struct request_fields *in,
     if (field_given(in, F_PARTITION)) {
         (void)baton_partition_name(s->partition, s->partition_name);
     }
-    return r->op != OP_YIELD ||
+    return (r->op != OP_YIELD && r->op != OP_SAVE) ||
            (field_given(in, F_PARTITION) && r->epoch != 0) ||
-           fields_refuse(in,
-                         "yield needs partition and epoch for this session");
+           fields_refuse(in, "%s needs partition and epoch for this session",
+                         in->operation->name);
+}
+
+/* Reads the fields that only `save` and `publish` have. */
+static bool read_term_write(const struct request_fields *in,
+                            struct api_request *r)
+{
+    struct session_request *s = &r->sessions;
+    const bool is_worker = (s->named[0].key.traits & TRAIT_WORKER) != 0;
+    if (!fields_read_sequence(in, r) ||
+        !field_flag(in, F_STOPPED, &s->stopped)) {
+        return false;
+    }
+    if (r->epoch == 0) {
+        return fields_refuse(in,
+                             "epoch: expected the epoch of a leader, not 0");
+    }
+    if (r->op == OP_SAVE) {
+        return is_worker || !s->stopped ||
+               fields_refuse(in, "stopped needs partition");
+    }
+    if (field_given(in, F_VALUE)) {
+        r->data = in->texts[F_VALUE];
+    }
+    return !is_worker ||
+           fields_refuse(
+               in, "publish is for a baton or a slot, not for partitions");
 }
 
 /* True if the request uses a field or an operation that the first release
@@ -422,7 +464,6 @@ static bool is_detailed(const struct request_fields *in, enum request_op op)
 bool route_sessions_read(const struct request_fields *in, struct api_request *r)
 {
     struct session_request *s = &r->sessions;
-    s->body_bytes = in->body.n;
     s->detailed = is_detailed(in, r->op);
     s->set_observer = field_given(in, F_OBSERVER);
     s->set_weight = field_given(in, F_WEIGHT);
@@ -436,5 +477,7 @@ bool route_sessions_read(const struct request_fields *in, struct api_request *r)
         return read_open(in, r);
     }
     return read_sessions(in, r) && field_number(in, F_WAIT_MS, &r->wait_ms) &&
-           read_handoff(in, r) && read_worker_fields(in, r);
+           read_handoff(in, r) && read_worker_fields(in, r) &&
+           ((r->op != OP_SAVE && r->op != OP_PUBLISH) ||
+            read_term_write(in, r));
 }

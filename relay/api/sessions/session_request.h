@@ -71,6 +71,7 @@ struct seen_roles {
 struct session_named {
     struct session_key key;
     struct seen_roles seen;
+    bool has_seen;
 };
 
 struct session_request {
@@ -80,13 +81,18 @@ struct session_request {
     /* The request uses something that the first release lacked. Otherwise
      * `open` makes a plain session, whose answers keep that release's form. */
     bool detailed;
-    size_t body_bytes; /* counts against the memory for waiting renewals */
 
     /* For `open`. */
     uint32_t traits;
     uint32_t slots;
     char pool[NAME_BYTES_MAX + 1];
     uint32_t partitions;
+    /* These are no traits, so older relays can serve such a session. */
+    uint32_t stop_ms;
+    bool in_order;
+    bool only_try; /* the field `try` */
+    bool repartition;
+    char process[NAME_BYTES_MAX + 1];
 
     /* For `open` and `update`. Each set_x says that the request has the field
      * x, because an update leaves the other properties as they are. */
@@ -100,11 +106,12 @@ struct session_request {
     char features[FEATURES_BYTES_MAX]; /* the names, each with its NUL */
     size_t features_bytes;
 
-    /* For `renew`, `yield` and `close`. */
+    /* For `renew`, `yield`, `close` and `save`. */
     uint64_t device_epoch; /* the epoch of the device's baton in a yield */
     uint32_t partition;
     char partition_name[BATON_PARTITION_NAME_BYTES]; /* "": no `partition` */
-    bool detach; /* the close keeps a worker's partitions for its restart */
+    bool detach;  /* the close keeps a worker's partitions for its restart */
+    bool stopped; /* the save is the last one of a partition's work */
 };
 
 /* These write the values of an answer's fields `session` and `seen`. */

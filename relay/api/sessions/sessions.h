@@ -15,6 +15,8 @@
  *                      and sends the request's commands.
  *   session_answer.c   computes the rights, and writes the JSON.
  *
+ * `save` and `publish` take a shorter way (session_term.h).
+ *
  * Between requests, http_session.c keeps a record of each session. It follows
  * the cluster's events, wakes waiting renewals, and closes silent sessions.
  *
@@ -75,6 +77,7 @@ struct sessions_route {
     struct list woken;
     /* The requests that wait or pause, by the time at which that ends. */
     struct heap deadlines;
+    uint64_t requests_n; /* so far; it numbers them */
     struct {
         struct resource sessions;
         struct resource calls;         /* unanswered calls to the cluster */

@@ -174,6 +174,9 @@ static void test_cut_text(void **state)
     assert_memory_equal(r.data.data, "[\"\\ud83d\"]", 10);
 }
 
+#define HOLDER "'session':'7.00112233445566778899aabbccddeeff.1000.1'"
+#define WORKER "'session':'7.00112233445566778899aabbccddeeff.1000.17'"
+
 static const struct {
     enum request_path path;
     const char *body;
@@ -268,6 +271,33 @@ static const struct {
      "ttl_ms: expected 1000 to 600000"},
     {PATH_SESSIONS, "{'op':'open','user':'a','priority':101}",
      "priority: expected"},
+    {PATH_SESSIONS, "{'op':'open','user':'a','stop_ms':86400001}",
+     "stop_ms: expected"},
+    {PATH_SESSIONS, "{'op':'open','user':'a','try':'true'}",
+     "try: expected true"},
+    {PATH_SESSIONS, "{'op':'open','user':'a','try':true,'partitions':2}",
+     "try takes no"},
+    {PATH_SESSIONS, "{'op':'open','user':'a','process':'p'}",
+     "process and repartition need"},
+    {PATH_SESSIONS, "{'op':'save','epoch':0," HOLDER "}", "epoch: expected"},
+    {PATH_SESSIONS, "{'op':'save','epoch':1,'sequence':0," HOLDER "}",
+     "sequence: expected"},
+    {PATH_SESSIONS, "{'op':'save','epoch':1,'stopped':true," HOLDER "}",
+     "stopped needs"},
+    {PATH_SESSIONS, "{'op':'save','epoch':1," WORKER "}",
+     "save needs partition"},
+    {PATH_SESSIONS, "{'op':'publish','epoch':1," WORKER "}", "publish is for"},
+    {PATH_LEADER, "{'user':'a','value':1}", "value: expected true"},
+    {PATH_LEADER, "{'user':'a','pool':'p'}", "pool needs slot"},
+    {PATH_LEADER, "{'user':'a','slot':256}", "slot: expected"},
+    {PATH_LEADER, "{'user':'a','slot':0,'pool':''}", "pool: expected"},
+    {PATH_LEADER, "{'user':'a','slot':0,'partition':0}", "expected only one"},
+    {PATH_LEADER, "{'user':'a','device':'d','partition':0}",
+     "expected only one"},
+    {PATH_LEADER, "{'users':['a'],'slot':0}", "partition and slot need user"},
+    {PATH_LEADER, "{'users':['a'],'wait_ms':1}", "wait_ms is for"},
+    {PATH_STATE, "{'op':'delete','user':'a','key':'k','slot':0}",
+     "partition and slot need epoch"},
     {PATH_SESSIONS, "{'op':'renew','session':7}", "session: expected"},
 };
 

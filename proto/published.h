@@ -1,0 +1,31 @@
+/* published.h - the small value that a holder publishes for its followers,
+ * such as its URL.
+ *
+ * The value is a hidden key of the scope's group, and only a group's baton or a
+ * slot has one. The key's bytes are the holder's epoch in digits, a space, and
+ * the value's JSON. A value counts only while its epoch is current, so it ends
+ * with the term even if no program is left to delete the key. The next holder's
+ * value replaces it.
+ *
+ * Pure; owns nothing. */
+#ifndef PROTO_PUBLISHED_H
+#define PROTO_PUBLISHED_H
+
+#include "proto/base.h"
+
+#define PUBLISHED_KEY          ".baton/leader"
+#define PUBLISHED_BYTES_MAX    4096
+#define PUBLISHED_STORED_BYTES (20 + 1 + PUBLISHED_BYTES_MAX)
+
+struct published {
+    uint64_t epoch; /* 0: there is no value */
+    struct bytes json;
+};
+
+/* Writes the key's bytes, and returns their number. */
+size_t published_encode(struct published value,
+                        char out[PUBLISHED_STORED_BYTES]);
+/* Accepts any bytes, and points into them. It doesn't check the JSON. */
+struct published published_decode(struct bytes stored);
+
+#endif

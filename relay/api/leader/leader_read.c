@@ -1,0 +1,177 @@
+/* Reads a scope's holder, backup and value (leader_read.h). */
+#include "relay/api/leader/leader_read.h"
+
+#include <inttypes.h>
+#include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
+
+#include <xxhash.h>
+
+#include "relay/api/leader/leader_value.h"
+
+/* A result has up to seven names, and JSON's escape for a byte takes up to 6
+ * bytes. */
+#define NAMES_BYTES (7 * 6 * NAME_BYTES_MAX)
+
+/* --- calls ---------------------------------------------------------------- */
+
+/* Takes the last reply. NOT_FOUND isn't an error here: the scope has no holder,
+ * or no backup. */
+static void end_read(struct leader_read *read, const struct baton_reply *reply)
+{
+    if (read->value_epoch != read->epoch) {
+        free(read->value);
+        read->value = NULL;
+    }
+    /* An epoch of a scope has only one holder. */
+    const uint64_t hash =
+        read->value != NULL ? XXH3_64bits(read->value, strlen(read->value)) : 0;
+    (void)snprintf(read->seen, sizeof read->seen, "%" PRIu64 ".%" PRIx64,
+                   read->epoch, hash);
+    const bool good =
+        reply->status == BATON_OK || reply->status == BATON_NOT_FOUND;
+    read->done(read, good ? NULL : reply);
+}
+
+static void set_session(struct named_session *s, uint64_t session,
+                        const char *device, const char *tab)
+{
+    s->session = session;
+    (void)snprintf(s->device, sizeof s->device, "%s", device);
+    (void)snprintf(s->tab, sizeof s->tab, "%s", tab);
+}
+
+/* A backup that has closed since the holder's read counts as none. */
+static void on_backup(struct waiter *w, const struct baton_reply *reply)
+{
+    struct leader_read *read = LIST_OWNER(w, struct leader_read, waiter);
+    if (reply->status == BATON_OK && reply->sessions_n == 1) {
+        const struct baton_session *s = reply->sessions;
+        set_session(&read->backup, s->session, s->device, s->tab);
+    }
+    end_read(read, reply);
+}
+
+static void on_holder(struct waiter *w, const struct baton_reply *reply)
+{
+    struct leader_read *read = LIST_OWNER(w, struct leader_read, waiter);
+    const bool has_holder = reply->status == BATON_OK && reply->session != 0;
+    read->age_ms = max_u64(read->age_ms, reply->age_ms);
+    read->age_unknown |= reply->age_unknown;
+    if (has_holder) {
+        set_session(&read->holder, reply->session, reply->device, reply->tab);
+        read->epoch = reply->epoch;
+        read->since_ms = reply->since_ms;
+        read->handing_over = reply->handing_over;
+    }
+    if (!has_holder || reply->backup == 0) {
+        end_read(read, reply);
+        return;
+    }
+    /* The reply has only the backup's session id, so read its device and
+     * tab. */
+    const struct baton_query q = {.scope = read->scope,
+                                  .consistency = read->consistency,
+                                  .session = reply->backup};
+    const struct baton_call call = waiter_call(w, on_backup);
+    waiter_submitted(w, baton_sessions(read->client->baton, &call, &q, NULL));
+}
+
+static void read_holder(struct leader_read *read)
+{
+    const struct baton_query q = {.scope = read->scope,
+                                  .consistency = read->consistency};
+    const struct baton_call call = waiter_call(&read->waiter, on_holder);
+    waiter_submitted(&read->waiter,
+                     baton_leader(read->client->baton, &call, &q, NULL));
+}
+
+static void on_value(struct waiter *w, const struct baton_reply *reply)
+{
+    struct leader_read *read = LIST_OWNER(w, struct leader_read, waiter);
+    if (reply->status != BATON_OK) {
+        read->done(read, reply);
+        return;
+    }
+    const struct published value = leader_value_decode(reply);
+    if (value.epoch != 0) {
+        read->value_epoch = value.epoch;
+        read->value = strndup((const char *)value.json.data, value.json.n);
+        ASSERT(read->value != NULL);
+    }
+    read->age_ms = reply->age_ms;
+    read->age_unknown = reply->age_unknown;
+    read_holder(read);
+}
+
+void leader_read_start(struct leader_read *read)
+{
+    if (!read->with_value || !leader_value_fits_scope(read->scope)) {
+        read_holder(read);
+        return;
+    }
+    const struct baton_read key = {
+        .scope = {read->scope.namespace_name, read->scope.group, NULL},
+        .consistency = read->consistency,
+        .key = PUBLISHED_KEY};
+    const struct baton_call call = waiter_call(&read->waiter, on_value);
+    waiter_submitted(&read->waiter,
+                     baton_key_get(read->client->baton, &call, &key, NULL));
+}
+
+void leader_read_fini(struct leader_read *read)
+{
+    free(read->value);
+    read->value = NULL;
+}
+
+/* --- JSON ----------------------------------------------------------------- */
+
+static void put_session(const struct backend_job *job, struct json_writer *w,
+                        const char *key, const struct named_session *s)
+{
+    json_key(w, key);
+    if (s->session == 0) {
+        json_nothing(w);
+        return;
+    }
+    json_object_begin(w);
+    json_put_text(w, "device", s->device);
+    job_put_member(job, w, s->device);
+    json_put_text(w, "tab", s->tab);
+    json_put_number(w, "session", s->session);
+    json_object_end(w);
+}
+
+/* The text is copied out of its worst-case buffer, because thousands of results
+ * may wait to be sent. */
+char *leader_read_json(const struct leader_read *read,
+                       const struct backend_job *job, const char *group)
+{
+    struct json_writer w = answer_begin(NAMES_BYTES + PUBLISHED_BYTES_MAX);
+    const char *room = room_of_group(group);
+    json_put_text(&w, room != NULL ? "room" : "user",
+                  room != NULL ? room : group);
+    put_session(job, &w, "holder", &read->holder);
+    json_put_number(&w, "epoch", read->epoch);
+    put_session(job, &w, "backup", &read->backup);
+    json_put_number(&w, "since_ms", read->since_ms);
+    json_put_flag(&w, "handing_over", read->handing_over);
+    if (read->consistency == BATON_STALE) {
+        json_put_number(&w, "age_ms", read->age_ms);
+        json_put_flag(&w, "age_unknown", read->age_unknown);
+    }
+    if (read->value != NULL) {
+        json_key(&w, "value");
+        json_raw(&w, codec_text(read->value));
+    }
+    if (read->with_value) {
+        json_put_text(&w, "seen", read->seen);
+    }
+    char *buffer = answer_end(&w);
+    char *json = strdup(buffer);
+    ASSERT(json != NULL);
+    free(buffer);
+    return json;
+}

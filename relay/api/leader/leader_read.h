@@ -1,0 +1,53 @@
+/* leader_read.h - reads the holder of one scope for /v1/leader, and writes the
+ * result as JSON. It makes up to three calls to the cluster, one at a time:
+ *
+ *   the published value --> the holder --> the backup's names --> done()
+ *
+ * The value comes first, so that the result is true for one moment. If the
+ * holder has the value's epoch, it already led when we read the value.
+ * Otherwise it had no value then, or began its term later, without one. */
+#ifndef RELAY_API_LEADER_LEADER_READ_H
+#define RELAY_API_LEADER_LEADER_READ_H
+
+#include "relay/api/backend_inner.h"
+
+struct named_session {
+    uint64_t session; /* 0: none */
+    char device[NAME_BYTES_MAX + 1];
+    char tab[NAME_BYTES_MAX + 1];
+};
+
+struct leader_read {
+    /* The caller sets these fields, and zeroes the others. The scope's names
+     * must outlive the read. */
+    struct backend_client *client;
+    struct baton_scope scope;
+    enum baton_consistency consistency;
+    bool with_value;
+    /* Runs once, perhaps within leader_read_start(). `failure` is NULL after a
+     * success, also for a scope without a holder. */
+    void (*done)(struct leader_read *read, const struct baton_reply *failure);
+
+    struct waiter waiter;
+    struct named_session holder;
+    struct named_session backup;
+    uint64_t epoch;
+    uint64_t since_ms;
+    uint64_t age_ms;
+    bool age_unknown;
+    bool handing_over;
+    char *value; /* as JSON; NULL: none */
+    uint64_t value_epoch;
+    /* Stands for the holder, the epoch and the value, alike at all relays. */
+    char seen[REQUEST_SEEN_BYTES];
+};
+
+void leader_read_start(struct leader_read *read);
+/* Returns the result as a JSON object, which the caller frees. `group` is the
+ * user or room that the job has asked about. */
+char *leader_read_json(const struct leader_read *read,
+                       const struct backend_job *job, const char *group);
+/* Frees the value, in or after `done`. */
+void leader_read_fini(struct leader_read *read);
+
+#endif

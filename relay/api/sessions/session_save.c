@@ -1,0 +1,30 @@
+/* The operation `save` of /v1/sessions stores a holder's progress, from which a
+ * successor begins after a crash. The cluster has the rules (SaveState in
+ * command.proto), and session_term.h tells the relay's part. */
+#include "client/calls/calls.h"
+#include "relay/api/sessions/session_term.h"
+
+static void on_saved(struct waiter *w, const struct baton_reply *reply)
+{
+    session_term_answer(job_of(w), reply);
+}
+
+static void save(struct backend_job *job)
+{
+    const struct baton_scope scope = job_scope(job);
+    Pb__Path path = path_of(&scope);
+    Pb__SaveState op = PB__SAVE_STATE__INIT;
+    op.scope = &path;
+    op.epoch = job->request.epoch;
+    op.state = codec_binary(job->request.data);
+    op.stopped = job->request.sessions.stopped;
+    op.sequence = job->request.sequence;
+    const struct baton_call call = job_call(job, on_saved);
+    waiter_submitted(&job->waiter,
+                     ops_command(job->client->baton, &call, &op.base, NULL));
+}
+
+void session_save_start(struct backend_job *job)
+{
+    session_term_find(job, save);
+}

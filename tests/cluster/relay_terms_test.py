@@ -1,0 +1,423 @@
+"""The HTTP API for servers' work: locks, slow stops, saved progress, published
+values and their followers. Most cases share one cluster with two relays."""
+import contextlib
+import functools
+import http.client
+import json
+import os
+import signal
+from collections.abc import Callable
+from typing import Any
+
+import release
+import ws
+from gateway import SECRET, Gateway, backend_token
+from lab import PATIENCE, Lab, equal, run, until
+from openapi import DescribedGateway
+
+Json = dict[str, Any]
+SESSIONS, LEADER = '/v1/sessions', '/v1/leader'
+# No case waits for these times.
+LONG = {'ttl_ms': 600000, 'long_right': True, 'stop_ms': 600000}
+WAIT_MS = 30000
+HELD, STALE = (409, 'CONFLICT', True), (409, 'STALE_EPOCH', None)
+TRY = {'try': True}
+
+
+def outcome(relay: Gateway, path: str, **body: Any) -> tuple[int, Any, Any]:
+    status, answer = relay.post(path, body)
+    return status, answer.get('error'), answer.get('held')
+
+
+def opening(user: str, **options: Any) -> Json:
+    return {'op': 'open', 'user': user, **LONG, **options}
+
+
+def operate(relay: Gateway, verb: str, **body: Any) -> None:
+    status, answer = relay.post('/v1/' + verb, body, ws.token(
+        SECRET, 'admin', baton_scope='baton:backend baton:' + verb))
+    equal(answer, status, 200)
+
+
+class Pending:
+    """A request whose answer is read later, or never."""
+
+    def __init__(self, relay: Gateway, path: str, **body: Any) -> None:
+        self.connection = http.client.HTTPConnection(relay.address,
+                                                     timeout=PATIENCE)
+        self.connection.request('POST', path, json.dumps(body),
+                                {'Authorization': 'Bearer ' + backend_token()})
+
+    def answer(self) -> Json:
+        with contextlib.closing(self.connection):
+            answer: Json = json.load(self.connection.getresponse())
+        return answer
+
+
+def await_waiting(relay: Gateway, kind: str, n: int) -> None:
+    until(f'{n} {kind} wait',
+          lambda: relay.metric(f'backend_{kind}_waiting') == n)
+
+
+class Session:
+    """With `slots`, the first slot's contender."""
+
+    def __init__(self, relay: Gateway, user: str, **options: Any) -> None:
+        answer = relay.ok(SESSIONS, **opening(user, **options))
+        self.relay = relay
+        self.last: Json = answer.get('sessions', [answer])[0]
+        self.handle = self.last['session']
+        self.id = int(self.handle.split('.')[0])
+
+    def do(self, op: str, **fields: Any) -> Json:
+        self.last = self.relay.ok(SESSIONS, op=op, session=self.handle,
+                                  **fields) or self.last
+        return self.last
+
+    def write(self, op: str, relay: Gateway, **fields: Any) -> tuple[Any, ...]:
+        return outcome(relay, SESSIONS, **{
+            'op': op, 'session': self.handle, 'epoch': self.last['epoch'],
+            **fields})
+
+    def renew_until(self, holds: Callable[[Json], Any]) -> Json:
+        until('its role changes', lambda: holds(self.last) or holds(
+            self.do('renew', seen=self.last['seen'], wait_ms=1000)), 60)
+        return self.last
+
+    def lead(self) -> Json:
+        return self.renew_until(lambda role: role['leads'])
+
+    def epochs(self, n: int) -> dict[int, int]:
+        self.renew_until(lambda role: len(role['partitions']) == n)
+        return {one['partition']: one['epoch']
+                for one in self.last['partitions']}
+
+    def fetch(self, partition: int) -> Any:
+        return next(one.get('state') for one
+                    in self.do('renew', partition=partition)['partitions']
+                    if one['partition'] == partition)
+
+    def hang_up(self, meanwhile: Callable[[], Any] = lambda: None) -> None:
+        renewal = Pending(self.relay, SESSIONS, op='renew', session=self.handle,
+                          seen=self.last['seen'], wait_ms=WAIT_MS)
+        await_waiting(self.relay, 'renewals', 1)
+        meanwhile()
+        renewal.connection.close()
+        await_waiting(self.relay, 'renewals', 0)
+
+
+class Site:
+    def __init__(self, lab: Lab) -> None:
+        self.cluster = lab.cluster(size=1)
+        self.one, self.two = (
+            DescribedGateway(lab, self.cluster, name,
+                             backend_requests_per_second=0).start()
+            for name in ('one', 'two'))
+        self.baton = functools.partial(lab.baton, self.cluster)
+        self.sessions = functools.partial(lab.sessions, self.cluster)
+
+    def ids(self, user: str) -> set[int]:
+        return {int(row['session']) for row in self.sessions('acme/' + user)}
+
+    def follow(self, n: int = 1, **scope: Any) -> list[Pending]:
+        """Takes `seen` from one relay, and waits at the other."""
+        seen = self.one.ok(LEADER, value=True, **scope)['seen']
+        followers = [Pending(self.two, LEADER, seen=seen, wait_ms=WAIT_MS,
+                             **scope) for _ in range(n)]
+        await_waiting(self.two, 'followers', n)
+        # When this one's time is over, the others are past their first read.
+        equal('no news',
+              self.two.ok(LEADER, seen=seen, wait_ms=50, **scope)['seen'], seen)
+        return followers
+
+
+def tried_locks(site: Site) -> None:
+    attempt = opening('try', device='b', **TRY)
+    first = Session(site.one, 'try', id='first', **TRY)
+    assert first.last['leads'], first.last
+    equal('held', outcome(site.two, SESSIONS, **attempt), HELD)
+    equal('sessions', site.ids('try'), {first.id})
+    for options in (TRY, {'stop_ms': 0, 'in_order': True}):
+        again = Session(site.two, 'try', id='first', **options)
+        equal('a repeat', (again.handle, again.last['epoch']),
+              (first.handle, first.last['epoch']))
+    first.do('close')
+    assert site.one.ok(SESSIONS, **attempt)['leads']
+
+    # The scope is vacant now, but its former holder still has a right.
+    operate(site.one, 'forget', user='try')
+    watcher = Session(site.one, 'try', observer=True)
+    equal('still held', outcome(site.two, SESSIONS, **attempt), HELD)
+    until('no session is left', lambda: site.ids('try') == {watcher.id})
+
+
+def tried_slots(site: Site) -> None:
+    attempt = opening('free', slots=3, **TRY)
+    Session(site.one, 'free', slots=1).lead()
+    equal('slots', [(one['slot'], one['leads']) for one
+                    in site.two.ok(SESSIONS, **attempt)['sessions']],
+          [(1, True), (2, True)])
+    equal('all held', outcome(site.one, SESSIONS, **attempt), HELD)
+
+
+def waiters_in_order(site: Site) -> None:
+    queue = [Session(site.one if device == 'a' else site.two, 'queue',
+                     device=device, in_order=True) for device in 'abaab']
+    for turn, session in enumerate(queue):
+        equal('state', session.lead().get('state', 0), turn)
+        session.do('close', state=turn + 1)
+
+
+def unseen_states(site: Site) -> None:
+    first, unaware, unread, begins, last = (
+        Session(relay, 'pool', slots=1)
+        for relay in (site.one, site.two, site.one, site.two, site.one))
+    first.do('close', state='row 7')
+    unaware.do('close')
+    unread.lead()
+    site.two.ok(SESSIONS, op='close',
+                sessions=[{'session': unread.handle, 'seen': '0.0.0'}])
+    equal('passed on twice', begins.lead()['state'], 'row 7')
+    site.one.ok(SESSIONS, op='close', session=begins.handle)
+    assert 'state' not in last.lead(), last.last
+
+
+def waiters_that_hang_up(site: Site) -> None:
+    holder, gone, returns = (Session(site.one, 'gone', device=name)
+                             for name in 'abc')
+    released = Session(site.one, 'gone', device='d', stop_ms=0)
+    holder.hang_up()
+    released.hang_up()
+    returns.hang_up(lambda: returns.do('renew'))
+    gone.hang_up()
+    assert holder.do('renew')['leads']
+    holder.do('close', state='row 7')
+    equal('state', returns.lead()['state'], 'row 7')
+    returns.hang_up()
+    Session(site.one, 'gone', device='e').hang_up()
+    until('only the waiter is closed',
+          lambda: site.ids('gone') == {returns.id, released.id})
+    equal('ended',
+          outcome(site.two, SESSIONS, op='renew', session=gone.handle)[0], 410)
+
+
+def saved_progress(site: Site) -> None:
+    for options in ({}, {'slots': 1}):
+        first = Session(site.one, 'saves', **options)
+        first.lead()
+        renewal = Pending(site.one, SESSIONS, op='renew', session=first.handle,
+                          seen=first.last['seen'], wait_ms=WAIT_MS)
+        await_waiting(site.one, 'renewals', 1)
+        for relay, row in ((site.one, 1), (site.two, 3), (site.one, 2)):
+            equal('save',
+                  first.write('save', relay, state=row, sequence=row)[0], 200)
+        first.do('close')
+        equal('the session stayed at its relay', renewal.answer()['error'],
+              'EXPIRED')
+        second = Session(site.two, 'saves', **options)
+        equal('progress', second.lead()['state'], 3)
+        equal('ended', first.write('save', site.one, state=4), STALE)
+        equal('erase', second.write('save', site.one)[0], 200)
+        second.do('close')
+        assert 'state' not in Session(site.one, 'saves', **options).lead()
+
+
+def refused_writes(site: Site) -> None:
+    holder, waiter = (Session(site.one, 'refused') for _ in 'ab')
+    epoch = holder.last['epoch']
+    wrong = holder.handle.replace(holder.handle.split('.')[1], '0' * 32)
+    for op, field, most in (('save', 'state', 65536),
+                            ('publish', 'value', 4096)):
+        for relay in (site.one, site.two):
+            equal('epoch', holder.write(op, relay, epoch=epoch + 1), STALE)
+            equal('waiter', waiter.write(op, relay, epoch=epoch), STALE)
+            equal('handle', holder.write(op, relay, session=wrong), STALE)
+            equal('namespace', relay.post(SESSIONS, {
+                'op': op, 'session': holder.handle, 'epoch': epoch},
+                ns='other')[0], 409)
+        equal('sizes', [holder.write(op, site.one, **{field: 'x' * n})[0]
+                        for n in (most - 2, most - 1)], [200, 413])
+
+
+def stopping_workers(site: Site) -> None:
+    first = Session(site.one, 'mail', partitions=2, process='host 1')
+    other = opening('mail', partitions=3)
+    equal('another number', [
+        outcome(site.two, SESSIONS, **other, repartition=waits)[0]
+        for waits in (False, True)], [400, 409])
+    epochs = first.epochs(2)
+    second = Session(site.two, 'mail', partitions=2, weight=0)
+    third = Session(site.one, 'mail', partitions=2, weight=0)
+    # One partition's higher sequence doesn't void the other's save.
+    for number, relay in ((1, site.one), (0, site.two)):
+        equal('save', first.write(
+            'save', relay, partition=number, epoch=epochs[number],
+            sequence=number + 1, state=[number], stopped=True)[0], 200)
+    first.do('close')
+    second.do('update', weight=1)
+    epochs = second.epochs(2)
+    equal('state', second.fetch(1), [1])
+    second.do('save', partition=1, epoch=epochs[1], state='on', stopped=True)
+    second.do('close')
+    third.do('update', weight=1)
+    third.epochs(2)
+    equal('states', [third.fetch(0), third.fetch(1)], [[0], 'on'])
+    third.do('close')
+    Session(site.two, 'mail', partitions=3, repartition=True).epochs(3)
+
+
+def other_scopes(site: Site) -> None:
+    for options, scope in (({'partitions': 1}, {'partition': 0}),
+                           ({'slots': 1, 'pool': 'p'},
+                            {'slot': 0, 'pool': 'p'})):
+        holder = Session(site.one, 'scopes', **options)
+        epoch = holder.lead()['epoch'] or holder.epochs(1)[0]
+        backup = Session(site.two, 'scopes', **options)
+        claim = {'user': 'scopes', 'epoch': epoch, **scope}
+        writes = [{'op': 'set', 'key': 'k', 'value': 1, **claim},
+                  {'op': 'delete', 'key': 'k', **claim}]
+        assert site.two.ok('/v1/verify', **claim)['valid']
+        for write in writes:
+            assert site.two.ok('/v1/state', **write)['revision']
+        (follower,) = site.follow(user='scopes', **scope)
+        operate(site.one, 'demote', reason='a test', **claim)
+        equal('successor', follower.answer()['holder']['session'], backup.id)
+        assert not site.two.ok('/v1/verify', **claim)['valid']
+        for write in writes:
+            equal(write, outcome(site.two, '/v1/state', **write), STALE)
+        holder.do('close')
+        (follower,) = site.follow(user='scopes', **scope)
+        backup.do('close')
+        equal('vacant', follower.answer()['holder'], None)
+
+
+def published_values(site: Site) -> None:
+    for options, scope in (({}, {}), ({'slots': 1}, {'slot': 0})):
+        follow = functools.partial(site.follow, user='web', **scope)
+        (follower,) = follow()
+        first, second = (Session(site.one, 'web', **options) for _ in 'ab')
+        equal('holder', follower.answer()['holder']['session'], first.id)
+        for n, value in enumerate(({'url': 'é'}, None, False), 2):
+            (follower,) = follow()
+            first.do('publish', epoch=first.last['epoch'], value=value,
+                     sequence=n)
+            equal('news', follower.answer().get('value'), value)
+            equal('late', first.write('publish', site.two, value='late',
+                                      sequence=n - 1)[0], 200)
+            equal('value', site.one.ok(LEADER, user='web', value=True,
+                                       **scope).get('value'), value)
+        assert not {'value', 'seen'} & set(
+            site.one.ok(LEADER, user='web', **scope))
+        (follower,) = follow()
+        first.do('close')
+        news = follower.answer()
+        equal('the value ends with its term', (news['epoch'], 'value' in news),
+              (second.lead()['epoch'], False))
+        second.do('close')
+
+
+def hidden_values(site: Site) -> None:
+    def is_stored() -> bool:
+        return 'the URL' in str(site.baton('state', 'get', 'acme/hidden'))
+
+    holder = Session(site.one, 'hidden')
+    holder.do('publish', epoch=holder.last['epoch'], value='the URL')
+    equal('a list', [one.get('value') for one in site.two.ok(
+        LEADER, users=['nobody', 'hidden'], value=True)['leaders']],
+        [None, 'the URL'])
+    equal('keys', site.two.ok('/v1/state', op='list', user='hidden'),
+          {'keys': []})
+    assert is_stored()
+    site.two.ok(SESSIONS, op='close', session=holder.handle)
+    until('the key is deleted', lambda: not is_stored())
+
+
+def many_followers(site: Site) -> None:
+    """They are more than the relay's 512 working requests."""
+    holder = Session(site.one, 'crowd')
+    followers = site.follow(600, user='crowd')
+    followers.pop().connection.close()
+    await_waiting(site.two, 'followers', 599)
+    holder.do('publish', epoch=holder.last['epoch'], value=7)
+    equal('values', {one.answer()['value'] for one in followers}, {7})
+
+
+def requests(lab: Lab) -> None:
+    site = Site(lab)
+    for case in (tried_locks, tried_slots, waiters_in_order, unseen_states,
+                 waiters_that_hang_up, saved_progress, refused_writes,
+                 stopping_workers, other_scopes, published_values,
+                 hidden_values, many_followers):
+        case(site)
+
+
+def followers_in_trouble(lab: Lab) -> None:
+    site = Site(lab)
+    (node,) = site.cluster
+    holder = Session(site.one, 'web')
+    (follower,) = site.follow(user='web')
+    site.two.process.signal(signal.SIGSTOP)
+    node.kill()
+    node.start()
+    until('the node is back',
+          lambda: holder.write('publish', site.one, value=1)[0] == 200)
+    site.two.process.signal(signal.SIGCONT)
+    news = follower.answer()
+    equal('a change during a broken watch', news['value'], 1)
+
+    node.signal(signal.SIGSTOP)
+    equal('a silent cluster', outcome(
+        site.two, LEADER, user='web', seen=news['seen'], wait_ms=1)[0], 503)
+    node.signal(signal.SIGCONT)
+    until('the node is back', lambda: all(
+        outcome(relay, LEADER, user='web')[0] == 200
+        for relay in (site.one, site.two)))
+
+    (follower,) = site.follow(user='web')
+    site.two.process.signal(signal.SIGTERM)
+    equal('a stopping relay', follower.answer()['seen'], news['seen'])
+
+
+def a_refused_watch(lab: Lab) -> None:
+    site = Site(lab)
+    site.baton('quota', 'set', 'acme', 'watches=1')
+    (follower,) = site.follow(user='web')
+    wait = {'user': 'web',
+            'seen': site.one.ok(LEADER, user='web', value=True)['seen']}
+    equal('reported', outcome(site.one, LEADER, wait_ms=WAIT_MS, **wait),
+          (503, 'BUSY', None))
+    follower.connection.close()
+    until('the watch is free',
+          lambda: outcome(site.one, LEADER, wait_ms=500, **wait)[0] == 200)
+
+
+def a_slow_stop(lab: Lab) -> None:
+    """A relay doubts a hand-off to a contender with a short right after
+    13 s."""
+    site = Site(lab)
+    site.baton('policy', 'set', 'acme', '-', stdin='{"min_tenure_ms": 1000}')
+    holder = Session(site.one, 'slow', slots=1, priority=-100)
+    better = Session(site.two, 'slow', slots=1, priority=100, long_right=False)
+    holder.renew_until(lambda role: 'yield_ms' in role)
+    holder.renew_until(lambda role: role['yield_ms'] < LONG['stop_ms'] - 15000)
+    assert not better.do('renew')['leads']
+    holder.do('yield', epoch=holder.last['epoch'], state='row 7')
+    equal('state', better.lead()['state'], 'row 7')
+
+
+def a_released_relay(lab: Lab) -> None:
+    program = os.path.join(release.programs('0.4.0'), 'baton-relay')
+    site = Site(lab)
+    old = Gateway(lab, site.cluster, 'old', program=program).start()
+    holder = Session(site.one, 'mixed', id='x', in_order=True, **TRY)
+    again = Session(old, 'mixed', id='x', stop_ms=None)
+    equal('session', (again.handle, again.do('renew')['epoch']),
+          (holder.handle, holder.last['epoch']))
+    equal('save', holder.write('save', site.two, state=1)[0], 200)
+    again.do('close')
+    equal('progress', Session(old, 'mixed', stop_ms=None).lead()['state'], 1)
+
+
+if __name__ == '__main__':
+    run([requests, followers_in_trouble, a_refused_watch, a_slow_stop,
+         a_released_relay])
