@@ -51,7 +51,7 @@ struct timed_command {
 };
 
 /* At at_ms, libbaton said that the lease's right to lead lasts until until_ms.
- * It had then queued events_n events in all. See pass_right(). */
+ * It had then queued events_n events in all. See advance_right(). */
 struct right_reading {
     uint64_t until_ms;
     /* The events that must reach the hub before this reading applies. */
@@ -67,11 +67,11 @@ struct cluster {
      * hub, and the next reading, which waits for its events. */
     uint64_t right_until_ms;
     struct right_reading reading;
-    bool claims_ready;     /* CLAIMS_NAMESPACE has its policy */
-    uint64_t claims_ms;    /* when to read that policy again */
-    uint64_t probe_ms;     /* no probe is sent before */
-    uint64_t refusal_ms;   /* no refusal is logged before */
-    uint64_t watch_age_ms; /* when hub_watch_age() is next due */
+    bool claims_ready;          /* CLAIMS_NAMESPACE has its policy */
+    uint64_t next_policy_ms;    /* when to read that policy again */
+    uint64_t next_probe_ms;     /* no probe is sent before */
+    uint64_t next_refusal_ms;   /* no refusal is logged before */
+    uint64_t next_watch_age_ms; /* when hub_watch_age() is next due */
     uint8_t *arena_memory;
     struct arena arena;
     struct timed_command timed[TIMED_MAX];
@@ -155,12 +155,12 @@ static bool is_command(enum hub_call_type type)
     return false;
 }
 
-static void time_call(struct cluster *c, const struct hub_call *h,
+static void time_call(struct cluster *c, const struct hub_call *request,
                       uint64_t now_ms)
 {
-    struct timed_command *t = &c->timed[h->tag % TIMED_MAX];
-    if (t->tag == 0 && is_command(h->type)) {
-        *t = (struct timed_command){h->tag, now_ms};
+    struct timed_command *t = &c->timed[request->tag % TIMED_MAX];
+    if (t->tag == 0 && is_command(request->type)) {
+        *t = (struct timed_command){request->tag, now_ms};
     }
 }
 
@@ -178,108 +178,116 @@ static void time_answer(struct cluster *c, const struct baton_event *e,
 
 static enum baton_status open_session(struct baton *b,
                                       const struct baton_call *call,
-                                      const struct hub_call *h)
+                                      const struct hub_call *request)
 {
     const struct baton_session_options o = {
-        .scope = h->scope,
-        .tab = h->tab,
-        .secret = h->secret,
-        .capabilities = h->capabilities,
-        .capabilities_n = h->capabilities_n,
-        .observer = h->observer,
+        .scope = request->scope,
+        .tab = request->tab,
+        .secret = request->secret,
+        .capabilities = request->capabilities,
+        .capabilities_n = request->capabilities_n,
+        .observer = request->observer,
     };
-    const struct ops_opening more = {.parent = h->parent,
-                                     .parent_namespace = h->parent_namespace,
-                                     .device_key = h->device_key};
+    const struct ops_opening more = {.parent = request->parent,
+                                     .parent_namespace =
+                                         request->parent_namespace,
+                                     .device_key = request->device_key};
     return ops_open(b, call, &o, more, NULL);
 }
 
 static enum baton_status attach_session(struct baton *b,
                                         const struct baton_call *call,
-                                        const struct hub_call *h)
+                                        const struct hub_call *request)
 {
     Pb__AttachSession op = PB__ATTACH_SESSION__INIT;
-    op.session = h->session;
-    op.secret = codec_binary((struct bytes){h->secret, BATON_SECRET_BYTES});
-    op.attachment = h->attachment;
-    op.reopens = h->reopens;
-    op.to_close = h->to_close;
-    if (h->device_key != NULL) {
-        op.device_key = (char *)h->device_key;
+    op.session = request->session;
+    op.secret =
+        codec_binary((struct bytes){request->secret, BATON_SECRET_BYTES});
+    op.attachment = request->attachment;
+    op.reopens = request->reopens;
+    op.to_close = request->to_close;
+    if (request->device_key != NULL) {
+        op.device_key = (char *)request->device_key;
     }
     return ops_command(b, call, &op.base, NULL);
 }
 
 static enum baton_status update_session(struct baton *b,
                                         const struct baton_call *call,
-                                        const struct hub_call *h)
+                                        const struct hub_call *request)
 {
     const struct baton_session_changes changes = {
-        .capabilities = h->capabilities,
-        .capabilities_n = h->capabilities_n,
-        .set_observer = h->set_observer,
-        .observer = h->observer,
+        .capabilities = request->capabilities,
+        .capabilities_n = request->capabilities_n,
+        .set_observer = request->set_observer,
+        .observer = request->observer,
     };
-    return baton_session_update(b, call, h->session, &changes);
+    return baton_session_update(b, call, request->session, &changes);
 }
 
 /* Accepts or declines an offer to lead. libbaton expects the offer's event, so
  * that is rebuilt from the call. */
-static enum baton_status answer(struct baton *b, const struct baton_call *call,
-                                const struct hub_call *h)
+static enum baton_status answer_offer(struct baton *b,
+                                      const struct baton_call *call,
+                                      const struct hub_call *request)
 {
     char scope[SCOPE_BYTES];
-    const char *device = h->scope.device == NULL ? "" : h->scope.device;
-    (void)snprintf(scope, sizeof scope, "%s/%s%s%s", h->scope.namespace_name,
-                   h->scope.group, device[0] == 0 ? "" : "/", device);
+    const char *device =
+        request->scope.device == NULL ? "" : request->scope.device;
+    (void)snprintf(scope, sizeof scope, "%s/%s%s%s",
+                   request->scope.namespace_name, request->scope.group,
+                   device[0] == 0 ? "" : "/", device);
     const struct baton_event offered = {.type = BATON_OFFERED,
-                                        .session = h->session,
-                                        .epoch = h->epoch,
+                                        .session = request->session,
+                                        .epoch = request->epoch,
                                         .scope = scope};
-    return baton_answer(b, call, &offered, h->accept);
+    return baton_answer(b, call, &offered, request->accept);
 }
 
 static enum baton_status ask_session(struct baton *b,
                                      const struct baton_call *call,
-                                     const struct hub_call *h)
+                                     const struct hub_call *request)
 {
-    const struct baton_query q = {.scope = h->scope, .session = h->session};
+    const struct baton_query q = {.scope = request->scope,
+                                  .session = request->session};
     return baton_sessions(b, call, &q, NULL);
 }
 
-static enum baton_status watch(struct baton *b, const struct hub_call *h)
+static enum baton_status watch(struct baton *b, const struct hub_call *request)
 {
-    const struct baton_watch w = {.tag = h->tag,
-                                  .namespace_name = h->scope.namespace_name};
+    const struct baton_watch w = {
+        .tag = request->tag, .namespace_name = request->scope.namespace_name};
     /* The watch covers no group until HUB_GROUP_SET adds one. */
     return ops_watch(b, &w, &(struct watch_groups){.set = true});
 }
 
 /* Starts one call of the hub. Its answer arrives as an event with its tag. */
-static enum baton_status carry_out(struct baton *b, const struct hub_call *h)
+static enum baton_status start_call(struct baton *b,
+                                    const struct hub_call *request)
 {
-    struct baton_call call = {.tag = h->tag};
-    const struct baton_handover handover = {.scope = h->scope,
-                                            .session = h->session,
-                                            .epoch = h->epoch,
-                                            .state = h->state.data,
-                                            .state_n = h->state.n};
-    if (h->correlation != NULL) {
+    struct baton_call call = {.tag = request->tag};
+    const struct baton_handover handover = {.scope = request->scope,
+                                            .session = request->session,
+                                            .epoch = request->epoch,
+                                            .state = request->state.data,
+                                            .state_n = request->state.n};
+    if (request->correlation != NULL) {
         call.correlated = true;
-        memcpy(call.correlation_id, h->correlation, sizeof call.correlation_id);
+        memcpy(call.correlation_id, request->correlation,
+               sizeof call.correlation_id);
     }
-    switch (h->type) {
+    switch (request->type) {
     case HUB_OPEN:
-        return open_session(b, &call, h);
+        return open_session(b, &call, request);
     case HUB_ATTACH:
-        return attach_session(b, &call, h);
+        return attach_session(b, &call, request);
     case HUB_UPDATE:
-        return update_session(b, &call, h);
+        return update_session(b, &call, request);
     case HUB_CLOSE:
-        return baton_session_close(b, &call, h->session, h->state.data,
-                                   h->state.n);
+        return baton_session_close(b, &call, request->session,
+                                   request->state.data, request->state.n);
     case HUB_ANSWER:
-        return answer(b, &call, h);
+        return answer_offer(b, &call, request);
     case HUB_YIELD:
         return baton_yield(b, &call, &handover, NULL);
     case HUB_RESIGN:
@@ -287,7 +295,7 @@ static enum baton_status carry_out(struct baton *b, const struct hub_call *h)
     case HUB_STOPPED:
         return baton_stopped(b, &call, &handover);
     case HUB_HANDOFF:
-        return baton_handoff(b, &call, &h->scope, h->session, NULL);
+        return baton_handoff(b, &call, &request->scope, request->session, NULL);
     case HUB_ACCUSE:
         /* A tab wrongly says that it leads. Making that claim for the tab
          * records it in the cluster's history. */
@@ -295,35 +303,33 @@ static enum baton_status carry_out(struct baton *b, const struct hub_call *h)
     case HUB_STATE:
         return baton_state(b, &call, &handover, NULL);
     case HUB_SESSION:
-        return ask_session(b, &call, h);
+        return ask_session(b, &call, request);
     case HUB_CLUSTER:
         return baton_cluster(b, &call, NULL);
     case HUB_FEATURES:
-        return baton_session_features(b, &call, h->session, h->features,
-                                      h->features_n);
+        return baton_session_features(b, &call, request->session,
+                                      request->features, request->features_n);
     case HUB_READ:
-        return ops_query(b, &call, h->op, NULL);
+        return ops_query(b, &call, request->op, NULL);
     case HUB_WRITE:
-        return ops_command(b, &call, h->op, NULL);
+        return ops_command(b, &call, request->op, NULL);
     case HUB_GROUP_SET:
-        /* Changes which groups a watch covers. Here and in HUB_UNWATCH,
-         * h->session holds the watch's tag. h->epoch holds the group's number
-         * in the watch, or 0 to remove the group. */
-        ops_watch_group(b, h->session, h->scope.group, h->epoch);
+        ops_watch_group(b, request->watch, request->scope.group,
+                        request->group_number);
         return BATON_OK;
     case HUB_UNWATCH:
         /* the watch may have ended already */
-        (void)baton_unwatch(b, h->session);
+        (void)baton_unwatch(b, request->watch);
         return BATON_OK;
     case HUB_WATCH:
-        return watch(b, h);
+        return watch(b, request);
     }
     ASSERT(!"a call that the hub doesn't have");
     return BATON_INVALID;
 }
 
 /* If libbaton refuses a call, the hub gets that as the cluster's answer. */
-static void refuse(const struct cluster *c, const struct hub_call *h,
+static void refuse(const struct cluster *c, const struct hub_call *request,
                    enum baton_status status, uint64_t now_ms)
 {
     struct baton_reply reply = {.status = status};
@@ -331,9 +337,9 @@ static void refuse(const struct cluster *c, const struct hub_call *h,
                    "this relay can't ask the cluster now: %s",
                    status_name(status));
     const struct baton_event e = {
-        .type = h->type == HUB_WATCH ? BATON_WATCH_FAILED : BATON_DONE,
+        .type = request->type == HUB_WATCH ? BATON_WATCH_FAILED : BATON_DONE,
         .status = status,
-        .tag = h->tag,
+        .tag = request->tag,
         .scope = "",
         .device = "",
         .tab = "",
@@ -345,16 +351,21 @@ static void refuse(const struct cluster *c, const struct hub_call *h,
     hub_event(c->o.hub, &e, NULL, now_ms);
 }
 
+/* The hub's calls wait for the first complete list of revocations, because
+ * until then any page may have a revoked token. */
+static bool knows_revocations(const struct cluster *c)
+{
+    return c->o.revocations == NULL || c->o.revocations->in_force;
+}
+
+/* Returns true if the hub had a call. */
 static bool send_calls(struct cluster *c, uint64_t now_ms)
 {
     struct hub_call call;
     bool any = false;
-    /* The hub's calls wait for the first complete list of revocations, because
-     * until then any page may have a revoked token. */
-    while ((c->o.revocations == NULL || c->o.revocations->in_force) &&
-           hub_next_call(c->o.hub, &call)) {
+    while (knows_revocations(c) && hub_next_call(c->o.hub, &call)) {
         ASSERT(call.tag < CLUSTER_TAG_OWN);
-        enum baton_status status = carry_out(c->o.baton, &call);
+        enum baton_status status = start_call(c->o.baton, &call);
         if (status != BATON_OK) {
             refuse(c, &call, status, now_ms);
         } else {
@@ -367,22 +378,27 @@ static bool send_calls(struct cluster *c, uint64_t now_ms)
 
 /* --- the policy for reservations ------------------------------------------ */
 
-/* Reads the reservations' policy until it is known to be set. The same read
- * serves as the probe by which the hub tests whether a majority answers. */
+static const struct baton_query claims_query = {
+    .scope = {.namespace_name = CLAIMS_NAMESPACE}};
+
+/* Reads the reservations' policy until it is known to be set. */
 static void poll_policy(struct cluster *c, uint64_t now_ms)
 {
     const struct baton_call call = {.tag = TAG_GET_POLICY};
-    const struct baton_call probe = {.tag = TAG_PROBE, .timeout_ms = PROBE_MS};
-    const struct baton_query q = {
-        .scope = {.namespace_name = CLAIMS_NAMESPACE}};
-    if (!c->claims_ready && now_ms >= c->claims_ms) {
-        c->claims_ms = now_ms + CLAIMS_RETRY_MS;
-        (void)baton_policy(c->o.baton, &call, &q, NULL);
+    if (!c->claims_ready && now_ms >= c->next_policy_ms) {
+        c->next_policy_ms = now_ms + CLAIMS_RETRY_MS;
+        (void)baton_policy(c->o.baton, &call, &claims_query, NULL);
     }
-    /* Every relay may read this policy, and every node knows the request. */
-    if (now_ms >= c->probe_ms && hub_wants_probe(c->o.hub)) {
-        c->probe_ms = now_ms + PROBE_MS;
-        (void)baton_policy(c->o.baton, &probe, &q, NULL);
+}
+
+/* Tests for the hub whether a majority answers. The probe reads the same
+ * policy, because every relay may read it and every node knows the request. */
+static void probe_if_wanted(struct cluster *c, uint64_t now_ms)
+{
+    const struct baton_call call = {.tag = TAG_PROBE, .timeout_ms = PROBE_MS};
+    if (now_ms >= c->next_probe_ms && hub_wants_probe(c->o.hub)) {
+        c->next_probe_ms = now_ms + PROBE_MS;
+        (void)baton_policy(c->o.baton, &call, &claims_query, NULL);
     }
 }
 
@@ -427,8 +443,8 @@ static void take_lease(struct cluster *c, const struct baton_event *e)
     }
 }
 
-/* Gives the hub the lease's right to lead, from which it grants rights to tabs.
- * The right must not overtake libbaton's events, or this could happen:
+/* Takes a new reading of the lease's right to lead, which ends at until_ms. The
+ * right must not overtake libbaton's events, or this could happen:
  *
  *   1. A tab loses its leadership; that event waits in libbaton's queue.
  *   2. libbaton renews the lease, or opens a new one.
@@ -437,9 +453,8 @@ static void take_lease(struct cluster *c, const struct baton_event *e)
  * So the right's end, as read from libbaton, waits in c->reading. It moves to
  * c->right_until_ms once we have fetched all events that were queued at the
  * time of that reading. */
-static void pass_right(struct cluster *c, uint64_t now_ms)
+static void advance_right(struct cluster *c, uint64_t until_ms, uint64_t now_ms)
 {
-    const uint64_t until_ms = now_ms + baton_right_ms(c->o.baton);
     const struct event_counts events = client_event_counts(c->o.baton);
     /* An empty queue has no event to overtake, so the newest value needn't
      * wait. */
@@ -450,10 +465,22 @@ static void pass_right(struct cluster *c, uint64_t now_ms)
         c->right_until_ms = c->reading.until_ms;
         c->reading = (struct right_reading){until_ms, events.pushed_n, now_ms};
     }
+}
+
+/* Gives the hub the lease's right, from which it grants rights to tabs. */
+static void pass_right(struct cluster *c, uint64_t now_ms)
+{
+    const uint64_t until_ms = now_ms + baton_right_ms(c->o.baton);
+    advance_right(c, until_ms, now_ms);
     /* Only an extension waits. A right that has become shorter applies at once.
      */
     const uint64_t sure_ms = min_u64(c->right_until_ms, until_ms);
     hub_right(c->o.hub, max_u64(sure_ms, now_ms) - now_ms, now_ms);
+}
+
+static bool is_of_watch(const struct baton_event *e)
+{
+    return e->type >= BATON_WATCH_SESSION;
 }
 
 /* Returns the event's message if the hub needs it: for watches, and for answers
@@ -463,41 +490,63 @@ static const ProtobufCMessage *message_of(struct baton *b,
                                           const struct baton_event *e)
 {
     const struct baton_reply *r = e->reply;
-    /* The types from BATON_WATCH_SESSION on are the events of watches. */
-    const bool needed = e->type >= BATON_WATCH_SESSION ||
-                        (r != NULL && (r->sessions_n > 0 || r->json != NULL ||
-                                       baton_shared_of(r)->versions != NULL));
+    const bool needed =
+        is_of_watch(e) || (r != NULL && (r->sessions_n > 0 || r->json != NULL ||
+                                         baton_shared_of(r)->versions != NULL));
     return needed ? client_polled(b) : NULL;
 }
 
-/* Logs that the cluster's access control refused a call, or that a watch
- * failed. REASON_VERB means that the relay's roles don't allow the call, which
- * is final. If the cause is instead the relay's own token or lease, the page
- * isn't to blame, and the refusal may be temporary. The event is then changed
- * into an outage, with its reply in `scratch`, so that pages wait instead of
- * giving up. */
-static void take_refusal(struct cluster *c, struct baton_event *e,
-                         struct baton_reply *scratch, uint64_t now_ms)
+/* True if the cluster's access control has refused a call. */
+static bool is_denied_call(const struct baton_event *e)
 {
-    const bool of_call = e->reply != NULL && token_is_refusal(e->reply->reason);
-    if (!of_call && e->type < BATON_WATCH_SESSION) {
+    return e->status == BATON_NOT_ALLOWED && e->reply != NULL &&
+           token_is_refusal(e->reply->reason);
+}
+
+static bool is_watch_error(const struct baton_event *e)
+{
+    return e->type == BATON_WATCH_FAILED ||
+           (e->type == BATON_WATCH_RESET && e->status != BATON_OK) ||
+           (is_of_watch(e) && e->status == BATON_NOT_ALLOWED);
+}
+
+static void log_refusal(struct cluster *c, const char *message, uint64_t now_ms)
+{
+    if (now_ms < c->next_refusal_ms) {
         return;
     }
-    if (now_ms >= c->refusal_ms) {
-        char why[BATON_MESSAGE_BYTES];
-        (void)snprintf(why, sizeof why, "%s", e->message);
-        for (char *at = strchr(why, '"'); at != NULL; at = strchr(at, '"')) {
-            *at = '\'';
-        }
-        c->refusal_ms = now_ms + REFUSAL_MS;
-        log_write(LOG_WARN, "cluster_refused why=\"%s\"", why);
+    char why[BATON_MESSAGE_BYTES];
+    (void)snprintf(why, sizeof why, "%s", message);
+    for (char *at = strchr(why, '"'); at != NULL; at = strchr(at, '"')) {
+        *at = '\'';
     }
-    if (of_call && e->reply->reason != REASON_VERB) {
-        *scratch = *e->reply;
-        scratch->status = BATON_UNAVAILABLE;
-        e->status = BATON_UNAVAILABLE;
-        e->reply = scratch;
+    c->next_refusal_ms = now_ms + REFUSAL_MS;
+    log_write(LOG_WARN, "cluster_refused why=\"%s\"", why);
+}
+
+static void pass_event(struct cluster *c, struct baton_event e,
+                       const ProtobufCMessage *m, uint64_t now_ms)
+{
+    ASSERT(e.tag < CLUSTER_TAG_OWN);
+    time_answer(c, &e, now_ms);
+    const bool denied = is_denied_call(&e);
+    if (denied || is_watch_error(&e)) {
+        log_refusal(c, e.message, now_ms);
     }
+    /* REASON_VERB is final: the relay's roles don't allow the call. The other
+     * reasons concern the relay's own token or lease, and may pass. The hub
+     * gets those as an outage, so that pages wait instead of giving up. */
+    struct baton_reply outage;
+    if (denied && e.reply->reason != REASON_VERB) {
+        outage = *e.reply;
+        outage.status = BATON_UNAVAILABLE;
+        e.status = BATON_UNAVAILABLE;
+        e.reply = &outage;
+    }
+    arena_reset(&c->arena);
+    /* The message has no other reader, so its names may change in place. */
+    canonical_names_event(&e, (ProtobufCMessage *)(uintptr_t)m, &c->arena);
+    hub_event(c->o.hub, &e, m, now_ms);
 }
 
 /* True if a source that has given n items in this turn may give another. */
@@ -510,7 +559,6 @@ static void receive_events(struct cluster *c, struct slice slice)
 {
     struct baton *b = c->o.baton;
     struct baton_event e;
-    struct baton_reply scratch;
     const uint64_t now_ms = slice.now_ms;
     const uint64_t until_us = host_now_us() + slice.us;
     for (uint32_t n = 0; has_time(n, until_us) && baton_poll(b, 0, &e); n++) {
@@ -530,30 +578,17 @@ static void receive_events(struct cluster *c, struct slice slice)
         } else if (e.tag == TAG_PROBE) {
             hub_probed(c->o.hub, e.status == BATON_OK, now_ms);
         } else {
-            ASSERT(e.tag < CLUSTER_TAG_OWN);
-            time_answer(c, &e, now_ms);
-            if (e.status == BATON_NOT_ALLOWED || e.type == BATON_WATCH_FAILED ||
-                (e.type == BATON_WATCH_RESET && e.status != BATON_OK)) {
-                take_refusal(c, &e, &scratch, now_ms);
-            }
-            arena_reset(&c->arena);
-            /* the message is ours alone, so it may be changed */
-            canonical_names_event(&e, (ProtobufCMessage *)(uintptr_t)m,
-                                  &c->arena);
-            hub_event(c->o.hub, &e, m, now_ms);
+            pass_event(c, e, m, now_ms);
         }
     }
 }
 
 /* --- mail ----------------------------------------------------------------- */
 
-/* Reports changed links to the hub, and sends the hub's mail to other relays,
- * which are addressed by their leases. Returns true if there was any work. */
-static bool send_mail(struct cluster *c, uint64_t now_ms)
+/* Reports to the hub which links to other relays have opened or failed. Returns
+ * true if there were any. */
+static bool pass_link_changes(struct cluster *c, uint64_t now_ms)
 {
-    uint8_t *bytes = c->mail;
-    const Pb__RelayMail *mail = NULL;
-    uint64_t lease = 0;
     bool any = false;
     struct backplane_change change;
     while (c->o.backplane != NULL &&
@@ -561,6 +596,17 @@ static bool send_mail(struct cluster *c, uint64_t now_ms)
         any = true;
         hub_link_changed(c->o.hub, change.lease, change.open, now_ms);
     }
+    return any;
+}
+
+/* Sends the hub's mail to other relays, which are addressed by their leases.
+ * Returns true if there was any. */
+static bool send_mail(struct cluster *c)
+{
+    uint8_t *bytes = c->mail;
+    const Pb__RelayMail *mail = NULL;
+    uint64_t lease = 0;
+    bool any = false;
     while (hub_next_mail(c->o.hub, &lease, &mail)) {
         any = true;
         size_t n = codec_encode(&mail->base, bytes, BACKPLANE_MAIL_MAX);
@@ -621,8 +667,8 @@ static void log_steps(const struct cluster *c)
 
 void cluster_take(struct cluster *c, struct slice slice)
 {
-    /* While a longer right waits for events (pass_right()), they get more time,
-     * so that the tabs' rights don't run out. */
+    /* While a longer right waits for events (advance_right()), they get more
+     * time, so that the tabs' rights don't run out. */
     const bool behind =
         client_event_counts(c->o.baton).fetched_n < c->reading.events_n;
     receive_events(c, behind ? slice_for(slice, c->reading.at_ms) : slice);
@@ -630,8 +676,8 @@ void cluster_take(struct cluster *c, struct slice slice)
         receive_mail(c, slice);
     }
     pass_right(c, slice.now_ms);
-    if (slice.now_ms >= c->watch_age_ms) {
-        c->watch_age_ms = slice.now_ms + WATCH_AGE_MS;
+    if (slice.now_ms >= c->next_watch_age_ms) {
+        c->next_watch_age_ms = slice.now_ms + WATCH_AGE_MS;
         /* The tag 0 asks for the highest lag of all watches. */
         hub_watch_age(c->o.hub, baton_watch_age_ms(c->o.baton, 0));
     }
@@ -645,10 +691,12 @@ void cluster_give(struct cluster *c, uint64_t now_ms)
      * safeguard against endless rounds. */
     for (uint32_t round = 0; any && round < 8; round++) {
         any = send_calls(c, now_ms);
-        any = send_mail(c, now_ms) || any;
+        any = pass_link_changes(c, now_ms) || any;
+        any = send_mail(c) || any;
     }
     log_steps(c);
     poll_policy(c, now_ms);
+    probe_if_wanted(c, now_ms);
     if (c->discovery != NULL) {
         discovery_tick(c->discovery, now_ms);
     }

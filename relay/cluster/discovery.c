@@ -243,8 +243,8 @@ bool discovery_event(struct discovery *d, const struct baton_event *e,
         d->session = 0;
         return false; /* others need this event too */
     }
-    /* What remains for this module are notices about its own session. They
-     * answer no call, so they have no tag. */
+    /* Of the other events, only notices about this relay's own session matter
+     * here. They answer no call, so they have no tag. */
     if (d->session == 0 || e->session != d->session || e->tag != 0) {
         return false;
     }

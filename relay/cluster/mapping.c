@@ -14,22 +14,35 @@
 #define RETRY_MS    5000
 #define ERROR_BYTES 1024
 
+/* Returns the map's pattern for the same namespaces as `p`, or NULL. */
+static const struct cluster_pattern *
+find_pattern(const struct cluster_map *map, const struct cluster_pattern *p)
+{
+    for (uint32_t i = 0; i < map->patterns_n; i++) {
+        const struct cluster_pattern *q = &map->patterns[i];
+        if (q->prefix == p->prefix && strcmp(q->name, p->name) == 0) {
+            return q;
+        }
+    }
+    return NULL;
+}
+
 /* True if `b` has each pattern of `a`, for the same cluster. Two clusters are
  * the same if both are the default, or if they share an address. */
 static bool covers(const struct cluster_map *a, const struct cluster_map *b)
 {
     for (uint32_t i = 0; i < a->patterns_n; i++) {
         const struct cluster_pattern *p = &a->patterns[i];
-        const struct cluster_pattern *q = b->patterns;
-        while (q < b->patterns + b->patterns_n &&
-               (q->prefix != p->prefix || strcmp(q->name, p->name) != 0)) {
-            q++;
+        const struct cluster_pattern *q = find_pattern(b, p);
+        if (q == NULL) {
+            return false;
         }
-        if (q == b->patterns + b->patterns_n ||
-            (p->cluster == CLUSTER_MAP_DEFAULT
-                 ? q->cluster != CLUSTER_MAP_DEFAULT
-                 : !cluster_map_overlap(a->clusters[p->cluster].endpoints,
-                                        b->clusters[q->cluster].endpoints))) {
+        const bool same_cluster =
+            p->cluster == CLUSTER_MAP_DEFAULT
+                ? q->cluster == CLUSTER_MAP_DEFAULT
+                : cluster_map_overlap(a->clusters[p->cluster].endpoints,
+                                      b->clusters[q->cluster].endpoints);
+        if (!same_cluster) {
             return false;
         }
     }

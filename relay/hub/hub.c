@@ -148,7 +148,7 @@ static void free_tabs(struct hub *h)
             hub_lead_forget(t);
             free((void *)(uintptr_t)t->last_will.state.data);
             free(t->capabilities.features);
-            hub_group_drop(h, t->user);
+            hub_group_drop(h, t->conn_group);
             free(t);
         }
         hub_device_trim(h, d);
@@ -215,11 +215,11 @@ void hub_close(struct hub *h)
 /* --- inputs --------------------------------------------------------------- */
 
 void hub_frame(struct hub *h, hub_conn id, const Pb__TabFrame *frame,
-               const struct token_grant *grant, uint64_t now_ms)
+               const struct token_grant *token, uint64_t now_ms)
 {
     h->now_ms = now_ms;
     struct browser_conn *c = hub_conn_of(h, id);
-    if (c == NULL || c->closing != PB__CLOSE_CODE__CLOSE_NONE) {
+    if (c == NULL || conn_is_closing(c)) {
         return;
     }
     h->counts.frames_in++;
@@ -227,7 +227,7 @@ void hub_frame(struct hub *h, hub_conn id, const Pb__TabFrame *frame,
     if (frame->op_case == PB__TAB_FRAME__OP_ROOM && c->group != NULL) {
         hub_member_frame(h, c, frame->room);
     } else {
-        hub_conn_frame(h, c, frame, grant);
+        hub_conn_frame(h, c, frame, token);
     }
 }
 
@@ -352,7 +352,7 @@ static uint32_t serve_conn(struct hub *h, struct browser_conn *c)
 {
     const uint32_t tabs_n = c->tabs_n;
     hub_conn_due(h, c);
-    return tabs_n + (c->closing != PB__CLOSE_CODE__CLOSE_NONE ? CLOSE_WORK : 0);
+    return tabs_n + (conn_is_closing(c) ? CLOSE_WORK : 0);
 }
 
 uint64_t hub_tick(struct hub *h, uint64_t now_ms)

@@ -133,10 +133,10 @@ hub_conn hub_connect(struct hub *h, uint64_t now_ms);
  * connection doesn't replace the device's real connection. */
 void hub_only_leaves(struct hub *h, hub_conn c);
 /* Handles a frame from the client. All names but a hello's device must have
- * their canonical form (relay/cluster/canonical_names.h). `grant` is the
- * verified token of a hello or TabToken, and NULL with other frames. */
+ * their canonical form (relay/cluster/canonical_names.h). `token` has the
+ * verified claims of a hello or TabToken, and NULL with other frames. */
 void hub_frame(struct hub *h, hub_conn c, const Pb__TabFrame *frame,
-               const struct token_grant *grant, uint64_t now_ms);
+               const struct token_grant *token, uint64_t now_ms);
 void hub_disconnect(struct hub *h, hub_conn c, uint64_t now_ms);
 /* Asks the client to sign a challenge with the key that its token is bound to,
  * also before its hello. */
@@ -216,10 +216,12 @@ uint32_t hub_connections(const struct hub *h);
 struct hub_counts {
     /* How many of each exist now. */
     uint64_t connections, memberships, tabs, sessions, leaders;
-    /* The last three count how often a connection's queue was full, so that the
-     * hub dropped its Views, refused a direct message of any urgency, or closed
-     * the connection. */
-    uint64_t frames_in, frames_out, dropped_presence, refused_bulk, closed_slow;
+    uint64_t frames_in, frames_out;
+    /* These count how often a connection's send queue was full, so that the hub
+     * dropped its Views or closed the connection. */
+    uint64_t dropped_presence, closed_slow;
+    /* Counts the messages and writes that a full queue has refused. */
+    uint64_t refused_queue_full;
     /* `closed_rate` counts connections closed with CLOSE_RATE. `fenced` counts
      * messages refused because their tab didn't lead under the epoch that it
      * claimed. `silent` counts tabs that stopped answering pings. `resumed` and

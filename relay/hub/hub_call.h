@@ -67,7 +67,7 @@ struct correlation {
 };
 
 /* A call, from its queueing until its answer. Each type uses only some fields
- * (enum hub_call_type). `tab`, `reservation`, `writer` and `conn` decide which
+ * (enum hub_call_type). `tab`, `reservation`, `writes` and `conn` decide which
  * feature gets the answer. */
 struct pending_call {
     struct pending_call *next;
@@ -86,14 +86,17 @@ struct pending_call {
     struct hub_namespace *ns;
     /* Not NULL if the call is a step in reserving a key (hub_reserve.c). */
     struct reservation *reservation;
-    /* The *writer*, a connection's queue of writes, that a HUB_READ or
-     * HUB_WRITE serves. A read without a writer fetches the rights of `conn` in
-     * its room. Without `conn` as well, it is the group's catch-up read of new
-     * keys or kept messages, as `catchup` says. */
-    struct writer *writer;
-    /* The size of the writer's request, for the limits and the users' turns. */
+    /* The write queue that a HUB_READ or HUB_WRITE serves. A read without a
+     * write queue fetches the rights of `conn` in its room. Without `conn` as
+     * well, it is the group's catch-up read of new keys or kept messages, as
+     * `catchup` says. */
+    struct write_queue *writes;
+    /* The size of the write queue's request, for the limits and the users'
+     * turns. */
     uint32_t write_bytes;
     enum catchup_kind catchup;
+    /* A catch-up read fetches the changes after this revision. */
+    uint64_t read_since;
     /* A reference to the group that the call is about, or NULL. Unless the call
      * is urgent, it waits in this group's queue. */
     struct hub_group *group;
@@ -102,11 +105,11 @@ struct pending_call {
     /* A HUB_GROUP_SET owns a copy of the name, because its group may be freed
      * first. */
     char *group_name;
-    /* Calls about a watch reuse these two for its tag and a group's number
-     * (hub_uplink.h). A catch-up read stores in `epoch` the revision after
-     * which it reads. */
     uint64_t session;
     uint64_t epoch;
+    /* These two go into the fields of struct hub_call with the same names. */
+    uint64_t watch;
+    uint64_t group_number;
     /* The data that a leader leaves to its successor; owned. */
     struct bytes state;
     /* The connection that waits for the result; 0: none. Ids are reused, so
@@ -122,7 +125,7 @@ struct pending_call {
     bool reopens;
     /* True if the call reports `idle` or a tab's features, which an older
      * cluster refuses. */
-    bool modern;
+    bool needs_new_cluster;
     /* True for each level at which the call reports that the tab has no
      * work. */
     bool idle[HUB_LEVELS];

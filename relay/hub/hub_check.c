@@ -40,7 +40,7 @@ static void check_tab(const struct hub *h, const struct tab *t)
     ASSERT_IMPLIES(hub_session_next(h, t, &type),
                    t->call.queued || t->call.throttled);
     const struct user_calls *session_calls =
-        &t->user->calls[CALLS_SESSIONS - 1];
+        &t->conn_group->calls[CALLS_SESSIONS - 1];
     /* A user with a queued call waits for a turn, or is at the limit. */
     ASSERT_IMPLIES(t->call.queued, session_calls->position != 0 ||
                                        session_calls->out == USER_JOBS_OUT_MAX);
@@ -73,16 +73,15 @@ static uint32_t check_device(const struct hub *h, const struct hub_device *d)
 static uint32_t check_conn(const struct hub *h, const struct browser_conn *c)
 {
     uint32_t n = 0;
-    uint32_t slots_n = 0;
+    uint32_t contenders_n = 0;
     for (const struct tab *t = c->tabs; t != NULL; t = t->conn_next) {
         /* Only a contender belongs to another device than its connection. */
         ASSERT(t->conn == c && (t->device == c->device) == !t->is_contender);
-        slots_n += t->is_contender;
+        contenders_n += t->is_contender;
         n++;
     }
     ASSERT(n == c->tabs_n);
-    /* slots_n counts the connection's contenders. */
-    ASSERT(slots_n == c->slots_n);
+    ASSERT(contenders_n == c->contenders_n);
     ASSERT(h->conns[c->id] == c);
     uint32_t frames_n = 0;
     for (int i = 0; c->out != NULL && i < HUB_CLASSES; i++) {
@@ -94,7 +93,7 @@ static uint32_t check_conn(const struct hub *h, const struct browser_conn *c)
      * has such a read pending. */
     ASSERT_IMPLIES(c->kept.at.in_read, c->group->reading[CATCHUP_KEPT]);
     /* Each connection has a next deadline, unless it's being closed. */
-    ASSERT((c->timer != 0) == (c->closing == PB__CLOSE_CODE__CLOSE_NONE));
+    ASSERT((c->timer != 0) == (!conn_is_closing(c)));
     return n;
 }
 
@@ -107,10 +106,10 @@ static uint32_t check_members(const struct hub *h, const struct browser_conn *c)
          m = m->next) {
         ASSERT(m->outer == c && m->inner->member == m);
         ASSERT_IMPLIES(m->inner->group != NULL, (m->rights & ROOM_READ) != 0);
-        ASSERT_IMPLIES(c->closing != 0, m->inner->closing != 0);
+        ASSERT_IMPLIES(conn_is_closing(c), conn_is_closing(m->inner));
         /* Only hub_next_ready() ends a closing membership, so the inner
          * connection must be in that function's queue. */
-        ASSERT_IMPLIES(m->inner->closing != 0, m->inner->ready);
+        ASSERT_IMPLIES(conn_is_closing(m->inner), m->inner->ready);
         n++;
     }
     ASSERT_IMPLIES(n > 0, n == c->rooms->n && n <= ROOMS_PER_DEVICE_MAX);

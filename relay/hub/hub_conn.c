@@ -84,7 +84,7 @@ void hub_conn_end(struct hub *h, struct browser_conn *c)
     while (c->tabs != NULL) {
         hub_tab_park(h, c->tabs);
     }
-    hub_writer_leave(h, c);
+    hub_writes_leave(h, c);
     hub_upcalls_leave(h, c);
     if (c->group != NULL) {
         struct hub_group *group = c->group;
@@ -130,8 +130,8 @@ void hub_close_connection(struct hub *h, hub_conn id, Pb__CloseCode code,
 
 static void forget_writes(struct hub *h, const struct browser_conn *c)
 {
-    if (c->writer != NULL) {
-        hub_writer_forget(h, c->writer);
+    if (c->writes != NULL) {
+        hub_writes_forget(h, c->writes);
     }
 }
 
@@ -176,6 +176,16 @@ void hub_challenge(struct hub *h, hub_conn c, Pb__Challenge *challenge)
     (void)hub_send(h, hub_conn_of(h, c), HUB_CONTROL, &frame);
 }
 
+static bool has_key(const uint64_t *keys, size_t n, uint64_t key)
+{
+    for (size_t i = 0; i < n; i++) {
+        if (keys[i] == key) {
+            return true;
+        }
+    }
+    return false;
+}
+
 uint32_t hub_keys(struct hub *h, const uint64_t *keys, size_t n,
                   uint64_t now_ms)
 {
@@ -183,18 +193,14 @@ uint32_t hub_keys(struct hub *h, const uint64_t *keys, size_t n,
     h->now_ms = now_ms;
     for (hub_conn id = 1; id <= h->o.connections_max; id++) {
         struct browser_conn *c = h->conns[id];
-        size_t i = 0;
-        while (c != NULL && i < n && keys[i] != c->key) {
-            i++;
-        }
-        const bool still_valid = i < n;
         /* With key 0, the connection has no signing key yet, or an earlier call
          * has withdrawn it. */
-        if (c == NULL || c->key == 0 || still_valid) {
+        if (c == NULL || c->signing_key == 0 ||
+            has_key(keys, n, c->signing_key)) {
             continue;
         }
         gone_n++;
-        c->key = 0;
+        c->signing_key = 0;
         /* The factor is 2^32 divided by the golden ratio. Its multiples spread
          * evenly for any number of devices. fraction / 2^32 is the part of
          * KEY_GONE_MS that this connection gets. */
@@ -238,30 +244,32 @@ static bool charge_frame(struct hub *h, struct browser_conn *c,
  * user. */
 static void take_frame(struct hub *h, struct browser_conn *c,
                        const Pb__TabFrame *frame,
-                       const struct token_grant *grant)
+                       const struct token_grant *token)
 {
     const bool hello = frame->op_case == PB__TAB_FRAME__OP_HELLO;
-    const bool token = frame->op_case == PB__TAB_FRAME__OP_TOKEN;
-    if (hello != (c->group == NULL)) {
+    const bool renewal = frame->op_case == PB__TAB_FRAME__OP_TOKEN;
+    const bool had_hello = c->group != NULL;
+    if (hello && had_hello) {
+        hub_conn_close(h, c, PB__CLOSE_CODE__CLOSE_PROTOCOL, "a second hello");
+    } else if (!hello && !had_hello) {
         hub_conn_close(h, c, PB__CLOSE_CODE__CLOSE_PROTOCOL,
-                       hello ? "a second hello" : "expected a hello first");
-    } else if ((hello || token) && grant == NULL) {
+                       "expected a hello first");
+    } else if ((hello || renewal) && token == NULL) {
         hub_conn_close(h, c, PB__CLOSE_CODE__CLOSE_TOKEN,
                        "the token wasn't accepted");
     } else if (hello) {
-        hub_hello(h, c, frame, grant);
-    } else if (token) {
-        hub_token(h, c, grant, frame->id);
+        hub_hello(h, c, frame, token);
+    } else if (renewal) {
+        hub_token(h, c, token, frame->id);
     } else if (!hub_owner_buffer(h, c, frame)) {
         hub_op(h, c, frame);
     }
 }
 
 void hub_conn_frame(struct hub *h, struct browser_conn *c,
-                    const Pb__TabFrame *frame, const struct token_grant *grant)
+                    const Pb__TabFrame *frame, const struct token_grant *token)
 {
-    if (c->closing != PB__CLOSE_CODE__CLOSE_NONE ||
-        !charge_frame(h, c, frame)) {
+    if (conn_is_closing(c) || !charge_frame(h, c, frame)) {
         return;
     }
     if (frame->correlation_id.len == sizeof h->correlation.id) {
@@ -269,7 +277,7 @@ void hub_conn_frame(struct hub *h, struct browser_conn *c,
         memcpy(h->correlation.id, frame->correlation_id.data,
                sizeof h->correlation.id);
     }
-    take_frame(h, c, frame, grant);
+    take_frame(h, c, frame, token);
     h->correlation.known = false;
 }
 
@@ -290,13 +298,13 @@ void hub_conn_due(struct hub *h, struct browser_conn *c)
     }
     if (h->now_ms >= c->token_until_ms) {
         hub_conn_close(h, c, PB__CLOSE_CODE__CLOSE_TOKEN,
-                       c->key == 0 ? "the token's key isn't valid any more"
-                                   : "the token has expired");
+                       c->signing_key == 0
+                           ? "the token's key isn't valid any more"
+                           : "the token has expired");
         return;
     }
     hub_check_silence(h, c);
-    if (h->now_ms >= c->next_ping_ms &&
-        c->closing == PB__CLOSE_CODE__CLOSE_NONE) {
+    if (h->now_ms >= c->next_ping_ms && !conn_is_closing(c)) {
         hub_ping(h, c);
     }
     hub_conn_schedule(h, c);

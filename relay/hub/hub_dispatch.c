@@ -13,6 +13,13 @@
  * cluster), so that tabs get their sessions soon after an outage. */
 #define PROBE_MAX_MS 2000
 
+/* True if a read is for one member's rights in a room. A catch-up read serves
+ * the whole group, and so names no connection. */
+static bool reads_admission(const struct pending_call *c)
+{
+    return c->conn != 0;
+}
+
 void hub_call_free(struct hub *h, struct pending_call *c)
 {
     hub_call_end(h, c);
@@ -36,6 +43,8 @@ static void fill_call(struct hub *h, const struct pending_call *c,
         .scope.group = c->group_name,
         .session = c->session,
         .epoch = c->epoch,
+        .watch = c->watch,
+        .group_number = c->group_number,
         .accept = c->accept,
         .state = c->state,
         .correlation = c->correlation.known ? c->correlation.id : NULL,
@@ -126,6 +135,17 @@ static void fill_session_call(struct hub *h, struct pending_call *c,
     }
 }
 
+/* Builds a read or write for the feature that has queued it. Returns NULL if
+ * the call is no longer needed. */
+static ProtobufCMessage *shared_begin(struct hub *h, struct pending_call *c)
+{
+    if (c->writes != NULL) {
+        return hub_write_begin(h, c->writes);
+    }
+    return reads_admission(c) ? hub_admission_begin(h, c)
+                              : hub_catchup_begin(h, c);
+}
+
 /* The content of a call for a session or for shared data is chosen only now, so
  * that one call covers all that happened while it waited. False: the call is no
  * longer needed. */
@@ -145,14 +165,11 @@ static bool begin_call(struct hub *h, struct pending_call *c,
         return false;
     }
     fill_call(h, c, out);
-    if (c->class != CALLS_URGENT) {
-        /* The call serves a connection's queue of writes, reads a member's
-         * rights in a room, or reads the group's new keys or kept messages. */
-        out->op = c->writer != NULL ? hub_write_begin(h, c->writer)
-                  : c->conn != 0    ? hub_admission_begin(h, c)
-                                    : hub_catchup_begin(h, c);
+    if (c->class == CALLS_URGENT) {
+        return true;
     }
-    return c->class == CALLS_URGENT || out->op != NULL;
+    out->op = shared_begin(h, c);
+    return out->op != NULL;
 }
 
 bool hub_next_call(struct hub *h, struct hub_call *out)
@@ -210,11 +227,9 @@ static void shared_done(struct hub *h, const struct pending_call *c,
         hub_answered(h);
     }
     h->counts.calls_failed += status_is_temporary(r->status);
-    /* The call served a connection's queue of writes, read a member's rights in
-     * a room, or read the group's new keys or kept messages. */
-    if (c->writer != NULL) {
-        hub_write_done(h, c->writer, r, page);
-    } else if (c->conn != 0) {
+    if (c->writes != NULL) {
+        hub_write_done(h, c->writes, r, page);
+    } else if (reads_admission(c)) {
         hub_member_read(h, c, r, page);
     } else {
         hub_catchup_done(h, c, r, page);

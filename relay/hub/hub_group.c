@@ -38,12 +38,10 @@ void hub_ask_cluster(struct hub *h)
 static void update_watch(struct hub *h, const struct hub_group *g,
                          uint64_t number)
 {
-    /* Calls about a watch carry its tag in `session`, and the number in
-     * `epoch`. */
     const struct pending_call c = {.type = HUB_GROUP_SET,
                                    .group_name = (char *)group_name(g->cached),
-                                   .session = g->ns->watch,
-                                   .epoch = number};
+                                   .watch = g->ns->watch,
+                                   .group_number = number};
     if (g->ns->watch != 0) {
         (void)hub_call(h, &c);
     }
@@ -97,8 +95,7 @@ static bool watch_is_queued(const struct hub *h, const struct hub_namespace *ns)
 static void namespace_free(struct hub *h, struct hub_namespace *ns)
 {
     if (ns->watch != 0) {
-        const struct pending_call c = {.type = HUB_UNWATCH,
-                                       .session = ns->watch};
+        const struct pending_call c = {.type = HUB_UNWATCH, .watch = ns->watch};
         (void)hub_call(h, &c);
         (void)map_take(&h->watches, ns->watch, ns);
     }
@@ -137,7 +134,7 @@ struct hub_group *hub_group_get(struct hub *h, const char *namespace_name,
     if (g != NULL) {
         /* An idle group has ignored its events, so the cluster may have stored
          * a message for it at any revision so far. */
-        g->kept_at = g->refs == 0 ? group_revision(cached) : g->kept_at;
+        g->newest_kept = g->refs == 0 ? group_revision(cached) : g->newest_kept;
         h->idle_groups_n -= g->refs == 0;
         /* `g` has its own reference to the cached group already. */
         group_release(h->cache, cached);
@@ -204,7 +201,7 @@ void hub_group_drop(struct hub *h, struct hub_group *g)
     /* In any case the group stays until its rate limit has recovered, or
      * reconnecting would reset the limit. */
     const uint64_t over_ms =
-        max_u64(rate_over_ms(g->paid), h->now_ms + (stays ? GROUP_IDLE_MS : 0));
+        max_u64(rate_over_ms(g->rate), h->now_ms + (stays ? GROUP_IDLE_MS : 0));
     /* An idle group gets no presence from other relays, so it must ask again
      * later. Its pause between Views ends here, because the timer now serves
      * its expiry. */

@@ -48,18 +48,18 @@ struct hub_group {
     /* The group's queues of calls, by call_class - 1: urgent calls wait in the
      * hub. */
     struct user_calls calls[CALL_CLASSES - 1];
-    /* The size of the group's waiting writes, which hub_writer.c limits. */
+    /* The size of the group's waiting writes, which hub_writes.c limits. */
     uint64_t writes_bytes;
     /* The watch knows of no kept message (one that the cluster stores) after
      * this revision. It is the revision of the last reported message, or the
      * revision at which the group's state was loaded. */
-    uint64_t kept_at;
-    /* With kept_at and read_to, this lets hub_copies.c judge whether an early
-     * copy would overtake a kept message. An *early copy* goes straight to
-     * connected tabs, before the cluster has stored the message. */
+    uint64_t newest_kept;
+    /* With newest_kept and kept_read_to, this lets hub_copies.c judge whether
+     * an early copy would overtake a kept message. An *early copy* goes
+     * straight to connected tabs, before the cluster has stored the message. */
     struct recent_senders senders;
     /* The cluster's revision at the last read of the group's kept messages. */
-    uint64_t read_to;
+    uint64_t kept_read_to;
     /* In an idle group, this timer ends the group. Otherwise it ends the pause
      * between two Views (hub_view.c). */
     uint32_t timer;
@@ -67,7 +67,7 @@ struct hub_group {
     bool is_room;
     /* The state of the user's or room's rate limit. An idle group stays until
      * the limit has recovered, or reconnecting would reset it. */
-    rate_mark paid;
+    rate_mark rate;
     uint32_t conns_n;
     /* Counts the reserved keys (hub_reserve.c), which keep an idle group
      * watched. */
@@ -103,7 +103,7 @@ struct hub_device {
     uint64_t number;
     /* The revision of the last kept message that was confirmed to the device's
      * tabs. Early copies of later messages must not overtake that message. */
-    uint64_t posted;
+    uint64_t confirmed_revision;
     /* The app's text about the device, as last published here; owned. NULL:
      * none. */
     char *activity;

@@ -18,7 +18,7 @@
 struct browser_conn *hub_conn_make(struct hub *h, struct membership *member);
 /* As hub_frame(), for all frames but a TabRoom. */
 void hub_conn_frame(struct hub *h, struct browser_conn *c,
-                    const Pb__TabFrame *frame, const struct token_grant *grant);
+                    const Pb__TabFrame *frame, const struct token_grant *token);
 /* Frees a connection that has no memberships. */
 void hub_conn_end(struct hub *h, struct browser_conn *c);
 /* Handles the connection's timer: hello deadline, pings, silence, expired
@@ -36,10 +36,10 @@ void hub_call_free(struct hub *h, struct pending_call *c);
 /* --- hub_hello.c ---------------------------------------------------------- */
 /* Accepts the connection into its group and sends a Welcome, or closes it. */
 void hub_hello(struct hub *h, struct browser_conn *c, const Pb__TabFrame *frame,
-               const struct token_grant *grant);
+               const struct token_grant *token);
 /* Takes a renewed token. `re` is the id of its frame. */
 void hub_token(struct hub *h, struct browser_conn *c,
-               const struct token_grant *grant, uint32_t re);
+               const struct token_grant *token, uint32_t re);
 
 /* --- hub_watch.c ---------------------------------------------------------- */
 /* Takes a BATON_WATCH_* event, with its message or NULL. */
@@ -94,12 +94,12 @@ const char *hub_name_error(struct hub *h, const char *whose, const char *name);
 bool hub_name_is_canonical(const char *name);
 /* A client labels its writes with a random number, the *writer*, and each
  * message with an id. The cluster drops late writes and repeated messages by
- * these numbers. Pass either number as `writer`. The result is the value to
- * send to the cluster: unchanged in a user's group, but hashed with the device
- * in a room. Otherwise a member could use another member's number, and get that
+ * these numbers. Pass either number as `id`. The result is the value to send to
+ * the cluster: unchanged in a user's group, but hashed with the device in a
+ * room. Otherwise a member could use another member's number, and get that
  * member's data dropped. */
-uint64_t hub_writer_number(const struct hub_group *g, const char *device,
-                           uint64_t writer);
+uint64_t hub_id_for_cluster(const struct hub_group *g, const char *device,
+                            uint64_t id);
 
 /* --- hub_packet.c --------------------------------------------------------- */
 /* Returns zeroed memory. Without memory, an assertion ends the process; a

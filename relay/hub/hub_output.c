@@ -15,7 +15,7 @@
  * connection. */
 static void pass_outward(struct hub *h, struct membership *m)
 {
-    if (m->inner->closing != PB__CLOSE_CODE__CLOSE_NONE) {
+    if (conn_is_closing(m->inner)) {
         hub_member_close(h, m);
         return;
     }
@@ -110,7 +110,7 @@ static struct packet *take_packet(struct hub *h, struct browser_conn *c)
     if (made_space) {
         /* Writes, reads and backend calls pause while the queue has no space
          * for their results. */
-        hub_writer_wake(h, c->writer);
+        hub_writes_wake(h, c->writes);
         hub_catchup_wake(h, c);
         hub_upcalls_wake(h, c);
     }
@@ -160,8 +160,7 @@ static struct packet *take_any(struct hub *h, struct browser_conn *outer)
 {
     /* A closing connection needs only the frames of its own queue, not those of
      * its rooms. */
-    const bool has_rooms =
-        outer->rooms != NULL && outer->closing == PB__CLOSE_CODE__CLOSE_NONE;
+    const bool has_rooms = outer->rooms != NULL && !conn_is_closing(outer);
     /* As in take_packet(), which busy rooms could keep the outer connection
      * from reaching. */
     if (has_rooms && outer->out == NULL && !outer->has_view) {

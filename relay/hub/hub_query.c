@@ -81,24 +81,23 @@ bool hub_name_is_canonical(const char *name)
     return form.data != NULL && bytes_same(form, codec_text(name));
 }
 
-/* The hash is cryptographic, because a room's member chooses `writer`, the
- * label of its writes, and could otherwise aim at another member's number. The
- * result is cut to the bits that JavaScript holds exactly. The lowest bit is
- * set, since 0 means "none". */
-uint64_t hub_writer_number(const struct hub_group *g, const char *device,
-                           uint64_t writer)
+/* The hash is cryptographic, because a room's member chooses `id`, and could
+ * otherwise aim at another member's number. The result is cut to the bits that
+ * JavaScript holds exactly. The lowest bit is set, since 0 means "none". */
+uint64_t hub_id_for_cluster(const struct hub_group *g, const char *device,
+                            uint64_t id)
 {
-    if (!g->is_room || writer == 0) {
-        return writer;
+    if (!g->is_room || id == 0) {
+        return id;
     }
-    uint8_t both[sizeof writer + NAME_BYTES_MAX + 1];
+    uint8_t both[sizeof id + NAME_BYTES_MAX + 1];
     uint8_t hash[SHA256_DIGEST_LENGTH];
     const size_t n = strlen(device);
     ASSERT(n <= NAME_BYTES_MAX);
-    memcpy(both, &writer, sizeof writer);
-    memcpy(both + sizeof writer, device, n + 1);
-    memcpy(&writer, SHA256(both, sizeof writer + n, hash), sizeof writer);
-    return writer >> (64 - HUB_ID_BITS) | 1;
+    memcpy(both, &id, sizeof id);
+    memcpy(both + sizeof id, device, n + 1);
+    memcpy(&id, SHA256(both, sizeof id + n, hash), sizeof id);
+    return id >> (64 - HUB_ID_BITS) | 1;
 }
 
 const char *hub_device_key(const struct hub *h, hub_conn c)

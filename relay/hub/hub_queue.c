@@ -177,17 +177,24 @@ bool hub_queue_merge_views(struct browser_conn *c)
     return entry == NULL;
 }
 
-/* Compares a class of `bytes`, and its user's total, with the limits for
- * holding back. `quarters` is 4 for the limits themselves, and 5 to include the
- * extra quarter. h->direct_bytes has a size of five quarters, so the test for 4
- * asks whether one quarter is still free. */
-static bool is_within(const struct hub *h, const struct browser_conn *c,
-                      uint64_t bytes, uint64_t quarters)
+/* True if the edge may go on holding back a class of `bytes`. The extra quarter
+ * must still be free, also in the user's share. */
+static bool may_hold_back(const struct hub *h, const struct browser_conn *c,
+                          uint64_t bytes)
 {
-    return bytes <=
-               (uint64_t)h->o.queue_bytes * HOLD_BACK_QUEUES / 4 * quarters &&
+    return bytes <= (uint64_t)h->o.queue_bytes * HOLD_BACK_QUEUES &&
            resource_allows(&h->direct_bytes, hub_user_of(c),
-                           HOLD_BACK_BYTES / 4 * (5 - quarters));
+                           HOLD_BACK_BYTES / 4);
+}
+
+/* True if a class of `bytes` fits into the space for holding back, including
+ * the extra quarter. */
+static bool fits_extra_space(const struct hub *h, const struct browser_conn *c,
+                             uint64_t bytes)
+{
+    const uint64_t limit = (uint64_t)h->o.queue_bytes * HOLD_BACK_QUEUES;
+    return bytes <= limit + limit / 4 &&
+           resource_allows(&h->direct_bytes, hub_user_of(c), 0);
 }
 
 bool hub_queue_must_send(const struct hub *h, const struct browser_conn *c)
@@ -196,7 +203,7 @@ bool hub_queue_must_send(const struct hub *h, const struct browser_conn *c)
     const uint32_t most =
         (uint32_t)max_u64(o->bytes[HUB_NORMAL], o->bytes[HUB_BULK]);
     return o->first[HUB_CONTROL] != NULL || o->first[HUB_URGENT] != NULL ||
-           (most > 0 && !is_within(h, c, most, 4));
+           (most > 0 && !may_hold_back(h, c, most));
 }
 
 /* True if the class takes a frame of `n` bytes; an empty class takes any. If
@@ -211,10 +218,10 @@ static bool accepts_frame(struct hub *h, struct browser_conn *c,
      * its link. Such a client gets the extra space at once, because a burst may
      * come before the edge can hold it back. */
     const bool paced =
-        o->held_back || (c->features & PB__FEATURE__FEATURE_MARKS) != 0;
+        o->held_back || conn_has_feature(c, PB__FEATURE__FEATURE_MARKS);
     if (o->first[class] == NULL || o->bytes[class] + n <= share ||
         (paced && is_direct(class) &&
-         is_within(h, c, o->bytes[class] + n, 5))) {
+         fits_extra_space(h, c, o->bytes[class] + n))) {
         return true;
     }
     switch (class) {
@@ -239,8 +246,7 @@ static bool accepts_frame(struct hub *h, struct browser_conn *c,
             o->bytes[class] + n > (o->frames[class] + 1) * LONG_BYTES) {
             return true;
         }
-        /* Despite its name, this counts all three urgencies. */
-        h->counts.refused_bulk++;
+        h->counts.refused_queue_full++;
         break;
     case HUB_SHARED:
     case HUB_KEPT:
@@ -252,7 +258,7 @@ static bool accepts_frame(struct hub *h, struct browser_conn *c,
 bool hub_send_packet(struct hub *h, struct browser_conn *c,
                      enum hub_class class, struct packet *p)
 {
-    if (c->closing != PB__CLOSE_CODE__CLOSE_NONE) {
+    if (conn_is_closing(c)) {
         return false;
     }
     if (c->out == NULL) {
@@ -398,7 +404,7 @@ struct packet *hub_queue_take(struct hub *h, struct browser_conn *c,
 static void close_one(struct hub *h, struct browser_conn *c, Pb__CloseCode code,
                       const char *why)
 {
-    if (c->closing == PB__CLOSE_CODE__CLOSE_NONE) {
+    if (!conn_is_closing(c)) {
         c->closing = (uint16_t)code;
         c->close_reason = strdup(why);
         heap_drop(&h->timers, &c->timer);
@@ -410,8 +416,8 @@ void hub_conn_close(struct hub *h, struct browser_conn *c, Pb__CloseCode code,
                     const char *why)
 {
     ASSERT(code != PB__CLOSE_CODE__CLOSE_NONE);
-    h->counts.closed_rate += code == PB__CLOSE_CODE__CLOSE_RATE &&
-                             c->closing == PB__CLOSE_CODE__CLOSE_NONE;
+    h->counts.closed_rate +=
+        code == PB__CLOSE_CODE__CLOSE_RATE && !conn_is_closing(c);
     close_one(h, c, code, why);
     for (struct membership *m = hub_first_member(c); m != NULL; m = m->next) {
         close_one(h, m->inner, code, why);
@@ -420,7 +426,7 @@ void hub_conn_close(struct hub *h, struct browser_conn *c, Pb__CloseCode code,
 
 bool hub_charge_device(struct hub *h, struct browser_conn *c)
 {
-    if (rate_pay(&c->paid, h->now_ms, h->o.messages_per_second)) {
+    if (rate_pay(&c->rate, h->now_ms, h->o.messages_per_second)) {
         return true;
     }
     hub_conn_close(h, c, PB__CLOSE_CODE__CLOSE_RATE,
@@ -433,7 +439,7 @@ bool hub_charge_device(struct hub *h, struct browser_conn *c)
 bool hub_charge_user(struct hub *h, struct browser_conn *c)
 {
     struct hub_group *user = c->is_member ? c->member->outer->group : c->group;
-    if (rate_pay(&user->paid, h->now_ms, h->o.user_messages_per_second)) {
+    if (rate_pay(&user->rate, h->now_ms, h->o.user_messages_per_second)) {
         return true;
     }
     hub_conn_close(h, c, PB__CLOSE_CODE__CLOSE_RATE,

@@ -81,15 +81,15 @@ struct browser_conn {
     uint32_t timer;
     /* When the last TabEcho came, or the connection began. */
     uint64_t heard_ms;
-    /* Ping number n was sent at ping_ms[n % HUB_PINGS]. */
-    uint64_t ping_ms[HUB_PINGS];
+    /* Ping number n was sent at ping_sent_ms[n % HUB_PINGS]. */
+    uint64_t ping_sent_ms[HUB_PINGS];
     uint64_t next_ping_ms;
     /* The hub closes the connection at this time, unless a new token comes.
      * UINT64_MAX: never. */
     uint64_t token_until_ms;
     /* Identifies the key that signed the token; 0 after that key was
      * withdrawn. */
-    uint64_t key;
+    uint64_t signing_key;
     /* `stream` and `revision` (a cluster's id, and a position in its log) are
      * the client's *cursor*, from which it would resume, once it has received
      * all Views that are queued for it. */
@@ -103,7 +103,7 @@ struct browser_conn {
      * must not get those holders twice. */
     uint64_t holders_seen_to;
     /* The state of the connection's rate limit, messages_per_second. */
-    rate_mark paid;
+    rate_mark rate;
     /* The sentence that goes with `closing`; owned. */
     char *close_reason;
     /* Messages that can't be routed yet, oldest first (hub_deferred.c). */
@@ -113,8 +113,8 @@ struct browser_conn {
     struct conn_activity activity;
     struct conn_order order;
     struct kept_cursor kept;
-    struct map_cursor *map; /* NULL: not subscribed to shared state */
-    struct writer *writer;  /* the queue of writes; NULL: none waits */
+    struct map_cursor *map;     /* NULL: not subscribed to shared state */
+    struct write_queue *writes; /* NULL: no write waits */
     union {
         /* An outer connection's memberships; NULL if it has needed none. */
         struct memberships *rooms;
@@ -136,7 +136,7 @@ struct browser_conn {
     uint16_t tabs_n;
     /* This many of the tabs_n tabs are *contenders*: extra sessions by which a
      * page competes for a named slot (TabOpen.slot). */
-    uint16_t slots_n;
+    uint16_t contenders_n;
     /* A Pb__CloseCode once the hub has decided to close the connection. From
      * then on, it neither handles nor queues frames. */
     uint16_t closing;
@@ -150,6 +150,25 @@ struct browser_conn {
      * changes make sense to it. hub_view_catch_up() sets this. */
     bool has_view;
 };
+
+/* Counts the tabs that aren't contenders. Only these get messages, and appear
+ * in the group's presence. */
+static inline uint32_t conn_ordinary_tabs(const struct browser_conn *c)
+{
+    return (uint32_t)c->tabs_n - c->contenders_n;
+}
+
+/* True if the client and this relay both know that part of the protocol. */
+static inline bool conn_has_feature(const struct browser_conn *c,
+                                    Pb__Feature feature)
+{
+    return (c->features & feature) != 0;
+}
+
+static inline bool conn_is_closing(const struct browser_conn *c)
+{
+    return c->closing != PB__CLOSE_CODE__CLOSE_NONE;
+}
 
 struct hub {
     /* The options, with their defaults filled in. */

@@ -29,12 +29,10 @@ enum hub_call_type {
     HUB_FEATURES, /* session, features */
     HUB_READ,     /* op: a GetShared */
     HUB_WRITE,    /* op: a PutKey or PostMessage */
-    /* Adds scope.group to a watch, and gets no answer. Two fields are reused:
-     * `session` holds the watch's tag, and `epoch` a number that the watch
-     * repeats with the group's state. The number 0 removes the group
-     * instead. */
+    /* Adds scope.group to a watch, and gets no answer. It uses `watch` and
+     * `group_number`. */
     HUB_GROUP_SET,
-    /* Ends the watch whose tag is in `session`, and gets no answer. */
+    /* Ends `watch`, and gets no answer. */
     HUB_UNWATCH,
     /* Starts a watch of scope.namespace_name, with no groups at first. */
     HUB_WATCH,
@@ -53,6 +51,11 @@ struct hub_call {
     const char *device_key;
     uint64_t session;
     uint64_t epoch;
+    /* The tag of the watch to change or end. */
+    uint64_t watch;
+    /* The watch repeats this number with the group's state. 0 removes the group
+     * from the watch. */
+    uint64_t group_number;
     /* These three go into the AttachSession fields of the same names. */
     uint32_t attachment;
     bool reopens;

@@ -100,7 +100,7 @@ static void take_mark(struct hub *h, const struct hub_namespace *ns,
         stop_views(h, g);
         return;
     }
-    g->kept_at = group_revision(g->cached);
+    g->newest_kept = group_revision(g->cached);
     for (struct browser_conn *c = g->conns; c != NULL; c = c->group_next) {
         hub_view_catch_up(h, c);
         hub_presence_exchange_once(h, g);
@@ -130,7 +130,7 @@ static void erase_group(struct hub *h, struct hub_group *g)
             hub_tab_leave(h, c->tabs, (struct bytes){0});
         }
     }
-    hub_writes_forget(h, g);
+    hub_writes_forget_group(h, g);
     hub_group_drop(h, g);
 }
 

@@ -1,6 +1,6 @@
 /* Delivers early copies of kept messages, so that connected devices still hear
  * each other while the cluster is unreachable or full. hub_messages.h tells the
- * story, and state/hub_writer.c makes the copies.
+ * story, and hub_writes.c makes the copies.
  *
  * A *kept* message normally reaches its receivers through the cluster's log.
  * Its *early copy* goes straight from relay to relay, before the cluster has
@@ -21,7 +21,7 @@
 #include "relay/hub/hub_inner.h"
 
 /* A connection's ring of ids doubles from IDS_FIRST to IDS_MAX. The largest
- * ring holds one sender's whole chain (COPIES_MAX in hub_writer.c). */
+ * ring holds one sender's whole chain (COPIES_MAX in hub_writes.c). */
 #define IDS_FIRST 8
 #define IDS_MAX   1024
 
@@ -44,17 +44,24 @@ bool hub_copies_has(const struct browser_conn *c, uint64_t id)
     return false;
 }
 
+/* Makes the first ring from NULL, or doubles a ring that is just full. */
+static struct copies *grow(struct copies *copies)
+{
+    const uint32_t n = copies == NULL ? 0 : copies->size;
+    const uint32_t size = n == 0 ? IDS_FIRST : 2 * n;
+    copies = realloc(copies, sizeof *copies + size * sizeof *copies->ids);
+    ASSERT(copies != NULL);
+    copies->n = n;
+    copies->size = size;
+    return copies;
+}
+
 static void remember(struct browser_conn *c, uint64_t id)
 {
     struct copies *copies = c->kept.copies;
     if (copies == NULL ||
         (copies->n == copies->size && copies->size < IDS_MAX)) {
-        const uint32_t n = copies == NULL ? 0 : copies->size;
-        const uint32_t size = n == 0 ? IDS_FIRST : 2 * n;
-        copies = realloc(copies, sizeof *copies + size * sizeof *copies->ids);
-        ASSERT(copies != NULL);
-        copies->n = n;
-        copies->size = size;
+        copies = grow(copies);
         c->kept.copies = copies;
     }
     copies->ids[copies->n % copies->size] = id;
@@ -67,20 +74,36 @@ void hub_copies_forget(struct browser_conn *c)
     c->kept.copies = NULL;
 }
 
+/* --- the chain ------------------------------------------------------------ */
+
 /* Returns the revision up to which the connection has all kept messages, sent
  * or queued. The cursor moves only with reads, so it may be old in a quiet
  * group. But the cluster's events report each kept message, the newest at
- * g->kept_at. For example, with the cursor at 40, the group cache at 90 and no
- * message since 40, the connection is complete up to 90. */
+ * g->newest_kept. For example, with the cursor at 40, the group cache at 90 and
+ * no message since 40, the connection is complete up to 90. */
 static uint64_t complete_up_to(const struct browser_conn *c)
 {
     const struct catchup_cursor *cursor = &c->kept.at;
     const struct hub_group *g = c->group;
-    const bool current =
-        (!cursor->behind && !cursor->in_read) || cursor->revision >= g->kept_at;
-    return c->kept.started && c->has_view && group_ready(g->cached) && current
-               ? max_u64(cursor->revision, group_revision(g->cached))
-               : cursor->revision;
+    const bool follows_events =
+        c->kept.started && c->has_view && group_ready(g->cached);
+    const bool awaits_read = cursor->behind || cursor->in_read;
+    const bool lacks_message = awaits_read && cursor->revision < g->newest_kept;
+    if (!follows_events || lacks_message) {
+        return cursor->revision;
+    }
+    return max_u64(cursor->revision, group_revision(g->cached));
+}
+
+/* True if the client may have stored messages through another relay before this
+ * connection. That relay would have given it a cursor beyond all revisions that
+ * are known here. */
+static bool may_have_used_other_relay(const struct browser_conn *c)
+{
+    const struct hub_group *g = c->group;
+    const uint64_t known_here =
+        max_u64(g->kept_read_to, group_revision(g->cached));
+    return !c->kept.client_has_cursor || c->kept.at.revision > known_here;
 }
 
 /* Lets a tab that reconnects during an outage go on sending copies. For their
@@ -92,18 +115,15 @@ static uint64_t complete_up_to(const struct browser_conn *c)
  *   here_since   the `since` of an earlier connection, which is saved here */
 void hub_copies_tab_reconnected(const struct browser_conn *c, struct tab *t)
 {
-    const struct hub_group *g = c->group;
-    /* The tab may have used another relay between its two connections. If that
-     * relay reached the cluster, it gave the tab a cursor beyond both our last
-     * read of kept messages (read_to) and our group cache. */
-    const bool stayed =
-        c->kept.client_has_cursor &&
-        c->kept.at.revision <= max_u64(g->read_to, group_revision(g->cached));
+    struct tab_attachment *a = &t->attachment;
+    if (may_have_used_other_relay(c)) {
+        a->here_since = 0;
+        return;
+    }
     /* A known `since` is the newer revision. But it may be 0 at a second
      * reconnect in the same outage, and then the maximum keeps the saved one.
      */
-    t->attachment.here_since =
-        stayed ? max_u64(t->attachment.here_since, t->attachment.since) : 0;
+    a->here_since = max_u64(a->here_since, a->since);
 }
 
 static bool is_next_in_chain(const struct browser_conn *c,
@@ -122,11 +142,15 @@ static bool is_next_in_chain(const struct browser_conn *c,
 static bool client_checks_order(const struct browser_conn *c,
                                 const Pb__Delivery *d)
 {
-    return d->writer != 0 && (c->features & PB__FEATURE__FEATURE_WRITERS) != 0;
+    return d->writer != 0 && conn_has_feature(c, PB__FEATURE__FEATURE_WRITERS);
 }
 
-/* Offers a copy to the group's connections at this relay, except those that
- * have no ordinary tab (the slots_n others only compete for named batons). With
+static bool can_receive(const struct hub *h, const struct browser_conn *c)
+{
+    return conn_ordinary_tabs(c) > 0 && hub_has_space(h, c, HUB_KEPT);
+}
+
+/* Offers a copy to the group's connections at this relay. With
  * `maybe_overtaken`, later messages of the sender may have arrived already. */
 static void offer_here(struct hub *h, const struct hub_group *g,
                        const Pb__MailCopy *copy, bool maybe_overtaken)
@@ -139,9 +163,8 @@ static void offer_here(struct hub *h, const struct hub_group *g,
     d.target = m->target;
     d.to_tab = m->to_tab;
     for (struct browser_conn *c = g->conns; c != NULL; c = c->group_next) {
-        if (c->tabs_n == c->slots_n || !hub_has_space(h, c, HUB_KEPT) ||
-            !is_next_in_chain(c, copy) ||
-            (maybe_overtaken && !client_checks_order(c, &d))) {
+        const bool keeps_order = !maybe_overtaken || client_checks_order(c, &d);
+        if (!keeps_order || !can_receive(h, c) || !is_next_in_chain(c, copy)) {
             continue;
         }
         remember(c, d.id);
@@ -166,13 +189,19 @@ void hub_copies_send(struct hub *h, const struct hub_group *g,
     hub_mail_broadcast(h, g, &mail);
 }
 
+/* --- copies from other relays, which later messages may overtake ---------- */
+
+static uint64_t sender_hash(const Pb__Delivery *d)
+{
+    return order_name(0, d->device);
+}
+
 /* g->senders has the newest kept revision of a few devices, for
- * may_be_overtaken(). order_name() only serves as a hash of the device's
- * name. */
+ * may_be_overtaken(). A further device replaces the oldest entry. */
 void hub_copies_note_kept(struct hub_group *g, const Pb__Delivery *d)
 {
     struct recent_senders *senders = &g->senders;
-    const uint64_t device = order_name(0, d->device);
+    const uint64_t device = sender_hash(d);
     struct recent_sender *oldest = &senders->all[0];
     for (size_t i = 0; i < countof(senders->all); i++) {
         struct recent_sender *sender = &senders->all[i];
@@ -194,7 +223,7 @@ void hub_copies_note_kept(struct hub_group *g, const Pb__Delivery *d)
 static bool may_be_overtaken(const struct recent_senders *senders,
                              const Pb__MailCopy *copy)
 {
-    const uint64_t device = order_name(0, copy->message->delivery->device);
+    const uint64_t device = sender_hash(copy->message->delivery);
     uint64_t newest = senders->evicted;
     for (size_t i = 0; i < countof(senders->all); i++) {
         if (senders->all[i].device == device) {

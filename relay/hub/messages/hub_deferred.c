@@ -167,7 +167,7 @@ static void send_now(struct hub *h, struct browser_conn *c,
 void hub_deferred_send(struct hub *h, struct browser_conn *c)
 {
     struct deferred_message **at = &c->deferred;
-    while (*at != NULL && c->closing == PB__CLOSE_CODE__CLOSE_NONE) {
+    while (*at != NULL && !conn_is_closing(c)) {
         struct deferred_message *m = *at;
         if (must_wait(h, c, m)) {
             at = &m->next;

@@ -239,9 +239,9 @@ bool hub_mark_receivers(struct browser_conn *c, const Pb__KeptMessage *m)
     bool any = false;
     for (struct tab *t = c->tabs; t != NULL; t = t->conn_next) {
         /* A contender only competes for a named baton, and gets no messages. */
-        t->meant =
+        t->is_receiver =
             for_device && !t->is_contender && is_for_tab(m, device, t->name);
-        any = any || t->meant;
+        any = any || t->is_receiver;
     }
     return any;
 }
@@ -268,8 +268,8 @@ bool hub_deliver_to(struct hub *h, struct browser_conn *c, Pb__Delivery *d)
     d->tabs = tabs;
     d->n_tabs = 0;
     for (struct tab *t = c->tabs; t != NULL; t = t->conn_next) {
-        if (t->meant) {
-            t->meant = false;
+        if (t->is_receiver) {
+            t->is_receiver = false;
             tabs[d->n_tabs] = t->number;
             d->n_tabs++;
         }
@@ -312,8 +312,8 @@ struct sessions {
     size_t n;
 };
 
-/* Marks all receiving tabs as `meant` before it sends, so that the tabs of one
- * connection share a frame. hub_deliver_to() clears that connection's marks. */
+/* Marks all receiving tabs before it sends, so that the tabs of one connection
+ * share a frame. hub_deliver_to() clears that connection's marks. */
 static struct delivery_counts deliver_here(struct hub *h,
                                            const struct hub_group *g,
                                            struct sessions to, Pb__Delivery *d)
@@ -323,9 +323,10 @@ static struct delivery_counts deliver_here(struct hub *h,
     for (size_t i = 0; i < to.n; i++) {
         struct tab *t = connected_tab(h, g, to.list[i]);
         if (t != NULL) {
-            t->meant = d->request == 0 ||
-                       (t->conn->features & PB__FEATURE__FEATURE_REQUESTS) != 0;
-            counts.too_old += !t->meant;
+            t->is_receiver =
+                d->request == 0 ||
+                conn_has_feature(t->conn, PB__FEATURE__FEATURE_REQUESTS);
+            counts.too_old += !t->is_receiver;
         }
         any_missing = any_missing || t == NULL;
     }
@@ -335,7 +336,7 @@ static struct delivery_counts deliver_here(struct hub *h,
     }
     for (size_t i = 0; i < to.n; i++) {
         struct tab *t = connected_tab(h, g, to.list[i]);
-        if (t != NULL && t->meant) {
+        if (t != NULL && t->is_receiver) {
             bool sent = hub_deliver_to(h, t->conn, d);
             counts.sent += sent;
             counts.busy += !sent;
@@ -605,6 +606,28 @@ enum sender_location hub_sender_location(const struct hub_group *g,
     return SENDER_MAY_HAVE_MOVED;
 }
 
+/* Answers a request that no tab got. This *bounce* says "undelivered", and
+ * spares the requester its timeout. */
+static void send_bounce(struct hub *h, const struct hub_group *g,
+                        const Pb__RelayMail *mail)
+{
+    const Pb__MailDelivery *m = mail->delivery;
+    Pb__Delivery d = PB__DELIVERY__INIT;
+    d.answers = m->delivery->request;
+    d.failed = PB__FAILURE__FAILURE_UNDELIVERED;
+    d.correlation_id = m->delivery->correlation_id;
+    struct group_tab to;
+    if (m->n_sessions > 0 && group_find_tab(g->cached, m->sessions[0], &to)) {
+        d.device = (char *)to.device;
+        d.tab = (char *)to.tab;
+    }
+    Pb__MailDelivery bounce = PB__MAIL_DELIVERY__INIT;
+    bounce.sessions = &m->delivery->session;
+    bounce.n_sessions = 1;
+    bounce.delivery = &d;
+    hub_mail_send_delivery(h, g, mail->from, &bounce, NULL);
+}
+
 void hub_delivery_receive(struct hub *h, const struct hub_group *g,
                           const Pb__RelayMail *mail)
 {
@@ -630,23 +653,7 @@ void hub_delivery_receive(struct hub *h, const struct hub_group *g,
         counts = deliver_here(
             h, g, (struct sessions){m->sessions, m->n_sessions}, m->delivery);
     }
-    if (counts.sent > 0 || !m->bounce) {
-        return;
+    if (counts.sent == 0 && m->bounce) {
+        send_bounce(h, g, mail);
     }
-    /* No tab got the request. A *bounce*, an answer that says "undelivered",
-     * spares the requester its timeout. */
-    Pb__Delivery d = PB__DELIVERY__INIT;
-    d.answers = m->delivery->request;
-    d.failed = PB__FAILURE__FAILURE_UNDELIVERED;
-    d.correlation_id = m->delivery->correlation_id;
-    struct group_tab to;
-    if (m->n_sessions > 0 && group_find_tab(g->cached, m->sessions[0], &to)) {
-        d.device = (char *)to.device;
-        d.tab = (char *)to.tab;
-    }
-    Pb__MailDelivery bounce = PB__MAIL_DELIVERY__INIT;
-    bounce.sessions = &m->delivery->session;
-    bounce.n_sessions = 1;
-    bounce.delivery = &d;
-    hub_mail_send_delivery(h, g, mail->from, &bounce, NULL);
 }

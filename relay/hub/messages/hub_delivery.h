@@ -18,7 +18,7 @@ struct browser_conn;
 struct hub_group;
 struct packet;
 
-/* What became of a direct message. */
+/* The outcomes of a direct message, counted over its receivers. */
 struct delivery_counts {
     uint32_t sent;         /* frames queued here, and mails that have left */
     uint32_t busy;         /* connections whose queue was full */

@@ -11,9 +11,8 @@
  * its group's devices and leaders. A *contender* is an extra tab that a page
  * opens only to compete for a *slot*, a baton that the app names.
  *
- * c->slots_n counts the contenders among a connection's tabs. A cursor is
- * `behind` if it needs another read, and `in_read` if the pending read is for
- * it. */
+ * A cursor is `behind` if it needs another read, and `in_read` if the pending
+ * read is for it. */
 #include <stdlib.h>
 #include <string.h>
 
@@ -49,7 +48,8 @@ static uint64_t new_session_of(const struct hub *h, const struct tab *t)
     struct group_tab cached;
     uint64_t cursor = 0;
     while (t->state.session == 0 &&
-           group_next_tab(t->user->cached, t->device->name, &cursor, &cached)) {
+           group_next_tab(t->conn_group->cached, t->device->name, &cursor,
+                          &cached)) {
         /* A tag means that the tab's call to the cluster is still
          * unanswered. */
         if (cached.lease == h->lease && t->call.tag != 0 &&
@@ -212,12 +212,12 @@ static void end_page(struct hub *h, struct browser_conn *c,
 void hub_kept_page(struct hub *h, struct hub_group *g,
                    const Pb__SharedResult *page)
 {
-    g->read_to = page == NULL ? g->read_to : page->revision;
+    g->kept_read_to = page == NULL ? g->kept_read_to : page->revision;
     for (struct browser_conn *c = g->conns; c != NULL; c = c->group_next) {
         /* If the last tab has left during the read, the messages stay in the
          * cluster until another tab opens. Contenders for slots get no
          * messages. */
-        if (c->kept.at.in_read && c->tabs_n == c->slots_n) {
+        if (c->kept.at.in_read && conn_ordinary_tabs(c) == 0) {
             c->kept.at.in_read = false;
             c->kept.at.behind = true;
         } else if (c->kept.at.in_read) {

@@ -9,7 +9,7 @@
  *   ----------------  --------------------------------  ------------------
  *   within a device   tab -> tab, inside the browser    local-delivery.ts
  *   direct            tab -> relays -> connected tabs   hub_delivery.c
- *   kept              tab -> relay -> cluster           state/hub_writer.c
+ *   kept              tab -> relay -> cluster           hub_writes.c
  *                     cluster -> relays -> tabs         hub_kept.c
  *   early copy        tab -> relays -> connected tabs   hub_copies.c
  *   to the backend    tab -> relay -> HTTP POST         hub_upcall.c

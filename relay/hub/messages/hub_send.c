@@ -1,6 +1,6 @@
 /* Checks a tab's message, and chooses its way: to the backend (hub_upcall.c),
- * through the cluster, which keeps it (state/hub_writer.c), or directly to
- * connected tabs (hub_delivery.c). hub_messages.h tells the story.
+ * through the cluster, which keeps it (hub_writes.c), or directly to connected
+ * tabs (hub_delivery.c). hub_messages.h tells the story.
  *
  * Each function named *_error returns NULL if its check passes, and otherwise
  * the text for the client.
@@ -168,7 +168,7 @@ static const char *message_error(struct hub *h, const struct browser_conn *c,
      * Other members may have used up the room's limit, so exceeding it closes
      * no connection. The cluster limits the rate of kept messages itself. */
     if (error == NULL && c->is_member && !is_kept(send) &&
-        !rate_pay(&c->group->paid, h->now_ms, h->o.room_messages_per_second)) {
+        !rate_pay(&c->group->rate, h->now_ms, h->o.room_messages_per_second)) {
         *status = BATON_BUSY;
         return "the room has too many messages at once "
                "(room-messages-per-second): try again later";
@@ -208,9 +208,8 @@ static Pb__Delivery delivery_of(struct hub *h, const struct tab *t,
     d.answers = send->answers;
     d.failed = send->failed;
     /* `writer` is the id of the sender's series of messages. In a room it is
-     * hashed with the device, so that no member can use another's id. t->user
-     * is the tab's group, which may be a room. */
-    d.writer = hub_writer_number(t->user, d.device, send->writer);
+     * hashed with the device, so that no member can use another's id. */
+    d.writer = hub_id_for_cluster(t->conn_group, d.device, send->writer);
     d.sequence = send->sequence;
     if (h->correlation.known) {
         d.correlation_id = codec_binary(
@@ -225,7 +224,7 @@ static Pb__Delivery delivery_of(struct hub *h, const struct tab *t,
  * revision, so the copy overtakes none of the tab's earlier messages.
  *
  *   confirmed by    bound
- *   this relay      device->posted
+ *   this relay      device->confirmed_revision
  *   other relays    send->after, if the client numbers its messages
  *                   (send->writer isn't 0); else the revision at which
  *                   the tab got its session here */
@@ -236,7 +235,8 @@ static uint64_t confirmed_up_to(const struct tab *t, const Pb__TabSend *send)
     if (send->writer == 0 && since == 0) {
         return UINT64_MAX;
     }
-    return max_u64(send->writer != 0 ? send->after : since, t->device->posted);
+    return max_u64(send->writer != 0 ? send->after : since,
+                   t->device->confirmed_revision);
 }
 
 static void route(struct hub *h, struct browser_conn *c,

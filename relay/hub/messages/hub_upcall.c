@@ -173,7 +173,7 @@ static struct browser_conn *conn_of(const struct hub *h,
 {
     struct browser_conn *c = hub_conn_of(h, call->reply_to.conn);
     return c != NULL && c->serial == call->reply_to.serial &&
-                   c->closing == PB__CLOSE_CODE__CLOSE_NONE
+                   !conn_is_closing(c)
                ? c
                : NULL;
 }

@@ -73,6 +73,13 @@ static void session_remove(struct cached_session *s, uint64_t revision,
     device_update_presence(d, revision, now_ms);
 }
 
+static bool has_names(const struct cached_session *s,
+                      const struct session_report *report)
+{
+    return strcmp(s->tab, report->tab) == 0 &&
+           strcmp(s->device->name, report->device) == 0;
+}
+
 /* Finds the session's row; NULL: it needs a new row. After a restart of the
  * watch, an old row with this id may come from another cluster. Such a row has
  * other names, and is removed. */
@@ -80,10 +87,11 @@ static struct cached_session *known_session(struct cached_group *g,
                                             const struct session_report *report)
 {
     struct cached_session *s = session_find(g->ns->cache, report->session);
-    if (s == NULL || (s->device->group == g &&
-                      (s->generation == g->generation ||
-                       (strcmp(s->tab, report->tab) == 0 &&
-                        strcmp(s->device->name, report->device) == 0)))) {
+    if (s == NULL) {
+        return NULL;
+    }
+    if (s->device->group == g &&
+        (s->generation == g->generation || has_names(s, report))) {
         return s;
     }
     session_remove(s, report->revision, report->now_ms);

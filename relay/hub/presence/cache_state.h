@@ -130,8 +130,8 @@ enum ending {
     ENDING_CORRECTION = 4,
 };
 
-/* What the cluster's log doesn't say about a device: how long its absence
- * lasts, and what relays have reported. It is allocated on demand. */
+/* The facts about a device that aren't in the cluster's log: the length of its
+ * absence, and the relays' reports. It is allocated on demand. */
 struct device_status {
     struct cached_device *device;
     /* Links the status into the cache's `endings` while its own `endings` isn't

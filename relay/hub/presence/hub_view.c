@@ -43,9 +43,9 @@ static struct packet *pack_view(const Pb__View *view,
     }
     const bool filtered =
         visible.n_devices != view->n_devices || visible.leader != view->leader;
-    if ((scopes & VIEW_SCOPES) == 0 ||
-        (filtered && visible.n_devices == 0 && visible.leader == NULL &&
-         !visible.whole)) {
+    const bool says_nothing =
+        visible.n_devices == 0 && visible.leader == NULL && !visible.whole;
+    if ((scopes & VIEW_SCOPES) == 0 || (filtered && says_nothing)) {
         return NULL;
     }
     Pb__RelayFrame frame = PB__RELAY_FRAME__INIT;
@@ -81,7 +81,7 @@ static void drop(struct packet *p)
 
 void hub_view_catch_up(struct hub *h, struct browser_conn *c)
 {
-    if (c->closing != PB__CLOSE_CODE__CLOSE_NONE) {
+    if (conn_is_closing(c)) {
         return;
     }
     const Pb__View *view = NULL;

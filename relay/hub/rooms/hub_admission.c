@@ -66,8 +66,8 @@ void hub_admission_expel(struct hub *h, struct browser_conn *c,
 {
     hub_queue_clear(c);
     hub_conn_close(h, c, code, why);
-    if (c->writer != NULL) {
-        hub_writer_forget(h, c->writer);
+    if (c->writes != NULL) {
+        hub_writes_forget(h, c->writes);
     }
     end_tabs(h, c);
     if (c->device != NULL && !hub_device_has_tab_here(c->device)) {
@@ -105,14 +105,14 @@ void hub_admission_judge(struct hub *h, struct membership *m)
 }
 
 void hub_admission_claim(struct hub *h, struct browser_conn *outer,
-                         const struct token_grant *grant)
+                         const struct token_grant *token)
 {
-    if (grant->rooms.n == 0 && outer->rooms == NULL) {
+    if (token->rooms.n == 0 && outer->rooms == NULL) {
         return;
     }
     struct memberships *all = hub_memberships(outer);
     free((void *)(uintptr_t)all->claim.data);
-    all->claim = hub_copy(grant->rooms);
+    all->claim = hub_copy(token->rooms);
     for (struct membership *m = all->first; m != NULL; m = m->next) {
         /* Rights of 0 mean that the first read of the admission is pending. Its
          * answer will apply the new claim. */
@@ -170,8 +170,7 @@ struct membership *hub_admission_member(const struct hub *h,
                                         const struct pending_call *call)
 {
     const struct browser_conn *c = hub_conn_of(h, call->conn);
-    return c != NULL && c->serial == call->serial &&
-                   c->closing == PB__CLOSE_CODE__CLOSE_NONE
+    return c != NULL && c->serial == call->serial && !conn_is_closing(c)
                ? c->member
                : NULL;
 }

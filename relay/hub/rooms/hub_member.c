@@ -68,7 +68,7 @@ static void end_membership(struct hub *h, struct membership *m)
 void hub_member_close(struct hub *h, struct membership *m)
 {
     const struct browser_conn *c = m->inner;
-    ASSERT(c->closing != PB__CLOSE_CODE__CLOSE_NONE);
+    ASSERT(conn_is_closing(c));
     for (const struct outgoing *o = c->out == NULL ? NULL
                                                    : c->out->first[HUB_CONTROL];
          o != NULL; o = o->next) {
@@ -97,28 +97,28 @@ void hub_members_end(struct hub *h, struct browser_conn *outer)
 
 /* --- frames --------------------------------------------------------------- */
 
-/* A membership's hello has no token, so this makes a grant from the rights in
- * the room. The device's name is made from the verified user, so that no member
- * can pose as another. */
+/* A membership's hello has no token, so this makes its claims from the rights
+ * in the room. The device's name is made from the verified user, so that no
+ * member can pose as another. */
 static void pass_hello(struct hub *h, struct membership *m,
                        const Pb__TabFrame *frame)
 {
     const struct browser_conn *outer = m->outer;
     const struct room_member member = {room_of_group(m->group),
                                        group_name(outer->group->cached)};
-    struct token_grant grant = {.scopes = hub_admission_scopes(m->rights)};
+    struct token_grant token = {.scopes = hub_admission_scopes(m->rights)};
     char device[NAME_BYTES_MAX + 1];
-    (void)stpcpy(grant.namespace_name, outer->group->ns->name);
-    /* A grant's `user` names the group to join, which here is the room. */
-    (void)stpcpy(grant.user, m->group);
-    (void)stpcpy(grant.device_key, hub_device_key(h, outer->id));
+    (void)stpcpy(token.namespace_name, outer->group->ns->name);
+    /* A token's `user` names the group to join, which here is the room. */
+    (void)stpcpy(token.user, m->group);
+    (void)stpcpy(token.device_key, hub_device_key(h, outer->id));
     const bool fits = room_names_device(member, outer->device->name, device);
     ASSERT(fits);
     Pb__TabHello hello = *frame->hello;
     Pb__TabFrame named = *frame;
     hello.device = device;
     named.hello = &hello;
-    hub_conn_frame(h, m->inner, &named, &grant);
+    hub_conn_frame(h, m->inner, &named, &token);
 }
 
 static void pass_frame(struct hub *h, struct membership *m,
@@ -154,8 +154,7 @@ static void buffer_frame(struct hub *h, struct membership *m,
 
 static void pass_buffered(struct hub *h, struct membership *m)
 {
-    while (m->buffered != NULL &&
-           m->inner->closing == PB__CLOSE_CODE__CLOSE_NONE) {
+    while (m->buffered != NULL && !conn_is_closing(m->inner)) {
         void *memory = NULL;
         const Pb__TabFrame *frame =
             hub_unpack_buffered(m->buffered->frame, &memory);

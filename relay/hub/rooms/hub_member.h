@@ -44,8 +44,8 @@ struct buffered_frame;
 struct hub_group;
 struct pending_call;
 
-/* What an outer connection knows about rooms. It is allocated with the first
- * claim or membership, so that other connections pay only for a pointer. */
+/* An outer connection's rooms. The struct is allocated with the first claim or
+ * membership, so that other connections pay only for a pointer. */
 struct memberships {
     /* The list of the connection's `n` memberships. */
     struct membership *first;
@@ -121,7 +121,7 @@ struct memberships *hub_memberships(struct browser_conn *outer);
 uint32_t hub_admission_scopes(uint32_t rights);
 /* Takes the claim of a new token, and judges the memberships again. */
 void hub_admission_claim(struct hub *h, struct browser_conn *outer,
-                         const struct token_grant *grant);
+                         const struct token_grant *token);
 /* Reads the membership's admission, now or when that becomes possible. */
 void hub_admission_ask(struct hub *h, struct membership *m);
 /* Calls hub_admission_ask() for the user's memberships whose admission has that

@@ -109,13 +109,12 @@ void hub_idle_fill(struct hub *h, struct pending_call *call,
         fall_back(h, t);
         return;
     }
-    /* `call` remembers what was sent, for hub_capabilities_done(). A `modern`
-     * call has fields that an older cluster refuses. */
+    /* `call` remembers what was sent, for hub_capabilities_done(). */
     for (int i = 0; i < HUB_LEVELS; i++) {
         call->idle[i] = t->capabilities.idle[i] || t->capabilities.paused[i];
         /* A new session has work unless it says otherwise. */
         if (call->idle[i] || call->type == HUB_UPDATE) {
-            call->modern = true;
+            call->needs_new_cluster = true;
             h->sessions.shown_capabilities[out->capabilities_n] =
                 (struct baton_capability){i == HUB_DEVICE ? BATON_IDLE_DEVICE
                                                           : BATON_IDLE_GROUP,
@@ -158,7 +157,7 @@ void hub_features_fill(struct hub *h, struct pending_call *call,
 {
     struct tab *t = call->tab;
     t->capabilities.features_changed = false;
-    call->modern = true;
+    call->needs_new_cluster = true;
     (void)stpcpy(h->text, t->capabilities.features == NULL
                               ? ""
                               : t->capabilities.features);
@@ -198,7 +197,7 @@ bool hub_capabilities_done(struct hub *h, const struct pending_call *call,
                            const struct baton_reply *r)
 {
     struct tab *t = call->tab;
-    if (call->modern &&
+    if (call->needs_new_cluster &&
         (r->status == BATON_INVALID || r->status == BATON_UNSUPPORTED)) {
         h->sessions.old_cluster_until_ms = h->now_ms + OLD_CLUSTER_MS;
         t->capabilities.changed = t->capabilities.known;

@@ -453,12 +453,13 @@ bool hub_lead_event(struct hub *h, struct tab *t, const struct baton_event *e)
     /* A contender competes for an app's named baton, which is a device's baton
      * in a hidden group (hub_tab.c). The cluster also elects a leader for that
      * group. No client learns of this, so there is never any work to stop. */
-    if (e->type == BATON_LOST && t->is_contender && e->group_scope &&
-        is_awaited(e)) {
-        hub_stop_awaited(h, t, e, true);
+    if (t->is_contender && e->group_scope) {
+        if (e->type == BATON_LOST && is_awaited(e)) {
+            hub_stop_awaited(h, t, e, true);
+        }
+        return false;
     }
-    if ((!tab_is_open(&t->state) && e->type != BATON_LOST) ||
-        (t->is_contender && e->group_scope)) {
+    if (!tab_is_open(&t->state) && e->type != BATON_LOST) {
         return false;
     }
     struct lead *l = hub_lead_of(t, level_of(e));
@@ -539,37 +540,49 @@ static void give_up_refused(struct hub *h, struct tab *t,
     }
 }
 
+/* True if the tab still holds the baton under the call's epoch. `t` is NULL if
+ * the tab is gone. */
+static bool holds_epoch_of(struct tab *t, const struct pending_call *call)
+{
+    if (t == NULL || !tab_is_open(&t->state)) {
+        return false;
+    }
+    const struct lead *l = hub_lead_of(t, call->level);
+    return l != NULL && l->epoch != 0 && l->epoch == call->epoch;
+}
+
+/* Sends the Grant that has waited for the predecessor's state. If the cluster
+ * has refused the fetch, the tab begins without a state. */
+static void state_fetched(struct hub *h, struct tab *t, Pb__Level level,
+                          const struct baton_reply *r)
+{
+    struct lead *l = hub_lead_of(t, level);
+    l->fetching = false;
+    if (!l->given_up && !l->announced && may_announce(h, t, level)) {
+        send_grant(h, t, level,
+                   r->status == BATON_OK ? (struct bytes){r->state, r->state_n}
+                                         : (struct bytes){0});
+    }
+}
+
 void hub_lead_done(struct hub *h, const struct pending_call *call,
                    const struct baton_reply *r)
 {
     struct tab *t = map_get(&h->sessions.by_id, call->session);
-    /* `l` is NULL if the tab is gone or has left, or the call has no level. */
-    struct lead *l = t == NULL || !tab_is_open(&t->state) || call->level == 0
-                         ? NULL
-                         : hub_lead_of(t, call->level);
-    /* The answer is current if the tab still holds the call's epoch. */
-    const bool current = l != NULL && l->epoch == call->epoch && l->epoch != 0;
+    const bool current = holds_epoch_of(t, call);
     const bool gives_up = call->type == HUB_YIELD || call->type == HUB_RESIGN;
     if (current && status_is_temporary(r->status) &&
         (gives_up || call->type == HUB_STATE)) {
         (void)hub_call_again(h, call); /* retry until the result is certain */
         return;
     }
-    if (current && call->type == HUB_STATE) {
-        l->fetching = false;
-    }
     /* Answer first: a client ignores grants of a scope that it gave up until it
      * knows that this was refused. */
     if (call->re != 0) {
         answer_client(h, call, r);
     }
-    if (current && call->type == HUB_STATE && !l->given_up && !l->announced) {
-        if (may_announce(h, t, call->level)) {
-            send_grant(h, t, call->level,
-                       r->status == BATON_OK
-                           ? (struct bytes){r->state, r->state_n}
-                           : (struct bytes){0});
-        }
+    if (current && call->type == HUB_STATE) {
+        state_fetched(h, t, call->level, r);
     } else if (current && gives_up && r->status != BATON_OK) {
         give_up_refused(h, t, call, r->status);
     } else if (!current && gives_up && t != NULL && t->conn != NULL) {

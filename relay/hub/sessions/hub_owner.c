@@ -66,9 +66,11 @@ bool hub_owner_hello(const struct hub *h, const struct hub_group *group,
     const bool by_name = named && strcmp(hello->user, "*") != 0;
     const bool by_mark =
         hello->stream >> MARK_SHIFT == MARK && hello->stream != h->cluster;
-    if ((by_name && strcmp(hello->user, user) != 0) ||
-        (by_mark &&
-         (hello->stream ^ hub_owner_mark(group, 0)) >> CLUSTER_BITS)) {
+    const bool other_name = by_name && strcmp(hello->user, user) != 0;
+    const bool other_mark =
+        by_mark && hello->stream >> CLUSTER_BITS !=
+                       hub_owner_mark(group, 0) >> CLUSTER_BITS;
+    if (other_name || other_mark) {
         return false;
     }
     *out = (struct conn_owner){.named = named, .proven = by_name || by_mark};
@@ -196,8 +198,7 @@ bool hub_owner_buffer(struct hub *h, struct browser_conn *c,
 
 bool hub_owner_can_release(const struct browser_conn *c)
 {
-    return c->owner.buffered != NULL && !awaits_check(c) &&
-           c->closing == PB__CLOSE_CODE__CLOSE_NONE;
+    return c->owner.buffered != NULL && !awaits_check(c) && !conn_is_closing(c);
 }
 
 void hub_owner_drop_first(struct browser_conn *c)

@@ -36,7 +36,7 @@ struct buffered_frame {
     uint32_t re; /* id of the frame to answer; 0: none */
 };
 
-/* What the hub knows about the user whose data a connection brings. */
+/* The evidence that a connection's data belongs to its token's user. */
 struct conn_owner {
     struct buffered_frame *buffered; /* oldest first; owned */
     bool named;  /* the client names its user, so needs no mark */

@@ -9,8 +9,7 @@
  *
  * A *right* is the time for which a tab may lead without further news. A
  * *contender* is an extra tab that a page opens only to compete for a baton
- * that the app names. c->tabs_n counts all tabs of a connection, and c->slots_n
- * the contenders among them. */
+ * that the app names. */
 #include "relay/hub/hub_inner.h"
 
 /* A connection is closed after this many idle ping periods without any echo. */
@@ -25,8 +24,8 @@
  * doesn't know Ping.rtt_ms, which is part of FEATURE_MARKS. */
 static uint32_t last_rtt_ms(const struct browser_conn *c)
 {
-    const uint64_t sent_ms = c->ping_ms[c->pings % HUB_PINGS];
-    const bool known = (c->features & PB__FEATURE__FEATURE_MARKS) != 0 &&
+    const uint64_t sent_ms = c->ping_sent_ms[c->pings % HUB_PINGS];
+    const bool known = conn_has_feature(c, PB__FEATURE__FEATURE_MARKS) &&
                        c->echoes > 0 && c->heard_ms >= sent_ms;
     return known ? (uint32_t)max_u64(c->heard_ms - sent_ms, 1) : 0;
 }
@@ -38,7 +37,7 @@ void hub_ping(struct hub *h, struct browser_conn *c)
     /* The echo will also show that the connection's writes aren't outdated
      * (state/hub_order.h). */
     hub_order_ping(c);
-    c->ping_ms[c->pings % HUB_PINGS] = h->now_ms;
+    c->ping_sent_ms[c->pings % HUB_PINGS] = h->now_ms;
     c->next_ping_ms = h->now_ms + hub_ping_period_ms(h, c);
     /* The frame has one right for all tabs, so the shortest counts. */
     uint32_t right_ms = UINT32_MAX;
@@ -122,7 +121,7 @@ static void echoed(struct hub *h, const struct browser_conn *c, struct tab *t,
     const bool send_time_known = seq + HUB_PINGS > c->pings;
     if (send_time_known) {
         t->liveness.alive_ms =
-            max_u64(t->liveness.alive_ms, c->ping_ms[seq % HUB_PINGS]);
+            max_u64(t->liveness.alive_ms, c->ping_sent_ms[seq % HUB_PINGS]);
     }
     if (!tab_is_attached(&t->state) || t->attachment.since == 0 ||
         t->call.throttled) {
@@ -139,7 +138,7 @@ static void echoed(struct hub *h, const struct browser_conn *c, struct tab *t,
      * leading. */
     hub_stop_echoed(h, t, seq);
     if (seq == c->pings) {
-        count_echo(h, t, h->now_ms - c->ping_ms[seq % HUB_PINGS]);
+        count_echo(h, t, h->now_ms - c->ping_sent_ms[seq % HUB_PINGS]);
         report_rtt(h, t);
         t->liveness.unanswered_ms = 0;
     } else if (t->liveness.unanswered_ms != 0) {
@@ -147,8 +146,8 @@ static void echoed(struct hub *h, const struct browser_conn *c, struct tab *t,
          * only the last two, so it may give the tab more time, but never
          * less. */
         uint32_t next = seq + 1 == c->pings ? c->pings : c->pings - 1;
-        t->liveness.unanswered_ms =
-            max_u64(t->liveness.unanswered_ms, c->ping_ms[next % HUB_PINGS]);
+        t->liveness.unanswered_ms = max_u64(t->liveness.unanswered_ms,
+                                            c->ping_sent_ms[next % HUB_PINGS]);
     }
 }
 
@@ -162,7 +161,7 @@ void hub_echo(struct hub *h, struct browser_conn *c, const Pb__TabEcho *echo)
     c->echoes++;
     /* The connection's queue of writes may wait for an echo (hub_order.h). */
     if (hub_order_echo(c, echo->seq)) {
-        hub_writer_resume(h, c->writer, c->order.since);
+        hub_writes_resume(h, c->writes, c->order.since);
     }
     /* The echo also shows that this connection is still in use, which helps
      * decide whose activity text the device's presence shows. */
@@ -172,7 +171,7 @@ void hub_echo(struct hub *h, struct browser_conn *c, const Pb__TabEcho *echo)
     /* Contenders need an ordinary tab beside them (hub_tab.c). If the
      * connection has only contenders, the loop ignores their echoes, so they
      * end as silent. */
-    for (size_t i = 0; c->tabs_n > c->slots_n && i < echo->n_tabs; i++) {
+    for (size_t i = 0; conn_ordinary_tabs(c) > 0 && i < echo->n_tabs; i++) {
         struct tab *t = hub_tab_of(c, echo->tabs[i]);
         if (t != NULL) {
             echoed(h, c, t, echo->seq);
@@ -199,7 +198,7 @@ void hub_check_silence(struct hub *h, struct browser_conn *c)
                        "no tab has answered for long");
         return;
     }
-    const bool had_tabs = c->tabs_n > c->slots_n;
+    const bool had_tabs = conn_ordinary_tabs(c) > 0;
     struct tab *next = NULL;
     for (struct tab *t = c->tabs; t != NULL; t = next) {
         next = t->conn_next;

@@ -136,8 +136,8 @@ uint32_t hub_ping_period_ms(const struct hub *h, const struct browser_conn *c)
 {
     uint32_t ms = h->o.idle_ping_ms;
     /* If the group has more tabs than this connection, others watch this
-     * device. The slots_n contenders (hub_tab.c) aren't tabs of the group. */
-    const uint32_t own_n = (uint32_t)(c->tabs_n - c->slots_n);
+     * device. */
+    const uint32_t own_n = conn_ordinary_tabs(c);
     if (own_n > 0 && group_tabs_n(c->group->cached) > own_n) {
         ms = (uint32_t)min_u64(ms, WATCHED_PING_MS);
     }
@@ -165,7 +165,7 @@ bool hub_needs_ping(const struct hub *h, const struct browser_conn *c,
 
 void hub_conn_schedule(struct hub *h, struct browser_conn *c)
 {
-    if (c->closing != PB__CLOSE_CODE__CLOSE_NONE || c->group == NULL) {
+    if (conn_is_closing(c) || c->group == NULL) {
         return;
     }
     uint64_t next_ms = h->now_ms + hub_ping_period_ms(h, c);

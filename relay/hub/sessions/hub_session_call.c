@@ -57,10 +57,14 @@ void hub_session_ping_if_needed(struct hub *h, const struct tab *t)
         max_u64(h->sessions.doubt_ms, t->liveness.doubt_ms);
     const bool needs_attach =
         !tab_is_attached(&t->state) || t->attachment.since == 0;
+    if (c == NULL || !needs_attach || has_sign_of_life(h, t)) {
+        return;
+    }
     /* A ping that is under way will do, unless it left before doubt_ms. */
-    if (c != NULL && needs_attach && !has_sign_of_life(h, t) &&
-        (t->liveness.unanswered_ms == 0 ||
-         c->ping_ms[c->pings % HUB_PINGS] < doubt_ms)) {
+    const bool ping_under_way =
+        t->liveness.unanswered_ms != 0 &&
+        c->ping_sent_ms[c->pings % HUB_PINGS] >= doubt_ms;
+    if (!ping_under_way) {
         c->next_ping_ms =
             min_u64(c->next_ping_ms, max_u64(h->now_ms, doubt_ms));
         hub_conn_schedule(h, c);
@@ -155,13 +159,13 @@ void hub_session_schedule(struct hub *h, struct tab *t)
     }
     t->call.queued = true;
     const struct pending_call c = {
-        .class = CALLS_SESSIONS, .tab = t, .group = t->user};
+        .class = CALLS_SESSIONS, .tab = t, .group = t->conn_group};
     (void)hub_call(h, &c);
 }
 
 void hub_slots_admit(struct hub *h, const struct browser_conn *c)
 {
-    for (struct tab *t = c->tabs; c->slots_n > 0 && t != NULL;
+    for (struct tab *t = c->tabs; c->contenders_n > 0 && t != NULL;
          t = t->conn_next) {
         if (t->is_contender && !tab_is_attached(&t->state)) {
             hub_session_schedule(h, t);

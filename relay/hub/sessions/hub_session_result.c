@@ -295,6 +295,50 @@ static void call_throttled(struct hub *h, struct tab *t,
     }
 }
 
+static void close_done(struct hub *h, struct tab *t, enum baton_status status)
+{
+    if (status_is_temporary(status)) {
+        return;
+    }
+    if (status != BATON_OK && t->last_will.state.n > 0) {
+        /* The state may exceed the policy's limit. The next CLOSE omits it. */
+        free((void *)(uintptr_t)t->last_will.state.data);
+        t->last_will.state = (struct bytes){0};
+        return;
+    }
+    detach_session(h, t);
+    tab_state_forget_session(&t->state);
+    tab_state_resolve(&t->state);
+}
+
+/* Moves the tab to its next state, and sets *out if the tab must end. */
+static void apply_answer(struct hub *h, struct tab *t, enum hub_call_type type,
+                         const struct baton_reply *r, struct hub_refusal *out)
+{
+    switch (type) {
+    case HUB_FEATURES:
+        break; /* hub_capabilities_done() has handled it */
+    case HUB_OPEN:
+        open_done(h, t, r, out);
+        break;
+    case HUB_ATTACH:
+        attach_done(h, t, r, out);
+        break;
+    case HUB_UPDATE:
+        /* A refused update isn't repeated. If the session is gone, an event
+         * reports that. */
+        if (status_is_temporary(r->status)) {
+            t->capabilities.changed = t->capabilities.known;
+        }
+        break;
+    case HUB_CLOSE:
+        close_done(h, t, r->status);
+        break;
+    default:
+        ASSERT(!"a call that no tab waits for");
+    }
+}
+
 void hub_session_done(struct hub *h, struct tab *t,
                       const struct pending_call *call,
                       const struct baton_reply *r)
@@ -315,38 +359,9 @@ void hub_session_done(struct hub *h, struct tab *t,
         note_attachment(h, t, call, r);
     }
     struct hub_refusal refusal = {.re = t->re, .status = BATON_OK};
-    const bool temporary = status_is_temporary(r->status);
-    /* A call that an older cluster has refused had no effect. Like FEATURES, it
-     * needs nothing beyond hub_capabilities_done(). */
-    switch (hub_capabilities_done(h, call, r) ? HUB_FEATURES : call->type) {
-    case HUB_FEATURES:
-        break;
-    case HUB_OPEN:
-        open_done(h, t, r, &refusal);
-        break;
-    case HUB_ATTACH:
-        attach_done(h, t, r, &refusal);
-        break;
-    case HUB_UPDATE:
-        /* Don't repeat a refused update. If the session is gone, an event
-         * reports that. */
-        t->capabilities.changed =
-            temporary ? t->capabilities.known : t->capabilities.changed;
-        break;
-    case HUB_CLOSE:
-        if (t->last_will.state.n > 0 && !temporary && r->status != BATON_OK) {
-            /* The state may exceed the policy's limit. Close the session
-             * without it. */
-            free((void *)(uintptr_t)t->last_will.state.data);
-            t->last_will.state = (struct bytes){0};
-        } else if (!temporary) {
-            detach_session(h, t);
-            tab_state_forget_session(&t->state);
-            tab_state_resolve(&t->state);
-        }
-        break;
-    default:
-        ASSERT(!"a call that no tab waits for");
+    const bool cluster_too_old = hub_capabilities_done(h, call, r);
+    if (!cluster_too_old) {
+        apply_answer(h, t, call->type, r, &refusal);
     }
     if (refusal.status != BATON_OK) {
         tab_state_forget_session(&t->state);
@@ -417,32 +432,10 @@ static struct tab *attach_by_event(struct hub *h, const struct baton_event *e)
     return t;
 }
 
-void hub_session_event(struct hub *h, const struct baton_event *e)
+/* The session was closed, or has left this relay's lease. May free the tab. */
+static void session_ended(struct hub *h, struct tab *t,
+                          const struct baton_event *e)
 {
-    struct tab *t = map_get(&h->sessions.by_id, e->session);
-    const bool ends =
-        e->type == BATON_SESSION_CLOSED || e->type == BATON_SESSION_TAKEN;
-    /* An unknown session can be a tab's only while an answer is pending, or was
-     * lost recently. */
-    if (t == NULL && !ends &&
-        (h->classes[CALLS_SESSIONS].out > 0 ||
-         h->now_ms < h->sessions.lost_answer_until_ms)) {
-        t = attach_by_event(h, e);
-    }
-    if (t == NULL) {
-        if (e->type == BATON_SESSION_CLOSED) {
-            /* A session without a tab may be a reserved key's
-             * (hub_reserve.h). */
-            hub_reservation_closed(h, e);
-        }
-        return;
-    }
-    if (!ends) {
-        if (hub_lead_event(h, t, e)) {
-            hub_tab_send_state(h, t);
-        }
-        return;
-    }
     detach_session(h, t);
     if (!tab_is_open(&t->state)) {
         tab_state_resolve(&t->state);
@@ -476,4 +469,31 @@ void hub_session_event(struct hub *h, const struct baton_event *e)
      * fails and an OPEN follows. */
     h->sessions.doubt_ms = h->now_ms;
     hub_session_schedule(h, t);
+}
+
+void hub_session_event(struct hub *h, const struct baton_event *e)
+{
+    struct tab *t = map_get(&h->sessions.by_id, e->session);
+    const bool ends =
+        e->type == BATON_SESSION_CLOSED || e->type == BATON_SESSION_TAKEN;
+    /* An unknown session can be a tab's only while an answer is pending, or was
+     * lost recently. */
+    if (t == NULL && !ends &&
+        (h->classes[CALLS_SESSIONS].out > 0 ||
+         h->now_ms < h->sessions.lost_answer_until_ms)) {
+        t = attach_by_event(h, e);
+    }
+    if (t == NULL) {
+        if (e->type == BATON_SESSION_CLOSED) {
+            /* A session without a tab may be a reserved key's
+             * (hub_reserve.h). */
+            hub_reservation_closed(h, e);
+        }
+        return;
+    }
+    if (ends) {
+        session_ended(h, t, e);
+    } else if (hub_lead_event(h, t, e)) {
+        hub_tab_send_state(h, t);
+    }
 }

@@ -8,9 +8,8 @@
  * extra tab that a page opens only to compete for a *slot*, a baton that the
  * app names.
  *
- * c->slots_n counts the contenders among a connection's tabs. c->only_leaves
- * marks a connection that only carries a goodbye. A *right* is the time for
- * which a tab may lead without further news. */
+ * c->only_leaves marks a connection that only carries a goodbye. A *right* is
+ * the time for which a tab may lead without further news. */
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
@@ -50,7 +49,7 @@ static void leave_conn(struct hub *h, struct tab *t)
     }
     *at = t->conn_next;
     c->tabs_n--;
-    c->slots_n -= t->is_contender;
+    c->contenders_n -= t->is_contender;
     t->conn = NULL;
     t->conn_next = NULL;
     t->re = 0;
@@ -83,7 +82,7 @@ void hub_tab_free_if_idle(struct hub *h, struct tab *t)
     }
     free((void *)(uintptr_t)t->last_will.state.data);
     free(t->capabilities.features);
-    hub_group_drop(h, t->user);
+    hub_group_drop(h, t->conn_group);
     free(t);
     hub_device_trim(h, d);
 }
@@ -255,7 +254,7 @@ static void join_conn(struct hub *h, struct browser_conn *c, struct tab *t,
     t->conn_next = c->tabs;
     c->tabs = t;
     c->tabs_n++;
-    c->slots_n += t->is_contender;
+    c->contenders_n += t->is_contender;
     t->number = number;
     t->attachment.since =
         t->attachment.conn_serial == c->serial ? t->attachment.since : 0;
@@ -277,8 +276,8 @@ static struct tab *make_tab(const struct browser_conn *c, struct hub_device *d,
     memcpy(t->name, open->name, n);
     memcpy(t->secret, open->secret.data, sizeof t->secret);
     t->device = d;
-    t->user = c->group;
-    hub_group_hold(t->user);
+    t->conn_group = c->group;
+    hub_group_hold(t->conn_group);
     t->device_next = d->tabs;
     d->tabs = t;
     t->is_contender = d != c->device;
@@ -401,6 +400,18 @@ static struct tab *find_by_name(const struct hub_device *d, const char *name)
     return t;
 }
 
+/* Taking over a tab needs its secret. A token that forbids leading must not get
+ * a tab that may lead, and a late goodbye must not get the tab at all. */
+static bool may_take_over(const struct browser_conn *c, const struct tab *t,
+                          const Pb__TabOpen *open)
+{
+    const bool has_secret =
+        memcmp(t->secret, open->secret.data, sizeof t->secret) == 0;
+    const bool exceeds_token = !t->restricted && is_restricted(c);
+    const bool is_late_goodbye = c->only_leaves && outlasts_goodbye(t, open);
+    return has_secret && !exceeds_token && !is_late_goodbye;
+}
+
 /* Checks a TabOpen against the existing tabs and the connection's limits. `t`
  * is the open tab that has the name already, or NULL. Returns NULL, or the
  * refusal's message with its *status. */
@@ -415,13 +426,7 @@ static const char *admission_error(const struct hub *h,
         return number_in_use;
     }
     *status = BATON_CONFLICT;
-    /* Taking over a tab needs its secret. A token that forbids leading must not
-     * get a tab that may lead, and a late goodbye must not get the tab at
-     * all. */
-    if (t != NULL &&
-        (memcmp(t->secret, open->secret.data, sizeof t->secret) != 0 ||
-         (!t->restricted && is_restricted(c)) ||
-         (c->only_leaves && outlasts_goodbye(t, open)))) {
+    if (t != NULL && !may_take_over(c, t, open)) {
         return hub_name_in_use;
     }
     *status = BATON_LIMIT;
@@ -429,11 +434,11 @@ static const char *admission_error(const struct hub *h,
         return NULL;
     }
     if (open->slot[0] != '\0') {
-        return c->slots_n >= SLOTS_PER_CONNECTION
+        return c->contenders_n >= SLOTS_PER_CONNECTION
                    ? "at most 256 contenders for slots on one connection"
                    : NULL;
     }
-    return (uint32_t)(c->tabs_n - c->slots_n) >= h->o.tabs_per_connection
+    return conn_ordinary_tabs(c) >= h->o.tabs_per_connection
                ? "too many tabs on one connection"
                : NULL;
 }
@@ -445,6 +450,13 @@ static void take_settings(struct tab *t, const Pb__TabOpen *open)
     hub_idle_set(t, open->idle_device, open->idle_group);
     hub_features_set(t, open->features, open->n_features);
     t->liveness.late_timers = open->late;
+}
+
+/* Serials count up and may wrap, so the signed difference says which connection
+ * is older. */
+static bool has_newer_conn(const struct tab *t, const struct browser_conn *c)
+{
+    return (int32_t)(c->serial - t->attachment.conn_serial) < 0;
 }
 
 bool hub_tab_open(struct hub *h, struct browser_conn *c,
@@ -470,9 +482,7 @@ bool hub_tab_open(struct hub *h, struct browser_conn *c,
         hub_device_trim(h, d);
         return false;
     }
-    /* Serials count up and may wrap, so the signed difference says which
-     * connection is older. */
-    if (t != NULL && (int32_t)(c->serial - t->attachment.conn_serial) < 0) {
+    if (t != NULL && has_newer_conn(t, c)) {
         /* The tab has moved on to a newer connection, so this frame may be
          * late. If the client does still use this connection, the close makes
          * it reconnect. */

@@ -88,7 +88,8 @@ struct tab_right {
     uint64_t inherited_until_ms;
 };
 
-/* What the tab reports about itself to the cluster (hub_capabilities.h). */
+/* The values that the tab reports about itself to the cluster
+ * (hub_capabilities.h). */
 struct tab_capabilities {
     /* The app's own features, each followed by a blank. Owned; NULL: none. */
     char *features;
@@ -120,7 +121,7 @@ struct tab {
     /* A counted reference to the group that the client has connected to. The
      * tab's calls wait in this group's queue (hub_call.h). Usually this is
      * device->group, but a contender's device is in a hidden group. */
-    struct hub_group *user;
+    struct hub_group *conn_group;
     struct browser_conn *conn; /* NULL: the tab is parked, or has left */
     struct tab *conn_next;
     uint64_t parked_ms; /* when the tab lost its connection */
@@ -155,7 +156,8 @@ struct tab {
      * brings or finds by name, because that session might hold a baton. */
     bool restricted;
     bool resumed; /* the tab or its session existed before the last TabOpen */
-    bool meant;   /* scratch for messages/: the tab gets the current message */
+    /* The tab gets the message that is being delivered (messages/). */
+    bool is_receiver;
     char name[];
 };
 

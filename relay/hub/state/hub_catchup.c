@@ -31,7 +31,7 @@
  * pages. */
 #define PAGE_BYTES_MAX (256u << 10)
 
-/* --- requests and keys, also for the writer and for rooms ----------------- */
+/* --- requests and keys, also for writes and for rooms --------------------- */
 
 Pb__Path *hub_shared_path(struct hub *h, const struct hub_group *g)
 {
@@ -172,7 +172,8 @@ static struct catchup_cursor *cursor_for(struct browser_conn *c,
     /* The whole map and an update's further pages are for CATCHUP_PAGES. All
      * else is for CATCHUP_CHANGES. */
     const bool paged = map->next_page != 0 || map->at.revision == 0;
-    return paged == (kind == CATCHUP_PAGES) ? &map->at : NULL;
+    const enum catchup_kind needed = paged ? CATCHUP_PAGES : CATCHUP_CHANGES;
+    return kind == needed ? &map->at : NULL;
 }
 
 /* True if a room's member may have been removed without this relay's knowledge.
@@ -182,32 +183,36 @@ static struct catchup_cursor *cursor_for(struct browser_conn *c,
 static bool membership_in_doubt(const struct hub *h,
                                 const struct browser_conn *c)
 {
-    /* The relay could miss a removal if it has lost the cluster (`stale`), if a
-     * read of the member's admission to the room is pending (`reading`) or due
-     * (`behind`), or if the cache of the user's own group (outer->group) isn't
-     * ready. */
-    return c->is_member &&
-           (h->stale || c->member->reading || c->member->behind ||
-            !group_ready(c->member->outer->group->cached));
+    if (!c->is_member) {
+        return false;
+    }
+    const struct membership *m = c->member;
+    const bool awaits_rights = m->reading || m->behind;
+    /* A removal arrives as an event of the user's own group. */
+    const bool sees_removals =
+        !h->stale && group_ready(m->outer->group->cached);
+    return awaits_rights || !sees_removals;
 }
 
-/* True if the connection is behind and can take a page now.
- *
- * has_view says that the client has its group's state. Unlike kept.started, it
- * turns false again when that state must be resent, perhaps from another
- * cluster. Reads then wait until hub_catchup_join() has checked the cursors
- * again.
- *
- * Kept messages also wait while the connection has no ordinary tab: the slots_n
- * others only compete for named batons, and get no messages. */
+/* A client loses its View when the group's state must be sent again, perhaps
+ * from another cluster. Its data then waits until hub_catchup_join() has
+ * checked the cursors. */
+static bool may_get_data(const struct hub *h, const struct browser_conn *c)
+{
+    return c->has_view && !membership_in_doubt(h, c);
+}
+
+/* True if the connection is behind and can take a page now. */
 static bool needs_read(struct hub *h, struct browser_conn *c,
                        enum catchup_kind kind)
 {
     const struct catchup_cursor *cursor = cursor_for(c, kind);
-    if (cursor == NULL || !cursor->behind || cursor->in_read || !c->has_view ||
-        c->closing != PB__CLOSE_CODE__CLOSE_NONE || membership_in_doubt(h, c) ||
-        (kind == CATCHUP_KEPT && c->tabs_n == c->slots_n)) {
+    const bool is_due = cursor != NULL && cursor->behind && !cursor->in_read;
+    if (!is_due || conn_is_closing(c) || !may_get_data(h, c)) {
         return false;
+    }
+    if (kind == CATCHUP_KEPT && conn_ordinary_tabs(c) == 0) {
+        return false; /* the messages wait in the cluster until a tab opens */
     }
     const bool has_space =
         hub_has_space(h, c, kind == CATCHUP_KEPT ? HUB_KEPT : HUB_SHARED);
@@ -248,69 +253,111 @@ void hub_catchup_join(struct hub *h, struct browser_conn *c)
     hub_catchup_wake(h, c);
 }
 
+/* Starts a read, unless the cursor has passed the change at `revision`. */
+static void note_change(struct hub *h, struct browser_conn *c,
+                        struct catchup_cursor *cursor, uint64_t revision)
+{
+    if (cursor->revision < revision) {
+        cursor->behind = true;
+        hub_catchup_wake(h, c);
+    }
+}
+
+/* In an event about a key, `text` is the key's name. */
+static bool changes_visible_key(const Pb__Event *e)
+{
+    return (e->kind == PB__EVENT_KIND__KEY_SET ||
+            e->kind == PB__EVENT_KIND__KEY_DELETED) &&
+           !hub_key_is_own(e->text);
+}
+
 void hub_catchup_event(struct hub *h, struct hub_group *g, const Pb__Event *e)
 {
-    const bool kept = e->kind == PB__EVENT_KIND__MESSAGE_KEPT;
-    const bool key = e->kind == PB__EVENT_KIND__KEY_SET ||
-                     e->kind == PB__EVENT_KIND__KEY_DELETED;
-    /* In an event about a key, `text` is the key's name. */
-    if (!kept && (!key || hub_key_is_own(e->text))) {
-        return;
-    }
-    g->kept_at = kept ? e->revision : g->kept_at;
-    for (struct browser_conn *c = g->conns; c != NULL; c = c->group_next) {
-        /* A message concerns every connection, and a key only those that have
-         * subscribed to the map. */
-        struct catchup_cursor *cursor = kept ? &c->kept.at : NULL;
-        cursor = key && c->map != NULL ? &c->map->at : cursor;
-        if (cursor != NULL && cursor->revision < e->revision) {
-            cursor->behind = true;
-            hub_catchup_wake(h, c);
+    if (e->kind == PB__EVENT_KIND__MESSAGE_KEPT) {
+        g->newest_kept = e->revision;
+        for (struct browser_conn *c = g->conns; c != NULL; c = c->group_next) {
+            note_change(h, c, &c->kept.at, e->revision);
+        }
+    } else if (changes_visible_key(e)) {
+        for (struct browser_conn *c = g->conns; c != NULL; c = c->group_next) {
+            if (c->map != NULL) {
+                note_change(h, c, &c->map->at, e->revision);
+            }
         }
     }
 }
 
-/* True if the connection can share this CATCHUP_PAGES read. The first
- * connection chooses the page, and others join only if they need the same
- * page. */
-static bool joins_paged_read(const struct browser_conn *c, Pb__GetShared *get,
-                             bool first)
+static void join_read(struct catchup_cursor *cursor)
 {
-    const uint64_t since = c->map->next_page == 0 ? 0 : c->map->since;
-    if (first) {
-        get->since = since;
-        get->cursor = c->map->next_page;
+    cursor->in_read = true;
+    cursor->behind = false;
+}
+
+/* The cursor gets nothing from the pending read, and so needs another. */
+static void leave_read(struct catchup_cursor *cursor)
+{
+    cursor->in_read = false;
+    cursor->behind = true;
+}
+
+/* Aims `get` at the oldest cursor that is behind, so that one read serves all
+ * such connections. Returns false if there are none. */
+static bool read_from_oldest(struct hub *h, const struct hub_group *g,
+                             enum catchup_kind kind, Pb__GetShared *get)
+{
+    bool any = false;
+    get->since = UINT64_MAX;
+    for (struct browser_conn *c = g->conns; c != NULL; c = c->group_next) {
+        if (needs_read(h, c, kind)) {
+            struct catchup_cursor *cursor = cursor_for(c, kind);
+            get->since = min_u64(get->since, cursor->revision);
+            join_read(cursor);
+            any = true;
+        }
     }
-    return get->since == since && get->cursor == c->map->next_page;
+    return any;
+}
+
+/* Aims `get` at the page that the first waiting connection needs. Others join
+ * only if they need the same page. Returns false if no connection waits. */
+static bool read_next_page(struct hub *h, const struct hub_group *g,
+                           Pb__GetShared *get)
+{
+    bool any = false;
+    for (struct browser_conn *c = g->conns; c != NULL; c = c->group_next) {
+        if (!needs_read(h, c, CATCHUP_PAGES)) {
+            continue;
+        }
+        struct map_cursor *map = c->map;
+        const uint64_t since = map->next_page == 0 ? 0 : map->since;
+        if (!any) {
+            get->since = since;
+            get->cursor = map->next_page;
+            any = true;
+        }
+        if (get->since == since && get->cursor == map->next_page) {
+            join_read(&map->at);
+        }
+    }
+    return any;
 }
 
 ProtobufCMessage *hub_catchup_begin(struct hub *h, struct pending_call *call)
 {
     struct hub_group *g = call->group;
+    const enum catchup_kind kind = call->catchup;
     Pb__GetShared *get = hub_shared_read(h, g);
-    get->messages = call->catchup == CATCHUP_KEPT;
+    get->messages = kind == CATCHUP_KEPT;
     get->keys = !get->messages;
-    get->since = UINT64_MAX;
-    bool any = false;
-    for (struct browser_conn *c = g->conns; c != NULL; c = c->group_next) {
-        if (!needs_read(h, c, call->catchup) ||
-            (call->catchup == CATCHUP_PAGES &&
-             !joins_paged_read(c, get, !any))) {
-            continue;
-        }
-        struct catchup_cursor *cursor = cursor_for(c, call->catchup);
-        cursor->in_read = true;
-        cursor->behind = false;
-        any = true;
-        if (call->catchup != CATCHUP_PAGES) {
-            get->since = min_u64(get->since, cursor->revision);
-        }
+    g->reading[kind] = kind == CATCHUP_PAGES
+                           ? read_next_page(h, g, get)
+                           : read_from_oldest(h, g, kind, get);
+    if (!g->reading[kind]) {
+        return NULL;
     }
-    g->reading[call->catchup] = any;
-    /* A read has no epoch, so this field carries `since` to the answer. */
-    call->epoch = get->since;
-    h->counts.state_reads += any && get->keys;
-    return any ? &get->base : NULL;
+    call->read_since = get->since;
+    h->counts.state_reads += kind != CATCHUP_KEPT;
+    return &get->base;
 }
 
 /* --- the cluster's answer ------------------------------------------------- */
@@ -333,8 +380,7 @@ static void retry_read(struct hub *h, const struct pending_call *call,
          c = c->group_next) {
         struct catchup_cursor *cursor = cursor_in_read(c, call->catchup);
         if (cursor != NULL) {
-            cursor->in_read = false;
-            cursor->behind = true;
+            leave_read(cursor);
         }
         if (cursor != NULL && !temporary) {
             send_map_refusal(h, c, r);
@@ -344,22 +390,26 @@ static void retry_read(struct hub *h, const struct pending_call *call,
     (void)hub_call_later(h, call, temporary ? retry_ms : RETRY_REFUSED_MS);
 }
 
+/* True if the cluster's log ends before the read's start, as after a restore
+ * from a backup. */
+static bool starts_beyond_log(const struct pending_call *call,
+                              const struct baton_reply *r)
+{
+    return r->status == BATON_INVALID && r->reason == REASON_BEHIND &&
+           call->read_since != 0;
+}
+
 void hub_catchup_done(struct hub *h, const struct pending_call *call,
                       const struct baton_reply *r, const Pb__SharedResult *page)
 {
     struct hub_group *group = call->group;
-    /* REASON_BEHIND: the cluster's log ends before the read's `since`, as after
-     * a restore from a backup. The read's cursors must then be reset.
-     * take_map_page() and hub_kept_page() reset a cursor that is beyond a
-     * page's revision, so we make up an empty page from before `since`.
-     *
-     * call->epoch isn't an epoch here: hub_catchup_begin() stored `since` in
-     * it. */
+    /* take_map_page() and hub_kept_page() reset a cursor that is beyond a
+     * page's revision. So an empty page from before the read's start resets all
+     * cursors of that read. */
     Pb__SharedResult rewind_page = PB__SHARED_RESULT__INIT;
-    if (r->status == BATON_INVALID && r->reason == REASON_BEHIND &&
-        call->epoch != 0) {
+    if (starts_beyond_log(call, r)) {
         rewind_page.revision =
-            min_u64(group_revision(group->cached), call->epoch - 1);
+            min_u64(group_revision(group->cached), call->read_since - 1);
         page = &rewind_page;
     }
     /* A refused read of kept messages isn't retried. hub_kept_page() reports a
@@ -373,11 +423,10 @@ void hub_catchup_done(struct hub *h, const struct pending_call *call,
         struct catchup_cursor *cursor = cursor_in_read(c, call->catchup);
         /* The group's state or the membership may have become uncertain during
          * the read. */
-        if (cursor != NULL && (!c->has_view || membership_in_doubt(h, c))) {
-            cursor->in_read = false;
-            cursor->behind = true;
+        if (cursor != NULL && !may_get_data(h, c)) {
+            leave_read(cursor);
         } else if (cursor != NULL && call->catchup != CATCHUP_KEPT) {
-            take_map_page(h, c, call->epoch, page);
+            take_map_page(h, c, call->read_since, page);
         }
     }
     if (call->catchup == CATCHUP_KEPT) {

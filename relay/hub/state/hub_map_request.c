@@ -1,5 +1,5 @@
 /* Checks a client's requests about its group's map of shared state. TabPut and
- * TabHistory become jobs in the connection's queue (hub_writer.c), and
+ * TabHistory become jobs in the connection's queue (hub_writes.c), and
  * TabSubscribe starts catch-up reads (hub_catchup.c). hub_shared.h tells the
  * story.
  *
@@ -34,7 +34,7 @@ static void subscribe(struct hub *h, struct browser_conn *c,
     hub_catchup_wake(h, c);
     /* Histories and backend calls may have waited for the space that the
      * dropped updates took. */
-    hub_writer_wake(h, c->writer);
+    hub_writes_wake(h, c->writes);
     hub_upcalls_wake(h, c);
 }
 

@@ -7,9 +7,7 @@
  * connection after that. The proof is the page's echo of a ping: the page was
  * still here at the revision that the relay knew before the ping.
  *
- * A writer_order belongs to a connection's queue of writes (hub_writer.c). A
- * field named `writer` is something else: the id of a series of writes, which
- * `sequence` numbers. */
+ * A `writer` is the id of a series of writes, which `sequence` numbers. */
 #include "relay/hub/state/hub_order.h"
 
 #include "relay/hub/hub_inner.h"
@@ -70,18 +68,18 @@ void hub_order_pause(struct hub *h, struct browser_conn *c, uint64_t revision)
     hub_order_request_echo(h, c, revision);
 }
 
-struct writer_order hub_order_begin(const struct hub *h,
-                                    const struct browser_conn *c)
+struct queue_order hub_order_begin(const struct hub *h,
+                                   const struct browser_conn *c)
 {
     /* `source` identifies the connection to the cluster. The random seed keeps
      * the sources of different relays apart. Source 0 is reserved for clients
      * that number their own writes. */
-    return (struct writer_order){.source = max_u64(h->o.seed + c->serial, 1),
-                                 .since = c->order.since,
-                                 .awaits_echo = c->order.paused};
+    return (struct queue_order){.source = max_u64(h->o.seed + c->serial, 1),
+                                .since = c->order.since,
+                                .awaits_echo = c->order.paused};
 }
 
-Pb__WriteOrder *hub_order_of(struct hub *h, const struct writer_order *o,
+Pb__WriteOrder *hub_order_of(struct hub *h, const struct queue_order *o,
                              struct client_order client)
 {
     Pb__WriteOrder *order = &h->shared.op.order;
@@ -107,7 +105,7 @@ Pb__WriteOrder *hub_order_of(struct hub *h, const struct writer_order *o,
 }
 
 void hub_order_late(struct hub *h, struct browser_conn *c,
-                    struct writer_order *o, const struct baton_reply *r)
+                    struct queue_order *o, const struct baton_reply *r)
 {
     ASSERT(r->reason == REASON_WRITE_LATE);
     order_note_late(&o->lateness, r->detail);

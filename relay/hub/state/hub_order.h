@@ -20,8 +20,7 @@
  * arrives at last, the cluster refuses it, because 12 is after 10. The client
  * has left A, so no echo comes, and x stays 2.
  *
- * A *writer* is a connection's queue of writes, and a *job* is one entry of
- * that queue (hub_writer.c). */
+ * A *job* is one entry of a connection's write queue (hub_writes.c). */
 #ifndef RELAY_HUB_STATE_HUB_ORDER_H
 #define RELAY_HUB_STATE_HUB_ORDER_H
 
@@ -39,22 +38,22 @@ struct conn_order {
     /* The number of the ping whose echo is awaited, or 0. The echo of a later
      * ping counts, too. */
     uint32_t ping;
-    /* A writer that is created before that echo must wait for it. */
+    /* A write queue that is created before that echo must wait for it. */
     bool paused;
 };
 
-/* The writer's own copy of that proof, since a writer may outlive its
+/* The write queue's own copy of that proof, since a write queue may outlive its
  * connection. */
-struct writer_order {
+struct queue_order {
     uint64_t source; /* identifies the connection to the cluster */
     uint64_t since;
     struct order_lateness lateness; /* how often the first job was late */
-    bool awaits_echo; /* no call starts until hub_writer_resume() */
+    bool awaits_echo; /* no call starts until hub_writes_resume() */
 };
 
-/* What the client says about a write's order. Here, as in WriteOrder, `writer`
- * is the id of a series of writes, and `sequence` counts within that series.
- * Both are 0 if the client doesn't number its writes. */
+/* The client's own numbering of a write. As in WriteOrder, `writer` is the id
+ * of a series of writes, and `sequence` counts within that series. Both are 0
+ * if the client doesn't number its writes. */
 struct client_order {
     const char *device;
     bool is_message; /* a kept message, not a key */
@@ -67,25 +66,25 @@ void hub_order_hello(struct browser_conn *c, const Pb__TabHello *hello);
 /* Call it when a ping is sent. */
 void hub_order_ping(struct browser_conn *c);
 /* Takes the echo of ping number `seq`. Returns true if that echo was awaited;
- * the caller then calls hub_writer_resume(). */
+ * the caller then calls hub_writes_resume(). */
 MUST_USE bool hub_order_echo(struct browser_conn *c, uint32_t seq);
 /* Schedules a ping whose echo raises `since` to at least `revision`, unless
  * such a ping is under way. */
 void hub_order_request_echo(struct hub *h, struct browser_conn *c,
                             uint64_t revision);
-/* Makes the connection's next writer wait until an echo shows that the client
- * has read all answers so far. */
+/* Makes the connection's next write queue wait until an echo shows that the
+ * client has read all answers so far. */
 void hub_order_pause(struct hub *h, struct browser_conn *c, uint64_t revision);
 
-/* Returns the state for a new writer of the connection. */
-struct writer_order hub_order_begin(const struct hub *h,
-                                    const struct browser_conn *c);
-/* Builds the WriteOrder for the writer's next call, in h->shared.op. */
-Pb__WriteOrder *hub_order_of(struct hub *h, const struct writer_order *o,
+/* Returns the state for a new write queue of the connection. */
+struct queue_order hub_order_begin(const struct hub *h,
+                                   const struct browser_conn *c);
+/* Builds the WriteOrder for the write queue's next call, in h->shared.op. */
+Pb__WriteOrder *hub_order_of(struct hub *h, const struct queue_order *o,
                              struct client_order client);
-/* Takes a WRITE_LATE for the writer's first job. The job waits for an echo, and
- * hub_writer_resume() then retries it. */
+/* Takes a WRITE_LATE for the write queue's first job. The job waits for an
+ * echo, and hub_writes_resume() then retries it. */
 void hub_order_late(struct hub *h, struct browser_conn *c,
-                    struct writer_order *o, const struct baton_reply *r);
+                    struct queue_order *o, const struct baton_reply *r);
 
 #endif

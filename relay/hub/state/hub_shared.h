@@ -6,14 +6,14 @@
  * only each connection's *cursors*: the revisions, or positions in the
  * cluster's log, up to which the client has the data.
  *
- *   TabPut --> writer --PutKey--> cluster --event--> each relay of the group
+ *   TabPut --> queue ---PutKey--> cluster --event--> each relay of the group
  *   Written <----'                   ^                  |
  *                                    '--- GetShared ----+--> Shared frames
  *
  * 1. A tab sends TabPut. hub_map_request.c checks the key and the permission.
  *
- * 2. The write joins the connection's *writer*, a queue that has one call to
- * the cluster at a time (hub_writer.c). The call carries a WriteOrder, so the
+ * 2. The write joins the connection's *write queue*, which has one call to the
+ * cluster at a time (hub_writes.c). The call carries a WriteOrder, so the
  * cluster can refuse a write that a later one has overtaken (hub_order.h).
  *
  * 3. The cluster commits the write, and the tab gets the revision in Written.
@@ -42,7 +42,7 @@
 struct browser_conn;
 struct hub_group;
 struct pending_call;
-struct writer;
+struct write_queue;
 
 /* A group has at most one pending read of each kind. The map has two kinds, so
  * that one client's long download doesn't delay the others' small updates. */
@@ -98,8 +98,9 @@ struct shared_op {
 
 /* This folder's part of struct hub. */
 struct hub_shared {
-    struct writer *writers; /* a list; includes those without a connection */
-    struct resource writes_bytes; /* memory of all writers' jobs */
+    /* The list of all write queues, including those without a connection. */
+    struct write_queue *queues;
+    struct resource writes_bytes; /* memory of all write queues' jobs */
     struct shared_op op;
 };
 
@@ -135,7 +136,7 @@ void hub_catchup_done(struct hub *h, const struct pending_call *call,
 void hub_map_request(struct hub *h, struct browser_conn *c,
                      const Pb__TabFrame *frame);
 
-/* --- hub_writer.c --------------------------------------------------------- */
+/* --- hub_writes.c --------------------------------------------------------- */
 /* Queues a copy of a TabPut or TabHistory behind the connection's earlier jobs.
  * The frame with the id `re` is answered when the job is done or refused. */
 void hub_write(struct hub *h, struct browser_conn *c, uint32_t re,
@@ -146,27 +147,27 @@ void hub_write(struct hub *h, struct browser_conn *c, uint32_t re,
  * (unknown), the message gets a copy only behind another waiting message. */
 void hub_write_message(struct hub *h, struct browser_conn *c, uint32_t re,
                        const Pb__MailCopy *copy);
-/* Queues the call for the writer's first job unless that job must wait, and
- * frees a writer that has nothing left to do. `w` may be NULL. */
-void hub_writer_wake(struct hub *h, struct writer *w);
-/* Continues a writer after an echo has proved that the client still used its
- * connection at the revision `since`. `w` may be NULL. */
-void hub_writer_resume(struct hub *h, struct writer *w, uint64_t since);
-/* Builds the request when the writer's call may start. Returns NULL if no
+/* Queues the call for the write queue's first job unless that job must wait,
+ * and frees a write queue that has nothing left to do. `w` may be NULL. */
+void hub_writes_wake(struct hub *h, struct write_queue *w);
+/* Continues a write queue after an echo has proved that the client still used
+ * its connection at the revision `since`. `w` may be NULL. */
+void hub_writes_resume(struct hub *h, struct write_queue *w, uint64_t since);
+/* Builds the request when the write queue's call may start. Returns NULL if no
  * call is to be made now; `w` may then have been freed. */
-ProtobufCMessage *hub_write_begin(struct hub *h, struct writer *w);
+ProtobufCMessage *hub_write_begin(struct hub *h, struct write_queue *w);
 /* Takes the cluster's answer; `page` is the result of reading a history. May
  * free `w`. */
-void hub_write_done(struct hub *h, struct writer *w,
+void hub_write_done(struct hub *h, struct write_queue *w,
                     const struct baton_reply *r, const Pb__SharedResult *page);
 /* Call it when the connection ends. Its writes are still carried out, if the
  * cluster has ever answered this relay. */
-void hub_writer_leave(struct hub *h, struct browser_conn *c);
+void hub_writes_leave(struct hub *h, struct browser_conn *c);
 /* Drops the jobs that haven't gone to the cluster, without answers, because
  * their client has lost its access. May free `w`. */
-void hub_writer_forget(struct hub *h, struct writer *w);
-/* The same for all writers of a group that was erased. */
-void hub_writes_forget(struct hub *h, const struct hub_group *g);
+void hub_writes_forget(struct hub *h, struct write_queue *w);
+/* The same for all write queues of a group that was erased. */
+void hub_writes_forget_group(struct hub *h, const struct hub_group *g);
 void hub_writes_init(struct hub *h);
 void hub_writes_fini(struct hub *h);
 

@@ -574,13 +574,13 @@ static void drop_members(struct kit *k)
 void kit_cluster_call(struct kit *k, const struct hub_call *c)
 {
     if (c->type == HUB_UNWATCH) {
-        ASSERT(c->session == k->watch);
+        ASSERT(c->watch == k->watch);
         k->watch = 0;
         return;
     }
     if (c->type == HUB_GROUP_SET) {
-        if (c->session == k->watch) {
-            kit_news_group(k, c->scope.group, c->epoch);
+        if (c->watch == k->watch) {
+            kit_news_group(k, c->scope.group, c->group_number);
         }
         return;
     }

@@ -114,7 +114,7 @@ static struct kit *open_paced(void **state, uint32_t queue_bytes)
 static bool is_taken(struct kit *k, Pb__Urgency urgency, size_t bytes)
 {
     static const uint8_t data[65536];
-    const uint64_t refused_n = hub_count(k->hub).refused_bulk;
+    const uint64_t refused_n = hub_count(k->hub).refused_queue_full;
     Pb__TabSend s = PB__TAB_SEND__INIT;
     s.tab = 1;
     s.target = PB__TARGET__TARGET_DEVICE;
@@ -125,7 +125,7 @@ static bool is_taken(struct kit *k, Pb__Urgency urgency, size_t bytes)
     f.op_case = PB__TAB_FRAME__OP_SEND;
     f.send = &s;
     kit_send(k, 1, &f);
-    return hub_count(k->hub).refused_bulk == refused_n;
+    return hub_count(k->hub).refused_queue_full == refused_n;
 }
 
 /* The phone is healthy, but has had no turn to read. */

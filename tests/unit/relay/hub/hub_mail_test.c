@@ -501,7 +501,7 @@ static void a_slow_reader(void **state)
                   "1: answer re 21 BUSY\n"
                   "1: answer re 22 BUSY\n"
                   "1: answer re 23 BUSY\n");
-    assert_int_equal(hub_count(k->hub).refused_bulk, 3);
+    assert_int_equal(hub_count(k->hub).refused_queue_full, 3);
 }
 
 static void too_many_messages(void **state)

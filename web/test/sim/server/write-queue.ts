@@ -1,6 +1,6 @@
 /* A connection's writes, kept messages and questions for a key's history. They
  * go to the cluster one at a time, also after the connection has ended. After
- * relay/hub/state/hub_writer.c. */
+ * relay/hub/state/hub_writes.c. */
 import { Pipe } from "../scheduler.js";
 import { COMMIT_MS } from "./cluster.js";
 import type { Connection } from "./connection.js";

@@ -1,10 +1,11 @@
 /* Sends a connection's writes and kept messages to the cluster, and answers the
  * client. hub_shared.h tells the story.
  *
- * A connection's *writer* is a queue of jobs. Only the first job has a call to
- * the cluster, because retries could reorder calls that are pending together.
+ * A connection's *write queue* has a job for each request. Only the first job
+ * has a call to the cluster, because retries could reorder calls that are
+ * pending together.
  *
- *   add_job --> hub_writer_wake --> hub_write_begin --> hub_write_done
+ *   add_job --> hub_writes_wake --> hub_write_begin --> hub_write_done
  *                      ^----------------- next job ------------'
  *
  *   job          request      answer    while the cluster is unreachable
@@ -24,13 +25,13 @@
 
 #include "relay/hub/hub_inner.h"
 
-/* The memory of all writers' jobs. Jobs pile up while the cluster is slow;
+/* The memory of all queues' jobs. Jobs pile up while the cluster is slow;
  * beyond these limits, clients get BUSY. */
 #define WRITES_BYTES_MAX (64u << 20)
-/* One group's part of that memory, unless a single writer may have more. */
+/* One group's part of that memory, unless a single queue may have more. */
 #define USER_WRITES_BYTES_MAX (WRITES_BYTES_MAX / 4)
-/* One writer's part, as a multiple of a connection's send queue. */
-#define WRITER_QUEUES 4
+/* One queue's part, as a multiple of a connection's send queue. */
+#define SEND_QUEUES_MAX 4
 
 struct write_job {
     struct write_job *next;
@@ -52,11 +53,11 @@ struct write_job {
     bool copied;
 };
 
-/* A writer exists while it has jobs. It may outlive its connection, so that a
+/* A queue exists while it has jobs. It may outlive its connection, so that a
  * page can write and then close at once. */
-struct writer {
-    struct writer *next;       /* in h->shared.writers */
-    struct writer **at;        /* the pointer to this writer in that list */
+struct write_queue {
+    struct write_queue *next;  /* in h->shared.queues */
+    struct write_queue **at;   /* the pointer to this queue in that list */
     struct hub_group *group;   /* a reference */
     struct browser_conn *conn; /* NULL: the connection has ended */
     struct write_job *first;
@@ -66,19 +67,19 @@ struct writer {
      * answer's frames so far, newest version first. */
     uint64_t next_page;
     struct outgoing *versions;
-    /* The revision of this writer's last message that the cluster has kept. */
+    /* The revision of this queue's last message that the cluster has kept. */
     uint64_t confirmed;
     /* When to offer all early copies again; 0 if none is new since the last
      * time. */
     uint64_t copy_again_ms;
-    struct writer_order order;
+    struct queue_order order;
     /* The first job's call is queued, in flight, or waits for a retry. That
-     * call points to the writer, so the writer must not be freed. */
+     * call points to the queue, so the queue must not be freed. */
     bool has_call;
     /* The first job is a message that found the cluster unreachable. New
      * messages get their early copies at once. */
     bool awaits_cluster;
-    /* hub_writer_forget() has dropped the first job, which stays only until its
+    /* hub_writes_forget() has dropped the first job, which stays only until its
      * call ends. The job gets no answer and no retry. */
     bool cancelled;
     /* Two strings in a row: the device's name, and the thumbprint of its key.
@@ -88,7 +89,7 @@ struct writer {
 
 /* --- the queue of jobs ---------------------------------------------------- */
 
-static char *writer_device_key(struct writer *w)
+static char *device_key_of(struct write_queue *w)
 {
     return w->device + strlen(w->device) + 1;
 }
@@ -108,7 +109,7 @@ static uint64_t bytes_of(const struct packet *p)
     return sizeof(struct write_job) + sizeof *p + p->n;
 }
 
-static void free_job(struct writer *w, struct write_job *job)
+static void free_job(struct write_queue *w, struct write_job *job)
 {
     resource_resize(&w->bytes, w->bytes.n - bytes_of(job->packet));
     w->group->writes_bytes -= bytes_of(job->packet);
@@ -118,7 +119,8 @@ static void free_job(struct writer *w, struct write_job *job)
 
 /* Removes the first job. With `send_versions`, the collected frames of a
  * history go to the client as the answer. */
-static void end_first_job(struct hub *h, struct writer *w, bool send_versions)
+static void end_first_job(struct hub *h, struct write_queue *w,
+                          bool send_versions)
 {
     while (w->versions != NULL) {
         struct outgoing *v = w->versions;
@@ -138,7 +140,7 @@ static void end_first_job(struct hub *h, struct writer *w, bool send_versions)
     free_job(w, job);
 }
 
-static void free_writer(struct hub *h, struct writer *w)
+static void free_queue(struct hub *h, struct write_queue *w)
 {
     while (w->first != NULL) {
         end_first_job(h, w, false);
@@ -148,7 +150,7 @@ static void free_writer(struct hub *h, struct writer *w)
         w->next->at = w->at;
     }
     if (w->conn != NULL) {
-        w->conn->writer = NULL;
+        w->conn->writes = NULL;
     }
     resource_release(&w->bytes);
     hub_group_drop(h, w->group);
@@ -162,35 +164,35 @@ void hub_writes_init(struct hub *h)
 
 void hub_writes_fini(struct hub *h)
 {
-    while (h->shared.writers != NULL) {
-        free_writer(h, h->shared.writers);
+    while (h->shared.queues != NULL) {
+        free_queue(h, h->shared.queues);
     }
     resource_fini(&h->shared.writes_bytes);
 }
 
-static struct pending_call call_for_first_job(struct writer *w)
+static struct pending_call call_for_first_job(struct write_queue *w)
 {
     const bool reads = is_history(w->first);
     return (struct pending_call){.type = reads ? HUB_READ : HUB_WRITE,
                                  .class = reads ? CALLS_READS : CALLS_WRITES,
                                  .group = w->group,
-                                 .writer = w,
+                                 .writes = w,
                                  .write_bytes = w->first->packet->n,
                                  .correlation = w->first->correlation};
 }
 
-void hub_writer_wake(struct hub *h, struct writer *w)
+void hub_writes_wake(struct hub *h, struct write_queue *w)
 {
     if (w == NULL || w->has_call) {
         return;
     }
-    /* The writer may wait for the echo of a ping, as proof that the client is
+    /* The queue may wait for the echo of a ping, as proof that the client is
      * still here (hub_order.h). Without a connection, the echo never comes. The
      * client repeats the first job elsewhere, and no later job may overtake it,
      * so all are dropped. */
     if (w->order.awaits_echo) {
         if (w->conn == NULL) {
-            free_writer(h, w);
+            free_queue(h, w);
         }
         return;
     }
@@ -199,9 +201,9 @@ void hub_writer_wake(struct hub *h, struct writer *w)
         end_first_job(h, w, false);
     }
     if (w->first == NULL) {
-        free_writer(h, w);
+        free_queue(h, w);
     } else if (is_history(w->first) && !hub_has_space(h, w->conn, HUB_SHARED)) {
-        /* Writing to the socket frees space, which wakes this writer again. */
+        /* Writing to the socket frees space, which wakes this queue again. */
         h->wants_turn = true;
     } else {
         w->has_call = true;
@@ -212,36 +214,36 @@ void hub_writer_wake(struct hub *h, struct writer *w)
     }
 }
 
-void hub_writer_resume(struct hub *h, struct writer *w, uint64_t since)
+void hub_writes_resume(struct hub *h, struct write_queue *w, uint64_t since)
 {
     if (w != NULL) {
         w->order.since = since;
         w->order.awaits_echo = false;
-        hub_writer_wake(h, w);
+        hub_writes_wake(h, w);
     }
 }
 
-void hub_writer_leave(struct hub *h, struct browser_conn *c)
+void hub_writes_leave(struct hub *h, struct browser_conn *c)
 {
-    struct writer *w = c->writer;
+    struct write_queue *w = c->writes;
     if (w == NULL) {
         return;
     }
-    c->writer = NULL;
+    c->writes = NULL;
     w->conn = NULL;
     /* Until the cluster has answered once, the relay knows no revocations, so
      * the client's token may turn out to be revoked. */
     if (h->cluster == 0) {
-        hub_writer_forget(h, w);
+        hub_writes_forget(h, w);
     } else {
-        hub_writer_wake(h, w);
+        hub_writes_wake(h, w);
     }
 }
 
-void hub_writer_forget(struct hub *h, struct writer *w)
+void hub_writes_forget(struct hub *h, struct write_queue *w)
 {
     if (!w->has_call) {
-        free_writer(h, w);
+        free_queue(h, w);
         return;
     }
     w->cancelled = true;
@@ -253,63 +255,63 @@ void hub_writer_forget(struct hub *h, struct writer *w)
     }
 }
 
-void hub_writes_forget(struct hub *h, const struct hub_group *g)
+void hub_writes_forget_group(struct hub *h, const struct hub_group *g)
 {
-    struct writer *next = NULL;
-    for (struct writer *w = h->shared.writers; w != NULL; w = next) {
+    struct write_queue *next = NULL;
+    for (struct write_queue *w = h->shared.queues; w != NULL; w = next) {
         next = w->next;
         if (w->group == g) {
-            hub_writer_forget(h, w);
+            hub_writes_forget(h, w);
         }
     }
 }
 
-static struct writer *make_writer(struct hub *h, struct browser_conn *c)
+static struct write_queue *make_queue(struct hub *h, struct browser_conn *c)
 {
     const size_t n = strlen(c->device->name) + 1;
     const char *key = hub_device_key(h, c->id);
     const size_t key_n = strlen(key) + 1;
-    struct writer *w = hub_alloc(sizeof *w + n + key_n);
+    struct write_queue *w = hub_alloc(sizeof *w + n + key_n);
     memcpy(w->device, c->device->name, n);
-    memcpy(writer_device_key(w), key, key_n);
+    memcpy(device_key_of(w), key, key_n);
     w->group = c->group;
     hub_group_hold(c->group);
     w->conn = c;
     resource_hold(&h->shared.writes_bytes, hub_user_of(c), 0, &w->bytes);
     w->order = hub_order_begin(h, c);
-    w->next = h->shared.writers;
-    w->at = &h->shared.writers;
+    w->next = h->shared.queues;
+    w->at = &h->shared.queues;
     if (w->next != NULL) {
         w->next->at = &w->next;
     }
-    h->shared.writers = w;
+    h->shared.queues = w;
     return w;
 }
 
 static bool is_full(const struct hub *h, const struct browser_conn *c)
 {
-    const uint64_t writer_max = (uint64_t)WRITER_QUEUES * h->o.queue_bytes;
+    const uint64_t queue_max = (uint64_t)SEND_QUEUES_MAX * h->o.queue_bytes;
     return !resource_allows(&h->shared.writes_bytes, hub_user_of(c), 1) ||
            c->group->writes_bytes >=
-               max_u64(USER_WRITES_BYTES_MAX, writer_max) ||
-           (c->writer != NULL && c->writer->bytes.n >= writer_max);
+               max_u64(USER_WRITES_BYTES_MAX, queue_max) ||
+           (c->writes != NULL && c->writes->bytes.n >= queue_max);
 }
 
-/* Appends a job, which hub_writer_wake() starts. Returns NULL if a limit is
+/* Appends a job, which hub_writes_wake() starts. Returns NULL if a limit is
  * reached; the client then has its answer. */
 static struct write_job *add_job(struct hub *h, struct browser_conn *c,
                                  uint32_t re, const ProtobufCMessage *m)
 {
     if (is_full(h, c)) {
-        h->counts.refused_bulk++;
+        h->counts.refused_queue_full++;
         hub_answer(h, c, re, BATON_BUSY,
                    "too many writes wait for the cluster: try again later");
         return NULL;
     }
-    if (c->writer == NULL) {
-        c->writer = make_writer(h, c);
+    if (c->writes == NULL) {
+        c->writes = make_queue(h, c);
     }
-    struct writer *w = c->writer;
+    struct write_queue *w = c->writes;
     struct write_job *job = hub_alloc(sizeof *job);
     *job = (struct write_job){.type = m->descriptor,
                               .packet = hub_packet(m),
@@ -329,8 +331,18 @@ static const void *unpack_job(struct hub *h, const struct write_job *job)
                       (struct bytes){job->packet->data, job->packet->n});
 }
 
+/* True if a refused message may fit when older messages have expired, or the
+ * rate limit has recovered. */
+static bool may_fit_later(const struct baton_reply *r)
+{
+    return r->reason == REASON_SHARED_CLUSTER ||
+           r->reason == REASON_SHARED_SHARE ||
+           r->reason == REASON_MEMBER_SHARE ||
+           r->reason == REASON_SHARED_QUOTA || reason_is_throttle(r->reason);
+}
+
 /* Adds the cluster's status to `frame`, which may have a body, and sends it. */
-static void answer_first_job(struct hub *h, const struct writer *w,
+static void answer_first_job(struct hub *h, const struct write_queue *w,
                              const struct baton_reply *r, Pb__RelayFrame *frame)
 {
     if (w->conn != NULL && w->first->re != 0) {
@@ -341,28 +353,30 @@ static void answer_first_job(struct hub *h, const struct writer *w,
         if (hub_reply_is_too_long(r)) {
             frame->refusal = PB__REFUSAL__REFUSAL_BYTES;
         }
-        /* A message may fit later, when older messages have expired or the rate
-         * limit has recovered. */
-        const bool full =
-            is_message(w->first) &&
-            (r->reason == REASON_SHARED_CLUSTER ||
-             r->reason == REASON_SHARED_SHARE ||
-             r->reason == REASON_MEMBER_SHARE ||
-             r->reason == REASON_SHARED_QUOTA || reason_is_throttle(r->reason));
+        const bool full = is_message(w->first) && may_fit_later(r);
         frame->retry_ms =
             status_is_temporary(r->status) || full ? HUB_RETRY_MS : 0;
         (void)hub_send(h, w->conn, HUB_CONTROL, frame);
     }
 }
 
-/* Refuses jobs behind the first job: with `same_type` those of the first job's
- * type, otherwise those of all other types. */
-static void refuse_later_jobs(struct hub *h, struct writer *w, bool same_type)
+/* Selects jobs by comparing their type with the first job's. */
+enum job_filter {
+    JOBS_OF_SAME_TYPE,
+    JOBS_OF_OTHER_TYPES
+};
+
+/* Refuses the selected jobs behind the first job. */
+static void refuse_later_jobs(struct hub *h, struct write_queue *w,
+                              enum job_filter filter)
 {
     w->last = w->first;
     while (w->last->next != NULL) {
         struct write_job *job = w->last->next;
-        if ((job->type == w->first->type) != same_type) {
+        const enum job_filter matches = job->type == w->first->type
+                                            ? JOBS_OF_SAME_TYPE
+                                            : JOBS_OF_OTHER_TYPES;
+        if (matches != filter) {
             w->last = job;
             continue;
         }
@@ -377,7 +391,7 @@ static void refuse_later_jobs(struct hub *h, struct writer *w, bool same_type)
 
 /* --- kept messages and their early copies --------------------------------- */
 
-/* Only this many of a writer's waiting messages get an early copy. Clients
+/* Only this many of a queue's waiting messages get an early copy. Clients
  * remember twice as many ids, so they recognize each message when it is
  * kept. */
 #define COPIES_MAX 1000
@@ -387,7 +401,7 @@ static void refuse_later_jobs(struct hub *h, struct writer *w, bool same_type)
 
 /* Offers a copy of the job's message. `previous` is the id of the waiting
  * message before it, or 0. messages/hub_copies.c explains this chain. */
-static void send_early_copy(struct hub *h, const struct writer *w,
+static void send_early_copy(struct hub *h, const struct write_queue *w,
                             struct write_job *job, uint64_t previous)
 {
     h->counts.messages_unkept += !job->copied;
@@ -411,7 +425,8 @@ static void send_early_copy(struct hub *h, const struct writer *w,
 }
 
 /* Offers copies of the messages that have had none; with `again`, of all. */
-static void copy_waiting_messages(struct hub *h, struct writer *w, bool again)
+static void copy_waiting_messages(struct hub *h, struct write_queue *w,
+                                  bool again)
 {
     uint64_t previous = 0;
     uint32_t n = 0;
@@ -438,20 +453,20 @@ void hub_write_message(struct hub *h, struct browser_conn *c, uint32_t re,
     if (job == NULL) {
         return;
     }
-    struct writer *w = c->writer;
+    struct write_queue *w = c->writes;
     job->id = copy->message->delivery->id;
     job->after = copy->after;
     job->since = copy->since;
     if (w->awaits_cluster) {
         copy_waiting_messages(h, w, false);
     }
-    hub_writer_wake(h, w);
+    hub_writes_wake(h, w);
 }
 
 /* True if the first job is a leader's message, and a successor has taken over
  * while the message waited for the cluster. PostMessage has no epoch, so the
  * cluster can't check this. */
-static bool message_is_fenced(struct hub *h, const struct writer *w)
+static bool message_is_fenced(struct hub *h, const struct write_queue *w)
 {
     if (!w->first->copied) {
         return false; /* only a message with a copy counts as having waited */
@@ -463,7 +478,7 @@ static bool message_is_fenced(struct hub *h, const struct writer *w)
            group_holder(w->group->cached, device).epoch > d->epoch;
 }
 
-static ProtobufCMessage *post_message(struct hub *h, struct writer *w)
+static ProtobufCMessage *post_message(struct hub *h, struct write_queue *w)
 {
     const Pb__KeptMessage *m = unpack_job(h, w->first);
     Pb__PostMessage *post = &h->shared.op.post;
@@ -473,7 +488,7 @@ static ProtobufCMessage *post_message(struct hub *h, struct writer *w)
         (struct bytes){w->first->packet->data, w->first->packet->n});
     /* The cluster drops repeats by this id. In a room it is hashed with the
      * device, so that no member can use another's id. */
-    post->write_id = hub_writer_number(w->group, w->device, m->delivery->id);
+    post->write_id = hub_id_for_cluster(w->group, w->device, m->delivery->id);
     /* The receiver is the addressed user of a room, or else empty. */
     hub_receiver_of(post->group->group, m, h->shared.op.receiver);
     post->receiver = h->shared.op.receiver;
@@ -481,7 +496,7 @@ static ProtobufCMessage *post_message(struct hub *h, struct writer *w)
     post->sender_tab = m->delivery->tab;
     post->sender_session = m->delivery->session;
     post->kind = m->delivery->kind;
-    post->device_key = writer_device_key(w);
+    post->device_key = device_key_of(w);
     post->order =
         hub_order_of(h, &w->order,
                      (struct client_order){w->device, true, m->delivery->writer,
@@ -491,22 +506,22 @@ static ProtobufCMessage *post_message(struct hub *h, struct writer *w)
 
 /* Handles a message that found the cluster unreachable. Returns true if the
  * message stays in the queue, with a retry scheduled. */
-static bool retry_message(struct hub *h, struct writer *w)
+static bool retry_message(struct hub *h, struct write_queue *w)
 {
     const bool again = w->copy_again_ms != 0 && h->now_ms >= w->copy_again_ms;
     copy_waiting_messages(h, w, again);
     w->copy_again_ms = again ? 0 : w->copy_again_ms;
-    /* If the connection has ended, the client repeats all messages elsewhere,
-     * so the later messages are dropped. Otherwise the messages stay, and the
-     * other jobs are refused instead of waiting behind them for the whole
-     * outage. */
-    refuse_later_jobs(h, w, w->conn == NULL);
     w->awaits_cluster = w->conn != NULL;
-    if (w->awaits_cluster) {
-        const struct pending_call call = call_for_first_job(w);
-        hub_call_again(h, &call)->correlation = call.correlation;
+    if (w->conn == NULL) {
+        /* The client repeats all its messages elsewhere. */
+        refuse_later_jobs(h, w, JOBS_OF_SAME_TYPE);
+        return false;
     }
-    return w->awaits_cluster;
+    /* Other jobs would wait behind the messages for the whole outage. */
+    refuse_later_jobs(h, w, JOBS_OF_OTHER_TYPES);
+    const struct pending_call call = call_for_first_job(w);
+    hub_call_again(h, &call)->correlation = call.correlation;
+    return true;
 }
 
 /* Holds later jobs back until the client has read a message's refusal.
@@ -514,21 +529,21 @@ static bool retry_message(struct hub *h, struct writer *w)
  * connection could break before the client reads either answer. The client
  * would repeat message 1, and the cluster might then keep it after message
  * 2. */
-static void await_refusal_read(struct hub *h, struct writer *w,
+static void await_refusal_read(struct hub *h, struct write_queue *w,
                                const struct baton_reply *r)
 {
     if (r->status == BATON_CONFLICT || hub_reply_is_too_long(r)) {
         return; /* a repeat would fail, too */
     }
     if (w->conn == NULL) {
-        refuse_later_jobs(h, w, true);
+        refuse_later_jobs(h, w, JOBS_OF_SAME_TYPE);
     } else {
         hub_order_pause(h, w->conn, r->revision);
         w->order.awaits_echo = w->first->next != NULL;
     }
 }
 
-static void message_refused(struct hub *h, struct writer *w,
+static void message_refused(struct hub *h, struct write_queue *w,
                             const struct baton_reply *r)
 {
     /* A cluster that is too old to keep messages leaves only the direct way. */
@@ -552,13 +567,14 @@ static void message_refused(struct hub *h, struct writer *w,
 }
 
 /* The cluster has the message, and r->id is its revision. */
-static void message_kept(struct hub *h, struct writer *w,
+static void message_kept(struct hub *h, struct write_queue *w,
                          const struct baton_reply *r)
 {
     const Pb__KeptMessage *m = unpack_job(h, w->first);
     w->confirmed = max_u64(w->confirmed, r->id);
     if (w->conn != NULL) {
-        w->conn->device->posted = max_u64(w->conn->device->posted, r->id);
+        w->conn->device->confirmed_revision =
+            max_u64(w->conn->device->confirmed_revision, r->id);
     }
     hub_report_step(h, "kept", m->delivery, r->id);
     /* The detail is 1 for a repeat, which must not wake absent devices
@@ -575,7 +591,7 @@ static void message_kept(struct hub *h, struct writer *w,
 }
 
 /* Returns false if the message stays in the queue for another call. */
-static bool message_done(struct hub *h, struct writer *w,
+static bool message_done(struct hub *h, struct write_queue *w,
                          const struct baton_reply *r)
 {
     if (status_is_temporary(r->status)) {
@@ -595,11 +611,11 @@ void hub_write(struct hub *h, struct browser_conn *c, uint32_t re,
                const ProtobufCMessage *m)
 {
     if (add_job(h, c, re, m) != NULL) {
-        hub_writer_wake(h, c->writer);
+        hub_writes_wake(h, c->writes);
     }
 }
 
-static ProtobufCMessage *put_key(struct hub *h, struct writer *w)
+static ProtobufCMessage *put_key(struct hub *h, struct write_queue *w)
 {
     const Pb__TabPut *request = unpack_job(h, w->first);
     Pb__PutKey *put = &h->shared.op.put;
@@ -612,13 +628,13 @@ static ProtobufCMessage *put_key(struct hub *h, struct writer *w)
     put->epoch = request->epoch;
     /* PutKey.writer is the writing device's name. */
     put->writer = w->device;
-    put->device_key = writer_device_key(w);
+    put->device_key = device_key_of(w);
     put->base_revision = request->based_on;
     put->write_id = request->id;
     /* TabPut.writer is the id of the page's series of writes. In a room it is
      * hashed with the device, so that no member can use another's id. */
     const uint64_t writer =
-        hub_writer_number(w->group, w->device, request->writer);
+        hub_id_for_cluster(w->group, w->device, request->writer);
     put->order = hub_order_of(
         h, &w->order,
         (struct client_order){w->device, false, writer, request->sequence});
@@ -631,7 +647,7 @@ static ProtobufCMessage *put_key(struct hub *h, struct writer *w)
     return &put->base;
 }
 
-static ProtobufCMessage *get_history(struct hub *h, const struct writer *w)
+static ProtobufCMessage *get_history(struct hub *h, const struct write_queue *w)
 {
     const Pb__TabHistory *history = unpack_job(h, w->first);
     Pb__GetShared *get = hub_shared_read(h, w->group);
@@ -642,7 +658,7 @@ static ProtobufCMessage *get_history(struct hub *h, const struct writer *w)
     return &get->base;
 }
 
-ProtobufCMessage *hub_write_begin(struct hub *h, struct writer *w)
+ProtobufCMessage *hub_write_begin(struct hub *h, struct write_queue *w)
 {
     static const struct baton_reply no_majority = {
         .status = BATON_UNAVAILABLE,
@@ -667,7 +683,7 @@ ProtobufCMessage *hub_write_begin(struct hub *h, struct writer *w)
     return is_message(w->first) ? post_message(h, w) : put_key(h, w);
 }
 
-static void put_done(struct hub *h, struct writer *w,
+static void put_done(struct hub *h, struct write_queue *w,
                      const struct baton_reply *r)
 {
     Pb__Written written = PB__WRITTEN__INIT;
@@ -692,14 +708,14 @@ static void put_done(struct hub *h, struct writer *w,
     if (status_is_temporary(r->status)) {
         /* The client will repeat this write, and later writes must not overtake
          * it. */
-        refuse_later_jobs(h, w, true);
+        refuse_later_jobs(h, w, JOBS_OF_SAME_TYPE);
     }
 }
 
 /* Prepends a frame to a history's answer: the cluster lists the oldest version
  * first, but the client expects the newest first. If `v` is NULL, the frame is
  * the empty answer for an unknown key. */
-static void add_version(struct writer *w, const Pb__KeyVersion *v)
+static void add_version(struct write_queue *w, const Pb__KeyVersion *v)
 {
     Pb__KeyState state = PB__KEY_STATE__INIT;
     Pb__KeyState *list[] = {&state};
@@ -720,7 +736,7 @@ static void add_version(struct writer *w, const Pb__KeyVersion *v)
 }
 
 /* Takes one page of a history. Returns false if more pages follow. */
-static bool history_done(struct hub *h, struct writer *w,
+static bool history_done(struct hub *h, struct write_queue *w,
                          const struct baton_reply *r,
                          const Pb__SharedResult *page)
 {
@@ -742,19 +758,19 @@ static bool history_done(struct hub *h, struct writer *w,
 /* The cluster suspects that the client has moved to another connection. The job
  * is retried only if an echo shows that the client is still here
  * (hub_order.h). */
-static void write_late(struct hub *h, struct writer *w,
+static void write_late(struct hub *h, struct write_queue *w,
                        const struct baton_reply *r)
 {
     h->counts.writes_late++;
     w->has_call = false;
     if (w->conn == NULL) {
-        free_writer(h, w);
+        free_queue(h, w);
     } else {
         hub_order_late(h, w->conn, &w->order, r);
     }
 }
 
-void hub_write_done(struct hub *h, struct writer *w,
+void hub_write_done(struct hub *h, struct write_queue *w,
                     const struct baton_reply *r, const Pb__SharedResult *page)
 {
     static const struct baton_reply answer_lost = {
@@ -796,5 +812,5 @@ void hub_write_done(struct hub *h, struct writer *w,
         end_first_job(h, w, page != NULL);
     }
     w->has_call = false;
-    hub_writer_wake(h, w);
+    hub_writes_wake(h, w);
 }
