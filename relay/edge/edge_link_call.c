@@ -123,7 +123,10 @@ void edge_link_request(struct edge *e, const struct http_event *incoming)
             return;
         }
         /* If the link's client has shown a valid token, the server must not
-         * evict this request to free memory for clients without one. */
+         * evict this request to free memory for clients without one. The secret
+         * is in the body that needs this protection, so the link's random id
+         * must do here. Trust lasts for one request, and gives no access to the
+         * link. */
         if (l->trusted) {
             http_trust(call->conn);
         }

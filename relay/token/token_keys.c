@@ -195,7 +195,8 @@ static void add_variant(struct token_keys *keys, struct bytes secret,
 /* Quotes and spaces around the secret may come from the tool that wrote the
  * file, or belong to the secret. So each interpretation becomes a key: the
  * usual one, the text within quotes, and the text as version 0.1.0 reads it
- * (`written`). */
+ * (`written`). baton-token signs with the last of them, which every relay with
+ * the same file accepts. */
 static bool add_secret_file(struct token_keys *keys, const char *path,
                             struct token_error error)
 {
