@@ -41,6 +41,8 @@ struct write_job {
     struct packet *packet;
     struct correlation correlation;
     uint32_t re; /* id of the frame to answer; 0: none */
+    /* The job was in the queue while the cluster was unreachable. */
+    bool waited;
     /* The remaining fields serve a kept message's early copy. The next copy
      * names this message's id as its predecessor. */
     uint64_t id;
@@ -457,6 +459,7 @@ void hub_write_message(struct hub *h, struct browser_conn *c, uint32_t re,
     job->id = copy->message->delivery->id;
     job->after = copy->after;
     job->since = copy->since;
+    job->waited = w->awaits_cluster;
     if (w->awaits_cluster) {
         copy_waiting_messages(h, w, false);
     }
@@ -468,8 +471,8 @@ void hub_write_message(struct hub *h, struct browser_conn *c, uint32_t re,
  * cluster can't check this. */
 static bool message_is_fenced(struct hub *h, const struct write_queue *w)
 {
-    if (!w->first->copied) {
-        return false; /* only a message with a copy counts as having waited */
+    if (!w->first->waited) {
+        return false; /* hub_send.c has checked the epoch on arrival */
     }
     const Pb__Delivery *d =
         ((const Pb__KeptMessage *)unpack_job(h, w->first))->delivery;
@@ -519,6 +522,9 @@ static bool retry_message(struct hub *h, struct write_queue *w)
     }
     /* Other jobs would wait behind the messages for the whole outage. */
     refuse_later_jobs(h, w, JOBS_OF_OTHER_TYPES);
+    for (struct write_job *job = w->first; job != NULL; job = job->next) {
+        job->waited = true;
+    }
     const struct pending_call call = call_for_first_job(w);
     hub_call_again(h, &call)->correlation = call.correlation;
     return true;

@@ -256,6 +256,36 @@ static void a_waiting_message_ends_with_its_term(void **state)
     assert_int_equal(k->shelf->n, 0);
 }
 
+/* Only the first 1,000 waiting messages get early copies. */
+static void a_message_without_a_copy_ends_with_its_term(void **state)
+{
+    struct kit *k = *state;
+    k->shelf->refusal = BATON_NO_QUORUM;
+    const struct kit_scope *group = kit_scope(k, "alice", "");
+    Pb__TabSend s = PB__TAB_SEND__INIT;
+    s.level = PB__LEVEL__LEVEL_GROUP;
+    s.epoch = group->epoch;
+    for (s.id = 1; s.id <= 1001; s.id++) {
+        send_as(k, 1, s);
+        say_forget(k);
+    }
+    assert_int_equal(hub_count(k->hub).messages_sent, 1001);
+    kit_close_unasked(k, group->holder);
+    kit_wait(k, 100);
+    say_forget(k);
+    k->shelf->refusal = BATON_OK;
+    /* After each refusal, the queue waits for the echo of a ping. */
+    for (int i = 0; i < 2000; i++) {
+        kit_wait(k, 10);
+        say_forget(k);
+    }
+    assert_int_equal(k->shelf->n, 0);
+    /* The queue is empty, so another message passes. */
+    send_to(k, 2000, "");
+    say_forget(k);
+    assert_int_equal(k->shelf->n, 1);
+}
+
 static void copies_go_to_other_relays(void **state)
 {
     struct kit *k = *state;
@@ -386,6 +416,7 @@ int main(void)
         TEST(writes_dont_wait_behind_a_message),
         TEST(waiting_messages_end_with_their_connection),
         TEST(a_waiting_message_ends_with_its_term),
+        TEST(a_message_without_a_copy_ends_with_its_term),
         TEST(copies_go_to_other_relays),
         TEST(mailed_copies_count_only_in_order),
         TEST(an_unnumbered_copy_follows_no_later_message),
