@@ -409,7 +409,7 @@ static bool check_webhook(const struct relay_check *k)
     }
     return c->webhook_ca[0] == 0 || c->webhook_url[0] != 0 ||
            c->backend_url[0] != 0 ||
-           complain(k, "webhook-ca", "needs webhook-url");
+           complain(k, "webhook-ca", "needs webhook-url or backend-url");
 }
 
 /* Adds a namespace of webhook-namespaces, unless it is there already. Returns

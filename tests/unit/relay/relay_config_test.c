@@ -128,6 +128,8 @@ static void test_wrong(void **state)
          "command line: keys: expected a file: keys-url takes an address"},
         {{"--keys", "k", "--keys-url-ca", "c"},
          "command line: keys-url-ca: needs keys-url"},
+        {{"--keys", "k", "--webhook-ca", "c"},
+         "command line: webhook-ca: needs webhook-url or backend-url"},
         {{"--keys", "k", "--tls-cert", "c"},
          "command line: tls-cert: needs tls-key"},
         {{"--keys", "k", "--tls-key", "c"},
