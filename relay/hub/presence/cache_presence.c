@@ -180,6 +180,14 @@ void device_attached(struct cached_device *d, uint64_t now_ms)
     }
 }
 
+void group_end_freeze(struct cached_group *g, const char *device)
+{
+    struct cached_device *d = device_find(g, device);
+    if (d != NULL && d->status != NULL) {
+        presence_end(d, ENDING_FREEZE);
+    }
+}
+
 void device_update_presence(struct cached_device *d, uint64_t revision,
                             uint64_t now_ms)
 {

@@ -176,6 +176,10 @@ struct presence {
  * texts. */
 void group_presence(struct group_cache *cache, struct cached_group *g,
                     const struct presence *p, uint64_t now_ms);
+/* Queues the end of the device's freeze, if it has one. Call it when a tab has
+ * reconnected. Its session may have stayed attached, so the cache sees no
+ * change by itself. */
+void group_end_freeze(struct cached_group *g, const char *device);
 /* Gets a presence that the caller must pass to group_presence() and to the
  * group's other relays. A freeze ends when a session of the device is opened or
  * attached, and an activity ends when the device is OFFLINE. The presence may

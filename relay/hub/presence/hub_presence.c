@@ -426,8 +426,8 @@ void hub_device_gone(struct hub *h, struct hub_device *d)
 void hub_device_back(struct hub *h, struct hub_device *d)
 {
     heap_drop(&h->timers, &d->timer);
-    /* The end of a freeze isn't published here. Each cache ends the freeze when
-     * the tab's session becomes attached (device_attached), and
+    /* The end of a freeze isn't published here. The cache ends it when the tab
+     * has its session (device_attached, group_end_freeze), and
      * hub_presence_endings() shares that. Our later reports just must not
      * repeat the freeze. */
     d->frozen = false;

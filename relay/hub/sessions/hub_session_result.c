@@ -267,6 +267,10 @@ static void note_attachment(struct hub *h, struct tab *t,
          * presence, against reports from other connections. */
         hub_activity_since(h, t->conn, t->attachment.since);
     }
+    /* A goodbye attaches the session, too, but shows no tab that is awake. */
+    if (t->conn != NULL && !t->conn->only_leaves) {
+        group_end_freeze(t->device->group->cached, t->device->name);
+    }
 }
 
 /* The namespace's quota has refused the call. The call had no effect, and says

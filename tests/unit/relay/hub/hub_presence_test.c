@@ -71,6 +71,36 @@ static Pb__MailPresence tablet(void)
     return p;
 }
 
+/* One tab freezes while another is disconnected, with its session attached. */
+static void a_tab_that_reconnects_ends_a_freeze(void **state)
+{
+    struct kit *k = *state;
+    struct kit_hello awake = {"alice", "tablet", "app", 0};
+    const struct kit_hello freezes = {"alice", "tablet", "mail", 0};
+    const hub_conn first = kit_hello(k, &awake);
+    kit_wait(k, 20);
+    awake.session = kit_scope(k, "alice", "tablet")->holder;
+    const hub_conn second = kit_hello(k, &freezes);
+    kit_wait(k, 20);
+    hub_disconnect(k->hub, first, k->now_ms);
+    Pb__TabLeave leave = PB__TAB_LEAVE__INIT;
+    leave.tab = 1;
+    leave.frozen = true;
+    Pb__TabFrame frame = PB__TAB_FRAME__INIT;
+    frame.op_case = PB__TAB_FRAME__OP_LEAVE;
+    frame.leave = &leave;
+    kit_send(k, second, &frame);
+    assert_true(mailed(k, "tablet").frozen);
+
+    (void)kit_hello(k, &awake);
+    kit_wait(k, 20);
+    mail_in(k, NULL);
+    const Pb__MailPresence told = mailed(k, "tablet");
+    assert_int_not_equal(told.number, 0);
+    assert_false(told.frozen);
+    say_forget(k);
+}
+
 static void a_freeze_and_its_end_are_shared(void **state)
 {
     struct kit *k = *state;
@@ -132,6 +162,7 @@ int main(void)
 {
 #define FLOW(f) cmocka_unit_test_setup_teardown(f, set_up, say_tear_down)
     const struct CMUnitTest tests[] = {
+        FLOW(a_tab_that_reconnects_ends_a_freeze),
         FLOW(a_freeze_and_its_end_are_shared),
         FLOW(the_end_of_an_activity_is_shared),
         FLOW(a_connected_device_keeps_its_activity),
