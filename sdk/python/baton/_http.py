@@ -46,7 +46,8 @@ class Exchange:
             self.connection.close()
         elif self.connection:
             self.connection.reset()
-        if isinstance(error, BROKEN):
+        # A HeldError is a TimeoutError, too, but it is an answer.
+        if isinstance(error, BROKEN) and not isinstance(error, HeldError):
             self.timed_out = isinstance(error, TimeoutError)
             text = f'no answer from {self.pool.url.geturl()}: {error}'
             raise BatonError('UNKNOWN' if self.connection else 'UNAVAILABLE',

@@ -20,13 +20,19 @@ _read = json.JSONDecoder(
 _TOKEN = re.compile(r'[^\s,:]')
 
 
-def encode(fields: Fields) -> bytes:
+def without_bytes(fields: Fields) -> Fields:
+    """Turns bytes into fields such as data_base64, and drops absent fields."""
     body = {}
     for name, value in fields.items():
         if isinstance(value, (bytes, bytearray)):
             body[name + BYTES] = base64.b64encode(value).decode()
         elif value is not None or name in ('data', 'value'):
             body[name] = value
+    return body
+
+
+def encode(fields: Fields) -> bytes:
+    body = without_bytes(fields)
     try:
         text = _write(body)
     except (RecursionError, ValueError):

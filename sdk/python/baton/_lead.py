@@ -67,7 +67,7 @@ class Candidate(Session, Turn[AsyncTerm]):
         if self.part:
             self._timer.cancel()
             self.part.end('closed')
-            self._roles[self._term.slot]['state'] = self._term.state
+            self._roles[self._term.slot]['state'] = self._term._stored()
         try:
             if self._opened and not self._opened.done():
                 await asyncio.wait([self._opened])

@@ -64,7 +64,7 @@ class Once(Turn[AsyncRun]):
             run = await self._take(lock, kind)
             answer = await (self._record(run) if run else self._ask())
             if run and answer['status'] == 'begun':
-                run.key, run.attempt = answer['key'], answer['attempt']
+                run._begin(answer)
                 self._run, self.part = run, lock.part
                 return run
             await lock.leave(None)

@@ -1,9 +1,11 @@
 from __future__ import annotations
 
+import contextlib
 import threading
 from typing import Any, Iterator, NamedTuple, TypeVar
 
 from . import _background
+from ._json import with_bytes, without_bytes
 from ._route import Route, passes
 from ._time import now
 from ._types import Fields, Reason, Status, TermEnded
@@ -63,7 +65,7 @@ class AsyncTerm:
         while the work winds up, until the baton has moved."""
         former, self.state = self.state, state
         try:
-            await self._write('save', state=b'' if state is None else state,
+            await self._write('save', state=self._stored(),
                               partition=self._link.scope.get('partition'))
         except Exception as error:
             # The hand-over would refuse this state, too.
@@ -91,6 +93,10 @@ class AsyncTerm:
         link = self._link
         await link.call(PATH, op=op, session=link.session, epoch=self.epoch,
                         sequence=next(link.sequence), **fields)
+
+    def _stored(self) -> Any:
+        """Returns the state as the cluster keeps it."""
+        return self.state
 
     def _error(self) -> TermEnded:
         return TermEnded(self._reasons[0])
@@ -127,12 +133,26 @@ class AsyncRun(AsyncTerm):
     the key is `finished`, is `running` elsewhere, or has `failed` in all its
     attempts. After the block of a true run, `status` is its own outcome."""
 
-    key: str
-    attempt: int
+    key = ''
+    attempt = 0
     status: Status = 'running'
 
     def __bool__(self) -> bool:
         return self.epoch != 0
+
+    def _begin(self, answer: Fields) -> None:
+        """All keys share the job's lock, so a stored state names its key. Until
+        this call, any state passes on unchanged."""
+        self.key, self.attempt = answer['key'], answer['attempt']
+        stored, self.state = self.state, None
+        if isinstance(stored, dict) and stored.get('key') == self.key:
+            with contextlib.suppress(ValueError, TypeError):  # it is no run's
+                self.state = with_bytes(stored).get('state')
+
+    def _stored(self) -> Any:
+        if self.state is None or not self.key:
+            return self.state
+        return without_bytes({'key': self.key, 'state': self.state})
 
     @classmethod
     def _omitted(cls: type[R], answer: Fields) -> R:
