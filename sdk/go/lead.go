@@ -107,7 +107,7 @@ func (s *candidate) lead(ctx context.Context, work Work) (err error) {
 	stopRenewals := s.startRenewals(term, won)
 	defer func() {
 		s.leaving.Store(true)
-		if refused := s.leave(won.Session, term.State()); err == nil {
+		if refused := s.leave(won.Session, stateWithKey(term.State(), term.runKey)); err == nil {
 			err = refused
 		}
 		stopRenewals()

@@ -22,9 +22,8 @@ type OnceOptions struct {
 	// Every is the job's period, by which it can be overdue. Without a Key, the
 	// current period is the key.
 	Every time.Duration
-	// UTCOffset is the local time minus UTC. Periods count from midnight in that
-	// zone, so all replicas need the same offset. Default: UTC.
-	UTCOffset time.Duration
+	// Location is the time zone of periods above an hour. Default: time.Local.
+	Location *time.Location
 	// Attempts limits the runs of a key, by all replicas together. Default: 3.
 	Attempts int
 	// Skip returns if this key runs elsewhere, instead of waiting to take over.
@@ -37,7 +36,8 @@ type OnceOptions struct {
 // Date returns the key for the day of t in its location, such as "2027-01-31".
 func Date(t time.Time) string { return t.Format("2006-01-02") }
 
-// Run is one attempt at a key, under a term of the job's lock.
+// Run is one attempt at a key, under a term of the job's lock. Its state comes
+// only from earlier attempts at the same key.
 type Run struct {
 	*Term
 	Key string
@@ -69,6 +69,9 @@ func (c *Client) Once(ctx context.Context, job string, o OnceOptions, work func(
 		return OnceResult{}, err
 	}
 	j := &onceCall{route: c.newRoute(), job: job, options: o, work: work, at: time.Now(), waiting: newWaitLimit(o.Wait)}
+	if o.Location != nil {
+		j.at = j.at.In(o.Location)
+	}
 	err := j.settle(ctx)
 	if j.result.Status == "failed" {
 		err = fmt.Errorf("%w: the job %q has failed for the key %q", ErrNoAttempts, job, j.result.Key)
@@ -98,12 +101,12 @@ func (j *onceCall) beginning(epoch uint64) fields {
 	o := j.options
 	body := fields{"op": "begin", "job": j.job, "device": processName()}
 	if o.Key == "" {
-		body["time_ms"] = j.at.UnixMilli()
+		_, offset := j.at.Zone()
+		body["time_ms"], body["utc_offset_ms"] = j.at.UnixMilli(), offset*1000
 	}
 	if o.Every != 0 {
 		body["every_ms"] = o.Every.Milliseconds()
 	}
-	body.with(fields{"utc_offset_ms": o.UTCOffset.Milliseconds()})
 	return body.with(fields{"key": o.Key, "attempts": o.Attempts, "device": o.Device, "epoch": epoch})
 }
 
@@ -200,6 +203,8 @@ func (j *onceCall) begin(ctx context.Context, term *Term) (*Run, error) {
 	if j.take(answer); answer.Status != "begun" || term.Check() != nil {
 		return nil, nil
 	}
+	term.runKey = answer.Key
+	_ = term.SetState(stateOfKey(term.State(), answer.Key))
 	return &Run{Term: term, Key: answer.Key, Attempt: answer.Attempt}, nil
 }
 

@@ -3,7 +3,9 @@ package baton
 import (
 	"bytes"
 	"encoding/json"
+	"fmt"
 	"strings"
+	"unicode/utf8"
 )
 
 // Payload is an app's value as Baton has it: JSON, or any bytes.
@@ -31,6 +33,33 @@ func newPayload(value any) (Payload, error) {
 		return append(Payload(nil), raw...), nil
 	}
 	return marshal(value)
+}
+
+// stateWithKey labels a run's state, because all keys of a job share one lock.
+// The other libraries use the same form. Without a key, the state stays as it is.
+func stateWithKey(state Payload, key string) Payload {
+	if key == "" || len(state) == 0 {
+		return state
+	}
+	name, _ := marshal(key)
+	if json.Valid(state) && utf8.Valid(state) && len(bytes.TrimSpace(state)) == len(state) {
+		return fmt.Appendf(nil, `{"key":%s,"state":%s}`, name, state)
+	}
+	coded, _ := marshal(state)
+	return fmt.Appendf(nil, `{"key":%s,"state_base64":%s}`, name, coded)
+}
+
+// stateOfKey reverses that. It returns nil for any other key's state.
+func stateOfKey(stored Payload, key string) Payload {
+	var labelled struct {
+		Key    string
+		State  json.RawMessage
+		Base64 []byte `json:"state_base64"`
+	}
+	if stored.Decode(&labelled) != nil || labelled.Key != key {
+		return nil
+	}
+	return payloadOf(labelled.State, labelled.Base64)
 }
 
 // No option turns these escapes off. The first pair skips an escaped backslash,

@@ -35,6 +35,7 @@ type Term struct {
 
 	session *session
 	handle  string
+	runKey  string     // set before the work of a Run begins
 	saving  sync.Mutex // gives concurrent saves the same order here and in the cluster
 
 	ctx    context.Context
@@ -140,7 +141,7 @@ func (t *Term) request(op string) fields {
 func (t *Term) saveRequest(state Payload) fields {
 	body := t.request("save").with(fields{"partition": t.scope().Partition})
 	if len(state) > 0 {
-		body["state_base64"] = state
+		body["state_base64"] = stateWithKey(state, t.runKey)
 	}
 	return body
 }

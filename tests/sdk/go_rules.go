@@ -69,7 +69,7 @@ func heldIsNotUnavailable(ctx context.Context, c *checker) {
 }
 
 func unfinishedRunsAreRecorded(ctx context.Context, c *checker) {
-	options := baton.OnceOptions{Key: "a", Attempts: 2, Every: 24 * time.Hour, UTCOffset: -5 * time.Hour}
+	options := baton.OnceOptions{Key: "a", Attempts: 2, Every: 24 * time.Hour}
 	func() {
 		defer func() { c.equal("the panic", recover(), "boom") }()
 		client.Once(ctx, "go-job", options, func(context.Context, *baton.Run) error { panic("boom") })
@@ -93,6 +93,18 @@ func unfinishedRunsAreRecorded(ctx context.Context, c *checker) {
 		}
 	}
 	c.equal("the records", failures, []string{"context canceled", "the work has panicked"})
+}
+
+func daysAreLocal(ctx context.Context, c *checker) {
+	for _, hours := range []int{-12, 14} { // at any time, one of them has another date than UTC
+		zone := time.FixedZone("", hours*3600)
+		before := baton.Date(time.Now().In(zone))
+		result, err := client.Once(ctx, fmt.Sprint("go-zone", hours), baton.OnceOptions{Every: 24 * time.Hour, Location: zone},
+			func(context.Context, *baton.Run) error { return nil })
+		if c.is("a daily job", err, nil); result.Key != before {
+			c.equal("its key", result.Key, baton.Date(time.Now().Add(time.Second).In(zone)))
+		}
+	}
 }
 
 func electorsOutlastErrors(ctx context.Context, c *checker) {
@@ -155,7 +167,8 @@ func secretsInUTF16(_ context.Context, c *checker) {
 func brokenRules(ctx context.Context) []string {
 	c := &checker{broken: []string{}}
 	for _, rule := range []func(context.Context, *checker){
-		locksReuseConnections, heldIsNotUnavailable, unfinishedRunsAreRecorded, electorsOutlastErrors, secretsInUTF16,
+		locksReuseConnections, heldIsNotUnavailable, unfinishedRunsAreRecorded, daysAreLocal,
+		electorsOutlastErrors, secretsInUTF16,
 	} {
 		rule(ctx, c)
 	}
