@@ -122,7 +122,7 @@ class AsyncClient:
         or later caller gets the next of the `attempts`.
 
         Without `key`, the key is the present period of the length `every`, in
-        the time zone of `utc_offset`. With `key`, `every` only says when the
+        local time or at `utc_offset`. With `key`, `every` only says when the
         job is overdue. With `skip`, the caller doesn't wait while this key runs
         elsewhere. lead() explains the other keywords."""
         return Once(self._relays, {

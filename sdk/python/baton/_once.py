@@ -57,7 +57,11 @@ class Once(Turn[AsyncRun]):
         self._limit = now() + self._timeout
         if self._begin['key'] is None:
             # A wait into the next period must not change the key.
-            self._begin['time_ms'] = time.time_ns() // 1_000_000
+            at = time.time()
+            self._begin['time_ms'] = int(at * 1000)
+            if self._begin['utc_offset_ms'] is None:
+                local = time.localtime(at)
+                self._begin['utc_offset_ms'] = local.tm_gmtoff * 1000
         answer = await self._ask()
         while not self._settles(answer):
             self._lock = lock = self._new_lock(self._limit - now())

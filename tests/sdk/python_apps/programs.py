@@ -221,6 +221,19 @@ def mistakes():
         check.assertEqual((type(copy), copy.code), (baton.HeldError, 409))
 
 
+def time_zones():
+    """These zones are 26 hours apart, so their dates always differ."""
+    os.environ['TZ'] = 'EAST-14'
+    time.tzset()
+    day, keys = datetime.timedelta(days=1), []
+    with baton.Client() as client:
+        for offset in (-day / 2, None):
+            before = str(datetime.date.today())
+            with client.once(GROUP, every=day, utc_offset=offset) as run:
+                keys.append(run.key)
+    assert keys[0] < before <= keys[1], (before, keys)
+
+
 def values():
     """The module json alone fails for these."""
     deep = inner = {'a "\\,:]': [1.5, None, True, {}, '\ud83d я', 7 ** 6000]}
