@@ -36,7 +36,10 @@ async function until(condition) {
 }
 
 const joined = (group, n) =>
-  until(async () => (await baton.presence(group)).devices.length == n);
+  until(async () => {
+ const { devices } = await baton.presence(group);
+ return devices.reduce((sum, { tabs }) => sum + tabs, 0) == n;
+});
 
 const leaderOf = (group) =>
   until(async () => {
@@ -92,11 +95,13 @@ test("an exit leaves a partition's state, also with an own authority", async () 
   await leaderOf("node-exit");
   worker.send("share");
   await once(worker, "message");
-  assert.equal(await end(worker), "");
   const stopping = new AbortController();
   const { signal } = stopping;
   const work = (term) => stopping.abort(term.state);
-  await baton.leadPartitions("node-exit-parts", 1, work, { ttlMs, signal });
+  const heir = baton.leadPartitions("node-exit-parts", 1, work, { ttlMs, signal });
+  await joined("node-exit-parts", 2);
+  assert.equal(await end(worker), "");
+  await heir;
   assert.equal(signal.reason, "partition 0");
 });
 

@@ -78,16 +78,19 @@ def states_of_a_pool(crew: Crew, language: str, group: str) -> None:
 
 def states_of_a_restart(crew: Crew, language: str, group: str) -> None:
     """Nobody asks for the states of a worker that keeps its partitions, nor for
-    those of the last worker."""
+    those of the last worker. Only saved ones outlast the last worker."""
     one, two = crew.pair(language)
     share = one.share(group, 6, name='it', keep=True)
     before = settle([share], [6])
-    for worker in (one, two):
-        share.stop()
-        share = worker.share(group, 6, name='it')
-        after = settle([share], [6])
-        check_moves(before, after, 6)
-        before = after
+    share.stop()
+    share = one.share(group, 6, name='it')
+    check_moves(before, settle([share], [6]), 6)
+    share.use('save', partition=0, value=1)
+    share.stop()
+    share = one.share(group, 6, state=2)
+    part(settle([share], [6])[0][0], state=1)
+    share.stop()
+    part(settle([two.share(group, 6)], [6])[0][0], state=2)
 
 
 def saved_progress(crew: Crew, language: str, group: str) -> None:
