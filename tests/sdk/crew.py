@@ -294,7 +294,9 @@ class Crew:
         self.hiring = threading.Semaphore(2)
         # For scenarios that neither harm a worker nor need special settings.
         self.regulars = {name: self.hire(name) for name in LANGUAGES}
-        self.hasty = {name: self.hire(name, bearer=token(ns='hasty'))
+        # These have little time to yield, and are nine hours ahead of UTC.
+        self.hasty = {name: self.hire(name, bearer=token(ns='hasty'),
+                                      TZ='Asia/Tokyo')
                       for name in LANGUAGES}
 
     def new_relay(self, cluster=None, **settings):

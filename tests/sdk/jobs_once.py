@@ -1,6 +1,7 @@
 """Scenarios for `once`. The group's name is that of the job."""
 from __future__ import annotations
 
+import time
 from typing import Any
 
 from crew import EXPIRY_S, SHORT_MS, Crew, Once, part, until
@@ -63,6 +64,15 @@ def once_in_all_languages(crew: Crew) -> None:
              every_ms=3650 * DAY_MS, overdue=False)
 
 
+def once_in_local_time(crew: Crew, language: str, job: str) -> None:
+    def period() -> str:
+        local_s = time.time() + 9 * 3600
+        return time.strftime('%FT%R', time.gmtime(local_s - local_s % 7200))
+    before = period()
+    run = crew.hasty[language].once(job, every_ms=7200000, hold_ms=1).leads()
+    assert run['key'] in (before, period()), run
+
+
 def once_that_fails(crew: Crew, language: str, job: str) -> None:
     one, two = crew.pair(language)
     first = one.once(job, key='a', attempts=2, fails=True)
@@ -98,6 +108,22 @@ def once_that_skips(crew: Crew, language: str, job: str) -> None:
     equal('the loser', loser.outcome(), (False, 'running'))
     crew.joined(job, 1)
     one_has_run([winner.end()])
+
+
+def once_with_progress(crew: Crew, language: str, job: str) -> None:
+    """A state reaches the next attempt of its key, and no other key."""
+    one, two = crew.pair(language)
+    for key, state in (('a', {'row_id': 7}), ('b', {'hex': 'ff00'})):
+        first = one.once(job, key=key, fails=True)
+        part(first.leads(), state=None)
+        first.use('save', value=state)
+        equal('its end', first.end().ends(), 'other')
+        second = two.once(job, key=key, fails=True)
+        part(second.leads(), state=state)
+        equal('its end', second.end(state='left').ends(), 'other')
+        third = one.once(job, key=key)
+        part(third.leads(), state='left')
+        one_has_run([third.end()])
 
 
 def once_that_dies(crew: Crew, language: str, job: str) -> None:

@@ -18,10 +18,10 @@ def tries(crew: Crew, language: str, group: str) -> None:
             equal('a try', worker.lead(group, wait_ms=wait_ms).ends(), 'held')
         crew.joined(group, 1)
         equal('its end', holder.end().ends(), None)
-        pool = {'slots': 2, 'pool': 'p%d' % wait_ms, 'wait_ms': wait_ms}
-        equal('slots', sorted(one.lead(group, **pool).leads()['slot']
+        pool, options = group + str(wait_ms), {'slots': 2, 'wait_ms': wait_ms}
+        equal('slots', sorted(one.lead(pool, **options).leads()['slot']
                               for _ in range(2)), [0, 1])
-        equal('a full pool', one.lead(group, **pool).ends(), 'held')
+        equal('a full pool', one.lead(pool, **options).ends(), 'held')
 
 
 def limited_waits(crew: Crew, language: str, group: str) -> None:
@@ -86,7 +86,7 @@ def an_older_relay(crew: Crew, language: str, group: str) -> None:
     crew.joined(group, 2)
     equal('its end', holder.end(state=2).ends(), None)
     part(successor.leads(), state=2)
-    worker.lead(group, slots=2).leads()
+    worker.lead(group + '-pool', slots=2).leads()
     shares = [worker.share(group + '-parts', 12) for _ in range(2)]
     before = partitions.settle(shares, [6, 6])
     shares[0].stop()

@@ -443,7 +443,8 @@ BUSY = (a_hundred_scopes, succession, slots, questions, state, signatures,
         slow_work.states_of_a_restart, slow_work.fences,
         slow_work.a_failing_partition, slow_work.another_count,
         values.values_of_others, values.states_at_their_size,
-        values.deep_values, values.saved_secrets)
+        values.deep_values, values.saved_secrets, jobs_once.once_with_progress,
+        jobs_once.once_in_local_time)
 WAITING = (a_short_pause, a_long_pause, a_killed_worker,
            partitions.lost_workers, partitions.restarts,
            partitions.a_pause_within_the_grace, partitions.epochs_that_return)

@@ -97,7 +97,7 @@ def saved_progress(crew: Crew, language: str, group: str) -> None:
     """After a crash, a baton, a slot and a partition go on from there."""
     victim, heir = crew.hire(language), crew.pair(language)[1]
     holders = [victim.lead(group, SHORT_MS),
-               victim.lead(group, SHORT_MS, slots=1)]
+               victim.lead(group + '-pool', SHORT_MS, slots=1)]
     for holder, state in zip(holders, ({'row_id': 2}, {'hex': 'ff00'})):
         holder.leads()
         holder.use('save', value=1)
@@ -107,7 +107,7 @@ def saved_progress(crew: Crew, language: str, group: str) -> None:
     share.use('save', partition=1, value='half')
     part(share.refusal('save', partition=1, value='x' * 2000), code=400)
     crew.kill(victim)
-    lead, slot = heir.lead(group), heir.lead(group, slots=1)
+    lead, slot = heir.lead(group), heir.lead(group + '-pool', slots=1)
     (held,) = settle([heir.share(group + '-parts', 2)], [2], EXPIRY_S)
     equal('states', [held[n].get('state') for n in (0, 1)], [None, 'half'])
     part(slot.leads(EXPIRY_S), state={'hex': 'ff00'})
@@ -122,25 +122,26 @@ def saved_progress(crew: Crew, language: str, group: str) -> None:
 def fences(crew: Crew, language: str, group: str) -> None:
     """The epochs of a slot and a partition work like that of a baton."""
     worker = crew.regulars[language]
-    lead, slot = worker.lead(group), worker.lead(group, slots=1, pool='p')
+    pool = group + '-pool'
+    lead, slot = worker.lead(group), worker.lead(pool, slots=1, pool='p')
     share = worker.share(group, 2)
-    write = {'group': group, 'key': 'a/b', 'value': 1}
-    for holder, term, scope in (
-            (lead, lead.leads(), {}),
-            (slot, slot.leads(), {'slot': 0, 'pool': 'p'}),
-            (share, settle([share], [2])[0][1], {'partition': 1})):
+    for holder, user, term, scope in (
+            (lead, group, lead.leads(), {}),
+            (slot, pool, slot.leads(), {'slot': 0, 'pool': 'p'}),
+            (share, group, settle([share], [2])[0][1], {'partition': 1})):
+        write = {'group': user, 'key': 'a/b', 'value': 1}
         epoch, which = term['epoch'], scope if holder is share else {}
-        part(worker.call('leader', group, **scope), epoch=epoch)
-        equal('the epoch', worker.call('verify', group, epoch, **scope), True)
+        part(worker.call('leader', user, **scope), epoch=epoch)
+        equal('the epoch', worker.call('verify', user, epoch, **scope), True)
         equal('the term', holder.use('verify', **which), True)
         holder.use('set_state', **write, **which)
-        assert worker.call('delete_state', group, 'a/b', epoch=epoch, **scope)
+        assert worker.call('delete_state', user, 'a/b', epoch=epoch, **scope)
         equal('its end', holder.end().ends(), None)
-        equal('the epoch', worker.call('verify', group, epoch, **scope), False)
+        equal('the epoch', worker.call('verify', user, epoch, **scope), False)
         equal('the term', holder.use('verify', **which), False)
         part(holder.refusal('set_state', **write, **which),
              status='STALE_EPOCH')
-        equal('the key', worker.call('get_state', group, 'a/b'), None)
+        equal('the key', worker.call('get_state', user, 'a/b'), None)
 
 
 def a_failing_partition(crew: Crew, language: str, group: str) -> None:

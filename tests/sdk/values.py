@@ -70,7 +70,10 @@ def saved_secrets(crew: Crew, language: str, group: str) -> None:
             [os.path.join(BIN, 'baton-token'), 'check', '--secret-file', path,
              worker.value('sign', secret=text, user='me')],
             capture_output=True, text=True, check=False)
-        assert checked.returncode == 0, (text, checked.stdout, checked.stderr)
+        # Only a webhook's secret may be more than a line of ASCII.
+        equal('a token with %r: %s' % (text, checked.stderr),
+              checked.returncode == 0,
+              secret.isascii() and secret.isprintable())
         at = int(time.time())
         mac = hmac.digest(secret.encode(), b'%d.{}' % at, 'sha256')
         equal('a webhook with %r' % text, worker.value(

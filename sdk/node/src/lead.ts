@@ -163,7 +163,7 @@ class Candidate extends Session {
   #closes(): Fields[] {
     const { session } = this;
     return this.#term
-      ? [{ session, state: this.#term.state }]
+      ? [{ session, state: this.#term.storedState }]
       : closesOf([{ ...this.parts.get(0), session }, ...this.#contenders]);
   }
 

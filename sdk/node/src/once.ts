@@ -27,7 +27,9 @@ function keyFields({ key, everyMs, utcOffsetMs }: OnceOptions): Fields {
   }
   if (key == undefined) {
     // The clock is read once, so that a long wait doesn't change the period.
-    return { everyMs, utcOffsetMs, timeMs: Date.now() };
+    const time = new Date();
+    utcOffsetMs ??= -60_000 * time.getTimezoneOffset();
+    return { everyMs, utcOffsetMs, timeMs: time.getTime() };
   }
   // With `new Date()`, each replica would run the job under a key of its own.
   if (typeof key != "string" && !Number.isSafeInteger(key)) {
@@ -167,7 +169,7 @@ export class Once<T> {
     }
     let value: T;
     try {
-      value = await work(Object.assign(term, { key, attempt }));
+      value = await work(term.beginRun(key, attempt));
     } catch (error) {
       await this.#finish(term, key, messageOf(unwrapped(error, term))).catch(
         (refusal) => this.#relays.report(refusal),

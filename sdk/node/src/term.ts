@@ -1,7 +1,8 @@
 import { now } from "./clock.js";
-import { TermEnded } from "./errors.js";
+import { passes, TermEnded } from "./errors.js";
 import type { Route } from "./route.js";
-import type { Abortable, Term } from "./types.js";
+import type { Abortable, Run, Term } from "./types.js";
+import { copyBytes, isBinary, isBlob } from "./values.js";
 import type { Fields } from "./wire.js";
 
 /** A baton or a partition in a relay's answer. */
@@ -31,6 +32,8 @@ export class HeldTerm implements Term {
   state: unknown;
   readonly #holder: Holder;
   #until: number;
+  /** Only the run of a job has one. */
+  #key?: string;
 
   constructor(holder: Holder, grant: Grant, until: number) {
     this.#holder = holder;
@@ -59,11 +62,40 @@ export class HeldTerm implements Term {
     return this.#controller.signal.aborted ? 0 : left;
   }
 
-  save(state: unknown, options?: Abortable): Promise<void> {
+  async save(state: unknown, options?: Abortable): Promise<void> {
+    const former = this.state;
     // Otherwise the hand-over would replace the progress by an older state.
     this.state = state;
-    const fields = { op: "save", state: state ?? undefined };
-    return this.#holder.write(this, fields, options?.signal);
+    const fields = { op: "save", state: this.storedState ?? undefined };
+    try {
+      await this.#holder.write(this, fields, options?.signal);
+    } catch (error) {
+      // The hand-over would refuse this state, too.
+      if (!passes(error) && !options?.signal?.aborted && this.state === state) {
+        this.state = former;
+      }
+      throw error;
+    }
+  }
+
+  /** All keys of a job share one baton, so a run's stored state names its key. */
+  beginRun(key: string, attempt: number): Run {
+    const stored = this.state as Fields | undefined;
+    const own = stored?.key === key ? stored : {};
+    const bytes = own.state_base64;
+    this.state = typeof bytes == "string" ? Buffer.from(bytes, "base64") : own.state;
+    this.#key = key;
+    return Object.assign(this, { key, attempt });
+  }
+
+  get storedState(): unknown {
+    const [key, state] = [this.#key, this.state];
+    if (key == undefined || state == undefined) {
+      return state;
+    }
+    return isBinary(state) && !isBlob(state)
+      ? { key, state_base64: Buffer.from(copyBytes(state)).toString("base64") }
+      : { key, state };
   }
 
   publish(value: unknown, options?: Abortable): Promise<void> {

@@ -71,7 +71,7 @@ export interface OnceOptions
   key?: string | number;
   /** The job's period. Without `key`, the job runs once in each period. */
   everyMs?: number;
-  /** The offset of the time zone in which the periods begin. Default: 0. */
+  /** The periods' time zone: its time minus UTC. Default: the local one. */
   utcOffsetMs?: number;
   /** How often a key may begin, on all replicas together. Default: 3. */
   attempts?: number;
