@@ -292,7 +292,7 @@ static void on_opened(struct waiter *w, const struct baton_reply *reply)
              "the cluster doesn't know partitions: upgrade all its nodes");
     } else if (!end_if_refused(op, reply)) {
         op->key.id = reply->id;
-        op->stage = STAGE_READ;
+        op->stage = STAGE_OPENED;
         http_session_opened(op->client, &op->key, session_op_namespace(op));
     }
 }
@@ -339,6 +339,8 @@ static void open_session(struct session_op *op)
     key_tab_name(op->key, op->request->job, tab);
     key_cluster_secret(op->key, op->request->job, secret);
     const struct baton_call call = begin_call(op, on_opened);
+    op->lease = op->client->lease;
+    op->read_ms = client_now_ms();
     waiter_submitted(&op->waiter,
                      ops_open(op->client->baton, &call, &o, more, NULL));
 }
@@ -785,6 +787,33 @@ static void step_act(struct session_op *op)
     waiter_submitted(&op->waiter, send_command(op, &call));
 }
 
+/* A free lock costs one round trip to the cluster. The open has put the session
+ * on our lease after the request's arrival, which is all that rule 2 needs from
+ * a read. An epoch that equals the session's id is from the same entry of the
+ * log. If the event of such a grant is here, the record has the role, and the
+ * request has the rest of the row. */
+static void step_opened(struct session_op *op)
+{
+    struct api_request *r = &op->request->job->request;
+    const struct http_session *s = http_session_find(op->client, op->key.id);
+    const bool is_lock =
+        (op->key.traits & ~(uint32_t)TRAIT_LONG_RIGHT) == TRAIT_SEALED;
+    if (!is_lock || !key_matches(op, s) ||
+        s->roles[OF_GROUP].epoch != op->key.id ||
+        op->lease != op->client->lease || http_session_awaits_close(s)) {
+        read_session(op);
+        return;
+    }
+    Pb__SessionInfo row = PB__SESSION_INFO__INIT;
+    row.group = r->user;
+    row.device = r->device;
+    row.lease = op->lease;
+    row.stop_ms = r->sessions.stop_ms;
+    /* This row has no roles, so it must count as older than all events. */
+    renew_from_row(op, &row, op->key.id - 1);
+    step_act(op);
+}
+
 /* The relay closes an expired session, and retries until that frees the record.
  * Each failure raises the end count. An operation waits for only one attempt's
  * outcome, so that its caller gets an answer while the cluster is silent. */
@@ -816,6 +845,9 @@ void session_op_step(struct session_op *op)
         } else if (!probe_if_needed(op)) {
             open_session(op);
         }
+        break;
+    case STAGE_OPENED:
+        step_opened(op);
         break;
     case STAGE_ATTACH:
         step_attach(op);

@@ -30,6 +30,7 @@
 
 enum session_op_stage {
     STAGE_OPEN,   /* creates the session; only a request to open begins here */
+    STAGE_OPENED, /* skips the read if the new session leads at once */
     STAGE_READ,   /* reads the session's row, to learn its lease and roles */
     STAGE_ATTACH, /* moves the session to our lease */
     /* The request came too late: this relay is already closing the expired
@@ -105,11 +106,12 @@ struct session_op {
      * uncertain. */
     uint8_t end_count_at_read;
     uint32_t invalidations_at_read;
-    /* When the last read was sent. The session may have moved away at any later
-     * moment, so a right of 3 s must end by read_ms + 3 s. */
+    /* When the last read or open was sent. The session may have moved away at
+     * any later moment, so a right of 3 s must end by read_ms + 3 s. */
     uint64_t read_ms;
-    /* The id of our lease when a read last found the session on it. If that
-     * lease has ended by the time of the answer, the caller gets no right. */
+    /* The id of our lease when we opened the session, or a read last found it
+     * there. If that lease has ended by the time of the answer, the caller gets
+     * no right. */
     uint64_t lease;
     /* When a read first found the session on our lease; 0: not yet. */
     uint64_t renewed_ms;

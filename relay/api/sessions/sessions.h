@@ -27,6 +27,7 @@
  *    refuses a close from any other relay.
  * 2. Each right rests on a read that began after the request's arrival, and
  *    found the session on our lease. A later event may supply the epoch.
+ *    The request's own open proves as much as such a read.
  * 3. A relay that attaches a session assumes that the former relay has just
  *    given a whole right: the inherited right. So the former relay's real right
  *    ends first, even if that relay never hears of the move.
