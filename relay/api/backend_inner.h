@@ -94,7 +94,7 @@ struct backend_job {
     /* The state that single routes keep between their callbacks. */
     struct session_job *sessions; /* /v1/sessions, until the answer */
     void (*term_found)(struct backend_job *job); /* session_term.c */
-    struct follower follower;                    /* /v1/leader, with wait_ms */
+    struct follower_wait follower;               /* /v1/leader, with wait_ms */
     json_t *found; /* route_state.c: the key versions read so far */
     size_t found_bytes;
     struct { /* route_revoke.c: the answer, and when to give it */

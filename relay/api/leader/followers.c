@@ -137,7 +137,7 @@ static void await_next_read(struct backend_job *job)
 
 static void remove_follower(struct backend_job *job)
 {
-    struct follower *f = &job->follower;
+    struct follower_wait *f = &job->follower;
     list_remove(&f->node);
     heap_drop(&job->backend->followers.deadlines, &f->timer);
     job->backend->counts.followers_waiting--;
@@ -177,7 +177,7 @@ void followers_abandon(struct backend_job *job)
 static void take_result(struct backend_job *job,
                         const struct baton_reply *failure)
 {
-    struct follower *f = &job->follower;
+    struct follower_wait *f = &job->follower;
     const struct leader_read *read = &f->scope->read;
     const char *watch_failure = group_watch_failure(&f->scope->listener);
     if (failure != NULL) {

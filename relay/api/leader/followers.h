@@ -31,7 +31,7 @@ struct followers {
 };
 
 /* A part of the follower's job. */
-struct follower {
+struct follower_wait {
     struct followed_scope
         *scope; /* NULL: the job is no follower, or has ended */
     struct list_node node;
