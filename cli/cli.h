@@ -20,9 +20,13 @@ enum cli_exit {
     CLI_NONE = 2,      /* not found: no leader, no such session or key */
     CLI_NO_QUORUM = 3, /* or no node answered within --timeout */
     CLI_REFUSED = 4,
+    /* --wait is over. This is EX_TEMPFAIL, which few commands use themselves.
+     */
+    CLI_HELD = 75,
 };
 
-#define CLI_NO_CONTEXT "none"
+#define CLI_NO_CONTEXT   "none"
+#define CLI_ALL_VERBATIM (-1)
 
 struct cli {
     /* Until cli_settle(), the connection's settings are only those of flags. */
@@ -49,7 +53,7 @@ struct cli {
     /* raise this signal at exit, because it ended COMMAND; 0: none */
     int end_by;
     /* Arguments from this place on are data: they keep their quotes, and may be
-     * negative numbers or follow "--". 0: none are. */
+     * negative numbers or follow "--". 0: none are. CLI_ALL_VERBATIM: all. */
     int verbatim_from;
     int argc; /* arguments after the verb */
     char **argv;
@@ -89,6 +93,10 @@ int cli_state(struct cli *c);
 int cli_forget(struct cli *c);
 int cli_revoke(struct cli *c);
 int cli_elect(struct cli *c);
+int cli_once(struct cli *c);
+int cli_jobs(struct cli *c);
+int cli_save_progress(struct cli *c);
+int cli_publish(struct cli *c);
 int cli_slots(struct cli *c);
 int cli_partitions(struct cli *c);
 int cli_limits(struct cli *c);
@@ -203,12 +211,15 @@ struct cli_table *cli_table_make(const char *const *heads, int columns);
 /* Adds the next cell, row by row; a NULL format adds an empty one. */
 void cli_table_add(struct cli_table *t, const char *format, ...)
     __attribute__((format(printf, 2, 3)));
+/* Adds a cell with a time of day in UTC; 0: unknown. */
+void cli_table_add_time(struct cli_table *t, uint64_t wall_ms);
 void cli_table_print(struct cli_table *t, FILE *to);
 void cli_table_free(struct cli_table *t);
 
 /* Writes one JSON object on its own line and flushes it. */
 struct json_writer *cli_json_begin(void);
 void cli_json_end(void);
+bool cli_is_json(struct bytes text);
 /* cli_policy.c: writes the policy's fields as `policy set` reads them. */
 void cli_json_policy(struct json_writer *w, const Pb__Policy *p);
 /* Returns a client's text, such as a key or a reason, in the form of

@@ -199,7 +199,7 @@ int cli_parse(struct cli *c, const struct option_row *options, int most,
     *out_n = 0;
     while (rc == CLI_DONE && options_next(&r)) {
         const bool verbatim =
-            c->verbatim_from > 0 && *out_n >= c->verbatim_from;
+            c->verbatim_from != 0 && *out_n >= c->verbatim_from;
         if (r.option != NULL) {
             rc = take_option(c, &r, &seen);
         } else if (r.kind == OPTION_DASHES) {

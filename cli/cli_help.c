@@ -228,6 +228,7 @@ const struct verb cli_verbs[] = {
      "  --if-revision R  writes only if the key has this revision; 0: is "
      "absent\n"
      "  --epoch E        writes only while the group is led under this epoch\n"
+     "  --fence SCOPE    the scope of --epoch instead, such as $BATON_SCOPE\n"
      "  --leader-only    from now on, the key takes only writes with --epoch\n"
      "  --ttl 30d        the key expires after this time; ms, s, m, h or d\n"
      "  --writer NAME    shown with the version; default: baton\n"
@@ -285,15 +286,21 @@ const struct verb cli_verbs[] = {
      "  baton revoke acme/alice --lift\n",
      cli_revoke},
     {"elect",
-     "NS/G [--slots N [--pool NAME]] [--partitions N [--weight N]] [--feature "
+     "NS/G [--wait D] [--stop-timeout D] [--slots N [--pool NAME]] "
+     "[--partitions N [--weight N] [--retry] [--repartition]] [--feature "
      "NAME]... [--tab NAME] [--ttl 10s] -- COMMAND...",
      "runs COMMAND only while it leads",
      "Waits until it leads the group, with a device of its own, and starts "
      "COMMAND with\n"
      "BATON_EPOCH and BATON_SCOPE set. Exits with COMMAND's code, or 128 + "
      "signal.\n"
-     "Options after -- belong to COMMAND.\n"
+     "Options after -- belong to COMMAND. The file BATON_STATE_FILE has the\n"
+     "predecessor's state, and the successor gets what COMMAND leaves in it.\n"
      "\n"
+     "  --wait     waits at most this long; 0 only tries. Exit code 75:\n"
+     "             another session holds the baton. 3: the cluster is away\n"
+     "  --stop-timeout  COMMAND's time from SIGTERM to SIGKILL at a hand-off,\n"
+     "             if it needs more than the policy's yield_ms\n"
      "  --slots    up to N workers run at once, 1 to 256; give all the same N. "
      "Each\n"
      "             waits for a slot instead of the group's baton. COMMAND also "
@@ -303,6 +310,9 @@ const struct verb cli_verbs[] = {
      "  --pool     one of the group's pools, as pages name it in lead(); "
      "default: slots\n"
      "  --feature  as in baton session open\n"
+     "  --retry    a partition's COMMAND that fails starts again, with a "
+     "backoff\n"
+     "  --repartition  waits until all workers with another N have ended\n"
      "\n"
      "With --partitions, all workers share N partitions, 1 to 4096; give all "
      "the same N.\n"
@@ -311,9 +321,7 @@ const struct verb cli_verbs[] = {
      "partition that this worker holds, without the keyboard. It also gets\n"
      "BATON_PARTITION, from 0, and BATON_PARTITIONS; BATON_SCOPE and "
      "BATON_EPOCH are the\n"
-     "partition's. The file BATON_STATE_FILE has the predecessor's state, and "
-     "the successor\n"
-     "gets what COMMAND leaves in it.\n"
+     "partition's. "
      "If one COMMAND exits by itself, baton elect ends the others "
      "and exits.\n"
      "A worker with --tab keeps its partitions if it restarts on this host "
@@ -348,10 +356,58 @@ const struct verb cli_verbs[] = {
      "start for\n"
      "    COMMAND (systemd-run, at, docker).\n"
      "\n"
-     "  baton elect jobs/nightly -- ./run-the-nightly-job\n"
+     "  baton elect jobs/scheduler -- ./schedule\n"
+     "  baton elect jobs/migration --wait 0 -- ./migrate\n"
      "  baton elect jobs/video --slots 5 -- ./encode\n"
-     "  baton elect jobs/mail --partitions 64 -- ./deliver\n",
+     "  baton elect jobs/mail --partitions 64 --retry -- ./deliver\n",
      cli_elect},
+    {"once",
+     "NS/JOB [--every D] [--key KEY] [--attempts 3] [--skip] [--wait D] "
+     "[--stop-timeout 5m] [--ttl 10s] -- COMMAND...",
+     "runs COMMAND on one machine, once for each period or key",
+     "Start it on all machines, from any scheduler. One runs COMMAND, and the\n"
+     "others wait. If COMMAND fails or its machine dies, the next one tries.\n"
+     "Once it has exited with 0, the others exit with 0, too, also later.\n"
+     "Exit code 4: the key has no attempt left.\n"
+     "\n"
+     "COMMAND runs as under baton elect, which explains the other options.\n"
+     "It also gets BATON_JOB_KEY and BATON_JOB_ATTEMPT.\n"
+     "\n"
+     "  --every     the period, such as 5m, 1h or 1d, by this machine's clock\n"
+     "  --key       instead of the period, which then only serves the alert\n"
+     "  --attempts  for one key, by all machines; raise it to rerun a failed "
+     "key\n"
+     "  --skip      exits with 0 if this key is running elsewhere\n"
+     "\n"
+     "  baton once jobs/nightly --every 1d -- ./report\n"
+     "  baton once jobs/migrate --key v42 -- ./migrate\n",
+     cli_once},
+    {"jobs", "NS[/JOB] [--retire]", "shows the last runs of jobs",
+     "A run is running, finished, failed, or lost if its holder died. A\n"
+     "periodic job is overdue if no run has finished in time. The table has\n"
+     "three runs of each job, or 16 of one. Exit code 2: no such job.\n"
+     "\n"
+     "  --retire  deletes the job's record: its alert ends, and all keys are "
+     "due\n"
+     "\n"
+     "  baton jobs shop\n"
+     "  baton jobs shop/nightly\n",
+     cli_jobs},
+    {"save", "", "saves the progress of a COMMAND that leads",
+     "Call it from the COMMAND of baton elect or baton once. It stores the\n"
+     "content of BATON_STATE_FILE, which the next holder then gets even after\n"
+     "a crash. An empty file erases it. Exit code 4: the term is over.\n"
+     "\n"
+     "  baton save\n",
+     cli_save_progress},
+    {"publish", "JSON",
+     "shows a value of a COMMAND that leads to its followers",
+     "Call it from the COMMAND of baton elect, with up to 4 KiB. The "
+     "libraries\n"
+     "and baton leader show the value until the term ends; null removes it.\n"
+     "\n"
+     "  baton publish '\"http://web-1:8080\"'\n",
+     cli_publish},
     {"slots", "NS/G --slots N [--pool NAME]",
      "lists the holders of a pool's slots",
      "Each slot is a scope, which leader, explain, verify, handoff and demote "
@@ -368,6 +424,8 @@ const struct verb cli_verbs[] = {
      "stop),\n"
      "detached (its worker may restart) or vacant. baton sessions NS/G lists "
      "the workers.\n"
+     "Work that has failed within 90 s, and is retried, shows below the "
+     "table.\n"
      "\n"
      "  baton partitions jobs/mail\n",
      cli_partitions},
@@ -644,7 +702,7 @@ static void help_all(void)
         "3 no "
         "majority or no node\n"
         "answered in time; 4 refused (old epoch, expired, not allowed, "
-        "conflict)\n");
+        "conflict); 75 held\n");
 }
 
 int cli_help(const char *name)

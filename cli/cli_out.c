@@ -1,6 +1,8 @@
+#include <jansson.h>
 #include <stdarg.h>
 #include <stdlib.h>
 #include <string.h>
+#include <time.h>
 
 #include "cli/cli.h"
 #include "cli/setup/cli_context.h"
@@ -79,6 +81,17 @@ void cli_table_print(struct cli_table *t, FILE *to)
     }
 }
 
+void cli_table_add_time(struct cli_table *t, uint64_t wall_ms)
+{
+    char text[32] = "-";
+    struct tm parts;
+    const time_t seconds = (time_t)(wall_ms / 1000);
+    if (wall_ms != 0 && gmtime_r(&seconds, &parts) != NULL) {
+        (void)strftime(text, sizeof text, "%Y-%m-%dT%H:%M:%SZ", &parts);
+    }
+    cli_table_add(t, "%s", text);
+}
+
 void cli_table_free(struct cli_table *t)
 {
     for (size_t i = 0; i < t->cells_n; i++) {
@@ -113,6 +126,16 @@ void cli_json_end(void)
     }
     (void)puts(line);
     (void)fflush(stdout);
+}
+
+bool cli_is_json(struct bytes text)
+{
+    json_t *value = json_loadb(
+        (const char *)text.data, text.n,
+        JSON_DECODE_ANY | JSON_ALLOW_NUL | JSON_DECODE_INT_AS_REAL, NULL);
+    const bool good = value != NULL;
+    json_decref(value);
+    return good;
 }
 
 struct cli_age cli_age(uint64_t ms, bool unknown)

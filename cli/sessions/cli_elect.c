@@ -1,4 +1,4 @@
-/* elect - runs COMMAND only while it holds the baton.
+/* elect, once - run COMMAND only while they hold the baton.
  *
  *   campaign --granted--> COMMAND runs --exits--> resign, exit with its code
  *                           |
@@ -12,19 +12,26 @@
  *
  * With --slots, the baton is a slot (baton_slots.h). elect's session in the
  * group is then an observer: it keeps the name, and shows the worker.
- * cli_worker.c takes over for --partitions. */
+ * cli_worker.c takes over for --partitions.
+ *
+ * once also asks the job's record (cli_run.h): before the campaign, between the
+ * grant and COMMAND, and after COMMAND. */
 #include <errno.h>
 #include <poll.h>
 #include <signal.h>
 #include <stdatomic.h>
+#include <stdlib.h>
 #include <string.h>
 #include <unistd.h>
 
 #include "cli/cli.h"
 #include "cli/cli_signals.h"
+#include "cli/jobs/cli_run.h"
 #include "cli/sessions/cli_features.h"
 #include "cli/sessions/cli_guard.h"
 #include "cli/sessions/cli_name.h"
+#include "cli/sessions/cli_term_state.h"
+#include "cli/sessions/cli_wait.h"
 #include "cli/sessions/cli_worker.h"
 #include "client/baton.h"
 #include "client/calls/token.h"
@@ -33,6 +40,13 @@
 
 #define SLOTS_POLL_MS 500
 #define FEATURES_TAG  1
+#define TTL_MS        10000
+#define WAIT_FOREVER  UINT32_MAX
+/* A waiter with --skip, or beyond --wait, reads this often. */
+#define LOOK_MS      500
+#define ONCE_STOP_MS 300000
+/* An unrecorded run may be repeated, so once retries for this many TTLs. */
+#define ONCE_PATIENCE_TTLS 6
 
 struct election {
     struct cli *c;
@@ -44,7 +58,15 @@ struct election {
     struct baton_pool pool;
     uint64_t partitions_n; /* 0: none */
     uint64_t weight;
-    bool named; /* by --tab */
+    bool retry;
+    bool repartition;
+    const char *given_tab;  /* of --tab; NULL: none */
+    uint32_t stop_ms;       /* of --stop-timeout; 0: the policy's time */
+    uint32_t wait_ms;       /* of --wait */
+    uint64_t wait_until_ms; /* UINT64_MAX: no limit */
+    uint64_t look_ms;       /* when a waiter reads next; UINT64_MAX: never */
+    struct cli_run *job;    /* of once; NULL for elect */
+    struct term_state state;
     uint32_t ttl_ms;
     uint32_t warn_ms; /* SIGTERM is sent this long before the right ends */
     uint8_t secret[BATON_SECRET_BYTES]; /* for all sessions that we open */
@@ -92,9 +114,27 @@ static struct guard_until right_until(const struct election *e)
                                 .kill_ms = end_ms - e->warn_ms / 4};
 }
 
+static void exit_with(struct election *e, int code)
+{
+    e->over = true;
+    e->code = code;
+}
+
+/* True if the job's run has begun. With the epoch 0, it only asks. */
+static bool begin_job(struct election *e, uint64_t epoch)
+{
+    const enum run_next next = cli_run_begin(e->job, epoch);
+    if (next == RUN_EXIT) {
+        exit_with(e, e->job->code);
+    } else if (next == RUN_START) {
+        term_state_select(&e->state, e->c, e->job->call.key);
+        guard_job(&e->guard, e->job->attempt, e->job->call.key);
+    }
+    return next == RUN_START;
+}
+
 static void start(struct election *e, const struct baton_event *grant)
 {
-    e->running = true;
     if (e->c->slots != NULL) {
         guard_slot(&e->guard, baton_slots_held(e->c->slots, &e->held),
                    grant->scope);
@@ -104,6 +144,12 @@ static void start(struct election *e, const struct baton_event *grant)
             .session = grant->session,
             .epoch = grant->epoch};
     }
+    /* The state comes first, so that it's handed on if the job isn't due. */
+    if (!term_state_fetch(&e->state, e->c, &e->held, grant->state_bytes) ||
+        (e->job != NULL && !begin_job(e, grant->epoch))) {
+        return;
+    }
+    e->running = true;
     atomic_store(&running, e->guard.pid);
     guard_start(&e->guard, grant->epoch, right_until(e));
 }
@@ -128,12 +174,7 @@ static void hand_over(struct election *e)
     if (e->c->slots != NULL) {
         h = e->held;
     }
-    struct baton_reply r = {0};
-    enum baton_status status = baton_yield(e->c->b, NULL, &h, &r);
-    if (status != BATON_OK) {
-        (void)cli_fail(e->c, status, r.message);
-    }
-    baton_reply_free(&r);
+    term_state_yield(&e->state, e->c, h);
     e->yielding = false;
 }
 
@@ -177,6 +218,10 @@ static void look_at_guard(struct election *e)
     e->code = end.error == 0
                   ? end.code
                   : cli_fail(e->c, BATON_UNAVAILABLE, strerror(end.error));
+    if (e->job != NULL && e->job->attempt != 0) {
+        const int rc = cli_run_finish(e->job, end);
+        e->code = rc != CLI_DONE ? rc : e->code;
+    }
     char why[BATON_MESSAGE_BYTES];
     if (client_forbidden(e->c->b, why)) {
         e->code = cli_fail(e->c, BATON_NOT_ALLOWED, why);
@@ -203,8 +248,7 @@ static void take_pool_event(struct election *e, const struct baton_event *ev)
 {
     if (ev->tag == BATON_SLOTS_TAG && !e->running &&
         !cli_may_pass(ev->status)) {
-        e->over = true;
-        e->code = cli_fail(e->c, ev->status, ev->message);
+        exit_with(e, cli_fail(e->c, ev->status, ev->message));
     } else if (ev->type == BATON_SESSION_CLOSED && ev->session == e->session) {
         /* for instance, because the group was forgotten */
         stop(e, 0);
@@ -233,7 +277,7 @@ static void take_event(struct election *e, const struct baton_event *ev)
             if (!e->running) {
                 hand_over(e);
             }
-            stop(e, ev->deadline_ms * 3 / 4);
+            stop(e, guard_yield_ms(ev->deadline_ms, e->stop_ms));
         }
         break;
     case BATON_ENDING:
@@ -263,7 +307,7 @@ static void take_event(struct election *e, const struct baton_event *ev)
 }
 
 /* Opens a session. CLI_DONE: it's open, or a retry makes sense, or a signal
- * came. */
+ * came, or --wait is over. */
 static int campaign(struct election *e)
 {
     const struct baton_session_options o = {
@@ -271,8 +315,13 @@ static int campaign(struct election *e)
         .tab = e->tab,
         .secret = e->secret,
         .observer = e->c->slots != NULL};
+    const struct ops_opening more = {
+        .stop_ms = guard_session_stop_ms(e->stop_ms),
+        .in_order = true,
+        .if_vacant = e->wait_ms == 0 && !o.observer};
     struct baton_reply r = {0};
-    enum baton_status status = cli_open_session(e->c, &o, &r);
+    enum baton_status status =
+        cli_open_with(e->c, &o, more, e->wait_until_ms, &r);
     int rc = CLI_DONE;
     if (status == BATON_OK) {
         e->session = r.id;
@@ -308,19 +357,42 @@ static void take_signal(struct election *e)
     } else if (stops(signo)) {
         cli_stop();
     } else {
-        e->over = true;
-        e->code = 128 + signo;
+        exit_with(e, 128 + signo);
         e->c->end_by = by_terminal ? signo : 0;
     }
 }
 
 static int patience_ms(const struct election *e)
 {
-    const int tick_ms = (int)e->ttl_ms / 20;
+    uint64_t tick_ms = e->ttl_ms / 20;
     if (e->c->slots != NULL) {
-        return tick_ms < SLOTS_POLL_MS ? tick_ms : SLOTS_POLL_MS;
+        tick_ms = min_u64(tick_ms, SLOTS_POLL_MS);
+    } else if (!e->running && e->session != 0 && e->look_ms == UINT64_MAX) {
+        return -1;
     }
-    return !e->running && e->session != 0 ? -1 : tick_ms;
+    if (!e->running) {
+        tick_ms =
+            min_u64(tick_ms, e->look_ms - min_u64(e->look_ms, client_now_ms()));
+    }
+    return (int)tick_ms;
+}
+
+/* Ends the wait if the job needs no run from us, or --wait is over. Replicas
+ * that start together all find a job due, so --skip must ask again. */
+static void look_while_waiting(struct election *e)
+{
+    if (e->job != NULL) {
+        (void)begin_job(e, 0);
+    }
+    const bool is_late = client_now_ms() >= e->wait_until_ms;
+    if (!e->over && is_late) {
+        const struct cli_wait wait = {&e->pool, (uint32_t)e->slots_n,
+                                      e->session, e->wait_until_ms};
+        e->code = cli_wait_check(e->c, &wait);
+        e->over = e->code != CLI_DONE;
+    }
+    e->look_ms = min_u64(client_now_ms() + LOOK_MS,
+                         is_late ? UINT64_MAX : e->wait_until_ms);
 }
 
 /* A worker contends only while it has its name. After the loss of its slot it
@@ -337,6 +409,15 @@ static bool next_event(struct election *e, struct baton_event *out)
 
 static int run(struct election *e)
 {
+    if (e->job != NULL) {
+        (void)begin_job(e, 0);
+    }
+    const uint64_t now_ms = client_now_ms();
+    const bool skips = e->job != NULL && e->job->skip;
+    e->wait_until_ms =
+        e->wait_ms == WAIT_FOREVER ? UINT64_MAX : now_ms + e->wait_ms;
+    e->look_ms =
+        min_u64(e->wait_until_ms, skips ? now_ms + LOOK_MS : UINT64_MAX);
     while (!e->over) {
         if (e->session == 0 && !e->running) {
             int rc = campaign(e);
@@ -360,23 +441,18 @@ static int run(struct election *e)
         }
         if (e->running) {
             guard_extend(&e->guard, right_until(e));
+        } else if (!e->over && client_now_ms() >= e->look_ms) {
+            look_while_waiting(e);
         }
     }
+    term_state_leave(&e->state, e->c, &e->held);
     return e->code;
 }
 
-static int take_args(struct cli *c, struct election *e, char ***out_command)
+static int take_args(struct election *e, const struct option_row *options,
+                     char ***out_command)
 {
-    const char *tab = NULL;
-    const struct option_row options[] = {
-        {"--tab", CLI_NAME, &tab},
-        {"--ttl", CLI_TTL, &e->ttl_ms},
-        {"--feature", CLI_LIST, &e->features},
-        {"--slots", CLI_ID, &e->slots_n},
-        {"--pool", OPTION_TEXT, &e->pool.name},
-        {"--partitions", CLI_ID, &e->partitions_n},
-        {"--weight", CLI_ID, &e->weight},
-        {NULL, OPTION_FLAG, NULL}};
+    struct cli *c = e->c;
     const char *args[CLI_POSITIONAL_MAX];
     int n = 0;
     int rc = cli_parse(c, options, CLI_POSITIONAL_MAX, args, &n);
@@ -404,12 +480,12 @@ static int take_args(struct cli *c, struct election *e, char ***out_command)
         e->device[0] == '\0') {
         (void)snprintf(e->device, sizeof e->device, "localhost");
     }
-    e->named = tab != NULL;
-    if (e->named) {
-        const bool kept = names_keep(tab, e->tab);
+    if (e->given_tab != NULL) {
+        const bool kept = names_keep(e->given_tab, e->tab);
         ASSERT(kept); /* checked when the option was read */
     } else {
-        (void)snprintf(e->tab, sizeof e->tab, "elect-%d", (int)getpid());
+        (void)snprintf(e->tab, sizeof e->tab, "%s-%d", c->verb->name,
+                       (int)getpid());
     }
     rc = cli_parse_group(c, args[0], 2, &e->scope);
     e->pool.namespace_name = e->scope.namespace_name;
@@ -435,6 +511,7 @@ static int open_slots(struct election *e)
     if (status != BATON_OK) {
         return cli_fail(e->c, status, error);
     }
+    slots_set_stop_ms(e->c->slots, guard_session_stop_ms(e->stop_ms));
     baton_slots_contend(e->c->slots, false);
     return CLI_DONE;
 }
@@ -450,7 +527,8 @@ static int elect(struct election *e)
         return cli_fail(e->c, BATON_UNAVAILABLE, "out of random numbers");
     }
     struct baton_options options = {.ttl_ms = e->ttl_ms,
-                                    .label = "baton elect",
+                                    .label = e->job != NULL ? "baton once"
+                                                            : "baton elect",
                                     .warn_ms = e->warn_ms,
                                     .on_lost = on_lost};
     int rc = cli_connect(e->c, &options);
@@ -466,7 +544,9 @@ static int elect_partitions(const struct election *e, char **command)
 {
     char name[2 * NAME_BYTES_MAX + 2];
     if (e->partitions_n == 0) {
-        return cli_usage(e->c, "--weight needs --partitions N");
+        const char *flag = e->retry ? "--retry" : "--repartition";
+        return cli_usage(e->c, "%s needs --partitions N",
+                         e->weight != 0 ? "--weight" : flag);
     }
     if (e->partitions_n > BATON_PARTITIONS_MAX) {
         return cli_usage(e->c, "--partitions must be from 1 to %d, not %llu",
@@ -480,36 +560,95 @@ static int elect_partitions(const struct election *e, char **command)
     if (e->slots_n != 0 || e->features.n != 0) {
         return cli_usage(e->c, "--partitions takes no --slots or --feature");
     }
+    if (e->wait_ms != WAIT_FOREVER) {
+        return cli_usage(e->c, "--partitions takes no --wait");
+    }
     (void)snprintf(name, sizeof name, "%s@%s", e->tab, e->device);
-    const struct cli_worker worker = {.group = &e->scope,
-                                      .name = name,
-                                      .named = e->named,
-                                      .partitions_n = (uint32_t)e->partitions_n,
-                                      .weight = (uint32_t)max_u64(e->weight, 1),
-                                      .ttl_ms = e->ttl_ms,
-                                      .command = command};
+    const struct cli_worker worker = {
+        .group = &e->scope,
+        .name = name,
+        .named = e->given_tab != NULL,
+        .process = e->given_tab != NULL ? name : e->device,
+        .retry = e->retry,
+        .repartition = e->repartition,
+        .stop_ms = e->stop_ms,
+        .partitions_n = (uint32_t)e->partitions_n,
+        .weight = (uint32_t)max_u64(e->weight, 1),
+        .ttl_ms = e->ttl_ms,
+        .command = command};
     return cli_worker_run(e->c, &worker);
+}
+
+static int elect_guarded(struct election *e, char **command)
+{
+    e->warn_ms = e->ttl_ms / 3;
+    /* A partition's command that takes a lock keeps the partition's file. */
+    if (e->job != NULL || getenv("BATON_PARTITION") == NULL) {
+        term_state_open(&e->state);
+    }
+    const int rc = guard_open(&e->guard, cli_scope_text(&e->scope), command,
+                              e->state.open ? &e->state.files : NULL)
+                       ? elect(e)
+                       : cli_fail(e->c, BATON_UNAVAILABLE, strerror(errno));
+    guard_close(&e->guard);
+    term_state_close(&e->state);
+    baton_slots_free(e->c->slots);
+    e->c->slots = NULL;
+    return rc;
 }
 
 int cli_elect(struct cli *c)
 {
-    struct election e = {.c = c, .ttl_ms = 10000};
+    struct election e = {.c = c, .ttl_ms = TTL_MS, .wait_ms = WAIT_FOREVER};
+    const struct option_row options[] = {
+        {"--tab", CLI_NAME, &e.given_tab},
+        {"--ttl", CLI_TTL, &e.ttl_ms},
+        {"--wait", CLI_MS, &e.wait_ms},
+        {"--stop-timeout", CLI_MS, &e.stop_ms},
+        {"--feature", CLI_LIST, &e.features},
+        {"--slots", CLI_ID, &e.slots_n},
+        {"--pool", OPTION_TEXT, &e.pool.name},
+        {"--partitions", CLI_ID, &e.partitions_n},
+        {"--weight", CLI_ID, &e.weight},
+        {"--retry", OPTION_FLAG, &e.retry},
+        {"--repartition", OPTION_FLAG, &e.repartition},
+        {NULL, OPTION_FLAG, NULL}};
     char **command = NULL;
-    int rc = take_args(c, &e, &command);
+    const int rc = take_args(&e, options, &command);
     if (rc != CLI_DONE) {
         return rc;
     }
     ASSERT(command != NULL);
-    if (e.partitions_n != 0 || e.weight != 0) {
-        return elect_partitions(&e, command);
-    }
-    e.warn_ms = e.ttl_ms / 3;
-    if (!guard_open(&e.guard, cli_scope_text(&e.scope), command)) {
-        return cli_fail(c, BATON_UNAVAILABLE, strerror(errno));
-    }
-    rc = elect(&e);
-    guard_close(&e.guard);
-    baton_slots_free(c->slots);
-    c->slots = NULL;
-    return rc;
+    /* Those of a once around us would make `baton save` store a run's state. */
+    (void)unsetenv("BATON_JOB_KEY");
+    (void)unsetenv("BATON_JOB_ATTEMPT");
+    return e.partitions_n != 0 || e.weight != 0 || e.retry || e.repartition
+               ? elect_partitions(&e, command)
+               : elect_guarded(&e, command);
+}
+
+int cli_once(struct cli *c)
+{
+    struct election e = {.c = c,
+                         .ttl_ms = TTL_MS,
+                         .wait_ms = WAIT_FOREVER,
+                         .stop_ms = ONCE_STOP_MS};
+    struct cli_run job = {.c = c,
+                          .job = &e.scope,
+                          .device = e.device,
+                          .attempts = JOBS_ATTEMPTS_DEFAULT};
+    const struct option_row options[] = {{"--every", OPTION_TEXT, &job.every},
+                                         {"--key", OPTION_TEXT, &job.key},
+                                         {"--attempts", CLI_ID, &job.attempts},
+                                         {"--skip", OPTION_FLAG, &job.skip},
+                                         {"--ttl", CLI_TTL, &e.ttl_ms},
+                                         {"--wait", CLI_MS, &e.wait_ms},
+                                         {"--stop-timeout", CLI_MS, &e.stop_ms},
+                                         {NULL, OPTION_FLAG, NULL}};
+    char **command = NULL;
+    int rc = take_args(&e, options, &command);
+    rc = rc == CLI_DONE ? cli_run_prepare(&job) : rc;
+    job.patience_ms = ONCE_PATIENCE_TTLS * e.ttl_ms;
+    e.job = &job;
+    return rc == CLI_DONE ? elect_guarded(&e, command) : rc;
 }

@@ -19,12 +19,16 @@
 #include "client/events.h"
 #include "client/system.h"
 
+#define YIELD_MARGIN_MS 2000u
+#define DAY_MS          86400000u
+
 enum order_kind {
     ORDER_START = 1,
     ORDER_EXTEND,
     ORDER_STOP,
     ORDER_SIGNAL,
-    ORDER_SLOT
+    ORDER_SLOT,
+    ORDER_JOB,
 };
 
 struct order {
@@ -33,7 +37,8 @@ struct order {
     uint64_t epoch;
     struct guard_until until;
     int slot;
-    char scope[SCOPE_BYTES];
+    uint32_t attempt;
+    char name[SCOPE_BYTES]; /* the slot's scope, or the run's key */
 };
 
 struct report {
@@ -48,6 +53,7 @@ struct ward {
     char scope[SCOPE_BYTES];
     int slot;                         /* -1: none */
     struct guard_partition partition; /* of_n 0: none */
+    struct state_files *files;        /* NULL: none */
     char **command;
     pid_t elect;
     pid_t job;    /* COMMAND's process group; 0: its own */
@@ -158,6 +164,15 @@ static void ask_to_end(struct ward *w)
     }
 }
 
+/* COMMAND inherits the guard's variables. */
+static void set_job(const struct order *o)
+{
+    char text[16];
+    (void)snprintf(text, sizeof text, "%u", o->attempt);
+    (void)setenv("BATON_JOB_ATTEMPT", text, 1);
+    (void)setenv("BATON_JOB_KEY", o->name, 1);
+}
+
 static void obey(struct ward *w, const struct order *o)
 {
     switch (o->kind) {
@@ -176,9 +191,12 @@ static void obey(struct ward *w, const struct order *o)
     case ORDER_SIGNAL:
         signal_command(w, o->signo);
         break;
+    case ORDER_JOB:
+        set_job(o);
+        break;
     case ORDER_SLOT:
         w->slot = o->slot;
-        memcpy(w->scope, o->scope, sizeof w->scope);
+        memcpy(w->scope, o->name, sizeof w->scope);
         break;
     }
 }
@@ -317,6 +335,9 @@ static _Noreturn void guard_run(struct ward *w)
         (void)kill(-w->child, SIGKILL);
     }
     descendants_sweep();
+    if (w->files != NULL) {
+        state_files_close(w->files);
+    }
     _exit(0);
 }
 
@@ -379,9 +400,12 @@ static bool fork_guard(struct guard *g, const char *scope, struct ward *w)
     return true;
 }
 
-bool guard_open(struct guard *g, const char *scope, char **command)
+bool guard_open(struct guard *g, const char *scope, char **command,
+                struct state_files *files)
 {
-    struct ward w = {.command = command, .job = has_terminal() ? getpgrp() : 0};
+    struct ward w = {.files = files,
+                     .command = command,
+                     .job = has_terminal() ? getpgrp() : 0};
     /* If the guard is killed, COMMAND's processes become our children. */
     const bool alone = descendants_adopt();
     const bool forked = fork_guard(g, scope, &w);
@@ -413,7 +437,14 @@ void guard_start(const struct guard *g, uint64_t epoch, struct guard_until u)
 void guard_slot(const struct guard *g, int slot, const char *scope)
 {
     struct order o = {.kind = ORDER_SLOT, .slot = slot};
-    (void)snprintf(o.scope, sizeof o.scope, "%s", scope);
+    (void)snprintf(o.name, sizeof o.name, "%s", scope);
+    tell(g, &o);
+}
+
+void guard_job(const struct guard *g, uint32_t attempt, const char *key)
+{
+    struct order o = {.kind = ORDER_JOB, .attempt = attempt};
+    (void)snprintf(o.name, sizeof o.name, "%s", key);
     tell(g, &o);
 }
 
@@ -433,6 +464,15 @@ void guard_signal(const struct guard *g, int signo)
 {
     const struct order o = {.kind = ORDER_SIGNAL, .signo = signo};
     tell(g, &o);
+}
+
+const char *guard_end_text(struct guard_end end)
+{
+    static char text[32];
+    (void)snprintf(text, sizeof text, "%s %d",
+                   end.signo != 0 ? "signal" : "exit code",
+                   end.signo != 0 ? end.signo : end.code);
+    return end.error != 0 ? strerror(end.error) : text;
 }
 
 enum guard_news guard_hear(struct guard *g, struct guard_end *out)
@@ -465,4 +505,22 @@ void guard_close(struct guard *g)
     if (alone) {
         descendants_sweep();
     }
+}
+
+/* --- the time to stop ----------------------------------------------------- */
+
+uint32_t guard_session_stop_ms(uint32_t timeout_ms)
+{
+    return timeout_ms == 0
+               ? 0
+               : (uint32_t)min_u64(timeout_ms + YIELD_MARGIN_MS, DAY_MS);
+}
+
+/* Nodes that don't know stop_ms give only the policy's time. */
+uint64_t guard_yield_ms(uint64_t deadline_ms, uint32_t timeout_ms)
+{
+    const uint64_t quarter_ms = deadline_ms / 4;
+    return deadline_ms - (timeout_ms == 0
+                              ? quarter_ms
+                              : min_u64(quarter_ms, YIELD_MARGIN_MS));
 }

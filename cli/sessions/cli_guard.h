@@ -21,7 +21,7 @@
 #include <sys/resource.h>
 #include <sys/types.h>
 
-#include "proto/base.h"
+#include "cli/sessions/cli_state_files.h"
 
 struct guard {
     pid_t pid;   /* 0: none */
@@ -37,8 +37,10 @@ struct guard_until {
 };
 
 /* Forks the guard; call it before starting threads. `scope` and `command` are
- * for COMMAND. False: failed, see errno. */
-MUST_USE bool guard_open(struct guard *g, const char *scope, char **command);
+ * for COMMAND. The guard removes `files` at its end, in case elect was killed;
+ * it may be NULL. False: failed, see errno. */
+MUST_USE bool guard_open(struct guard *g, const char *scope, char **command,
+                         struct state_files *files);
 /* The same for one of many partitions, at any time. COMMAND has its own process
  * group, also in a terminal. If this guard is killed, the caller must end
  * COMMAND's processes (cli_descendants.h). */
@@ -55,6 +57,8 @@ void guard_start(const struct guard *g, uint64_t epoch, struct guard_until u);
 /* Gives COMMAND a slot, whose scope replaces that of guard_open(). Call it
  * before guard_start(). */
 void guard_slot(const struct guard *g, int slot, const char *scope);
+/* The same for the run of a job. */
+void guard_job(const struct guard *g, uint32_t attempt, const char *key);
 /* Replaces the times until which COMMAND may run. */
 void guard_extend(const struct guard *g, struct guard_until u);
 /* Sends SIGTERM now, and SIGKILL by kill_ms, regardless of guard_extend(). */
@@ -75,9 +79,18 @@ struct guard_end {
     int signo; /* the signal that ended it; 0: it exited */
     int error; /* errno if it couldn't be started */
 };
+/* Returns a text such as "exit code 1"; static. */
+const char *guard_end_text(struct guard_end end);
 /* Returns the next report; GUARD_ENDED sets *out. */
 MUST_USE enum guard_news guard_hear(struct guard *g, struct guard_end *out);
 /* Ends the guard, and COMMAND if it runs. Accepts a closed one. */
 void guard_close(struct guard *g);
+
+/* --- the time to stop ----------------------------------------------------- */
+/* Returns OpenSession.stop_ms for a --stop-timeout; 0 for none. It adds time
+ * for SIGKILL and the yield. */
+uint32_t guard_session_stop_ms(uint32_t timeout_ms);
+/* Returns the time from SIGTERM to SIGKILL, for a yield within deadline_ms. */
+uint64_t guard_yield_ms(uint64_t deadline_ms, uint32_t timeout_ms);
 
 #endif

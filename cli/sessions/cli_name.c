@@ -4,6 +4,7 @@
 #include <stdlib.h>
 
 #include "cli/cli_signals.h"
+#include "client/system.h"
 
 #define LOOK_MS 500
 /* an expired lease may exist this much longer, until the leader has checked
@@ -42,6 +43,7 @@ static enum baton_status look(struct cli *c, uint64_t session,
 }
 
 struct wait {
+    uint64_t until_ms;
     uint64_t session; /* has the name */
     uint64_t told;    /* the session that we last reported to wait for */
     bool replaced; /* we tried to replace it, but the name was still in use */
@@ -90,7 +92,7 @@ static bool is_ours(struct cli *c, const struct baton_session_options *o,
     return *out_status != BATON_NOT_ALLOWED && *out_status != BATON_NOT_FOUND;
 }
 
-/* False: a signal came. */
+/* False: a signal came, or the time is over. */
 static bool await_name(struct cli *c, const struct baton_session_options *o,
                        struct wait *w)
 {
@@ -100,6 +102,9 @@ static bool await_name(struct cli *c, const struct baton_session_options *o,
         /* Older nodes don't allow the replacement; then the name is free after
          * the session's grace. */
         const bool waits = owner.there && (!owner.left || w->replaced);
+        if (waits && client_now_ms() >= w->until_ms) {
+            return false;
+        }
         if (waits && w->told != w->session) {
             tell(c, o, w->session, &owner);
             w->told = w->session;
@@ -114,19 +119,20 @@ static bool await_name(struct cli *c, const struct baton_session_options *o,
 
 static bool is_in_use(const struct baton_reply *r)
 {
-    return r->status == BATON_CONFLICT && r->reason != REASON_PARTITION_COUNT;
+    return r->status == BATON_CONFLICT && r->reason != REASON_PARTITION_COUNT &&
+           r->reason != REASON_HELD;
 }
 
 enum baton_status cli_open_with(struct cli *c,
                                 const struct baton_session_options *o,
-                                struct ops_opening more,
+                                struct ops_opening more, uint64_t until_ms,
                                 struct baton_reply *out)
 {
     enum baton_status status = ops_open(c->b, NULL, o, more, out);
     if (!is_in_use(out)) {
         return status;
     }
-    struct wait w = {.session = (uint64_t)out->detail};
+    struct wait w = {.until_ms = until_ms, .session = (uint64_t)out->detail};
     if (is_ours(c, o, w.session, out, &status)) {
         return status;
     }
@@ -146,7 +152,8 @@ enum baton_status cli_open_session(struct cli *c,
                                    const struct baton_session_options *o,
                                    struct baton_reply *out)
 {
-    return cli_open_with(c, o, (struct ops_opening){.replace = false}, out);
+    return cli_open_with(c, o, (struct ops_opening){.replace = false},
+                         UINT64_MAX, out);
 }
 
 bool cli_may_pass(enum baton_status status)

@@ -12,10 +12,11 @@
 enum baton_status cli_open_session(struct cli *c,
                                    const struct baton_session_options *o,
                                    struct baton_reply *out);
-/* The same with further fields. CONFLICT can have other reasons then. */
+/* The same with further fields, and a limit for the wait (UINT64_MAX: none).
+ * CONFLICT can have other reasons then. */
 enum baton_status cli_open_with(struct cli *c,
                                 const struct baton_session_options *o,
-                                struct ops_opening more,
+                                struct ops_opening more, uint64_t until_ms,
                                 struct baton_reply *out);
 /* True if the failure is temporary: the cluster is unreachable, or our lease or
  * session has just ended. */

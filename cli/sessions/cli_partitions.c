@@ -1,14 +1,24 @@
 /* partitions - lists the holders of a group's partitions. */
 #include <stdlib.h>
+#include <string.h>
 
-#include "cli/cli.h"
+#include <jansson.h>
+
+#include "cli/sessions/cli_worker.h"
+#include "cli/state/cli_keys.h"
 #include "client/events.h"
+#include "proto/text/digits.h"
+#include "proto/text/utf8.h"
+
+#define FAILING_PARTITION FAILING_KEY_PREFIX "partition-"
 
 struct partition_row {
     char worker[NAME_BYTES_MAX + 1];
     const char *state; /* NULL: vacant */
     uint64_t session;
     uint64_t epoch;
+    uint64_t failures_n; /* 0: its work hasn't failed lately */
+    char error[256];
 };
 
 struct partition_holders {
@@ -74,6 +84,51 @@ static int read_holders(struct cli *c, struct cli_scope *group,
                                  "partitions");
 }
 
+/* Any writer of the group can set such a key, so other forms are ignored. */
+static void take_failure(struct partition_holders *out,
+                         const struct baton_version *v)
+{
+    uint64_t number = 0;
+    json_t *value =
+        json_loadb((const char *)v->value, v->value_n, JSON_ALLOW_NUL, NULL);
+    const json_int_t failures_n =
+        json_integer_value(json_object_get(value, "failures"));
+    const char *error = json_string_value(json_object_get(value, "error"));
+    if (failures_n > 0 && error != NULL &&
+        decimal_read(v->key + strlen(FAILING_PARTITION), out->n - 1, &number)) {
+        struct partition_row *h = &out->all[number];
+        h->failures_n = (uint64_t)failures_n;
+        utf8_show(codec_text(error), h->error, sizeof h->error);
+    }
+    json_decref(value);
+}
+
+static int read_failures(struct cli *c, const struct cli_scope *group,
+                         struct partition_holders *out)
+{
+    const struct baton_read read = {.scope = cli_scope_view(group),
+                                    .key = FAILING_PARTITION,
+                                    .prefix = true};
+    struct cli_keys keys = {NULL, 0};
+    const int rc = cli_read_keys(c, read, &keys);
+    for (size_t i = 0; i < keys.n; i++) {
+        take_failure(out, &keys.all[i]);
+    }
+    cli_keys_free(&keys);
+    return rc;
+}
+
+static void print_failures(const struct partition_holders *holders)
+{
+    for (uint32_t i = 0; i < holders->n; i++) {
+        const struct partition_row *h = &holders->all[i];
+        if (h->failures_n != 0) {
+            (void)printf("partition %u is failing (%llu in a row): %s\n", i,
+                         (unsigned long long)h->failures_n, h->error);
+        }
+    }
+}
+
 /* `t` NULL: prints JSON. */
 static void print_holder(struct cli_table *t, const char *group,
                          uint32_t number, const struct partition_row *h)
@@ -91,6 +146,10 @@ static void print_holder(struct cli_table *t, const char *group,
         json_put_id(w, "session", h->session);
         json_put_id(w, "epoch", h->epoch);
         json_put_text(w, "state", state);
+        if (h->failures_n != 0) {
+            json_put_number(w, "failures", h->failures_n);
+            json_put_text(w, "error", h->error);
+        }
         cli_json_end();
         return;
     }
@@ -119,6 +178,9 @@ int cli_partitions(struct cli *c)
     if (rc == CLI_DONE) {
         rc = read_holders(c, &target.scope, &holders);
     }
+    if (rc == CLI_DONE) {
+        rc = read_failures(c, &target.scope, &holders);
+    }
     if (rc != CLI_DONE) {
         return rc;
     }
@@ -129,6 +191,7 @@ int cli_partitions(struct cli *c)
     }
     if (!c->json) {
         cli_table_print(t, stdout);
+        print_failures(&holders);
     }
     cli_table_free(t);
     return CLI_DONE;

@@ -4,7 +4,9 @@
 #include "cli/cli.h"
 #include "client/calls/calls.h"
 #include "client/events.h"
+#include "proto/backoff.h"
 #include "proto/feature.h"
+#include "proto/published.h"
 #include "proto/room.h"
 
 /* The request of leader, verify and explain. */
@@ -32,7 +34,32 @@ static int take_question(struct cli *c, bool with_epoch, struct question *out)
 
 /* --- leader --------------------------------------------------------------- */
 
-static void leader_json(const Pb__LeaderResult *l, uint64_t revision)
+/* Gets the JSON that the holder has published, on one line; empty: none. Nodes
+ * without shared data have none. */
+static void read_value(const struct cli *c, const struct question *q,
+                       uint64_t epoch, char out[PUBLISHED_BYTES_MAX + 1])
+{
+    const struct baton_read read = {
+        .scope = {q->path.namespace_, q->path.group, NULL},
+        .consistency = (enum baton_consistency)q->consistency,
+        .key = PUBLISHED_KEY};
+    struct baton_reply r = {0};
+    if (status_is_temporary(baton_key_get(c->b, NULL, &read, &r))) {
+        cli_say(c, "the holder's value can't be read at the moment");
+    }
+    const struct published value =
+        published_decode((struct bytes){r.state, r.state_n});
+    const size_t n =
+        value.epoch == epoch && cli_is_json(value.json) ? value.json.n : 0;
+    for (size_t i = 0; i < n; i++) {
+        out[i] = (char)max_u64(value.json.data[i], ' ');
+    }
+    out[n] = '\0';
+    baton_reply_free(&r);
+}
+
+static void leader_json(const Pb__LeaderResult *l, uint64_t revision,
+                        const char *value)
 {
     struct json_writer *w = cli_json_begin();
     json_put_text(w, "scope", cli_path(l->scope));
@@ -52,10 +79,15 @@ static void leader_json(const Pb__LeaderResult *l, uint64_t revision)
     json_put_id(w, "lease", l->lease);
     json_put_text(w, "relay", l->relay);
     json_put_flag(w, "handing_over", l->handing_over);
+    if (value[0] != '\0') {
+        json_key(w, "value");
+        json_raw(w, codec_text(value));
+    }
     cli_json_end();
 }
 
-static void leader_text(const Pb__LeaderResult *l, uint64_t revision)
+static void leader_text(const Pb__LeaderResult *l, uint64_t revision,
+                        const char *value)
 {
     (void)printf("scope     %s\n", cli_path(l->scope));
     (void)printf("holder    %s/%s  session %llu\n", l->device, l->tab,
@@ -76,6 +108,9 @@ static void leader_text(const Pb__LeaderResult *l, uint64_t revision)
     if (l->relay[0] != '\0') {
         (void)printf("relay     %s\n", cli_shown(l->relay));
     }
+    if (value[0] != '\0') {
+        (void)printf("value     %s\n", cli_shown(value));
+    }
     (void)printf("revision  %llu\n", (unsigned long long)revision);
 }
 
@@ -95,10 +130,12 @@ int cli_leader(struct cli *c)
     if (m == NULL) {
         return rc;
     }
+    char value[PUBLISHED_BYTES_MAX + 1];
+    read_value(c, &q, m->leader_result->epoch, value);
     if (c->json) {
-        leader_json(m->leader_result, m->revision);
+        leader_json(m->leader_result, m->revision, value);
     } else {
-        leader_text(m->leader_result, m->revision);
+        leader_text(m->leader_result, m->revision, value);
     }
     free(memory);
     return rc;

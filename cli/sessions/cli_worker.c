@@ -2,6 +2,7 @@
  *                   v
  *               COMMAND runs --asked to yield--> SIGTERM .. SIGKILL --> yield
  *                   |  '-------lost-----------> SIGKILL --> stopped
+ *                   |--fails, with --retry--> it starts again after a backoff
  *                   '--exits by itself--> all others are ended, and we exit
  *
  * Each COMMAND has a guard of its own (cli_guard.h). Events only note what is
@@ -22,12 +23,20 @@
 #include "client/events.h"
 #include "client/system.h"
 #include "host/descriptors.h"
+#include "proto/backoff.h"
 #include "proto/partition.h"
 
 #define LEAVE_MS 2000
 /* A worker that leaves waits this long for each request to yield. Other
  * hand-offs can delay one by the policy's yield_ms. */
 #define HAND_OVER_MS 5000
+/* Each attempt to join another numbering costs an entry in the log. */
+#define REJOIN_MS    1000
+#define RETRY_MIN_MS 500u
+#define RETRY_MAX_MS 30000u
+/* A failure is shown for this long, and a run that lasts as long was healthy.
+ */
+#define FAILING_MS ((uint64_t)3 * RETRY_MAX_MS)
 /* No answer is needed: if a yield or a confirmation is lost, time decides. */
 static const struct baton_call unawaited = {.tag = 1};
 
@@ -44,6 +53,8 @@ struct partition {
     struct guard guard;       /* pid 0: COMMAND doesn't run */
     struct guard_until until; /* as the guard knows it */
     bool ending;              /* COMMAND's end is our doing */
+    uint32_t failures_n;      /* in a row */
+    uint64_t retry_ms;        /* COMMAND doesn't start before */
 };
 
 struct working {
@@ -53,6 +64,7 @@ struct working {
     uint8_t secret[BATON_SECRET_BYTES];
     uint64_t session; /* the last one; 0: none yet */
     bool joined;      /* that session is open */
+    uint64_t join_ms; /* not 0: we wait for another numbering to end */
     bool leaving;     /* `code` is set */
     int code;
     uint32_t signals_n;
@@ -104,7 +116,7 @@ static void leave(struct working *w, int code)
     w->leaving = true;
     w->code = code;
     for (uint32_t i = 0; i < w->o->partitions_n; i++) {
-        stop(&w->all[i], w->warn_ms);
+        stop(&w->all[i], max_u64(w->warn_ms, w->o->stop_ms));
     }
 }
 
@@ -248,9 +260,50 @@ static void settle(struct working *w, struct partition *p)
     if (p->owes_yield) {
         yield(w, p);
     }
-    if (p->epoch > p->given_up && !w->leaving) {
+    if (p->epoch > p->given_up && !w->leaving &&
+        client_now_ms() >= p->retry_ms) {
         start(w, p);
     }
+}
+
+/* Writes the key that `baton partitions` shows. */
+static void show_failure(const struct working *w, const struct partition *p,
+                         const char *error)
+{
+    char key[sizeof FAILING_KEY_PREFIX + BATON_PARTITION_NAME_BYTES];
+    char value[128];
+    struct json_writer json;
+    (void)snprintf(key, sizeof key, FAILING_KEY_PREFIX "%s", p->name);
+    json_init(&json, value, sizeof value);
+    json_object_begin(&json);
+    json_put_text(&json, "error", error);
+    json_put_number(&json, "failures", p->failures_n);
+    json_object_end(&json);
+    const struct baton_handover h = held(w, p, p->epoch);
+    const struct ops_ordered how = {.call = &unawaited, .fence = &h.scope};
+    const struct baton_write write = {.scope = cli_scope_view(w->o->group),
+                                      .key = key,
+                                      .value = value,
+                                      .value_n = json_finish(&json),
+                                      .ttl_ms = FAILING_MS,
+                                      .epoch = p->epoch,
+                                      .writer = "baton"};
+    (void)ops_set(w->c->b, how, &write, NULL);
+}
+
+static void retry_later(const struct working *w, struct partition *p,
+                        const char *error)
+{
+    static const struct backoff backoff = {RETRY_MIN_MS, RETRY_MAX_MS};
+    char text[160];
+    const uint64_t now_ms = client_now_ms();
+    p->failures_n = now_ms < p->retry_ms + FAILING_MS ? p->failures_n + 1 : 1;
+    p->retry_ms = now_ms + backoff_ms(backoff, p->failures_n);
+    (void)snprintf(text, sizeof text,
+                   "%s has failed (%s), and starts again in %s", p->name, error,
+                   cli_span(p->retry_ms - now_ms));
+    cli_say(w->c, text);
+    show_failure(w, p, error);
 }
 
 static void look_at_guard(struct working *w, struct partition *p)
@@ -273,7 +326,11 @@ static void look_at_guard(struct working *w, struct partition *p)
     if (end.error != 0) {
         fail_to_start(w, p, end.error);
     } else if (!p->ending && client_now_ms() < p->until.term_ms) {
-        leave(w, end.code);
+        if (w->o->retry && end.code != 0 && !w->leaving) {
+            retry_later(w, p, guard_end_text(end));
+        } else {
+            leave(w, end.code);
+        }
     }
 }
 
@@ -314,7 +371,7 @@ static void take_event(struct working *w, const struct baton_event *e)
     } else if (e->type == BATON_YIELD) {
         p->given_up = e->epoch;
         p->owes_yield = true;
-        stop(p, e->deadline_ms * 3 / 4);
+        stop(p, guard_yield_ms(e->deadline_ms, w->o->stop_ms));
     } else if (e->type == BATON_LOST) {
         p->epoch = 0;
         p->owes_yield = false;
@@ -352,19 +409,31 @@ static void join(struct working *w)
         .tab = w->o->name,
         .secret = w->secret};
     const struct ops_opening more = {.partitions = w->o->partitions_n,
-                                     .weight = w->o->weight};
+                                     .weight = w->o->weight,
+                                     .stop_ms =
+                                         guard_session_stop_ms(w->o->stop_ms),
+                                     .process = w->o->process};
     struct baton_reply r = {0};
-    const enum baton_status status = cli_open_with(w->c, &o, more, &r);
+    const enum baton_status status =
+        cli_open_with(w->c, &o, more, UINT64_MAX, &r);
     if (status == BATON_OK) {
         w->session = r.id;
         w->joined = true;
+        w->join_ms = 0;
+    } else if (r.reason == REASON_PARTITION_COUNT && w->o->repartition) {
+        if (w->join_ms == 0) {
+            cli_say(w->c, "waiting until the workers with another number of "
+                          "partitions have ended");
+        }
+        w->join_ms = client_now_ms() + REJOIN_MS;
     } else if (status == BATON_INVALID && r.reason == REASON_DEVICE) {
         leave(w, cli_fail(w->c, BATON_UNSUPPORTED,
                           "the cluster doesn't know partitions: upgrade all "
                           "its nodes"));
     } else if (status == BATON_CONFLICT
                    ? r.reason == REASON_PARTITION_COUNT
-                   : w->session == 0 || !cli_may_pass(status)) {
+                   : (w->session == 0 && w->join_ms == 0) ||
+                         !cli_may_pass(status)) {
         leave(w, cli_fail(w->c, status, r.message));
     }
     baton_reply_free(&r);
@@ -467,6 +536,54 @@ static void hand_over(struct working *w)
     }
 }
 
+static bool is_asking(const struct working *w)
+{
+    bool asking = false;
+    for (uint32_t i = 0; i < w->o->partitions_n; i++) {
+        asking |= w->all[i].asking;
+    }
+    return asking;
+}
+
+/* Leaves a state for the next holder. False: the cluster takes none now. */
+static bool leave_state(struct working *w, const struct partition *p)
+{
+    uint8_t state[BATON_STATE_BYTES_MAX + 1];
+    const struct baton_handover h = held(w, p, p->epoch);
+    const size_t n = state_files_read(&w->states, p->name, state, sizeof state);
+    struct baton_reply r = {0};
+    Pb__Path path = path_of(&h.scope);
+    Pb__SaveState op = PB__SAVE_STATE__INIT;
+    op.scope = &path;
+    op.epoch = p->epoch;
+    op.state = codec_binary((struct bytes){state, n});
+    op.stopped = true;
+    const enum baton_status status =
+        n == 0 ? BATON_OK : ops_command(w->c->b, NULL, &op.base, &r);
+    if (status != BATON_OK) {
+        (void)fprintf(stderr, "baton: %s is left without its state: %s\n",
+                      p->name, r.message);
+    }
+    baton_reply_free(&r);
+    return status == BATON_OK || status == BATON_LIMIT ||
+           status == BATON_STALE_EPOCH;
+}
+
+/* Leaves the states that no successor has asked for. */
+static void leave_states(struct working *w)
+{
+    const uint64_t until_ms = client_now_ms() + LEAVE_MS;
+    while (is_asking(w) && client_now_ms() < until_ms) {
+        turn(w);
+    }
+    for (struct partition *p = w->all; p < w->all + w->o->partitions_n; p++) {
+        if (p->epoch > p->given_up && p->filed == p->epoch &&
+            !leave_state(w, p)) {
+            return;
+        }
+    }
+}
+
 static int run(struct working *w)
 {
     const struct baton_options options = {
@@ -480,16 +597,19 @@ static int run(struct working *w)
         return rc;
     }
     while (!w->leaving || w->running_n > 0) {
-        if (!w->joined && !w->leaving && w->running_n == 0) {
+        if (!w->joined && !w->leaving && w->running_n == 0 &&
+            client_now_ms() >= w->join_ms) {
             join(w);
         }
         turn(w);
     }
+    if (!w->o->named) {
+        hand_over(w);
+    }
+    leave_states(w);
     if (w->o->named) {
         (void)baton_close(w->c->b, BATON_LEAVE_DETACH, LEAVE_MS);
         w->c->b = NULL;
-    } else {
-        hand_over(w);
     }
     return w->code;
 }

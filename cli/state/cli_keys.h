@@ -8,8 +8,9 @@
 /* NS/G [KEY [one more]], after the action. */
 struct cli_key_arguments {
     struct cli_scope scope;
-    const char *key;  /* NULL: not given */
-    const char *last; /* likewise */
+    const char *key;        /* NULL: not given */
+    const char *last;       /* likewise */
+    struct cli_scope fence; /* of a write; empty: the group's own scope */
 };
 /* The arguments that an action takes after NS/G. */
 struct cli_key_form {
@@ -54,5 +55,8 @@ int cli_state_watch(struct cli *c);
 /* Reads all kept versions into *out, oldest first. Reports a failure. */
 MUST_USE int cli_read_versions(struct cli *c, struct baton_read read,
                                struct cli_keys *out);
+/* The same for the present keys, sorted. */
+MUST_USE int cli_read_keys(struct cli *c, struct baton_read read,
+                           struct cli_keys *out);
 
 #endif

@@ -4,6 +4,8 @@
 #include <string.h>
 
 #include "cli/state/cli_keys.h"
+#include "client/calls/calls.h"
+#include "client/names/names.h"
 #include "proto/text/digits.h"
 
 #define LABEL        "baton command line"
@@ -27,22 +29,52 @@ static int take_ttl(const struct cli *c, const char *text, uint64_t *out_ms)
                            text);
 }
 
+/* Reads --fence into args->fence. The group's own scope is left out, because
+ * only then does the epoch count for the leader's keys. */
+static int take_fence(struct cli *c, const char *text, uint64_t epoch,
+                      struct cli_key_arguments *args)
+{
+    struct cli_scope fence;
+    struct cli parsing = *c;
+    parsing.room = NULL;
+    args->fence = (struct cli_scope){.group = ""};
+    if (text == NULL) {
+        return CLI_DONE;
+    }
+    const int rc = cli_parse_scope(&parsing, text, NULL, 2, &fence);
+    if (rc != CLI_DONE) {
+        return rc;
+    }
+    if (epoch == 0 ||
+        !names_same(fence.namespace_name, args->scope.namespace_name)) {
+        return cli_usage(
+            c, "--fence needs --epoch, and a scope in the key's namespace");
+    }
+    if (fence.device[0] != '\0' ||
+        !names_same(fence.group, args->scope.group)) {
+        args->fence = fence;
+    }
+    return CLI_DONE;
+}
+
 /* Reads the arguments of an action that writes. `last` names its argument after
  * KEY; without one, it deletes. *out refers to *args. */
 static int take_write(struct cli *c, const char *last,
                       struct cli_key_arguments *args, struct baton_write *out)
 {
     const char *ttl = NULL;
+    const char *fence = NULL;
     *out = (struct baton_write){.writer = "baton", .expected = ANY_REVISION};
     const struct option_row options[] = {
         {"--if-revision", CLI_U64, &out->expected},
         {"--epoch", CLI_ID, &out->epoch},
+        {"--fence", CLI_SCOPE, &fence},
         {"--writer", OPTION_TEXT, &out->writer},
         {last != NULL ? "--ttl" : NULL, OPTION_TEXT, &ttl},
         {"--leader-only", OPTION_FLAG, &out->leader_only},
         {NULL, OPTION_FLAG, NULL}};
-    const int rc =
-        cli_take_key(c, options, (struct cli_key_form){true, last}, args);
+    int rc = cli_take_key(c, options, (struct cli_key_form){true, last}, args);
+    rc = rc == CLI_DONE ? take_fence(c, fence, out->epoch, args) : rc;
     if (rc != CLI_DONE) {
         return rc;
     }
@@ -60,17 +92,20 @@ static int take_write(struct cli *c, const char *last,
 /* --- set, delete, restore ------------------------------------------------- */
 
 /* Sets or deletes, and prints the result. */
-static int write_key(struct cli *c, const struct cli_scope *scope,
+static int write_key(struct cli *c, const struct cli_key_arguments *args,
                      const struct baton_write *w, bool deletes)
 {
     struct baton_reply r = {0};
-    const enum baton_status status = deletes
-                                         ? baton_key_delete(c->b, NULL, w, &r)
-                                         : baton_key_set(c->b, NULL, w, &r);
+    const struct baton_scope fence = cli_scope_view(&args->fence);
+    Pb__WriteOrder order = ops_write_order(c->b, w->writer, w->key);
+    const struct ops_ordered how = {
+        .order = &order, .fence = args->fence.group[0] != '\0' ? &fence : NULL};
+    const enum baton_status status =
+        (deletes ? ops_delete : ops_set)(c->b, how, w, &r);
     const int rc = status == BATON_OK ? CLI_DONE : cli_fail_shared(c, &r);
     if (rc == CLI_DONE && c->json) {
         struct json_writer *json = cli_json_begin();
-        json_put_text(json, "group", cli_scope_text(scope));
+        json_put_text(json, "group", cli_scope_text(&args->scope));
         json_put_text(json, "key", w->key);
         json_put_id(json, "revision", r.id);
         json_put_flag(json, "deleted", deletes);
@@ -106,7 +141,7 @@ static int state_set(struct cli *c)
         }
     }
     rc = connect_writing(c);
-    return rc == CLI_DONE ? write_key(c, &args.scope, &w, false) : rc;
+    return rc == CLI_DONE ? write_key(c, &args, &w, false) : rc;
 }
 
 static int state_delete(struct cli *c)
@@ -115,10 +150,10 @@ static int state_delete(struct cli *c)
     struct baton_write w;
     int rc = take_write(c, NULL, &args, &w);
     rc = rc == CLI_DONE ? connect_writing(c) : rc;
-    return rc == CLI_DONE ? write_key(c, &args.scope, &w, true) : rc;
+    return rc == CLI_DONE ? write_key(c, &args, &w, true) : rc;
 }
 
-static int restore(struct cli *c, const struct cli_scope *scope,
+static int restore(struct cli *c, const struct cli_key_arguments *args,
                    struct baton_write w, const struct cli_keys *versions,
                    uint64_t revision)
 {
@@ -129,7 +164,7 @@ static int restore(struct cli *c, const struct cli_scope *scope,
             w.value = v->value;
             w.value_n = v->value_n;
             w.base = versions->all[versions->n - 1].revision;
-            return write_key(c, scope, &w, v->deleted);
+            return write_key(c, args, &w, v->deleted);
         }
     }
     (void)snprintf(text, sizeof text,
@@ -156,7 +191,7 @@ static int state_restore(struct cli *c)
         rc = cli_read_versions(c, read, &versions);
     }
     if (rc == CLI_DONE) {
-        rc = restore(c, &args.scope, w, &versions, revision);
+        rc = restore(c, &args, w, &versions, revision);
     }
     cli_keys_free(&versions);
     return rc;

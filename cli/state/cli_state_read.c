@@ -1,7 +1,6 @@
 /* cli_state_read.c - baton state get, history and watch. */
 #include <poll.h>
 #include <string.h>
-#include <time.h>
 
 #include "cli/cli_signals.h"
 #include "cli/state/cli_keys.h"
@@ -66,6 +65,11 @@ static int read_pages(struct cli *c, struct baton_read read, bool versions,
     return CLI_DONE;
 }
 
+int cli_read_keys(struct cli *c, struct baton_read read, struct cli_keys *out)
+{
+    return read_pages(c, read, false, out);
+}
+
 int cli_read_versions(struct cli *c, struct baton_read read,
                       struct cli_keys *out)
 {
@@ -82,17 +86,6 @@ static void print_json(const struct cli_keys *keys)
     }
 }
 
-static void add_time(struct cli_table *t, uint64_t wall_ms)
-{
-    char text[32] = "-";
-    struct tm parts;
-    const time_t seconds = (time_t)(wall_ms / 1000);
-    if (wall_ms != 0 && gmtime_r(&seconds, &parts) != NULL) {
-        (void)strftime(text, sizeof text, "%Y-%m-%dT%H:%M:%SZ", &parts);
-    }
-    cli_table_add(t, "%s", text);
-}
-
 static void print_table(const struct cli_keys *keys)
 {
     static const char *const heads[] = {"KEY",    "REVISION", "WRITTEN",
@@ -103,7 +96,7 @@ static void print_table(const struct cli_keys *keys)
         const bool expires = v->ttl_ms != 0 && !v->replaced;
         cli_table_add(t, "%s%s", v->key, v->leader_only ? " (leader's)" : "");
         cli_table_add(t, "%llu", (unsigned long long)v->revision);
-        add_time(t, v->wall_ms);
+        cli_table_add_time(t, v->wall_ms);
         cli_table_add(t, "%s", v->writer[0] != '\0' ? v->writer : "-");
         cli_table_add(t, "%s%s", expires ? "in " : "-",
                       expires ? cli_span(v->ttl_ms) : "");

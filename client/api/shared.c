@@ -103,8 +103,8 @@ enum baton_status ops_post(struct baton *b, struct ops_ordered how,
     return ops_command(b, how.call, &op.base, out);
 }
 
-static Pb__WriteOrder open_order(const struct baton *b, const char *label,
-                                 const char *key)
+Pb__WriteOrder ops_write_order(const struct baton *b, const char *label,
+                               const char *key)
 {
     Pb__WriteOrder order = PB__WRITE_ORDER__INIT;
     order.writer = order_writer(b, label, text_of(key));
@@ -115,7 +115,7 @@ enum baton_status baton_key_set(struct baton *b, const struct baton_call *call,
                                 const struct baton_write *w,
                                 struct baton_reply *out)
 {
-    Pb__WriteOrder order = open_order(b, w->writer, w->key);
+    Pb__WriteOrder order = ops_write_order(b, w->writer, w->key);
     return ops_set(b, (struct ops_ordered){.call = call, .order = &order}, w,
                    out);
 }
@@ -125,7 +125,7 @@ enum baton_status baton_key_delete(struct baton *b,
                                    const struct baton_write *w,
                                    struct baton_reply *out)
 {
-    Pb__WriteOrder order = open_order(b, w->writer, w->key);
+    Pb__WriteOrder order = ops_write_order(b, w->writer, w->key);
     return ops_delete(b, (struct ops_ordered){.call = call, .order = &order}, w,
                       out);
 }
@@ -135,7 +135,7 @@ enum baton_status baton_message_post(struct baton *b,
                                      const struct baton_post *p,
                                      struct baton_reply *out)
 {
-    Pb__WriteOrder order = open_order(b, NULL, NULL);
+    Pb__WriteOrder order = ops_write_order(b, NULL, NULL);
     return ops_post(b, (struct ops_ordered){.call = call, .order = &order}, p,
                     out);
 }

@@ -60,6 +60,7 @@ struct baton_slots {
     char feature_names[FEATURES_BYTES_MAX];
     const char *features[FEATURES_MAX];
     size_t features_n;
+    uint32_t stop_ms;
     bool contends;
     int chosen;               /* the slot that we keep, or NO_SLOT */
     bool told;                /* the program has its grant */
@@ -103,7 +104,8 @@ static enum baton_status make_call(struct baton_slots *s, int slot,
                                             .capabilities_n =
                                                 s->capabilities_n};
     /* The name may belong to our contender on a lease that has ended. */
-    const struct ops_opening more = {.replace = true, .parent = s->parent};
+    const struct ops_opening more = {
+        .replace = true, .parent = s->parent, .stop_ms = s->stop_ms};
     return ops_open(s->b, &call, &o, more, NULL);
 }
 
@@ -387,6 +389,11 @@ int baton_slots_held(const struct baton_slots *s, struct baton_handover *out)
                                        .epoch = s->grant.epoch};
     }
     return s->chosen;
+}
+
+void slots_set_stop_ms(struct baton_slots *s, uint32_t stop_ms)
+{
+    s->stop_ms = stop_ms;
 }
 
 void baton_slots_contend(struct baton_slots *s, bool contend)

@@ -173,6 +173,9 @@ struct ops_ordered {
     uint64_t fingerprint; /* as in PutKey; 0: that of the data's bytes */
     const struct baton_scope *fence; /* as in PutKey; NULL: the group's scope */
 };
+/* Returns the order that baton_key_set() uses for a writer's label and key. */
+Pb__WriteOrder ops_write_order(const struct baton *b, const char *label,
+                               const char *key);
 enum baton_status ops_set(struct baton *b, struct ops_ordered how,
                           const struct baton_write *w, struct baton_reply *out);
 enum baton_status ops_delete(struct baton *b, struct ops_ordered how,
@@ -180,6 +183,10 @@ enum baton_status ops_delete(struct baton *b, struct ops_ordered how,
                              struct baton_reply *out);
 enum baton_status ops_post(struct baton *b, struct ops_ordered how,
                            const struct baton_post *p, struct baton_reply *out);
+
+/* --- slots.c -------------------------------------------------------------- */
+/* Sets OpenSession.stop_ms for the contenders that open from now on. */
+void slots_set_stop_ms(struct baton_slots *s, uint32_t stop_ms);
 
 /* --- reply.c -------------------------------------------------------------- */
 void answer_free(struct answer *a);

@@ -68,10 +68,17 @@ static const struct setting table[] = {
 
 /* Other variables with our prefix: the command line's, those set by `baton
  * elect`, and the relay's. */
-static const char *const foreign[] = {
-    "BATON_ENDPOINTS",  "BATON_EPOCH",   "BATON_SCOPE",
-    "BATON_BIN",        "BATON_RELAY_",  "BATON_CLUSTER_MAP",
-    "BATON_TOKEN_FILE", "BATON_CONTEXT", NULL};
+static const char *const foreign[] = {"BATON_ENDPOINTS",
+                                      "BATON_EPOCH",
+                                      "BATON_SCOPE",
+                                      "BATON_BIN",
+                                      "BATON_RELAY_",
+                                      "BATON_CLUSTER_MAP",
+                                      "BATON_TOKEN_FILE",
+                                      "BATON_CONTEXT",
+                                      "BATON_STATE_FILE",
+                                      "BATON_JOB_",
+                                      NULL};
 
 const struct settings config_settings = {
     .program = "batond",

@@ -1,7 +1,9 @@
 """Jobs that run once for each key: /v1/jobs, `baton once` and `baton jobs`."""
+import signal
 import time
 from typing import Any
 
+from commands import Commands
 from lab import Lab, equal, run, until
 from openapi import DescribedGateway
 
@@ -89,7 +91,90 @@ def records_and_the_alert_outlast_a_restart(lab: Lab) -> None:
     equal('keys', [jobs.ask('begin', job='many', key=str(key))['status']
                    for key in (0, 255, 256, 279, 280)],
           ['finished'] * 4 + ['due'])
+    assert 'overdue' in lab.plain(jobs.cluster, 'jobs', 'acme/many')[0]
+    lab.baton(jobs.cluster, 'jobs', 'acme/many', '--retire')
+    lab.baton(jobs.cluster, 'jobs', 'acme/many', code=2)
+    equal('its keys', lab.baton(jobs.cluster, 'state', 'get', 'acme/many'), [])
+    equal('others', [one['job'] for one in lab.baton(jobs.cluster, 'jobs',
+                                                     'acme')], names)
+    until('the alert ends',
+          lambda: '\nbaton_jobs_overdue 0\n' in node.get('/metrics')[2])
+
+
+def one_of_three_commands_runs(lab: Lab) -> None:
+    sh = Commands(lab, lab.cluster(1))
+    once = 'once jobs/a --every 3650d'
+    three = [sh.start(once, 'note ran') for _ in range(3)]
+    equal('codes', [one.ended() for one in three], [0] * 3)
+    equal('a late one is silent',
+          lab.plain(sh.cluster, *once.split(), '--', 'false'), ('', ''))
+    # Behind another key, all three find theirs due, and wait.
+    sh.start('once jobs/a --key other', 'note other; await other')
+    sh.noted('other')
+    equal('held', sh.start('once jobs/a --key k --wait 0', '').ended(), 75)
+    three = [sh.start('once jobs/a --key k --skip', 'note k; await k')
+             for _ in range(3)]
+    sh.await_sessions('jobs/a', 4)
+    sh.allow('other')
+    until('two skip', lambda: sum(one.running() for one in three) == 1)
+    sh.allow('k')
+    equal('codes', [one.ended() for one in three], [0] * 3)
+    equal('runs', sh.notes(), ['ran', 'other', 'k'])
+    for zone in ('WEST12', 'EAST-12'):
+        sh.start('once jobs/b --every 1d', 'note $BATON_JOB_KEY',
+                 TZ=zone).ended()
+    west, east = sh.notes()[3:]
+    assert west < east, (west, east)
+    for wrong in ([], ['--every', '1ms'], ['--key', ''],
+                  ['--key', 'k', '--attempts', '101']):
+        lab.baton(sh.cluster, 'once', 'jobs/a', *wrong, '--', 'true', code=1)
+
+
+def a_waiting_command_takes_over(lab: Lab) -> None:
+    sh = Commands(lab, lab.cluster(1))
+    once = 'once jobs/a --key k --attempts '
+    tell = 'note $BATON_JOB_KEY $BATON_JOB_ATTEMPT $(cat "$BATON_STATE_FILE");'
+    first = sh.start(once + '2 --ttl 3s', 'echo row > "$BATON_STATE_FILE"; '
+                     'baton save; note saved; await never')
+    sh.noted('saved')
+    second = sh.start(once + '2', tell + 'echo 2 >> "$BATON_STATE_FILE"; exit 7')
+    sh.await_sessions('jobs/a', 2)
+    first.kill()
+    equal('second', second.ended(), 7)
+    equal('no attempt is left', sh.start(once + '2', tell).ended(), 4)
+    equal('by hand', sh.start(once + '3', tell).ended(), 0)
+    runs = lab.baton(sh.cluster, 'jobs', 'jobs/a')['runs']
+    equal('outcomes', [(one['outcome'], one.get('error')) for one in runs],
+          [('finished', None), ('failed', 'exit code 7'), ('lost', None)])
+    sh.start('once jobs/a --key next', tell).ended()
+    equal('runs', sh.notes(), ['saved', 'k 2 row', 'k 3 row 2', 'next 1'])
+    equal('files left', list(sh.folder.glob('baton-elect-*')), [])
+
+
+def an_end_is_recorded_late_or_reported(lab: Lab) -> None:
+    sh = Commands(lab, lab.cluster(1))
+    (node,) = sh.cluster
+    patient, stopped = (
+        sh.start(f'once jobs/{name} --key k --ttl 2m',
+                 f'trap "" TERM; note {name}; await end') for name in 'ab')
+    sh.noted('a')
+    sh.noted('b')
+    node.kill()
+    sh.allow('end')
+
+    def gives_up() -> bool:
+        stopped.signal(signal.SIGTERM)
+        return not stopped.running()
+    until('a signal ends the retries', gives_up, 60)
+    equal('unrecorded', stopped.ended(), 3)
+    assert 'may run again' in stopped.said(), stopped.said()
+    node.start()
+    equal('recorded', patient.ended(60), 0)
+    (ran,) = lab.baton(sh.cluster, 'jobs', 'jobs/a')['runs']
+    equal('outcome', ran['outcome'], 'finished')
 
 
 if __name__ == '__main__':
-    run([runs_over_http, records_and_the_alert_outlast_a_restart])
+    run([runs_over_http, records_and_the_alert_outlast_a_restart,
+         one_of_three_commands_runs, a_waiting_command_takes_over,
+         an_end_is_recorded_late_or_reported])

@@ -193,6 +193,7 @@ def prometheus_feeds_all_alerts_and_panels(lab):
         'baton_relay_command_duration_seconds_count'] > 0)
     device.close()
     lab.baton(cluster, 'quota', 'set', 'shop', 'sessions=10')
+    lab.baton(cluster, 'once', 'shop/bills', '--every', '1s', '--', 'true')
     server = Prometheus(lab, [node.http for node in cluster], [relay.address])
     rules = server.rules()
     equal('rules', len(rules), shipped('alerts.yml').count('- alert: '))
@@ -200,7 +201,7 @@ def prometheus_feeds_all_alerts_and_panels(lab):
         board_queries() + [rule['query'] for rule in rules.values()])}
     # `or` would hide a wrong name.
     wanted |= {name for one in wanted for name in re.findall(
-        r'\bbaton_(?!cluster\b|namespace\b)\w+', one)}
+        r'\bbaton_(?!cluster\b|namespace\b|job\b)\w+', one)}
     for expression in sorted(wanted):
         until(expression, lambda one=expression: server.query(one), 60)
     equal("the board's clusters", server.get('label/baton_cluster/values'),
