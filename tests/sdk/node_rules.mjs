@@ -37,9 +37,9 @@ async function until(condition) {
 
 const joined = (group, n) =>
   until(async () => {
- const { devices } = await baton.presence(group);
- return devices.reduce((sum, { tabs }) => sum + tabs, 0) == n;
-});
+    const { devices } = await baton.presence(group);
+    return devices.reduce((sum, { tabs }) => sum + tabs, 0) == n;
+  });
 
 const leaderOf = (group) =>
   until(async () => {
@@ -98,7 +98,10 @@ test("an exit leaves a partition's state, also with an own authority", async () 
   const stopping = new AbortController();
   const { signal } = stopping;
   const work = (term) => stopping.abort(term.state);
-  const heir = baton.leadPartitions("node-exit-parts", 1, work, { ttlMs, signal });
+  const heir = baton.leadPartitions("node-exit-parts", 1, work, {
+    ttlMs,
+    signal,
+  });
   await joined("node-exit-parts", 2);
   assert.equal(await end(worker), "");
   await heir;

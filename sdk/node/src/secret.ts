@@ -51,3 +51,9 @@ export const unquoted = (secret: Buffer): Buffer =>
   /^("[^"]*"|'[^']*')$/.test(secret.toString("latin1"))
     ? secret.subarray(1, -1)
     : secret;
+
+/** For tokens, relays also take a secret without its quotes, if 32 bytes remain. */
+export function signingSecret(secret: Secret): Buffer {
+  const whole = readSecret(secret);
+  return unquoted(whole).length < 32 ? whole : unquoted(whole);
+}

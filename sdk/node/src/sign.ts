@@ -1,6 +1,6 @@
 import * as crypto from "node:crypto";
 
-import { readSecret, type Secret, unquoted } from "./secret.js";
+import { readSecret, type Secret, signingSecret, unquoted } from "./secret.js";
 
 /** The text or bytes of the relays' `secret-file`, or a parsed file of `baton-token new-key`. */
 export type SigningKey = Secret | { keys: crypto.JsonWebKey[] };
@@ -43,11 +43,9 @@ function lastKeyOf(key: SigningKey): crypto.JsonWebKey {
   if (typeof key != "string" && !ArrayBuffer.isView(key)) {
     return key.keys.at(-1) ?? {};
   }
-  const whole = readSecret(key);
-  // Relays take a secret both with and without its quotes, if it is long enough.
-  const secret = unquoted(whole).length < 32 ? whole : unquoted(whole);
+  const secret = signingSecret(key);
   // The unparsed text of keys would make tokens that every relay refuses.
-  if (secret.length < 32 || /^\{\s*"/.test(`${whole}`)) {
+  if (secret.length < 32 || /^\{\s*"/.test(`${secret}`)) {
     throw new TypeError(
       "expected a secret of 32 bytes or more, or parsed keys",
     );

@@ -83,7 +83,8 @@ export class HeldTerm implements Term {
     const stored = this.state as Fields | undefined;
     const own = stored?.key === key ? stored : {};
     const bytes = own.state_base64;
-    this.state = typeof bytes == "string" ? Buffer.from(bytes, "base64") : own.state;
+    this.state =
+      typeof bytes == "string" ? Buffer.from(bytes, "base64") : own.state;
     this.#key = key;
     return Object.assign(this, { key, attempt });
   }

@@ -2,7 +2,8 @@
 import type { Namespace, Server, Socket } from "socket.io";
 
 import { Resolver } from "../../../web/src/resolver.js";
-import { bare, signToken } from "../../node/src/sign.js";
+import { signingSecret } from "../../node/src/secret.js";
+import { signToken } from "../../node/src/sign.js";
 import { Page, roomOf, type Setup } from "./page.js";
 import { SCOPES } from "./rights.js";
 import { EVENT } from "./talk.js";
@@ -15,7 +16,7 @@ const STALE = "STALE_EPOCH";
 
 /** As a key, because signToken() refuses a text that looks like a file of keys. */
 function sign(secret: string, namespace: string | undefined, user: string) {
-  const k = Buffer.from(bare(secret)).toString("base64url");
+  const k = signingSecret(secret).toString("base64url");
   return signToken({ keys: [{ alg: "HS256", k }] }, { user, namespace });
 }
 
