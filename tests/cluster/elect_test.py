@@ -78,9 +78,9 @@ def progress_outlasts_a_crash_and_the_value_does_not(lab: Lab) -> None:
     save = f'echo 7 > "$BATON_STATE_FILE"; baton save && {write} && '
     locks = ['elect jobs/a', 'elect jobs/b --slots 1',
              'elect jobs/c --partitions 1 --tab t']
-    holders = [sh.start(lock + ' --ttl 3s', save + '''
-        baton publish '"x"'; note $? $BATON_SCOPE $BATON_EPOCH; sleep 600''')
-        for lock in locks]
+    publish = '''baton publish '"x"'
+                 note $? $BATON_SCOPE $BATON_EPOCH; sleep 600'''
+    holders = [sh.start(lock + ' --ttl 3s', save + publish) for lock in locks]
     until('all have saved', lambda: len(sh.notes()) == 3)
     terms = sorted(line.split() for line in sh.notes())
     equal('publish', [code for code, _, _ in terms], ['0', '1', '1'])
@@ -88,7 +88,8 @@ def progress_outlasts_a_crash_and_the_value_does_not(lab: Lab) -> None:
     for holder in holders:
         holder.kill()
     for lock in locks:
-        equal(lock, sh.start(lock, 'exit $(cat "$BATON_STATE_FILE")').ended(), 7)
+        equal(lock,
+              sh.start(lock, 'exit $(cat "$BATON_STATE_FILE")').ended(), 7)
     for _, scope, epoch in terms:
         equal('former ' + scope, sh.start('elect jobs/a', f'''
             baton leader jobs/a | grep value && exit 1

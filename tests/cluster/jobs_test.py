@@ -137,7 +137,8 @@ def a_waiting_command_takes_over(lab: Lab) -> None:
     first = sh.start(once + '2 --ttl 3s', 'echo row > "$BATON_STATE_FILE"; '
                      'baton save; note saved; await never')
     sh.noted('saved')
-    second = sh.start(once + '2', tell + 'echo 2 >> "$BATON_STATE_FILE"; exit 7')
+    second = sh.start(once + '2',
+                      tell + 'echo 2 >> "$BATON_STATE_FILE"; exit 7')
     sh.await_sessions('jobs/a', 2)
     first.kill()
     equal('second', second.ended(), 7)

@@ -36,6 +36,7 @@ COMPLETED = [
     ('baton --tls-ca only', 'baton --tls-ca only-file'),
     ('baton policy set acme only', 'baton policy set acme only-file'),
     ('baton elect a/b -- cat only', 'baton elect a/b -- cat only-file'),
+    ('baton once a/b --ev', 'baton once a/b --every'),
     ('baton auth whoa', 'baton auth whoami'),
     ('baton auth remove-', 'baton auth remove-role'),
     ('baton snapshot verify only', 'baton snapshot verify only-file'),
