@@ -74,8 +74,7 @@ struct backend_job {
     struct api_request request;
     uint8_t correlation_id[16]; /* marks the job's calls in the logs */
     /* The job counts against one limit at a time: first shares.requests, and if
-     * it may wait, shares.waits or the limit for waiting renewals or followers.
-     */
+     * it may wait, shares.waits or its route's own limit. */
     struct share_hold share;
 
     struct { /* backend_order.c */

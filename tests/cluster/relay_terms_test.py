@@ -405,6 +405,22 @@ def a_slow_stop(lab: Lab) -> None:
     equal('state', better.lead()['state'], 'row 7')
 
 
+def a_try_behind_a_dead_relay(lab: Lab) -> None:
+    """The dead relay's waiter keeps its device's baton, but holds no lock."""
+    site = Site(lab)
+    site.baton('policy', 'set', 'acme', '-', stdin=json.dumps(
+        {'holder_grace_ms': 120000, 'session_grace_ms': 120000}))
+    holder = Session(site.one, 'lock', device='a')
+    Session(site.two, 'lock', device='b', long_right=False)
+    site.two.process.kill()
+    until('the waiter is detached', lambda: any(
+        row['state'] == 'detached' for row in site.sessions('acme/lock')), 60)
+    holder.do('close')
+    equal('holder', site.one.ok(LEADER, user='lock')['holder'], None)
+    status, answer = site.one.post(SESSIONS, opening('lock', device='b', **TRY))
+    assert status == 503 or answer.get('leads'), answer
+
+
 def a_released_relay(lab: Lab) -> None:
     program = os.path.join(release.programs('0.4.0'), 'baton-relay')
     site = Site(lab)
@@ -420,4 +436,4 @@ def a_released_relay(lab: Lab) -> None:
 
 if __name__ == '__main__':
     run([requests, followers_in_trouble, a_refused_watch, a_slow_stop,
-         a_released_relay])
+         a_try_behind_a_dead_relay, a_released_relay])

@@ -1,5 +1,4 @@
-/* Lets requests to /v1/leader wait for a change. followers.h tells the story.
- */
+/* Lets requests to /v1/leader wait for a change (followers.h). */
 #include "relay/api/leader/followers.h"
 
 #include <stdlib.h>
@@ -24,8 +23,8 @@ struct followed_scope {
     char seen[REQUEST_SEEN_BYTES];
     struct leader_read read;
     bool is_reading;
-    bool needs_read; /* for an event or follower that came after the last read
-                        began */
+    /* An event or a follower has come since the last read began. */
+    bool needs_read;
 };
 
 void followers_init(struct backend *b)
@@ -135,14 +134,14 @@ static void await_next_read(struct backend_job *job)
     wake(s);
 }
 
-static void remove_follower(struct backend_job *job)
+static void remove_follower(struct followed_scope *s, struct backend_job *job)
 {
     struct follower_wait *f = &job->follower;
     list_remove(&f->node);
     heap_drop(&job->backend->followers.deadlines, &f->timer);
     job->backend->counts.followers_waiting--;
-    f->scope->followers_n--;
-    wake(f->scope);
+    s->followers_n--;
+    wake(s);
     f->scope = NULL;
 }
 
@@ -166,7 +165,7 @@ void followers_add(struct backend_job *job)
 void followers_abandon(struct backend_job *job)
 {
     if (job->follower.scope != NULL) {
-        remove_follower(job);
+        remove_follower(job->follower.scope, job);
         job_fail(job, BATON_UNAVAILABLE, "the caller has left");
     }
 }
@@ -174,12 +173,12 @@ void followers_abandon(struct backend_job *job)
 /* --- reads ---------------------------------------------------------------- */
 
 /* Answers the follower from its scope's read, or lets it wait. */
-static void take_result(struct backend_job *job,
+static void take_result(struct followed_scope *s, struct backend_job *job,
                         const struct baton_reply *failure)
 {
     struct follower_wait *f = &job->follower;
-    const struct leader_read *read = &f->scope->read;
-    const char *watch_failure = group_watch_failure(&f->scope->listener);
+    const struct leader_read *read = &s->read;
+    const char *watch_failure = group_watch_failure(&s->listener);
     if (failure != NULL) {
         (void)job_refused(job, failure);
     } else if (strcmp(job->request.seen, read->seen) != 0 ||
@@ -188,12 +187,12 @@ static void take_result(struct backend_job *job,
     } else if (watch_failure != NULL) {
         job_fail(job, BATON_BUSY, watch_failure);
     } else {
-        move_to(&f->scope->waiting, job);
+        move_to(&s->waiting, job);
         heap_put(&job->backend->followers.deadlines,
                  (struct heap_item){f->until_ms, 0, &f->timer});
         return;
     }
-    remove_follower(job);
+    remove_follower(s, job);
 }
 
 static void on_read(struct leader_read *read, const struct baton_reply *failure)
@@ -207,7 +206,7 @@ static void on_read(struct leader_read *read, const struct baton_reply *failure)
         move_to(&s->reading, job);
     }
     while ((job = first_job(&s->reading)) != NULL) {
-        take_result(job, failure);
+        take_result(s, job, failure);
     }
     memcpy(s->seen, read->seen, sizeof s->seen);
     leader_read_fini(read);
@@ -242,8 +241,7 @@ uint64_t followers_turn(struct backend *b, uint64_t now_ms)
     }
     for (struct list_node *n; (n = list_first(&all->woken)) != NULL;) {
         struct followed_scope *s = LIST_OWNER(n, struct followed_scope, woken);
-        /* list_remove() does this, too, but clang-tidy can't follow it there.
-         */
+        /* list_remove() does this, too, but clang-tidy can't follow it. */
         all->woken.head.next = n->next;
         list_remove(n);
         if (s->followers_n == 0) {

@@ -24,16 +24,16 @@ struct backend_job;
 /* All followers of a relay. */
 struct followers {
     struct map scopes; /* by a hash of their names */
-    struct list
-        woken; /* the scopes that need a read, or have no follower left */
+    /* The scopes that may need a read, or have no follower left. */
+    struct list woken;
     struct heap deadlines; /* of the followers */
     struct resource shares;
 };
 
 /* A part of the follower's job. */
 struct follower_wait {
-    struct followed_scope
-        *scope; /* NULL: the job is no follower, or has ended */
+    /* NULL if the job is no follower, or has ended. */
+    struct followed_scope *scope;
     struct list_node node;
     uint32_t timer; /* the position in `deadlines`, while it's waiting */
     uint64_t until_ms;

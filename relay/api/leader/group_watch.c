@@ -1,5 +1,4 @@
-/* Keeps a watch for each namespace whose groups have listeners (group_watch.h).
- */
+/* Keeps a watch for each namespace with listeners (group_watch.h). */
 #include "relay/api/leader/group_watch.h"
 
 #include <stdio.h>

@@ -49,8 +49,7 @@ const char *group_watch_failure(const struct group_listener *listener);
 
 /* Takes an event whose tag has GROUP_WATCH_TAG. */
 void group_watch_event(struct backend_client *c, const struct baton_event *e);
-/* Drops unused groups, and retries watches. Returns the time of the next call.
- */
+/* Drops unused groups, and retries watches. Returns when to call it again. */
 uint64_t group_watch_tick(struct group_watches *all, uint64_t now_ms);
 
 #endif

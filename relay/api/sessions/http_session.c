@@ -376,8 +376,8 @@ struct handoff_check {
     struct waiter waiter;
     struct backend_client *client;
     uint64_t session;
-    uint64_t
-        offer_ends_ms; /* the record's, which a grant or a new offer changes */
+    /* The record's value, until a grant or a new offer changes that. */
+    uint64_t offer_ends_ms;
 };
 
 static void on_handoff_checked(struct waiter *w,

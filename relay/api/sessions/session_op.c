@@ -102,6 +102,12 @@ static void fail_held(struct session_op *op)
     op->failure->reason = REASON_HELD;
 }
 
+static void fail_no_right(struct session_op *op)
+{
+    fail(op, BATON_UNAVAILABLE,
+         "this session can't get a right now: try again");
+}
+
 /* True if the call's subject, usually the session, doesn't exist. With
  * REASON_NO_LEASE, only this relay's lease is missing. */
 static bool reply_is_gone(const struct baton_reply *reply)
@@ -178,29 +184,15 @@ static void fail_late(struct session_op *op)
     fail(op, BATON_UNAVAILABLE, "this request has waited too long");
 }
 
-/* Fails a `try` whose session gets no right. The cluster opens such a session
- * while a former holder may still work, and an older cluster always does. */
-static void check_try(struct session_op *op)
-{
-    const enum session_baton baton = key_baton(&op->key);
-    if (session_op_role(op, baton)->epoch == 0 &&
-        op->lease == op->client->lease &&
-        baton_right_ms(op->client->baton) > 0) {
-        fail_held(op);
-    } else if (session_op_epoch(op, baton) == 0) {
-        fail(op, BATON_UNAVAILABLE,
-             "this relay can't give a right now: try again");
-    }
-}
-
 static void conclude_open(struct session_op *op)
 {
     const bool only_try = session_op_params(op)->sessions.only_try;
     const bool hung_up = has_hung_up(op->request->job);
     if (hung_up && op->failure == NULL) {
         fail_late(op);
-    } else if (only_try && op->stage == STAGE_READY) {
-        check_try(op);
+    } else if (only_try && op->stage == STAGE_READY &&
+               session_op_epoch(op, key_baton(&op->key)) == 0) {
+        fail_no_right(op);
     }
     if (op->stage == STAGE_FAILED && (hung_up || only_try)) {
         struct http_session *s = http_session_find(op->client, op->key.id);
@@ -686,6 +678,36 @@ static void on_policy(struct waiter *w, const struct baton_reply *reply)
     op->policy_read = true;
 }
 
+/* The holder may be the new session itself, which waits for a former holder. */
+static void on_holder(struct waiter *w, const struct baton_reply *reply)
+{
+    struct session_op *op = end_call(w);
+    const bool granted_meanwhile =
+        op->watch.session != NULL &&
+        session_op_role(op, key_baton(&op->key))->epoch != 0;
+    if (granted_meanwhile) {
+        return;
+    }
+    if (reply->status == BATON_OK && reply->session != 0) {
+        fail_held(op);
+    } else {
+        fail_no_right(op);
+    }
+}
+
+/* A `try` has opened a session that doesn't lead. The baton may be held,
+ * because an older cluster opens the session anyway. But it may also be free,
+ * while a detached session blocks the device. The caller must not skip its work
+ * then. */
+static void read_holder(struct session_op *op)
+{
+    const struct baton_query q = {
+        .scope = handover_of(op, key_baton(&op->key), 0).scope};
+    const struct baton_call call = begin_call(op, on_holder);
+    waiter_submitted(&op->waiter,
+                     baton_leader(op->client->baton, &call, &q, NULL));
+}
+
 static void on_state(struct waiter *w, const struct baton_reply *reply)
 {
     struct session_op *op = end_call(w);
@@ -735,8 +757,8 @@ static bool fetch_state_if_needed(struct session_op *op,
 /* --- steps ---------------------------------------------------------------- */
 
 /* Makes the next call that the answer still needs: a new read if the row is
- * stale, the policy for a plain holder, or a state. Without a call, the
- * operation can be answered. */
+ * stale, the policy for a plain holder, the holder after a failed `try`, or a
+ * state. Without a call, the operation can be answered. */
 static void step_ready(struct session_op *op)
 {
     const struct http_session *s = op->watch.session;
@@ -751,6 +773,9 @@ static void step_ready(struct session_op *op)
         const struct baton_call call = begin_call(op, on_policy);
         waiter_submitted(&op->waiter,
                          baton_policy(op->client->baton, &call, &q, NULL));
+    } else if (session_op_params(op)->sessions.only_try &&
+               s->roles[key_baton(&op->key)].epoch == 0) {
+        read_holder(op);
     } else if (key_is_worker(&op->key)) {
         (void)fetch_state_if_needed(op, OF_PARTITION);
     } else if (!fetch_state_if_needed(op, OF_GROUP)) {

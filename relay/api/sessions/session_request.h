@@ -16,8 +16,7 @@
 /* A handle is ID.SECRET, followed by .TTL.TRAITS unless the session is
  * plain. */
 #define REQUEST_HANDLE_BYTES (20 + 1 + 2 * BATON_SECRET_BYTES + 11 + 11 + 1)
-/* `seen` is EPOCH.EPOCH.YIELDS, or for a worker HASH.0.0 (struct seen_roles).
- */
+/* `seen` is EPOCH.EPOCH.YIELDS, or for a worker HASH.0.0. */
 #define REQUEST_SEEN_BYTES (3 * (20 + 1))
 /* The relay names a plain session's tab with this prefix, so callers must not
  * use it. */

@@ -1,5 +1,4 @@
-/* Finds the scope of a holder's write, and answers the write (session_term.h).
- */
+/* Finds the scope of a holder's write, and answers it (session_term.h). */
 #include "relay/api/sessions/session_term.h"
 
 #include <stdio.h>
@@ -57,8 +56,7 @@ static bool row_fits_key(const struct backend_job *job,
     return !has_hash || strcmp(row->tab, tab) == 0;
 }
 
-/* Both return the epoch of the request's baton; 0: the session doesn't hold it.
- */
+/* Both return the epoch of the request's baton; 0: the session lacks it. */
 static uint64_t epoch_in_row(const struct backend_job *job,
                              const Pb__SessionInfo *row)
 {
