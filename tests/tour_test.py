@@ -216,8 +216,8 @@ def tour(dev):
 
 
 def workers(dev):
-    """The first worker leads, and the second one takes over. The page has its
-    cluster in another terminal."""
+    """A job runs once, workers take turns, and a lock is tried. The page has
+    its cluster in another terminal."""
     start = [('./dev up --detach >/dev/null', []), ('true', [])]
     follow(dev, start + list(steps(WORKERS)))
 

@@ -1,7 +1,10 @@
 """Installs the libraries of sdk/ outside the checkout, by the commands of their
-READMEs, and runs the examples there. Then follows docs/build/servers.md."""
+READMEs, and runs the examples there. Then follows docs/build/servers.md, and
+the jobs of the main README."""
 import concurrent.futures
+import contextlib
 import http.client
+import itertools
 import json
 import pathlib
 import re
@@ -9,6 +12,7 @@ import shutil
 import signal
 import subprocess
 import sys
+import time
 
 from gateway import Gateway, backend_token
 from lab import BIN, clean_environment, equal, free_port, run, until
@@ -26,6 +30,7 @@ class Desk:
 
     def __init__(self, lab):
         self.lab = lab
+        self.logs = itertools.count()
         self.folder = pathlib.Path(lab.folder)
         self.repository = self.folder / 'repository'
         self.cluster = lab.cluster(size=1)
@@ -71,7 +76,7 @@ class Desk:
     def start(self, folder, command):
         return self.lab.spawn(
             command, ['bash', '-c', 'cd "$0" && exec ' + command, folder],
-            '%s.%s.log' % (folder, command[-3:]), self.environment(folder))
+            '%s.%d.log' % (folder, next(self.logs)), self.environment(folder))
 
 
 def follow_readme(desk, name, way):
@@ -97,25 +102,106 @@ def follow_readme(desk, name, way):
     sys.stdout.write('ok %s\n' % folder.name)
 
 
-def follow_manual(desk):
-    """Express and pip come from the machine, and the route has a free port."""
-    page, port = 'docs/build/servers.md', free_port()
-    folder = desk.folder / 'acme'
+def guide(section, kind):
+    return blocks('docs/build/servers.md#' + section, kind)[0]
+
+
+def install_for_guide(desk, name):
+    """Returns a new folder. Express and pip come from the machine."""
+    folder = desk.folder / name
     folder.mkdir()
-    for name, text in zip(('server.mjs', 'worker.py', 'main.go'),
-                          blocks(page, 'js', 'python', 'go')):
-        (folder / name).write_text(text.replace('3000', str(port)))
-    _, node, _, go, hand_off, *_ = blocks(page, 'sh')
     desk.shell(folder, '\n'.join([
-        node.splitlines()[0].replace(' express', ''),
+        guide('Start Baton', 'sh').splitlines()[-1].replace(' express', ''),
         'ln -s %s/examples/chat/node_modules/express node_modules/' % ROOT,
-        STARTS['python'], blocks('sdk/python/README.md', 'sh')[0],
-        go.replace(' && ./reports &', '')]))
+        STARTS['python'], blocks('sdk/python/README.md', 'sh')[0]]))
+    return folder
+
+
+def follow_jobs(desk, folder):
+    """Each example runs on three replicas at once, and then on a late one."""
+    page = 'README.md#Run a job once on many servers'
+    (folder / 'report.py').write_text(guide('Run a job once', 'python'))
+    (folder / 'readme.py').write_text(
+        'from datetime import date\nimport baton\n'
+        'def report(fence): print("under epoch", fence)\n'
+        + blocks(page, 'python')[0])
+    (folder / 'report').write_text('#!/bin/sh\necho under epoch $BATON_EPOCH')
+    (folder / 'report').chmod(0o755)
+    crontab, = blocks(page, 'crontab')
+    equal('crontab', blocks('docs/build/workers.md', 'crontab'), [crontab])
+    # It's noon in this zone, so the date doesn't change during the test.
+    noon = 'export TZ=NOON%+d\n' % (time.gmtime().tm_hour - 12)
+    for command in ('python3 readme.py', crontab.split(maxsplit=5)[5].strip()):
+        made = desk.shell(folder, noon + (
+            'for n in 1 2 3; do {0} & pids+=($!); done\n'
+            'for pid in ${{pids[@]}}; do wait $pid; done; {0}').format(command))
+        assert re.fullmatch(r'under epoch [1-9]\d*\n', made.stdout), made
+    made = desk.shell(folder, noon + guide('Run a job once', 'sh'))
+    equal('reports', made.stdout.count('the report of'), 1)
+    assert re.search(r'^(acme/)?report .*finished', made.stdout, re.M), made
+    assert 'Traceback' not in made.stderr, made
+    sys.stdout.write('ok jobs\n')
+
+
+def follow_lock(desk, folder):
+    (folder / 'lock.py').write_text(guide('Take a lock', 'python'))
+    made = desk.shell(folder, 'python3 lock.py\n'
+                      'baton elect acme/reindex -- python3 lock.py')
+    assert re.fullmatch(r'reindexing under epoch \d+\nanother replica .*\n',
+                        made.stdout), made
+    sys.stdout.write('ok lock\n')
+
+
+def follow_elector(desk, folder):
+    (folder / 'web.mjs').write_text(guide('A leader inside a web server', 'js'))
+    one, two = free_port(), free_port()
+
+    def shows(leads, leader):
+        route = http.client.HTTPConnection('127.0.0.1', two, timeout=60)
+        with contextlib.suppress(ConnectionRefusedError):
+            route.request('GET', '/')
+            return json.load(route.getresponse()) == {
+                'leads': leads, 'leader': 'http://127.0.0.1:%d' % leader}
+
+    first = desk.start(folder, 'node web.mjs %d' % one)
+    until('the first leads', lambda: 'reminders' in first.said(), 60)
+    second = desk.start(folder, 'node web.mjs %d' % two)
+    until('the second follows', lambda: shows(False, one), 60)
+    first.signal(signal.SIGTERM)
+    equal('exit code', first.ended(60), 0)
+    assert 'abort' not in first.said().lower(), first.said()
+    until('the second leads',
+          lambda: 'reminders' in second.said() and shows(True, two), 60)
+    second.kill()
+    sys.stdout.write('ok elector\n')
+
+
+def follow_progress(desk, folder):
+    """The first attempt kills itself in the work of its fourth batch."""
+    (folder / 'batches.py').write_text(
+        'import os\n' + guide('Work that takes its time', 'python').replace(
+            'time.sleep', '(run.attempt, batch) == (1, 3) and os._exit'))
+    made = desk.shell(folder, 'python3 batches.py || python3 batches.py')
+    equal('batches', ''.join(re.findall(r'\d', made.stdout)), '01233456789')
+    sys.stdout.write('ok progress\n')
+
+
+def follow_manual(desk, folder):
+    """The route, on a free port, and the workers that take turns."""
+    port = free_port()
+    for name, text in (
+            ('server.mjs', guide('A route that refuses a former leader', 'js')),
+            ('worker.py', guide('A worker in Python', 'python')),
+            ('main.go', guide('A worker in Go', 'go'))):
+        (folder / name).write_text(text.replace('3000', str(port)))
+    hand_off = guide('Change the leader', 'sh')
+    desk.shell(folder,
+               guide('A worker in Go', 'sh').replace(' && ./reports &', ''))
 
     def put(epoch):
         route = http.client.HTTPConnection('127.0.0.1', port)
         try:
-            route.request('PUT', '/reports/nightly',
+            route.request('PUT', '/reports/sales',
                           json.dumps({'epoch': epoch}),
                           {'Content-Type': 'application/json'})
             return route.getresponse().status
@@ -132,7 +218,7 @@ def follow_manual(desk):
     until('Python leads', lambda: steps(first), 60)
     second = desk.start(folder, './reports')
     backup = until('Go waits', lambda: desk.relay.ok(
-        '/v1/leader', user='nightly')['backup'], 60)
+        '/v1/leader', user='sales')['backup'], 60)
     desk.shell(folder, hand_off.replace('17', str(backup['session'])))
     step, epoch = until('Go leads', lambda: steps(second))[0]
     equal('the next step', step, steps(first)[-1][0] + 1)
@@ -169,7 +255,7 @@ def follow_partitions(desk):
     moved = taken(second, 4)
     second.signal(signal.SIGTERM)
     equal('handed back', taken(first, 12), moved)
-    second = desk.start(folder, starts[1] + ' two')  # with a log of its own
+    second = desk.start(folder, starts[1])
     moved = taken(second, 4)
     second.kill()
     equal('taken over', taken(first, 16), moved)
@@ -178,9 +264,12 @@ def follow_partitions(desk):
 
 def from_empty_folders(lab):
     desk = Desk(lab)
+    folder = install_for_guide(desk, 'acme')
     with concurrent.futures.ThreadPoolExecutor(2) as pool:
-        for done in [pool.submit(follow_manual, desk),
-                     pool.submit(follow_partitions, desk)] + [
+        for done in [pool.submit(follow_partitions, desk)] + [
+                pool.submit(follow, desk, folder)
+                for follow in (follow_manual, follow_jobs, follow_lock,
+                               follow_elector, follow_progress)] + [
                 pool.submit(follow_readme, desk, name, way)
                 for name in STARTS for way in (0, 1)]:
             done.result()
