@@ -2,7 +2,6 @@
 from __future__ import annotations
 
 import os
-import signal
 import subprocess
 from typing import Any
 
@@ -106,7 +105,9 @@ def a_waiter_that_has_gone(crew: Crew, language: str, group: str) -> None:
         b'wait_ms' in stream.last_request for stream in balancer.streams))
     successor = staying.lead(group)
     crew.joined(group, 3)
-    going.process.signal(signal.SIGKILL)
+    crew.kill(going)
+    # A grant before the hang-up has reached the relay would bring a right.
+    balancer.switch(SILENCE)
     holder.end(state=1)
     part(successor.leads(), state=1)
 
