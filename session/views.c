@@ -109,6 +109,8 @@ static void view_session(const struct registry *r, slot s,
     const struct session *session = session_at(r, s);
     const struct device *d = device_at(r, session->device);
     const struct group *g = group_at(r, d->group);
+    const struct session_extra *extra =
+        session->extra == 0 ? NULL : session_extra(r, session);
     *out = (struct session_view){
         .id = session->id,
         .lease = lease_at(r, session->lease)->id,
@@ -128,7 +130,8 @@ static void view_session(const struct registry *r, slot s,
         .detached = (session->object.flags & FLAG_DETACHED) != 0,
         .opened_ms = session->opened_ms,
         .worker = session_worker(r, session),
-        .stop_ms = session->extra == 0 ? 0 : session_extra(r, session)->stop_ms,
+        .stop_ms = extra == NULL ? 0 : extra->stop_ms,
+        .parent = name_get(&r->names, extra == NULL ? 0 : extra->parent_name),
     };
     const struct scope_ref of_group = {.group = d->group};
     if (d->scope.holder_session == session->id) {

@@ -65,6 +65,7 @@ struct session_view {
     bool group_waits;
     struct worker worker;
     uint32_t stop_ms;
+    struct bytes parent; /* only of a contender for a slot */
 };
 
 /* A partition, for its holder. The fields are as in struct session_view. */

@@ -110,6 +110,7 @@ void answer_session(const struct session_view *session, uint64_t time_ms,
     out->partitions = session->worker.partitions_n;
     out->weight = session->worker.weight;
     out->stop_ms = session->stop_ms;
+    out->parent = answer_text(session->parent);
 }
 
 bool answer_held(const struct registry *r, uint64_t time_ms, struct arena *a,
