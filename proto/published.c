@@ -2,7 +2,23 @@
 
 #include <string.h>
 
+#include "proto/codec.h"
 #include "proto/text/digits.h"
+
+struct published_place published_place_of(const char *group, const char *parent)
+{
+    struct published_place place = {.key = PUBLISHED_KEY};
+    const struct bytes own = codec_text(group);
+    const struct bytes home = parent[0] != '\0' ? codec_text(parent) : own;
+    ASSERT(own.n <= NAME_BYTES_MAX);
+    ASSERT(home.n <= NAME_BYTES_MAX);
+    memcpy(place.group, home.data, home.n);
+    if (parent[0] != '\0') {
+        place.key[sizeof PUBLISHED_KEY - 1] = '/';
+        memcpy(place.key + sizeof PUBLISHED_KEY, own.data, own.n);
+    }
+    return place;
+}
 
 size_t published_encode(struct published value,
                         char out[PUBLISHED_STORED_BYTES])

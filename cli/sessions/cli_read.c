@@ -4,6 +4,7 @@
 #include "cli/cli.h"
 #include "client/calls/calls.h"
 #include "client/events.h"
+#include "client/names/slot_names.h"
 #include "proto/backoff.h"
 #include "proto/feature.h"
 #include "proto/published.h"
@@ -34,23 +35,57 @@ static int take_question(struct cli *c, bool with_epoch, struct question *out)
 
 /* --- leader --------------------------------------------------------------- */
 
+/* A slot's name is a hash, so only its holder's session shows the parent. */
+static enum baton_status find_value(const struct cli *c,
+                                    const struct question *q, uint64_t holder,
+                                    struct published_place *out)
+{
+    *out = published_place_of(q->path.group, "");
+    if (holder == 0 || !slot_names_is_group(q->path.group)) {
+        return BATON_OK;
+    }
+    Pb__GetSessions op = PB__GET_SESSIONS__INIT;
+    op.session = holder;
+    op.consistency = q->consistency;
+    Pb__ClientRequest request = request_of(&op.base);
+    struct ask ask = ask_of(&request);
+    struct answer answer;
+    void *memory = NULL;
+    const enum baton_status status = client_ask(c->b, &ask, &answer);
+    const Pb__ClientMessage *m = answer_decode(&answer, &memory);
+    if (status == BATON_OK && m != NULL &&
+        m->result_case == PB__CLIENT_MESSAGE__RESULT_SESSIONS &&
+        m->sessions->n_sessions == 1 &&
+        strlen(m->sessions->sessions[0]->parent) <= NAME_BYTES_MAX) {
+        *out =
+            published_place_of(q->path.group, m->sessions->sessions[0]->parent);
+    }
+    answer_free(&answer);
+    free(memory);
+    return status;
+}
+
 /* Gets the JSON that the holder has published, on one line; empty: none. Nodes
  * without shared data have none. */
 static void read_value(const struct cli *c, const struct question *q,
-                       uint64_t epoch, char out[PUBLISHED_BYTES_MAX + 1])
+                       const Pb__LeaderResult *l,
+                       char out[PUBLISHED_BYTES_MAX + 1])
 {
+    struct published_place place;
+    const enum baton_status found = find_value(c, q, l->session, &place);
     const struct baton_read read = {
-        .scope = {q->path.namespace_, q->path.group, NULL},
+        .scope = {q->path.namespace_, place.group, NULL},
         .consistency = (enum baton_consistency)q->consistency,
-        .key = PUBLISHED_KEY};
+        .key = place.key};
     struct baton_reply r = {0};
-    if (status_is_temporary(baton_key_get(c->b, NULL, &read, &r))) {
+    if (status_is_temporary(found) ||
+        status_is_temporary(baton_key_get(c->b, NULL, &read, &r))) {
         cli_say(c, "the holder's value can't be read at the moment");
     }
     const struct published value =
         published_decode((struct bytes){r.state, r.state_n});
     const size_t n =
-        value.epoch == epoch && cli_is_json(value.json) ? value.json.n : 0;
+        value.epoch == l->epoch && cli_is_json(value.json) ? value.json.n : 0;
     for (size_t i = 0; i < n; i++) {
         out[i] = (char)max_u64(value.json.data[i], ' ');
     }
@@ -131,7 +166,7 @@ int cli_leader(struct cli *c)
         return rc;
     }
     char value[PUBLISHED_BYTES_MAX + 1];
-    read_value(c, &q, m->leader_result->epoch, value);
+    read_value(c, &q, m->leader_result, value);
     if (c->json) {
         leader_json(m->leader_result, m->revision, value);
     } else {

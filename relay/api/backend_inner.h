@@ -210,6 +210,11 @@ static inline struct baton_scope job_scope(const struct backend_job *job)
                                 r->slot_group[0] != 0 ? r->slot_group : r->user,
                                 r->device};
 }
+/* The pool's group if job_scope() is a slot; otherwise empty. */
+static inline const char *job_parent(const struct backend_job *job)
+{
+    return job->request.slot_group[0] != 0 ? job->request.user : "";
+}
 /* A job counts against the share of the user or room that it names, or else
  * against that of its token's subject. */
 static inline struct share_owner job_owner(const struct backend_job *job)

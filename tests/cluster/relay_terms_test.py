@@ -2,6 +2,7 @@
 values and their followers. Most cases share one cluster with two relays."""
 import contextlib
 import functools
+import hashlib
 import http.client
 import json
 import os
@@ -332,6 +333,34 @@ def hidden_values(site: Site) -> None:
     until('the key is deleted', lambda: not is_stored())
 
 
+def values_of_slots(site: Site) -> None:
+    def stored(group: str = 'shards') -> str:
+        return str(site.baton('state', 'get', 'acme/' + group))
+
+    holders = site.one.ok(SESSIONS,
+                          **opening('shards', slots=2, **TRY))['sessions']
+    # Only a session's own relay deletes the key, so the second one is left.
+    for slot, relay in enumerate((site.one, site.two)):
+        (follower,) = site.follow(user='shards', slot=slot)
+        relay.ok(SESSIONS, op='publish', session=holders[slot]['session'],
+                 epoch=holders[slot]['epoch'], value=f'URL {slot}')
+        equal('news', follower.answer()['value'], f'URL {slot}')
+    for slot in range(2):
+        digest = hashlib.sha256(f'shards/slots/{slot}'.encode()).hexdigest()
+        group = '#slot-' + digest[:32]
+        assert '.baton/leader/' + group in stored()
+        assert 'URL' not in stored(group)
+        equal('baton leader',
+              site.baton('leader', f'acme/{group}/slot')['value'],
+              f'URL {slot}')
+    for holder in holders:
+        site.one.ok(SESSIONS, op='close', session=holder['session'])
+    until('the first key is deleted', lambda: 'URL 0' not in stored())
+    assert 'URL 1' in stored()
+    operate(site.one, 'forget', user='shards')
+    until('the leftover is erased', lambda: 'URL' not in stored())
+
+
 def many_followers(site: Site) -> None:
     """They are more than the relay's 512 working requests."""
     holder = Session(site.one, 'crowd')
@@ -347,7 +376,7 @@ def requests(lab: Lab) -> None:
     for case in (tried_locks, tried_slots, waiters_in_order, unseen_states,
                  waiters_that_hang_up, saved_progress, refused_writes,
                  stopping_workers, other_scopes, published_values,
-                 hidden_values, many_followers):
+                 hidden_values, values_of_slots, many_followers):
         case(site)
 
 

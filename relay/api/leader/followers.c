@@ -1,6 +1,7 @@
 /* Lets requests to /v1/leader wait for a change (followers.h). */
 #include "relay/api/leader/followers.h"
 
+#include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
 
@@ -15,7 +16,10 @@
 struct followed_scope {
     struct backend_client *client;
     struct scope_names names;
-    struct group_listener listener;
+    char parent[NAME_BYTES_MAX + 1]; /* see job_parent() */
+    struct published_place value_place;
+    /* A slot's holder and its value are in different groups. */
+    struct group_listener holder_listener, value_listener;
     struct list_node woken;
     struct list unread, reading, waiting;
     uint32_t followers_n;
@@ -43,7 +47,14 @@ static void wake(struct followed_scope *s)
     }
 }
 
-static bool may_be_news(const struct followed_scope *s, const Pb__Event *e)
+static void schedule_read(struct followed_scope *s)
+{
+    s->needs_read = true;
+    wake(s);
+}
+
+static bool may_change_holder(const struct followed_scope *s,
+                              const Pb__Event *e)
 {
     switch (e->kind) {
     case PB__EVENT_KIND__GRANTED:
@@ -54,25 +65,47 @@ static bool may_be_news(const struct followed_scope *s, const Pb__Event *e)
     case PB__EVENT_KIND__SESSION_CLOSED:
         /* A worker's end vacates its partitions without further events. */
         return s->is_reading || e->session == s->read.holder.session;
-    case PB__EVENT_KIND__KEY_SET:
-    case PB__EVENT_KIND__KEY_DELETED:
-        return strcmp(e->text, PUBLISHED_KEY) == 0;
     default:
         return e->kind == PB__EVENT_KIND__GROUP_FORGOTTEN;
     }
 }
 
-static void on_changed(struct group_listener *listener, const Pb__Event *e)
+static bool may_change_value(const struct followed_scope *s, const Pb__Event *e)
+{
+    if (e->kind == PB__EVENT_KIND__KEY_SET ||
+        e->kind == PB__EVENT_KIND__KEY_DELETED) {
+        return strcmp(e->text, s->value_place.key) == 0;
+    }
+    return e->kind == PB__EVENT_KIND__GROUP_FORGOTTEN;
+}
+
+static void on_holder_event(struct group_listener *listener, const Pb__Event *e)
 {
     struct followed_scope *s =
-        LIST_OWNER(listener, struct followed_scope, listener);
-    if (e == NULL || may_be_news(s, e)) {
-        s->needs_read = true;
-        wake(s);
+        LIST_OWNER(listener, struct followed_scope, holder_listener);
+    if (e == NULL || may_change_holder(s, e)) {
+        schedule_read(s);
     }
 }
 
-static uint64_t key_of(const struct scope_names *names)
+static void on_value_event(struct group_listener *listener, const Pb__Event *e)
+{
+    struct followed_scope *s =
+        LIST_OWNER(listener, struct followed_scope, value_listener);
+    if (e == NULL || may_change_value(s, e)) {
+        schedule_read(s);
+    }
+}
+
+/* Returns why the scope's followers could miss a change; NULL: they can't. */
+static const char *watch_failure_of(const struct followed_scope *s)
+{
+    const char *failure = group_watch_failure(&s->holder_listener);
+    return failure != NULL ? failure : group_watch_failure(&s->value_listener);
+}
+
+/* Hashes can collide, so need_scope() also compares the names. */
+static uint64_t hash_of(const struct scope_names *names)
 {
     return order_name(
         order_name(order_name(0, names->namespace_name), names->group),
@@ -83,9 +116,10 @@ static struct followed_scope *need_scope(const struct backend_job *job)
 {
     struct map *scopes = &job->backend->followers.scopes;
     const struct scope_names names = scope_names_of(job_scope(job));
-    const uint64_t key = key_of(&names);
+    const uint64_t key = hash_of(&names);
     struct followed_scope *s = map_get(scopes, key);
     while (s != NULL && (s->client != job->client ||
+                         strcmp(s->parent, job_parent(job)) != 0 ||
                          memcmp(&s->names, &names, sizeof names) != 0)) {
         s = map_next(scopes, key, s);
     }
@@ -94,20 +128,26 @@ static struct followed_scope *need_scope(const struct backend_job *job)
         ASSERT(s != NULL);
         s->client = job->client;
         s->names = names;
-        s->listener.changed = on_changed;
+        (void)snprintf(s->parent, sizeof s->parent, "%s", job_parent(job));
+        s->value_place = published_place_of(names.group, s->parent);
+        s->holder_listener.changed = on_holder_event;
+        s->value_listener.changed = on_value_event;
         list_init(&s->unread);
         list_init(&s->reading);
         list_init(&s->waiting);
         map_put(scopes, key, s);
-        group_watch_add(s->client, job_scope(job), &s->listener);
+        group_watch_add(s->client, job_scope(job), &s->holder_listener);
+        group_watch_add(s->client, job_group(job), &s->value_listener);
     }
     return s;
 }
 
 static void free_scope(struct followed_scope *s)
 {
-    group_watch_remove(&s->listener);
-    (void)map_take(&s->client->backend->followers.scopes, key_of(&s->names), s);
+    group_watch_remove(&s->holder_listener);
+    group_watch_remove(&s->value_listener);
+    (void)map_take(&s->client->backend->followers.scopes, hash_of(&s->names),
+                   s);
     free(s);
 }
 
@@ -130,8 +170,7 @@ static void await_next_read(struct backend_job *job)
 {
     struct followed_scope *s = job->follower.scope;
     move_to(&s->unread, job);
-    s->needs_read = true;
-    wake(s);
+    schedule_read(s);
 }
 
 static void remove_follower(struct followed_scope *s, struct backend_job *job)
@@ -178,7 +217,7 @@ static void take_result(struct followed_scope *s, struct backend_job *job,
 {
     struct follower_wait *f = &job->follower;
     const struct leader_read *read = &s->read;
-    const char *watch_failure = group_watch_failure(&s->listener);
+    const char *watch_failure = watch_failure_of(s);
     if (failure != NULL) {
         (void)job_refused(job, failure);
     } else if (strcmp(job->request.seen, read->seen) != 0 ||
@@ -201,7 +240,7 @@ static void on_read(struct leader_read *read, const struct baton_reply *failure)
     struct backend_job *job = NULL;
     const bool ends_waits = failure != NULL ||
                             strcmp(s->seen, read->seen) != 0 ||
-                            group_watch_failure(&s->listener) != NULL;
+                            watch_failure_of(s) != NULL;
     while (ends_waits && (job = first_job(&s->waiting)) != NULL) {
         move_to(&s->reading, job);
     }
@@ -223,6 +262,7 @@ static void begin_read(struct followed_scope *s)
     s->is_reading = true;
     s->read = (struct leader_read){.client = s->client,
                                    .scope = scope_of_names(&s->names),
+                                   .parent = s->parent,
                                    .consistency = BATON_LINEARIZABLE,
                                    .with_value = true,
                                    .done = on_read};

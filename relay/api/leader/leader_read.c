@@ -107,14 +107,17 @@ static void on_value(struct waiter *w, const struct baton_reply *reply)
 
 void leader_read_start(struct leader_read *read)
 {
-    if (!read->with_value || !leader_value_fits_scope(read->scope)) {
+    if (!read->with_value ||
+        !leader_value_fits_scope(read->scope, read->parent)) {
         read_holder(read);
         return;
     }
+    const struct published_place place =
+        published_place_of(read->scope.group, read->parent);
     const struct baton_read key = {
-        .scope = {read->scope.namespace_name, read->scope.group, NULL},
+        .scope = {read->scope.namespace_name, place.group, NULL},
         .consistency = read->consistency,
-        .key = PUBLISHED_KEY};
+        .key = place.key};
     const struct baton_call call = waiter_call(&read->waiter, on_value);
     waiter_submitted(&read->waiter,
                      baton_key_get(read->client->baton, &call, &key, NULL));

@@ -18,10 +18,11 @@ struct named_session {
 };
 
 struct leader_read {
-    /* The caller sets these fields, and zeroes the others. The scope's names
-     * must outlive the read. */
+    /* The caller sets these fields, and zeroes the others. The names must
+     * outlive the read. */
     struct backend_client *client;
     struct baton_scope scope;
+    const char *parent; /* a slot's pool is in this group; otherwise empty */
     enum baton_consistency consistency;
     bool with_value;
     /* Runs once, perhaps within leader_read_start(). `failure` is NULL after a

@@ -5,12 +5,11 @@
 #include <stdlib.h>
 
 #include "client/calls/calls.h"
-#include "client/names/slot_names.h"
 #include "relay/common/json_scan.h"
 
-bool leader_value_fits_scope(struct baton_scope scope)
+bool leader_value_fits_scope(struct baton_scope scope, const char *parent)
 {
-    return scope.device[0] == 0 || slot_names_is_group(scope.group);
+    return scope.device[0] == 0 || parent[0] != 0;
 }
 
 /* A program with libbaton can write any bytes to a hidden key. */
@@ -35,6 +34,7 @@ struct value_removal {
     struct waiter waiter;
     struct backend_client *client;
     struct scope_names names;
+    struct published_place place;
     uint64_t revision;
 };
 
@@ -52,8 +52,8 @@ static void on_verified(struct waiter *w, const struct baton_reply *reply)
         return;
     }
     const struct baton_write write = {
-        .scope = {r->names.namespace_name, r->names.group, NULL},
-        .key = PUBLISHED_KEY,
+        .scope = {r->names.namespace_name, r->place.group, NULL},
+        .key = r->place.key,
         .conditional = true,
         .expected = r->revision};
     const struct baton_call call = waiter_call(w, on_deleted);
@@ -78,15 +78,20 @@ static void on_key(struct waiter *w, const struct baton_reply *reply)
     waiter_submitted(w, baton_verify(r->client->baton, &call, &q, NULL));
 }
 
-void leader_value_tidy(struct backend_client *c, struct baton_scope scope)
+void leader_value_tidy(struct backend_client *c, struct baton_scope scope,
+                       const char *parent)
 {
+    if (!leader_value_fits_scope(scope, parent)) {
+        return;
+    }
     struct value_removal *r = calloc(1, sizeof *r);
     ASSERT(r != NULL);
     r->client = c;
     r->names = scope_names_of(scope);
+    r->place = published_place_of(scope.group, parent);
     const struct baton_read read = {
-        .scope = {scope.namespace_name, scope.group, NULL},
-        .key = PUBLISHED_KEY};
+        .scope = {scope.namespace_name, r->place.group, NULL},
+        .key = r->place.key};
     const struct baton_call call = waiter_call(&r->waiter, on_key);
     waiter_submitted(&r->waiter, baton_key_get(c->baton, &call, &read, NULL));
 }

@@ -156,6 +156,7 @@ static void take_next_user(struct user_reader *reader,
     *reader = (struct user_reader){
         .read = {.client = job->client,
                  .scope = job_scope(job),
+                 .parent = job_parent(job),
                  .consistency =
                      job->request.stale ? BATON_STALE : BATON_LINEARIZABLE,
                  .with_value = job->request.with_value,

@@ -160,7 +160,8 @@ static void free_record(struct http_session *s)
     if (s->may_have_value && s->group[0] != 0 && !key_is_worker(&s->key)) {
         const char *device = key_baton(&s->key) == OF_DEVICE ? s->device : "";
         leader_value_tidy(
-            c, (struct baton_scope){s->namespace_name, s->group, device});
+            c, (struct baton_scope){s->namespace_name, s->group, device},
+            s->parent);
     }
     count_end(s);
     wake_requests(s);
@@ -715,6 +716,7 @@ void http_session_take_row(struct http_session *s, const Pb__SessionInfo *row,
     bool changed = false;
     memcpy(s->group, row->group, strnlen(row->group, NAME_BYTES_MAX));
     memcpy(s->device, row->device, strnlen(row->device, NAME_BYTES_MAX));
+    memcpy(s->parent, row->parent, strnlen(row->parent, NAME_BYTES_MAX));
     count_for_owner(s);
     s->has_stop_ms = row->stop_ms != 0;
     /* An epoch is the revision of its grant, and the session is ours now. */

@@ -93,11 +93,12 @@ struct http_session {
      * name one session at the same time. */
     uint32_t attaching_n;
 
-    /* The namespace is empty until the key is verified, and the other two names
+    /* The namespace is empty until the key is verified, and the other names
      * until the first row. `share` counts the session for the known names. */
     char namespace_name[NAME_BYTES_MAX + 1];
     char group[NAME_BYTES_MAX + 1];
     char device[NAME_BYTES_MAX + 1];
+    char parent[NAME_BYTES_MAX + 1]; /* of a contender: its pool's group */
     struct share_hold share;
 
     /* When the relay closes the session, unless a renewal comes first. */

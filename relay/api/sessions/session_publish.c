@@ -4,7 +4,7 @@
 #include <string.h>
 
 #include "client/calls/calls.h"
-#include "proto/published.h"
+#include "relay/api/leader/leader_value.h"
 #include "relay/api/sessions/session_term.h"
 
 static enum baton_status submit_value(struct backend_job *job,
@@ -18,7 +18,7 @@ static enum baton_status submit_value(struct backend_job *job,
                                     .order = order,
                                     .fence = r->device[0] != 0 ? &scope : NULL};
     struct baton_write write = {.scope = job_group(job),
-                                .key = PUBLISHED_KEY,
+                                .key = r->key,
                                 .epoch = r->epoch,
                                 .writer = job->writer};
     if (r->data.n == 0) {
@@ -35,7 +35,17 @@ static void publish(struct backend_job *job)
 {
     static const struct order_steps steps = {submit_value, session_term_answer};
     struct api_request *r = &job->request;
-    memcpy(r->key, PUBLISHED_KEY, sizeof PUBLISHED_KEY);
+    /* Older nodes don't store the name of a contender's parent. */
+    if (!leader_value_fits_scope(job_scope(job), job_parent(job))) {
+        job_fail(job, BATON_UNSUPPORTED,
+                 "a slot's value needs upgraded nodes: finish the upgrade, and "
+                 "open the session again");
+        return;
+    }
+    const struct published_place place =
+        published_place_of(job_scope(job).group, job_parent(job));
+    _Static_assert(sizeof place.key <= sizeof r->key, "the key fits");
+    memcpy(r->key, place.key, sizeof place.key);
     r->writer = r->sequence != 0 ? order_name(r->epoch, r->key) : 0;
     order_run(job, &steps);
 }

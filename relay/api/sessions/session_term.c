@@ -19,15 +19,22 @@ static void fail_stale(struct backend_job *job)
              "this session doesn't lead under that epoch: stop the work");
 }
 
-/* `session` has the names of the session's group and device. */
-static void take_names(struct backend_job *job, struct baton_scope session)
+/* Fills in the request as if the caller had named the scope. `session` has the
+ * names of the session's group and device, and `parent` that of its pool's
+ * group, or is empty. */
+static void take_names(struct backend_job *job, struct baton_scope session,
+                       const char *parent)
 {
     struct api_request *r = &job->request;
     const char *const devices[BATONS_N] = {[OF_GROUP] = "",
                                            [OF_DEVICE] = session.device,
                                            [OF_PARTITION] =
                                                r->sessions.partition_name};
-    (void)snprintf(r->user, sizeof r->user, "%s", session.group);
+    const bool in_pool = key_baton(key_of(job)) == OF_DEVICE && parent[0] != 0;
+    (void)snprintf(r->user, sizeof r->user, "%s",
+                   in_pool ? parent : session.group);
+    (void)snprintf(r->slot_group, sizeof r->slot_group, "%.*s",
+                   BATON_SLOT_GROUP_BYTES - 1, in_pool ? session.group : "");
     (void)snprintf(r->device, sizeof r->device, "%s",
                    devices[key_baton(key_of(job))]);
     job->term_found(job);
@@ -93,8 +100,9 @@ static void on_row(struct waiter *w, const struct baton_reply *reply)
         reply->status == BATON_OK ? http_session_polled_row(job->client) : NULL;
     if (row != NULL && row_fits_key(job, row) &&
         epoch_in_row(job, row) == job->request.epoch) {
-        take_names(job, (struct baton_scope){row->namespace_, row->group,
-                                             row->device});
+        take_names(
+            job, (struct baton_scope){row->namespace_, row->group, row->device},
+            row->parent);
     } else {
         fail_stale(job);
     }
@@ -122,8 +130,9 @@ void session_term_find(struct backend_job *job,
     job->term_found = found;
     if (s != NULL && s->group[0] != 0 &&
         epoch_in_record(job, s) == job->request.epoch) {
-        take_names(
-            job, (struct baton_scope){s->namespace_name, s->group, s->device});
+        take_names(job,
+                   (struct baton_scope){s->namespace_name, s->group, s->device},
+                   s->parent);
         return;
     }
     const struct baton_query q = {.session = key_of(job)->id};
