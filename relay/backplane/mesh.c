@@ -107,7 +107,7 @@ static void add_peer(struct mesh *m, uint64_t lease, const char *address)
     map_put(&m->peers, lease, p);
 }
 
-static struct mesh_peer *peer_at(struct mesh *m, const char *address)
+static struct mesh_peer *peer_with_address(struct mesh *m, const char *address)
 {
     for (uint32_t i = 0; i < m->peers.size; i++) {
         struct mesh_peer *p = m->peers.entries[i].value;
@@ -133,7 +133,7 @@ void mesh_peer(struct mesh *m, uint64_t lease, const char *address)
     /* Several leases may have one address: a relay that was killed and
      * restarted has two in the registry until the old one expires. The newest
      * lease owns the address. */
-    struct mesh_peer *other = peer_at(m, address);
+    struct mesh_peer *other = peer_with_address(m, address);
     if (other != NULL && other->lease > lease) {
         return;
     }
@@ -154,7 +154,8 @@ void mesh_peer(struct mesh *m, uint64_t lease, const char *address)
 /* --- dialling ------------------------------------------------------------- */
 
 /* Handles a failed dial: schedules the next one, and drops the queued mail. */
-static void failed(struct mesh *m, struct mesh_peer *p, const char *why)
+static void note_failed_dial(struct mesh *m, struct mesh_peer *p,
+                             const char *why)
 {
     static const struct backoff redial = {50, 1000};
     p->redial_ms = net_redial_ms(redial, ++p->failures);
@@ -206,7 +207,7 @@ void mesh_went_down(struct mesh *m, struct mesh_peer *p, const char *why)
     uint64_t up_ms = p->up_ms;
     p->up_ms = 0;
     if (up_ms == 0 || host_now_ms() < up_ms + STEADY_MS) {
-        failed(m, p, why);
+        note_failed_dial(m, p, why);
         return;
     }
     log_write(LOG_INFO, "mesh_closed lease=%" PRIu64 " address=%s why=\"%s\"",
@@ -242,9 +243,9 @@ static void dialed(struct mesh *m, struct net_dialer *d)
     }
     p->dialer = NULL;
     if (rv != 0) {
-        failed(m, p, net_error(rv));
+        note_failed_dial(m, p, net_error(rv));
     } else if (mesh_conn_open(m, nng, p) == NULL) {
-        failed(m, p, "out of memory");
+        note_failed_dial(m, p, "out of memory");
     }
 }
 
@@ -372,7 +373,7 @@ static void sweep(struct mesh *m, uint64_t now_ms)
         }
         if (p->dialer != NULL && now_ms >= p->dialer->deadline_ms) {
             net_dial_cancel(&p->dialer);
-            failed(m, p, "nobody answers");
+            note_failed_dial(m, p, "nobody answers");
         } else if (p->failures != 0 && p->dialer == NULL && p->conn == NULL &&
                    now_ms >= p->redial_ms) {
             start_dial(m, p);
@@ -380,7 +381,8 @@ static void sweep(struct mesh *m, uint64_t now_ms)
     }
 }
 
-/* Reads the next mail from the streams that have some, in turns. */
+/* Reads the next mail from the streams that have some, in turns. A stream
+ * without mail leaves `ready`, so the loop ends. */
 static bool next_ready(struct mesh *m, uint64_t *out_from, struct bytes *out)
 {
     struct list_node *n = NULL;
@@ -537,6 +539,7 @@ void mesh_close(struct mesh *m)
             remove_peer(m, m->peers.entries[i].value);
         }
     }
+    /* Taking a change frees it. */
     struct backplane_change change;
     while (mesh_next_change(m, &change)) {
     }

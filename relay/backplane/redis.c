@@ -41,9 +41,11 @@ static void drain_inbox(struct redis *r)
     }
 }
 
+/* Runs every SWEEP_MS, and at once if a link's change has set probe_all_due.
+ * redis_peers_tick() then probes every relay, and clears that flag. */
 static void sweep(struct redis *r, uint64_t now_ms)
 {
-    if (now_ms < r->sweep_ms && !r->probe_all) {
+    if (now_ms < r->sweep_ms && !r->probe_all_due) {
         return;
     }
     r->sweep_ms = now_ms + SWEEP_MS;
@@ -62,9 +64,11 @@ static bool next_ready(struct redis *r, uint64_t *out_from, struct bytes *out)
         struct redis_link *l = LIST_OWNER(n, struct redis_link, in_ready);
         struct bytes mail;
         if (!redis_link_next(l, &mail)) {
-            continue;
+            continue; /* the link has left `ready`, so the loop ends */
         }
-        /* A mail starts with the sender's lease, in big-endian order. */
+        /* A mail starts with the sender's lease, in big-endian order.
+         * take_message() in redis_replies.c has dropped all messages that have
+         * no more than that. */
         *out_from = 0;
         for (size_t i = 0; i < REDIS_HEAD_BYTES; i++) {
             *out_from = *out_from << 8 | mail.data[i];
@@ -82,7 +86,7 @@ bool redis_next(struct redis *r, uint64_t now_ms, uint64_t *out_from,
 {
     /* NNG's threads queue completed I/O in the inbox. inbox_doze() prepares for
      * sleep, and fails if more has come meanwhile. A reply may also have set
-     * probe_all, which needs another sweep. */
+     * probe_all_due, which needs another sweep. */
     inbox_rouse(&r->env.inbox);
     do {
         drain_inbox(r);
@@ -92,7 +96,7 @@ bool redis_next(struct redis *r, uint64_t now_ms, uint64_t *out_from,
             return true;
         }
         redis_flush(r);
-    } while (r->probe_all || !inbox_doze(&r->env.inbox));
+    } while (r->probe_all_due || !inbox_doze(&r->env.inbox));
     return false;
 }
 

@@ -46,7 +46,7 @@ struct redis_conn {
 
 /* The purpose of a command, which decides how its reply is handled. */
 enum redis_kind {
-    REDIS_OTHER, /* any reply will do */
+    REDIS_IGNORE_REPLY, /* a PING, or mail that another link has taken over */
     REDIS_HELLO,
     REDIS_AUTH,
     REDIS_SLOTS_ASKED,
@@ -126,7 +126,7 @@ struct redis {
     struct map peers;      /* by lease */
     uint32_t legacy_n;     /* peers that use the legacy prefix */
     /* A link has changed, which may affect any peer. All are probed at once. */
-    bool probe_all;
+    bool probe_all_due;
     /* The queue of redis_next_change(), which continues at changes_at. */
     struct backplane_change *changes;
     size_t changes_at, changes_n, changes_max;

@@ -47,7 +47,7 @@ struct redis_command *redis_command_new(const struct bytes *words,
     }
     struct redis_command *c = malloc(sizeof *c + capacity);
     ASSERT(c != NULL);
-    *c = (struct redis_command){.kind = REDIS_OTHER};
+    *c = (struct redis_command){.kind = REDIS_IGNORE_REPLY};
     int head_n = snprintf(head, sizeof head, "*%zu\r\n", words_n);
     c->n = put(c->bytes, head, (size_t)head_n);
     for (size_t i = 0; i < words_n; i++) {
@@ -79,7 +79,7 @@ bool redis_link_ask(struct redis_link *l, struct redis_command *c)
     return true;
 }
 
-struct redis_command *redis_link_answered(struct redis_link *l)
+struct redis_command *redis_link_pop_pending(struct redis_link *l)
 {
     struct list_node *n = list_first(&l->pending);
     if (n == NULL) {
@@ -256,7 +256,7 @@ void redis_link_fail(struct redis_link *l, const char *why)
     redis_link_log_down(l, why);
     hang_up(l);
     /* Other relays may have lost their subscriptions too, so all are tested. */
-    r->probe_all |= redis_link_listens(l) && !l->failed;
+    r->probe_all_due |= redis_link_listens(l) && !l->failed;
     l->failed = true;
     l->hops = 0;
     redis_peers_link_failed(l);
@@ -352,7 +352,7 @@ void redis_link_dialed(struct redis *r, struct net_dialer *d)
         redis_link_subscribe(l, NULL);
     }
     /* The relay can publish again, so it tests which relays it reaches. */
-    r->probe_all |= l == &r->links[REDIS_FIRST_SENDER];
+    r->probe_all_due |= l == &r->links[REDIS_FIRST_SENDER];
     stream_flush(&c->stream);
     stream_read(&c->stream);
     make_ready(l);
@@ -448,7 +448,7 @@ void redis_link_tick(struct redis_link *l, uint64_t now_ms)
         if (redis_link_listens(l)) {
             send_untracked(l, command("PING", NULL, NULL));
         } else {
-            ask(l, REDIS_OTHER, command("PING", NULL, NULL));
+            ask(l, REDIS_IGNORE_REPLY, command("PING", NULL, NULL));
         }
     }
 }

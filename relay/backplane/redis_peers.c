@@ -281,12 +281,13 @@ void redis_peers_tick(struct redis *r, uint64_t now_ms)
         struct redis_peer *p = peer_at(r, i);
         const bool retries = p != NULL && (p->state == REDIS_UNREACHABLE ||
                                            p->state == REDIS_UNHEARD);
-        if ((p != NULL && r->probe_all) || (retries && now_ms >= p->probe_ms)) {
+        if ((p != NULL && r->probe_all_due) ||
+            (retries && now_ms >= p->probe_ms)) {
             p->probe_ms = net_redial_ms(retry, ++p->failures);
             probe(r, p);
         }
     }
-    r->probe_all = false;
+    r->probe_all_due = false;
     probe_self(r, now_ms);
 }
 

@@ -83,7 +83,7 @@ static void forward(struct redis_link *to, struct redis_command *c)
         to->redis->counts.dropped += c->kind == REDIS_MAIL;
         (void)redis_peer_set_reachable(to->redis, c->lease, false);
     }
-    c->kind = REDIS_OTHER;
+    c->kind = REDIS_IGNORE_REPLY;
 }
 
 /* Follows a MOVED. The slot's later commands go along at once: new mail would
@@ -135,7 +135,7 @@ static void take_refusal(struct redis_link *l, struct redis_command *c,
     /* If that relay has only now become unreachable, others may be affected
      * too. */
     if (redis_peer_set_reachable(r, c->lease, false)) {
-        r->probe_all = true;
+        r->probe_all_due = true;
         l->up = false;
     }
     if (only_this_channel) {
@@ -192,7 +192,7 @@ static void take_listener_error(struct redis_link *l, const char *text)
     }
     if (forbids_channel(text) && !l->forbidden) {
         l->forbidden = true;
-        l->redis->probe_all = true;
+        l->redis->probe_all_due = true;
     }
     fail_by(l, text);
 }
@@ -209,7 +209,8 @@ static void subscribe_again(struct redis_link *l)
     redis_link_subscribe(l, NULL);
 }
 
-/* Returns false for a probe, and for a message that is too long for a mail. */
+/* Returns false for a probe, and for a message that is too short or too long
+ * for a mail. */
 static bool take_message(struct redis_link *l, const redisReply *mail,
                          struct bytes *out)
 {
@@ -245,7 +246,7 @@ static bool take_push(struct redis_link *l, const redisReply *reply,
         /* A new subscription of the main listener has yet to deliver a
          * message. */
         r->heard = r->heard && l != &r->links[redis_listener(r)];
-        r->probe_all = true;
+        r->probe_all_due = true;
     } else if (is_text(reply->element[0], "sunsubscribe")) {
         subscribe_again(l);
     }
@@ -287,7 +288,7 @@ static void take_answer(struct redis_link *l, struct redis_command *c,
 {
     const bool refused = reply->type == REDIS_REPLY_ERROR;
     switch (c->kind) {
-    case REDIS_OTHER:
+    case REDIS_IGNORE_REPLY:
         break;
     /* A failed AUTH is reported only now, because the reply to HELLO may show a
      * better reason, such as a Sentinel. */
@@ -332,7 +333,7 @@ bool redis_take_reply(struct redis_link *l, const redisReply *reply,
         return false;
     }
     /* Redis replies in order, so this takes the oldest pending command. */
-    struct redis_command *c = redis_link_answered(l);
+    struct redis_command *c = redis_link_pop_pending(l);
     if (c != NULL) {
         take_answer(l, c, reply);
         free(c);

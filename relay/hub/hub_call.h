@@ -123,12 +123,12 @@ struct pending_call {
     bool accept;
     /* The value of AttachSession.reopens that a HUB_ATTACH has sent. */
     bool reopens;
-    /* True if the call reports `idle` or a tab's features, which an older
+    /* True if the call reports idle scopes or a tab's features, which an older
      * cluster refuses. */
     bool needs_new_cluster;
     /* True for each level at which the call reports that the tab has no
      * work. */
-    bool idle[HUB_LEVELS];
+    bool reports_idle[HUB_LEVELS];
     struct correlation correlation;
 };
 

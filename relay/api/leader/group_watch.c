@@ -60,6 +60,7 @@ static struct watched_group *find_group(const struct watched_namespace *ns,
     return g;
 }
 
+/* Each addition to the watch's set has a new number; 0 removes the group. */
 static void add_to_set(const struct watched_group *g)
 {
     ops_watch_group(g->ns->client->baton, g->ns->tag, g->name,

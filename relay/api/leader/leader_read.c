@@ -20,11 +20,12 @@
  * or no backup. */
 static void end_read(struct leader_read *read, const struct baton_reply *reply)
 {
+    /* A former holder's key may still be stored. */
     if (read->value_epoch != read->epoch) {
         free(read->value);
         read->value = NULL;
     }
-    /* An epoch of a scope has only one holder. */
+    /* An epoch of a scope has only one holder, so `seen` needn't name it. */
     const uint64_t hash =
         read->value != NULL ? XXH3_64bits(read->value, strlen(read->value)) : 0;
     (void)snprintf(read->seen, sizeof read->seen, "%" PRIu64 ".%" PRIx64,

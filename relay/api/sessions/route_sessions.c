@@ -231,13 +231,13 @@ static bool reread_holders(struct session_job *request, bool has_news)
 static bool run_round(struct session_job *request)
 {
     struct backend *b = request->job->backend;
-    bool awaits = false;
+    bool awaits_close = false;
     for (uint32_t i = 0; i < request->ops_n; i++) {
         session_op_step(&request->ops[i]);
-        awaits |= request->ops[i].stage == STAGE_AWAIT_CLOSE;
+        awaits_close |= request->ops[i].stage == STAGE_AWAIT_CLOSE;
     }
     /* A call that was refused at once has woken the request again. */
-    if (awaits || request->calls_n > 0 || list_is_in(&request->woken)) {
+    if (awaits_close || request->calls_n > 0 || list_is_in(&request->woken)) {
         return false;
     }
     const uint64_t until_ms = wait_until_ms(request);

@@ -1,4 +1,9 @@
-/* Finds the scope of a holder's write, and answers it (session_term.h). */
+/* Finds the scope of a holder's write, and answers it (session_term.h).
+ *
+ * The *key* is the caller's parsed handle: the session's id, secret and
+ * options. It lacks the scope's names. Those come from this relay's *record* of
+ * the session (http_session.h), if that shows the request's epoch. Otherwise
+ * they come from the *row*, the cluster's description of the session. */
 #include "relay/api/sessions/session_term.h"
 
 #include <stdio.h>
@@ -50,17 +55,23 @@ static bool row_fits_key(const struct backend_job *job,
     struct session_key key = *key_of(job);
     const uint32_t plain_ttl_ms = plain_tab_ttl_ms(row->tab);
     if (strcmp(row->namespace_, job->namespace_name) != 0 ||
-        key_is_plain(&key) != (plain_ttl_ms != 0) ||
-        (key_baton(&key) == OF_DEVICE && !slot_names_is_group(row->group))) {
+        key_is_plain(&key) != (plain_ttl_ms != 0)) {
+        return false;
+    }
+    /* Only a slot's key has OF_DEVICE. An altered handle could claim that for
+     * an ordinary device, which has neither progress nor a value. */
+    if (key_baton(&key) == OF_DEVICE && !slot_names_is_group(row->group)) {
         return false;
     }
     key.ttl_ms = key_is_plain(&key) ? plain_ttl_ms : key.ttl_ms;
     key_tab_name(key, job, tab);
-    const bool has_hash =
+    /* A name that a relay has chosen ends with a hash of the secret, so the
+     * right key gives the same name (session_secret.h). */
+    const bool named_by_relay =
         key_is_plain(&key) ||
         (strncmp(row->tab, DEFAULT_TAB "#", strlen(DEFAULT_TAB "#")) == 0 &&
          strlen(row->tab) == strlen(tab));
-    return !has_hash || strcmp(row->tab, tab) == 0;
+    return !named_by_relay || strcmp(row->tab, tab) == 0;
 }
 
 /* Both return the epoch of the request's baton; 0: the session lacks it. */
@@ -112,11 +123,12 @@ struct http_session *session_term_record(const struct backend_job *job)
 {
     struct session_key key = *key_of(job);
     const struct backend *b = job->backend;
-    const struct backend_client *long_clients =
-        b->long_clients[job->client - b->clients];
+    /* A session with a long right is on one of the same cluster's clients with
+     * longer leases. Both arrays have the cluster as their first index. */
+    const size_t cluster = (size_t)(job->client - b->clients);
     struct http_session *s = http_session_find(job->client, key.id);
     for (size_t i = 0; s == NULL && i < BACKEND_LONG_LEASES; i++) {
-        s = http_session_find(&long_clients[i], key.id);
+        s = http_session_find(&b->long_clients[cluster][i], key.id);
     }
     /* A plain handle lacks the TTL. */
     key.ttl_ms = s != NULL && key_is_plain(&key) ? s->key.ttl_ms : key.ttl_ms;
@@ -141,7 +153,12 @@ void session_term_find(struct backend_job *job,
                      baton_sessions(job->client->baton, &call, &q, NULL));
 }
 
-/* A write that a later one has overtaken counts as done, and then replaced. */
+/* NOT_FOUND means that the scope or its holder is gone, so the term is over.
+ * But with NO_LEASE only this relay's lease is gone, and job_refused() asks the
+ * caller to retry.
+ *
+ * SUPERSEDED means that a write with a higher `sequence` came first. That is a
+ * success, because the right order would have left the same result. */
 void session_term_answer(struct backend_job *job,
                          const struct baton_reply *reply)
 {

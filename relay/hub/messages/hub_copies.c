@@ -110,20 +110,20 @@ static bool may_have_used_other_relay(const struct browser_conn *c)
  * `after`, hub_send.c may need a revision since which the tab has used only
  * this relay. The tab's attachment has two such revisions, each 0 if unknown:
  *
- *   since        when the cluster opened or attached the tab's session for
- *                its connection; a new connection may clear it
- *   here_since   the `since` of an earlier connection, which is saved here */
+ *   since          when the cluster opened or attached the tab's session for
+ *                  its connection; a new connection may clear it
+ *   earlier_since  the `since` of an earlier connection, which is saved here */
 void hub_copies_tab_reconnected(const struct browser_conn *c, struct tab *t)
 {
     struct tab_attachment *a = &t->attachment;
     if (may_have_used_other_relay(c)) {
-        a->here_since = 0;
+        a->earlier_since = 0;
         return;
     }
     /* A known `since` is the newer revision. But it may be 0 at a second
      * reconnect in the same outage, and then the maximum keeps the saved one.
      */
-    a->here_since = max_u64(a->here_since, a->since);
+    a->earlier_since = max_u64(a->earlier_since, a->since);
 }
 
 static bool is_next_in_chain(const struct browser_conn *c,

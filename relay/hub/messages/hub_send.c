@@ -230,8 +230,11 @@ static Pb__Delivery delivery_of(struct hub *h, const struct tab *t,
  *                   the tab got its session here */
 static uint64_t confirmed_up_to(const struct tab *t, const Pb__TabSend *send)
 {
+    /* After a reconnect during an outage, `since` is 0, because no attach
+     * succeeds. The earlier connection's revision then serves, unless the tab
+     * may have used another relay in between (struct tab_attachment). */
     const uint64_t since =
-        max_u64(t->attachment.since, t->attachment.here_since);
+        max_u64(t->attachment.since, t->attachment.earlier_since);
     if (send->writer == 0 && since == 0) {
         return UINT64_MAX;
     }
@@ -254,7 +257,9 @@ static void route(struct hub *h, struct browser_conn *c,
     }
     /* A message for a tab or a device goes to the sender's device by
      * default. */
-    if (send->target <= PB__TARGET__TARGET_DEVICE && send->device[0] == '\0') {
+    if ((send->target == PB__TARGET__TARGET_TAB ||
+         send->target == PB__TARGET__TARGET_DEVICE) &&
+        send->device[0] == '\0') {
         m.to_device = c->device->name;
     }
     if (send->target == PB__TARGET__TARGET_TAB) {

@@ -210,7 +210,7 @@ static bool is_full(const struct hub *h, const struct upcall_user *u)
  * stopped tab may hold the baton, but has no right to work. */
 static uint64_t granted_epoch(const struct lead *l)
 {
-    return l->announced && !l->idle && !l->stopped ? l->epoch : 0;
+    return l->announced && !l->epoch_is_idle && !l->stopped ? l->epoch : 0;
 }
 
 void hub_upcall_add(struct hub *h, const struct tab *t, const Pb__Delivery *d,

@@ -51,10 +51,12 @@ void hub_capabilities_set(struct tab *t, Pb__Capability *const *list, size_t n)
         /* Keys count from 1; `at` is the index in `values` and the masks. */
         uint32_t at = (uint32_t)list[i]->key - 1;
         uint16_t bit = (uint16_t)(1u << at);
-        if (list[i]->key == PB__CAPABILITY_KEY__RTT_MS ||
-            ((t->capabilities.known & bit) != 0 &&
-             t->capabilities.values[at] == list[i]->value)) {
+        if (list[i]->key == PB__CAPABILITY_KEY__RTT_MS) {
             continue; /* the relay measures round trips itself */
+        }
+        if ((t->capabilities.known & bit) != 0 &&
+            t->capabilities.values[at] == list[i]->value) {
+            continue; /* an unchanged value needs no call to the cluster */
         }
         t->capabilities.values[at] = list[i]->value;
         t->capabilities.known |= bit;
@@ -66,19 +68,29 @@ void hub_capabilities_set(struct tab *t, Pb__Capability *const *list, size_t n)
 
 /* An idle client has stopped its work, and waits for a new grant before it
  * works again. The cluster makes that grant only if it has seen the tab idle,
- * so `paused` keeps even a short pause until it is reported. */
+ * so the hub reports even a pause that is already over. For a holder:
+ *
+ *                      the tab's  the tab's         the call's    the lead's
+ *                      idle_now   idle_unconfirmed  reports_idle  epoch_is_idle
+ *   the work ends      true       true              -             true
+ *   work returns       false      true              -             true
+ *   an UPDATE is sent  false      true              true          true
+ *   it succeeds        false      false             -             true
+ *   another is sent    false      false             false         true
+ *   a new grant comes  false      false             -             false */
 static void set_idle(struct tab *t, enum hub_level level, bool idle)
 {
     struct lead *l = &t->lead[level];
-    if (idle == t->capabilities.idle[level]) {
+    if (idle == t->capabilities.idle_now[level]) {
         return;
     }
-    t->capabilities.idle[level] = idle;
-    t->capabilities.paused[level] = t->capabilities.paused[level] || idle;
+    t->capabilities.idle_now[level] = idle;
+    t->capabilities.idle_unconfirmed[level] =
+        t->capabilities.idle_unconfirmed[level] || idle;
     t->capabilities.known |= HUB_IDLE;
     t->capabilities.changed |= HUB_IDLE;
     /* An epoch that the tab holds stays idle, even when work returns. */
-    l->idle = l->idle || (idle && l->epoch != 0);
+    l->epoch_is_idle = l->epoch_is_idle || (idle && l->epoch != 0);
 }
 
 void hub_idle_set(struct tab *t, bool device, bool group)
@@ -93,9 +105,9 @@ static void fall_back(struct hub *h, struct tab *t)
 {
     t->capabilities.withheld = true;
     for (int i = 0; i < HUB_LEVELS; i++) {
-        t->capabilities.paused[i] = false;
-        if (t->lead[i].idle && !t->capabilities.idle[i]) {
-            t->lead[i].idle = false;
+        t->capabilities.idle_unconfirmed[i] = false;
+        if (t->lead[i].epoch_is_idle && !t->capabilities.idle_now[i]) {
+            t->lead[i].epoch_is_idle = false;
             hub_level_resend(h, t, (Pb__Level)(i + 1));
         }
     }
@@ -111,14 +123,15 @@ void hub_idle_fill(struct hub *h, struct pending_call *call,
     }
     /* `call` remembers what was sent, for hub_capabilities_done(). */
     for (int i = 0; i < HUB_LEVELS; i++) {
-        call->idle[i] = t->capabilities.idle[i] || t->capabilities.paused[i];
+        call->reports_idle[i] =
+            t->capabilities.idle_now[i] || t->capabilities.idle_unconfirmed[i];
         /* A new session has work unless it says otherwise. */
-        if (call->idle[i] || call->type == HUB_UPDATE) {
+        if (call->reports_idle[i] || call->type == HUB_UPDATE) {
             call->needs_new_cluster = true;
             h->sessions.shown_capabilities[out->capabilities_n] =
                 (struct baton_capability){i == HUB_DEVICE ? BATON_IDLE_DEVICE
                                                           : BATON_IDLE_GROUP,
-                                          call->idle[i]};
+                                          call->reports_idle[i]};
             out->capabilities_n++;
         }
     }
@@ -210,12 +223,12 @@ bool hub_capabilities_done(struct hub *h, const struct pending_call *call,
         t->capabilities.features_changed = true;
     }
     for (int i = 0; i < HUB_LEVELS; i++) {
-        if (call->idle[i] && r->status == BATON_OK) {
-            t->capabilities.paused[i] = false;
+        if (call->reports_idle[i] && r->status == BATON_OK) {
+            t->capabilities.idle_unconfirmed[i] = false;
         }
         /* The call has reported a pause that is over, so another must
          * follow. */
-        if (call->idle[i] && !t->capabilities.idle[i] &&
+        if (call->reports_idle[i] && !t->capabilities.idle_now[i] &&
             (r->status == BATON_OK || status_is_temporary(r->status))) {
             t->capabilities.changed |= HUB_IDLE;
         }

@@ -109,7 +109,7 @@ static void send_grant(struct hub *h, struct tab *t, Pb__Level level,
     grant.tab = t->number;
     grant.level = level;
     grant.epoch = l->epoch;
-    grant.idle = l->idle;
+    grant.idle = l->epoch_is_idle;
     grant.right_ms = hub_right_extend(h, t);
     if (l->yield_ms != 0) {
         /* The right must end before the successor begins at yield_ms. The
@@ -177,10 +177,10 @@ void hub_lead_begin(struct hub *h, struct tab *t)
 static bool may_be_apart(const struct tab *t)
 {
     const struct tab *o = t->device->tabs;
-    while (o != NULL && (o == t || !o->capabilities.idle[HUB_GROUP])) {
+    while (o != NULL && (o == t || !o->capabilities.idle_now[HUB_GROUP])) {
         o = o->device_next;
     }
-    return t->capabilities.idle[HUB_DEVICE] || o != NULL;
+    return t->capabilities.idle_now[HUB_DEVICE] || o != NULL;
 }
 
 /* Delays the Grant for a tab that holds the group without its device, because
@@ -230,8 +230,9 @@ static void lose(struct hub *h, struct tab *t, Pb__Level level, const char *why)
     /* Losing the device ends the work for the group, too. The exception is a
      * tab that loses the device only because it has no work for it, without
      * having resigned or been asked to yield. */
-    const bool ends_group = level == PB__LEVEL__LEVEL_DEVICE && l->epoch != 0 &&
-                            (!l->idle || l->given_up || l->yield_ms != 0);
+    const bool ends_group =
+        level == PB__LEVEL__LEVEL_DEVICE && l->epoch != 0 &&
+        (!l->epoch_is_idle || l->given_up || l->yield_ms != 0);
     if (ends_group && t->lead[HUB_GROUP].epoch != 0) {
         stop_group(h, t);
         settle(h, t);
@@ -271,9 +272,9 @@ static void granted(struct hub *h, struct tab *t, const struct baton_event *e)
         .epoch = e->epoch,
         .lost_epoch = l->lost_epoch,
         .role = BATON_ROLE_LEADER,
-        .idle = t->capabilities.idle[level - 1] ||
-                t->capabilities.paused[level - 1] ||
-                (e->kind != NULL && strcmp(e->kind, "IDLE") == 0),
+        .epoch_is_idle = t->capabilities.idle_now[level - 1] ||
+                         t->capabilities.idle_unconfirmed[level - 1] ||
+                         (e->kind != NULL && strcmp(e->kind, "IDLE") == 0),
         .state_until_ms = e->state_bytes > 0 ? h->now_ms + STATE_KEPT_MS : 0};
     if (level == PB__LEVEL__LEVEL_GROUP) {
         t->settling_ms = 0;

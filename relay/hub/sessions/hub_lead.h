@@ -62,7 +62,7 @@ struct lead {
     uint8_t role;
     /* The tab has been without work for the scope, so this epoch gives it no
      * right to work (Grant.idle). */
-    bool idle;
+    bool epoch_is_idle;
     /* The Grant waits for the call that fetches the predecessor's state. */
     bool fetching;
     /* The hub has sent the Grant, so the client may believe that it leads. */

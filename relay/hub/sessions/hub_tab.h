@@ -22,7 +22,7 @@ struct hub_device;
 /* A tab's capabilities have the keys 1 to 9 of enum baton_capability_key. */
 #define HUB_CAPABILITIES 9
 /* Two more bits in the masks of struct tab_capabilities, for its fields
- * `observer` and `idle`. */
+ * `observer` and `idle_now`. */
 #define HUB_OBSERVER (1u << HUB_CAPABILITIES)
 #define HUB_IDLE     (HUB_OBSERVER << 1)
 /* The attachment number that the cluster gives a new session. */
@@ -39,7 +39,7 @@ struct tab_attachment {
      * connection's `since`, or 0 if the tab may have stored messages through
      * another relay in between. messages/hub_send.c needs one of the two
      * revisions to keep the tab's messages in order during the outage. */
-    uint64_t here_since;
+    uint64_t earlier_since;
     /* The cluster numbers a session's attachments. This is the newest number
      * that the hub knows, and an ATTACH with an outdated number fails. */
     uint32_t number;
@@ -99,12 +99,12 @@ struct tab_capabilities {
     uint16_t known;
     uint16_t changed; /* the bits of `known` that are still to be sent */
     bool features_changed;
-    bool observer;         /* the cluster must not choose the tab */
-    bool idle[HUB_LEVELS]; /* the tab has no work for that scope */
+    bool observer;             /* the cluster must not choose the tab */
+    bool idle_now[HUB_LEVELS]; /* the tab has no work for that scope */
     /* The tab has been idle, and the cluster hasn't confirmed that yet. The
      * flag stays set even if the tab has work again: the client then waits for
      * a new grant, which the cluster makes only if it has seen the pause. */
-    bool paused[HUB_LEVELS];
+    bool idle_unconfirmed[HUB_LEVELS];
     /* The hub withholds idle scopes and features from an older cluster. */
     bool withheld;
 };
