@@ -46,6 +46,10 @@ def progress_under_lasting_faults(_lab):
            '--only', 'hung-leader,forgotten')
 
 
+def each_key_finishes_once(_lab):
+    passes('--keys', '20', '--seed', '1')
+
+
 if __name__ == '__main__':
     run([promises_hold, promises_hold_in_pages, promises_hold_in_browsers,
-         progress_under_lasting_faults])
+         progress_under_lasting_faults, each_key_finishes_once])

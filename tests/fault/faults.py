@@ -6,6 +6,7 @@ docs/reference/guarantees.md.
     ./dev faults --users 3 ...      pages and a backend instead of libbaton
     ./dev faults --lasting ...      faults that stay while progress is judged
     ./dev faults --pages chromium   tabs of real browsers, which break, too
+    ./dev faults --keys 1000        replicas run each key of a job once
 
 The same seed gives the same faults at the same offsets."""
 import argparse
@@ -105,7 +106,8 @@ def run(options, lab, folder):
     space = hosts.Space() if options.network else None
     stage = Stage(lab, space, folder, options)
     print('seed %d, %d nodes:' % (options.seed, options.nodes))
-    faults = [] if options.lasting or options.pages else announce(options, stage)
+    faults = [] if options.lasting or options.pages or options.keys \
+        else announce(options, stage)
     stage.start()
     if options.pages:
         pages.rounds.play(stage, options, play)
@@ -119,6 +121,8 @@ def run(options, lab, folder):
     sampler.start()
     if options.lasting:
         lasting.rounds.play(stage, options)
+    elif options.keys:
+        stage.cast.play()
     else:
         play(stage, faults, options.minutes * 60)
     stage.note('end', label='end')
@@ -151,6 +155,9 @@ def options_of(arguments):
                         'and a backend; at least 2')
     parser.add_argument('--workers', action='store_true', help='with --users: '
                         'workers with the libraries for Node.js, Python and Go')
+    parser.add_argument('--keys', type=int, default=0, help='instead of the '
+                        'clients: three such workers, which are killed at '
+                        'random until so many keys of a job have finished')
     parser.add_argument('--lasting', action='store_true', help='rounds of '
                         'faults that stay; implies --users 2 and --workers')
     parser.add_argument('--rounds', type=int,
@@ -181,6 +188,13 @@ def options_of(arguments):
         options.users, options.workers = options.users or 2, True
     elif options.rounds or options.hold != lasting.rounds.HOLD_S:
         parser.error('--rounds and --hold need --lasting')
+    if options.keys:
+        if options.keys < 0 or options.clients != CLIENTS or any((
+                options.users, options.pages, options.soak, options.tabs,
+                options.browsers, options.minutes, options.only)):
+            parser.error('--keys needs 1 or more, and goes only with --seed, '
+                         '--nodes and --tls')
+        options.clients = 0
     if options.pages:
         if options.users or options.soak or options.tabs or options.browsers \
                 or options.tls or options.clients != CLIENTS:
@@ -216,11 +230,12 @@ def options_of(arguments):
 
 
 def command_of(options):
-    text = './dev faults%s --minutes %g --seed %d' % (
-        ' --soak' if options.soak else '', options.minutes, options.seed)
+    text = './dev faults%s %s --seed %d' % (
+        ' --soak' if options.soak else '', '--keys %d' % options.keys
+        if options.keys else '--minutes %g' % options.minutes, options.seed)
     for name, default in (('nodes', 3), ('users', 0), ('tabs', 0),
                           ('clients', 0 if options.users or options.pages
-                           else CLIENTS),
+                           or options.keys else CLIENTS),
                           ('browsers', 0), ('rounds', None),
                           ('hold', lasting.rounds.HOLD_S)):
         if getattr(options, name) != default:
@@ -245,7 +260,7 @@ def main():
         return 3
     folder = os.path.join('build', 'faults', '%s-%d' % (
         '-'.join(filter(None, [options.pages, options.released]))
-        if options.pages else
+        if options.pages else 'keys' if options.keys else
         'lasting' if options.lasting else 'users' if options.users else 'seed',
         options.seed))
     shutil.rmtree(folder, ignore_errors=True)

@@ -26,6 +26,7 @@ from lasting.names import BALANCER, RELAY_PORT, NameServers
 from members import add, newcomer
 from pages.cast import Browsers
 from users.cast import Cast
+from work.replicas import Replicas
 
 TTL_MS = 2000
 RELAY_TTL_MS = 3000  # the minimum of the profile `fast`
@@ -160,6 +161,7 @@ class Stage:
         self.space = space
         self.folder = folder
         self.clients_n = options.clients
+        self.seed = options.seed
         self.rate = options.rate
         self.slowdown = options.slowdown
         self.slept_us = max(0, now_us() - time.monotonic_ns() // 1000)
@@ -192,7 +194,7 @@ class Stage:
                         for number in range(options.clients)]
         devices = options.tabs + options.browsers
         self.browser = options.pages
-        has_app = options.users or options.pages
+        has_app = options.users or options.pages or options.keys
         self.relays = [
             Relay(self, number, self.host(), fast=not has_app)
             for number in range(3 if has_app else 2 if devices else 0)]
@@ -203,9 +205,7 @@ class Stage:
             # A resolver sorts addresses by the bits that they share with its
             # own. From here on, all nodes and relays are equally far away.
             space.numbers = itertools.count(64)
-        self.cast = Cast(self, options.users, options.workers) \
-            if options.users else Browsers(self, options.pages, options.released) \
-            if options.pages else None
+        self.cast = self.cast_for(options)
         self.devices = self.cast.devices if self.cast else self.tabs
         self.actors = self.cast.actors + self.cast.workers if self.cast else []
         for one in self.actors if self.dns else []:
@@ -214,6 +214,13 @@ class Stage:
         self.truth = None  # a watch from the first revision
         self.hosts = {one.name: one.host for one in list(self.cluster)
                       + self.clients + self.relays + self.tabs + self.actors}
+
+    def cast_for(self, options):
+        if options.users:
+            return Cast(self, options.users, options.workers)
+        if options.pages:
+            return Browsers(self, options.pages, options.released)
+        return Replicas(self, options.keys) if options.keys else None
 
     def host(self):
         return self.space.host() if self.space else None

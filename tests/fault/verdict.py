@@ -10,6 +10,7 @@ import time
 import judge
 import picture
 import sizes
+import work.rules
 from lab import BIN
 from lasting import waits
 from users import rules
@@ -83,11 +84,14 @@ def doubt(unsure, faults, lacking):
     return 'too little happened: ' + ', '.join(lacking) if lacking else ''
 
 
-def judged(counted):
-    """Summarizes what the rules for pages had to judge."""
+def judged(counted, worked):
+    """Summarizes what the rules for pages and workers had to judge."""
     total = sum(counted.values(), collections.Counter())
-    return '%d users and rooms: %s' % (len(counted), ', '.join(
+    pages = '%d users and rooms: %s' % (len(counted), ', '.join(
         '%d %s' % (total[what], what) for what in [*rules.ENOUGH, 'in gaps']))
+    workers = 'workers: ' + ', '.join(
+        '%d %s' % (n, what) for what, n in worked.items())
+    return '\n'.join(filter(None, [counted and pages, worked and workers]))
 
 
 def flatness(broken, unsure):
@@ -110,13 +114,15 @@ def tell(folder, command, histories, failure, soak=False):
         return 2
     begin = states[0]
     history = History(records)
-    counted = rules.tally(history)
+    counted, worked = rules.tally(history), work.rules.tally(history)
     slowdown = max(one.get('slowdown', 1) for one in records)
     lacking = rules.too_little(counted, (states[-1] - begin) / 60e6 / slowdown)
-    fits, said = (True, judged(counted)) if counted \
+    lacking += work.rules.too_little(worked)
+    fits, said = (True, judged(counted, worked)) if counted or worked \
         else judge_answers(folder, records)
     phases = waits.longest(records)
     broken = rules.check(history) + list(waits.check(history, phases))
+    broken += work.rules.check(history)
     if not fits:
         broken.append(judge.Broken('answers fit', begin, said))
     if failure:
@@ -134,7 +140,7 @@ def tell(folder, command, histories, failure, soak=False):
     good = not broken and not undecided
     result = dict(
         command=command, good=good, undecided=undecided, why=why, users=counted,
-        waits=waits.by_kind(phases),
+        workers=worked, waits=waits.by_kind(phases),
         growth=sizes.growth(records) if soak else [],
         flat=flatness(broken, unsure) if soak else '',
         calls=sum(one['what'] == 'call' for one in records),

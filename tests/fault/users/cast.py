@@ -20,6 +20,7 @@ from gateway import SECRET
 from lab import BIN, until
 from users import jobs, views
 from users.records import Record
+from work.scheduler import Scheduler
 
 if TYPE_CHECKING:
     from stage import Stage
@@ -29,6 +30,8 @@ LIBRARY = os.path.join(os.path.dirname(os.path.abspath(BIN)), 'web', 'node.js')
 DEVICES_EACH = 3
 MEMBERS_EACH = 2
 ROOM = 'hall'
+WORKERS_USER = 'shop/worker'
+KEY_PAUSE_S = 0.5
 TOKEN_S = 7 * 86400
 # Batons move more often than by default. The times that protect a holder's
 # right keep their defaults.
@@ -136,7 +139,10 @@ class Cast:
                        for group in self.groups}})
         self.actors = self.devices + [self.backend]
         self.workers = jobs.hire(stage, token_of(
-            'shop/worker', baton_scope='baton:backend')) if workers else []
+            WORKERS_USER, baton_scope='baton:backend')) if workers else []
+        # Under lasting faults, the workers run the probes instead.
+        self.scheduler = Scheduler(stage, self.workers, KEY_PAUSE_S) \
+            if workers and not stage.dns else None
 
     def start(self) -> None:
         stage = self.stage
@@ -151,6 +157,9 @@ class Cast:
         self.backend.start()
         for one in self.workers:
             one.start()
+            one.take_turns()
+        if self.scheduler:
+            self.scheduler.begin()
 
     def pages(self, user: str) -> list[Record]:
         """Returns the views of the user's pages that work and are online."""
@@ -212,3 +221,5 @@ class Cast:
             time.sleep(0.5)
         self.stage.write('views', views=found)
         jobs.await_turns(self.workers, rested_us)
+        if self.scheduler:
+            self.scheduler.settle()
