@@ -5,11 +5,13 @@
 #include <string.h>
 
 #include "sim/relay/relay_world.h"
+#include "sim/workers/handover_oracle.h"
+#include "sim/workers/lock_oracle.h"
+#include "sim/workers/once_oracle.h"
 #include "sim/workers/worker_oracle.h"
 
 /* as in the libraries */
 #define DEFAULT_TTL_MS 10000u
-#define PATIENCE_MS    2000u
 #define LEAVE_MS       5000u
 #define WAITS_A_TTL    10u
 /* Such a right is on the lease of plain sessions. */
@@ -23,6 +25,18 @@
 #define STUCK_MS       12000u
 /* requests that a balancer gives to another relay */
 #define MOVE_PERMILLE 30u
+
+/* Stuck work outlasts the short limit, but not the libraries' default. */
+#define SHORT_STOP_MS   6000u
+#define DEFAULT_STOP_MS 300000u
+#define TRY_PERMILLE    300u
+/* of waiting renewals. By that time, the relay has the request. */
+#define HANG_UP_PERMILLE 100u
+#define HANG_UP_MS       300u
+/* After this pause between its turns, a library often finds the lock free. */
+#define REST_MEAN_MS 800u
+/* A relay's clock may be this much faster than the caller's. */
+#define DRIFT_PERCENT 2u
 
 static struct sim_process *process_of(const struct library_session *s)
 {
@@ -54,6 +68,43 @@ static uint32_t wait_ms_of(const struct library_session *s)
     return s->ttl_ms / WAITS_A_TTL;
 }
 
+static bool has_jobs(const struct library_session *s)
+{
+    return process_of(s)->world->options.jobs;
+}
+
+static struct handover_oracle *handovers_of(const struct library_session *s)
+{
+    return process_of(s)->world->relays->handovers;
+}
+
+static struct handover_session *record_of(const struct library_session *s,
+                                          const char *handle)
+{
+    return handover_oracle_session(handovers_of(s), strtoull(handle, NULL, 10));
+}
+
+static struct worker_term term_of(const struct library_session *s,
+                                  uint32_t scope)
+{
+    return (struct worker_term){scope, s->holder->tasks[scope].epoch};
+}
+
+static void draw_job_options(struct library_session *s)
+{
+    s->stop_ms =
+        sim_chance(random_of(s), 300) ? SHORT_STOP_MS : DEFAULT_STOP_MS;
+    s->tries = s->job != LIBRARY_PARTITIONS &&
+               process_chance(process_of(s), TRY_PERMILLE);
+    if (s->job == LIBRARY_LOCK) {
+        s->priority = 0;
+    }
+    /* Only equal workers spread by their processes. */
+    if (s->job == LIBRARY_PARTITIONS && sim_chance(random_of(s), 800)) {
+        s->holder->weight = 1;
+    }
+}
+
 void library_session_init(struct library_session *s,
                           struct worker_holder *holder, enum library_job job,
                           const struct relay_route *route)
@@ -62,10 +113,13 @@ void library_session_init(struct library_session *s,
         [LIBRARY_BATON] = {WORKER_BATON, WORKER_BATON + 1},
         [LIBRARY_SLOT] = {WORKER_SLOT(0), WORKER_SLOT(WORKER_SLOTS)},
         [LIBRARY_PARTITIONS] = {0, route->process->world->options.partitions_n},
+        [LIBRARY_LOCK] = {WORKER_LOCK, WORKER_LOCK + 1},
     };
     *s = (struct library_session){.route = *route,
                                   .holder = holder,
                                   .job = job,
+                                  .began_us = route->process->world->now_us,
+                                  .hang_up_ms = UINT64_MAX,
                                   .first = scopes[job][0],
                                   .end = scopes[job][1]};
     struct sim_random *random = random_of(s);
@@ -79,6 +133,9 @@ void library_session_init(struct library_session *s,
         s->keeps = sim_chance(random, 600);
         holder->weight = (uint32_t)sim_between(random, 1, SIM_WEIGHT_MAX);
     }
+    if (has_jobs(s)) {
+        draw_job_options(s);
+    }
 }
 
 /* --- work ----------------------------------------------------------------- */
@@ -87,8 +144,8 @@ static void stop_work(struct library_session *s, uint32_t scope)
 {
     struct worker_task *t = &s->holder->tasks[scope];
     if (t->leads && t->ends_ms == 0) {
-        const bool stuck = process_has_load(process_of(s)) &&
-                           sim_chance(random_of(s), STUCK_PERMILLE);
+        const bool stuck = s->job != LIBRARY_LOCK &&
+                           process_chance(process_of(s), STUCK_PERMILLE);
         t->ends_ms = stuck ? now_of(s) + STUCK_MS
                            : process_sometime_ms(process_of(s), STOP_MEAN_MS);
     }
@@ -127,11 +184,18 @@ static uint64_t end_due_work(struct library_session *s)
             next_ms = t->leads ? min_u64(next_ms, due_ms) : next_ms;
             continue;
         }
-        if (t->ends_ms == 0 && s->ttl_ms == DEFAULT_TTL_MS) {
+        /* A holder with time to stop renews until its work has ended. */
+        const bool stops_slowly = s->stop_ms > 0 && t->ends_ms > t->until_ms &&
+                                  !s->parts[scope].lost &&
+                                  s->phase < LIBRARY_CLOSES;
+        if ((t->ends_ms == 0 || stops_slowly) && s->ttl_ms == DEFAULT_TTL_MS) {
             worker_oracle_expired(oracle_of(s), s->holder, scope);
         }
         *t = (struct worker_task){.session = t->session, .epoch = t->epoch};
         end_wait(s);
+        if (has_jobs(s) && s->phase == LIBRARY_LEAVES) {
+            s->leave_ms = now_of(s) + LEAVE_MS;
+        }
         if (s->job != LIBRARY_PARTITIONS) {
             enter(s, LIBRARY_CLOSES);
         }
@@ -140,12 +204,6 @@ static uint64_t end_due_work(struct library_session *s)
 }
 
 /* --- requests ------------------------------------------------------------- */
-
-static void put(json_t *body, const char *field, json_t *value)
-{
-    const int failed = json_object_set_new(body, field, value);
-    ASSERT(failed == 0);
-}
 
 static json_t *body_of(const struct library_session *s, const char *op)
 {
@@ -158,23 +216,35 @@ static void post(struct library_session *s, enum library_request request,
 {
     struct relay_route *r = &s->route;
     const uint64_t wait_ms = relay_route_number(body, "wait_ms");
-    char *json = json_dumps(body, JSON_COMPACT);
-    ASSERT(json != NULL);
-    const int n = snprintf(r->text, sizeof r->text, "/v1/sessions\n%s", json);
-    ASSERT((size_t)n < sizeof r->text);
     s->request = request;
     s->named = json_object_get(body, "partition") != NULL
                    ? (uint32_t)relay_route_number(body, "partition")
                    : WORKER_SCOPES;
     s->may_wait = wait_ms > 0;
     s->calm = false;
-    free(json);
-    json_decref(body);
-    if (process_has_load(r->process) &&
-        sim_chance(random_of(s), MOVE_PERMILLE)) {
+    s->hang_up_ms = UINT64_MAX;
+    relay_route_write(r, "/v1/sessions", body);
+    if (process_chance(r->process, MOVE_PERMILLE)) {
         relay_route_retry(r);
     }
-    relay_route_ask(r, wait_ms + PATIENCE_MS);
+    relay_route_ask(r, wait_ms + ROUTE_PATIENCE_MS);
+}
+
+static void put_job_options(const struct library_session *s, json_t *body)
+{
+    relay_route_put(body, "stop_ms", json_integer(s->stop_ms));
+    if (s->tries) {
+        relay_route_put(body, "try", json_true());
+        relay_route_put(body, "tab", json_sprintf(LOCK_TRY_PREFIX "%x", s->id));
+    }
+    if (s->job == LIBRARY_PARTITIONS) {
+        relay_route_put(body, "process", json_string(s->holder->name));
+    } else if (s->job == LIBRARY_LOCK) {
+        /* As by the libraries' default, a process is one device. */
+        relay_route_put(body, "device",
+                        json_sprintf("s%u", process_of(s)->number));
+        relay_route_put(body, "in_order", json_true());
+    }
 }
 
 static void ask_open(struct library_session *s)
@@ -182,19 +252,24 @@ static void ask_open(struct library_session *s)
     const char *name = s->holder->name;
     json_t *body =
         json_pack("{s:s, s:s, s:o, s:i, s:b}", "op", "open", "user",
-                  WORKER_GROUP, "id", json_sprintf("%s-%x", name, s->id),
-                  "ttl_ms", (int)s->ttl_ms, "long_right", 1);
+                  s->job == LIBRARY_LOCK ? WORKER_LOCK_GROUP : WORKER_GROUP,
+                  "id", json_sprintf("%s-%x", name, s->id), "ttl_ms",
+                  (int)s->ttl_ms, "long_right", 1);
     if (s->job == LIBRARY_PARTITIONS) {
-        put(body, "tab", json_sprintf("%s.%x", name, s->keeps ? 0 : s->id));
-        put(body, "partitions", json_integer(s->end));
-        put(body, "weight", json_integer(s->holder->weight));
+        relay_route_put(body, "tab",
+                        json_sprintf("%s.%x", name, s->keeps ? 0 : s->id));
+        relay_route_put(body, "partitions", json_integer(s->end));
+        relay_route_put(body, "weight", json_integer(s->holder->weight));
     } else {
-        put(body, "priority", json_integer(s->priority));
+        relay_route_put(body, "priority", json_integer(s->priority));
     }
     if (s->job == LIBRARY_SLOT) {
-        put(body, "slots", json_integer(WORKER_SLOTS));
+        relay_route_put(body, "slots", json_integer(WORKER_SLOTS));
     } else if (s->job == LIBRARY_BATON) {
-        put(body, "device", json_string(name));
+        relay_route_put(body, "device", json_string(name));
+    }
+    if (has_jobs(s)) {
+        put_job_options(s, body);
     }
     post(s, s->job == LIBRARY_SLOT ? LIBRARY_CONTEND : LIBRARY_RENEW, body);
 }
@@ -203,10 +278,16 @@ static void ask_renewal(struct library_session *s)
 {
     json_t *body = body_of(s, "renew");
     if (s->calm) {
-        put(body, "seen", json_string(s->seen));
-        put(body, "wait_ms", json_integer(wait_ms_of(s)));
+        relay_route_put(body, "seen", json_string(s->seen));
+        relay_route_put(body, "wait_ms", json_integer(wait_ms_of(s)));
     }
     post(s, LIBRARY_RENEW, body);
+    const bool is_waiter = s->may_wait && s->job != LIBRARY_PARTITIONS &&
+                           s->holder->tasks[s->first].epoch == 0;
+    if (has_jobs(s) && is_waiter && s->ttl_ms == DEFAULT_TTL_MS &&
+        process_chance(process_of(s), HANG_UP_PERMILLE)) {
+        s->hang_up_ms = now_of(s) + HANG_UP_MS;
+    }
 }
 
 static bool has_contenders(const struct library_session *s)
@@ -218,12 +299,21 @@ static bool has_contenders(const struct library_session *s)
     return any;
 }
 
+/* Returns the item of a close for a session that has seen no grant. */
+static json_t *unseen_item(const char *handle)
+{
+    return json_pack("{s:s, s:s}", "session", handle, "seen", "0.0.0");
+}
+
 static json_t *contenders_body(const struct library_session *s, const char *op)
 {
+    const bool unseen = has_jobs(s) && strcmp(op, "close") == 0;
     json_t *list = json_array();
     for (size_t i = 0; i < countof(s->contenders); i++) {
         if (s->contenders[i][0] != 0) {
-            (void)json_array_append_new(list, json_string(s->contenders[i]));
+            (void)json_array_append_new(list,
+                                        unseen ? unseen_item(s->contenders[i])
+                                               : json_string(s->contenders[i]));
         }
     }
     return json_pack("{s:s, s:o}", "op", op, "sessions", list);
@@ -235,6 +325,25 @@ static json_t *state_of(const struct library_session *s, uint32_t scope)
         (json_int_t)worker_state(scope, s->holder->tasks[scope].epoch));
 }
 
+json_t *library_session_save(struct library_session *s, uint32_t scope)
+{
+    json_t *body = body_of(s, "save");
+    relay_route_put(body, "epoch",
+                    json_integer((json_int_t)term_of(s, scope).epoch));
+    relay_route_put(body, "sequence", json_integer(++s->sequence));
+    if (s->job == LIBRARY_PARTITIONS) {
+        relay_route_put(body, "partition", json_integer(scope));
+    }
+    return body;
+}
+
+/* True if a worker's close would lose the state of this partition. */
+static bool has_state(const struct library_session *s, uint32_t scope)
+{
+    return s->holder->tasks[scope].epoch != 0 && !s->parts[scope].unread &&
+           !s->parts[scope].left;
+}
+
 static void ask_close(struct library_session *s)
 {
     s->give_up_ms = s->give_up_ms != 0 ? s->give_up_ms : now_of(s) + s->ttl_ms;
@@ -242,11 +351,21 @@ static void ask_close(struct library_session *s)
         post(s, LIBRARY_CLOSE_CONTENDERS, contenders_body(s, "close"));
         return;
     }
+    if (has_jobs(s) && s->job != LIBRARY_PARTITIONS &&
+        s->holder->tasks[s->first].epoch == 0) {
+        post(s, LIBRARY_CLOSE,
+             json_pack("{s:s, s:[o]}", "op", "close", "sessions",
+                       unseen_item(s->handle)));
+        return;
+    }
     json_t *body = body_of(s, "close");
     if (s->job == LIBRARY_PARTITIONS) {
-        put(body, "detach", json_boolean(s->keeps));
+        for (uint32_t scope = s->first; scope < s->end; scope++) {
+            record_of(s, s->handle)->drops_states |= has_state(s, scope);
+        }
+        relay_route_put(body, "detach", json_boolean(s->keeps));
     } else if (s->holder->tasks[s->first].epoch != 0) {
-        put(body, "state", state_of(s, s->first));
+        relay_route_put(body, "state", state_of(s, s->first));
     }
     post(s, LIBRARY_CLOSE, body);
 }
@@ -264,28 +383,50 @@ static uint32_t most_urgent(const struct library_session *s)
     return unread;
 }
 
+/* Returns false if no stopped work has a state to leave. */
+static bool ask_to_leave_state(struct library_session *s)
+{
+    for (uint32_t scope = s->first; scope < s->end; scope++) {
+        if (has_state(s, scope) && !s->holder->tasks[scope].leads) {
+            json_t *body = library_session_save(s, scope);
+            relay_route_put(body, "state", state_of(s, scope));
+            relay_route_put(body, "stopped", json_true());
+            post(s, LIBRARY_LEAVE_STATE, body);
+            return true;
+        }
+    }
+    return false;
+}
+
 static void ask_as_worker(struct library_session *s)
 {
     const uint32_t scope = most_urgent(s);
     if (s->phase == LIBRARY_LEAVES && !s->keeps && s->holder->weight > 0) {
         json_t *body = body_of(s, "update");
-        put(body, "weight", json_integer(0));
+        relay_route_put(body, "weight", json_integer(0));
         post(s, LIBRARY_DROP_WEIGHT, body);
         return;
     }
-    /* Yields bring no right, so a long row of them needs renewals. */
-    if (scope == s->end || (s->request == LIBRARY_YIELD &&
-                            now_of(s) > s->listed_ms + wait_ms_of(s) / 2)) {
+    /* Yields and saves bring no right, so a long row of them needs renewals. */
+    const bool renews =
+        (s->request == LIBRARY_YIELD || s->request == LIBRARY_LEAVE_STATE) &&
+        now_of(s) > s->listed_ms + wait_ms_of(s) / 2;
+    if (has_jobs(s) && s->phase == LIBRARY_LEAVES && scope == s->end &&
+        !renews && ask_to_leave_state(s)) {
+        return;
+    }
+    if (scope == s->end || renews) {
         ask_renewal(s);
         return;
     }
     const bool fetches = s->parts[scope].unread && !s->parts[scope].lost;
     json_t *body = body_of(s, fetches ? "renew" : "yield");
-    put(body, "partition", json_integer(scope));
+    relay_route_put(body, "partition", json_integer(scope));
     if (!fetches) {
-        put(body, "epoch",
+        relay_route_put(
+            body, "epoch",
             json_integer((json_int_t)s->holder->tasks[scope].epoch));
-        put(body, "state", state_of(s, scope));
+        relay_route_put(body, "state", state_of(s, scope));
     }
     post(s, fetches ? LIBRARY_RENEW : LIBRARY_YIELD, body);
 }
@@ -301,7 +442,7 @@ static void ask(struct library_session *s)
         ask_renewal(s);
     } else if (s->all_contend) {
         json_t *body = contenders_body(s, "renew");
-        put(body, "wait_ms", json_integer(wait_ms_of(s)));
+        relay_route_put(body, "wait_ms", json_integer(wait_ms_of(s)));
         post(s, LIBRARY_CONTEND, body);
     } else {
         ask_open(s);
@@ -322,6 +463,7 @@ static bool take_grant(struct library_session *s, uint32_t scope,
         enter(s, LIBRARY_CLOSES);
         return false;
     }
+    const bool is_first = !has_jobs(s) || t->epoch == 0 || part->unread;
     if (t->epoch == 0) {
         *t = (struct worker_task){.session = strtoull(s->handle, NULL, 10),
                                   .epoch = epoch};
@@ -331,11 +473,13 @@ static bool take_grant(struct library_session *s, uint32_t scope,
         return false;
     }
     part->unread = part->unread && scope != s->named;
-    if (json_object_get(grant, "state") != NULL ||
-        json_object_get(grant, "state_base64") != NULL) {
+    /* Later answers may have the term's own saved progress. */
+    if (is_first && (json_object_get(grant, "state") != NULL ||
+                     json_object_get(grant, "state_base64") != NULL)) {
+        part->state = relay_route_number(grant, "state");
         coverage_of(s)->library_states++;
         worker_oracle_state(oracle_of(s), worker_state(scope, epoch),
-                            relay_route_number(grant, "state"));
+                            part->state);
     }
     if (relay_route_number(grant, "yield_ms") > 0 && !part->over) {
         coverage_of(s)->library_handoffs++;
@@ -355,6 +499,7 @@ static void take_right(struct library_session *s, uint32_t scope,
         until_ms > now_of(s) + wait_ms_of(s)) {
         struct sim_coverage *c = coverage_of(s);
         t->leads = true;
+        handover_oracle_begins(handovers_of(s), term_of(s, scope), part->state);
         c->library_batons += s->job == LIBRARY_BATON;
         c->library_slots += s->job == LIBRARY_SLOT;
         c->library_partitions += s->job == LIBRARY_PARTITIONS;
@@ -363,6 +508,15 @@ static void take_right(struct library_session *s, uint32_t scope,
         t->until_ms = max_u64(t->until_ms, until_ms);
         worker_oracle_works(oracle_of(s), s->holder, scope);
     }
+}
+
+static void note_renewal(const struct library_session *s, const char *handle)
+{
+    struct handover_session *record = record_of(s, handle);
+    record->stop_ms = s->stop_ms;
+    record->renewed_until_us = sim_clock_when_us(
+        &process_of(s)->client->clock,
+        s->route.sent_ms + s->ttl_ms * (100 - DRIFT_PERCENT) / 100);
 }
 
 static void take_role(struct library_session *s, const json_t *role)
@@ -377,6 +531,7 @@ static void take_role(struct library_session *s, const json_t *role)
                    relay_route_text(role, "seen"));
     (void)snprintf(s->handle, sizeof s->handle, "%s",
                    relay_route_text(role, "session"));
+    note_renewal(s, s->handle);
     grants[s->first] = list == NULL && leads_ms > 0 ? role : NULL;
     for (size_t i = 0; i < json_array_size(list); i++) {
         const json_t *grant = json_array_get(list, i);
@@ -400,15 +555,20 @@ static void take_role(struct library_session *s, const json_t *role)
 /* Keeps the first contender that leads. Its next renewal brings the right. */
 static void take_contenders(struct library_session *s, const json_t *list)
 {
-    ASSERT(json_array_size(list) == WORKER_SLOTS);
+    ASSERT(s->tries || json_array_size(list) == WORKER_SLOTS);
     s->all_contend = true;
-    for (uint32_t i = 0; i < WORKER_SLOTS; i++) {
-        const json_t *role = json_array_get(list, i);
+    for (uint32_t at = 0; at < json_array_size(list); at++) {
+        const json_t *role = json_array_get(list, at);
+        const uint32_t i =
+            s->tries ? (uint32_t)relay_route_number(role, "slot") : at;
+        ASSERT(i < WORKER_SLOTS);
         const char *handle = relay_route_text(role, "session");
         if (json_object_get(role, "error") != NULL) {
             s->all_contend = false;
-        } else if (relay_route_number(role, "epoch") == 0 ||
-                   s->handle[0] != 0) {
+            continue;
+        }
+        note_renewal(s, handle);
+        if (relay_route_number(role, "epoch") == 0 || s->handle[0] != 0) {
             (void)snprintf(s->contenders[i], sizeof s->handle, "%s", handle);
         } else {
             (void)snprintf(s->handle, sizeof s->handle, "%s", handle);
@@ -418,7 +578,9 @@ static void take_contenders(struct library_session *s, const json_t *list)
             (void)take_grant(s, s->first, role);
         }
     }
-    if (!s->all_contend && !s->may_wait && s->handle[0] == 0) {
+    if (s->tries && s->handle[0] == 0) {
+        enter(s, LIBRARY_CLOSES);
+    } else if (!s->all_contend && !s->may_wait && s->handle[0] == 0) {
         s->route.due_ms += wait_ms_of(s);
     }
 }
@@ -452,6 +614,10 @@ static void take_answer(struct library_session *s, const json_t *answer)
             (struct library_part){.yielded = s->holder->tasks[s->named].epoch};
         s->holder->tasks[s->named] = (struct worker_task){0};
         break;
+    case LIBRARY_LEAVE_STATE:
+        s->parts[s->named].left = true;
+        handover_oracle_left(handovers_of(s), term_of(s, s->named));
+        break;
     case LIBRARY_CLOSE_CONTENDERS:
     case LIBRARY_CLOSE:
         end_close(s);
@@ -470,6 +636,13 @@ void library_session_take(struct library_session *s,
     if (answer.status == ROUTE_OK) {
         take_answer(s, answer.json);
     } else if (answer.status == ROUTE_GONE) {
+        enter(s, LIBRARY_CLOSES);
+    } else if (json_is_true(json_object_get(answer.json, "held"))) {
+        ASSERT(s->tries);
+        if (s->job == LIBRARY_LOCK) {
+            lock_oracle_refused(process_of(s)->world->relays->lock,
+                                s->began_us);
+        }
         enter(s, LIBRARY_CLOSES);
     } else {
         /* Its name is still in use, or the cluster is full or new. */
@@ -490,8 +663,9 @@ static bool is_spent(const struct library_session *s, bool works)
     }
     bool owes = false;
     for (uint32_t scope = s->first; scope < s->end; scope++) {
-        owes = owes || (s->holder->tasks[scope].epoch != 0 &&
-                        (s->parts[scope].over || !s->keeps));
+        const bool awaits_yield = s->holder->tasks[scope].epoch != 0 &&
+                                  (s->parts[scope].over || !s->keeps);
+        owes = owes || (has_jobs(s) ? has_state(s, scope) : awaits_yield);
     }
     return leaves && !works && (!owes || now_of(s) >= s->leave_ms);
 }
@@ -505,12 +679,37 @@ static void leave_if_due(struct library_session *s)
     }
 }
 
+/* The caller goes away without a close. */
+static void hang_up_if_due(struct library_session *s)
+{
+    if (now_of(s) < s->hang_up_ms) {
+        return;
+    }
+    s->hang_up_ms = UINT64_MAX;
+    if (s->route.waits) {
+        process_log(process_of(s), "hangs up on %s", s->handle);
+        record_of(s, s->handle)->hung_up_us = process_of(s)->world->now_us;
+        s->handle[0] = 0;
+        enter(s, LIBRARY_CLOSES);
+    }
+}
+
+/* Without load, the lock is needed only until the last key has ended. */
+static bool contends_again(const struct library_session *s)
+{
+    const struct sim_process *p = process_of(s);
+    return !p->client->leaves &&
+           (s->job != LIBRARY_LOCK || process_has_load(p) ||
+            !once_oracle_converged(p->world->relays->once, false));
+}
+
 uint64_t library_session_turn(struct library_session *s)
 {
+    hang_up_if_due(s);
     leave_if_due(s);
     const uint64_t work_ms = end_due_work(s);
     if (!relay_route_is_due(&s->route)) {
-        return min_u64(work_ms, s->route.due_ms);
+        return min_u64(work_ms, min_u64(s->route.due_ms, s->hang_up_ms));
     }
     if (is_spent(s, work_ms != UINT64_MAX)) {
         enter(s, LIBRARY_CLOSES);
@@ -523,9 +722,12 @@ uint64_t library_session_turn(struct library_session *s)
     }
     if (s->phase == LIBRARY_CLOSES && s->handle[0] == 0 && !has_contenders(s)) {
         s->phase = LIBRARY_CLOSED;
+        if (s->job == LIBRARY_LOCK) {
+            s->route.due_ms = process_sometime_ms(process_of(s), REST_MEAN_MS);
+        }
         return now_of(s);
     }
-    if (s->phase == LIBRARY_CLOSED && process_of(s)->client->leaves) {
+    if (s->phase == LIBRARY_CLOSED && !contends_again(s)) {
         return UINT64_MAX;
     }
     if (s->phase == LIBRARY_CLOSED) {
@@ -533,5 +735,5 @@ uint64_t library_session_turn(struct library_session *s)
         library_session_init(s, s->holder, s->job, &route);
     }
     ask(s);
-    return min_u64(work_ms, s->route.due_ms);
+    return min_u64(work_ms, min_u64(s->route.due_ms, s->hang_up_ms));
 }

@@ -7,7 +7,11 @@
  *
  * Unlike a library, it uses each right to its last millisecond. Its work stops
  * slowly, and sometimes not before the right ends. sim/workers/worker_oracle.h
- * judges that work. */
+ * judges that work.
+ *
+ * Without the run's option `jobs`, it sends what the libraries of 0.4.0 do.
+ * With it, it asks for time to stop, waits in order, and passes on all states.
+ * It also sometimes only tries, or hangs up while it waits. */
 #ifndef SIM_LIBRARY_LIBRARY_SESSION_H
 #define SIM_LIBRARY_LIBRARY_SESSION_H
 
@@ -19,6 +23,7 @@ enum library_job {
     LIBRARY_BATON,
     LIBRARY_SLOT,
     LIBRARY_PARTITIONS,
+    LIBRARY_LOCK, /* only with `jobs`; once_caller.h does its work */
     LIBRARY_JOBS_N,
 };
 
@@ -34,6 +39,7 @@ enum library_request {
     LIBRARY_CONTEND,
     LIBRARY_DROP_WEIGHT,
     LIBRARY_YIELD,
+    LIBRARY_LEAVE_STATE, /* of a partition that nobody has asked for */
     LIBRARY_CLOSE_CONTENDERS,
     LIBRARY_CLOSE,
 };
@@ -43,6 +49,8 @@ struct library_part {
     bool unread;      /* the predecessor's state is still in the cluster */
     bool over;        /* asked for, or lost: no work begins under this epoch */
     bool lost;        /* an answer has lacked it */
+    bool left;        /* the cluster has its state for the next holder */
+    uint64_t state;   /* the predecessor's; 0: none */
     uint64_t yielded; /* the last such epoch */
 };
 
@@ -57,7 +65,11 @@ struct library_session {
 
     uint32_t id;
     uint32_t ttl_ms;
+    uint32_t stop_ms;  /* 0: the run has no `jobs` */
+    uint32_t sequence; /* of its last save */
+    uint64_t began_us; /* true time */
     int priority;
+    bool tries;
     bool keeps; /* a worker with a fixed name, which leaves by detaching */
     char handle[REQUEST_HANDLE_BYTES];                   /* empty: none */
     char contenders[WORKER_SLOTS][REQUEST_HANDLE_BYTES]; /* likewise */
@@ -70,7 +82,8 @@ struct library_session {
 
     enum library_request request; /* the last one */
     uint32_t named;               /* its partition; WORKER_SCOPES: none */
-    bool may_wait;                /* it has wait_ms */
+    uint64_t hang_up_ms; /* its caller goes away then; UINT64_MAX: never */
+    bool may_wait;       /* it has wait_ms */
 };
 
 void library_session_init(struct library_session *s,
@@ -81,5 +94,7 @@ void library_session_take(struct library_session *s,
                           const struct process_input *in);
 /* Returns the time of the next turn. */
 uint64_t library_session_turn(struct library_session *s);
+/* Returns the body of the next save for that scope, still without a state. */
+json_t *library_session_save(struct library_session *s, uint32_t scope);
 
 #endif

@@ -1,5 +1,6 @@
 #include "sim/library/relay_route.h"
 
+#include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
 
@@ -11,6 +12,22 @@
 
 #define STATUS_WRONG    400
 #define STATUS_TOO_LONG 413
+
+void relay_route_put(json_t *body, const char *field, json_t *value)
+{
+    const int failed = json_object_set_new(body, field, value);
+    ASSERT(failed == 0);
+}
+
+void relay_route_write(struct relay_route *r, const char *path, json_t *body)
+{
+    char *json = json_dumps(body, JSON_COMPACT);
+    ASSERT(json != NULL);
+    const int n = snprintf(r->text, sizeof r->text, "%s\n%s", path, json);
+    ASSERT((size_t)n < sizeof r->text);
+    free(json);
+    json_decref(body);
+}
 
 static void transmit(const struct relay_route *r)
 {

@@ -9,8 +9,12 @@
 #include "sim/relay/process.h"
 
 #define ROUTE_OK          200
+#define ROUTE_CONFLICT    409
 #define ROUTE_GONE        410
 #define ROUTE_UNAVAILABLE 503
+
+/* the libraries' first timeout */
+#define ROUTE_PATIENCE_MS 2000u
 
 struct relay_route {
     struct sim_process *process;
@@ -23,6 +27,10 @@ struct relay_route {
     uint32_t relay;
 };
 
+/* Adds a field to a request's body, which then owns `value`. */
+void relay_route_put(json_t *body, const char *field, json_t *value);
+/* Sets `text` to a POST, and frees `body`. */
+void relay_route_write(struct relay_route *r, const char *path, json_t *body);
 /* Sends `text`. Like the libraries, it doubles the timeout after each one, up
  * to 10 s, because the cluster may only be slow. */
 void relay_route_ask(struct relay_route *r, uint64_t timeout_ms);

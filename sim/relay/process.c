@@ -50,6 +50,11 @@ bool process_has_load(const struct sim_process *p)
     return !p->world->quiet && !p->world->load_off;
 }
 
+bool process_chance(struct sim_process *p, uint32_t permille)
+{
+    return process_has_load(p) && sim_chance(&p->client->random, permille);
+}
+
 void process_log(const struct sim_process *p, const char *format, ...)
 {
     char line[600];

@@ -73,6 +73,8 @@ void process_enter(struct sim_process *p);
 uint64_t process_sometime_ms(struct sim_process *p, uint64_t mean_ms);
 /* False while a scenario or the end of the run wants no new requests. */
 bool process_has_load(const struct sim_process *p);
+/* True with that probability, but never without load. */
+bool process_chance(struct sim_process *p, uint32_t permille);
 
 /* Sends an encoded message. False: the stream is closed or full. */
 bool process_send(struct sim_process *p, struct sim_stream *s,

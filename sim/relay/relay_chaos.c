@@ -60,6 +60,9 @@ void relay_chaos_options(struct sim_options *o)
     if (o->seed > SIM_MUTANT_SEEDS && o->servers_n > 0 && sim_chance(&r, 750)) {
         o->libraries_n = (uint32_t)sim_between(&r, 1, SIM_LIBRARIES_MAX);
         o->partitions_n = (uint32_t)sim_magnitude(&r, 1, SIM_PARTITIONS_MAX);
+        struct sim_random jobs =
+            sim_random_of(o->seed, SIM_FOR_EXTRAS, SIM_EXTRA_JOBS);
+        o->jobs = sim_chance(&jobs, 700);
     }
 }
 

@@ -14,6 +14,9 @@
 #include "sim/relay/room_oracle.h"
 #include "sim/relay/server.h"
 #include "sim/rules/facts.h"
+#include "sim/workers/handover_oracle.h"
+#include "sim/workers/lock_oracle.h"
+#include "sim/workers/once_oracle.h"
 #include "sim/workers/worker_oracle.h"
 
 struct user_name relay_user_name(uint32_t user)
@@ -54,6 +57,9 @@ struct relay_world *relay_world_new(struct sim_world *w)
     r->oracle = page_oracle_new(w);
     r->rooms = room_oracle_new(w);
     r->workers = worker_oracle_new(w);
+    r->handovers = handover_oracle_new(w);
+    r->lock = lock_oracle_new(w);
+    r->once = once_oracle_new(w);
     r->feeds = feed_oracle_new(w);
     r->arena_memory = malloc(PROCESS_ARENA_BYTES);
     ASSERT(r->arena_memory != NULL);
@@ -79,6 +85,9 @@ void relay_world_free(struct relay_world *r)
     page_oracle_free(r->oracle);
     free(r->rooms);
     worker_oracle_free(r->workers);
+    handover_oracle_free(r->handovers);
+    lock_oracle_free(r->lock);
+    once_oracle_free(r->once);
     feed_oracle_free(r->feeds);
     map_fini(&r->leases);
     free(r->arena_memory);
@@ -126,6 +135,7 @@ bool relay_world_delivered(struct relay_world *r, bool last)
 bool relay_world_converged(struct relay_world *r, bool last)
 {
     return r == NULL || (worker_oracle_converged(r->workers, last) &&
+                         once_oracle_converged(r->once, last) &&
                          feed_oracle_converged(r->feeds, last) &&
                          room_oracle_converged(r->rooms, last) &&
                          page_oracle_converged(r->oracle, last));
@@ -152,6 +162,7 @@ static void note_event(struct relay_world *r, const Pb__Event *e)
 {
     room_oracle_event(r->rooms, e);
     feed_oracle_committed(r->feeds, e);
+    handover_oracle_committed(r->handovers, e);
     for (uint32_t user = 0; user < RELAY_GROUPS_MAX; user++) {
         if (e->kind == PB__EVENT_KIND__GRANTED && e->group_scope &&
             strcmp(e->group, relay_user_name(user).text) == 0) {
@@ -163,6 +174,9 @@ static void note_event(struct relay_world *r, const Pb__Event *e)
 void relay_world_take_events(struct relay_world *r, Pb__EventBatch *batch)
 {
     size_t n = 0;
+    if (r != NULL) {
+        lock_oracle_committed(r->lock, batch);
+    }
     for (size_t i = 0; i < batch->n_events; i++) {
         if (r == NULL || !is_ours(r, batch->events[i])) {
             batch->events[n++] = batch->events[i];
@@ -182,6 +196,10 @@ bool relay_world_takes_command(struct relay_world *r, const Pb__Command *c,
         return false;
     }
     room_oracle_command(r->rooms, c, revision);
+    if (c->op_case == PB__COMMAND__OP_FORGET &&
+        strcmp(c->forget->group->group, WORKER_GROUP) == 0) {
+        handover_oracle_forgotten(r->handovers, revision);
+    }
     for (uint32_t user = 0; user < RELAY_GROUPS_MAX; user++) {
         if (c->op_case == PB__COMMAND__OP_FORGET &&
             strcmp(c->forget->group->group, relay_user_name(user).text) == 0) {

@@ -23,6 +23,9 @@
 #define RELAY_LABEL "relay-"
 
 struct feed_oracle;
+struct handover_oracle;
+struct lock_oracle;
+struct once_oracle;
 struct page_oracle;
 struct room_oracle;
 struct worker_oracle;
@@ -34,6 +37,9 @@ struct relay_world {
     struct page_oracle *oracle;
     struct room_oracle *rooms;
     struct worker_oracle *workers;
+    struct handover_oracle *handovers;
+    struct lock_oracle *lock;
+    struct once_oracle *once;
     struct feed_oracle *feeds;
     struct map leases; /* of these processes */
     uint8_t *arena_memory;

@@ -93,6 +93,16 @@
  * library_batons, library_slots, library_partitions: a library's work began
  * library_waits_ended, library_losses, library_expiries: a waiting renewal
  *     brought news; an answer lacked a part; a right ran out amid the work
+ * stops_slow, stops_lapsed: a hand-off waited beyond the policy's yield_ms;
+ *     the holder's own limit ended it
+ * states_unseen, states_left: a grant followed a holder that had a state and
+ *     never began; one that left its state by a save
+ * progress_resumed: work began from saved progress
+ * terms_fenced: a save or write was refused after its term
+ * waiters_hung_up: such a waiter's session ended long before its TTL
+ * lock_turns_contended: the lock was granted while others waited, too
+ * once_skipped, once_failed, once_fenced: a key had finished already; had no
+ *     attempt left; a request came under a stale epoch
  * feed_resumes, feed_resets, feed_silences: a stream of /v1/watch went on from
  *     its place; got another picture instead; was silent for 5 s
  * shared_before_upgrade, shared_after_upgrade: a cluster that started with

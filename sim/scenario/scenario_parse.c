@@ -132,6 +132,7 @@ enum scenario_setting {
     SET_ERASURES,
     SET_PRIORITIES,
     SET_LASTING,
+    SET_JOBS,
     SETTINGS_N,
 };
 
@@ -192,7 +193,7 @@ static bool parse_switch(struct sentence *p, enum scenario_setting which)
         [SET_CHOOSY] = &o->choosy,           [SET_TIGHT] = &o->shared_tight,
         [SET_PRIORITIES] = &o->priorities,   [SET_LASTING] = &o->lasting,
         [SET_ERASURES] = &o->erasures,       [SET_IDLE] = &o->idle,
-        [SET_FEATURES] = &o->features,
+        [SET_FEATURES] = &o->features,       [SET_JOBS] = &o->jobs,
     };
     return words_switch(p, switches[which]);
 }
@@ -253,6 +254,7 @@ static bool parse_setting(struct sentence *p, enum scenario_setting which)
     case SET_TIGHT:
     case SET_PRIORITIES:
     case SET_LASTING:
+    case SET_JOBS:
     case SET_ERASURES:
     case SET_IDLE:
     case SET_FEATURES:
@@ -266,13 +268,13 @@ static bool parse_setting(struct sentence *p, enum scenario_setting which)
 static bool parse_set(struct sentence *p)
 {
     static const char *const words[SETTINGS_N] = {
-        "election",   "heartbeat",   "ttl",    "groups",     "devices",
-        "drift",      "delay",       "disk",   "checkpoint", "keep",
-        "chunk",      "lease-reads", "queue",  "events",     "sessions",
-        "changes",    "inflight",    "jitter", "crowd",      "choosy",
-        "commands",   "shared",      "tight",  "idle",       "features",
-        "namespaces", "access",      "quotas", "http",       "memory",
-        "erasures",   "priorities",  "lasting"};
+        "election",   "heartbeat",   "ttl",     "groups",     "devices",
+        "drift",      "delay",       "disk",    "checkpoint", "keep",
+        "chunk",      "lease-reads", "queue",   "events",     "sessions",
+        "changes",    "inflight",    "jitter",  "crowd",      "choosy",
+        "commands",   "shared",      "tight",   "idle",       "features",
+        "namespaces", "access",      "quotas",  "http",       "memory",
+        "erasures",   "priorities",  "lasting", "jobs"};
     uint32_t which = 0;
     do {
         if (!words_word(p, "a setting", words, countof(words), &which) ||

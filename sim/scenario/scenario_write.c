@@ -40,7 +40,7 @@ void scenario_write_options(const struct sim_options *o, char *out,
         "set checkpoint %u keep %u chunk %llu\n"
         "set queue %llu events %u sessions %u inflight %u\n"
         "set crowd %u choosy %s commands %u shared %u tight %s idle %s\n"
-        "%s%s%s%s%s%s%s"
+        "%s%s%s%s%s%s%s%s"
         "seeds %llu\n",
         o->nodes_n, o->spares_n, o->clients_n, o->rate, o->tabs_n,
         (unsigned long long)o->election_ms, (unsigned long long)o->heartbeat_ms,
@@ -56,7 +56,7 @@ void scenario_write_options(const struct sim_options *o, char *out,
         o->changes ? "set changes on\n" : "",
         o->erasures ? "set erasures on\n" : "",
         o->priorities ? "set priorities on\n" : "",
-        o->lasting ? "set lasting on\n" : "",
+        o->lasting ? "set lasting on\n" : "", o->jobs ? "set jobs on\n" : "",
         o->same_chance ? "set jitter off\n" : "", (unsigned long long)o->seed);
     ASSERT(n > 0 && (size_t)n < out_bytes);
     size_t at = (size_t)n;

@@ -9,15 +9,23 @@
 
 #include "sim/relay/process.h"
 
-#define WORKER_GROUP   "jobs"
-#define SIM_WEIGHT_MAX 4u
+#define WORKER_GROUP      "jobs"
+#define WORKER_LOCK_GROUP "nightly"
+#define SIM_WEIGHT_MAX    4u
 
 /* The group's scopes by number: its partitions, the slots of its pool, and its
- * baton. Only sim/library/ contends for the latter two. */
+ * baton. The last one is the lock of a job, in a group of its own. Workers have
+ * only partitions, and sim/library/ has all. */
 #define WORKER_SLOTS      2u
 #define WORKER_SLOT(slot) (SIM_PARTITIONS_MAX + (slot))
 #define WORKER_BATON      WORKER_SLOT(WORKER_SLOTS)
-#define WORKER_SCOPES     (WORKER_BATON + 1u)
+#define WORKER_LOCK       (WORKER_BATON + 1u)
+#define WORKER_SCOPES     (WORKER_LOCK + 1u)
+
+struct worker_term {
+    uint32_t scope;
+    uint64_t epoch;
+};
 
 /* A holder's work on one scope. Times are by its clock. */
 struct worker_task {

@@ -60,18 +60,22 @@ static uint64_t works_ms(const struct worker_holder *h, uint32_t scope)
            min_u64(until_ms, sim_clock_ms(&p->client->clock, p->world->now_us));
 }
 
-struct scope_text {
-    char text[24];
-};
-
-static struct scope_text name_of(uint32_t scope)
+bool worker_scope_saves(const struct sim_world *w, uint32_t scope)
 {
-    struct scope_text name = {"the baton"};
+    return w->options.jobs && scope != WORKER_LOCK &&
+           (w->options.seed + scope) % 2 == 0;
+}
+
+struct worker_scope_text worker_scope_name(uint32_t scope)
+{
+    struct worker_scope_text name = {"the baton"};
     if (scope < WORKER_SLOT(0)) {
         (void)snprintf(name.text, sizeof name.text, "partition %u", scope);
     } else if (scope < WORKER_BATON) {
         (void)snprintf(name.text, sizeof name.text, "slot %u",
                        scope - WORKER_SLOT(0));
+    } else if (scope == WORKER_LOCK) {
+        name = (struct worker_scope_text){"the lock"};
     }
     return name;
 }
@@ -87,7 +91,7 @@ static void check_overlap(struct sim_world *w, const struct worker_holder *h,
             sim_world_fail(w, SIM_UNSAFE, "W1",
                            "%s may work on %s under epoch %llu, while %s may "
                            "for another %llu ms under epoch %llu",
-                           h->name, name_of(scope).text,
+                           h->name, worker_scope_name(scope).text,
                            (unsigned long long)h->tasks[scope].epoch,
                            other->name,
                            (unsigned long long)works_ms(other, scope),
@@ -117,7 +121,7 @@ void worker_oracle_works(struct worker_oracle *o, const struct worker_holder *h,
         sim_world_fail(w, SIM_UNSAFE, "W2",
                        "%s may work on %s under epoch %llu, after "
                        "%s did under epoch %llu",
-                       h->name, name_of(scope).text,
+                       h->name, worker_scope_name(scope).text,
                        (unsigned long long)t->epoch, seen->holder->name,
                        (unsigned long long)seen->epoch);
     }
@@ -126,38 +130,47 @@ void worker_oracle_works(struct worker_oracle *o, const struct worker_holder *h,
 void worker_oracle_state(struct worker_oracle *o, uint64_t taker,
                          uint64_t state)
 {
-    const uint32_t scope = (uint32_t)(taker % WORKER_SCOPES);
-    const uint32_t given_scope = (uint32_t)(state % WORKER_SCOPES);
-    const uint64_t epoch = taker / WORKER_SCOPES;
-    const uint64_t given_epoch = state / WORKER_SCOPES;
+    const uint32_t scope = worker_state_term(taker).scope;
+    const uint32_t given_scope = worker_state_term(state).scope;
+    const uint64_t epoch = worker_state_term(taker).epoch;
+    const uint64_t given_epoch = worker_state_term(state).epoch;
     const struct work_seen *seen = &o->scopes[scope];
     /* The taker may not have begun yet. A late answer tells nothing. */
     const uint64_t due = seen->epoch < epoch ? seen->epoch : seen->epoch_before;
-    if (seen->epoch <= epoch && (given_scope != scope || given_epoch < due ||
+    /* Saved progress outlasts the work of a holder that crashed (W9). */
+    const bool outdated =
+        given_epoch < due && !worker_scope_saves(o->world, scope);
+    if (seen->epoch <= epoch && (given_scope != scope || outdated ||
                                  given_epoch == 0 || given_epoch >= epoch)) {
         sim_world_fail(o->world, SIM_UNSAFE, "W3",
                        "epoch %llu of %s gets the state of epoch %llu of "
                        "%s, but the last work was under epoch %llu",
-                       (unsigned long long)epoch, name_of(scope).text,
+                       (unsigned long long)epoch, worker_scope_name(scope).text,
                        (unsigned long long)given_epoch,
-                       name_of(given_scope).text, (unsigned long long)due);
+                       worker_scope_name(given_scope).text,
+                       (unsigned long long)due);
     }
     o->world->coverage.partition_states += scope < WORKER_SLOT(0);
 }
 
 /* --- progress ------------------------------------------------------------- */
 
+bool worker_oracle_calm_since(const struct sim_world *w, uint64_t since_us)
+{
+    return w->whole_us != UINT64_MAX &&
+           since_us > oracle_well_us(w) + RELAY_LEASE_US;
+}
+
 void worker_oracle_expired(struct worker_oracle *o,
                            const struct worker_holder *h, uint32_t scope)
 {
     struct sim_world *w = o->world;
     w->coverage.library_expiries++;
-    if (w->whole_us != UINT64_MAX &&
-        w->now_us > oracle_well_us(w) + RELAY_LEASE_US) {
+    if (worker_oracle_calm_since(w, w->now_us)) {
         sim_world_fail(w, SIM_NOT_LIVE, "W6",
                        "no fault is active, but the right of %s to %s under "
                        "epoch %llu has run out",
-                       h->name, name_of(scope).text,
+                       h->name, worker_scope_name(scope).text,
                        (unsigned long long)h->tasks[scope].epoch);
     }
 }

@@ -219,6 +219,22 @@
     X(library_states)                                                          \
     X(library_losses)                                                          \
     X(library_expiries)                                                        \
+    X(stops_slow)                                                              \
+    X(stops_lapsed)                                                            \
+    X(states_unseen)                                                           \
+    X(states_left)                                                             \
+    X(progress_saves)                                                          \
+    X(progress_resumed)                                                        \
+    X(terms_fenced)                                                            \
+    X(waiters_hung_up)                                                         \
+    X(lock_turns_contended)                                                    \
+    X(lock_tries_won)                                                          \
+    X(lock_tries_refused)                                                      \
+    X(once_finished)                                                           \
+    X(once_skipped)                                                            \
+    X(once_retries)                                                            \
+    X(once_failed)                                                             \
+    X(once_fenced)                                                             \
     X(feed_pictures)                                                           \
     X(feed_events)                                                             \
     X(feed_resumes)                                                            \

@@ -106,6 +106,7 @@ struct sim_options {
     bool lasting;      /* see sim/chaos/lasting.h */
     bool shared_tight; /* clients set small limits for shared data */
     bool erasures;     /* clients forget whole namespaces, too */
+    bool jobs;         /* see sim/library/library.h */
     bool choosy;       /* every third client declines some offers */
     bool idle;         /* sessions report that they have no work for a scope */
     bool features;     /* sessions report features, and policies weigh them */

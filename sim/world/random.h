@@ -61,6 +61,7 @@ enum sim_extra {
     SIM_EXTRA_LASTING = 7001,    /* faults that stay; 1 in 4 */
     SIM_EXTRA_QUOTAS = 8003,     /* 3 in 10 of the seeds with tenants */
     SIM_EXTRA_ERASURES = 8004,   /* of namespaces; 3 in 10 with shared data */
+    SIM_EXTRA_JOBS = 8005,       /* 7 in 10 of the seeds with libraries */
 };
 /* Seeds up to this one have no tenants, ambush, relays or disaster. Tests
  * expect their runs. */

@@ -1,0 +1,332 @@
+#include "sim/workers/handover_oracle.h"
+
+#include <stdlib.h>
+#include <string.h>
+
+#include "client/baton_slots.h"
+#include "sim/relay/relay_world.h"
+#include "sim/rules/facts.h"
+#include "sim/workers/worker_oracle.h"
+
+/* the default policy's time for a holder to stop */
+#define YIELD_MS 3000u
+/* The cluster keeps a state that was handed over for this long. */
+#define STATE_KEPT_MS 60000u
+/* The relay waits a second for the caller's return. This is half the TTL. */
+#define HUNG_UP_US (5ull * SIM_S)
+/* The relay may answer a wait before it learns that the caller has gone. */
+#define HANG_UP_TRAVELS_US (500ull * SIM_MS)
+
+struct session_record {
+    struct handover_session said;
+    uint64_t granted_us; /* for the first time; 0: never */
+    bool was_detached;
+    bool has_moved; /* to another relay */
+};
+
+/* A scope's last grant. Times are the cluster's. */
+struct grant_record {
+    uint64_t session; /* 0: no state is owed to the next holder */
+    uint64_t epoch;
+    uint64_t asked_ms;       /* to yield; 0: not yet */
+    uint64_t state_until_ms; /* it came with a state, which lasts until then */
+    uint64_t left_until_ms;  /* likewise for one that it left by a save */
+    bool worked;
+};
+
+struct progress_record {
+    uint64_t epoch; /* 0: none is saved */
+    uint32_t step;
+};
+
+struct handover_oracle {
+    struct sim_world *world;
+    char slot_groups[WORKER_SLOTS][BATON_SLOT_GROUP_BYTES];
+    struct grant_record grants[WORKER_SCOPES];
+    struct progress_record saved[WORKER_SCOPES];
+    struct map places; /* of each session in `sessions` */
+    struct session_record *sessions;
+    uint32_t sessions_n;
+    uint32_t workers_n;
+    uint64_t time_ms;   /* of the last event */
+    uint64_t forgotten; /* the revision of the group's last Forget */
+};
+
+struct handover_oracle *handover_oracle_new(struct sim_world *w)
+{
+    const struct baton_pool pool = {RELAY_NAMESPACE, WORKER_GROUP, NULL};
+    struct handover_oracle *o = calloc(1, sizeof *o);
+    ASSERT(o != NULL);
+    o->world = w;
+    for (uint32_t slot = 0; slot < WORKER_SLOTS; slot++) {
+        struct baton_scope scope;
+        const enum baton_status status =
+            baton_slot_scope(&pool, slot, o->slot_groups[slot], &scope);
+        ASSERT(status == BATON_OK);
+    }
+    return o;
+}
+
+void handover_oracle_free(struct handover_oracle *o)
+{
+    map_fini(&o->places);
+    free(o->sessions);
+    free(o);
+}
+
+/* The record lasts until the next call. */
+static struct session_record *record_of(struct handover_oracle *o, uint64_t id)
+{
+    const uint64_t at = facts_first(&o->places, id, o->sessions_n);
+    if (at == o->sessions_n) {
+        o->sessions =
+            realloc(o->sessions, ++o->sessions_n * sizeof *o->sessions);
+        ASSERT(o->sessions != NULL);
+        o->sessions[at] = (struct session_record){0};
+    }
+    return &o->sessions[at];
+}
+
+struct handover_session *handover_oracle_session(struct handover_oracle *o,
+                                                 uint64_t session)
+{
+    return &record_of(o, session)->said;
+}
+
+/* --- the log -------------------------------------------------------------- */
+
+/* WORKER_SCOPES: the event is about none of them. */
+static uint32_t scope_of(const struct handover_oracle *o, const Pb__Event *e)
+{
+    if (e->kind == PB__EVENT_KIND__PARTITION_GRANTED ||
+        e->kind == PB__EVENT_KIND__PARTITION_CHANGED) {
+        return (uint32_t)strtoul(strchr(e->device, '-') + 1, NULL, 10);
+    }
+    /* A slot is the only device of its group. */
+    for (uint32_t slot = 0; slot < WORKER_SLOTS; slot++) {
+        if (strcmp(e->group, o->slot_groups[slot]) == 0) {
+            return e->group_scope ? WORKER_SCOPES : WORKER_SLOT(slot);
+        }
+    }
+    if (!e->group_scope) {
+        return WORKER_SCOPES;
+    }
+    if (strcmp(e->group, WORKER_LOCK_GROUP) == 0) {
+        return WORKER_LOCK;
+    }
+    return strcmp(e->group, WORKER_GROUP) == 0 ? WORKER_BATON : WORKER_SCOPES;
+}
+
+/* True if an operator or a deadline has taken the scope away. */
+static bool is_forced(const Pb__Event *e)
+{
+    return e->reason == PB__GRANT_REASON__GRANT_DEMOTION ||
+           e->reason == PB__GRANT_REASON__GRANT_RESIGNED ||
+           (e->cause != PB__CAUSE__CAUSE_NONE &&
+            e->cause != PB__CAUSE__CAUSE_CLOSED);
+}
+
+/* W7 */
+static void check_stop(struct handover_oracle *o, uint32_t scope,
+                       const Pb__Event *e)
+{
+    struct grant_record *g = &o->grants[scope];
+    const uint64_t stop_ms = record_of(o, g->session)->said.stop_ms;
+    const uint64_t took_ms = e->time_ms - g->asked_ms;
+    const bool lapsed = e->cause == PB__CAUSE__CAUSE_LAPSED;
+    if (g->asked_ms == 0 || stop_ms == 0) {
+        return;
+    }
+    g->asked_ms = 0;
+    o->world->coverage.stops_slow += !is_forced(e) && took_ms > YIELD_MS;
+    o->world->coverage.stops_lapsed += lapsed;
+    if (lapsed && took_ms < stop_ms) {
+        sim_world_fail(
+            o->world, SIM_UNSAFE, "W7",
+            "session %llu may take %llu ms to stop, but loses %s "
+            "after %llu ms",
+            (unsigned long long)g->session, (unsigned long long)stop_ms,
+            worker_scope_name(scope).text, (unsigned long long)took_ms);
+    }
+}
+
+/* W8. Within its TTL, only its own close or hang-up ends a session. */
+static void check_state(struct handover_oracle *o, uint32_t scope,
+                        const Pb__Event *e)
+{
+    struct sim_world *w = o->world;
+    const struct grant_record *g = &o->grants[scope];
+    const struct session_record *s = record_of(o, g->session);
+    const bool orderly = !is_forced(e) && !s->was_detached &&
+                         !s->said.drops_states &&
+                         w->now_us < s->said.renewed_until_us;
+    const bool unseen = orderly && !g->worked && e->time_ms < g->state_until_ms;
+    const bool left = e->time_ms < g->left_until_ms;
+    w->coverage.states_unseen += unseen;
+    w->coverage.states_left += left;
+    if (e->state_bytes == 0 && (unseen || left || (orderly && g->worked))) {
+        sim_world_fail(
+            w, SIM_UNSAFE, "W8",
+            "epoch %llu of %s gets no state, although session %llu "
+            "%s under epoch %llu, and left in order",
+            (unsigned long long)e->epoch, worker_scope_name(scope).text,
+            (unsigned long long)g->session, g->worked ? "worked" : "got one",
+            (unsigned long long)g->epoch);
+    }
+}
+
+static void on_granted(struct handover_oracle *o, uint32_t scope,
+                       const Pb__Event *e)
+{
+    if (o->grants[scope].session != 0) {
+        check_stop(o, scope, e);
+        check_state(o, scope, e);
+    }
+    o->grants[scope] = (struct grant_record){
+        .session = e->session,
+        .epoch = e->epoch,
+        .state_until_ms = e->state_bytes > 0 ? e->time_ms + STATE_KEPT_MS : 0};
+    struct session_record *s = record_of(o, e->session);
+    s->granted_us = s->granted_us != 0 ? s->granted_us : o->world->now_us;
+}
+
+/* A vacant baton or slot may end with its group's last session. */
+static void on_vacated(struct handover_oracle *o, uint32_t scope,
+                       const Pb__Event *e)
+{
+    if (o->grants[scope].session != 0) {
+        check_stop(o, scope, e);
+    }
+    if (scope >= WORKER_SLOT(0) || is_forced(e)) {
+        o->grants[scope].session = 0;
+    }
+}
+
+static void on_scope(struct handover_oracle *o, uint32_t scope,
+                     const Pb__Event *e)
+{
+    struct grant_record *g = &o->grants[scope];
+    const bool changed = e->kind == PB__EVENT_KIND__PARTITION_CHANGED;
+    if (e->kind == PB__EVENT_KIND__GRANTED ||
+        e->kind == PB__EVENT_KIND__PARTITION_GRANTED) {
+        on_granted(o, scope, e);
+    } else if (e->kind == PB__EVENT_KIND__VACATED ||
+               (changed && e->session == 0)) {
+        on_vacated(o, scope, e);
+    } else if (e->kind == PB__EVENT_KIND__ACCEPTED ||
+               (changed && e->deadline_ms != 0 && g->asked_ms == 0)) {
+        g->asked_ms = e->time_ms;
+    }
+}
+
+/* W10. After a move, a relay must assume that the former one gave a right. */
+static void check_hang_up(struct handover_oracle *o, uint64_t session)
+{
+    struct sim_world *w = o->world;
+    const struct session_record *s = record_of(o, session);
+    const uint64_t at_us = s->said.hung_up_us;
+    if (at_us == 0 || s->has_moved ||
+        (s->granted_us != 0 && s->granted_us < at_us + HANG_UP_TRAVELS_US)) {
+        return;
+    }
+    if (w->now_us < at_us + HUNG_UP_US) {
+        w->coverage.waiters_hung_up++;
+    } else if (worker_oracle_calm_since(w, at_us)) {
+        sim_world_fail(w, SIM_NOT_LIVE, "W10",
+                       "no fault is active, but session %llu ends only %llu ms "
+                       "after its caller hung up",
+                       (unsigned long long)session,
+                       (unsigned long long)((w->now_us - at_us) / SIM_MS));
+    }
+}
+
+/* The partitions end with their last worker, and so do their states. */
+static void on_closed(struct handover_oracle *o, const Pb__Event *e)
+{
+    check_hang_up(o, e->session);
+    o->workers_n -= e->partitions > 0;
+    for (uint32_t i = 0; o->workers_n == 0 && i < WORKER_SLOT(0); i++) {
+        o->grants[i].session = 0;
+    }
+}
+
+void handover_oracle_committed(struct handover_oracle *o, const Pb__Event *e)
+{
+    if (!o->world->options.jobs) {
+        return;
+    }
+    const uint32_t scope = scope_of(o, e);
+    o->time_ms = e->time_ms;
+if (e->kind == PB__EVENT_KIND__SESSION_OPENED) {
+        o->workers_n += e->partitions > 0;
+    } else if (e->kind == PB__EVENT_KIND__SESSION_DETACHED) {
+        record_of(o, e->session)->was_detached = true;
+    } else if (e->kind == PB__EVENT_KIND__SESSION_CLOSED) {
+        on_closed(o, e);
+    } else if (e->kind == PB__EVENT_KIND__SESSION_ATTACHED) {
+        record_of(o, e->session)->has_moved = true;
+    } else if (scope < WORKER_SCOPES) {
+        on_scope(o, scope, e);
+    }
+}
+
+void handover_oracle_forgotten(struct handover_oracle *o, uint64_t revision)
+{
+    o->forgotten = revision;
+    for (uint32_t scope = 0; scope < WORKER_LOCK; scope++) {
+        o->grants[scope].session = 0;
+    }
+}
+
+/* --- the libraries' terms ------------------------------------------------- */
+
+/* A term hands its state over after all of its saves. */
+static bool is_older(uint64_t state, const struct progress_record *than)
+{
+    const uint64_t epoch = worker_state_term(state).epoch;
+    const uint32_t step = worker_state_step(state);
+    return epoch < than->epoch ||
+           (epoch == than->epoch && step != 0 && step < than->step);
+}
+
+void handover_oracle_begins(struct handover_oracle *o, struct worker_term term,
+                            uint64_t state)
+{
+    const struct progress_record *saved = &o->saved[term.scope];
+    o->grants[term.scope].worked |= o->grants[term.scope].epoch == term.epoch;
+    o->world->coverage.progress_resumed += worker_state_step(state) != 0;
+    if (saved->epoch > o->forgotten && saved->epoch < term.epoch &&
+        is_older(state, saved)) {
+        sim_world_fail(o->world, SIM_UNSAFE, "W9",
+                       "epoch %llu of %s begins from step %u of epoch %llu, "
+                       "but step %u of epoch %llu was saved",
+                       (unsigned long long)term.epoch,
+                       worker_scope_name(term.scope).text,
+                       worker_state_step(state),
+                       (unsigned long long)worker_state_term(state).epoch,
+                       saved->step, (unsigned long long)saved->epoch);
+    }
+}
+
+void handover_oracle_saved(struct handover_oracle *o, struct worker_term term,
+                           uint32_t step)
+{
+    o->world->coverage.progress_saves++;
+    if (!is_older(worker_progress(term, step), &o->saved[term.scope])) {
+        o->saved[term.scope] = (struct progress_record){term.epoch, step};
+    }
+}
+
+/* The answer may be late, so only half of the state's time is certain. */
+void handover_oracle_left(struct handover_oracle *o, struct worker_term term)
+{
+    if (o->grants[term.scope].epoch == term.epoch) {
+        o->grants[term.scope].left_until_ms = o->time_ms + STATE_KEPT_MS / 2;
+    }
+}
+
+bool handover_oracle_is_over(const struct handover_oracle *o,
+                             struct worker_term term)
+{
+    return o->grants[term.scope].epoch > term.epoch;
+}
