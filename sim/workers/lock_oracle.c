@@ -39,6 +39,17 @@ static bool is_about_lock(const Pb__Event *e, Pb__EventKind kind)
     return e->kind == kind && strcmp(e->group, WORKER_LOCK_GROUP) == 0;
 }
 
+/* A session without a relay can't lead, and may hold up its whole device. */
+static bool may_be_passed(const struct lock_oracle *o, const char *device)
+{
+    bool away = false;
+    for (uint32_t i = 0; i < o->waiters_n; i++) {
+        away = away || (o->waiters[i].was_away &&
+                        strcmp(o->waiters[i].device, device) == 0);
+    }
+    return away;
+}
+
 static void add_waiter(struct lock_oracle *o, const Pb__Event *e)
 {
     ASSERT(o->waiters_n < WAITERS_MAX);
@@ -53,6 +64,9 @@ static void add_waiter(struct lock_oracle *o, const Pb__Event *e)
         sim_world_fail(o->world, SIM_UNSAFE, "W13",
                        "a try opens session %llu, while the lock has a holder",
                        (unsigned long long)e->session);
+    } else if (may_be_passed(o, e->device)) {
+        /* For this try, the lock is as good as held. */
+        o->held_until_us = o->world->now_us;
     }
 }
 
@@ -72,17 +86,6 @@ static void update_waiters(struct lock_oracle *o, const Pb__Event *e)
         }
     }
     o->waiters_n = n;
-}
-
-/* A session without a relay can't lead, and may hold up its whole device. */
-static bool may_be_passed(const struct lock_oracle *o, const char *device)
-{
-    bool away = false;
-    for (uint32_t i = 0; i < o->waiters_n; i++) {
-        away = away || (o->waiters[i].was_away &&
-                        strcmp(o->waiters[i].device, device) == 0);
-    }
-    return away;
 }
 
 /* W12. Sessions' ids rise with their openings. */
