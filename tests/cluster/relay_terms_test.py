@@ -450,6 +450,23 @@ def a_try_behind_a_dead_relay(lab: Lab) -> None:
     assert status == 503 or answer.get('leads'), answer
 
 
+def a_silent_worker_returns(lab: Lab) -> None:
+    site = Site(lab)
+    site.baton('policy', 'set', 'acme', '-', stdin=json.dumps(
+        {'holder_grace_ms': 600000, 'session_grace_ms': 600000}))
+    first = Session(site.one, 'silent', partitions=1)
+    first.do('save', partition=0, epoch=first.epochs(1)[0], state='row 7',
+             stopped=True)
+    second = Session(site.one, 'silent', partitions=1, ttl_ms=2000)
+    first.do('close')
+    second.epochs(1)
+    until('it is detached',
+          lambda: site.sessions('acme/silent')[0]['state'] == 'detached')
+    second.do('renew')
+    second.epochs(1)
+    equal('state', second.fetch(0), 'row 7')
+
+
 def a_released_relay(lab: Lab) -> None:
     program = os.path.join(release.programs('0.4.0'), 'baton-relay')
     site = Site(lab)
@@ -465,4 +482,4 @@ def a_released_relay(lab: Lab) -> None:
 
 if __name__ == '__main__':
     run([requests, followers_in_trouble, a_refused_watch, a_slow_stop,
-         a_try_behind_a_dead_relay, a_released_relay])
+         a_try_behind_a_dead_relay, a_silent_worker_returns, a_released_relay])

@@ -447,7 +447,8 @@ static void expire(struct http_session *s)
     Pb__CloseSession op = PB__CLOSE_SESSION__INIT;
     op.session = s->key.id;
     op.detach = key_is_worker(&s->key) && s->hung_up_ms == 0;
-    op.unseen_from = s->unseen_from;
+    /* A detached worker may return, and then needs its states itself. */
+    op.unseen_from = op.detach ? 0 : s->unseen_from;
     waiter_submitted(&s->waiter,
                      ops_command(s->client->baton, &call, &op.base, NULL));
 }
