@@ -344,6 +344,16 @@ static bool has_state(const struct library_session *s, uint32_t scope)
            !s->parts[scope].left;
 }
 
+static void note_dropped_states(const struct library_session *s)
+{
+    for (uint32_t scope = s->first; has_jobs(s) && scope < s->end; scope++) {
+        if (has_state(s, scope)) {
+            record_of(s, s->handle)->drops_states = true;
+            worker_oracle_dropped(oracle_of(s), term_of(s, scope));
+        }
+    }
+}
+
 static void ask_close(struct library_session *s)
 {
     s->give_up_ms = s->give_up_ms != 0 ? s->give_up_ms : now_of(s) + s->ttl_ms;
@@ -360,9 +370,7 @@ static void ask_close(struct library_session *s)
     }
     json_t *body = body_of(s, "close");
     if (s->job == LIBRARY_PARTITIONS) {
-        for (uint32_t scope = s->first; scope < s->end; scope++) {
-            record_of(s, s->handle)->drops_states |= has_state(s, scope);
-        }
+        note_dropped_states(s);
         relay_route_put(body, "detach", json_boolean(s->keeps));
     } else if (s->holder->tasks[s->first].epoch != 0) {
         relay_route_put(body, "state", state_of(s, s->first));

@@ -64,9 +64,6 @@ static void add_waiter(struct lock_oracle *o, const Pb__Event *e)
         sim_world_fail(o->world, SIM_UNSAFE, "W13",
                        "a try opens session %llu, while the lock has a holder",
                        (unsigned long long)e->session);
-    } else if (may_be_passed(o, e->device)) {
-        /* For this try, the lock is as good as held. */
-        o->held_until_us = o->world->now_us;
     }
 }
 

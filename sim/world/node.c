@@ -101,7 +101,8 @@ struct registry_limits sim_node_registry_limits(const struct sim_options *o)
         .window_blocks_n = 8192,
         .scope_extras_n = devices_n,
         .session_extras_n = 4096,
-        .states_n = 64,
+        /* A worker that stops leaves a state in each of its partitions. */
+        .states_n = o->jobs ? 4 * SIM_PARTITIONS_MAX : 64,
         /* so that a small pool runs short, too */
         .shared_bytes = o->shared_tight ? SIM_TIGHT_BYTES : 2u << 20,
     };
