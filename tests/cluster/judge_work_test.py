@@ -9,8 +9,8 @@ from lab import Lab, equal, run
 sys.path.insert(0, os.path.join(os.path.dirname(os.path.dirname(
     os.path.abspath(__file__))), 'fault'))
 
-from users.records import History, Record
-from work import rules
+from users.records import History, Record  # noqa: E402
+from work import rules  # noqa: E402
 
 ONCE, AGAIN = 'each key finishes once', 'a finished key never runs'
 

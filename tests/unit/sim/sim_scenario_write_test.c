@@ -57,6 +57,7 @@ static const struct {
     {"erasures", "set erasures on"},
     {"priorities", "set priorities on"},
     {"lasting", "set lasting on"},
+    {"jobs", "set jobs on"},
     {"disaster", "disaster recover"},
     {"relays", "relays 2"},
 };
