@@ -1,11 +1,14 @@
 /* jobs - shows the last runs of jobs, or retires one. */
 #include <stdlib.h>
+#include <string.h>
 
 #include "cli/state/cli_keys.h"
 #include "proto/jobs.h"
 
 /* In the table of a whole namespace; enough for the usual attempts of a key. */
 #define LISTED_RUNS_MAX 3u
+/* See session/shared/progress.h. */
+#define PROGRESS_KEY ".baton/saved/"
 
 struct job_listing {
     const struct cli *c;
@@ -112,6 +115,37 @@ static int list(struct cli *c, struct cli_scope *scope)
     return rc;
 }
 
+static int delete_version(struct cli *c, const struct cli_scope *job,
+                          const struct baton_version *v)
+{
+    const struct baton_write w = {.scope = cli_scope_view(job),
+                                  .key = v->key,
+                                  .conditional = true,
+                                  .expected = v->revision,
+                                  .writer = "baton"};
+    struct baton_reply r = {0};
+    const int rc = baton_key_delete(c->b, NULL, &w, &r) == BATON_OK
+                       ? CLI_DONE
+                       : cli_fail_shared(c, &r);
+    baton_reply_free(&r);
+    return rc;
+}
+
+/* Longer keys belong to the group's partitions and slots. */
+static int erase_progress(struct cli *c, const struct cli_scope *job)
+{
+    const struct baton_read read = {
+        .scope = cli_scope_view(job), .key = PROGRESS_KEY, .prefix = true};
+    struct cli_keys keys = {NULL, 0};
+    int rc = cli_read_keys(c, read, &keys);
+    if (rc == CLI_DONE && keys.n > 0 &&
+        strcmp(keys.all[0].key, PROGRESS_KEY) == 0) {
+        rc = delete_version(c, job, &keys.all[0]);
+    }
+    cli_keys_free(&keys);
+    return rc;
+}
+
 /* The record sorts first, and pages count for nothing without it. The
  * conditions keep the record of a run that has begun meanwhile. */
 static int retire(struct cli *c, const struct cli_scope *job)
@@ -123,17 +157,10 @@ static int retire(struct cli *c, const struct cli_scope *job)
     if (rc == CLI_DONE && keys.n == 0) {
         rc = fail_without_record(c);
     }
+    /* The progress goes first, so that a repeat still finds the record. */
+    rc = rc == CLI_DONE ? erase_progress(c, job) : rc;
     for (size_t i = 0; rc == CLI_DONE && i < keys.n; i++) {
-        const struct baton_write w = {.scope = read.scope,
-                                      .key = keys.all[i].key,
-                                      .conditional = true,
-                                      .expected = keys.all[i].revision,
-                                      .writer = "baton"};
-        struct baton_reply r = {0};
-        if (baton_key_delete(c->b, NULL, &w, &r) != BATON_OK) {
-            rc = cli_fail_shared(c, &r);
-        }
-        baton_reply_free(&r);
+        rc = delete_version(c, job, &keys.all[i]);
     }
     cli_keys_free(&keys);
     if (rc == CLI_DONE && c->json) {

@@ -174,7 +174,7 @@ static void hand_over(struct election *e)
     if (e->c->slots != NULL) {
         h = e->held;
     }
-    term_state_yield(&e->state, e->c, h);
+    term_state_yield(&e->state, e->c, &e->held, h);
     e->yielding = false;
 }
 
@@ -288,6 +288,7 @@ static void take_event(struct election *e, const struct baton_event *ev)
         if (ours) {
             e->yielding = false;
             e->lost = e->running;
+            e->state.filed = false;
             /* The right may have run out, so there's no time for SIGTERM. */
             stop(e, 0);
         }

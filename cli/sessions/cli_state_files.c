@@ -1,10 +1,15 @@
 #include "cli/sessions/cli_state_files.h"
 
 #include <dirent.h>
+#include <errno.h>
 #include <fcntl.h>
 #include <stdio.h>
 #include <stdlib.h>
+#include <sys/stat.h>
 #include <unistd.h>
+
+/* The time of change that marks a file as empty from the start. */
+#define UNTOUCHED_S 1
 
 bool state_files_open(struct state_files *f)
 {
@@ -53,7 +58,26 @@ bool state_files_write(struct state_files *f, const char *name,
     }
     const bool whole =
         state.n == 0 || fwrite(state.data, state.n, 1, file) == 1;
-    return fclose(file) == 0 && whole;
+    if (state.n == 0) {
+        const struct timespec times[] = {{.tv_nsec = UTIME_OMIT},
+                                         {.tv_sec = UNTOUCHED_S}};
+        (void)futimens(fileno(file), times);
+    }
+    if (fclose(file) == 0 && whole) {
+        return true;
+    }
+    /* After a full disk, the file would count as emptied. */
+    const int error = errno;
+    (void)unlink(path);
+    errno = error;
+    return false;
+}
+
+bool state_files_emptied(struct state_files *f, const char *name)
+{
+    struct stat s;
+    return stat(state_files_path(f, name), &s) == 0 && S_ISREG(s.st_mode) &&
+           s.st_size == 0 && s.st_mtime != UNTOUCHED_S;
 }
 
 size_t state_files_read(struct state_files *f, const char *name, uint8_t *out,

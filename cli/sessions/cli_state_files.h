@@ -26,5 +26,8 @@ MUST_USE bool state_files_write(struct state_files *f, const char *name,
 /* Returns the number of bytes read; 0 if the file is missing. */
 size_t state_files_read(struct state_files *f, const char *name, uint8_t *out,
                         size_t out_max);
+/* True if a command has made the file empty. A file that began empty doesn't
+ * count: its state may only have failed to arrive, or be another run's. */
+bool state_files_emptied(struct state_files *f, const char *name);
 
 #endif

@@ -5,9 +5,9 @@
 #include <string.h>
 
 #include "cli/jobs/cli_run_state.h"
+#include "cli/sessions/cli_term_state.h"
 #include "cli/state/cli_keys.h"
-#include "client/calls/calls.h"
-#include "host/system_clock.h"
+#include "client/names/slot_names.h"
 #include "proto/published.h"
 #include "proto/text/digits.h"
 
@@ -69,16 +69,20 @@ int cli_save_progress(struct cli *c)
     if (rc != CLI_DONE) {
         return rc;
     }
-    const struct baton_scope scope = cli_scope_view(&term.scope);
+    const char *key = getenv("BATON_JOB_KEY");
+    if (key == NULL && getenv("BATON_PARTITION") != NULL &&
+        (term.scope.device[0] == '\0' ||
+         strcmp(term.scope.device, SLOT_DEVICE) == 0)) {
+        return cli_usage(c, "a lock inside a partition's command has no state: "
+                            "call baton save outside the inner baton elect");
+    }
+    state = run_state_wrap(key, state);
+    const struct baton_handover h = {.scope = cli_scope_view(&term.scope),
+                                     .epoch = term.epoch,
+                                     .state = state.data,
+                                     .state_n = state.n};
     struct baton_reply r = {0};
-    Pb__Path path = path_of(&scope);
-    Pb__SaveState op = PB__SAVE_STATE__INIT;
-    op.scope = &path;
-    op.epoch = term.epoch;
-    op.state = codec_binary(run_state_wrap(getenv("BATON_JOB_KEY"), state));
-    /* A term stays on one machine, so its clock orders the saves. */
-    op.sequence = system_clock_us(CLOCK_BOOTTIME);
-    (void)ops_command(c->b, NULL, &op.base, &r);
+    (void)term_state_save(c->b, NULL, &h, &r);
     return exit_by(c, &r);
 }
 

@@ -5,7 +5,9 @@
 #include <string.h>
 
 #include "cli/jobs/cli_run_state.h"
+#include "client/calls/calls.h"
 #include "client/system.h"
+#include "host/system_clock.h"
 #include "proto/backoff.h"
 
 #define FILE_NAME "state"
@@ -17,6 +19,8 @@ void term_state_open(struct term_state *s)
     if (s->open) {
         (void)setenv("BATON_STATE_FILE", state_files_path(&s->files, FILE_NAME),
                      1);
+    } else {
+        (void)unsetenv("BATON_STATE_FILE"); /* that of an elect around us */
     }
 }
 
@@ -89,39 +93,100 @@ void term_state_select(struct term_state *s, const struct cli *c,
     s->key = key;
 }
 
+enum baton_status term_state_save(struct baton *b,
+                                  const struct baton_call *call,
+                                  const struct baton_handover *h,
+                                  struct baton_reply *out)
+{
+    Pb__Path path = path_of(&h->scope);
+    Pb__SaveState op = PB__SAVE_STATE__INIT;
+    op.scope = &path;
+    op.epoch = h->epoch;
+    op.state = codec_binary((struct bytes){h->state, h->state_n});
+    /* A term stays on one machine, so its clock orders the saves. */
+    op.sequence = system_clock_us(CLOCK_BOOTTIME);
+    return ops_command(b, call, &op.base, out);
+}
+
+bool term_state_exceeds(const struct baton_reply *r)
+{
+    return r->status == BATON_LIMIT || r->reason == REASON_STATE_BYTES;
+}
+
+/* The cluster keeps the progress at a yield or close without a state. */
+static void erase_if_emptied(struct term_state *s, const struct cli *c,
+                             const struct baton_handover *held)
+{
+    if (!s->filed || !state_files_emptied(&s->files, FILE_NAME)) {
+        return;
+    }
+    const enum baton_status status = term_state_save(c->b, NULL, held, NULL);
+    /* UNSUPPORTED: an older cluster has no progress. */
+    if (status != BATON_OK && status != BATON_UNSUPPORTED) {
+        char text[96];
+        (void)snprintf(text, sizeof text, "can't erase the saved progress: %s",
+                       status_name(status));
+        cli_say(c, text);
+    }
+}
+
 void term_state_yield(struct term_state *s, const struct cli *c,
+                      const struct baton_handover *held,
                       struct baton_handover h)
 {
     const struct bytes state = read_content(s);
     struct baton_reply r = {0};
-    s->filed = false;
+    erase_if_emptied(s, c, held);
     h.state = state.data;
     h.state_n = state.n;
     enum baton_status status = baton_yield(c->b, NULL, &h, &r);
-    if (status == BATON_LIMIT && state.n > 0) {
+    if (term_state_exceeds(&r) && state.n > 0) {
         say_lost(c, r.message);
         baton_reply_free(&r);
+        s->filed = false;
         h.state_n = 0;
         status = baton_yield(c->b, NULL, &h, &r);
     }
-    if (status != BATON_OK) {
+    if (status == BATON_OK) {
+        s->filed = false;
+    } else {
         (void)cli_fail(c, status, r.message);
     }
     baton_reply_free(&r);
 }
 
+/* A close names no epoch. The session may have lost the baton and got it again,
+ * with the events still on their way. */
+static bool is_over(const struct cli *c, const struct baton_handover *held)
+{
+    const struct baton_query q = {.scope = held->scope, .epoch = held->epoch};
+    struct baton_reply r = {0};
+    const bool over = baton_verify(c->b, NULL, &q, &r) == BATON_OK && !r.valid;
+    baton_reply_free(&r);
+    return over;
+}
+
 void term_state_leave(struct term_state *s, const struct cli *c,
                       const struct baton_handover *held)
 {
-    const struct bytes state = read_content(s);
-    if (state.n == 0 || baton_leads_ms(c->b, held) == 0) {
+    if (!s->filed || baton_leads_ms(c->b, held) == 0) {
         return;
     }
-    const enum baton_status status =
-        baton_session_close(c->b, NULL, held->session, state.data, state.n);
-    if (status != BATON_OK) {
-        say_lost(c, status == BATON_LIMIT
-                        ? "the file exceeds a limit, such as state_bytes_max"
-                        : status_name(status));
+    erase_if_emptied(s, c, held);
+    const struct bytes state = read_content(s);
+    if (state.n == 0) {
+        return;
     }
+    if (is_over(c, held)) {
+        say_lost(c, "the term is over");
+        return;
+    }
+    struct baton_reply r = {0};
+    Pb__CloseSession op = PB__CLOSE_SESSION__INIT;
+    op.session = held->session;
+    op.state = codec_binary(state);
+    if (ops_command(c->b, NULL, &op.base, &r) != BATON_OK) {
+        say_lost(c, r.message);
+    }
+    baton_reply_free(&r);
 }

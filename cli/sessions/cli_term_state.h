@@ -30,11 +30,22 @@ MUST_USE bool term_state_fetch(struct term_state *s, const struct cli *c,
 void term_state_select(struct term_state *s, const struct cli *c,
                        const char *key);
 /* Yields with the file's content, or without it if that is refused. Reports a
- * failure. */
+ * failure, after which term_state_leave() still has the content. */
 void term_state_yield(struct term_state *s, const struct cli *c,
+                      const struct baton_handover *held,
                       struct baton_handover h);
-/* If the file has content, closes the holder's session with it. */
+/* If the file has content, closes the holder's session with it. Like a
+ * yield, it erases the saved progress if COMMAND has emptied the file. */
 void term_state_leave(struct term_state *s, const struct cli *c,
                       const struct baton_handover *held);
+
+/* Saves `h->state` as the term's progress; an empty one erases it. `call` and
+ * `out` are as in the library's calls. */
+enum baton_status term_state_save(struct baton *b,
+                                  const struct baton_call *call,
+                                  const struct baton_handover *h,
+                                  struct baton_reply *out);
+/* True if a limit has refused the state of a call. */
+bool term_state_exceeds(const struct baton_reply *r);
 
 #endif

@@ -20,6 +20,7 @@
 #include "cli/sessions/cli_guard.h"
 #include "cli/sessions/cli_name.h"
 #include "cli/sessions/cli_state_files.h"
+#include "cli/sessions/cli_term_state.h"
 #include "client/events.h"
 #include "client/system.h"
 #include "host/descriptors.h"
@@ -212,6 +213,9 @@ static void yield(struct working *w, struct partition *p)
     if (h.state_n > BATON_STATE_BYTES_MAX) {
         yield_without_state(w, p, h.epoch, "the file has more than 64 KiB");
         return;
+    }
+    if (p->filed == h.epoch && state_files_emptied(&w->states, p->name)) {
+        (void)term_state_save(w->c->b, &unawaited, &h, NULL);
     }
     const struct baton_call call = call_about(w, p, h.epoch);
     p->asking = baton_yield(w->c->b, &call, &h, NULL) == BATON_OK;
@@ -558,15 +562,19 @@ static bool leave_state(struct working *w, const struct partition *p)
     op.epoch = p->epoch;
     op.state = codec_binary((struct bytes){state, n});
     op.stopped = true;
-    const enum baton_status status =
-        n == 0 ? BATON_OK : ops_command(w->c->b, NULL, &op.base, &r);
+    enum baton_status status = BATON_OK;
+    if (n > 0) {
+        status = ops_command(w->c->b, NULL, &op.base, &r);
+    } else if (state_files_emptied(&w->states, p->name)) {
+        status = term_state_save(w->c->b, NULL, &h, &r);
+    }
     if (status != BATON_OK) {
         (void)fprintf(stderr, "baton: %s is left without its state: %s\n",
                       p->name, r.message);
     }
+    const bool exceeds = term_state_exceeds(&r);
     baton_reply_free(&r);
-    return status == BATON_OK || status == BATON_LIMIT ||
-           status == BATON_STALE_EPOCH;
+    return status == BATON_OK || exceeds || status == BATON_STALE_EPOCH;
 }
 
 /* Leaves the states that no successor has asked for. */
@@ -579,6 +587,7 @@ static void leave_states(struct working *w)
     for (struct partition *p = w->all; p < w->all + w->o->partitions_n; p++) {
         if (p->epoch > p->given_up && p->filed == p->epoch &&
             !leave_state(w, p)) {
+            cli_say(w->c, "any later partitions are left without theirs, too");
             return;
         }
     }

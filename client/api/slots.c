@@ -17,12 +17,14 @@
 #include "client/names/names.h"
 #include "client/names/slot_names.h"
 #include "client/system.h"
+#include "proto/backoff.h"
 #include "proto/feature.h"
 #include "proto/text/utf8.h"
 
 #define NO_SLOT  (-1)
 #define RETRY_MS 500
-/* A hand-off that we accepted has failed if it takes this long. */
+/* No event tells us that an accepted hand-off has failed, so we ask this often.
+ */
 #define HANDOFF_MS       10000
 #define CAPABILITIES_MAX 32
 #define SUFFIX_BYTES     17 /* '#' and 64 bits in hex */
@@ -32,6 +34,7 @@ enum contender_call {
     CONTENDER_QUIET,
     CONTENDER_OPENS,
     CONTENDER_REPORTS, /* its features */
+    CONTENDER_CHECKS,  /* whether its hand-off still runs */
     CONTENDER_CLOSES
 };
 
@@ -47,6 +50,7 @@ struct contender {
     /* An offer that lapses gives the session a cooldown, in which its slot
      * could stay empty. So it's spent at this time. 0: it had no offer. */
     uint64_t lapse_ms;
+    bool accepted;       /* that offer; it lasts while the hand-off runs */
     uint64_t told_epoch; /* of the last grant that the program has got */
 };
 
@@ -94,6 +98,10 @@ static enum baton_status make_call(struct baton_slots *s, int slot,
         op.unseen_from = s->contenders[slot].told_epoch + 1;
         return ops_command(s->b, &call, &op.base, NULL);
     }
+    if (what == CONTENDER_CHECKS) {
+        const struct baton_query q = {.scope = scope_of(s, slot)};
+        return baton_leader(s->b, &call, &q, NULL);
+    }
     if (what == CONTENDER_REPORTS) {
         return baton_session_features(s->b, &call, session, s->features,
                                       s->features_n);
@@ -121,7 +129,14 @@ static enum contender_call needed(struct baton_slots *s, int slot,
     if (c->session == 0) {
         c->spent = false;
         c->lapse_ms = 0;
+        c->accepted = false;
         return waits ? CONTENDER_OPENS : CONTENDER_QUIET;
+    }
+    /* A holder with stop_ms may take hours to yield, and closing its successor
+     * would fail the hand-off. */
+    if (waits && c->accepted && !c->spent && now_ms >= c->lapse_ms) {
+        c->lapse_ms = s->accepted_ms = now_ms + HANDOFF_MS;
+        return CONTENDER_CHECKS;
     }
     if (slot != s->chosen) {
         c->spent |= !waits || (c->lapse_ms != 0 && now_ms >= c->lapse_ms);
@@ -176,6 +191,19 @@ static void unchoose(struct baton_slots *s)
     s->told = false;
 }
 
+static void note_check(struct baton_slots *s, struct contender *c,
+                       const struct baton_event *e)
+{
+    const bool goes_on =
+        e->status == BATON_OK
+            ? e->reply->handing_over || e->reply->session == c->asked
+            : status_is_temporary(e->status);
+    if (c->accepted && !goes_on) {
+        c->accepted = false;
+        c->lapse_ms = s->accepted_ms = client_now_ms();
+    }
+}
+
 /* The take_ functions return true if the program gets the event. */
 static bool take_answer(struct baton_slots *s, struct baton_event *e)
 {
@@ -185,6 +213,10 @@ static bool take_answer(struct baton_slots *s, struct baton_event *e)
     struct contender *c = &s->contenders[e->tag - BATON_SLOTS_TAG];
     const enum contender_call call = c->call;
     c->call = CONTENDER_QUIET;
+    if (call == CONTENDER_CHECKS) {
+        note_check(s, c, e);
+        return false;
+    }
     if (call == CONTENDER_OPENS && e->status == BATON_OK) {
         note_session(c, e->reply->id);
         s->reported = BATON_OK;
@@ -242,8 +274,10 @@ static void take_offer(struct baton_slots *s, struct contender *c,
     const uint64_t now_ms = client_now_ms();
     const struct baton_call call = {.tag = ANSWER_TAG};
     c->lapse_ms = now_ms + e->deadline_ms;
-    if (s->chosen == NO_SLOT && !c->spent && now_ms >= s->accepted_ms &&
-        baton_answer(s->b, &call, e, true) == BATON_OK) {
+    c->accepted = s->chosen == NO_SLOT && !c->spent &&
+                  now_ms >= s->accepted_ms &&
+                  baton_answer(s->b, &call, e, true) == BATON_OK;
+    if (c->accepted) {
         s->accepted_ms = now_ms + HANDOFF_MS;
         c->lapse_ms = s->accepted_ms;
     }

@@ -1,10 +1,13 @@
 """`baton elect`: limited waits, order, slow stops, progress and retries."""
 import signal
+import socket
 
 from commands import Commands
-from lab import Lab, Relay, equal, run, until
+from lab import Lab, Process, Relay, equal, run, until
 
 HELD = 75
+SAVE = 'echo 7 > "$BATON_STATE_FILE"; baton save; '
+EXIT_WITH_STATE = 'exit $(cat "$BATON_STATE_FILE")'
 
 
 def held_differs_from_unreachable(lab: Lab) -> None:
@@ -120,8 +123,115 @@ def a_failing_partition_is_retried_and_shown(lab: Lab) -> None:
           sh.start(worker, 'exit $(cat "$BATON_STATE_FILE")').ended(), 8)
 
 
+def begin_hand_off(sh: Commands, lock: str,
+                   stop: str) -> tuple[Process, Process]:
+    """Returns a holder that has saved 7 and now runs `stop`, and its successor,
+    which exits with its state."""
+    holder = sh.start(lock + ' --stop-timeout 5m', SAVE + f"""
+        trap 'note stops; {stop}; exit 0' TERM
+        note $BATON_SCOPE; sleep 600 & wait""")
+    group = '/'.join(until('it leads', sh.notes)[0].split('/')[:2])
+    successor = sh.start(lock, EXIT_WITH_STATE)
+    sh.await_sessions(group, 2)
+    to = max(sh.lab.sessions(sh.cluster, group),
+             key=lambda one: int(one['session']))
+    sh.lab.background(sh.cluster, 'handoff', group, to['device'], '--to',
+                      to['session'])
+    sh.noted('stops')
+    return holder, successor
+
+
+def the_successor_of_a_slot_outwaits_a_slow_stop(lab: Lab) -> None:
+    sh = Commands(lab, lab.cluster(1))
+    # The successor first doubts the hand-off after 10 s.
+    holder, successor = begin_hand_off(
+        sh, 'elect jobs/a --slots 1', 'sleep 12; echo 8 > "$BATON_STATE_FILE"')
+    holder.ended(60)
+    assert 'CONFLICT' not in holder.said(), holder.said()
+    equal('state', successor.ended(), 8)
+
+
+def a_refused_yield_keeps_the_state(lab: Lab) -> None:
+    sh = Commands(lab, lab.cluster(1))
+    holder, successor = begin_hand_off(
+        sh, 'elect jobs/a', 'await end; echo 8 > "$BATON_STATE_FILE"')
+    successor.signal(signal.SIGTERM)
+    sh.await_sessions('jobs/a', 1)
+    sh.allow('end')
+    holder.ended()
+    assert 'CONFLICT' in holder.said(), holder.said()
+    equal('state', sh.start('elect jobs/a', EXIT_WITH_STATE).ended(), 8)
+
+
+def a_long_state_is_reported_and_spoils_no_other(lab: Lab) -> None:
+    sh = Commands(lab, lab.cluster(1))
+    lab.baton(sh.cluster, 'policy', 'set', 'jobs', '-',
+              stdin='{"state_bytes_max": 100}')
+    fill = 'seq 100 > "$BATON_STATE_FILE"'
+    yielder, successor = begin_hand_off(sh, 'elect jobs/a', fill)
+    equal('the saved progress', successor.ended(), 7)
+    lock = 'elect jobs/c --partitions 2 --tab t'
+    worker = sh.start(lock, f"""
+        [ $BATON_PARTITION = 0 ] && {fill} && await written && exit
+        echo 8 > "$BATON_STATE_FILE"; touch written; sleep 600""")
+    worker.ended()
+    equal('the other partition', sh.start(
+        lock, '[ $BATON_PARTITION = 0 ] && sleep 600; ' + EXIT_WITH_STATE
+    ).ended(), 8)
+    for one in (yielder, worker, sh.start('elect jobs/b', fill)):
+        one.ended()
+        equal(one.said(), one.said().count('without its state'), 1)
+        assert '100' in one.said(), one.said()
+
+
+def an_emptied_file_erases_the_progress(lab: Lab) -> None:
+    sh = Commands(lab, lab.cluster(1))
+    empty = ': > "$BATON_STATE_FILE"'
+    equal('a yield', begin_hand_off(sh, 'elect jobs/a', empty)[1].ended(), 0)
+    for lock in ('elect jobs/b', 'elect jobs/c --slots 1',
+                 'elect jobs/d --partitions 1'):
+        sh.start(lock, SAVE + empty).ended()
+        equal(lock, sh.start(lock, EXIT_WITH_STATE).ended(), 0)
+    lock = 'elect jobs/e --partitions 2'
+    sh.start(lock, f'{SAVE}{empty}; note emptied; sleep 600')
+    until('both are empty', lambda: sh.notes().count('emptied') == 2)
+    equal('a partition moves', sh.start(lock, EXIT_WITH_STATE).ended(), 0)
+
+
+def a_former_holder_leaves_no_state(lab: Lab) -> None:
+    sh = Commands(lab, lab.cluster(1))
+    former = sh.start('elect jobs/a --ttl 1m', SAVE + """
+        echo 8 > "$BATON_STATE_FILE"; note leads; await end; note ends""")
+    sh.noted('leads')
+    other = sh.start('elect jobs/a', 'await never')
+    sh.await_sessions('jobs/a', 2)
+    former.signal(signal.SIGSTOP)
+    sh.allow('end')
+    sh.noted('ends')
+    lab.baton(sh.cluster, 'demote', 'jobs/a', socket.gethostname(),
+              '--reason', 'test')
+    other.signal(signal.SIGTERM)
+    sh.await_sessions('jobs/a', 1)
+    former.signal(signal.SIGCONT)
+    former.ended()
+    equal('state', sh.start('elect jobs/a', EXIT_WITH_STATE).ended(), 7)
+
+
+def a_lock_in_a_partition_saves_nothing(lab: Lab) -> None:
+    sh = Commands(lab, lab.cluster(1))
+    for inner, code in (('elect jobs/b', 1), ('elect jobs/c --slots 1', 1),
+                        ('once jobs/d --key k', 0)):
+        equal(inner, sh.start('elect jobs/a --partitions 1',
+                              f'baton {inner} -- baton save').ended(), code)
+
+
 if __name__ == '__main__':
     run([held_differs_from_unreachable, another_machine_gets_its_turn,
          a_slow_stop_keeps_the_state,
          progress_outlasts_a_crash_and_the_value_does_not,
-         a_failing_partition_is_retried_and_shown])
+         a_failing_partition_is_retried_and_shown,
+         the_successor_of_a_slot_outwaits_a_slow_stop,
+         a_refused_yield_keeps_the_state,
+         a_long_state_is_reported_and_spoils_no_other,
+         an_emptied_file_erases_the_progress, a_former_holder_leaves_no_state,
+         a_lock_in_a_partition_saves_nothing])

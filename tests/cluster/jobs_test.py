@@ -149,6 +149,9 @@ def a_waiting_command_takes_over(lab: Lab) -> None:
           [('finished', None), ('failed', 'exit code 7'), ('lost', None)])
     sh.start('once jobs/a --key next', tell).ended()
     equal('runs', sh.notes(), ['saved', 'k 2 row', 'k 3 row 2', 'next 1'])
+    lab.baton(sh.cluster, 'jobs', 'jobs/a', '--retire')
+    sh.start(once + '1', tell).ended()
+    equal('a retired job has no progress', sh.notes()[-1], 'k 1')
     equal('files left', list(sh.folder.glob('baton-elect-*')), [])
 
 
