@@ -542,7 +542,7 @@ void session_close(struct apply *a, const Pb__Command *command)
         return;
     }
     a->out->reply.id = c->session;
-    election_session_closes(a, s, c);
+    const struct bytes state = election_session_closes(a, s, c);
     if (c->detach && session_is_worker(session_at(a->r, s)) &&
         lease_part_with(a, s)) {
         return;
@@ -552,7 +552,7 @@ void session_close(struct apply *a, const Pb__Command *command)
     former_closes(a, s);
     mark_deleted(a->r, s);
     partitions_leave(a, &s, 1);
-    close_one(a, s, CAUSE_CLOSED, (struct bytes){c->state.data, c->state.len});
+    close_one(a, s, CAUSE_CLOSED, state);
 }
 
 /* True if the attach could undo a later one. */

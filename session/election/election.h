@@ -125,8 +125,8 @@ void election_check_scope(const struct registry *r, struct scope_ref ref);
 /* The command SaveState. */
 void election_save(struct apply *a, const Pb__Command *command);
 /* Prepares the states that a session leaves. Call it before its client's close
- * changes anything. */
-void election_session_closes(struct apply *a, slot session,
-                             const Pb__CloseSession *c);
+ * changes anything. Returns the state for the successor. */
+struct bytes election_session_closes(struct apply *a, slot session,
+                                     const Pb__CloseSession *c);
 
 #endif

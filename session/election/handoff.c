@@ -469,26 +469,41 @@ static void pass_state(struct registry *r, struct scope_ref ref)
     }
 }
 
+static bool is_unseen(const struct registry *r, struct scope_ref ref,
+                      const Pb__CloseSession *c)
+{
+    const struct scope *scope = scope_at(r, ref);
+    return c->unseen_from != 0 && scope->holder_session == c->session &&
+           scope->epoch >= c->unseen_from;
+}
+
 static void pass_unseen(struct registry *r, struct scope_ref ref,
                         const Pb__CloseSession *c)
 {
-    const struct scope *scope = scope_at(r, ref);
-    if (scope->holder_session == c->session && scope->epoch >= c->unseen_from) {
+    if (is_unseen(r, ref, c)) {
         pass_state(r, ref);
     }
 }
 
-void election_session_closes(struct apply *a, slot session,
-                             const Pb__CloseSession *c)
+struct bytes election_session_closes(struct apply *a, slot session,
+                                     const Pb__CloseSession *c)
 {
     struct registry *r = a->r;
     const struct session *s = session_at(r, session);
     const struct scope_ref group = {.group = device_at(r, s->device)->group};
-    if (scope_at(r, group)->holder_session == s->id) {
-        progress_replace(a, group, (struct bytes){c->state.data, c->state.len});
+    struct bytes state = {c->state.data, c->state.len};
+    if (a->version < COMMAND_VERSION_WORK) {
+        return state;
     }
-    if (c->unseen_from == 0 || a->version < COMMAND_VERSION_WORK) {
-        return;
+    if (is_unseen(r, group, c) && progress_state_bytes(r, group) != 0) {
+        /* The session's state is from an earlier term than the grant's. */
+        state.n = 0;
+    }
+    if (scope_at(r, group)->holder_session == s->id) {
+        progress_replace(a, group, state);
+    }
+    if (c->unseen_from == 0) {
+        return state;
     }
     pass_unseen(r, group, c);
     pass_unseen(r, (struct scope_ref){group.group, s->device}, c);
@@ -496,6 +511,7 @@ void election_session_closes(struct apply *a, slot session,
          p != 0; p = device_at(r, p)->next) {
         pass_unseen(r, (struct scope_ref){group.group, p}, c);
     }
+    return state;
 }
 
 /* The worker keeps the partition until it closes, unless a hand-off waits. */
@@ -538,6 +554,15 @@ static void drop_outdated(struct registry *r, struct scope_ref ref)
     scope_schedule(r, ref);
 }
 
+/* True if the partition's worker has stopped and left its last state, which a
+ * delayed save must not replace. */
+static bool has_left(const struct registry *r, struct scope_ref ref)
+{
+    const struct scope_extra *e = scope_extra(r, scope_at(r, ref));
+    return scope_is_partition(r, ref) && e != NULL && e->state != 0 &&
+           e->state_epoch == 0;
+}
+
 void election_save(struct apply *a, const Pb__Command *command)
 {
     const Pb__SaveState *c = command->save_state;
@@ -557,6 +582,8 @@ void election_save(struct apply *a, const Pb__Command *command)
         apply_refuse(a, BATON_INVALID, REASON_STATE_BYTES, max);
     } else if (c->stopped) {
         leave_state(a, ref, (struct bytes){c->state.data, c->state.len});
+    } else if (has_left(a->r, ref)) {
+        apply_refuse(a, BATON_STALE_EPOCH, REASON_EPOCH_CURRENT, 0);
     } else {
         progress_save(a, ref, c);
         if (a->out->reply.status == BATON_OK) {
