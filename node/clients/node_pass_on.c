@@ -143,6 +143,7 @@ static enum baton_status status_if_lost(const Pb__ClientRequest *request)
 /* libbaton repeats its request by itself, but an HTTP client waits. */
 static void give_up(struct node *n, struct passed_on *p)
 {
+    n->passed_on.missed = max_u64(n->passed_on.missed, p->after);
     if (p->http) {
         node_http_refuse(n, p->conn, BATON_BUSY, REASON_NONE, 0);
     }
@@ -168,7 +169,9 @@ bool node_pass_on(struct node *n, uint64_t conn,
         return false;
     }
     const raft_id leader = leader_to_ask(n);
-    if (leader == 0) {
+    /* A node whose disk hangs returns no answer. The heartbeats that it passed
+     * on would keep the batons of a client that has no right to use them. */
+    if (leader == 0 || n->applied < n->passed_on.missed) {
         return false;
     }
     Pb__PassedOn passed = PB__PASSED_ON__INIT;

@@ -49,6 +49,8 @@ struct passed_on_requests {
     raft_id to;          /* the leader that was asked last; 0: none waits */
     uint32_t held_n;     /* answers that wait */
     size_t held_bytes;
+    /* The newest revision for which an answer has waited in vain. */
+    raft_index missed;
 };
 
 void node_passed_on_init(struct node *n, const struct peer_self *me);
