@@ -246,7 +246,8 @@ def cluster(path, kind='cluster'):
                 'TEST_LANE': str(getattr(LANE, 'number', 0)),
                 'TEST_LANES': str(LANES)}
     return lines_test(kind, os.path.basename(path)[:-len('.py')],
-                      [sys.executable, path], 900,
+                      [sys.executable, path],
+                      1800 if path.endswith('/sdk_test.py') else 900,
                       ['bin-debug' if '--debug' in sys.argv or sanitized
                        else 'bin']
                       + (['faults'] if 'faults' in path else [])

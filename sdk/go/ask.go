@@ -4,6 +4,7 @@ import (
 	"context"
 	"encoding/json"
 	"fmt"
+	"strings"
 	"time"
 )
 
@@ -11,16 +12,28 @@ import (
 const operatorWait = 30 * time.Second
 
 // Scope is a user's group or a room, or with Device one device of it.
-type Scope struct {
-	User, Device, Room string
-	// Partition, or Slot with its Pool, names that baton of the group instead.
-	Partition, Slot *int
-	Pool            string
+type Scope struct{ User, Device, Room string }
+
+// Apps write a Scope without field names, so it can't get more fields. Instead,
+// Device holds a kind, a number and a pool, parted by a byte that no name has.
+const scopeMark = "\x00"
+
+// PartitionScope names a partition for Leader, Verify and Demote. Its Device is opaque.
+func PartitionScope(group string, partition int) Scope {
+	return Scope{User: group, Device: fmt.Sprint("partition", scopeMark, partition, scopeMark)}
+}
+
+// SlotScope does the same for a slot. The default pool is "".
+func SlotScope(group, pool string, slot int) Scope {
+	return Scope{User: group, Device: fmt.Sprint("slot", scopeMark, slot, scopeMark, pool)}
 }
 
 func (s Scope) fields() fields {
-	body := fields{}.with(fields{"user": s.User, "room": s.Room, "device": s.Device})
-	return body.with(fields{"partition": s.Partition, "slot": s.Slot, "pool": s.Pool})
+	body := fields{}.with(fields{"user": s.User, "room": s.Room})
+	if p := strings.SplitN(s.Device, scopeMark, 3); len(p) == 3 && (p[0] == "partition" || p[0] == "slot") {
+		return body.with(fields{p[0]: json.Number(p[1]), "pool": p[2]})
+	}
+	return body.with(fields{"device": s.Device})
 }
 
 // Tab is a page or a worker.
@@ -288,7 +301,8 @@ func (c *Client) write(ctx context.Context, body fields, o WriteOptions) (uint64
 		if body["user"] != s.User {
 			return 0, fmt.Errorf("baton: a term of %q fences only the state of that group", s.User)
 		}
-		o.Epoch, o.Partition, o.Slot, o.Pool = o.Term.Epoch, s.Partition, s.Slot, s.Pool
+		o.Epoch, o.Partition, o.Slot, o.Pool = o.Term.Epoch, nil, nil, ""
+		body.with(s.fields())
 	}
 	body.with(fields{"partition": o.Partition, "slot": o.Slot, "pool": o.Pool})
 	body.with(fields{"if_revision": o.IfRevision, "epoch": o.Epoch, "leader_only": o.LeaderOnly})

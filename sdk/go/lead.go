@@ -106,6 +106,10 @@ func (s *candidate) lead(ctx context.Context, work Work) (err error) {
 	term.extend(until)
 	stopRenewals := s.startRenewals(term, won)
 	defer func() {
+		if term.mustErase() {
+			limit := shorter(s.ttl, s.client.options.Timeout)
+			_ = s.fork().call(context.Background(), sessionsPath, term.saveRequest(nil), 0, limit, &struct{}{})
+		}
 		s.leaving.Store(true)
 		if refused := s.leave(won.Session, stateWithKey(term.State(), term.runKey)); err == nil {
 			err = refused

@@ -141,13 +141,21 @@ func (j *onceCall) lookAgain(ctx context.Context) error {
 	return nil
 }
 
-func (j *onceCall) settle(ctx context.Context) error {
+// ask repeats look within the wait's limit.
+func (j *onceCall) ask(ctx context.Context) error {
 	for err := j.look(ctx); err != nil; err = j.look(ctx) {
 		if err = j.waiting.retry(ctx, j.route, err); err != nil {
 			return err
 		}
 	}
 	j.waiting.undecided = 0
+	return nil
+}
+
+func (j *onceCall) settle(ctx context.Context) error {
+	if err := j.ask(ctx); err != nil {
+		return err
+	}
 	for pauses := (backoff{}); !j.isSettled(); {
 		if err := j.takeTurn(ctx); err != nil || j.isSettled() {
 			return err
@@ -182,6 +190,11 @@ func (j *onceCall) takeTurn(ctx context.Context) error {
 	switch {
 	case err == errSettled:
 		return nil
+	case err == ErrHeld && !j.isSettled() && !o.Skip:
+		// The key may have finished during the wait, while another one has the lock now.
+		if failure := j.ask(ctx); failure != nil || j.isSettled() {
+			return failure
+		}
 	case err == nil && !j.isSettled():
 		return ctx.Err()
 	}
@@ -205,6 +218,7 @@ func (j *onceCall) begin(ctx context.Context, term *Term) (*Run, error) {
 	}
 	term.runKey = answer.Key
 	_ = term.SetState(stateOfKey(term.State(), answer.Key))
+	term.hadState.Store(len(term.State()) > 0)
 	return &Run{Term: term, Key: answer.Key, Attempt: answer.Attempt}, nil
 }
 

@@ -107,7 +107,9 @@ func (p *part) mayBegin() bool {
 }
 
 // hasUnsavedState reports whether a close could lose this part's state.
-func (p *part) hasUnsavedState() bool { return !p.saved && (p.unread || len(p.State()) > 0) }
+func (p *part) hasUnsavedState() bool {
+	return !p.saved && (p.unread || len(p.State()) > 0 || p.mustErase())
+}
 
 // A worker lasts for one session. It sends one request at a time, because each
 // renews the session and lists all partitions: so the last answer is the truth.
@@ -239,6 +241,8 @@ func (w *worker) next() (fields, *part) {
 		return w.opening, nil
 	case leaving && !w.keep && !w.weightless:
 		return fields{"op": "update", "session": w.handle, "weight": 0}, nil
+	case due != nil && due.mustErase():
+		return due.saveRequest(nil), due
 	case due != nil:
 		body := fields{"op": "yield", "session": w.handle, "partition": due.Partition, "epoch": due.Epoch}
 		if state := due.State(); len(state) > 0 {
@@ -246,7 +250,7 @@ func (w *worker) next() (fields, *part) {
 		}
 		return body, due
 	case leaving && !busy && unsaved != nil && (w.justListed || now()-w.listed < w.wait):
-		return unsaved.saveRequest(unsaved.State()).with(fields{"stopped": true}), unsaved
+		return unsaved.saveRequest(unsaved.State()).with(fields{"stopped": !unsaved.mustErase()}), unsaved
 	case unread != nil:
 		return fields{"op": "renew", "session": w.handle, "partition": unread.Partition}, unread
 	}
@@ -270,9 +274,12 @@ func (w *worker) saveStopped(body fields, p *part) {
 	ctx, a := context.Background(), w.attempt(0, w.until)
 	a.expects = "{"
 	w.calm, w.justListed = false, false
-	if err := w.post(ctx, sessionsPath, body, a, &struct{}{}); err == nil {
+	switch err := w.post(ctx, sessionsPath, body, a, &struct{}{}); {
+	case err != nil && w.retry(ctx, err) == nil:
+	case err == nil || p.mustErase():
 		p.saved, w.stalledSince = true, 0
-	} else if w.retry(ctx, err) != nil {
+		p.hadState.Store(false)
+	default:
 		p.saveRefused, w.saveRefusal = true, shown(err)
 	}
 }
@@ -303,6 +310,7 @@ func (w *worker) survives(woken context.Context, err error, body fields, p *part
 	case body["state_base64"] != nil && !e.passes() && e.Code != 401:
 		w.client.report(err)
 		_ = p.SetState(nil)
+		p.hadState.Store(false) // the saved progress stays
 	case now() < w.until:
 		// The right outlasts any error, and another relay may renew it.
 		w.moveOn(woken, err)
@@ -347,7 +355,9 @@ func (w *worker) take(answer *role, sent time.Duration, asked *part) bool {
 			p.extend(w.until)
 		case fresh && p.mayBegin():
 			p.retryAt = 0
+			hadState := p.hadState.Load()
 			p.Term = w.newTerm(w.ctx, w.handle, item, p.State())
+			p.hadState.CompareAndSwap(false, hadState)
 			p.extend(w.until)
 			p.busy.Store(true)
 			w.running.Add(1)

@@ -44,6 +44,8 @@ type Term struct {
 	state  atomic.Pointer[Payload]
 	ending sync.Once
 	reason error
+
+	hadState atomic.Bool // it began with a state or has saved one
 }
 
 // Work runs for one term. Its context ends before another worker can lead.
@@ -54,8 +56,13 @@ func (s *session) newTerm(ctx context.Context, handle string, grant *role, state
 	t := &Term{Epoch: grant.Epoch, Slot: grant.Slot, Partition: grant.Partition, session: s, handle: handle}
 	t.ctx, t.cancel = context.WithCancel(ctx)
 	t.state.Store(&state)
+	t.hadState.Store(len(state) > 0)
 	return t
 }
+
+// mustErase reports whether an empty save is due, because a yield or close without
+// a state leaves the saved one. Older relays and clusters refuse it, but have none.
+func (t *Term) mustErase() bool { return t.hadState.Load() && len(t.State()) == 0 }
 
 // Check returns nil while the term lasts, and then the reason of its end.
 func (t *Term) Check() error {
@@ -95,6 +102,7 @@ func (t *Term) Save(ctx context.Context, value any) error {
 	if err != nil {
 		return err
 	}
+	t.hadState.CompareAndSwap(false, len(state) > 0)
 	t.saving.Lock()
 	before, body := t.state.Swap(&state), t.saveRequest(state)
 	t.saving.Unlock()
@@ -125,9 +133,9 @@ func (t *Term) Verify(ctx context.Context) (bool, error) {
 func (t *Term) scope() Scope {
 	switch s := t.session; {
 	case s.hasPartitions:
-		return Scope{User: s.group, Partition: &t.Partition}
+		return PartitionScope(s.group, t.Partition)
 	case s.slots > 0:
-		return Scope{User: s.group, Slot: &t.Slot, Pool: s.pool}
+		return SlotScope(s.group, s.pool, t.Slot)
 	default:
 		return Scope{User: s.group}
 	}
@@ -139,7 +147,10 @@ func (t *Term) request(op string) fields {
 }
 
 func (t *Term) saveRequest(state Payload) fields {
-	body := t.request("save").with(fields{"partition": t.scope().Partition})
+	body := t.request("save")
+	if t.session.hasPartitions {
+		body["partition"] = t.Partition
+	}
 	if len(state) > 0 {
 		body["state_base64"] = stateWithKey(state, t.runKey)
 	}

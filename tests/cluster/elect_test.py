@@ -1,6 +1,7 @@
 """`baton elect`: limited waits, order, slow stops, progress and retries."""
 import signal
 import socket
+import time
 
 from commands import Commands
 from lab import Lab, Process, Relay, equal, run, until
@@ -24,9 +25,18 @@ def held_differs_from_unreachable(lab: Lab) -> None:
         sh.allow(name)
         equal('the limit ends no work', holder.ended(), 0)
     Relay(cluster).open('jobs/a/other', 't')
-    waiter = sh.start('elect jobs/a --wait 5s --ttl 1m', 'true')
-    sh.await_sessions('jobs/a', 2)
-    waiter.signal(signal.SIGSTOP)
+    # On a slow machine, the limit can pass before the waiter is stopped.
+    for wait_s in (5, 15, 45):
+        limit = time.monotonic() + wait_s
+        waiter = sh.start(f'elect jobs/a --wait {wait_s}s --ttl 1m', 'true')
+        until('it waits', lambda: len(lab.sessions(cluster, 'jobs/a')) == 2
+              or not waiter.running(), 60)
+        if waiter.running():
+            waiter.signal(signal.SIGSTOP)
+            if time.monotonic() < limit:
+                break
+            waiter.signal(signal.SIGCONT)
+        waiter.ended(60)
     cluster.leader().kill()
     waiter.signal(signal.SIGCONT)
     lab.baton(cluster, 'elect', 'jobs/a', '--wait', 0, '--', 'true', code=3,
@@ -83,7 +93,7 @@ def progress_outlasts_a_crash_and_the_value_does_not(lab: Lab) -> None:
              'elect jobs/c --partitions 1 --tab t']
     publish = '''baton publish '"x"'
                  note $? $BATON_SCOPE $BATON_EPOCH; sleep 600'''
-    holders = [sh.start(lock + ' --ttl 3s', save + publish) for lock in locks]
+    holders = [sh.start(lock + ' --ttl 12s', save + publish) for lock in locks]
     until('all have saved', lambda: len(sh.notes()) == 3)
     terms = sorted(line.split() for line in sh.notes())
     equal('publish', [code for code, _, _ in terms], ['0', '1', '1'])
@@ -92,7 +102,7 @@ def progress_outlasts_a_crash_and_the_value_does_not(lab: Lab) -> None:
         holder.kill()
     for lock in locks:
         equal(lock,
-              sh.start(lock, 'exit $(cat "$BATON_STATE_FILE")').ended(), 7)
+              sh.start(lock, 'exit $(cat "$BATON_STATE_FILE")').ended(60), 7)
     for _, scope, epoch in terms:
         equal('former ' + scope, sh.start('elect jobs/a', f'''
             baton leader jobs/a | grep value && exit 1

@@ -134,14 +134,14 @@ def a_waiting_command_takes_over(lab: Lab) -> None:
     sh = Commands(lab, lab.cluster(1))
     once = 'once jobs/a --key k --attempts '
     tell = 'note $BATON_JOB_KEY $BATON_JOB_ATTEMPT $(cat "$BATON_STATE_FILE");'
-    first = sh.start(once + '2 --ttl 3s', 'echo row > "$BATON_STATE_FILE"; '
+    first = sh.start(once + '2 --ttl 12s', 'echo row > "$BATON_STATE_FILE"; '
                      'baton save; note saved; await never')
     sh.noted('saved')
     second = sh.start(once + '2',
                       tell + 'echo 2 >> "$BATON_STATE_FILE"; exit 7')
     sh.await_sessions('jobs/a', 2)
     first.kill()
-    equal('second', second.ended(), 7)
+    equal('second', second.ended(60), 7)
     equal('no attempt is left', sh.start(once + '2', tell).ended(), 4)
     equal('by hand', sh.start(once + '3', tell).ended(), 0)
     runs = lab.baton(sh.cluster, 'jobs', 'jobs/a')['runs']

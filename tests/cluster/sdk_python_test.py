@@ -143,6 +143,20 @@ def programs_check_themselves(lab: Lab) -> None:
         ends_well(site.program(*words.split()))
 
 
+def requests_that_fail(lab: Lab) -> None:
+    site = Site(lab)
+    for name in ('a_slow_begin', 'a_limit_in_an_outage', 'last_states'):
+        ends_well(site.program(name))
+
+
+def an_exit_finishes_only_complete_jobs(lab: Lab) -> None:
+    site = Site(lab)
+    ends_well(site.program('jobs_at_an_exit'))
+    equal('outcomes', {job['job']: job['runs'][0]['outcome'] for job
+                       in site.relay.ok('/v1/jobs', op='list')['jobs']},
+          {'cut-short': 'failed', 'complete': 'finished'})
+
+
 def an_exit_hands_over(lab: Lab) -> None:
     site, state = Site(lab), ['still mine', True]
     for words in ('daemons', 'daemons gevent'):
@@ -164,7 +178,7 @@ def an_exit_hands_over(lab: Lab) -> None:
 def work_that_goes_on_keeps_its_right(lab: Lab) -> None:
     site = Site(lab)
     ends_well(process := site.program('deaf_work'))
-    assert 'is not handed over' in process.said(), process.said()
+    assert 'is not handed over after 2 s' in process.said(), process.said()
     assert site.leader()['holder']
 
 
@@ -182,4 +196,5 @@ def a_child_hides_no_dead_waiter(lab: Lab) -> None:
 if __name__ == '__main__':
     run([gunicorn_with_django, uvicorn, programs_check_themselves,
          an_exit_hands_over, work_that_goes_on_keeps_its_right,
+         requests_that_fail, an_exit_finishes_only_complete_jobs,
          a_child_hides_no_dead_waiter])

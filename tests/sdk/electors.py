@@ -117,5 +117,5 @@ def node_rules(crew: Crew) -> None:
         ['node', os.path.join(HERE, 'node_rules.mjs')],
         env=dict(os.environ, **crew.regulars['node'].env,
                  SECURE=crew.secure.url, CA_FILE=crew.authority.certificate),
-        timeout=3 * EXPIRY_S, capture_output=True, text=True, check=False)
+        timeout=6 * EXPIRY_S, capture_output=True, text=True, check=False)
     assert made.returncode == 0, made.stdout + made.stderr

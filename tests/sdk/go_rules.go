@@ -5,6 +5,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"io"
 	"net"
 	"net/http"
 	"reflect"
@@ -142,6 +143,46 @@ func electorsOutlastErrors(ctx context.Context, c *checker) {
 	c.equal("reports", reported.Load(), int32(1))
 }
 
+// Apps of 0.4.0 may rely on exactly these fields.
+var _ = baton.Scope(struct{ User, Device, Room string }{})
+
+func noStateErasesProgress(ctx context.Context, c *checker) {
+	for i := 0; i < 2; i++ {
+		stopping, stop := context.WithCancel(ctx)
+		work := func(_ context.Context, term *baton.Term) error {
+			defer stop()
+			c.equal("the state", string(term.State()), "")
+			c.is("a save", term.Save(ctx, 500), nil)
+			return term.SetState(nil)
+		}
+		c.is("partitions", client.LeadPartitions(stopping, "go-erase-parts", 1, baton.PartitionOptions{}, work), nil)
+		c.is("a lock", client.Lead(ctx, "go-erase", baton.LeadOptions{}, work), nil)
+	}
+}
+
+type transport func(*http.Request) (*http.Response, error)
+
+func (t transport) RoundTrip(r *http.Request) (*http.Response, error) { return t(r) }
+
+// The first answer is from before the key's end, and the lock stays held.
+func keysFinishDuringTheWait(ctx context.Context, c *checker) {
+	options, work := baton.OnceOptions{Key: "a", Wait: time.Millisecond}, func(context.Context, *baton.Run) error { return nil }
+	_, err := client.Once(ctx, "go-late", options, work)
+	c.is("the run", err, nil)
+	var asked atomic.Bool
+	own := newClient(baton.Options{HTTPClient: &http.Client{Transport: transport(func(r *http.Request) (*http.Response, error) {
+		if r.URL.Path == "/v1/jobs" && !asked.Swap(true) {
+			return &http.Response{StatusCode: 200, Body: io.NopCloser(strings.NewReader(`{"status":"running","key":"a"}`))}, nil
+		}
+		return http.DefaultTransport.RoundTrip(r)
+	})}})
+	c.is("the waiter", client.Lead(ctx, "go-late", baton.LeadOptions{}, func(context.Context, *baton.Term) error {
+		result, err := own.Once(ctx, "go-late", options, work)
+		c.equal("its result", result, baton.OnceResult{Status: "finished", Key: "a"})
+		return err
+	}), nil)
+}
+
 // A string in Go has a file's bytes, whatever their encoding is.
 func secretsInUTF16(_ context.Context, c *checker) {
 	sign := func(file string) string {
@@ -168,7 +209,7 @@ func brokenRules(ctx context.Context) []string {
 	c := &checker{broken: []string{}}
 	for _, rule := range []func(context.Context, *checker){
 		locksReuseConnections, heldIsNotUnavailable, unfinishedRunsAreRecorded, daysAreLocal,
-		electorsOutlastErrors, secretsInUTF16,
+		electorsOutlastErrors, secretsInUTF16, noStateErasesProgress, keysFinishDuringTheWait,
 	} {
 		rule(ctx, c)
 	}

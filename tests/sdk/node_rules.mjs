@@ -11,7 +11,8 @@ import { afterEach, test } from "node:test";
 import { setTimeout as sleep } from "node:timers/promises";
 import { fileURLToPath } from "node:url";
 
-import { Baton, signToken } from "../../sdk/node/dist/index.js";
+import { Baton, BatonError, signToken } from "../../sdk/node/dist/index.js";
+import { Route } from "../../sdk/node/dist/route.js";
 
 const { BATON_RELAYS, SECURE } = process.env;
 const ttlMs = 240_000;
@@ -108,13 +109,83 @@ test("an exit leaves a partition's state, also with an own authority", async () 
   assert.equal(signal.reason, "partition 0");
 });
 
-test("an exit keeps the baton while a child process may work", async () => {
-  const worker = cluster.fork({ GROUP: "node-child" });
-  await leaderOf("node-child");
-  worker.send("spawn");
-  await once(worker, "message");
-  assert.match(await end(worker), /child process/);
-  assert.ok((await baton.leader("node-child")).holder);
+for (const actor of [
+  "child process",
+  "thread",
+  "file operation",
+  "exit listener",
+]) {
+  test(`an exit keeps the baton while this may work: ${actor}`, async () => {
+    const GROUP = `node-${actor.replace(" ", "-")}`;
+    const worker = cluster.fork({ GROUP });
+    await leaderOf(GROUP);
+    assert.match(await end(worker, () => worker.send(actor)), RegExp(actor));
+    assert.ok((await baton.leader(GROUP)).holder);
+  });
+}
+
+test("an exit records a job's end, after the app's listeners", async () => {
+  const worker = cluster.fork({ GROUP: "node-end" });
+  await leaderOf("node-end");
+  const printed = await end(worker, () => worker.send("job"));
+  const { status } = await baton.once(
+    "node-end-job",
+    () => assert.fail("it runs again"),
+    { key: "k" },
+  );
+  assert.deepEqual([status, printed], ["finished", "true\n"]);
+});
+
+/** The chosen requests fail until the test's end. */
+function failRequests(t, isChosen) {
+  const { post } = Route.prototype;
+  t.mock.method(Route.prototype, "post", function (path, fields, attempt) {
+    return isChosen(fields)
+      ? Promise.reject(new BatonError("UNAVAILABLE", "no majority", 503))
+      : post.call(this, path, fields, attempt);
+  });
+}
+
+test("the wait's limit ends with the wait", async (t) => {
+  let failures = 3;
+  failRequests(t, ({ op, epoch }) => op == "begin" && epoch && failures-- > 0);
+  const options = { key: "k", waitMs: 0, ttlMs };
+  const { value } = await baton.once(
+    "node-begin",
+    (run) => run.attempt,
+    options,
+  );
+  assert.equal(value, 1);
+});
+
+/** Stops after the first term of one partition. */
+function shareOnce(group, work) {
+  const stopping = new AbortController();
+  const each = (term) => work(term).finally(() => stopping.abort());
+  return baton.leadPartitions(group, 1, each, {
+    ttlMs,
+    signal: stopping.signal,
+  });
+}
+
+test("work that ends without a state erases its progress", async () => {
+  const found = [];
+  const work = async (term) => {
+    found.push(term.state);
+    await term.save(500);
+    term.state = undefined;
+  };
+  for (let n = 0; n < 2; n++) {
+    await baton.lead("node-erase", work, { ttlMs });
+    await shareOnce("node-erase-parts", work);
+  }
+  assert.deepEqual(found, Array(4).fill(undefined));
+});
+
+test("a worker reports the states that it couldn't leave", async (t) => {
+  failRequests(t, ({ stopped }) => stopped);
+  await shareOnce("node-unsaved", async (term) => (term.state = 1));
+  assert.ok(reports.some(({ message }) => /weren't handed over/.test(message)));
 });
 
 test("an exit passes a silent relay, and ends without any", async () => {
@@ -130,7 +201,7 @@ test("an exit passes a silent relay, and ends without any", async () => {
   await once(proxy.unref().listen(0, "127.0.0.1"), "listening");
   const url = `http://127.0.0.1:${proxy.address().port}`;
   cluster.fork({ GROUP: "node-two", BATON_RELAYS: `${url},${BATON_RELAYS}` });
-  cluster.fork({ GROUP: "node-one", BATON_RELAYS: url });
+  cluster.fork({ GROUP: "node-one", BATON_RELAYS: url, IMPATIENT: "1" });
   const workers = await Promise.all(["node-two", "node-one"].map(leaderOf));
   isSilent = true;
   const [, printed] = await Promise.all(workers.map((one) => end(one)));

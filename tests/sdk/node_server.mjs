@@ -1,15 +1,20 @@
 // A web server with an elector, as a worker of node_rules.mjs's cluster.
 import { spawn } from "node:child_process";
-import { readFileSync } from "node:fs";
+import { readFileSync, stat } from "node:fs";
 import { createServer } from "node:http";
 import { Agent } from "node:https";
+import { Worker } from "node:worker_threads";
 
 import { Baton } from "../../sdk/node/dist/index.js";
+import { Route } from "../../sdk/node/dist/route.js";
 
-const { GROUP, BATON_RELAYS, SECURE, CA_FILE } = process.env;
+const { GROUP, BATON_RELAYS, SECURE, CA_FILE, IMPATIENT } = process.env;
 const ttlMs = 240_000;
 const ca = BATON_RELAYS == SECURE && readFileSync(CA_FILE);
-const baton = new Baton({ agent: ca ? new Agent({ ca }) : undefined });
+const baton = new Baton({
+  agent: ca ? new Agent({ ca }) : undefined,
+  timeoutMs: IMPATIENT ? undefined : 120_000,
+});
 
 const elector = baton.elector(GROUP, {
   ttlMs,
@@ -29,9 +34,28 @@ function work(term) {
   return new Promise(() => {});
 }
 
+/** The exit comes when the library begins its next request. */
+function returnAndExit(run) {
+  process.on("exit", () => console.error(run.right() > 0));
+  Route.prototype.call = () => process.exit();
+}
+
 const orders = {
   share: () => baton.leadPartitions(`${GROUP}-parts`, 1, work, { ttlMs }),
-  spawn: () => spawn("cat").on("spawn", () => process.send("spawned")),
+  "child process"() {
+    spawn("cat").unref();
+    process.exit();
+  },
+  thread() {
+    new Worker("setInterval(() => {}, 1000)", { eval: true }).unref();
+    process.exit();
+  },
+  "file operation"() {
+    stat(".", () => {});
+    process.exit();
+  },
+  "exit listener": () => process.on("exit", () => {}).exit(),
+  job: () => baton.once(`${GROUP}-job`, returnAndExit, { key: "k", ttlMs }),
 };
 process.on("message", (order) => orders[order]());
 process.on("SIGTERM", () => process.exit());

@@ -152,9 +152,13 @@ def a_failing_partition(crew: Crew, language: str, group: str) -> None:
     equal('the runs', [one['epoch'] for one in share.has('takes')
                        if one['partition'] == 0], [held[0]['epoch']] * 3)
     part(held[0], state=[worker.name, 0, held[0]['epoch']])
+    # A write of the key may get lost, so this work fails until one arrives.
+    failing = worker.share(group + '-shown', 1, retry=True, fails=True)
     (shown,) = until('it is shown', lambda: [
-        one for one in worker.call('list_state', group, prefix='failing/')
-        if one['value']['failures'] == 2])
+        one for one in worker.call('list_state', group + '-shown',
+                                   prefix='failing/')
+        if one['value']['failures'] >= 2], EXPIRY_S)
+    failing.stop()
     part(shown, key='failing/partition-0')
     assert 'the work fails' in shown['value']['error'] and shown['ttl_ms'] > 0
     assert any('the work fails' in one['message']

@@ -340,7 +340,12 @@ func (o order) call(ctx context.Context) (any, error) {
 	}
 	user, _ := args[0].(string)
 	word, _ := args[1].(string)
-	scope := baton.Scope{User: user, Device: p.Device, Partition: p.Partition, Slot: p.Slot, Pool: p.Pool}
+	scope := baton.Scope{User: user, Device: p.Device}
+	if p.Partition != nil {
+		scope = baton.PartitionScope(user, *p.Partition)
+	} else if p.Slot != nil {
+		scope = baton.SlotScope(user, p.Pool, *p.Slot)
+	}
 	once := baton.Order{ID: p.ID, Writer: p.Writer, Sequence: p.Sequence}
 	message := baton.Message{User: user, Device: p.Device, To: p.To, Kind: p.Kind, Data: taken(args[1]), Order: once}
 	write := baton.WriteOptions{IfRevision: p.IfRevision, Epoch: p.Epoch, TTL: ms(p.TTLMs), LeaderOnly: p.LeaderOnly, Order: once}

@@ -1,16 +1,15 @@
 // Closes the open sessions when the process exits, as by process.exit(). The
-// event loop has ended then, so no work of this thread acts any more. For the
-// same reason, another thread must send the requests while this one blocks.
+// event loop has ended then, so another thread must send the requests while
+// this one blocks. A session whose work may still act is left to expire.
 import * as http from "node:http";
 import * as https from "node:https";
 import { Worker } from "node:worker_threads";
 
+import { findActor, loneThreadId } from "./actors.js";
 import { messageOf } from "./errors.js";
 
-/** Silent relays delay an exit for at most this time. */
+/** Silent relays delay an exit for this time, or half of a client's timeout. */
 const EXIT_MS = 5000;
-/** These handles stand for a child process and a thread. */
-const ACTORS = ["ProcessWrap", "MessagePort"];
 const TLS_OPTIONS =
   /^(ca|cert|crl|key|passphrase|pfx|rejectUnauthorized|servername)$/;
 
@@ -20,7 +19,8 @@ export interface LastRequests {
   urls: string[];
   token?: string;
   agent?: http.Agent;
-  bodies: string[];
+  timeoutMs: number;
+  requests: { path: string; body: string; mayFail: boolean }[];
 }
 
 export interface Exiting {
@@ -32,28 +32,30 @@ export interface Exiting {
 
 /** The thread's program. As text, it survives bundlers and coverage tools. */
 const SENDER = `
-const { all, result } = require("node:worker_threads").workerData;
+const { threadId, workerData } = require("node:worker_threads");
+const { all, loneId, result } = workerData;
 const post = (url, options, body) => new Promise((resolve) => {
   const request = require("node:" + url.split(":")[0]).request(url, options);
   request.on("response", (answer) => resolve(answer.resume().statusCode));
   request.on("timeout", () => request.destroy());
   request.on("error", () => resolve(503)).end(body);
 });
-async function send({ urls, options, bodies }) {
+async function send({ urls, options, requests }) {
   let accepted = true;
-  for (const body of bodies) {
+  for (const { path, body, mayFail } of requests) {
     let code;
     while (urls.length) {
       const timeout = urls.length > 1 ? 1500 : 0;
-      code = await post(urls[0], { ...options, timeout }, body);
+      code = await post(urls[0] + path, { ...options, timeout }, body);
       if (code < 500) break;
       urls.shift();
     }
-    accepted &&= code == 200;
+    accepted &&= code == 200 || mayFail;
   }
   return accepted;
 }
-Promise.allSettled(all.map(send)).then((each) => {
+const safe = all.filter((one) => !one.isWorking || threadId == loneId);
+Promise.allSettled(safe.map(send)).then((each) => {
   Atomics.store(result, 0, each.every((one) => one.value) ? 1 : -1);
   Atomics.notify(result, 0);
 });`;
@@ -63,36 +65,53 @@ const sessions = new Set<Exiting>();
 /** Returns a function that withdraws the session. */
 export function closeAtExit(session: Exiting): () => void {
   if (!sessions.size) {
-    process.on("exit", closeAll);
+    process.on("exit", closeAll).on("newListener", stayLast);
   }
   sessions.add(session);
   return () => {
     sessions.delete(session);
     if (!sessions.size) {
-      process.off("exit", closeAll);
+      process.off("exit", closeAll).off("newListener", stayLast);
     }
   };
 }
 
+/** The app's listeners may still work, so they must run before the hand-over. */
+function stayLast(event: string | symbol, listener: unknown): void {
+  if (event == "exit" && listener != closeAll) {
+    queueMicrotask(() => {
+      if (sessions.size) {
+        process.off("exit", closeAll).on("exit", closeAll);
+      }
+    });
+  }
+}
+
 function closeAll(): void {
-  const resources = process.getActiveResourcesInfo();
-  const hasActors = resources.some((name) => ACTORS.includes(name));
+  // Packages such as signal-exit wrap `emit`, to run after all listeners.
+  const isLast =
+    process.listeners("exit").at(-1) == closeAll &&
+    process.emit == Object.getPrototypeOf(process).emit;
   const problems = new Set<string>();
-  const all = [];
+  const all: Errand[] = [];
   for (const session of sessions) {
     try {
-      const requests = session.exit();
-      if (session.isWorking && hasActors) {
-        problems.add("a child process or a thread may still do the work");
-      } else if (requests.bodies.length) {
-        all.push(forThread(requests));
+      const last = session.exit();
+      if (last.requests.length) {
+        all.push(forThread(last, session.isWorking));
       }
     } catch (error) {
       problems.add(messageOf(error));
     }
   }
+  // This comes after the terms' ends, whose listeners can start something.
+  const actor = isLast ? findActor() : "a later exit listener";
+  const safe = all.filter((one) => !one.isWorking || !actor);
+  if (safe.length < all.length) {
+    problems.add(`${actor} may still do the work`);
+  }
   try {
-    send(all);
+    send(safe, problems);
   } catch (error) {
     problems.add(messageOf(error));
   }
@@ -101,8 +120,13 @@ function closeAll(): void {
   }
 }
 
+type Errand = ReturnType<typeof forThread>;
+
 /** A thread can't share an agent, and must not evade an agent's proxy. */
-function forThread({ urls, token, agent, bodies }: LastRequests) {
+function forThread(
+  { token, agent, ...rest }: LastRequests,
+  isWorking: boolean,
+) {
   const kind = agent?.constructor ?? http.Agent;
   if (kind != http.Agent && kind != https.Agent) {
     throw new Error("your agent works only before it, so stop the work first");
@@ -113,19 +137,24 @@ function forThread({ urls, token, agent, bodies }: LastRequests) {
     Authorization: `Bearer ${token}`,
     "Content-Type": "application/json",
   };
-  return { urls, bodies, options: { ...tls, method: "POST", headers } };
+  return { ...rest, isWorking, options: { ...tls, method: "POST", headers } };
 }
 
-function send(all: object[]): void {
+function send(all: Errand[], problems: Set<string>): void {
   if (!all.length) {
     return;
   }
   const result = new Int32Array(new SharedArrayBuffer(4));
   // The app's preloaded modules must not run in the thread.
   const bare = { execArgv: [], env: {} };
-  new Worker(SENDER, { ...bare, eval: true, workerData: { all, result } });
-  Atomics.wait(result, 0, 0, EXIT_MS);
+  const workerData = { all, loneId: loneThreadId(), result };
+  const { threadId } = new Worker(SENDER, { ...bare, eval: true, workerData });
+  if (threadId != workerData.loneId && all.some((one) => one.isWorking)) {
+    problems.add("a thread may still do the work");
+  }
+  const limits = all.map((one) => one.timeoutMs / 2);
+  Atomics.wait(result, 0, 0, Math.max(EXIT_MS, ...limits));
   if (Atomics.load(result, 0) != 1) {
-    throw new Error("a request was refused, or got no answer");
+    problems.add("a request was refused, or got no answer");
   }
 }

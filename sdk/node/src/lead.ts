@@ -4,7 +4,7 @@ import { HeldError, TermEnded } from "./errors.js";
 import { WaitLimit } from "./limit.js";
 import type { Relays } from "./relays.js";
 import { type Job, processName, type Role, Session } from "./session.js";
-import { type HeldTerm, unwrapped } from "./term.js";
+import { type HeldTerm, mustErase, unwrapped } from "./term.js";
 import type { Term } from "./types.js";
 import type { Fields } from "./wire.js";
 
@@ -52,7 +52,7 @@ class Candidate extends Session {
   }
 
   override get isWorking(): boolean {
-    return super.isWorking && !this.#closing;
+    return super.isWorking && !this.#closing && !this.#term?.finish;
   }
 
   get #isWaiting(): boolean {
@@ -148,16 +148,32 @@ class Candidate extends Session {
   }
 
   protected finish(): Promise<unknown> {
-    return (this.#closing ??= this.#closeAll(this.#closes()));
+    return (this.#closing ??= this.#handOver());
+  }
+
+  async #handOver(): Promise<unknown> {
+    const erasure = this.#erasure();
+    if (erasure) {
+      await this.erase(erasure);
+    }
+    return this.#closeAll(this.#closes());
+  }
+
+  #erasure(): Fields | undefined {
+    const { epoch, hadState, storedState: state } = this.#term ?? {};
+    return mustErase({ state, hadState })
+      ? this.numbered({ op: "save", epoch })
+      : undefined;
   }
 
   /** A second close follows each one with a state, which may be refused. */
   protected lastRequests(): Fields[] {
-    return this.#closes()
+    const closes = this.#closes()
       .flatMap((one) =>
         one.state == undefined ? [one] : [one, { session: one.session }],
       )
       .map((fields) => ({ ...fields, op: "close" }));
+    return [this.#term?.finish ?? [], this.#erasure() ?? [], closes].flat();
   }
 
   #closes(): Fields[] {

@@ -6,12 +6,11 @@ import { lead } from "./lead.js";
 import { WaitLimit } from "./limit.js";
 import type { Relays } from "./relays.js";
 import { Route } from "./route.js";
-import { checkTimes, processName } from "./session.js";
+import { checkTimes, JOBS_PATH, processName } from "./session.js";
 import { type HeldTerm, unwrapped } from "./term.js";
 import type { LeadOptions, OnceOptions, OnceResult, Run } from "./types.js";
 import type { Fields } from "./wire.js";
 
-const PATH = "/v1/jobs";
 /** A waiting caller with `skip` asks about its key at these intervals. */
 const ASK_MS = { first: 50, longest: 1000 };
 
@@ -92,10 +91,17 @@ export class Once<T> {
     const attempt = { waitMs: 0, expects: '"status"' };
     for (;;) {
       try {
-        return await route.post(PATH, { ...this.#question, epoch }, attempt);
+        return await route.post(
+          JOBS_PATH,
+          { ...this.#question, epoch },
+          attempt,
+        );
       } catch (error) {
         await route.retry(error);
-        this.#limit.failed(error);
+        // With the lock, the wait is over, and the attempt may be recorded.
+        if (!epoch) {
+          this.#limit.failed(error);
+        }
       }
     }
   }
@@ -184,9 +190,10 @@ export class Once<T> {
   async #finish(term: HeldTerm, key: string, error?: string): Promise<unknown> {
     const { epoch } = term;
     const fields = { op: "finish", job: this.#job, key, epoch, error };
+    term.finish = fields;
     for (;;) {
       try {
-        return await term.holder.fork().call(PATH, fields);
+        return await term.holder.fork().call(JOBS_PATH, fields);
       } catch (refusal) {
         if (!passes(refusal) || !term.isHeld) {
           throw refusal;

@@ -4,17 +4,14 @@ import { hostname } from "node:os";
 
 import { Backoff } from "./backoff.js";
 import { now } from "./clock.js";
-import { hasCode, messageOf, passes } from "./errors.js";
+import { BatonError, hasCode, messageOf, passes } from "./errors.js";
 import type { Relays } from "./relays.js";
 import { type Job, type Part, processName, Session } from "./session.js";
-import { type Grant, type HeldTerm, isEndOf } from "./term.js";
+import { type Grant, type HeldTerm, isEndOf, mustErase } from "./term.js";
 import type { Term } from "./types.js";
 import type { Fields } from "./wire.js";
 
-/**
- * A worker that leaves gives up after this time without passing a state on. If
- * it can't leave one in the cluster, it waits so long for a request to yield.
- */
+/** A worker that can't save its states waits this long for each request to yield. */
 const LEAVE_MS = 5000;
 /** The key of a failing partition outlasts the longest pause before a retry. */
 const FAILING_MS = 90_000;
@@ -29,7 +26,8 @@ export class Worker extends Session {
   /** When the last list of partitions arrived. */
   #listed = 0;
   #weightless = false;
-  #giveUp?: number;
+  /** While it leaves: since when no state has gone out. */
+  #stalled?: number;
 
   constructor(relays: Relays, { name, keep = false, retry, ...job }: Job) {
     const ours = `${process.pid}@${hostname()}.${randomBytes(3).toString("hex")}`;
@@ -56,6 +54,7 @@ export class Worker extends Session {
     const unasked = hasStopped && !part && parts.find(isToLeave);
     if (hasStopped && !this.#owes(parts)) {
       this.spent = true;
+      this.#reportUnsaved(parts);
     } else if (this.leaving && !this.#keep && !this.#weightless) {
       await this.renew({ op: "update", weight: 0 });
       this.#weightless = true;
@@ -63,6 +62,8 @@ export class Worker extends Session {
       await (this.#hasYielded ? this.renew() : this.#leaveState(unasked));
     } else if (!part || (part.unread && part.over != "lost")) {
       await this.renew(part && { partition: part.partition });
+    } else if (mustErase(part)) {
+      await this.#leaveState(part);
     } else {
       await this.#yield(part);
     }
@@ -70,12 +71,23 @@ export class Worker extends Session {
 
   /** True while a worker that leaves may still hand a state over. */
   #owes(parts: Part[]): boolean {
-    const owed = (part: Part) =>
-      part.unread ||
-      isToLeave(part) ||
-      (part.left?.refusal && (part.over || !this.#keep));
-    this.#giveUp ??= now() + LEAVE_MS;
-    return now() <= this.#giveUp && parts.some(owed);
+    const isDue = (part: Part) =>
+      part.unread || isToLeave(part) || (part.left?.refusal && part.over);
+    const stalledMs = now() - (this.#stalled ??= now());
+    return parts.some(isDue)
+      ? stalledMs <= Math.max(LEAVE_MS, this.route.relays.timeoutMs)
+      : stalledMs <= LEAVE_MS &&
+          !this.#keep &&
+          parts.some(({ left }) => left?.refusal);
+  }
+
+  #reportUnsaved(parts: Part[]): void {
+    const { length } = parts.filter((part) => part.unread || isToLeave(part));
+    if (length) {
+      const message = `the states of ${length} partitions of ${this.opening.user} weren't handed over`;
+      const error = new BatonError("UNAVAILABLE", message);
+      this.route.relays.reportFailure("a worker's stop", error);
+    }
   }
 
   protected override async recover(error: unknown): Promise<void> {
@@ -98,6 +110,7 @@ export class Worker extends Session {
       }
       // The next attempt goes without the refused state.
       part.state = undefined;
+      part.hadState = false;
       return this.route.relays.report(error);
     }
     this.parts.delete(partition);
@@ -106,7 +119,7 @@ export class Worker extends Session {
     await this.#passedOn();
   }
 
-  /** Leaves a state that no successor has asked for to the next holder. */
+  /** Leaves a state that no successor has asked for to the next holder, or erases the saved one. */
   async #leaveState(part: Part): Promise<void> {
     try {
       await this.post(this.#lastSave(part));
@@ -115,24 +128,22 @@ export class Worker extends Session {
       if (!isRefusal(refusal)) {
         throw refusal;
       }
-      part.left = { refusal };
+      // Older relays and clusters have nothing to erase.
+      part.left = mustErase(part) ? {} : { refusal };
     }
+    part.hadState = false;
     await this.#passedOn();
   }
 
-  #lastSave({ partition, epoch, state }: Part): Fields {
-    return this.numbered({
-      op: "save",
-      partition,
-      epoch,
-      state,
-      stopped: true,
-    });
+  #lastSave(part: Part): Fields {
+    const { partition, epoch, state } = part;
+    const left = mustErase(part) ? {} : { state, stopped: true };
+    return this.numbered({ op: "save", partition, epoch, ...left });
   }
 
   /** Yields and saves bring no right, so a long row of them needs renewals in between. */
   async #passedOn(): Promise<void> {
-    this.#giveUp = undefined;
+    this.#stalled = undefined;
     if (now() - this.#listed > this.waitMs / 2) {
       await this.renew();
     }
@@ -210,7 +221,10 @@ export class Worker extends Session {
   protected lastRequests(): Fields[] {
     const { session } = this;
     const saves = [...this.parts.values()]
-      .map((part) => ({ ...part, state: (part.term ?? part).state }))
+      .map((part) => {
+        const { state, hadState } = part.term ?? part;
+        return { ...part, state, hadState };
+      })
       .filter(isToLeave)
       .map((part) => this.#lastSave(part));
     return session
@@ -219,7 +233,8 @@ export class Worker extends Session {
   }
 }
 
-const isToLeave = ({ state, left }: Part) => state != undefined && !left;
+const isToLeave = (part: Part) =>
+  (part.state != undefined || mustErase(part)) && !part.left;
 
 /** True if a repeat with the same state is of no use, though the session lasts. */
 const isRefusal = (error: unknown) =>

@@ -92,11 +92,11 @@ export class Route {
   }
 
   /** Returns what another thread needs to go on with this route. */
-  describe(path: string) {
-    const { urls, agent } = this.relays;
+  describe() {
+    const { urls, agent, timeoutMs } = this.relays;
     const inOrder = [...urls.slice(this.#relay), ...urls.slice(0, this.#relay)];
     const token = this.#tokens.last;
-    return { urls: inOrder.map((url) => url + path), token, agent };
+    return { urls: inOrder, token, agent, timeoutMs };
   }
 
   get #url(): string {

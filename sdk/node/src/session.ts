@@ -14,6 +14,7 @@ import type { LeadOptions, PartitionOptions, Term } from "./types.js";
 import { encodeSync, type Fields } from "./wire.js";
 
 const PATH = "/v1/sessions";
+export const JOBS_PATH = "/v1/jobs";
 /** Timers stand still while the machine sleeps, so we read the clock this often. */
 const LOOK_MS = 250;
 const STOP_MS = { usual: 300_000, longest: 86_400_000 };
@@ -148,15 +149,17 @@ export abstract class Session implements Holder, Exiting {
   exit(): LastRequests {
     const warn = (text: string) => this.route.relays.warn(text);
     this.#leave(new TermEnded("stopped"));
-    const bodies = this.lastRequests().flatMap((fields) => {
+    const requests = this.lastRequests().flatMap((fields) => {
       try {
-        return encodeSync(fields, warn);
+        const path = fields.op == "finish" ? JOBS_PATH : PATH;
+        const mayFail = fields.op == "save" && !fields.stopped; // as in erase()
+        return { path, body: encodeSync(fields, warn), mayFail };
       } catch (error) {
         warn(`a state is lost at the exit: ${error}`);
         return [];
       }
     });
-    return { ...this.route.describe(PATH), bodies };
+    return { ...this.route.describe(), requests };
   }
 
   /** The signal ends the terms, with `reason` or its own. */
@@ -270,7 +273,8 @@ export abstract class Session implements Holder, Exiting {
     await this.serve(term);
     part.done = term.signal.reason?.reason != "expired";
     term.end(new TermEnded("closed"));
-    Object.assign(part, { term: undefined, state: term.state });
+    const { state, hadState } = term;
+    Object.assign(part, { term: undefined, state, hadState });
     this.#wake.abort();
   }
 
@@ -308,6 +312,13 @@ export abstract class Session implements Holder, Exiting {
 
   protected pause(ms = Math.min(this.waitMs, 1000)): Promise<void> {
     return sleep(ms, this.#wake.signal);
+  }
+
+  /** Older relays and clusters refuse it, but have nothing to erase. The close reports other errors. */
+  protected async erase(save: Fields): Promise<void> {
+    await this.fork()
+      .call(PATH, save, 0, this.#ttlMs)
+      .catch(() => {});
   }
 
   /**

@@ -9,6 +9,8 @@ import type { Fields } from "./wire.js";
 export interface Grant extends Partial<Pick<Term, "slot" | "partition">> {
   epoch: number;
   state?: unknown;
+  /** True if an earlier term under this grant had one. */
+  hadState?: boolean;
   stateBytes?: number;
   yieldMs?: number;
 }
@@ -30,6 +32,10 @@ export class HeldTerm implements Term {
   readonly slot: number;
   readonly partition: number;
   state: unknown;
+  /** It began with a state or has saved one, which the cluster may still have. */
+  hadState: boolean;
+  /** A run's work has returned, and this request records that. */
+  finish?: Fields;
   readonly #holder: Holder;
   #until: number;
   /** Only the run of a job has one. */
@@ -41,6 +47,7 @@ export class HeldTerm implements Term {
     this.slot = grant.slot ?? 0;
     this.partition = grant.partition ?? 0;
     this.state = grant.state;
+    this.hadState = grant.hadState || grant.state != undefined;
     this.#until = until;
   }
 
@@ -66,6 +73,7 @@ export class HeldTerm implements Term {
     const former = this.state;
     // Otherwise the hand-over would replace the progress by an older state.
     this.state = state;
+    this.hadState ||= state != undefined;
     const fields = { op: "save", state: this.storedState ?? undefined };
     try {
       await this.#holder.write(this, fields, options?.signal);
@@ -85,6 +93,7 @@ export class HeldTerm implements Term {
     const bytes = own.state_base64;
     this.state =
       typeof bytes == "string" ? Buffer.from(bytes, "base64") : own.state;
+    this.hadState = this.state != undefined;
     this.#key = key;
     return Object.assign(this, { key, attempt });
   }
@@ -135,6 +144,12 @@ export class HeldTerm implements Term {
     this.#controller.abort(reason);
   }
 }
+
+/** A yield or close without a state would leave the saved one. */
+export const mustErase = ({ state, hadState }: Partial<Grant>): boolean =>
+  Boolean(hadState) &&
+  (state == undefined ||
+    (isBinary(state) && !isBlob(state) && !(state as ArrayBuffer).byteLength));
 
 /** True if the work has only passed on the end of its term. */
 export const isEndOf = (term: Term, error: unknown): boolean =>

@@ -9,7 +9,7 @@ import threading
 import weakref
 from typing import Any, Callable, Generic, TypeVar
 
-from . import _background, _gevent
+from . import _background, _exit, _gevent
 from ._json import encode
 from ._lead import Candidate
 from ._relays import LOG
@@ -123,6 +123,7 @@ class Elector(_Elector[Term]):
             while os.getpid() == owner:
                 # In this order, stop() finds the candidate or we find its flag.
                 self._candidate = self._new_candidate()
+                self._candidate.exit_wait = _exit.WAIT
                 if stopped.is_set():
                     return
                 try:

@@ -16,11 +16,14 @@ from ._types import TermEnded
 
 # Work that never looks at its term must not delay an exit for minutes.
 WAIT = 10.0
+# Plain locks and partitions often have such work, and get only this long.
+BRIEF = 2.0
 
 
 class _Block(NamedTuple):
     group: str
     stop: Callable[[], object]
+    is_working: Callable[[], bool]
     wait: float
     process: int
     thread: threading.Thread
@@ -33,11 +36,11 @@ _exiting: threading.Thread | None = None
 
 @contextlib.contextmanager
 def awaits(group: str, stop: Callable[[], object],
-           stop_timeout: float | None) -> Iterator[None]:
+           is_working: Callable[[], bool], wait: float) -> Iterator[None]:
     """An exit calls `stop` in the background loop, and waits for the block.
     SystemExit then ends the block's thread quietly, so that it doesn't contend
     again."""
-    block = _Block(group, stop, max(WAIT, stop_timeout or 0), os.getpid(),
+    block = _Block(group, stop, is_working, wait, os.getpid(),
                    threading.current_thread(), threading.Event())
     _blocks.add(block)
     try:
@@ -56,6 +59,13 @@ def _end_other_thread() -> None:
         raise SystemExit
 
 
+def _await_end(block: _Block, until: float) -> None:
+    while not block.ended.is_set() and now() < until:
+        # gevent passes a greenlet's SystemExit on to the main greenlet.
+        with contextlib.suppress(SystemExit):
+            block.ended.wait(until - now())
+
+
 @atexit.register
 def _hand_over() -> None:
     """Never closes a session itself, because the work may still act."""
@@ -67,11 +77,13 @@ def _hand_over() -> None:
     for block in blocks:
         _background.call_soon(block.stop)
     for block in blocks:
-        while not block.ended.is_set() and now() < began + block.wait:
-            # gevent passes a greenlet's SystemExit on to the main greenlet.
-            with contextlib.suppress(SystemExit):
-                block.ended.wait(began + block.wait - now())
-        if not block.ended.is_set():
+        _await_end(block, began + block.wait)
+        if not block.is_working():
+            _await_end(block, began + block.wait + WAIT)
+            if not block.ended.is_set():
+                LOG.warning('baton: %s is not handed over, because no relay '
+                            'has answered in time', block.group)
+        else:
             LOG.warning('baton: %s is not handed over after %g s, so its '
                         'successor waits for the TTL; the work must call '
                         'term.check() or term.sleep()', block.group, block.wait)

@@ -2,9 +2,11 @@
 from __future__ import annotations
 
 import asyncio
+import contextlib
 import math
 from typing import Any, TypeVar
 
+from . import _exit
 from ._http import PATIENCE
 from ._relays import Relays
 from ._route import code_of
@@ -20,12 +22,15 @@ T = TypeVar('T', bound=AsyncTerm)
 NEVER_LED = '0.0.0'
 # A lock that is held more briefly needs no renewal, and no second connection.
 FIRST_RENEWAL = 0.02
+# A grant from just before the wait's limit has this long to arrive.
+LATE = 0.25
 
 
 class Candidate(Session, Turn[AsyncTerm]):
     """Has one session, or one in each slot until it has won one."""
 
     _kind = AsyncTerm
+    exit_wait = _exit.BRIEF
 
     def __init__(self, relays: Relays, group: str, ttl: float,
                  timeout: float | None, **more: Any) -> None:
@@ -34,6 +39,8 @@ class Candidate(Session, Turn[AsyncTerm]):
             self._opening['device'] = process_name()
             self._defaults['in_order'] = True
         self._timeout = math.inf if timeout is None else timeout
+        # If so, the relays get the client's timeout, whatever the limit is.
+        self.insists = self._timeout <= 0
         if self._timeout <= 0:
             self._defaults['try'] = True
         self._limit = math.inf  # of the wait for the holder
@@ -45,9 +52,9 @@ class Candidate(Session, Turn[AsyncTerm]):
     async def win(self, kind: type[T]) -> T:
         relays = self._route.relays
         relays.prefetch()
-        # Even the shortest limit must leave the time to get a free baton.
-        self._limit = now() + self._timeout
-        self._deadline = max(self._limit, now() + relays.timeout)
+        self._limit = self._deadline = now() + self._timeout
+        if self.insists:
+            self._deadline = max(self._limit, now() + relays.timeout)
         await self._contend()
         slot = self._last['slot']
         term = kind(self._last['epoch'], self._last.get('state'), self._until(),
@@ -67,8 +74,15 @@ class Candidate(Session, Turn[AsyncTerm]):
         if self.part:
             self._timer.cancel()
             self.part.end('closed')
-            self._roles[self._term.slot]['state'] = self._term._stored()
+            self.part.state = self._term._stored()
+            self.part.had_state = self._term._had_state
+            self._roles[self._term.slot]['state'] = self.part.state
         try:
+            if self.part and self.part.must_erase():
+                with contextlib.suppress(Exception):  # the close reports it
+                    await self._route.fork().call(
+                        PATH, self._erasure(self.part), 0,
+                        min(self._ttl, self._route.relays.timeout))
             if self._opened and not self._opened.done():
                 await asyncio.wait([self._opened])
             return await self._close_all_but(None)
@@ -100,6 +114,8 @@ class Candidate(Session, Turn[AsyncTerm]):
         complete = False
         while True:
             self._sent, opens = now(), not complete
+            # Even the shortest limit must leave the time to get a free baton.
+            latest = self._deadline + LATE if self._opened else math.inf
             try:
                 if opens:
                     # This also renews the living sessions. Only its answer
@@ -117,7 +133,7 @@ class Candidate(Session, Turn[AsyncTerm]):
             if grants:
                 self._last = max(grants, key=lambda role: 'state' in role)
                 await self._close_all_but(self._last['slot'])
-                if self._is_fresh():
+                if self._is_fresh() and now() < latest:
                     return
             complete = not grants and not any('error' in role for role in roles)
             if not complete:
@@ -158,7 +174,7 @@ class Candidate(Session, Turn[AsyncTerm]):
             if self._last['epoch'] != part.epoch:
                 break
             part.follow(self._last, self._until())
-        part.end('lost' if term.right() else 'expired')
+        part.end('lost' if term._left() else 'expired')
 
     async def _close_all_but(self, slot: int | None) -> Exception | None:
         """Passes on each granted state. A session is closed even if its state

@@ -65,14 +65,17 @@ class Once(Turn[AsyncRun]):
         answer = await self._ask()
         while not self._settles(answer):
             self._lock = lock = self._new_lock(self._limit - now())
+            lock.insists = True
             run = await self._take(lock, kind)
             answer = await (self._record(run) if run else self._ask())
-            if run and answer['status'] == 'begun':
+            if run and answer['status'] == 'begun' and run.right():
                 run._begin(answer)
                 self._run, self.part = run, lock.part
                 return run
             await lock.leave(None)
             self._lock = None
+            if answer['status'] == 'begun':
+                answer = await self._ask()
         if answer['status'] == 'failed':
             LOG.error('baton: the job %s has failed for %s, and has no attempt '
                       'left', self.group, answer['key'])
@@ -147,6 +150,9 @@ class Once(Turn[AsyncRun]):
     async def _finish(self, run: AsyncRun,
                       failure: BaseException | None) -> Exception | None:
         run._end('closed')
+        if failure is None and run._end_seen and run._reasons[0] == 'stopped':
+            # The exit has told the work to stop, so it may be incomplete.
+            failure = run._error()
         try:
             await self._write(run, {
                 'op': 'finish', 'job': self.group, 'key': run.key,

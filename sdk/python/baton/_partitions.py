@@ -15,8 +15,8 @@ from ._term import AsyncTerm
 from ._time import now, start
 from ._types import Fields, TermEnded, describe
 
-# A worker that leaves has this long to pass each state on. If the relay doesn't
-# keep a state, that takes a request to yield, and the last worker gets none.
+# A worker that can't save its states waits this long for each request to yield.
+# The last worker gets none.
 LEAVE = 5.0
 # The key that shows a failure outlasts three of the longest pauses.
 FAILING_MS = 90000
@@ -45,7 +45,7 @@ class Worker(Session):
         self._unanswered = False  # a cancellation has cut a request short
         self._weightless = False
         self._op = ''  # of the last request
-        self._give_up: float | None = None
+        self._stalled: float | None = None  # since when no state has gone out
         self._failure: BaseException | None = None
         self._woken: asyncio.Future[None] | None = None
 
@@ -82,6 +82,10 @@ class Worker(Session):
             part.end('stopped')
         self._wake()
 
+    def is_working(self) -> bool:
+        """Any thread may ask."""
+        return any(part.term for part in self._parts.copy().values())
+
     def _wake(self) -> None:
         if self._woken and not self._woken.done():
             self._woken.set_result(None)
@@ -95,7 +99,7 @@ class Worker(Session):
             self.leave(error)
         for part in self._parts.values():
             part.end('lost')
-        while any(part.term for part in self._parts.values()):
+        while self.is_working():
             self._woken = asyncio.Future()
             await self._woken
         if self._last:
@@ -109,6 +113,7 @@ class Worker(Session):
         self._woken = woken = asyncio.get_running_loop().create_future()
         fields, part = self._next()
         if not fields:
+            self._report_unsaved()
             return False
         self._op = fields['op']
         waits = self._calm and fields['op'] == 'renew' and not part
@@ -130,18 +135,20 @@ class Worker(Session):
         try:
             request.result()
         except Exception as error:
-            if part and fields['op'] == 'save' and not passes(error):
+            if (not part or fields['op'] != 'save' or passes(error)
+                    or code_of(error) == 401):
+                return await self._survives(
+                    error, None if fields.get('state') is None else part)
+            if not part.must_erase():
                 self._route.relays.report(error)
                 part.save_refused = True
                 return True
-            return await self._survives(
-                error, None if fields.get('state') is None else part)
         self._weightless |= fields['op'] == 'update'
         if part and fields['op'] == 'yield':
             del self._parts[part.number]
-            self._yielded[part.number], self._give_up = part.epoch, None
+            self._yielded[part.number], self._stalled = part.epoch, None
         elif part and fields['op'] == 'save':
-            part.saved, self._give_up = True, None
+            part.saved, part.had_state, self._stalled = True, False, None
         return skips or self._take(part)
 
     def _must_renew(self) -> bool:
@@ -153,9 +160,8 @@ class Worker(Session):
         parts = self._parts.values()
         stopped = self._leaving and not any(part.term for part in parts)
         if stopped:
-            self._give_up = self._give_up or now() + LEAVE
-            owes = self._unanswered or any(map(self._owes, parts))
-            if not owes or now() > self._give_up:
+            self._stalled = self._stalled or now()
+            if now() >= self._stalled + self._grace():
                 return {}, None
         if not self._last:
             return self._opening, None
@@ -169,16 +175,36 @@ class Worker(Session):
             return self._next_save() if stopped else ({'op': 'renew'}, None)
         if (part := due[0]).unread:
             return {'op': 'renew', 'partition': part.number}, part
+        if part.must_erase():
+            return dict(self._erasure(part), partition=part.number), part
         return {'op': 'yield', 'partition': part.number, 'epoch': part.epoch,
                 'state': part.state}, part
 
+    def _grace(self) -> float:
+        """A worker that leaves has this long to pass the next state on."""
+        grace = LEAVE if self._unanswered else 0
+        for part in filter(self._owes, self._parts.values()):
+            if part.over or part.unread or self._can_save(part):
+                return max(LEAVE, self._route.relays.timeout)
+            grace = LEAVE
+        return grace
+
+    def _report_unsaved(self) -> None:
+        if n := sum(map(self._is_unsaved, self._parts.values())):
+            LOG.warning("baton: the states of %d partitions of %s weren't "
+                        'handed over', n, self.group)
+
+    def _is_unsaved(self, part: Part) -> bool:
+        return not part.saved and (part.unread or part.state is not None
+                                   or part.must_erase())
+
     def _owes(self, part: Part) -> bool:
         """True if the part has a state that can still reach a successor."""
-        return ((part.unread or part.state is not None) and not part.saved
+        return (self._is_unsaved(part)
                 and (part.over or not self._keep or self._can_save(part)))
 
     def _can_save(self, part: Part) -> bool:
-        return self._has_defaults and not part.save_refused
+        return part.must_erase() or self._has_defaults and not part.save_refused
 
     def _next_save(self) -> tuple[Fields, Part | None]:
         """Leaves a state that nobody has asked for in the cluster. A save
@@ -187,6 +213,8 @@ class Worker(Session):
                      if self._owes(part) and self._can_save(part)), None)
         if not part or (self._op == 'save' and self._must_renew()):
             return {'op': 'renew'}, None
+        if part.must_erase():
+            return dict(self._erasure(part), partition=part.number), part
         return {'op': 'save', 'partition': part.number, 'epoch': part.epoch,
                 'state': part.state, 'stopped': True,
                 'sequence': next(self._sequence)}, part
@@ -202,7 +230,7 @@ class Worker(Session):
             await asyncio.sleep(self._pause)
         elif carrier and not passes(error) and code != 401:
             self._route.relays.report(error)
-            carrier.state = None
+            carrier.state, carrier.had_state = None, False
         else:
             # A right outlasts any error, and another relay may renew it.
             await self._route.retry(error, insists=now() < self._until())
@@ -231,7 +259,7 @@ class Worker(Session):
                 self._start(part, until)
         for part in gone:
             part.end('lost')
-            part.state, part.unread = None, False
+            part.state, part.unread, part.had_state = None, False, False
         return True
 
     def _start(self, part: Part, until: float) -> None:
@@ -241,6 +269,7 @@ class Worker(Session):
             lasted = term.right() > 0
             term._end('closed')
             part.term = part.cancel = None
+            part.had_state |= term._had_state
             part.state, part.done = term.state, term._reasons[0] != 'expired'
             if isinstance(error, Exception) and lasted and self._retry:
                 self._retry_later(part, error)

@@ -14,7 +14,7 @@ from typing import Any, Awaitable, Callable, TypeVar
 from ._http import PATIENCE
 from ._relays import Relays
 from ._route import Route, code_of, passes
-from ._term import PATH, AsyncTerm, Link
+from ._term import PATH, AsyncTerm, Link, is_empty
 from ._time import Backoff, milliseconds, now
 from ._types import BatonError, Fields, Reason
 
@@ -48,6 +48,11 @@ class Part:
     resting: bool = False  # the work has failed, and waits for its retry
     saved: bool = False  # the cluster keeps the last state for the successor
     save_refused: bool = False
+    had_state: bool = False  # a term began with one, or has saved one
+
+    def must_erase(self) -> bool:
+        """A yield or close without a state would leave the saved one."""
+        return self.had_state and is_empty(self.state)
 
     def end(self, reason: Reason) -> None:
         self.over = self.over or reason in ('handoff', 'lost')
@@ -113,6 +118,11 @@ class Session:
         return Link(self._route, self._last['session'],
                     dict(scope, user=self.group), self._sequence)
 
+    def _erasure(self, part: Part) -> Fields:
+        """Older relays and clusters refuse it, but have nothing to erase."""
+        return {'op': 'save', 'session': self._last['session'],
+                'epoch': part.epoch, 'sequence': next(self._sequence)}
+
     def _until(self) -> float:
         """The end of the last answer's right, less a margin for late timers."""
         leads_ms: int = self._last.get('leads_ms', 0)
@@ -127,7 +137,7 @@ class Session:
         is cancelled. It is no task, because the loop's end cancels those."""
         look = min(LOOK, self._wait)
         for part in self._parts.values():
-            if part.term and (left := part.term.right()):
+            if part.term and (left := part.term._left()):
                 look = min(look, left)
             elif part.term:
                 part.end('expired')

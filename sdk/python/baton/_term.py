@@ -15,6 +15,11 @@ R = TypeVar('R', bound='AsyncRun')
 PATH = '/v1/sessions'
 
 
+def is_empty(state: Any) -> bool:
+    return state is None or (
+        isinstance(state, (bytes, bytearray, memoryview)) and not state)
+
+
 class Link(NamedTuple):
     """A term's way to its session."""
     route: Route
@@ -42,12 +47,20 @@ class AsyncTerm:
         self.epoch, self.state = epoch, state
         self.slot, self.partition = slot, partition
         self._until = until
+        self._had_state = state is not None  # so the cluster may have saved one
+        self._end_seen = False  # the work may have stopped early
         self._reasons: list[Reason] = []  # if threads race, the first counts
         self._ended = threading.Event()
 
     def right(self) -> float:
         """Returns for how many seconds no other worker can lead, or 0 after
         the end."""
+        left = self._left()
+        if not left:
+            self._end_seen = True
+        return left
+
+    def _left(self) -> float:
         # Reads the clock, because the work may resume before a timer.
         left = self._until - now()
         if left <= 0:
@@ -64,6 +77,7 @@ class AsyncTerm:
         begins from there also after a crash. None erases it. It also works
         while the work winds up, until the baton has moved."""
         former, self.state = self.state, state
+        self._had_state |= state is not None
         try:
             await self._write('save', state=self._stored(),
                               partition=self._link.scope.get('partition'))
@@ -148,6 +162,7 @@ class AsyncRun(AsyncTerm):
         if isinstance(stored, dict) and stored.get('key') == self.key:
             with contextlib.suppress(ValueError, TypeError):  # it is no run's
                 self.state = with_bytes(stored).get('state')
+        self._had_state = self.state is not None
 
     def _stored(self) -> Any:
         if self.state is None or not self.key:

@@ -141,7 +141,8 @@ class Client:
                         repartition=repartition or None,
                         stop_timeout=stop_timeout)
         with _exit.awaits(group, lambda: worker.leave(SystemExit()),
-                          stop_timeout):
+                          worker.is_working,
+                          max(_exit.BRIEF, stop_timeout or 0)):
             running = _background.submit(worker.run())
             try:
                 self._run(has_left())

@@ -26,7 +26,8 @@ class Turn(abc.ABC, Generic[T]):
     stop_timeout: float | None
     part: Part | None = None  # of the term that the block works under
     _kind: type[T]  # of the term for `async with`
-    _stopped = _cancelled = False
+    exit_wait = _exit.WAIT  # for a thread's block
+    _stopped = _cancelled = _working = False
     _winning: asyncio.Task[Any] | None = None
 
     @abc.abstractmethod
@@ -82,13 +83,17 @@ class Turn(abc.ABC, Generic[T]):
              waiting: set[concurrent.futures.Future[Any]] | None = None
              ) -> Iterator[U]:
         failure, refused, owner = None, None, os.getpid()
-        with _exit.awaits(self.group, self.stop, self.stop_timeout):
+        with _exit.awaits(self.group, self.stop, lambda: self._working,
+                          max(self.exit_wait, self.stop_timeout or 0)):
             try:
-                yield _background.run(self._enter(kind), waiting)
+                term = _background.run(self._enter(kind), waiting)
+                self._working = True
+                yield term
             except BaseException as error:
                 failure = error
                 raise
             finally:
+                self._working = False
                 if os.getpid() == owner and not sys.is_finalizing():
                     refused = _background.submit(self._leave(failure)).result()
         if refused:

@@ -19,11 +19,13 @@ import threading
 import time
 import unittest
 import warnings
+from unittest import mock
 
 import baton
+from baton._route import Route
 
 GROUP = os.environ['GROUP']
-LONG = {'ttl': 240}
+LONG = {'ttl': 240, 'stop_timeout': 60}
 check = unittest.TestCase()
 
 
@@ -95,13 +97,95 @@ def daemons():
 
 def deaf_work():
     def lead():
-        with baton.lead(GROUP, **LONG):
+        with baton.lead(GROUP, ttl=240):
             began.set()
             threading.Event().wait()
 
     began = threading.Event()
     in_background(lead)
     began.wait()
+
+
+def jobs_at_an_exit():
+    """Both blocks end normally, but only one because its term has ended."""
+    def job(name, wait):
+        with baton.once(name, key='k', **LONG) as run, \
+                contextlib.suppress(baton.TermEnded):
+            began.release()
+            wait(run)
+
+    began = threading.Semaphore(0)
+    in_background(job, 'cut-short', lambda run: run.sleep())
+    in_background(job, 'complete', lambda run: run._ended.wait())
+    for _ in range(2):
+        began.acquire()
+
+
+def before_requests(hook):
+    async def post(route, path, fields, **more):
+        await hook(fields)
+        return await real(route, path, fields, **more)
+
+    real = Route.post
+    return mock.patch.object(Route, 'post', post)
+
+
+def a_slow_begin():
+    """The right ends while the first attempt is being recorded."""
+    async def expire(fields):
+        if fields['op'] == 'begin' and 'epoch' in fields and not expired:
+            expired.append(True)
+            once._lock.part.end('expired')
+
+    async def main():
+        async with client, once as run:
+            check.assertEqual((run.attempt, run.right() > 0), (2, True))
+
+    client, expired = baton.AsyncClient(), []
+    once = client.once(GROUP, key='k', **LONG)
+    with before_requests(expire):
+        asyncio.run(main())
+
+
+def a_limit_in_an_outage():
+    """The relay is back for a second attempt, but that would be too late."""
+    async def fail(_):
+        if errors:
+            await asyncio.sleep(0.02)
+            raise errors.pop()
+
+    errors = [baton.BatonError('UNAVAILABLE', 'no majority', 503)]
+    with before_requests(fail), check.assertRaises(TimeoutError), \
+            baton.lead(GROUP, timeout=0.01):
+        pass
+
+
+def last_states():
+    """None erases the progress, a 401 loses no state, and a loss is logged."""
+    def work(term, last):
+        found.append(term.state)
+        term.save(500)
+        term.state = last
+
+    async def fail(fields):
+        if fields.get('stopped') and errors:
+            raise errors.pop()
+
+    def share(client, last):
+        with client, before_requests(fail), check.assertRaises(SystemExit):
+            client.lead_partitions(GROUP + '-parts', 1, lambda term: sys.exit(
+                work(term, last)), name='it', keep=True, **LONG)
+
+    found, errors = [], [baton.BatonError('NOT_ALLOWED', 'expired', 401)]
+    for last in (None, 7, None):
+        with baton.lead(GROUP, **LONG) as term:
+            work(term, last)
+        share(baton.Client(), last)
+    check.assertEqual(found, [None] * 4 + [7] * 2)
+    errors = [baton.BatonError('UNAVAILABLE', 'no majority', 503)] * 1000
+    with check.assertLogs('baton') as logs:
+        share(baton.Client(timeout=5), 8)
+    check.assertIn("weren't handed over", ''.join(logs.output))
 
 
 def fork():
