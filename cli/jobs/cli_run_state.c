@@ -3,6 +3,7 @@
 #include <jansson.h>
 #include <openssl/evp.h>
 
+#include "cli/cli.h"
 #include "client/baton.h"
 #include "proto/jobs.h"
 
@@ -17,13 +18,18 @@ struct bytes run_state_wrap(const char *key, struct bytes state)
         return state;
     }
     ASSERT(state.n <= BATON_STATE_BYTES_MAX + 1);
-    (void)EVP_EncodeBlock(coded, state.data, (int)state.n);
     json_init(&w, (char *)result, sizeof result);
     json_object_begin(&w);
     json_key(&w, "key");
     json_text(&w, (struct bytes){(const uint8_t *)key,
                                  strnlen(key, JOBS_KEY_BYTES_MAX)});
-    json_put_text(&w, "state_base64", (const char *)coded);
+    if (cli_is_json(state)) {
+        json_key(&w, "state");
+        json_raw(&w, state);
+    } else {
+        (void)EVP_EncodeBlock(coded, state.data, (int)state.n);
+        json_put_text(&w, "state_base64", (const char *)coded);
+    }
     json_object_end(&w);
     return (struct bytes){result, json_finish(&w)};
 }
@@ -43,9 +49,27 @@ static size_t decode(struct bytes coded)
                              (coded.data[coded.n - 2] == '='));
 }
 
+/* Returns the JSON that run_state_wrap() has stored for this key, or no bytes.
+ * Parsing and printing it would change a file's spaces and numbers. */
+static struct bytes verbatim(const char *key, struct bytes stored)
+{
+    struct bytes head = run_state_wrap(key, codec_text("0"));
+    head.n -= strlen("0}");
+    if (stored.n <= head.n || memcmp(stored.data, head.data, head.n) != 0) {
+        return (struct bytes){NULL, 0};
+    }
+    const struct bytes state = {stored.data + head.n, stored.n - head.n - 1};
+    return cli_is_json(state) ? state : (struct bytes){NULL, 0};
+}
+
 struct bytes run_state_unwrap(const char *key, struct bytes stored)
 {
     ASSERT(stored.n <= BATON_STATE_BYTES_MAX + 1);
+    ASSERT(stored.data != result);
+    const struct bytes same = verbatim(key, stored);
+    if (same.n > 0) {
+        return same;
+    }
     json_t *whole =
         json_loadb((const char *)stored.data, stored.n, JSON_ALLOW_NUL, NULL);
     const json_t *state = json_object_get(whole, "state");

@@ -79,6 +79,7 @@ struct election {
     /* COMMAND runs without the baton. The next event is fetched after its end,
      * because that lets the successor begin. */
     bool lost;
+    bool asked;        /* COMMAND was told to stop for a successor */
     bool yield_device; /* yield the device's baton instead of the group's */
     uint64_t yield_epoch;
     bool over; /* `code` is set */
@@ -210,6 +211,9 @@ static void look_at_guard(struct election *e)
     atomic_store(&running, 0);
     e->running = false;
     e->over = true;
+    if (e->asked && end.signo == SIGKILL) {
+        cli_say(e->c, "the command " GUARD_KILLED_TEXT);
+    }
     /* Ctrl-C reaches COMMAND and us at the same time, so we may not have read
      * it yet. */
     if (cli_terminal_sent(end.signo)) {
@@ -272,6 +276,7 @@ static void take_event(struct election *e, const struct baton_event *ev)
     case BATON_YIELD:
         if (of_slot || ev->session == e->session) {
             e->yielding = true;
+            e->asked = e->running;
             e->yield_device = !ev->group_scope;
             e->yield_epoch = ev->epoch;
             if (!e->running) {

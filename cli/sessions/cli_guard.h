@@ -79,6 +79,10 @@ struct guard_end {
     int signo; /* the signal that ended it; 0: it exited */
     int error; /* errno if it couldn't be started */
 };
+/* Follows the name of a COMMAND that was asked to stop, and ended by SIGKILL.
+ */
+#define GUARD_KILLED_TEXT                                                      \
+    "was killed before it had stopped: --stop-timeout gives it more time"
 /* Returns a text such as "exit code 1"; static. */
 const char *guard_end_text(struct guard_end end);
 /* Returns the next report; GUARD_ENDED sets *out. */

@@ -85,6 +85,7 @@ static struct bytes read_content(struct term_state *s)
 void term_state_select(struct term_state *s, const struct cli *c,
                        const char *key)
 {
+    s->key = NULL; /* the fetched file has the stored form already */
     if (s->filed &&
         !state_files_write(&s->files, FILE_NAME,
                            run_state_unwrap(key, read_content(s)))) {

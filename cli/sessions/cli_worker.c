@@ -54,6 +54,7 @@ struct partition {
     struct guard guard;       /* pid 0: COMMAND doesn't run */
     struct guard_until until; /* as the guard knows it */
     bool ending;              /* COMMAND's end is our doing */
+    bool asked;               /* COMMAND got time to stop */
     uint32_t failures_n;      /* in a row */
     uint64_t retry_ms;        /* COMMAND doesn't start before */
 };
@@ -105,6 +106,7 @@ static void stop(struct partition *p, uint64_t within_ms)
 {
     if (p->guard.pid != 0) {
         p->ending = true;
+        p->asked |= within_ms > 0;
         guard_stop(&p->guard, client_now_ms() + within_ms);
     }
 }
@@ -155,7 +157,7 @@ static void start(struct working *w, struct partition *p)
         fail_to_start(w, p, errno);
         return;
     }
-    p->ending = false;
+    p->ending = p->asked = false;
     w->running_n++;
     guard_start(&p->guard, p->epoch, p->until);
 }
@@ -327,6 +329,11 @@ static void look_at_guard(struct working *w, struct partition *p)
         return;
     }
     guard_close(&p->guard);
+    if (p->asked && end.signo == SIGKILL) {
+        (void)fprintf(stderr,
+                      "baton: the command of %s " GUARD_KILLED_TEXT "\n",
+                      p->name);
+    }
     if (end.error != 0) {
         fail_to_start(w, p, end.error);
     } else if (!p->ending && client_now_ms() < p->until.term_ms) {

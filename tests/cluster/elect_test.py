@@ -133,6 +133,14 @@ def a_failing_partition_is_retried_and_shown(lab: Lab) -> None:
           sh.start(worker, 'exit $(cat "$BATON_STATE_FILE")').ended(), 8)
 
 
+def ask_for_hand_off(sh: Commands, group: str) -> None:
+    sh.await_sessions(group, 2)
+    to = max(sh.lab.sessions(sh.cluster, group),
+             key=lambda one: int(one['session']))
+    sh.lab.background(sh.cluster, 'handoff', group, to['device'], '--to',
+                      to['session'])
+
+
 def begin_hand_off(sh: Commands, lock: str,
                    stop: str) -> tuple[Process, Process]:
     """Returns a holder that has saved 7 and now runs `stop`, and its successor,
@@ -142,11 +150,7 @@ def begin_hand_off(sh: Commands, lock: str,
         note $BATON_SCOPE; sleep 600 & wait""")
     group = '/'.join(until('it leads', sh.notes)[0].split('/')[:2])
     successor = sh.start(lock, EXIT_WITH_STATE)
-    sh.await_sessions(group, 2)
-    to = max(sh.lab.sessions(sh.cluster, group),
-             key=lambda one: int(one['session']))
-    sh.lab.background(sh.cluster, 'handoff', group, to['device'], '--to',
-                      to['session'])
+    ask_for_hand_off(sh, group)
     sh.noted('stops')
     return holder, successor
 
@@ -227,6 +231,21 @@ def a_former_holder_leaves_no_state(lab: Lab) -> None:
     equal('state', sh.start('elect jobs/a', EXIT_WITH_STATE).ended(), 7)
 
 
+def a_kill_at_a_hand_off_is_explained(lab: Lab) -> None:
+    sh = Commands(lab, lab.cluster(1))
+    lab.baton(sh.cluster, 'policy', 'set', 'jobs', '-',
+              stdin='{"yield_ms": 200}')
+    locks = ('elect jobs/a', 'elect jobs/b --partitions 2')
+    holders = [sh.start(lock, 'trap "" TERM; note leads; sleep 600')
+               for lock in locks]
+    until('all lead', lambda: len(sh.notes()) == 3)
+    for lock in locks:
+        sh.start(lock, 'sleep 600')
+    ask_for_hand_off(sh, 'jobs/a')
+    until('both name the option',
+          lambda: all('--stop-timeout' in one.said() for one in holders))
+
+
 def a_lock_in_a_partition_saves_nothing(lab: Lab) -> None:
     sh = Commands(lab, lab.cluster(1))
     for inner, code in (('elect jobs/b', 1), ('elect jobs/c --slots 1', 1),
@@ -244,4 +263,5 @@ if __name__ == '__main__':
          a_refused_yield_keeps_the_state,
          a_long_state_is_reported_and_spoils_no_other,
          an_emptied_file_erases_the_progress, a_former_holder_leaves_no_state,
+         a_kill_at_a_hand_off_is_explained,
          a_lock_in_a_partition_saves_nothing])

@@ -1,4 +1,5 @@
 """Jobs that run once for each key: /v1/jobs, `baton once` and `baton jobs`."""
+import json
 import signal
 import time
 from typing import Any
@@ -155,6 +156,19 @@ def a_waiting_command_takes_over(lab: Lab) -> None:
     equal('files left', list(sh.folder.glob('baton-elect-*')), [])
 
 
+def a_json_file_is_json_for_the_libraries(lab: Lab) -> None:
+    sh = Commands(lab, lab.cluster(1))
+    text = ' [0.10, 12345678901234567890123]\n'
+    (sh.folder / 'given').write_text(text)
+    once = 'once jobs/a --key k'
+    sh.start(once, 'cp given "$BATON_STATE_FILE"; baton save; false').ended()
+    sh.start('elect jobs/a', 'cp "$BATON_STATE_FILE" stored').ended()
+    equal('stored', json.loads((sh.folder / 'stored').read_text()),
+          {'key': 'k', 'state': json.loads(text)})
+    equal('the next attempt gets the same bytes',
+          sh.start(once, 'cmp given "$BATON_STATE_FILE"').ended(), 0)
+
+
 def an_end_is_recorded_late_or_reported(lab: Lab) -> None:
     sh = Commands(lab, lab.cluster(1))
     (node,) = sh.cluster
@@ -181,4 +195,5 @@ def an_end_is_recorded_late_or_reported(lab: Lab) -> None:
 if __name__ == '__main__':
     run([runs_over_http, records_and_the_alert_outlast_a_restart,
          one_of_three_commands_runs, a_waiting_command_takes_over,
+         a_json_file_is_json_for_the_libraries,
          an_end_is_recorded_late_or_reported])
