@@ -72,6 +72,7 @@ type candidate struct {
 	began     time.Duration // by now()
 	roles     map[int]*role // the last one of each slot's session
 	leaving   atomic.Bool
+	moved     atomic.Bool // another may have led, so the term's state is outdated
 }
 
 func (c *Client) newCandidate(group string, o LeadOptions, waiting *waitLimit) (*candidate, error) {
@@ -106,18 +107,28 @@ func (s *candidate) lead(ctx context.Context, work Work) (err error) {
 	term.extend(until)
 	stopRenewals := s.startRenewals(term, won)
 	defer func() {
-		if term.mustErase() {
-			limit := shorter(s.ttl, s.client.options.Timeout)
-			_ = s.fork().call(context.Background(), sessionsPath, term.saveRequest(nil), 0, limit, &struct{}{})
-		}
-		s.leaving.Store(true)
-		if refused := s.leave(won.Session, stateWithKey(term.State(), term.runKey)); err == nil {
+		if refused := s.handOver(term); err == nil {
 			err = refused
 		}
 		stopRenewals()
 	}()
 	_, err = term.run(work)
 	return err
+}
+
+// handOver closes the term's session, and returns the refusal of its state.
+func (s *candidate) handOver(term *Term) error {
+	state := term.State()
+	if term.mustErase() || term.durable && len(state) > 0 {
+		limit := shorter(s.ttl, s.client.options.Timeout)
+		_ = s.fork().call(context.Background(), sessionsPath, term.saveRequest(state), 0, limit, &struct{}{})
+	}
+	s.leaving.Store(true)
+	if s.moved.Load() {
+		_ = s.close(fields{"sessions": []fields{{"session": term.handle, "seen": "0.0.0"}}})
+		return nil
+	}
+	return s.leave(term.handle, stateWithKey(state, term.runKey))
 }
 
 // pollWait returns for how long a waiter's next renewal may wait for news.
@@ -247,8 +258,9 @@ func (s *candidate) keep(ctx context.Context, term *Term, last *role, wait time.
 		answer, sent := &role{}, now()
 		body := fields{"op": "renew", "session": last.Session, "seen": last.Seen}
 		err := s.post(ctx, sessionsPath, body.with(fields{"wait_ms": wait.Milliseconds()}), s.attempt(wait, sent+term.left()), answer)
+		s.moved.Store(err == nil && answer.Epoch != term.Epoch)
 		switch {
-		case s.leaving.Load(), asError(err).hasCode(410), err == nil && answer.Epoch != term.Epoch:
+		case s.leaving.Load(), asError(err).hasCode(410), s.moved.Load():
 			term.end(ErrLost)
 			return
 		case err != nil:

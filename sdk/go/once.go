@@ -9,6 +9,9 @@ import (
 
 const jobsPath = "/v1/jobs"
 
+// A run's end is retried for so many of the client's timeouts, also without a right.
+const finishTimeouts = 6
+
 // ErrNoAttempts says that all attempts at a job's key have failed before.
 var ErrNoAttempts = errors.New("baton: no attempt is left")
 
@@ -207,7 +210,7 @@ func (j *onceCall) begin(ctx context.Context, term *Term) (*Run, error) {
 		return nil, nil
 	}
 	var answer keyStatus
-	if err := record(ctx, term, j.beginning(term.Epoch), &answer); err != nil {
+	if err := record(ctx, term, j.beginning(term.Epoch), 1, &answer); err != nil {
 		if asError(err).Status == "STALE_EPOCH" || term.Check() != nil {
 			return nil, nil
 		}
@@ -227,13 +230,13 @@ func (j *onceCall) perform(ctx, working context.Context, run *Run) (err error) {
 	body := fields{"op": "finish", "job": j.job, "key": run.Key, "epoch": run.Epoch}
 	defer func() {
 		if err != nil {
-			body["error"] = errorText(err)
+			body["error"], run.durable = errorText(err), true
 		}
-		switch unrecorded := record(ctx, run.Term, body, &struct{}{}); {
+		switch unrecorded := record(ctx, run.Term, body, finishTimeouts, &struct{}{}); {
 		case unrecorded == nil && err == nil:
 			j.result.Status = "finished"
 		case err == nil:
-			err = fmt.Errorf("baton: the end of the job %q isn't recorded, so it may run again: %w", j.job, unrecorded)
+			err = fmt.Errorf("baton: the work of the job %q has run, but its end isn't recorded, so it may run again: %w", j.job, unrecorded)
 		case unrecorded != nil:
 			j.client.report(unrecorded)
 		}
@@ -244,12 +247,12 @@ func (j *onceCall) perform(ctx, working context.Context, run *Run) (err error) {
 }
 
 // record writes to a job's records, and retries while the right lasts. It tries
-// for one timeout even after the end of ctx or of the right, because a run whose
-// end isn't recorded is repeated.
-func record(ctx context.Context, term *Term, body fields, out any) error {
-	for r := term.session.fork(); ; {
+// for so many timeouts even without a right, and for one after the end of ctx,
+// because a run whose end isn't recorded is repeated.
+func record(ctx context.Context, term *Term, body fields, timeouts int, out any) error {
+	for r := term.session.fork(); ; timeouts-- {
 		err := r.call(context.Background(), jobsPath, body, 0, r.client.options.Timeout, out)
-		if err == nil || !asError(err).passes() || term.left() <= 0 || ctx.Err() != nil {
+		if err == nil || !asError(err).passes() || term.left() <= 0 && timeouts <= 1 || ctx.Err() != nil {
 			return err
 		}
 	}

@@ -155,6 +155,7 @@ def an_exit_finishes_only_complete_jobs(lab: Lab) -> None:
     equal('outcomes', {job['job']: job['runs'][0]['outcome'] for job
                        in site.relay.ok('/v1/jobs', op='list')['jobs']},
           {'cut-short': 'failed', 'complete': 'finished'})
+    ends_well(site.program('exits_in_a_job'))
 
 
 def an_exit_hands_over(lab: Lab) -> None:

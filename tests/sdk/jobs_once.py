@@ -151,3 +151,6 @@ def once_with_lost_answers(crew: Crew, language: str, job: str) -> None:
     call.end()
     until('it gives up', lambda: call.has('result'), EXPIRY_S)
     assert call.ends(), 'the lack of a record has passed silently'
+    (result,) = call.has('result')
+    assert 'has run' in result['error']['message'], result
+    assert result['at_us'] > call.has('right_ends')[0]['at_us'] + 17e6, 'early'

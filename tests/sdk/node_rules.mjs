@@ -136,6 +136,19 @@ test("an exit records a job's end, after the app's listeners", async () => {
   assert.deepEqual([status, printed], ["finished", "true\n"]);
 });
 
+test("a run's own exit finishes it, unless a signal may be the cause", async () => {
+  for (const [order, outcome] of [
+    ["exit", "lost"],
+    ["exit without handlers", "finished"],
+  ]) {
+    const worker = cluster.fork({ GROUP: "node-own" });
+    await leaderOf("node-own");
+    await end(worker, () => worker.send(order));
+    const [{ runs }] = await baton.jobs("node-own-job");
+    assert.equal(runs[0].outcome, outcome);
+  }
+});
+
 /** The chosen requests fail until the test's end. */
 function failRequests(t, isChosen) {
   const { post } = Route.prototype;

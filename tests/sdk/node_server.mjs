@@ -55,6 +55,15 @@ const orders = {
     process.exit();
   },
   "exit listener": () => process.on("exit", () => {}).exit(),
+  exit: () =>
+    baton.once(`${GROUP}-job`, async () => process.exit(await 0), {
+      key: "k",
+      ttlMs,
+    }),
+  "exit without handlers"() {
+    process.removeAllListeners("SIGTERM");
+    orders.exit();
+  },
   job: () => baton.once(`${GROUP}-job`, returnAndExit, { key: "k", ttlMs }),
 };
 process.on("message", (order) => orders[order]());

@@ -444,7 +444,7 @@ BUSY = (a_hundred_scopes, succession, slots, questions, state, signatures,
         slow_work.a_failing_partition, slow_work.another_count,
         values.values_of_others, values.states_at_their_size,
         values.deep_values, values.saved_secrets, jobs_once.once_with_progress,
-        jobs_once.once_in_local_time)
+        jobs_once.once_in_local_time, slow_work.states_without_a_waiter)
 WAITING = (a_short_pause, a_long_pause, a_killed_worker,
            partitions.lost_workers, partitions.restarts,
            partitions.a_pause_within_the_grace, partitions.epochs_that_return)
@@ -455,7 +455,7 @@ SLOW = (locks.a_silent_relay, slow_work.a_slow_worker, slow_work.a_slow_holder,
         slow_work.a_holder_that_never_stops, slow_work.saved_progress,
         jobs_once.once_that_dies, jobs_once.once_with_lost_answers,
         electors.an_elector_that_is_cut_off, locks.limited_waits,
-        locks.an_older_relay)
+        locks.an_older_relay, slow_work.a_state_after_a_loss)
 ALL_SLOW = (electors.node_rules, jobs_once.once_in_all_languages,
             slow_work.small_groups)
 # An erasure resets each watch that resumes across it, so these come last.

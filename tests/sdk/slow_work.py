@@ -119,6 +119,29 @@ def saved_progress(crew: Crew, language: str, group: str) -> None:
     part(heir.lead(group).leads(), state=3)
 
 
+def states_without_a_waiter(crew: Crew, language: str, group: str) -> None:
+    one, two = crew.pair(language)
+    elector = one.elect(group, state=1)
+    run = one.once(group + '-job', key='a', state=2, fails=True)
+    for holder, error in ((elector, None), (run, 'other')):
+        holder.leads()
+        equal('its end', holder.end().ends(), error)
+    part(two.lead(group).leads(), state=1)
+    part(two.once(group + '-job', key='a').leads(), state=2)
+
+
+def a_state_after_a_loss(crew: Crew, language: str, group: str) -> None:
+    """The baton returns to a session whose former work is still stopping."""
+    worker = crew.hasty[language]
+    former = worker.lead(group, 8000, state='old', stop_ms=14000,
+                         stop_timeout_ms=1000)
+    successor = ask_for(worker, former, group)
+    successor.leads(EXPIRY_S)
+    successor.use('save', value='new')
+    equal('its end', successor.end().ends(), None)
+    part(worker.lead(group).leads(EXPIRY_S), state='new')
+
+
 def fences(crew: Crew, language: str, group: str) -> None:
     """The epochs of a slot and a partition work like that of a baton."""
     worker = crew.regulars[language]

@@ -478,7 +478,7 @@ func (o order) obey(ctx context.Context) (any, error) {
 func described(err error) record {
 	var e *baton.Error
 	if errors.As(err, &e) {
-		return record{"status": e.Status, "code": e.Code, "revision": e.Revision, "message": e.Message}
+		return record{"status": e.Status, "code": e.Code, "revision": e.Revision, "message": err.Error()}
 	}
 	for status, known := range map[string]error{
 		"handoff": baton.ErrHandoff, "lost": baton.ErrLost,

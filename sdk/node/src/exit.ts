@@ -1,6 +1,7 @@
 // Closes the open sessions when the process exits, as by process.exit(). The
 // event loop has ended then, so another thread must send the requests while
 // this one blocks. A session whose work may still act is left to expire.
+import { AsyncLocalStorage } from "node:async_hooks";
 import * as http from "node:http";
 import * as https from "node:https";
 import { Worker } from "node:worker_threads";
@@ -61,24 +62,56 @@ Promise.allSettled(safe.map(send)).then((each) => {
 });`;
 
 const sessions = new Set<Exiting>();
+/** The runs that can succeed by an exit. */
+const runs = new Set<object>();
+const context = new AsyncLocalStorage<{ succeed(): void }>();
+
+/** Node itself listens for a terminal's new size. */
+const isSignal = (event: string | symbol) =>
+  /^SIG(?!WINCH)/.test(String(event));
 
 /** Returns a function that withdraws the session. */
 export function closeAtExit(session: Exiting): () => void {
   if (!sessions.size) {
-    process.on("exit", closeAll).on("newListener", stayLast);
+    process.on("exit", closeAll).on("newListener", noteListener);
   }
   sessions.add(session);
   return () => {
     sessions.delete(session);
     if (!sessions.size) {
-      process.off("exit", closeAll).off("newListener", stayLast);
+      process.off("exit", closeAll).off("newListener", noteListener);
     }
   };
 }
 
-/** The app's listeners may still work, so they must run before the hand-over. */
-function stayLast(event: string | symbol, listener: unknown): void {
-  if (event == "exit" && listener != closeAll) {
+/**
+ * Calls `succeed` if the work itself exits with 0. A signal's handler can run in
+ * the work's context, too, so no exit counts in an app that has one.
+ */
+export async function withOwnExit<T>(
+  work: () => T | Promise<T>,
+  succeed: () => void,
+): Promise<T> {
+  const run = { succeed };
+  if (process.eventNames().some(isSignal)) {
+    return work();
+  }
+  runs.add(run);
+  try {
+    return await context.run(run, work);
+  } finally {
+    runs.delete(run);
+    if (!runs.size) {
+      context.disable();
+    }
+  }
+}
+
+function noteListener(event: string | symbol, listener: unknown): void {
+  if (isSignal(event)) {
+    runs.clear();
+  } else if (event == "exit" && listener != closeAll) {
+    // The app's listeners may still work, so they must run before the hand-over.
     queueMicrotask(() => {
       if (sessions.size) {
         process.off("exit", closeAll).on("exit", closeAll);
@@ -87,7 +120,11 @@ function stayLast(event: string | symbol, listener: unknown): void {
   }
 }
 
-function closeAll(): void {
+function closeAll(code: number): void {
+  const run = context.getStore();
+  if (code == 0 && run && runs.has(run)) {
+    run.succeed();
+  }
   // Packages such as signal-exit wrap `emit`, to run after all listeners.
   const isLast =
     process.listeners("exit").at(-1) == closeAll &&

@@ -4,7 +4,7 @@ import { HeldError, TermEnded } from "./errors.js";
 import { WaitLimit } from "./limit.js";
 import type { Relays } from "./relays.js";
 import { type Job, processName, type Role, Session } from "./session.js";
-import { type HeldTerm, mustErase, unwrapped } from "./term.js";
+import { type Grant, type HeldTerm, mustErase, unwrapped } from "./term.js";
 import type { Term } from "./types.js";
 import type { Fields } from "./wire.js";
 
@@ -34,6 +34,8 @@ class Candidate extends Session {
   readonly #limit: WaitLimit;
   /** Unlike the part's, it stays after the work. */
   #term?: HeldTerm;
+  /** Another may have led, so the term's state is outdated. */
+  #hasMoved = false;
 
   constructor(relays: Relays, job: Job, limit: WaitLimit) {
     const isUnnamed = !job.slots && job.device == undefined;
@@ -52,7 +54,9 @@ class Candidate extends Session {
   }
 
   override get isWorking(): boolean {
-    return super.isWorking && !this.#closing && !this.#term?.finish;
+    return (
+      super.isWorking && !this.#closing && !this.#term?.finish?.hasReturned
+    );
   }
 
   get #isWaiting(): boolean {
@@ -78,6 +82,13 @@ class Candidate extends Session {
         await this.pause(BRIEF_MS);
       }
     }
+  }
+
+  protected override take(grants: Grant[], until: number, read: unknown) {
+    if (this.#term && grants.at(0)?.epoch != this.#term.epoch) {
+      this.#hasMoved = true;
+    }
+    super.take(grants, until, read);
   }
 
   /** Follows an answer. Without a `doubt`, that has shown another holder. */
@@ -152,17 +163,20 @@ class Candidate extends Session {
   }
 
   async #handOver(): Promise<unknown> {
-    const erasure = this.#erasure();
-    if (erasure) {
-      await this.erase(erasure);
+    const save = this.#lastSave();
+    if (save) {
+      await this.saveLast(save);
     }
     return this.#closeAll(this.#closes());
   }
 
-  #erasure(): Fields | undefined {
-    const { epoch, hadState, storedState: state } = this.#term ?? {};
-    return mustErase({ state, hadState })
-      ? this.numbered({ op: "save", epoch })
+  #lastSave(): Fields | undefined {
+    const { epoch, hadState, isDurable, storedState } = this.#term ?? {};
+    const state = storedState ?? undefined;
+    const isDue =
+      mustErase({ state, hadState }) || (isDurable && state !== undefined);
+    return isDue && !this.#hasMoved
+      ? this.numbered({ op: "save", epoch, state })
       : undefined;
   }
 
@@ -173,11 +187,18 @@ class Candidate extends Session {
         one.state == undefined ? [one] : [one, { session: one.session }],
       )
       .map((fields) => ({ ...fields, op: "close" }));
-    return [this.#term?.finish ?? [], this.#erasure() ?? [], closes].flat();
+    return [
+      this.#term?.finish?.fields ?? [],
+      this.#lastSave() ?? [],
+      closes,
+    ].flat();
   }
 
   #closes(): Fields[] {
     const { session } = this;
+    if (this.#hasMoved) {
+      return closesOf([{ session }]);
+    }
     return this.#term
       ? [{ session, state: this.#term.storedState }]
       : closesOf([{ ...this.parts.get(0), session }, ...this.#contenders]);

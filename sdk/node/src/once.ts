@@ -1,7 +1,8 @@
 // The relay decides whether a job's key is due, and keeps the records. The lock
 // is the baton of the group with the job's name.
-import { sleep } from "./clock.js";
+import { now, sleep } from "./clock.js";
 import { BatonError, HeldError, messageOf, passes } from "./errors.js";
+import { withOwnExit } from "./exit.js";
 import { lead } from "./lead.js";
 import { WaitLimit } from "./limit.js";
 import type { Relays } from "./relays.js";
@@ -13,6 +14,8 @@ import type { Fields } from "./wire.js";
 
 /** A waiting caller with `skip` asks about its key at these intervals. */
 const ASK_MS = { first: 50, longest: 1000 };
+/** A run's end is retried for so many of the client's timeouts, also without a right. */
+const FINISH_TIMEOUTS = 6;
 
 interface Answer {
   status: "finished" | "failed" | "running" | "due" | "begun";
@@ -174,8 +177,12 @@ export class Once<T> {
       return this.#resultOf(answer);
     }
     let value: T;
+    term.isDurable = true;
     try {
-      value = await work(term.beginRun(key, attempt));
+      value = await withOwnExit(
+        () => work(term.beginRun(key, attempt)),
+        () => this.#conclude(term, { key }, false),
+      );
     } catch (error) {
       await this.#finish(term, key, messageOf(unwrapped(error, term))).catch(
         (refusal) => this.#relays.report(refusal),
@@ -186,17 +193,27 @@ export class Once<T> {
     return { ran: true, status: "finished", key, value };
   }
 
+  /** Returns the request for the record, which an exit sends from now on. */
+  #conclude(term: HeldTerm, outcome: Fields, hasReturned: boolean): Fields {
+    const { epoch } = term;
+    const fields = { op: "finish", job: this.#job, epoch, ...outcome };
+    term.finish = { fields, hasReturned };
+    term.isDurable = outcome.error != undefined;
+    return fields;
+  }
+
   /** Without this record, another replica runs the key again. So no signal ends it. */
   async #finish(term: HeldTerm, key: string, error?: string): Promise<unknown> {
-    const { epoch } = term;
-    const fields = { op: "finish", job: this.#job, key, epoch, error };
-    term.finish = fields;
+    const fields = this.#conclude(term, { key, error }, true);
+    const end = now() + FINISH_TIMEOUTS * this.#relays.timeoutMs;
     for (;;) {
       try {
         return await term.holder.fork().call(JOBS_PATH, fields);
       } catch (refusal) {
-        if (!passes(refusal) || !term.isHeld) {
-          throw refusal;
+        if (!passes(refusal) || (!term.isHeld && now() >= end)) {
+          const { status = "UNAVAILABLE", code } = Object(refusal);
+          const message = `the work has run, but its end isn't recorded: ${messageOf(refusal)}`;
+          throw new BatonError(status, message, code);
         }
       }
     }

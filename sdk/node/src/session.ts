@@ -152,7 +152,7 @@ export abstract class Session implements Holder, Exiting {
     const requests = this.lastRequests().flatMap((fields) => {
       try {
         const path = fields.op == "finish" ? JOBS_PATH : PATH;
-        const mayFail = fields.op == "save" && !fields.stopped; // as in erase()
+        const mayFail = fields.op == "save" && !fields.stopped; // as in saveLast()
         return { path, body: encodeSync(fields, warn), mayFail };
       } catch (error) {
         warn(`a state is lost at the exit: ${error}`);
@@ -314,8 +314,8 @@ export abstract class Session implements Holder, Exiting {
     return sleep(ms, this.#wake.signal);
   }
 
-  /** Older relays and clusters refuse it, but have nothing to erase. The close reports other errors. */
-  protected async erase(save: Fields): Promise<void> {
+  /** Older relays and clusters refuse it. The close reports other errors. */
+  protected async saveLast(save: Fields): Promise<void> {
     await this.fork()
       .call(PATH, save, 0, this.#ttlMs)
       .catch(() => {});

@@ -6,7 +6,9 @@ import atexit
 import concurrent.futures
 import contextlib
 import os
+import signal
 import threading
+import traceback
 from typing import Callable, Iterator, NamedTuple
 
 from . import _background
@@ -52,6 +54,24 @@ def awaits(group: str, stop: Callable[[], object],
     finally:
         _blocks.discard(block)
         block.ended.set()
+
+
+def is_success(error: BaseException | None) -> bool:
+    """True for the work's own sys.exit(0), but not for a signal handler's."""
+    if not isinstance(error, SystemExit) or _exiting:
+        return False
+    handlers = [getattr(signal.getsignal(number), '__code__', None)
+                for number in signal.valid_signals()]
+    caller: object = object()
+    for frame, _ in traceback.walk_tb(error.__traceback__):
+        # A handler gets the interrupted frame, and gevent passes its exit on.
+        values = [one for value in list(frame.f_locals.values())
+                  for one in (value if type(value) is tuple else [value])]
+        if (frame.f_code in handlers or any(one is caller for one in values)
+                or 'gevent' in frame.f_code.co_filename):
+            return False
+        caller = frame
+    return error.code in (None, 0)
 
 
 def _end_other_thread() -> None:

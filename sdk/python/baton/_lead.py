@@ -31,6 +31,7 @@ class Candidate(Session, Turn[AsyncTerm]):
 
     _kind = AsyncTerm
     exit_wait = _exit.BRIEF
+    _moved = False  # another may have led, so the term's state is outdated
 
     def __init__(self, relays: Relays, group: str, ttl: float,
                  timeout: float | None, **more: Any) -> None:
@@ -74,15 +75,15 @@ class Candidate(Session, Turn[AsyncTerm]):
         if self.part:
             self._timer.cancel()
             self.part.end('closed')
-            self.part.state = self._term._stored()
-            self.part.had_state = self._term._had_state
-            self._roles[self._term.slot]['state'] = self.part.state
+            role = self._roles[self._term.slot]
+            if self._moved:
+                role.update(state=None, seen=NEVER_LED)
+            else:
+                role['state'] = self.part.state = self._term._stored()
+                self.part.had_state = self._term._had_state
         try:
-            if self.part and self.part.must_erase():
-                with contextlib.suppress(Exception):  # the close reports it
-                    await self._route.fork().call(
-                        PATH, self._erasure(self.part), 0,
-                        min(self._ttl, self._route.relays.timeout))
+            if self.part:
+                await self._save_last(self.part)
             if self._opened and not self._opened.done():
                 await asyncio.wait([self._opened])
             return await self._close_all_but(None)
@@ -90,6 +91,13 @@ class Candidate(Session, Turn[AsyncTerm]):
             if self._keeping:
                 self._keeping.cancel()
                 await asyncio.wait([self._keeping])
+
+    async def _save_last(self, part: Part) -> None:
+        if part.must_erase() or self._term._durable and part.state is not None:
+            with contextlib.suppress(Exception):  # the close reports it
+                await self._route.fork().call(
+                    PATH, dict(self._save(part), state=part.state), 0,
+                    min(self._ttl, self._route.relays.timeout))
 
     async def _ask(self, fields: Fields, wait: float = 0) -> Fields:
         answer = await self._route.post(
@@ -172,6 +180,7 @@ class Candidate(Session, Turn[AsyncTerm]):
                 await self._route.retry(error, insists=True)
                 continue
             if self._last['epoch'] != part.epoch:
+                self._moved = True
                 break
             part.follow(self._last, self._until())
         part.end('lost' if term._left() else 'expired')

@@ -8,6 +8,7 @@ import math
 import time
 from typing import Any, TypeVar, Union
 
+from . import _exit
 from ._lead import Candidate
 from ._relays import LOG, Relays
 from ._route import Route, passes
@@ -22,6 +23,9 @@ R = TypeVar('R', bound=AsyncRun)
 PATH = '/v1/jobs'
 # A caller with `skip` asks this often whether the lock's holder has its key.
 POLL_MIN, POLL_MAX = 0.05, 2.0
+# A run's end is retried for so many of the client's timeouts, also without a
+# right.
+FINISH_TIMEOUTS = 6
 
 
 def text_of(key: Key | None) -> str | None:
@@ -83,6 +87,8 @@ class Once(Turn[AsyncRun]):
 
     async def leave(self, failure: BaseException | None) -> Exception | None:
         unrecorded = None
+        if _exit.is_success(failure):
+            failure = None
         try:
             if self._run:
                 unrecorded = await self._finish(self._run, failure)
@@ -153,20 +159,26 @@ class Once(Turn[AsyncRun]):
         if failure is None and run._end_seen and run._reasons[0] == 'stopped':
             # The exit has told the work to stop, so it may be incomplete.
             failure = run._error()
+        run._durable = failure is not None
         try:
             await self._write(run, {
                 'op': 'finish', 'job': self.group, 'key': run.key,
-                'error': None if failure is None else describe(failure)})
+                'error': None if failure is None else describe(failure)},
+                timeouts=FINISH_TIMEOUTS)
         except Exception as error:
             LOG.error('baton: the end of the job %s for %s is not recorded, so '
                       'it may run again: %s', self.group, run.key, error)
+            if isinstance(error, BatonError):
+                return BatonError(error.status, 'the work has run, but its end '
+                                  f"isn't recorded: {error.message}",
+                                  error.code)
             return error
         run.status = 'finished' if failure is None else 'failed'
         return None
 
     async def _write(self, run: AsyncRun, fields: Fields,
-                     expects: bytes = b'{') -> Any:
+                     expects: bytes = b'{', timeouts: int = 1) -> Any:
         """Retries for as long as the present right lasts, or as any call."""
         return await run._link.route.fork().call(
             PATH, dict(fields, epoch=run.epoch), 0,
-            max(run._until - now(), self._relays.timeout), expects)
+            max(run._until - now(), timeouts * self._relays.timeout), expects)

@@ -176,7 +176,7 @@ class Worker(Session):
         if (part := due[0]).unread:
             return {'op': 'renew', 'partition': part.number}, part
         if part.must_erase():
-            return dict(self._erasure(part), partition=part.number), part
+            return dict(self._save(part), partition=part.number), part
         return {'op': 'yield', 'partition': part.number, 'epoch': part.epoch,
                 'state': part.state}, part
 
@@ -214,7 +214,7 @@ class Worker(Session):
         if not part or (self._op == 'save' and self._must_renew()):
             return {'op': 'renew'}, None
         if part.must_erase():
-            return dict(self._erasure(part), partition=part.number), part
+            return dict(self._save(part), partition=part.number), part
         return {'op': 'save', 'partition': part.number, 'epoch': part.epoch,
                 'state': part.state, 'stopped': True,
                 'sequence': next(self._sequence)}, part

@@ -118,8 +118,8 @@ class Session:
         return Link(self._route, self._last['session'],
                     dict(scope, user=self.group), self._sequence)
 
-    def _erasure(self, part: Part) -> Fields:
-        """Older relays and clusters refuse it, but have nothing to erase."""
+    def _save(self, part: Part) -> Fields:
+        """Without a state, it erases. Older relays and clusters refuse it."""
         return {'op': 'save', 'session': self._last['session'],
                 'epoch': part.epoch, 'sequence': next(self._sequence)}
 

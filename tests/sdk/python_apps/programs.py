@@ -121,6 +121,21 @@ def jobs_at_an_exit():
         began.acquire()
 
 
+def exits_in_a_job():
+    def handler(*_):
+        signal.signal(signal.SIGTERM, signal.SIG_DFL)
+        sys.exit(0)
+
+    signal.signal(signal.SIGTERM, handler)
+    for end, given, status in ((signal.raise_signal, signal.SIGTERM, 'failed'),
+                               (sys.exit, 1, 'failed'),
+                               (sys.exit, 0, 'finished')):
+        with check.assertRaises(SystemExit), \
+                baton.once(GROUP, key='k', **LONG) as run:
+            end(given)
+        check.assertEqual(run.status, status)
+
+
 def before_requests(hook):
     async def post(route, path, fields, **more):
         await hook(fields)
