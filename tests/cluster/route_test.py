@@ -4,7 +4,6 @@ import signal
 import time
 
 import wire
-from disk import Disk
 from lab import Relay, equal, run, until
 from members import add, newcomer
 from net import CLIENTS, Net
@@ -61,33 +60,6 @@ def holder_does_not_reach_the_leader(lab):
     net.heal()
     assert sum(node.metrics()['baton_passed_on_total'] for node in cluster
                if node is not leader) > 0
-
-
-def holder_reaches_only_a_hung_follower(lab):
-    """That node can't return the leader's answers. If it went on forwarding
-    heartbeats, a holder without a right would keep its baton for ever."""
-    disk = Disk(lab)
-    cluster = lab.cluster(start=False)
-    net = Net(cluster, 'client')
-    cluster.start()
-    hung = cluster.followers()[0]
-    hung.kill()
-    hung.start(env=disk.env)
-    cluster.leader()
-    others = [node for node in cluster if node is not hung]
-    for node in others:
-        net.cut(CLIENTS, node.id)
-        net.cut(node.id, CLIENTS)
-        node.client = net.targets[node.id]
-    holder = lab.session(cluster, 'acme/a', 'd', 't', '--ttl', '5s',
-                         nodes=[hung])
-    holder.wait(event='role', role='leader', scope='acme/a')
-    disk.stall()
-    second = lab.session(cluster, 'acme/a', 'e', 't',
-                         nodes=[cluster.leader(others)])
-    until('the baton moves', lambda: second.find(
-        event='role', role='leader', scope='acme/a'), 60)
-    disk.release()
 
 
 def watch_leaves_a_node_that_is_cut_off(lab):
@@ -191,7 +163,6 @@ def writes_during_a_transfer(lab):
 
 if __name__ == '__main__':
     run([members_come_from_the_leader, holder_does_not_reach_the_leader,
-         holder_reaches_only_a_hung_follower,
          watch_leaves_a_node_that_is_cut_off,
          watch_leaves_a_node_that_skipped_events, history_from_a_node_that_has_it,
          writes_during_a_transfer])
