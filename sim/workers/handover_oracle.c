@@ -257,7 +257,7 @@ void handover_oracle_committed(struct handover_oracle *o, const Pb__Event *e)
     }
     const uint32_t scope = scope_of(o, e);
     o->time_ms = e->time_ms;
-if (e->kind == PB__EVENT_KIND__SESSION_OPENED) {
+    if (e->kind == PB__EVENT_KIND__SESSION_OPENED) {
         o->workers_n += e->partitions > 0;
     } else if (e->kind == PB__EVENT_KIND__SESSION_DETACHED) {
         record_of(o, e->session)->was_detached = true;

@@ -134,7 +134,8 @@ static void test_a_whole_message(void **state)
              "{\"key\":\"BATTERY\",\"value\":80},{\"key\":77,\"value\":-5}],"
              "\"observer\":false,\"replace\":false,"
              "\"parent\":\"\",\"parent_namespace\":\"\","
-             "\"partitions\":0,\"weight\":0,\"device_key\":\"\"}}");
+             "\"partitions\":0,\"weight\":0,\"stop_ms\":0,\"in_order\":false,"
+             "\"if_vacant\":false,\"process\":0,\"device_key\":\"\"}}");
     assert_true(json_write(&command.base, JSON_SKIP_DEFAULTS, out, sizeof out) >
                 0);
     assert_string_equal(
