@@ -35,7 +35,9 @@ struct command_author author_of(const Pb__Command *c)
 
 static bool is_valid(const char *text)
 {
-    return utf8_is_text(check_bytes(text), NAME_BYTES_MAX);
+    /* Most commands leave most of these texts empty. */
+    return text == NULL || text[0] == '\0' ||
+           utf8_is_text(check_bytes(text), NAME_BYTES_MAX);
 }
 
 bool author_is_valid(const Pb__Command *c)

@@ -113,13 +113,16 @@ void scope_grant(struct apply *a, struct scope_ref ref, const struct grant *g)
     if (g->reason == GRANT_BETTER) {
         count_move(a, ref);
     }
-    (void)handoff_keep_state(a, ref, g->state);
+    uint32_t state_bytes = handoff_keep_state(a, ref, g->state);
+    if (state_bytes == 0 && r->shared.keys_n > 0) {
+        state_bytes = progress_state_bytes(r, ref);
+    }
     scope_extra_trim(r, scope);
     dirty_scope(r, ref);
     struct event *e = emit_scope(a, EVENT_GRANTED, ref);
     e->cause = g->cause;
     e->waits = former_runs(r, scope);
-    e->state_bytes = scope->idle ? 0 : progress_state_bytes(r, ref);
+    e->state_bytes = scope->idle ? 0 : state_bytes;
     ASSERT(scope->holder_session != 0);
 }
 
