@@ -86,6 +86,8 @@ static struct tenant_need of_operation(struct sim_world *w,
         return on_path(c->answer_offer->scope, VERB_LEAD);
     case PB__COMMAND__OP_YIELD:
         return on_path(c->yield->scope, VERB_LEAD);
+    case PB__COMMAND__OP_SAVE_STATE:
+        return on_path(c->save_state->scope, VERB_LEAD | VERB_WRITE);
     case PB__COMMAND__OP_STOPPED:
         return on_path(c->stopped->scope, 0);
     case PB__COMMAND__OP_HANDOFF:

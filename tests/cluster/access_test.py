@@ -60,6 +60,7 @@ def requests(session, epoch):
         (lead, 'answer_offer', {'scope': GROUP, 'session': session}),
         (lead, 'yield', {'scope': GROUP, 'session': session, 'epoch': epoch}),
         (set(), 'stopped', {'scope': GROUP, 'session': session, 'epoch': epoch}),
+        ({'lead', 'write'}, 'save_state', {'scope': GROUP, 'epoch': epoch}),
         ({'pass'}, 'handoff', {'scope': GROUP}),
         ({'pass'}, 'handoff', {'scope': GROUP, 'epoch': epoch}),
         ({'pass'}, 'demote', {'scope': GROUP, 'epoch': epoch}),

@@ -10,7 +10,7 @@ sys.path.insert(0, os.path.join(os.path.dirname(os.path.dirname(
     os.path.abspath(__file__))), 'fault'))
 
 from users.records import History, Record  # noqa: E402
-from work import rules  # noqa: E402
+from jobs import rules  # noqa: E402
 
 ONCE, AGAIN = 'each key finishes once', 'a finished key never runs'
 

@@ -26,7 +26,7 @@ from lasting.names import BALANCER, RELAY_PORT, NameServers
 from members import add, newcomer
 from pages.cast import Browsers
 from users.cast import Cast
-from work.replicas import Replicas
+from jobs.replicas import Replicas
 
 TTL_MS = 2000
 RELAY_TTL_MS = 3000  # the minimum of the profile `fast`

@@ -10,7 +10,7 @@ import time
 import judge
 import picture
 import sizes
-import work.rules
+import jobs.rules
 from lab import BIN
 from lasting import waits
 from users import rules
@@ -114,15 +114,15 @@ def tell(folder, command, histories, failure, soak=False):
         return 2
     begin = states[0]
     history = History(records)
-    counted, worked = rules.tally(history), work.rules.tally(history)
+    counted, worked = rules.tally(history), jobs.rules.tally(history)
     slowdown = max(one.get('slowdown', 1) for one in records)
     lacking = rules.too_little(counted, (states[-1] - begin) / 60e6 / slowdown)
-    lacking += work.rules.too_little(worked)
+    lacking += jobs.rules.too_little(worked)
     fits, said = (True, judged(counted, worked)) if counted or worked \
         else judge_answers(folder, records)
     phases = waits.longest(records)
     broken = rules.check(history) + list(waits.check(history, phases))
-    broken += work.rules.check(history)
+    broken += jobs.rules.check(history)
     if not fits:
         broken.append(judge.Broken('answers fit', begin, said))
     if failure:

@@ -20,7 +20,7 @@ from gateway import SECRET
 from lab import BIN, until
 from users import jobs, views
 from users.records import Record
-from work.scheduler import Scheduler
+from jobs.scheduler import Scheduler
 
 if TYPE_CHECKING:
     from stage import Stage

@@ -15,7 +15,7 @@ from typing import TYPE_CHECKING, Any
 from lab import Session, until
 from users import jobs
 from users.records import Record
-from work.rules import JOB, LOCK, NAMESPACE, SLOW, STOP_MS
+from jobs.rules import JOB, LOCK, NAMESPACE, SLOW, STOP_MS
 
 if TYPE_CHECKING:
     from stage import Stage

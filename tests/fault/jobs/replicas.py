@@ -8,7 +8,7 @@ from typing import TYPE_CHECKING
 
 from users import jobs
 from users.cast import WORKERS_USER, token_of
-from work.scheduler import Scheduler
+from jobs.scheduler import Scheduler
 
 if TYPE_CHECKING:
     from stage import Stage
