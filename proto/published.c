@@ -10,6 +10,7 @@ struct published_place published_place_of(const char *group, const char *parent)
     struct published_place place = {.key = PUBLISHED_KEY};
     const struct bytes own = codec_text(group);
     const struct bytes home = parent[0] != '\0' ? codec_text(parent) : own;
+    ASSERT(own.data != NULL && home.data != NULL);
     ASSERT(own.n <= NAME_BYTES_MAX);
     ASSERT(home.n <= NAME_BYTES_MAX);
     memcpy(place.group, home.data, home.n);

@@ -174,6 +174,7 @@ void hub_writes_fini(struct hub *h)
 
 static struct pending_call call_for_first_job(struct write_queue *w)
 {
+    ASSERT(w->first != NULL);
     const bool reads = is_history(w->first);
     return (struct pending_call){.type = reads ? HUB_READ : HUB_WRITE,
                                  .class = reads ? CALLS_READS : CALLS_WRITES,

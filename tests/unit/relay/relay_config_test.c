@@ -114,78 +114,79 @@ static void test_shortest_leases(void **state)
     }
 }
 
+static const struct {
+    const char *flags[FLAGS_MAX];
+    const char *want;
+} wrong_flags[] = {
+    {{NULL},
+     "keys: needed: --keys FILE (baton-token new-key makes one), "
+     "--keys-url URL or --secret-file FILE"},
+    {{"--keys", "https://127.0.0.1/keys"},
+     "command line: keys: expected a file: keys-url takes an address"},
+    {{"--keys", "k", "--keys-url-ca", "c"},
+     "command line: keys-url-ca: needs keys-url"},
+    {{"--keys", "k", "--webhook-ca", "c"},
+     "command line: webhook-ca: needs webhook-url or backend-url"},
+    {{"--keys", "k", "--tls-cert", "c"},
+     "command line: tls-cert: needs tls-key"},
+    {{"--keys", "k", "--tls-key", "c"},
+     "command line: tls-key: needs tls-cert"},
+    {{"--keys", "k", "--cluster-tls-ca", "c"},
+     "command line: cluster-tls-ca: needs cluster-tls-cert-key"},
+    {{"--keys", "k", "--origin", "https://a,b"},
+     "command line: origin: expected https://HOST[:PORT],... as browsers "
+     "name a page's origin, got \"b\""},
+    {{"--keys", "k", "--origin", "https://a/app"},
+     "command line: origin: expected https://HOST[:PORT],... as browsers "
+     "name a page's origin, got \"https://a/app\""},
+    {{"--keys", "k", "--listen", "7401"},
+     "command line: listen: expected HOST:PORT, got \"7401\""},
+    {{"--keys", "k", "--mesh-listen", "x"},
+     "command line: mesh-listen: expected HOST:PORT, got \"x\""},
+    {{"--keys", "k", "--advertise", "x:0"},
+     "command line: advertise: expected HOST:PORT, got \"x:0\""},
+    {{"--keys", "k", "--backplane", "kafka"},
+     "command line: backplane: expected mesh, none or redis://HOST:PORT"},
+    {{"--keys", "k", "--backplane", "redis+sentinel://a:26379/main"},
+     "command line: backplane: Redis Sentinel isn't supported: name the "
+     "primary, by a host name that follows its failovers, or a node of a "
+     "Redis Cluster"},
+    {{"--keys", "k", "--redis-ca", "ca.pem"},
+     "command line: redis-ca: needs a backplane that begins with "
+     "rediss://"},
+    {{"--keys", "k", "--profile", "slow"},
+     "command line: profile: expected default, fast or regions"},
+    {{"--keys", "k", "--namespace", "a/b"},
+     "command line: namespace: expected a name of at most 128 bytes, "
+     "without /: it has '/' at byte 2"},
+    {{"--keys", "k", "--ttl-ms", "10"},
+     "command line: ttl-ms: expected a whole number from 1000 to 600000, "
+     "got \"10\""},
+    {{"--keys", "k", "--ttl-ms", "3999"},
+     "command line: ttl-ms: expected at least 4000 by the profile default, "
+     "got 3999: with less, leaders would stop and start again between two "
+     "pings"},
+    {{"--keys", "k", "--ttl-ms", "2999", "--profile", "fast"},
+     "command line: ttl-ms: expected at least 3000 by the profile fast, "
+     "got 2999: with less, leaders would stop and start again between two "
+     "pings"},
+    {{"--keys", "k", "--cluster-map", "x=a:1,x=b:1"},
+     "command line: cluster-map: \"x\" is given twice: keep it once, with "
+     "all addresses of its cluster behind one ="},
+    {{"--keys", "k", "--cluster-map", "x=b:1", "--advertise", "r:65535"},
+     "command line: advertise: expected a lower port: each cluster in "
+     "cluster-map takes the next one"},
+    {{"--id", "1"},
+     "command line: unknown setting \"id\": baton-relay --help lists all "
+     "settings"},
+};
+
 static void test_wrong(void **state)
 {
     (void)state;
-    static const struct {
-        const char *flags[FLAGS_MAX];
-        const char *want;
-    } cases[] = {
-        {{NULL},
-         "keys: needed: --keys FILE (baton-token new-key makes one), "
-         "--keys-url URL or --secret-file FILE"},
-        {{"--keys", "https://127.0.0.1/keys"},
-         "command line: keys: expected a file: keys-url takes an address"},
-        {{"--keys", "k", "--keys-url-ca", "c"},
-         "command line: keys-url-ca: needs keys-url"},
-        {{"--keys", "k", "--webhook-ca", "c"},
-         "command line: webhook-ca: needs webhook-url or backend-url"},
-        {{"--keys", "k", "--tls-cert", "c"},
-         "command line: tls-cert: needs tls-key"},
-        {{"--keys", "k", "--tls-key", "c"},
-         "command line: tls-key: needs tls-cert"},
-        {{"--keys", "k", "--cluster-tls-ca", "c"},
-         "command line: cluster-tls-ca: needs cluster-tls-cert-key"},
-        {{"--keys", "k", "--origin", "https://a,b"},
-         "command line: origin: expected https://HOST[:PORT],... as browsers "
-         "name a page's origin, got \"b\""},
-        {{"--keys", "k", "--origin", "https://a/app"},
-         "command line: origin: expected https://HOST[:PORT],... as browsers "
-         "name a page's origin, got \"https://a/app\""},
-        {{"--keys", "k", "--listen", "7401"},
-         "command line: listen: expected HOST:PORT, got \"7401\""},
-        {{"--keys", "k", "--mesh-listen", "x"},
-         "command line: mesh-listen: expected HOST:PORT, got \"x\""},
-        {{"--keys", "k", "--advertise", "x:0"},
-         "command line: advertise: expected HOST:PORT, got \"x:0\""},
-        {{"--keys", "k", "--backplane", "kafka"},
-         "command line: backplane: expected mesh, none or redis://HOST:PORT"},
-        {{"--keys", "k", "--backplane", "redis+sentinel://a:26379/main"},
-         "command line: backplane: Redis Sentinel isn't supported: name the "
-         "primary, by a host name that follows its failovers, or a node of a "
-         "Redis Cluster"},
-        {{"--keys", "k", "--redis-ca", "ca.pem"},
-         "command line: redis-ca: needs a backplane that begins with "
-         "rediss://"},
-        {{"--keys", "k", "--profile", "slow"},
-         "command line: profile: expected default, fast or regions"},
-        {{"--keys", "k", "--namespace", "a/b"},
-         "command line: namespace: expected a name of at most 128 bytes, "
-         "without /: it has '/' at byte 2"},
-        {{"--keys", "k", "--ttl-ms", "10"},
-         "command line: ttl-ms: expected a whole number from 1000 to 600000, "
-         "got \"10\""},
-        {{"--keys", "k", "--ttl-ms", "3999"},
-         "command line: ttl-ms: expected at least 4000 by the profile default, "
-         "got 3999: with less, leaders would stop and start again between two "
-         "pings"},
-        {{"--keys", "k", "--ttl-ms", "2999", "--profile", "fast"},
-         "command line: ttl-ms: expected at least 3000 by the profile fast, "
-         "got 2999: with less, leaders would stop and start again between two "
-         "pings"},
-        {{"--keys", "k", "--cluster-map", "x=a:1,x=b:1"},
-         "command line: cluster-map: \"x\" is given twice: keep it once, with "
-         "all addresses of its cluster behind one ="},
-        {{"--keys", "k", "--cluster-map", "x=b:1", "--advertise", "r:65535"},
-         "command line: advertise: expected a lower port: each cluster in "
-         "cluster-map takes the next one"},
-        {{"--id", "1"},
-         "command line: unknown setting \"id\": baton-relay --help lists all "
-         "settings"},
-    };
-    for (size_t i = 0; i < countof(cases); i++) {
-        assert_int_equal(read_flags(cases[i].flags), SETTINGS_WRONG);
-        assert_string_equal(error, cases[i].want);
+    for (size_t i = 0; i < countof(wrong_flags); i++) {
+        assert_int_equal(read_flags(wrong_flags[i].flags), SETTINGS_WRONG);
+        assert_string_equal(error, wrong_flags[i].want);
     }
 }
 
