@@ -15,7 +15,7 @@ void handover_oracle_committed(struct handover_oracle *o, const Pb__Event *e);
 /* An entry has a Forget of the workers' group. */
 void handover_oracle_forgotten(struct handover_oracle *o, uint64_t revision);
 
-/* What a library knows about its session. Times are true ones. */
+/* A library's view of its session. Times are true ones. */
 struct handover_session {
     uint64_t stop_ms;
     uint64_t renewed_until_us; /* its TTL doesn't end before */
