@@ -278,6 +278,8 @@ static void dial(struct redis_link *l)
                          &(struct net_dial_options){.address = l->address,
                                                     .limit_ms = GREETING_MS,
                                                     .user = l});
+    /* The greeting waits in `pending`, ahead of any mail, until
+     * redis_link_dialed() sends it. */
     greet(l);
 }
 

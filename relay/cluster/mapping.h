@@ -20,7 +20,8 @@
 
 /* Begins zeroed. */
 struct mapping {
-    /* The revocations_map.read_n of the last map that was handled. */
+    /* The map's count of changes (revocations_map.read_n) when the map was last
+     * handled. */
     uint64_t read_n;
     uint64_t retry_ms;    /* when to try again to open an uplink; 0: no need */
     bool setting_checked; /* the setting was compared with the stored map */

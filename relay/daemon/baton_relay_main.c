@@ -72,7 +72,7 @@ struct relay {
     struct metrics_from metrics;
     struct token_source *source;
     struct tls_identity *cluster_tls; /* to log changes of its files */
-    struct notify notify;
+    struct notify notify;             /* reports to systemd */
     uint64_t files;    /* a hash of the key and certificate files' state */
     uint64_t check_ms; /* when the files are next checked */
     uint64_t wall_ms;  /* when the wall clock is next read */

@@ -44,8 +44,8 @@ struct send_window {
     uint32_t marks_n;
     uint32_t size;    /* the limit for `in_flight` */
     uint32_t base_ms; /* the round's shortest round trip */
-    /* The waiting_bytes that the last mark reported. Only the caller uses
-     * this. */
+    /* How many bytes waited in the hub, as the last mark told the client. Only
+     * the caller uses this. */
     uint32_t reported_waiting;
     /* The round is over, but the connection is busy. The window counts as full
      * until all marks are answered, so that the next round begins with little

@@ -255,6 +255,7 @@ static void call_webhook(const struct lookup *l, const char *device)
                   "revision", (json_int_t)l->revision, "late", l->is_recheck);
     if (body != NULL) {
         char *text = backend_dump(body);
+        /* Queues the POST, unless the user is known to be erased by now. */
         forgotten_post(l->backend, group_of(l), l->revision, text);
         free(text);
     }

@@ -29,7 +29,19 @@
  * `since` with an echo: the revision that this relay knew before the ping
  * (state/hub_order.h), or the *cursor*, the last revision that the client has
  * seen, if that is higher. Two connections may get the same `since` that way,
- * and order.number decides. */
+ * and order.number decides.
+ *
+ * So publish_activity() takes a connection's activity (struct conn_activity)
+ * through up to three states:
+ *
+ *   waiting      `since` is unknown, or a rival's `ping` has no echo yet. The
+ *                connection keeps the `text`.
+ *   provisional  It is published, but the connection had no session, so `since`
+ *                may be too low. The connection still keeps the `text`, and
+ *                publishes it again when `since` rises. A new rival makes it
+ *                wait again.
+ *   final        It was published while the connection had a session. `text` is
+ *                NULL, and struct hub_device has the activity. */
 #include <stdlib.h>
 #include <string.h>
 
@@ -155,23 +167,22 @@ void hub_presence_publish(struct hub *h, struct hub_device *d)
 }
 
 /* Gives a presence to the cache, and keeps this relay's own device in step with
- * the result. `group` is the hub's object for `g`, or NULL. */
-static void apply_presence(struct hub *h, struct cached_group *g,
-                           const struct hub_group *group,
-                           const struct presence *p)
+ * the result. `g` is the hub's object for `cached`, or NULL. */
+static void apply_presence(struct hub *h, struct cached_group *cached,
+                           const struct hub_group *g, const struct presence *p)
 {
-    struct hub_device *d = group == NULL ? NULL : wrongly_ended(h, group, p);
-    group_presence(h->cache, g, p, h->now_ms);
-    if (d != NULL) {
-        d->activity_order.number++;
-        hub_presence_publish(h, d);
+    struct hub_device *to_republish = g == NULL ? NULL : wrongly_ended(h, g, p);
+    group_presence(h->cache, cached, p, h->now_ms);
+    if (to_republish != NULL) {
+        to_republish->activity_order.number++;
+        hub_presence_publish(h, to_republish);
     }
     /* If our activity won by its stamp despite a lower order, the cache has
      * raised that order above the loser's. Our next report must carry the
      * raised order. */
-    d = group == NULL ? NULL : hub_device_find(h, group, p->device);
-    if (d != NULL && group_activity_has(g, d->name, d->activity_stamp)) {
-        d->activity_order = group_activity_order(g, d->name);
+    struct hub_device *d = g == NULL ? NULL : hub_device_find(h, g, p->device);
+    if (d != NULL && group_activity_has(cached, d->name, d->activity_stamp)) {
+        d->activity_order = group_activity_order(cached, d->name);
     }
 }
 
@@ -197,7 +208,7 @@ static void ping_against(struct hub *h, struct browser_conn *c,
  *   it moves here, where it and we know only 10; it sets B  order (10, 9:01)
  *   relay 1's report of A arrives
  *
- * A would replace B, although B is probably newer. So if B's order isn't final,
+ * A would replace B, although B is probably newer. So if B isn't final yet,
  * A becomes the rival of B's connection. An echo publishes B again, with A's
  * `since`. If the connection ends instead, hub_activity_leave() asks for A
  * again. */
@@ -238,17 +249,16 @@ void hub_presence_take(struct hub *h, const struct hub_group *g,
 
 void hub_presence_endings(struct hub *h)
 {
-    struct cached_group *g = NULL;
+    struct cached_group *cached = NULL;
     struct presence ending;
-    while (group_cache_next_ending(h->cache, &g, &ending)) {
-        const struct hub_group *group = group_context(g);
+    while (group_cache_next_ending(h->cache, &cached, &ending)) {
+        const struct hub_group *g = group_context(cached);
         /* An idle group (without references) sends the ending with its next
          * exchange of presence. */
-        if (group != NULL && group->refs > 0 &&
-            wrongly_ended(h, group, &ending) == NULL) {
-            send_presence(h, group, mail_of_cached(h, group, &ending), 0);
+        if (g != NULL && g->refs > 0 && wrongly_ended(h, g, &ending) == NULL) {
+            send_presence(h, g, mail_of_cached(h, g, &ending), 0);
         }
-        apply_presence(h, g, group, &ending);
+        apply_presence(h, cached, g, &ending);
     }
 }
 

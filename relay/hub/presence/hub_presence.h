@@ -22,7 +22,10 @@
  * in it, and when a link opens.
  *
  * 4. The group cache (group_cache.h) merges both sources, and records which
- * fields of which devices have changed.
+ * fields of which devices have changed. It also notices that a freeze is over
+ * when a session of the device opens or attaches, and that an activity is over
+ * when the device goes offline. The relay shares such an *ending* like any
+ * other report, because other relays may have missed its cause.
  *
  * 5. hub_view.c queues these changes as View frames for the group's
  * connections. A client that connects first catches up from its *cursor*, the
@@ -35,7 +38,8 @@
 /* A connection's activity, and the evidence from which it gets its order among
  * the activities of the device's other connections (hub_presence.c). */
 struct conn_activity {
-    /* The activity, while its order isn't final; owned. NULL: none waits. */
+    /* The activity, until it is published while the connection has a session;
+     * owned. NULL otherwise. */
     char *text;
     /* The device still used this connection when the cluster had this revision;
      * 0: no such revision is known yet. */

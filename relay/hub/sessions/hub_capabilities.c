@@ -121,7 +121,8 @@ void hub_idle_fill(struct hub *h, struct pending_call *call,
         fall_back(h, t);
         return;
     }
-    /* `call` remembers what was sent, for hub_capabilities_done(). */
+    /* `call` remembers what was sent, for hub_capabilities_done().
+     * out->capabilities already points to shown_capabilities. */
     for (int i = 0; i < HUB_LEVELS; i++) {
         call->reports_idle[i] =
             t->capabilities.idle_now[i] || t->capabilities.idle_unconfirmed[i];
