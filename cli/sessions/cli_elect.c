@@ -69,7 +69,7 @@ struct election {
     struct term_state state;
     uint32_t ttl_ms;
     uint32_t warn_ms; /* SIGTERM is sent this long before the right ends */
-    uint8_t secret[BATON_SECRET_BYTES]; /* for all sessions that we open */
+    struct candidacy *candidacy;
     struct guard guard;
     uint64_t session;           /* 0: none */
     bool campaigned;            /* has campaigned before */
@@ -319,7 +319,7 @@ static int campaign(struct election *e)
     const struct baton_session_options o = {
         .scope = {e->scope.namespace_name, e->scope.group, e->device},
         .tab = e->tab,
-        .secret = e->secret,
+        .secret = candidacy_secret(e->candidacy),
         .observer = e->c->slots != NULL};
     const struct ops_opening more = {
         .stop_ms = guard_session_stop_ms(e->stop_ms),
@@ -332,6 +332,7 @@ static int campaign(struct election *e)
     if (status == BATON_OK) {
         e->session = r.id;
         e->campaigned = true;
+        candidacy_note(e->candidacy, e->session, (int)e->slots_n);
         status = cli_features_set(e->c, &e->features, &r);
         retry_features(e, status);
         if (status != BATON_OK && !cli_may_pass(status)) {
@@ -410,7 +411,9 @@ static bool next_event(struct election *e, struct baton_event *out)
     } else if (e->c->slots != NULL && baton_slots_held(e->c->slots, NULL) < 0) {
         baton_slots_contend(e->c->slots, false);
     }
-    return cli_next_event(e->c, out);
+    const bool got = cli_next_event(e->c, out);
+    candidacy_note(e->candidacy, e->session, (int)e->slots_n);
+    return got;
 }
 
 static int run(struct election *e)
@@ -517,6 +520,7 @@ static int open_slots(struct election *e)
     if (status != BATON_OK) {
         return cli_fail(e->c, status, error);
     }
+    slots_set_secret(e->c->slots, candidacy_secret(e->candidacy));
     slots_set_stop_ms(e->c->slots, guard_session_stop_ms(e->stop_ms));
     baton_slots_contend(e->c->slots, false);
     return CLI_DONE;
@@ -528,9 +532,6 @@ static int elect(struct election *e)
         cli_signals_of_job();
     } else {
         cli_signals_quit();
-    }
-    if (!client_fill_random(e->secret, sizeof e->secret)) {
-        return cli_fail(e->c, BATON_UNAVAILABLE, "out of random numbers");
     }
     struct baton_options options = {.ttl_ms = e->ttl_ms,
                                     .label = e->job != NULL ? "baton once"
@@ -588,18 +589,25 @@ static int elect_partitions(const struct election *e, char **command)
 static int elect_guarded(struct election *e, char **command)
 {
     e->warn_ms = e->ttl_ms / 3;
+    e->candidacy = candidacy_new(e->c, e->ttl_ms);
+    if (e->candidacy == NULL) {
+        return cli_fail(e->c, BATON_UNAVAILABLE, strerror(errno));
+    }
     /* A partition's command that takes a lock keeps the partition's file. */
     if (e->job != NULL || getenv("BATON_PARTITION") == NULL) {
         term_state_open(&e->state);
     }
-    const int rc = guard_open(&e->guard, cli_scope_text(&e->scope), command,
-                              e->state.open ? &e->state.files : NULL)
-                       ? elect(e)
-                       : cli_fail(e->c, BATON_UNAVAILABLE, strerror(errno));
-    guard_close(&e->guard);
-    term_state_close(&e->state);
+    const struct guard_leftovers left = {e->state.open ? &e->state.files : NULL,
+                                         e->candidacy};
+    const int rc =
+        guard_open(&e->guard, cli_scope_text(&e->scope), command, left)
+            ? elect(e)
+            : cli_fail(e->c, BATON_UNAVAILABLE, strerror(errno));
     baton_slots_free(e->c->slots);
     e->c->slots = NULL;
+    candidacy_free(e->candidacy); /* before the guard notices our end */
+    guard_close(&e->guard);
+    term_state_close(&e->state);
     return rc;
 }
 

@@ -54,6 +54,8 @@ struct ward {
     int slot;                         /* -1: none */
     struct guard_partition partition; /* of_n 0: none */
     struct state_files *files;        /* NULL: none */
+    /* NULL: none, or COMMAND has begun */
+    const struct candidacy *candidacy;
     char **command;
     pid_t elect;
     pid_t job;    /* COMMAND's process group; 0: its own */
@@ -137,6 +139,7 @@ static void start(struct ward *w, uint64_t epoch)
     /* The child does the same; the order doesn't matter. */
     (void)setpgid(pid, w->job != 0 ? w->job : pid);
     w->child = pid;
+    w->candidacy = NULL;
     /* COMMAND has the terminal now. If the guard stayed in this session, the
      * kernel would treat it as a shell that can resume the job. */
     (void)setsid();
@@ -338,6 +341,9 @@ static _Noreturn void guard_run(struct ward *w)
     if (w->files != NULL) {
         state_files_close(w->files);
     }
+    if (w->candidacy != NULL) {
+        candidacy_withdraw(w->candidacy);
+    }
     _exit(0);
 }
 
@@ -401,9 +407,10 @@ static bool fork_guard(struct guard *g, const char *scope, struct ward *w)
 }
 
 bool guard_open(struct guard *g, const char *scope, char **command,
-                struct state_files *files)
+                struct guard_leftovers left)
 {
-    struct ward w = {.files = files,
+    struct ward w = {.files = left.files,
+                     .candidacy = left.candidacy,
                      .command = command,
                      .job = has_terminal() ? getpgrp() : 0};
     /* If the guard is killed, COMMAND's processes become our children. */

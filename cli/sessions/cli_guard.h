@@ -4,13 +4,14 @@
  *   elect --orders--> guard --fork--> COMMAND --fork--> its processes
  *     '<---reports-----' '---SIGKILL---^------------------^
  *
- * The guard is forked before elect has threads, and knows neither network nor
+ * The guard is forked before elect has threads, and doesn't follow the
  * lease: elect tells it how long COMMAND may run. It ends COMMAND at that time,
  * and also when elect is gone (their socket closes). As the reaper of all
  * descendants (PR_SET_CHILD_SUBREAPER), it finds those with a process group or
  * session of their own, too. Its own session and blocked signals protect it
  * from signals to elect's group. If the guard is killed, elect takes over its
- * work.
+ * work. The guard calls the cluster only if elect is killed before COMMAND has
+ * begun (cli_candidacy.h).
  *
  * In a terminal, COMMAND belongs to elect's process group, the job that the
  * shell knows. So it reads from the terminal and gets Ctrl-C and Ctrl-Z as it
@@ -21,6 +22,7 @@
 #include <sys/resource.h>
 #include <sys/types.h>
 
+#include "cli/sessions/cli_candidacy.h"
 #include "cli/sessions/cli_state_files.h"
 
 struct guard {
@@ -37,10 +39,14 @@ struct guard_until {
 };
 
 /* Forks the guard; call it before starting threads. `scope` and `command` are
- * for COMMAND. The guard removes `files` at its end, in case elect was killed;
- * it may be NULL. False: failed, see errno. */
+ * for COMMAND. The guard removes `left` at its end, in case elect was killed.
+ * False: failed, see errno. */
+struct guard_leftovers {
+    struct state_files *files;         /* NULL: none */
+    const struct candidacy *candidacy; /* likewise */
+};
 MUST_USE bool guard_open(struct guard *g, const char *scope, char **command,
-                         struct state_files *files);
+                         struct guard_leftovers left);
 /* The same for one of many partitions, at any time. COMMAND has its own process
  * group, also in a terminal. If this guard is killed, the caller must end
  * COMMAND's processes (cli_descendants.h). */

@@ -65,6 +65,7 @@ struct baton_slots {
     const char *features[FEATURES_MAX];
     size_t features_n;
     uint32_t stop_ms;
+    const uint8_t *secret; /* NULL: each contender has a random one */
     bool contends;
     int chosen;               /* the slot that we keep, or NO_SLOT */
     bool told;                /* the program has its grant */
@@ -108,6 +109,7 @@ static enum baton_status make_call(struct baton_slots *s, int slot,
     }
     const struct baton_session_options o = {.scope = scope_of(s, slot),
                                             .tab = s->tab,
+                                            .secret = s->secret,
                                             .capabilities = s->capabilities,
                                             .capabilities_n =
                                                 s->capabilities_n};
@@ -428,6 +430,17 @@ int baton_slots_held(const struct baton_slots *s, struct baton_handover *out)
 void slots_set_stop_ms(struct baton_slots *s, uint32_t stop_ms)
 {
     s->stop_ms = stop_ms;
+}
+
+void slots_set_secret(struct baton_slots *s, const uint8_t *secret)
+{
+    s->secret = secret;
+}
+
+uint64_t slots_contender(const struct baton_slots *s, int slot)
+{
+    ASSERT(slot >= 0 && slot < s->slots_n);
+    return s->contenders[slot].session;
 }
 
 void baton_slots_contend(struct baton_slots *s, bool contend)

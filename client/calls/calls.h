@@ -187,6 +187,10 @@ enum baton_status ops_post(struct baton *b, struct ops_ordered how,
 /* --- slots.c -------------------------------------------------------------- */
 /* Sets OpenSession.stop_ms for the contenders that open from now on. */
 void slots_set_stop_ms(struct baton_slots *s, uint32_t stop_ms);
+/* Likewise their secret, which must outlast `s`. */
+void slots_set_secret(struct baton_slots *s, const uint8_t *secret);
+/* Returns the session that contends for the slot; 0: none is known. */
+uint64_t slots_contender(const struct baton_slots *s, int slot);
 
 /* --- reply.c -------------------------------------------------------------- */
 void answer_free(struct answer *a);

@@ -254,6 +254,30 @@ def a_lock_in_a_partition_saves_nothing(lab: Lab) -> None:
                               f'baton {inner} -- baton save').ended(), code)
 
 
+def a_killed_waiter_passes_the_state_on(lab: Lab) -> None:
+    sh = Commands(lab, lab.cluster(1))
+    for i, (verb, more) in enumerate((('elect', ''), ('elect', '--slots 1'),
+                                      ('once', '--key k'))):
+        lock = f'{verb} jobs/{i} {more} --ttl 5m'
+        holder = sh.start(lock, f'''note $BATON_SCOPE; await end{i}
+                                    echo 7 > "$BATON_STATE_FILE"; false''')
+        scope = until('it leads', lambda: sh.notes()[i:])[0]
+        group = '/'.join(scope.split('/')[:2])
+        waiters = []
+        for n in (2, 3, 4):
+            waiters.append(sh.start(lock, EXIT_WITH_STATE))
+            sh.await_sessions(group, n)
+        waiting, granted, last = waiters
+        waiting.kill()
+        sh.await_sessions(group, 3)
+        granted.signal(signal.SIGSTOP)
+        sh.allow(f'end{i}')
+        holder.ended()
+        granted.kill()
+        equal(lock, last.ended(), 7)
+        sh.await_sessions(f'jobs/{i}', 0)
+
+
 if __name__ == '__main__':
     run([held_differs_from_unreachable, another_machine_gets_its_turn,
          a_slow_stop_keeps_the_state,
@@ -264,4 +288,5 @@ if __name__ == '__main__':
          a_long_state_is_reported_and_spoils_no_other,
          an_emptied_file_erases_the_progress, a_former_holder_leaves_no_state,
          a_kill_at_a_hand_off_is_explained,
-         a_lock_in_a_partition_saves_nothing])
+         a_lock_in_a_partition_saves_nothing,
+         a_killed_waiter_passes_the_state_on])

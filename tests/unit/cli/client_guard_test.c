@@ -56,7 +56,8 @@ static void an_unkillable_process_doesnt_block_the_guard(void **state)
                    path);
     char *command[] = {(char *)"sh", (char *)"-c", script, NULL};
     struct guard g;
-    assert_true(guard_open(&g, "acme/job", command, NULL));
+    assert_true(
+        guard_open(&g, "acme/job", command, (struct guard_leftovers){0}));
     const uint64_t later_ms = client_now_ms() + 600000;
     guard_start(&g, 5, (struct guard_until){later_ms, later_ms});
     struct pollfd fd = {.fd = g.fd, .events = POLLIN};
