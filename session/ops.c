@@ -328,6 +328,10 @@ static enum baton_status check_close_session(const Pb__Command *command,
                                              int64_t *out_detail)
 {
     const Pb__CloseSession *c = command->close_session;
+    if (c->unseen_partitions.len > PARTITION_SET_BYTES) {
+        *out_detail = PARTITIONS_MAX;
+        return invalid(REASON_PARTITIONS, out_reason);
+    }
     enum baton_status status = check_session(c->session, out_reason);
     return status != BATON_OK ? status
                               : check_state(&c->state, out_reason, out_detail);

@@ -57,6 +57,8 @@ void request_fini(struct api_request *r)
 {
     free(r->sessions.named);
     r->sessions.named = NULL;
+    free(r->sessions.begun);
+    r->sessions.begun = NULL;
     free(r->decoded);
     r->decoded = NULL;
     free(r->users);

@@ -133,10 +133,11 @@ type worker struct {
 	saveRefusal   error         // the last one
 	parts         map[int]*part
 	yielded       map[int]uint64 // the last such epoch of each partition
+	begun         map[int]uint64 // likewise; the close passes on the states of all other grants
 }
 
 func (w *worker) run() {
-	w.parts, w.yielded = map[int]*part{}, map[int]uint64{}
+	w.parts, w.yielded, w.begun = map[int]*part{}, map[int]uint64{}, map[int]uint64{}
 	for w.step() {
 	}
 	for _, p := range w.parts {
@@ -144,7 +145,7 @@ func (w *worker) run() {
 	}
 	w.running.Wait()
 	if w.handle != "" {
-		_ = w.close(fields{"session": w.handle, "detach": w.keep && w.ctx.Err() != nil})
+		_ = w.close(fields{"session": w.handle, "detach": w.keep && w.ctx.Err() != nil, "begun": w.begun})
 	}
 }
 
@@ -354,7 +355,7 @@ func (w *worker) take(answer *role, sent time.Duration, asked *part) bool {
 		case p.busy.Load():
 			p.extend(w.until)
 		case fresh && p.mayBegin():
-			p.retryAt = 0
+			p.retryAt, w.begun[p.Partition] = 0, p.Epoch
 			hadState := p.hadState.Load()
 			p.Term = w.newTerm(w.ctx, w.handle, item, p.State())
 			p.hadState.CompareAndSwap(false, hadState)

@@ -110,6 +110,10 @@ func (s *session) close(body fields) error {
 	if err == nil || asError(err).passes() {
 		return nil
 	}
+	if body["begun"] != nil && asError(err).hasCode(400) { // as by a relay of 0.4.0
+		delete(body, "begun")
+		return s.close(body)
+	}
 	c.report(err)
 	return err
 }

@@ -469,12 +469,27 @@ static void pass_state(struct registry *r, struct scope_ref ref)
     }
 }
 
+static bool is_listed(const struct registry *r, struct scope_ref ref,
+                      const Pb__CloseSession *c)
+{
+    const struct bytes set = {c->unseen_partitions.data,
+                              c->unseen_partitions.len};
+    if (set.n == 0 || !scope_is_partition(r, ref)) {
+        return false;
+    }
+    const struct bytes name =
+        name_get(&r->names, device_at(r, ref.device)->name);
+    uint32_t p = 0;
+    return partition_number((const char *)name.data, &p) && p / 8 < set.n &&
+           (set.data[p / 8] >> p % 8 & 1) != 0;
+}
+
 static bool is_unseen(const struct registry *r, struct scope_ref ref,
                       const Pb__CloseSession *c)
 {
     const struct scope *scope = scope_at(r, ref);
     return c->unseen_from != 0 && scope->holder_session == c->session &&
-           scope->epoch >= c->unseen_from;
+           (scope->epoch >= c->unseen_from || is_listed(r, ref, c));
 }
 
 static void pass_unseen(struct registry *r, struct scope_ref ref,

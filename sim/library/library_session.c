@@ -349,9 +349,22 @@ static void note_dropped_states(const struct library_session *s)
     for (uint32_t scope = s->first; has_jobs(s) && scope < s->end; scope++) {
         if (has_state(s, scope)) {
             record_of(s, s->handle)->drops_states = true;
-            worker_oracle_dropped(oracle_of(s), term_of(s, scope));
         }
     }
+}
+
+static json_t *begun_of(const struct library_session *s)
+{
+    json_t *begun = json_object();
+    for (uint32_t scope = s->first; scope < s->end; scope++) {
+        char name[12];
+        (void)snprintf(name, sizeof name, "%u", scope);
+        if (s->begun[scope] != 0) {
+            relay_route_put(begun, name,
+                            json_integer((json_int_t)s->begun[scope]));
+        }
+    }
+    return begun;
 }
 
 static void ask_close(struct library_session *s)
@@ -371,6 +384,9 @@ static void ask_close(struct library_session *s)
     json_t *body = body_of(s, "close");
     if (s->job == LIBRARY_PARTITIONS) {
         note_dropped_states(s);
+        if (has_jobs(s)) {
+            relay_route_put(body, "begun", begun_of(s));
+        }
         relay_route_put(body, "detach", json_boolean(s->keeps));
     } else if (s->holder->tasks[s->first].epoch != 0) {
         relay_route_put(body, "state", state_of(s, s->first));
@@ -507,6 +523,7 @@ static void take_right(struct library_session *s, uint32_t scope,
         until_ms > now_of(s) + wait_ms_of(s)) {
         struct sim_coverage *c = coverage_of(s);
         t->leads = true;
+        s->begun[scope] = t->epoch;
         handover_oracle_begins(handovers_of(s), term_of(s, scope), part->state);
         c->library_batons += s->job == LIBRARY_BATON;
         c->library_slots += s->job == LIBRARY_SLOT;

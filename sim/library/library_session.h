@@ -62,6 +62,7 @@ struct library_session {
     uint32_t first; /* its scopes are from here to before `end` */
     uint32_t end;
     struct library_part parts[WORKER_SCOPES];
+    uint64_t begun[WORKER_SCOPES]; /* the last epoch with work; 0: none */
 
     uint32_t id;
     uint32_t ttl_ms;

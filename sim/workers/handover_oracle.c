@@ -158,13 +158,13 @@ static void check_state(struct handover_oracle *o, uint32_t scope,
     const struct grant_record *g = &o->grants[scope];
     const struct session_record *s = record_of(o, g->session);
     const bool orderly = !is_forced(e) && !s->was_detached &&
-                         !s->said.drops_states &&
                          w->now_us < s->said.renewed_until_us;
     const bool unseen = orderly && !g->worked && e->time_ms < g->state_until_ms;
+    const bool worked = orderly && g->worked && !s->said.drops_states;
     const bool left = e->time_ms < g->left_until_ms;
     w->coverage.states_unseen += unseen;
     w->coverage.states_left += left;
-    if (e->state_bytes == 0 && (unseen || left || (orderly && g->worked))) {
+    if (e->state_bytes == 0 && (unseen || left || worked)) {
         sim_world_fail(
             w, SIM_UNSAFE, "W8",
             "epoch %llu of %s gets no state, although session %llu "

@@ -4,7 +4,6 @@
 #include <stdlib.h>
 
 #include "sim/relay/server.h"
-#include "sim/rules/facts.h"
 #include "sim/rules/oracle.h"
 
 /* A fault can shorten the rights from a relay for as long as its lease lasts.
@@ -22,7 +21,6 @@ struct work_seen {
 struct worker_oracle {
     struct sim_world *world;
     struct work_seen scopes[WORKER_SCOPES];
-    struct map dropped; /* has the worker_state() of each such term */
 };
 
 struct worker_oracle *worker_oracle_new(struct sim_world *w)
@@ -35,7 +33,6 @@ struct worker_oracle *worker_oracle_new(struct sim_world *w)
 
 void worker_oracle_free(struct worker_oracle *o)
 {
-    map_fini(&o->dropped);
     free(o);
 }
 
@@ -130,11 +127,6 @@ void worker_oracle_works(struct worker_oracle *o, const struct worker_holder *h,
     }
 }
 
-void worker_oracle_dropped(struct worker_oracle *o, struct worker_term term)
-{
-    (void)facts_first(&o->dropped, worker_state(term.scope, term.epoch), 1);
-}
-
 void worker_oracle_state(struct worker_oracle *o, uint64_t taker,
                          uint64_t state)
 {
@@ -145,11 +137,9 @@ void worker_oracle_state(struct worker_oracle *o, uint64_t taker,
     const struct work_seen *seen = &o->scopes[scope];
     /* The taker may not have begun yet. A late answer tells nothing. */
     const uint64_t due = seen->epoch < epoch ? seen->epoch : seen->epoch_before;
-    uint64_t unused = 0;
     /* Saved progress outlasts the work of a holder that crashed (W9). */
     const bool outdated =
-        given_epoch < due && !worker_scope_saves(o->world, scope) &&
-        !facts_get(&o->dropped, worker_state(scope, due), &unused);
+        given_epoch < due && !worker_scope_saves(o->world, scope);
     if (seen->epoch <= epoch && (given_scope != scope || outdated ||
                                  given_epoch == 0 || given_epoch >= epoch)) {
         sim_world_fail(o->world, SIM_UNSAFE, "W3",

@@ -55,9 +55,6 @@ void worker_oracle_works(struct worker_oracle *o, const struct worker_holder *h,
 /* W3: a holder whose own worker_state() is `taker` has got this state. */
 void worker_oracle_state(struct worker_oracle *o, uint64_t taker,
                          uint64_t state);
-/* W3: a worker with stop_ms closes without leaving this term's state. The next
- * holder may then get the state that the term began with. */
-void worker_oracle_dropped(struct worker_oracle *o, struct worker_term term);
 /* W6: a right of the libraries' default TTL has run out amid the work. */
 void worker_oracle_expired(struct worker_oracle *o,
                            const struct worker_holder *h, uint32_t scope);

@@ -267,6 +267,32 @@ def stopping_workers(site: Site) -> None:
     Session(site.two, 'mail', partitions=3, repartition=True).epochs(3)
 
 
+def workers_that_leave_no_states(lab: Lab) -> None:
+    """Each has fetched two of three states, and worked on partition 1."""
+    site = Site(lab)
+    for user, relay, tells, passed in (('stays', site.one, False, [0]),
+                                       ('moves', site.two, False, []),
+                                       ('tells', site.two, True, [0, 2])):
+        first = Session(site.one, user, partitions=3)
+        for number, epoch in first.epochs(3).items():
+            first.do('save', partition=number, epoch=epoch, state=[number],
+                     stopped=True)
+        second, third = (Session(site.one, user, partitions=3, weight=0)
+                         for _ in 'ab')
+        first.do('close')
+        second.do('update', weight=1)
+        begun = {'begun': {'1': second.epochs(3)[1]}} if tells else {}
+        equal('fetched', [second.fetch(1), second.fetch(2)], [[1], [2]])
+        relay.ok(SESSIONS, op='close', session=second.handle, **begun)
+        third.do('update', weight=1)
+        third.epochs(3)
+        equal(user, sorted(one['partition'] for one in third.last['partitions']
+                           if 'state_bytes' in one), passed)
+    for wrong in ([1], {'4096': 1}, {'x': 1}, {'1': 0}, {'1': 'x'}):
+        equal(wrong, outcome(site.one, SESSIONS, op='close',
+                             session=third.handle, begun=wrong)[0], 400)
+
+
 def other_scopes(site: Site) -> None:
     for options, scope in (({'partitions': 1}, {'partition': 0}),
                            ({'slots': 1, 'pool': 'p'},
@@ -482,4 +508,5 @@ def a_released_relay(lab: Lab) -> None:
 
 if __name__ == '__main__':
     run([requests, followers_in_trouble, a_refused_watch, a_slow_stop,
-         a_try_behind_a_dead_relay, a_silent_worker_returns, a_released_relay])
+         a_try_behind_a_dead_relay, a_silent_worker_returns,
+         workers_that_leave_no_states, a_released_relay])

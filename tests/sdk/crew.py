@@ -29,7 +29,7 @@ OF_THE_WORK = ('state', 'date', 'hold_ms', 'stop_ms', 'returns', 'fails',
                'failures')
 # A relay of 0.4.0 refuses these fields of /v1/sessions.
 NEWER = {'stop_ms', 'in_order', 'process', 'try', 'repartition', 'sequence',
-         'stopped', 'value'}
+         'stopped', 'value', 'begun'}
 
 
 def token(user='server', **claims):
@@ -204,6 +204,7 @@ class Forwarding(http.server.BaseHTTPRequestHandler):
     def do_POST(self):
         place, _, path = self.path.partition('/v1/')
         asked = self.rfile.read(int(self.headers['Content-Length']))
+        self.server.last[place, path] = asked
         if place in self.server.closed:
             self.refuse(503, 'UNAVAILABLE', 'no majority')
         elif place == '/older' and path == 'jobs':
@@ -264,6 +265,7 @@ class Proxy(http.server.ThreadingHTTPServer):
         super().__init__(('127.0.0.1', 0), Forwarding)
         self.relay, self.forgets = relay, set()
         self.closed, self.asked = set(), set()
+        self.last = {}  # the last body for each place and route
         self.url = 'http://127.0.0.1:%d' % self.server_port
         threading.Thread(target=self.serve_forever, daemon=True).start()
 

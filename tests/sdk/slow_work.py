@@ -1,6 +1,8 @@
 """Scenarios for work that takes its time, saves its progress, or fails."""
 from __future__ import annotations
 
+import json
+
 from crew import EXPIRY_S, SHORT_MS, Crew, Hand, Lead, part, token, until
 from lab import equal
 from partitions import check_moves, settle
@@ -165,6 +167,15 @@ def fences(crew: Crew, language: str, group: str) -> None:
         part(holder.refusal('set_state', **write, **which),
              status='STALE_EPOCH')
         equal('the key', worker.call('get_state', user, 'a/b'), None)
+
+
+def a_close_names_the_work(crew: Crew, language: str, group: str) -> None:
+    """The relay passes on the states of all other grants."""
+    share = crew.hire(language, f'{crew.proxy.url}/{group}').share(group, 3)
+    (held,) = settle([share], [3])
+    share.stop()
+    part(json.loads(crew.proxy.last['/' + group, 'sessions']), op='close',
+         begun={str(number): term['epoch'] for number, term in held.items()})
 
 
 def a_failing_partition(crew: Crew, language: str, group: str) -> None:

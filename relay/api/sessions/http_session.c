@@ -146,6 +146,7 @@ static void drop_partitions(struct http_session *s)
         free(s->partitions.entries[i].value);
     }
     map_fini(&s->partitions);
+    s->fetches_known_from = 0;
 }
 
 static bool close_is_unanswered(const struct http_session *s)
@@ -191,6 +192,7 @@ static void inherit_right(struct http_session *s)
         max_u64(s->inherited_until_ms, now_ms + key_right_ms(&s->key));
     /* That relay may also have delivered states, and taken a value. */
     s->unseen_from = 0;
+    s->fetches_known_from = 0;
     s->may_have_value = true;
 }
 
@@ -257,21 +259,40 @@ void http_session_note_published(struct http_session *s)
     s->may_have_value = true;
 }
 
-/* A worker fetches its states in any order, so the epoch of its oldest
- * unfetched state may also cover fetched ones. A worker with stop_ms replaces
- * those by `save` before it closes. Other workers don't, and their successors
- * must not get an outdated state. */
-uint64_t http_session_unfetched_from(const struct http_session *s)
+/* True if the worker is known not to have begun under the partition's grant. */
+static bool is_untouched(const struct http_session *s,
+                         const struct map_entry *partition,
+                         const uint64_t *begun)
 {
-    uint64_t from = s->unseen_from;
-    for (uint32_t i = 0; s->has_stop_ms && i < s->partitions.size; i++) {
-        const struct http_role *role = s->partitions.entries[i].value;
-        if (role != NULL && role->epoch != 0 && role->state_bytes != 0 &&
-            role->fetched_epoch != role->epoch) {
-            from = min_u64(from, role->epoch);
+    const struct http_role *role = partition->value;
+    if (begun != NULL) {
+        /* The role has no epoch while the grant waits for a former holder. */
+        return begun[partition->key] == 0 ||
+               begun[partition->key] < role->epoch;
+    }
+    return s->fetches_known_from != 0 && role->epoch >= s->fetches_known_from &&
+           role->fetched_epoch != role->epoch;
+}
+
+/* A worker begins its partitions in any order, so it needs the set. The epoch
+ * covers the grants that we don't know of yet. */
+void http_session_put_unseen(const struct http_session *s,
+                             const uint64_t *begun,
+                             uint8_t set[PARTITION_SET_BYTES],
+                             Pb__CloseSession *out)
+{
+    size_t n = 0;
+    memset(set, 0, PARTITION_SET_BYTES);
+    for (uint32_t i = 0; i < s->partitions.size; i++) {
+        const struct map_entry *p = &s->partitions.entries[i];
+        if (p->value != NULL && p->key < PARTITIONS_MAX &&
+            is_untouched(s, p, begun)) {
+            set[p->key / 8] |= (uint8_t)(1u << p->key % 8);
+            n = max_u64(n, p->key / 8 + 1);
         }
     }
-    return from;
+    out->unseen_from = begun != NULL ? s->read_revision + 1 : s->unseen_from;
+    out->unseen_partitions = codec_binary((struct bytes){set, n});
 }
 
 /* --- transitions: proof and attach ---------------------------------------- */
@@ -315,6 +336,7 @@ void http_session_opened(struct backend_client *c,
         s->expires_ms = 0;
         s->inherited_until_ms = 0;
         s->unseen_from = 1;
+        s->fetches_known_from = 1;
         s->may_have_value = false;
     }
     http_session_verify(s, key, namespace_name);
@@ -444,11 +466,14 @@ static void expire(struct http_session *s)
 {
     const struct baton_call call = waiter_call(&s->waiter, on_expired);
     s->close = s->close == CLOSE_NONE ? CLOSE_SENT : CLOSE_RESENT;
+    uint8_t unseen[PARTITION_SET_BYTES];
     Pb__CloseSession op = PB__CLOSE_SESSION__INIT;
     op.session = s->key.id;
     op.detach = key_is_worker(&s->key) && s->hung_up_ms == 0;
     /* A detached worker may return, and then needs its states itself. */
-    op.unseen_from = op.detach ? 0 : s->unseen_from;
+    if (!op.detach) {
+        http_session_put_unseen(s, NULL, unseen, &op);
+    }
     waiter_submitted(&s->waiter,
                      ops_command(s->client->baton, &call, &op.base, NULL));
 }
@@ -722,6 +747,9 @@ void http_session_take_row(struct http_session *s, const Pb__SessionInfo *row,
     s->has_stop_ms = row->stop_ms != 0;
     /* An epoch is the revision of its grant, and the session is ours now. */
     s->unseen_from = s->unseen_from != 0 ? s->unseen_from : revision + 1;
+    if (s->fetches_known_from == 0) {
+        s->fetches_known_from = s->unseen_from;
+    }
     s->read_revision = max_u64(s->read_revision, revision);
     for (enum session_baton baton = OF_GROUP; baton <= OF_DEVICE; baton++) {
         const bool group = baton == OF_GROUP;

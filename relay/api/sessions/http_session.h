@@ -31,6 +31,7 @@
 #ifndef RELAY_API_SESSIONS_HTTP_SESSION_H
 #define RELAY_API_SESSIONS_HTTP_SESSION_H
 
+#include "proto/partition.h"
 #include "relay/api/backend_inner.h"
 
 /* How far the record's key can be trusted, and whether a caller has it. */
@@ -123,6 +124,9 @@ struct http_session {
     /* No answer of any relay had the state of a grant from this epoch on, so a
      * close leaves such states to the next holder; 0: unknown. */
     uint64_t unseen_from;
+    /* For grants from this epoch on, the partitions' fetched_epoch tells of
+     * every fetch; 0: for none. */
+    uint64_t fetches_known_from;
     /* The caller has published a value here, or perhaps at its former relay. */
     bool may_have_value;
     bool has_stop_ms; /* the session was opened with that option */
@@ -227,8 +231,13 @@ void http_session_note_fetched(struct http_session *s, uint32_t partition);
 /* The caller publishes a value, which the relay deletes after the session's
  * end. */
 void http_session_note_published(struct http_session *s);
-/* Returns CloseSession.unseen_from for a caller's close without `seen`. */
-uint64_t http_session_unfetched_from(const struct http_session *s);
+/* Sets the fields by which a close leaves untouched states to the next holder.
+ * `begun` is the caller's word (session_request.h); with NULL, our own answers
+ * count. The command then points into `set`. */
+void http_session_put_unseen(const struct http_session *s,
+                             const uint64_t *begun,
+                             uint8_t set[PARTITION_SET_BYTES],
+                             Pb__CloseSession *out);
 
 /* --- transitions ---------------------------------------------------------- */
 

@@ -606,22 +606,26 @@ static void on_acted(struct waiter *w, const struct baton_reply *reply)
     }
 }
 
-/* The caller's `seen` is better than our record, because the caller may not
- * have read our last answer. */
+/* The caller's `seen` or `begun` is better than our record, because the caller
+ * may not have read our last answer. */
 static enum baton_status send_close(const struct session_op *op,
                                     const struct baton_call *call)
 {
     const struct api_request *r = session_op_params(op);
     const uint64_t *seen = op->seen.epochs;
+    uint8_t unseen[PARTITION_SET_BYTES];
     Pb__CloseSession command = PB__CLOSE_SESSION__INIT;
     command.session = op->key.id;
     command.detach = r->sessions.detach;
     if (!command.detach) {
         command.state = codec_binary(r->data);
     }
-    command.unseen_from = r->sessions.named[op - op->request->ops].has_seen
-                              ? max_u64(seen[OF_GROUP], seen[OF_DEVICE]) + 1
-                              : http_session_unfetched_from(op->watch.session);
+    if (r->sessions.named[op - op->request->ops].has_seen) {
+        command.unseen_from = max_u64(seen[OF_GROUP], seen[OF_DEVICE]) + 1;
+    } else {
+        http_session_put_unseen(op->watch.session, r->sessions.begun, unseen,
+                                &command);
+    }
     return ops_command(op->client->baton, call, &command.base, NULL);
 }
 

@@ -387,6 +387,34 @@ static bool read_handoff(const struct request_fields *in, struct api_request *r)
            fields_refuse(in, "yield needs epoch or device_epoch");
 }
 
+static bool read_begun(const struct request_fields *in,
+                       struct session_request *s)
+{
+    if (!field_given(in, F_BEGUN)) {
+        return true;
+    }
+    if ((s->named[0].key.traits & TRAIT_WORKER) == 0) {
+        return fields_refuse(
+            in, "begun is for a session that was opened with partitions");
+    }
+    const json_t *all = in->values[F_BEGUN];
+    size_t unread_n = json_object_size(all);
+    s->begun = calloc(BATON_PARTITIONS_MAX, sizeof *s->begun);
+    ASSERT(s->begun != NULL);
+    for (uint32_t p = 0; p < BATON_PARTITIONS_MAX && unread_n > 0; p++) {
+        char name[12];
+        (void)snprintf(name, sizeof name, "%u", p);
+        const json_t *epoch = json_object_get(all, name);
+        if (epoch != NULL && value_is_number(epoch, &s->begun[p]) &&
+            s->begun[p] != 0) {
+            unread_n--;
+        }
+    }
+    return (json_is_object(all) && unread_n == 0) ||
+           fields_refuse(
+               in, "begun: expected an object with epochs by partition number");
+}
+
 /* Reads the fields that only a worker with partitions may have. Its answer can
  * list thousands of partitions, so a list of `sessions` must not name a
  * worker. */
@@ -478,6 +506,7 @@ bool route_sessions_read(const struct request_fields *in, struct api_request *r)
     }
     return read_sessions(in, r) && field_number(in, F_WAIT_MS, &r->wait_ms) &&
            read_handoff(in, r) && read_worker_fields(in, r) &&
+           read_begun(in, s) &&
            ((r->op != OP_SAVE && r->op != OP_PUBLISH) ||
             read_term_write(in, r));
 }

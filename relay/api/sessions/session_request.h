@@ -111,6 +111,9 @@ struct session_request {
     char partition_name[BATON_PARTITION_NAME_BYTES]; /* "": no `partition` */
     bool detach;  /* the close keeps a worker's partitions for its restart */
     bool stopped; /* the save is the last one of a partition's work */
+    /* For each of BATON_PARTITIONS_MAX partitions, the last epoch under which a
+     * closing worker has worked, or 0. NULL: the request doesn't say. */
+    uint64_t *begun;
 };
 
 /* These write the values of an answer's fields `session` and `seen`. */

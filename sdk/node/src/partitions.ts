@@ -19,6 +19,8 @@ const FAILING_MS = 90_000;
 export class Worker extends Session {
   /** The last such epoch of each partition. */
   readonly #yielded = new Map<number | undefined, number>();
+  /** Likewise. The close passes on the states of all other grants. */
+  readonly #begun: Record<number, number> = {};
   readonly #keep: boolean;
   readonly #retries: boolean;
   /** A yield makes the cluster ask for the next partition, which the last list lacks. */
@@ -162,6 +164,7 @@ export class Worker extends Session {
   }
 
   protected async serve(term: HeldTerm): Promise<void> {
+    this.#begun[term.partition ?? 0] = term.epoch;
     let backoff;
     do {
       try {
@@ -214,7 +217,8 @@ export class Worker extends Session {
       this.route.relays.report(lost.left?.refusal);
     }
     if (session) {
-      await this.close({ session, detach: this.#keep && leaving });
+      const detach = this.#keep && leaving;
+      await this.close({ session, detach, begun: this.#begun });
     }
   }
 
@@ -227,6 +231,7 @@ export class Worker extends Session {
       })
       .filter(isToLeave)
       .map((part) => this.#lastSave(part));
+    // No `begun`: an older relay would refuse it, and an exit repeats nothing.
     return session
       ? [...saves, { op: "close", session, detach: this.#keep }]
       : [];

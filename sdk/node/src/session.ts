@@ -336,6 +336,10 @@ export abstract class Session implements Holder, Exiting {
       if (passes(error)) {
         return;
       }
+      if (fields.begun && hasCode(error, 400)) {
+        // Relays of 0.4.0 refuse that field.
+        return this.close({ ...fields, begun: undefined }, mostMs);
+      }
       route.relays.report(error);
       if (fields.state != undefined) {
         await this.close({ session: fields.session });

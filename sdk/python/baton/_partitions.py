@@ -42,6 +42,8 @@ class Worker(Session):
         self._unshown: dict[int, Fields] = {}  # each partition's last failure
         self._showing: asyncio.Future[None] | None = None
         self._yielded: dict[int, int] = {}  # each partition's last such epoch
+        # Likewise. The close passes on the states of all other grants.
+        self._begun: dict[str, int] = {}
         self._unanswered = False  # a cancellation has cut a request short
         self._weightless = False
         self._op = ''  # of the last request
@@ -103,9 +105,9 @@ class Worker(Session):
             self._woken = asyncio.Future()
             await self._woken
         if self._last:
-            await self._close(session=self._last['session'],
+            await self._close(session=self._last['session'], begun=self._begun,
                               detach=self._keep and self._leaving)
-        self._parts, self._yielded, self._last = {}, {}, {}
+        self._parts, self._yielded, self._begun, self._last = {}, {}, {}, {}
         self._opening['id'] = secrets.token_hex(16)
 
     async def _step(self) -> bool:
@@ -282,6 +284,7 @@ class Worker(Session):
 
         term = self._kind(part.epoch, part.state, until, partition=part.number)
         term._linked = self._link(partition=part.number)
+        self._begun[str(part.number)] = part.epoch
         work = self._begin(term)
         work.add_done_callback(returned)
         part.term = term

@@ -169,6 +169,9 @@ class Session:
                 PATH, dict(fields, op='close'), 0,
                 min(self._ttl, relays.timeout))
         except Exception as error:
+            if 'begun' in fields and code_of(error) == 400:
+                del fields['begun']  # relays of 0.4.0 refuse it
+                return await self._close(**fields)
             if not passes(error):
                 relays.report(error)
                 return error
