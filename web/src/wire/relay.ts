@@ -111,6 +111,7 @@ export const FEATURE_ROOMS = 1024;
 export const FEATURE_PROOFS = 2048;
 export const FEATURE_MARKS = 4096;
 export const FEATURE_REFUSALS = 8192;
+export const FEATURE_ROLES = 16384;
 
 export const STATUS_NAMES = [
   "OK",
@@ -186,6 +187,8 @@ export interface TabOpen {
   idle_group?: boolean;
   features?: string[];
   slot?: string;
+  is_role?: boolean;
+  per_device?: boolean;
 }
 
 export interface TabUpdate {
@@ -255,6 +258,8 @@ export interface TabSend {
   writer?: number;
   sequence?: number;
   after?: number;
+  role?: string;
+  term_slot?: string;
 }
 
 export interface TabClaim {
@@ -286,6 +291,7 @@ export interface TabPut {
   leader_only?: boolean;
   writer?: number;
   sequence?: number;
+  term_slot?: string;
 }
 
 export interface TabHistory {
@@ -411,6 +417,8 @@ export interface View {
   recovered: boolean;
   devices: DeviceView[];
   leader?: GroupLeader;
+  roles: RoleView[];
+  roles_whole: boolean;
 }
 
 export interface Delivery {
@@ -436,6 +444,9 @@ export interface Delivery {
   keep: boolean;
   writer: number;
   sequence: number;
+  role: string;
+  per_device: boolean;
+  term_slot: string;
 }
 
 export interface Claimed {
@@ -523,6 +534,15 @@ export interface GroupLeader {
   session: number;
   epoch: number;
   backup_device: string;
+}
+
+export interface RoleView {
+  name: string;
+  device: string;
+  tab: string;
+  epoch: number;
+  is_role: boolean;
+  per_device: boolean;
 }
 
 export interface KeyState {
