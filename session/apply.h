@@ -19,6 +19,7 @@ struct apply {
      * command, and its group's; 0: none. */
     uint64_t gave_up_device;
     uint64_t gave_up_group;
+    const Pb__CloseSession *close; /* NULL in any other command */
     struct registry_out *out;
 };
 

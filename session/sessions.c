@@ -10,6 +10,7 @@
 #include "session/ops.h"
 #include "session/partition/partitions.h"
 #include "session/shared/digest.h"
+#include "session/shared/progress.h"
 #include "session/table/extras.h"
 #include "session/table/features.h"
 #include "session/table/find.h"
@@ -283,6 +284,10 @@ static void open_worker(struct apply *a, const Pb__OpenSession *c, slot s,
     partitions_join(
         a->r, s, (struct worker){(uint16_t)c->partitions, (uint16_t)c->weight});
     a->out->compared_n += c->partitions;
+    const struct device *workers = device_at(a->r, session_at(a->r, s)->device);
+    if (workers->sessions_n == 1) {
+        progress_renumber(a, c->path, c->partitions);
+    }
     if (replaced != 0) {
         const slot old = find_session(a->r, replaced);
         partitions_bequeath(a, old, s);
@@ -549,6 +554,7 @@ void session_close(struct apply *a, const Pb__Command *command)
     }
     a->gave_up_device = c->session;
     a->gave_up_group = c->session;
+    a->close = c;
     former_closes(a, s);
     mark_deleted(a->r, s);
     partitions_leave(a, &s, 1);

@@ -54,6 +54,17 @@ static slot find_backup(struct apply *a, struct scope_ref ref, slot holder)
     return contender_best(a->r, ref, holder, &a->out->compared_n);
 }
 
+/* The holder's work has ended, and has outdated the state that it began with.
+ */
+static void become_idle(struct apply *a, struct scope_ref ref)
+{
+    struct scope *scope = scope_at(a->r, ref);
+    if (!scope->idle) {
+        progress_use_up(a, ref, scope->epoch);
+    }
+    scope->idle = true;
+}
+
 /* The scope's holder changed. If it is a device's, its delegate follows. A tab
  * that gave up the device has stopped its work for the group, too. So if it
  * remains the delegate, it needs a new epoch there. */
@@ -64,10 +75,10 @@ static void follow_holder(struct apply *a, struct scope_ref ref, slot gave_up)
     }
     delegate_settle(a, ref, 0);
     ranking_update(a->r, (struct scope_ref){.group = ref.group}, ref.device);
-    struct scope *group = &group_at(a->r, ref.group)->scope;
+    const struct scope *group = &group_at(a->r, ref.group)->scope;
     if (gave_up != 0 && group->holder == ref.device &&
         device_delegate(a->r, ref.device) == gave_up) {
-        group->idle = true;
+        become_idle(a, (struct scope_ref){.group = ref.group});
     }
 }
 
@@ -96,6 +107,9 @@ void scope_grant(struct apply *a, struct scope_ref ref, const struct grant *g)
     former_note(a, ref, scope_session(r, ref, g->to));
     if (ref.device != 0 && g->reason == GRANT_IDLE) {
         delegate_keep(r, ref); /* it may be working for the group */
+    }
+    if (was != 0) {
+        handoff_end_term(a, ref, g);
     }
     r->batons_n += was == 0;
     remember_holder(scope);
@@ -136,6 +150,7 @@ uint32_t scope_release(struct apply *a, struct scope_ref ref,
         handoff_fail(a, ref, CAUSE_GONE);
     }
     former_note(a, ref, 0);
+    handoff_end_term(a, ref, g);
     ASSERT(r->batons_n > 0);
     r->batons_n--;
     remember_holder(scope);
@@ -262,7 +277,7 @@ static void settle_holder(struct apply *a, struct scope_ref ref,
         scope_grant(a, ref, &g);
     } else {
         if (idle && !scope->idle) {
-            scope->idle = true;
+            become_idle(a, ref);
             dirty_scope(r, ref);
         }
         settle_backup(a, ref, c);

@@ -529,6 +529,29 @@ struct bytes election_session_closes(struct apply *a, slot session,
     return state;
 }
 
+void handoff_end_term(struct apply *a, struct scope_ref ref,
+                      const struct grant *g)
+{
+    const struct registry *r = a->r;
+    const struct scope *scope = scope_at(r, ref);
+    const struct scope_extra *e = scope_extra(r, scope);
+    const bool unseen = a->close != NULL && is_unseen(r, ref, a->close);
+    struct bytes state = g->state;
+    if (state.n != 0) {
+        /* A slot's two scopes share a key, which this entry may have set. */
+        progress_use_up(a, ref, a->index - 1);
+    } else if (!unseen && !scope->idle) {
+        progress_use_up(a, ref, scope->epoch);
+    } else if (unseen && !scope_is_partition(r, ref) && e != NULL &&
+               e->state != 0) {
+        const struct state_blob *blob = pool_at(&r->states, e->state);
+        state = (struct bytes){blob->data, blob->n};
+    }
+    if (state.n != 0 && (g->to == 0 || contender_is_idle(r, ref, g->to))) {
+        progress_leave(a, ref, state);
+    }
+}
+
 /* The worker keeps the partition until it closes, unless a hand-off waits. */
 static void leave_state(struct apply *a, struct scope_ref ref,
                         struct bytes state)
@@ -546,6 +569,9 @@ static void leave_state(struct apply *a, struct scope_ref ref,
         partition_pass(a, ref, CAUSE_NONE, state);
         return;
     }
+    /* The other workers may be stopping, too. */
+    progress_use_up(a, ref, a->index);
+    progress_leave(a, ref, state);
     (void)handoff_keep_state(a, ref, state);
     pass_state(a->r, ref);
     scope_extra_trim(a->r, scope_at(a->r, ref));

@@ -158,6 +158,10 @@ uint64_t handoff_yield_ms(const struct registry *r, struct scope_ref ref);
  * the policy, or the cluster keeps too many. */
 uint32_t handoff_keep_state(struct apply *a, struct scope_ref ref,
                             struct bytes state);
+/* Call this before a held scope is granted or vacated. The term uses up a left
+ * state (progress.h), and leaves its own if no successor has work. */
+void handoff_end_term(struct apply *a, struct scope_ref ref,
+                      const struct grant *g);
 /* Drops the state that the scope keeps. The caller schedules the scope. */
 void handoff_drop_state(struct registry *r, struct scope_ref ref);
 /* Ends the hand-off without an event. */

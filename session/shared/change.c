@@ -62,6 +62,16 @@ static void purge(struct registry *r, slot deletion)
     item_remove(r, deletion);
 }
 
+void change_remove_key(struct apply *a, slot newest)
+{
+    const slot group_data = item_group_data(a->r, newest);
+    ASSERT(item_is_current(item_at(a->r, newest)));
+    drop_older(a->r, newest);
+    item_remove(a->r, newest);
+    group_data_at(a->r, group_data)->purged = a->index;
+    group_data_changed(a->r, group_data);
+}
+
 static void trim_versions(struct registry *r, slot s, uint32_t kept)
 {
     for (uint32_t n = 1; n < kept && item_at(r, s)->older != 0; n++) {

@@ -20,6 +20,10 @@ void change_trim(struct registry *r, const struct shared_place *p, slot newest);
  * ends at most a little below that, so the largest write drops about 700. */
 void change_make_space(struct registry *r, uint64_t before_bytes);
 
+/* Removes a key with all its versions. That leaves no deletion and no event, so
+ * an entry can do it for many keys. Readers prune at their next read. */
+void change_remove_key(struct apply *a, slot newest);
+
 void change_drop_oldest_message(struct registry *r, slot group_data);
 
 /* Adds the entry's only event about shared data. `text` is copied. */

@@ -5,34 +5,46 @@
 #include "proto/codec.h"
 #include "proto/order.h"
 #include "session/partition/partitions.h"
-#include "session/shared/group_data.h"
+#include "session/shared/change.h"
 #include "session/shared/shared.h"
+#include "session/table/find.h"
 
-#define KEY_PREFIX ".baton/saved/"
+#define KEY_PREFIX  ".baton/saved/"
+#define LEFT_PREFIX "left:"
 
 /* Where a scope's progress is. All texts end with a NUL. */
 struct progress_key {
     struct bytes namespace_name;
     struct bytes group;
     char key[sizeof KEY_PREFIX + NAME_BYTES_MAX];
-    char writer[PARTITION_NAME_BYTES];
+    char numbering[PARTITION_NAME_BYTES]; /* the last partition, or empty */
+    bool may_leave;                       /* the holder has stop_ms */
+};
+
+/* What a version's writer says. */
+struct origin {
+    bool is_left;
+    bool is_partition;
+    bool same_numbering;
 };
 
 /* Returns false for a vacant scope, and for an ordinary device. */
 static bool key_of(const struct registry *r, struct scope_ref ref,
                    struct progress_key *out)
 {
-    const slot holder = scope_session_slot(r, ref, scope_at(r, ref)->holder);
+    /* By its id: at a term's end, the device has its next delegate already. */
+    const slot holder = find_session(r, scope_at(r, ref)->holder_session);
     if (holder == 0) {
         return false;
     }
     const struct session_extra *e = session_extra(r, session_at(r, holder));
     struct bytes suffix = codec_text("");
     out->group = name_get(&r->names, group_at(r, ref.group)->name);
-    out->writer[0] = '\0';
+    out->numbering[0] = '\0';
+    out->may_leave = e != NULL && e->stop_ms != 0;
     if (scope_is_partition(r, ref)) {
         suffix = name_get(&r->names, device_at(r, ref.device)->name);
-        (void)partition_name(e->worker.partitions_n - 1u, out->writer);
+        (void)partition_name(e->worker.partitions_n - 1u, out->numbering);
     } else if (e != NULL && e->parent_name != 0) {
         suffix = out->group;
         out->group = name_get(&r->names, e->parent_name);
@@ -46,24 +58,49 @@ static bool key_of(const struct registry *r, struct scope_ref ref,
     return true;
 }
 
-/* Returns the version with the scope's progress; 0: there is none. */
+static struct origin origin_of(const struct registry *r, slot version,
+                               const char *numbering)
+{
+    const struct shared_item *item = item_at(r, version);
+    const size_t n = (size_t)item->key_n + item->writer_n;
+    char head[KEY_BYTES_MAX + NAME_BYTES_MAX + 1];
+    record_get(r, version, (uint8_t *)head, n);
+    head[n] = '\0';
+    const char *writer = head + item->key_n;
+    const bool left = item->key_n >= sizeof KEY_PREFIX - 1 &&
+                      item->writer_n >= sizeof LEFT_PREFIX - 1 &&
+                      memcmp(head, KEY_PREFIX, sizeof KEY_PREFIX - 1) == 0 &&
+                      memcmp(writer, LEFT_PREFIX, sizeof LEFT_PREFIX - 1) == 0;
+    writer += left ? sizeof LEFT_PREFIX - 1 : 0;
+    return (struct origin){.is_left = left,
+                           .is_partition = writer[0] != '\0',
+                           .same_numbering = bytes_same(codec_text(writer),
+                                                        codec_text(numbering))};
+}
+
+static bool may_have_keys(const struct registry *r)
+{
+    return r->shared.keys_n > 0 && r->commands >= COMMAND_VERSION_WORK;
+}
+
+/* Returns the version with the scope's progress or left state; 0: none. */
 static slot find_version(const struct registry *r, struct scope_ref ref)
 {
     struct progress_key k;
-    if (r->shared.keys_n == 0 || r->commands < COMMAND_VERSION_WORK ||
-        !key_of(r, ref, &k)) {
+    if (!may_have_keys(r) || !key_of(r, ref, &k)) {
         return 0;
     }
-    const slot s = item_find_key(
-        r, group_data_named(r, k.namespace_name, k.group), codec_text(k.key));
+    const slot data = group_data_named(r, k.namespace_name, k.group);
+    const slot s = data == 0 ? 0 : item_find_key(r, data, codec_text(k.key));
     if (s == 0 || item_at(r, s)->deleted) {
         return 0;
     }
-    const struct shared_item *item = item_at(r, s);
-    uint8_t head[KEY_BYTES_MAX + NAME_BYTES_MAX];
-    record_get(r, s, head, (size_t)item->key_n + item->writer_n);
-    const struct bytes writer = {head + item->key_n, item->writer_n};
-    return bytes_same(writer, codec_text(k.writer)) ? s : 0;
+    return origin_of(r, s, k.numbering).same_numbering ? s : 0;
+}
+
+static bool is_left(const struct registry *r, slot version)
+{
+    return origin_of(r, version, "").is_left;
 }
 
 static uint32_t value_bytes(const struct shared_item *item)
@@ -96,6 +133,28 @@ enum baton_status progress_get(const struct registry *r, struct scope_ref ref,
     return BATON_OK;
 }
 
+static void put_key(struct apply *a, struct progress_key *k, char *writer,
+                    const Pb__SaveState *c)
+{
+    Pb__Path group = PB__PATH__INIT;
+    group.namespace_ = (char *)(uintptr_t)k->namespace_name.data;
+    group.group = (char *)(uintptr_t)k->group.data;
+    Pb__WriteOrder order = PB__WRITE_ORDER__INIT;
+    order.writer = order_name(c->epoch, k->key);
+    order.sequence = c->sequence;
+    order.since = a->index - 1;
+    Pb__PutKey put = PB__PUT_KEY__INIT;
+    put.group = &group;
+    put.key = k->key;
+    put.writer = writer;
+    put.value = c->state;
+    put.erase = c->state.len == 0;
+    put.order = c->sequence != 0 ? &order : NULL;
+    Pb__Command command = PB__COMMAND__INIT;
+    command.put_key = &put;
+    shared_put(a, &command);
+}
+
 void progress_save(struct apply *a, struct scope_ref ref,
                    const Pb__SaveState *c)
 {
@@ -104,23 +163,7 @@ void progress_save(struct apply *a, struct scope_ref ref,
         apply_refuse(a, BATON_INVALID, REASON_SAVED_SCOPE, 0);
         return;
     }
-    Pb__Path group = PB__PATH__INIT;
-    group.namespace_ = (char *)(uintptr_t)k.namespace_name.data;
-    group.group = (char *)(uintptr_t)k.group.data;
-    Pb__WriteOrder order = PB__WRITE_ORDER__INIT;
-    order.writer = order_name(c->epoch, k.key);
-    order.sequence = c->sequence;
-    order.since = a->index - 1;
-    Pb__PutKey put = PB__PUT_KEY__INIT;
-    put.group = &group;
-    put.key = k.key;
-    put.writer = k.writer;
-    put.value = c->state;
-    put.erase = c->state.len == 0;
-    put.order = c->sequence != 0 ? &order : NULL;
-    Pb__Command command = PB__COMMAND__INIT;
-    command.put_key = &put;
-    shared_put(a, &command);
+    put_key(a, &k, k.numbering, c);
 }
 
 void progress_replace(struct apply *a, struct scope_ref ref, struct bytes state)
@@ -135,7 +178,8 @@ void progress_replace(struct apply *a, struct scope_ref ref, struct bytes state)
         scope_at(r, ref)->holder_session) {
         ref = group;
     }
-    if (find_version(r, ref) == 0) {
+    const slot s = find_version(r, ref);
+    if (s == 0 || is_left(r, s)) {
         return;
     }
     const struct reply reply = a->out->reply;
@@ -143,4 +187,69 @@ void progress_replace(struct apply *a, struct scope_ref ref, struct bytes state)
     c.state = codec_binary(state);
     progress_save(a, ref, &c);
     a->out->reply = reply;
+}
+
+/* The application didn't ask for these keys, so many partitions must not use up
+ * the space for its own. */
+static bool exceeds_half(const struct registry *r, const struct progress_key *k,
+                         struct bytes state)
+{
+    struct shared_place p;
+    place_find(r, k->namespace_name, k->group, &p);
+    if (p.group_data == 0) {
+        return false;
+    }
+    const struct group_data *data = group_data_at(r, p.group_data);
+    return data->keys_n >= p.policy.keys_max / 2 ||
+           data->keys_bytes + state.n > p.policy.shared_bytes_max / 2;
+}
+
+void progress_leave(struct apply *a, struct scope_ref ref, struct bytes state)
+{
+    const struct registry *r = a->r;
+    struct progress_key k;
+    if (state.n == 0 || !key_of(r, ref, &k) || !k.may_leave ||
+        find_version(r, ref) != 0 ||
+        (scope_is_partition(r, ref) && exceeds_half(r, &k, state))) {
+        return;
+    }
+    char writer[sizeof LEFT_PREFIX + PARTITION_NAME_BYTES] = LEFT_PREFIX;
+    memcpy(writer + sizeof LEFT_PREFIX - 1, k.numbering,
+           strlen(k.numbering) + 1);
+    const struct reply reply = a->out->reply;
+    Pb__SaveState c = PB__SAVE_STATE__INIT;
+    c.state = codec_binary(state);
+    put_key(a, &k, writer, &c);
+    a->out->reply = reply;
+}
+
+void progress_use_up(struct apply *a, struct scope_ref ref, uint64_t revision)
+{
+    const slot s = find_version(a->r, ref);
+    if (s != 0 && item_at(a->r, s)->revision <= revision && is_left(a->r, s)) {
+        change_remove_key(a, s);
+    }
+}
+
+void progress_renumber(struct apply *a, const Pb__Path *group,
+                       uint32_t partitions_n)
+{
+    const struct registry *r = a->r;
+    const slot data = !may_have_keys(r)
+                          ? 0
+                          : group_data_named(r, codec_text(group->namespace_),
+                                             codec_text(group->group));
+    char numbering[PARTITION_NAME_BYTES];
+    (void)partition_name(partitions_n - 1, numbering);
+    slot s = data == 0 ? 0 : group_data_at(r, data)->versions.first;
+    while (s != 0) {
+        const slot next = record_at(r, s)->next;
+        const struct origin o = origin_of(r, s, numbering);
+        if (o.is_left && o.is_partition && !o.same_numbering &&
+            item_is_current(item_at(r, s))) {
+            change_remove_key(a, s);
+        }
+        a->out->compared_n++;
+        s = next;
+    }
 }

@@ -11,17 +11,21 @@
  *
  * A holder that got no state from its predecessor reads that key as its state,
  * so clients need no second way. The key's writer names the last partition:
- * progress of another numbering doesn't count. */
+ * progress of another numbering doesn't count.
+ *
+ * Without saved progress, the key may have a left state: the last state of a
+ * holder with stop_ms that had no successor. Its writer begins with "left:". It
+ * lasts for one term of work, so it doesn't return after a crash. */
 #ifndef SESSION_SHARED_PROGRESS_H
 #define SESSION_SHARED_PROGRESS_H
 
 #include "session/apply.h"
 
 /* Returns the size of the state that the scope's holder can fetch: the one that
- * was handed over, else the saved progress. */
+ * was handed over, else that of its key. */
 uint32_t progress_state_bytes(const struct registry *r, struct scope_ref ref);
-/* Copies the saved progress of a held scope. OK, NOT_FOUND; BUSY: the arena is
- * full. */
+/* Copies the saved progress or left state of a held scope. OK, NOT_FOUND; BUSY:
+ * the arena is full. */
 MUST_USE enum baton_status progress_get(const struct registry *r,
                                         struct scope_ref ref,
                                         struct arena *arena, struct bytes *out);
@@ -33,5 +37,17 @@ void progress_save(struct apply *a, struct scope_ref ref,
  * crash. If a limit refuses that, the older progress stays. */
 void progress_replace(struct apply *a, struct scope_ref ref,
                       struct bytes state);
+
+/* Stores the holder's last state as a left state. Does nothing if the holder
+ * has no stop_ms, if the key is in use, or if a limit refuses it. An entry can
+ * store only one, because revisions identify a group's versions. */
+void progress_leave(struct apply *a, struct scope_ref ref, struct bytes state);
+/* Removes the left state of a held scope, unless it was left after that
+ * revision. */
+void progress_use_up(struct apply *a, struct scope_ref ref, uint64_t revision);
+/* The group's first worker has opened. Removes the left states of other
+ * numberings, which its work outdates. */
+void progress_renumber(struct apply *a, const Pb__Path *group,
+                       uint32_t partitions_n);
 
 #endif

@@ -96,7 +96,7 @@
  * stops_slow, stops_lapsed: a hand-off waited beyond the policy's yield_ms;
  *     the holder's own limit ended it
  * states_unseen, states_left: a grant followed a holder that had a state and
- *     never began; one that left its state by a save
+ *     never began; one that left its state without a successor
  * progress_resumed: work began from saved progress
  * terms_fenced: a save or write was refused after its term
  * waiters_hung_up: such a waiter's session ended long before its TTL

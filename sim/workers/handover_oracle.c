@@ -30,8 +30,8 @@ struct grant_record {
     uint64_t epoch;
     uint64_t asked_ms;       /* to yield; 0: not yet */
     uint64_t state_until_ms; /* it came with a state, which lasts until then */
-    uint64_t left_until_ms;  /* likewise for one that it left by a save */
     bool worked;
+    bool is_owed; /* it ended in order, and its state waits without a limit */
 };
 
 struct progress_record {
@@ -48,7 +48,6 @@ struct handover_oracle {
     struct session_record *sessions;
     uint32_t sessions_n;
     uint32_t workers_n;
-    uint64_t time_ms;   /* of the last event */
     uint64_t forgotten; /* the revision of the group's last Forget */
 };
 
@@ -150,27 +149,55 @@ static void check_stop(struct handover_oracle *o, uint32_t scope,
     }
 }
 
-/* W8. Within its TTL, only its own close or hang-up ends a session. */
+/* Within its TTL, only its own close or hang-up ends a session. */
+static bool is_orderly(struct handover_oracle *o, uint64_t session,
+                       const Pb__Event *e)
+{
+    const struct session_record *s = record_of(o, session);
+    return !is_forced(e) && !s->was_detached &&
+           o->world->now_us < s->said.renewed_until_us;
+}
+
+static bool has_own_state(struct handover_oracle *o,
+                          const struct grant_record *g)
+{
+    return g->worked && !record_of(o, g->session)->said.drops_states;
+}
+
+/* W8 */
 static void check_state(struct handover_oracle *o, uint32_t scope,
                         const Pb__Event *e)
 {
     struct sim_world *w = o->world;
     const struct grant_record *g = &o->grants[scope];
-    const struct session_record *s = record_of(o, g->session);
-    const bool orderly = !is_forced(e) && !s->was_detached &&
-                         w->now_us < s->said.renewed_until_us;
+    const bool orderly = is_orderly(o, g->session, e);
     const bool unseen = orderly && !g->worked && e->time_ms < g->state_until_ms;
-    const bool worked = orderly && g->worked && !s->said.drops_states;
-    const bool left = e->time_ms < g->left_until_ms;
     w->coverage.states_unseen += unseen;
-    w->coverage.states_left += left;
-    if (e->state_bytes == 0 && (unseen || left || worked)) {
+    if (e->state_bytes == 0 && (unseen || (orderly && has_own_state(o, g)))) {
         sim_world_fail(
             w, SIM_UNSAFE, "W8",
             "epoch %llu of %s gets no state, although session %llu "
             "%s under epoch %llu, and left in order",
             (unsigned long long)e->epoch, worker_scope_name(scope).text,
             (unsigned long long)g->session, g->worked ? "worked" : "got one",
+            (unsigned long long)g->epoch);
+    }
+}
+
+/* W8, for a state that no successor has asked for. */
+static void check_left(struct handover_oracle *o, uint32_t scope,
+                       const Pb__Event *e)
+{
+    const struct grant_record *g = &o->grants[scope];
+    if (!g->is_owed || g->epoch < o->forgotten) {
+        return;
+    }
+    o->world->coverage.states_left++;
+    if (e->state_bytes == 0) {
+        sim_world_fail(
+            o->world, SIM_UNSAFE, "W8",
+            "epoch %llu of %s gets no state, although epoch %llu left one",
+            (unsigned long long)e->epoch, worker_scope_name(scope).text,
             (unsigned long long)g->epoch);
     }
 }
@@ -182,6 +209,7 @@ static void on_granted(struct handover_oracle *o, uint32_t scope,
         check_stop(o, scope, e);
         check_state(o, scope, e);
     }
+    check_left(o, scope, e);
     o->grants[scope] = (struct grant_record){
         .session = e->session,
         .epoch = e->epoch,
@@ -190,15 +218,21 @@ static void on_granted(struct handover_oracle *o, uint32_t scope,
     s->granted_us = s->granted_us != 0 ? s->granted_us : o->world->now_us;
 }
 
-/* A vacant baton or slot may end with its group's last session. */
+/* A vacant baton or slot may end with its group's last session. Only a holder
+ * with stop_ms leaves its state beyond that. */
 static void on_vacated(struct handover_oracle *o, uint32_t scope,
                        const Pb__Event *e)
 {
-    if (o->grants[scope].session != 0) {
+    struct grant_record *g = &o->grants[scope];
+    if (g->session != 0) {
+        const bool has_state =
+            g->worked ? has_own_state(o, g) : e->time_ms < g->state_until_ms;
         check_stop(o, scope, e);
+        g->is_owed |= has_state && is_orderly(o, g->session, e) &&
+                      record_of(o, g->session)->said.stop_ms != 0;
     }
     if (scope >= WORKER_SLOT(0) || is_forced(e)) {
-        o->grants[scope].session = 0;
+        g->session = 0;
     }
 }
 
@@ -240,7 +274,7 @@ static void check_hang_up(struct handover_oracle *o, uint64_t session)
     }
 }
 
-/* The partitions end with their last worker, and so do their states. */
+/* The partitions end with their last worker. Only left states remain. */
 static void on_closed(struct handover_oracle *o, const Pb__Event *e)
 {
     check_hang_up(o, e->session);
@@ -256,7 +290,6 @@ void handover_oracle_committed(struct handover_oracle *o, const Pb__Event *e)
         return;
     }
     const uint32_t scope = scope_of(o, e);
-    o->time_ms = e->time_ms;
     if (e->kind == PB__EVENT_KIND__SESSION_OPENED) {
         o->workers_n += e->partitions > 0;
     } else if (e->kind == PB__EVENT_KIND__SESSION_DETACHED) {
@@ -317,11 +350,10 @@ void handover_oracle_saved(struct handover_oracle *o, struct worker_term term,
     }
 }
 
-/* The answer may be late, so only half of the state's time is certain. */
 void handover_oracle_left(struct handover_oracle *o, struct worker_term term)
 {
     if (o->grants[term.scope].epoch == term.epoch) {
-        o->grants[term.scope].left_until_ms = o->time_ms + STATE_KEPT_MS / 2;
+        o->grants[term.scope].is_owed = true;
     }
 }
 

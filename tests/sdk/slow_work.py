@@ -80,17 +80,20 @@ def states_of_a_pool(crew: Crew, language: str, group: str) -> None:
 
 def states_of_a_restart(crew: Crew, language: str, group: str) -> None:
     """Nobody asks for the states of a worker that keeps its partitions, nor for
-    those of the last worker. Only saved ones outlast the last worker."""
+    those of the last worker."""
     one, two = crew.pair(language)
     share = one.share(group, 6, name='it', keep=True)
     before = settle([share], [6])
     share.stop()
     share = one.share(group, 6, name='it')
-    check_moves(before, settle([share], [6]), 6)
+    after = settle([share], [6])
+    check_moves(before, after, 6)
     share.use('save', partition=0, value=1)
     share.stop()
     share = one.share(group, 6, state=2)
-    part(settle([share], [6])[0][0], state=1)
+    (held,) = settle([share], [6])
+    part(held[0], state=1)
+    part(held[5], state=[one.name, 5, after[0][5]['epoch']])
     share.stop()
     part(settle([two.share(group, 6)], [6])[0][0], state=2)
 
@@ -125,11 +128,19 @@ def states_without_a_waiter(crew: Crew, language: str, group: str) -> None:
     one, two = crew.pair(language)
     elector = one.elect(group, state=1)
     run = one.once(group + '-job', key='a', state=2, fails=True)
-    for holder, error in ((elector, None), (run, 'other')):
+    lead = one.lead(group + '-lead', state=3)
+    slot = one.lead(group + '-pool', slots=1, state=4)
+    for holder, error in ((elector, None), (run, 'other'), (lead, None),
+                          (slot, None)):
         holder.leads()
         equal('its end', holder.end().ends(), error)
     part(two.lead(group).leads(), state=1)
-    part(two.once(group + '-job', key='a').leads(), state=2)
+    part(two.lead(group + '-lead').leads(), state=3)
+    part(two.lead(group + '-pool', slots=1).leads(), state=4)
+    run = two.once(group + '-job', key='a', state=5)
+    part(run.leads(), state=2)
+    equal('its end', run.end().ends(), None)
+    part(one.once(group + '-job', key='b').leads(), state=None)
 
 
 def a_state_after_a_loss(crew: Crew, language: str, group: str) -> None:
