@@ -122,7 +122,6 @@ func (e *Elector) serve(ctx context.Context, term *Term, value Payload) (err err
 	if err != nil {
 		return err
 	}
-	term.durable = true
 	e.term.Store(term)
 	if e.options.OnElected != nil {
 		err = term.explain(e.options.OnElected(ctx, term))

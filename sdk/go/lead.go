@@ -119,7 +119,7 @@ func (s *candidate) lead(ctx context.Context, work Work) (err error) {
 // handOver closes the term's session, and returns the refusal of its state.
 func (s *candidate) handOver(term *Term) error {
 	state := term.State()
-	if term.mustErase() || term.durable && len(state) > 0 {
+	if term.mustErase() {
 		limit := shorter(s.ttl, s.client.options.Timeout)
 		_ = s.fork().call(context.Background(), sessionsPath, term.saveRequest(state), 0, limit, &struct{}{})
 	}

@@ -230,7 +230,7 @@ func (j *onceCall) perform(ctx, working context.Context, run *Run) (err error) {
 	body := fields{"op": "finish", "job": j.job, "key": run.Key, "epoch": run.Epoch}
 	defer func() {
 		if err != nil {
-			body["error"], run.durable = errorText(err), true
+			body["error"] = errorText(err)
 		}
 		switch unrecorded := record(ctx, run.Term, body, finishTimeouts, &struct{}{}); {
 		case unrecorded == nil && err == nil:

@@ -46,7 +46,6 @@ type Term struct {
 	reason error
 
 	hadState atomic.Bool // it began with a state or has saved one
-	durable  bool        // its last state is saved, because no successor may wait yet
 }
 
 // Work runs for one term. Its context ends before another worker can lead.

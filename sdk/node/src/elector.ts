@@ -96,7 +96,6 @@ export class BackgroundElector implements Elector {
       ),
     );
     this.#term = term;
-    term.isDurable = true;
     await Promise.all([call(() => onElected?.(term)), lost]);
     if (errors.length) {
       throw errors.length > 1 ? new AggregateError(errors) : errors[0];

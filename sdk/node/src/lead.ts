@@ -171,11 +171,9 @@ class Candidate extends Session {
   }
 
   #lastSave(): Fields | undefined {
-    const { epoch, hadState, isDurable, storedState } = this.#term ?? {};
+    const { epoch, hadState, storedState } = this.#term ?? {};
     const state = storedState ?? undefined;
-    const isDue =
-      mustErase({ state, hadState }) || (isDurable && state !== undefined);
-    return isDue && !this.#hasMoved
+    return mustErase({ state, hadState }) && !this.#hasMoved
       ? this.numbered({ op: "save", epoch, state })
       : undefined;
   }

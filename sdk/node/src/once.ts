@@ -177,7 +177,6 @@ export class Once<T> {
       return this.#resultOf(answer);
     }
     let value: T;
-    term.isDurable = true;
     try {
       value = await withOwnExit(
         () => work(term.beginRun(key, attempt)),
@@ -198,7 +197,6 @@ export class Once<T> {
     const { epoch } = term;
     const fields = { op: "finish", job: this.#job, epoch, ...outcome };
     term.finish = { fields, hasReturned };
-    term.isDurable = outcome.error != undefined;
     return fields;
   }
 

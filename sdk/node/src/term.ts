@@ -34,8 +34,6 @@ export class HeldTerm implements Term {
   state: unknown;
   /** It began with a state or has saved one, which the cluster may still have. */
   hadState: boolean;
-  /** Its last state is saved, because no successor may wait yet. */
-  isDurable = false;
   /** Records a run's end. Work that hasn't returned has exited the process. */
   finish?: { fields: Fields; hasReturned: boolean };
   readonly #holder: Holder;

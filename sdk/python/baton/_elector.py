@@ -144,7 +144,7 @@ class Elector(_Elector[Term]):
             term.publish(self._value)
         if not term.right():
             return
-        self._term, term._durable = term, True
+        self._term = term
         try:
             if self._on_elected:
                 self._on_elected(term)
@@ -218,7 +218,7 @@ class AsyncElector(_Elector[AsyncTerm]):
             if self._value is not None:
                 await term.publish(self._value)
             term.check()
-            self._term, term._durable = term, True
+            self._term = term
             await _call(self._on_elected, term)
             term.check()
             await asyncio.wait([ending])

@@ -83,7 +83,7 @@ class Candidate(Session, Turn[AsyncTerm]):
                 self.part.had_state = self._term._had_state
         try:
             if self.part:
-                await self._save_last(self.part)
+                await self._erase_if_emptied(self.part)
             if self._opened and not self._opened.done():
                 await asyncio.wait([self._opened])
             return await self._close_all_but(None)
@@ -92,8 +92,8 @@ class Candidate(Session, Turn[AsyncTerm]):
                 self._keeping.cancel()
                 await asyncio.wait([self._keeping])
 
-    async def _save_last(self, part: Part) -> None:
-        if part.must_erase() or self._term._durable and part.state is not None:
+    async def _erase_if_emptied(self, part: Part) -> None:
+        if part.must_erase():
             with contextlib.suppress(Exception):  # the close reports it
                 await self._route.fork().call(
                     PATH, dict(self._save(part), state=part.state), 0,

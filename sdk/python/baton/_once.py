@@ -159,7 +159,6 @@ class Once(Turn[AsyncRun]):
         if failure is None and run._end_seen and run._reasons[0] == 'stopped':
             # The exit has told the work to stop, so it may be incomplete.
             failure = run._error()
-        run._durable = failure is not None
         try:
             await self._write(run, {
                 'op': 'finish', 'job': self.group, 'key': run.key,

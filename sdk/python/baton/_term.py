@@ -41,7 +41,6 @@ class AsyncTerm:
     ends."""
 
     _linked: Link | None = None
-    _durable = False  # its last state is saved, because nobody may wait yet
 
     def __init__(self, epoch: int, state: Any, until: float, *, slot: int = 0,
                  partition: int = 0) -> None:
