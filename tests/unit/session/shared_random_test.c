@@ -78,7 +78,9 @@ static void note_event(struct reader *reader, const struct event *e,
     if (e->kind == EVENT_KEY_SET) {
         struct key *key = key_in(&reader->written, e->text);
         key->revision = index;
-        key->value = hash_of(codec_bytes(c->put_key->value));
+        if (c->op_case == PB__COMMAND__OP_PUT_KEY) {
+            key->value = hash_of(codec_bytes(c->put_key->value));
+        }
     } else if (e->kind == EVENT_KEY_DELETED && e->text.n > 0) {
         key_in(&reader->written, e->text)->revision = 0;
     } else if (e->kind == EVENT_KEY_DELETED ||
@@ -177,6 +179,28 @@ static uint64_t sum_of(const struct keys *keys)
     return sum;
 }
 
+/* The registry writes a holder's state by itself, and removes a left one
+ * without an event. So a fresh read tells what the reader must have. */
+static void note_progress(const struct run *run, struct reader *reader,
+                          Pb__Path *group, struct arena *arena)
+{
+    Pb__GetShared ask = PB__GET_SHARED__INIT;
+    Pb__SharedResult page;
+    uint32_t reason = REASON_NONE;
+    ask.group = group;
+    ask.keys = true;
+    ask.key = ".baton/saved/";
+    assert_int_equal(
+        registry_shared(run->a.r, &ask, run->a.time_ms, arena, &page, &reason),
+        BATON_OK);
+    struct key *key = key_in(&reader->written, codec_text(ask.key));
+    if (page.n_keys == 0) {
+        key->revision = 0;
+    } else {
+        key->value = hash_of(codec_bytes(page.keys[0]->value));
+    }
+}
+
 /* Each page may come from another replica. */
 static void read_page(struct run *run, struct reader *reader)
 {
@@ -208,6 +232,7 @@ static void read_page(struct run *run, struct reader *reader)
     reader->cursor = page.next;
     if (page.next == 0) {
         reader->since = page.revision;
+        note_progress(run, reader, &p.path, &arena);
         assert_int_equal(sum_of(&reader->read), sum_of(&reader->written));
     }
 }
