@@ -2,8 +2,10 @@
 import type { BatonError } from "./errors.js";
 import type { Room, RoomOptions } from "./rooms/room-types.js";
 import type { Conflict, SharedState, StateOptions } from "./state/types.js";
+import type { Stores } from "./stores.js";
 
 export type { BatonError };
+export type { Store, Stores } from "./stores.js";
 export type * from "./rooms/room-types.js";
 export type * from "./state/types.js";
 
@@ -17,8 +19,8 @@ export interface Term<State = unknown> {
   readonly scope: Scope;
   /**
    * Rises with each new holder. Send it with each write, so that your storage
-   * can refuse writes with an older one. 0 while `warm` code prepares, and -1
-   * in a local term.
+   * can refuse writes with an older one. 0 while `warm` code prepares. A local
+   * term has one between 0 and 1, or -1 with the option `local`.
    */
   readonly epoch: number;
   /** The device elected this tab by itself; the cluster knows nothing of it. */
@@ -46,6 +48,11 @@ export interface Term<State = unknown> {
    * holder may stop.
    */
   ready(): Promise<void>;
+  /**
+   * Answers the requests to this role until the term ends, in place of the
+   * tab's respond(). Returns a function that ends this.
+   */
+  respond<T = unknown>(handler: Handler<T>): () => void;
 }
 
 export interface LeadOptions {
@@ -61,20 +68,36 @@ export interface LeadOptions {
   local?: boolean;
 }
 
-/** The term of one of at most `slots` workers. */
-export interface SlotTerm<State = unknown> extends Omit<Term<State>, "scope"> {
+export interface RoleOptions extends Pick<LeadOptions, "warm"> {
+  /**
+   * "device": one tab of each device leads, also without a network. Default:
+   * "user".
+   */
+  per?: Scope;
+  /** The tab contends only while it has this among its `features`. */
+  feature?: string;
+  /** From -100 to 100. For this role, it replaces the tab's priority. */
+  priority?: number;
+}
+
+/** The term of a named role. Any other term fits this type, too. */
+export interface RoleTerm<State = unknown> extends Omit<Term<State>, "scope"> {
   /** The name given to lead(). */
   readonly scope: string;
+}
+
+/** The term of one of at most `slots` workers. */
+export interface SlotTerm<State = unknown> extends RoleTerm<State> {
   /** From 0 to `slots` - 1. Each slot has its own epochs and state. */
   readonly slot: number;
 }
 
 export interface SendOptions {
   /** Sends as the leader; the message is refused if the term is over. */
-  term?: Term;
+  term?: RoleTerm;
   /**
    * The cluster keeps the message for devices that are away. Default: true for
-   * "all" and for a named device. Never for "leader", "backup" and "backend".
+   * "all" and for a named device. Never for a role or "backend".
    */
   keep?: boolean;
   /**
@@ -197,6 +220,8 @@ export interface Options {
   features?: string[];
   /** Aborting it rejects connect(), or closes the client afterwards. */
   signal?: AbortSignal;
+  /** false: connect() resolves at once, and a refusal shows in the status. */
+  wait?: boolean;
   eligible?: {
     /** false: this tab never leads, even if it calls lead(). */
     tab?: boolean;
@@ -259,7 +284,11 @@ export type WebSocketClass = new (
 ) => WebSocketLike;
 
 export interface Leader {
+  /** For a named role, it's that name. TypeScript finds it in `role`. */
   scope: Scope;
+  /** These two are set only for a named role. */
+  role?: string;
+  per?: Scope;
   /** "device/tab"; empty if no tab leads. */
   holder: string;
   device: string;
@@ -294,6 +323,8 @@ export interface Message<Data = unknown> {
   tab: string;
   /** The scope that the sender led, and its epoch; 0 if it sent no term. */
   scope?: Scope;
+  /** Set if `scope` is the name of a role. */
+  role?: string;
   epoch: number;
   bytes: Uint8Array;
   /** The bytes parsed as JSON; undefined if they aren't. */
@@ -355,7 +386,11 @@ export type Target =
   | "all"
   | "device"
   | "backend"
-  | { device?: string; tab?: string; role?: "leader" | "backup" };
+  | {
+      device?: string;
+      tab?: string;
+      role?: "leader" | "backup" | (string & {});
+    };
 
 /** This tab's messages, without requests. */
 export interface Counts {
@@ -429,6 +464,12 @@ export interface Baton<Data = unknown, Activity = string> {
     run: (term: Term<State>) => unknown,
     options?: LeadOptions,
   ): () => void;
+  /** The same for the role with this name, which has its own election. */
+  lead<State = unknown>(
+    name: string,
+    run: (term: RoleTerm<State>) => unknown,
+    options?: RoleOptions & { slots?: undefined },
+  ): () => void;
   /** Runs `run` in at most `slots` of the user's tabs that use this name. */
   lead<State = unknown>(
     name: string,
@@ -456,7 +497,7 @@ export interface Baton<Data = unknown, Activity = string> {
   send(
     to: Target,
     data: Data | Bytes,
-    options?: Term | SendOptions,
+    options?: RoleTerm | SendOptions,
   ): Promise<void>;
   /**
    * Asks one tab, and resolves with the answer of its handler. For a device,
@@ -476,7 +517,7 @@ export interface Baton<Data = unknown, Activity = string> {
   respond<T = unknown>(handler: Handler<T>): () => void;
   /** Stops leading, in favour of the next candidate or the named device. */
   resign(
-    scope: Scope,
+    scope: Scope | (string & {}),
     options?: { reason?: string; to?: string },
   ): Promise<void>;
   /**
@@ -506,6 +547,7 @@ export interface Baton<Data = unknown, Activity = string> {
    * terms, and erases what the browser has stored for the user. Works offline.
    */
   signOut(): Promise<SignedOut>;
+  readonly stores: Stores<Leader, Device<Activity>>;
   readonly debug: {
     snapshot(): Snapshot;
     /** Measures one round trip to the relay. */

@@ -1,9 +1,9 @@
 /* One function given to lead(). It gets a Term of its own in each term of the
  * tab. If it throws, it starts again after a growing pause. From the third
  * failure in a row, it rests during the pause, so that another tab can lead. */
-import { toJson } from "../arguments.js";
+import { isListener, toJson } from "../arguments.js";
 import type { Lead } from "./lead.js";
-import type { Term } from "../types.js";
+import type { Handler, Term } from "../types.js";
 
 export type Run = (term: Term) => unknown;
 
@@ -111,6 +111,15 @@ export class Job {
           lead.answerOffer();
         }
         return granted;
+      },
+      respond(handler: Handler<never>) {
+        const entry = { handler: handler as Handler };
+        const off = () => void lead.handlers.delete(entry);
+        if (isListener(lead.owner, "respond()", handler) && !signal.aborted) {
+          lead.handlers.add(entry);
+          signal.addEventListener("abort", off);
+        }
+        return off;
       },
     };
     this.prepares = true;

@@ -15,7 +15,7 @@ import { parseJson, toUtf8 } from "../bytes.js";
 import type { Ask } from "../host/protocol.js";
 import { Job, type Run } from "./job.js";
 import { failure } from "../errors.js";
-import type { BatonError, LeadOptions, Scope } from "../types.js";
+import type { BatonError, Handler, LeadOptions, Scope } from "../types.js";
 import { describeLoss } from "../values.js";
 import {
   INVALID,
@@ -101,6 +101,8 @@ export class Lead {
   held = 0;
   /** The functions of a term share this; each term has a new one. */
   shared: { state?: unknown } = {};
+  /** From term.respond(). */
+  readonly handlers = new Set<{ handler: Handler }>();
   readonly scope: Scope;
   readonly owner: Owner;
   readonly #level: number;
@@ -148,6 +150,12 @@ export class Lead {
 
   get state(): unknown {
     return this.shared.state;
+  }
+
+  /** The newest handler answers, but only while the tab has the right. */
+  get handler(): Handler | undefined {
+    this.check();
+    return this.leads ? [...this.handlers].at(-1)?.handler : undefined;
   }
 
   handle(run: Run, { warm }: LeadOptions = {}): () => void {

@@ -19,7 +19,7 @@ import { checkOptions } from "../arguments.js";
 import { hex } from "../bytes.js";
 import type { Envelope, ToTab } from "../host/protocol.js";
 import type { Core } from "../tab/core.js";
-import type { SendOptions, Target, Term } from "../types.js";
+import type { RoleTerm, SendOptions, Target } from "../types.js";
 import { isBlob, readBlob } from "../values.js";
 import { Calls } from "./calls.js";
 import {
@@ -55,7 +55,7 @@ export class Messages {
   async send(
     to: Target,
     data: unknown,
-    how: Term | SendOptions = {},
+    how: RoleTerm | SendOptions = {},
   ): Promise<void> {
     const { linkOptions, counts } = this.#core;
     const options = "epoch" in how ? { term: how } : how;

@@ -9,7 +9,10 @@ import type {
   Message,
   Options,
   RequestOptions,
+  RoleOptions,
+  RoleTerm,
   SendOptions,
+  Stores,
   Term,
 } from "../types.js";
 
@@ -36,7 +39,9 @@ export interface RoomMessage<Data = unknown> extends Message<Data> {
   user: string;
 }
 
-export interface RoomLeader extends Omit<Leader, "scope"> {
+export interface RoomLeader extends Omit<Leader, "scope" | "per"> {
+  /** Set only for a named role, like `role`. */
+  scope?: string;
   /** Empty if no tab leads. */
   user: string;
 }
@@ -51,8 +56,9 @@ export interface RoomEvents<Data = unknown, Activity = string> extends Pick<
   message: RoomMessage<Data>;
 }
 
-/** A single tab: the leader, or the sender of a message. */
-export type RoomTab = "leader" | "backup" | { device: string; tab?: string };
+/** A single tab: the leader, a role's holder, or the sender of a message. */
+export type RoomTab =
+  "leader" | "backup" | { device: string; tab?: string } | { role: string };
 
 /** Also "all" other tabs in the room, or those of one user. */
 export type RoomTarget = RoomTab | "all" | { user: string };
@@ -66,6 +72,7 @@ export interface Room<Data = unknown, Activity = string> extends Pick<
   readonly user: string;
   /** This device's name in the room; valid once the room has been online. */
   readonly device: string;
+  readonly stores: Stores<RoomLeader, Member<Activity>>;
   /**
    * Calls `run` whenever this tab leads the room: one tab of one member does.
    * Returns a function that ends this.
@@ -74,11 +81,29 @@ export interface Room<Data = unknown, Activity = string> extends Pick<
     run: (term: Term<State>) => unknown,
     options?: Pick<LeadOptions, "warm">,
   ): () => void;
+  // With `Name` and `Run` as type parameters, an app's stand-in for a Room needs only
+  // the signatures without a name.
+  /** The same for the room's role with this name. */
+  lead<
+    State = unknown,
+    Name extends string = string,
+    Run extends (term: RoleTerm<State>) => unknown = (
+      term: RoleTerm<State>,
+    ) => unknown,
+  >(
+    name: Name,
+    run: Run,
+    options?: Omit<RoleOptions, "per">,
+  ): () => void;
   lead(
     run: (term: Term) => unknown,
     options?: Pick<LeadOptions, "warm">,
   ): () => void;
   /** Stops leading, in favour of the next candidate or the named device. */
+  resign<Name extends string>(
+    name: Name,
+    options?: { reason?: string; to?: string },
+  ): Promise<void>;
   resign(options?: { reason?: string; to?: string }): Promise<void>;
   /**
    * Calls `listener` for each event, and at once for the current leader,
@@ -92,7 +117,7 @@ export interface Room<Data = unknown, Activity = string> extends Pick<
   send(
     to: RoomTarget,
     data: Data | Bytes,
-    options?: Term | SendOptions,
+    options?: RoleTerm | SendOptions,
   ): Promise<void>;
   /** Like baton.request(). */
   request<T = unknown>(

@@ -2,14 +2,19 @@
  * scope "user", and its members are the users of the group's devices. */
 import { checkName, checkOptions, isListener } from "../arguments.js";
 import { oneOf } from "../errors.js";
+import type { Run } from "../lead/job.js";
+import { checkRoleName } from "../lead/names.js";
+import { storesOf } from "../stores.js";
 import type {
   Device,
   Events,
-  LeadOptions,
+  Leader,
   Member,
   Message,
+  RoleOptions,
   Room,
   RoomEvents,
+  RoomLeader,
   RoomMessage,
   RoomTarget,
   Target,
@@ -38,12 +43,14 @@ function membersOf(devices: Device[]): Member[] {
   return [...members.keys()].sort().map((user) => members.get(user)!);
 }
 
-/** Each member leads its own device, so only the room's term counts. */
+/** Each member leads its own device, so only the room's terms count. */
 const withUser = (message: Message): RoomMessage =>
   Object.assign(
     message,
     { user: userOf(message.device) },
-    message.scope == "user" ? {} : { scope: undefined, epoch: 0 },
+    message.scope == "user" || message.role
+      ? {}
+      : { scope: undefined, epoch: 0 },
   );
 
 /** The room's own objects that name a tab or a user are targets, too. */
@@ -54,16 +61,33 @@ function targetOf(to: RoomTarget): Target {
     const { device, tab } = to as unknown as Message;
     return { device, tab };
   } else if ("presence" in to) {
-    return ("user" in to ? { user: to.user } : { device: to.device }) as Target;
+    return (
+      "user" in to
+        ? { user: to.user }
+        : { device: (to as { device: string }).device }
+    ) as Target;
   }
   return to as Target;
+}
+
+function leaderOf({ scope, per, ...leader }: Leader): RoomLeader {
+  return { ...leader, ...(per && { scope }), user: userOf(leader.device) };
+}
+
+/** Arguments without a role's name concern the room's own leader. */
+function withName<Rest extends unknown[]>(given: unknown[]): [string, ...Rest] {
+  if (typeof given[0] != "string") {
+    return ["user", ...(given as Rest)];
+  }
+  checkRoleName(given[0]);
+  return given as [string, ...Rest];
 }
 
 /** Converts each event of the Tab; undefined: a room doesn't have it. */
 function convertersOf(session: RoomSession) {
   return {
-    leader: ({ scope, ...leader }: Events["leader"]) =>
-      scope == "user" ? { ...leader, user: userOf(leader.device) } : undefined,
+    leader: (leader: Leader) =>
+      leader.scope == "device" ? undefined : leaderOf(leader),
     presence: ({ devices }: Events["presence"]) => ({
       members: membersOf(devices),
     }),
@@ -88,11 +112,29 @@ export function roomOf(session: RoomSession): Room {
     },
     debug: tab.debug,
     state: tab.state,
-    lead: (run: (term: never) => unknown, options?: LeadOptions) => {
-      checkOptions(tab, "lead()", options, "warm");
-      return tab.lead("user", run, { warm: options?.warm });
+    stores: storesOf(tab, {
+      leader: leaderOf,
+      presence: membersOf,
+      status: convertersOf(session).status,
+    }),
+    lead: (...given: unknown[]) => {
+      const [name, run, options] = withName<[Run, RoleOptions?]>(given);
+      const { warm, feature, priority } = options ?? {};
+      const isRole = name != "user";
+      checkOptions(
+        tab,
+        "lead()",
+        options,
+        isRole ? "warm feature priority" : "warm",
+      );
+      return tab.lead(
+        name,
+        run,
+        isRole ? { warm, feature, priority } : { warm },
+      );
     },
-    resign: (options) => tab.resign("user", options),
+    resign: async (...given: unknown[]) =>
+      tab.resign(...withName<[object?]>(given)),
     update: (changes) => tab.update(changes),
     leave: () => session.leave(),
     on: (name, listener) => {

@@ -1,5 +1,5 @@
 /* The API of baton.state(). docs/build/state.md explains it. */
-import type { Term } from "../types.js";
+import type { RoleTerm } from "../types.js";
 
 export type StateKey<T> = keyof T & string;
 
@@ -21,7 +21,7 @@ export interface WriteOptions {
   /** The key expires so many ms after this call. Default: never. */
   ttl?: number;
   /** Writes as the user's leader; refused if the term is over. */
-  term?: Term;
+  term?: RoleTerm;
   /** With `term`: from now on, the key takes only writes with a term. */
   leaderOnly?: boolean;
 }

@@ -24,6 +24,7 @@ import {
   stampOf,
   watchSignOut,
 } from "../storage/sign-out.js";
+import { storesOf, type Stores } from "../stores.js";
 import { dropUnstored } from "../trust/keys.js";
 import { encodeActivity } from "../wire/activity.js";
 import { CLOSE_FORGOTTEN, NOT_ALLOWED } from "../wire/wire.js";
@@ -43,6 +44,8 @@ import type {
   LeadOptions,
   Quality,
   RequestOptions,
+  RoleOptions,
+  RoleTerm,
   Room,
   RoomOptions,
   Scope,
@@ -51,7 +54,6 @@ import type {
   Snapshot,
   Status,
   Target,
-  Term,
 } from "../types.js";
 
 const SCOPES: Scope[] = ["device", "user"];
@@ -82,6 +84,7 @@ export class Tab extends Session implements Core {
     last: "",
   };
   readonly states = new States(this);
+  readonly stores: Stores = storesOf(this);
   group: Group = { devices: {} };
 
   readonly #messages = new Messages(this);
@@ -257,7 +260,7 @@ export class Tab extends Session implements Core {
   lead(
     scope: string,
     given: (term: never) => unknown,
-    options: LeadOptions & { slots?: number } = {},
+    options: LeadOptions & RoleOptions & { slots?: number } = {},
   ): () => void {
     const run = given as Run;
     const { slots, local } = options;
@@ -299,7 +302,7 @@ export class Tab extends Session implements Core {
   }
 
   async resign(
-    scope: Scope,
+    scope: string,
     options: { reason?: string; to?: string } = {},
   ): Promise<void> {
     const { reason, to } = options;
@@ -314,7 +317,7 @@ export class Tab extends Session implements Core {
     this.post({ broadcast });
   }
 
-  send(to: Target, data: unknown, how?: Term | SendOptions): Promise<void> {
+  send(to: Target, data: unknown, how?: RoleTerm | SendOptions): Promise<void> {
     return this.#messages.send(to, data, how);
   }
 

@@ -77,7 +77,13 @@ export class Hub extends Relay {
     this.sent.push(send);
     if (send.target != TARGET_BACKEND) {
       const sender = { device, tab: tabs[0].name, session: 1, level: 0 };
-      const plain = { epoch: 0, revision: 0, recovered: false, backend: false };
+      const plain = {
+        epoch: 0,
+        revision: 0,
+        recovered: false,
+        per_device: false,
+        backend: false,
+      };
       const delivery = this.lie({
         ...send,
         ...sender,
