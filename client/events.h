@@ -23,6 +23,7 @@ enum raw_type {
     RAW_EVENT,
     RAW_SESSION,
     RAW_SCOPE,
+    RAW_ROLE,
     RAW_MARK
 };
 

@@ -520,6 +520,9 @@ static const struct status_message by_reason[] = {
      "wait for it."},
     {BATON_INVALID, REASON_STOP_TIME,
      "The time to stop is too long: give at most {} ms."},
+    {BATON_INVALID, REASON_CONTENDER,
+     "The contender's names are malformed, or belong to another slot: give the "
+     "parent, pool and number from which the scope was made."},
     {BATON_INVALID, REASON_SAVED_SCOPE,
      "This scope can't save that state: name a group, a slot or a partition, "
      "and say stopped only for a partition."},

@@ -213,6 +213,7 @@ enum baton_reason {
     REASON_HELD,               /* CONFLICT; detail: the holder's epoch */
     REASON_STOP_TIME,          /* INVALID; detail: the highest value */
     REASON_SAVED_SCOPE,        /* INVALID */
+    REASON_CONTENDER,          /* INVALID */
     REASON_END,
 };
 

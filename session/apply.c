@@ -204,6 +204,7 @@ void registry_apply(struct registry *r, const struct registry_entry *entry,
     out->compared_n = 0;
     out->events_n = 0;
     out->vacated_n = 0;
+    out->roles_n = 0;
     revoked_expire(r);
     if (entry->command != NULL) {
         struct apply a = {

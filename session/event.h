@@ -63,6 +63,7 @@ enum event_kind {
     EVENT_FORMER_STOPPED = 30,
     EVENT_PARTITION_GRANTED = 31,
     EVENT_PARTITION_CHANGED = 32,
+    EVENT_ROLE_CHANGED = 33, /* see named_roles.h */
     EVENT_NAMESPACE_FORGOTTEN = 115,
 };
 
@@ -140,6 +141,16 @@ struct parent {
     uint64_t namespace_;
 };
 
+/* As in Contender (types.proto). Each name is followed by a NUL. */
+struct contender_names {
+    struct bytes pool; /* empty: the session has no such names */
+    struct bytes device;
+    struct bytes tab;
+    uint32_t number; /* of the slot */
+    bool is_role;
+    bool per_device;
+};
+
 /* Fields as in Event (types.proto). The leases are those of `session`,
  * `previous_session` and `backup`, 0 if none: they receive the event. */
 struct event {
@@ -174,7 +185,10 @@ struct event {
     struct worker worker;
     uint32_t namespace_slot;
     uint32_t group_slot;
-    struct claim claims[2]; /* CLAIM_REJECTED: stale, valid */
+    union {
+        struct claim claims[2];           /* CLAIM_REJECTED: stale, valid */
+        struct contender_names contender; /* ROLE_CHANGED */
+    };
 };
 
 #endif

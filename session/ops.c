@@ -285,6 +285,11 @@ static enum baton_status check_open_session(const Pb__Command *command,
         *out_detail = STOP_MAX_MS;
         return invalid(REASON_STOP_TIME, out_reason);
     }
+    if (c->contender != NULL && command->version >= COMMAND_VERSION_WORK &&
+        (c->parent_namespace[0] != '\0' ||
+         !slot_contender_is_valid(c->contender, c->path, c->parent))) {
+        return invalid(REASON_CONTENDER, out_reason);
+    }
     if (op_has_parent(command) && check_parent(c, out_reason) != BATON_OK) {
         return BATON_INVALID;
     }

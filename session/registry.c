@@ -76,6 +76,7 @@ static void carve_tables(struct carve *c, struct registry *r)
     r->parents.heads_n =
         table_capacity(l->sessions_n / SESSIONS_PER_PARENT_HEAD);
     r->parents.heads = carve_take(c, r->parents.heads_n * sizeof(slot));
+    r->contenders.members = carve_take(c, r->parents.heads_n * sizeof(slot));
 }
 
 static void carve_indexes(struct carve *c, struct registry *r)
@@ -238,11 +239,14 @@ static void carve_all(struct carve *c, struct registry *r)
                l->session_extras_n);
     carve_pool(c, &r->feature_lists, sizeof(struct feature_list),
                l->session_extras_n);
+    carve_pool(c, &r->contenders.pool, sizeof(struct slot_contender),
+               l->session_extras_n);
     carve_pool(c, &r->states, sizeof(struct state_blob), l->states_n);
-    /* One name each, and one for a parent. All may have the same size. Unused
+    /* One name each, and four more for a slot's contender while it is open, as
+     * at most half of the sessions are. All may have the same size. Unused
      * address space costs nothing. */
     uint32_t names_n = l->namespaces_n + l->groups_n + l->devices_n +
-                       l->sessions_n + l->leases_n + l->session_extras_n;
+                       l->sessions_n + l->leases_n + 4 * (l->sessions_n / 2);
     for (size_t i = 0; i < countof(name_bytes); i++) {
         carve_pool(c, &r->names.classes[i], name_bytes[i], names_n);
     }

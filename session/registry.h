@@ -61,20 +61,15 @@ struct registry_limits {
 };
 #define REGISTRY_LIMITS_DEFAULT                                                \
     {                                                                          \
-        .namespaces_n = 1u << 16,                                              \
-        .groups_n = 1u << 22,                                                  \
-        .devices_n = 1u << 22,                                                 \
-        .sessions_n = 1u << 22,                                                \
-        .leases_n = 1u << 20,                                                  \
-        .window_blocks_n = 1u << 21,                                           \
-        .scope_extras_n = 1u << 22,                                            \
-        .session_extras_n = 1u << 22,                                          \
-        .states_n = 1u << 12,                                                  \
+        .namespaces_n = 1u << 16, .groups_n = 1u << 22, .devices_n = 1u << 22, \
+        .sessions_n = 1u << 22, .leases_n = 1u << 20,                          \
+        .window_blocks_n = 1u << 21, .scope_extras_n = 1u << 22,               \
+        .session_extras_n = 1u << 22, .states_n = 1u << 12,                    \
         .shared_bytes = 1u << 31,                                              \
     }
 
 /* Limits for one entry. */
-#define EVENTS_MAX         512
+#define EVENTS_MAX         576  /* nine for each session of a sweep */
 #define SWEEP_MAX          64   /* sessions in one SweepLease */
 #define TOUCHED_MAX        4096 /* leases in one Touched */
 #define WINDOW_REPLIES_MAX 8192 /* of one client, not yet acknowledged */
@@ -111,6 +106,14 @@ struct vacated {
     uint8_t set[PARTITION_SET_BYTES];
 };
 
+/* The names in a ROLE_CHANGED, whose session may end in the same entry. */
+struct role_texts {
+    char parent[NAME_BYTES_MAX + 1];
+    char pool[NAME_BYTES_MAX + 1];
+    char device[NAME_BYTES_MAX + 1];
+    char tab[NAME_BYTES_MAX + 1];
+};
+
 /* The results of one entry. Views in events are valid until the next apply. */
 struct registry_out {
     bool has_reply; /* the entry had a command */
@@ -119,8 +122,11 @@ struct registry_out {
     uint32_t compared_n; /* contenders or sessions that a search looked at */
     uint32_t events_n;
     uint32_t vacated_n;
+    uint32_t roles_n;
     struct event events[EVENTS_MAX];
     struct vacated vacated[SWEEP_MAX];
+    /* A scope is granted at most once in an entry, and vacated once. */
+    struct role_texts roles[2 * SWEEP_MAX];
 };
 
 size_t registry_bytes(const struct registry_limits *limits);

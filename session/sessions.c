@@ -7,6 +7,7 @@
 #include "session/election/election.h"
 #include "session/election/former.h"
 #include "session/emit.h"
+#include "session/named_roles.h"
 #include "session/ops.h"
 #include "session/partition/partitions.h"
 #include "session/shared/digest.h"
@@ -274,6 +275,10 @@ static void set_work(struct registry *r, slot session, const Pb__OpenSession *c)
     } else if (contends_for_slot(c)) {
         session_extra_need(r, s)->parent_name =
             name_put(&r->names, check_bytes(c->parent));
+        if (c->contender != NULL) {
+            slot_contender_add(r, session,
+                               slot_contender_of_message(c->contender));
+        }
     }
 }
 
@@ -342,6 +347,9 @@ void session_open(struct apply *a, const Pb__Command *command)
     a->out->reply.detail = session->attachment;
     (void)emit_session(a, EVENT_SESSION_OPENED, s);
     election_session_changed(a, s);
+    if (c->contender != NULL) {
+        named_roles_joined(a, s);
+    }
 }
 
 static bool same_capabilities(const struct capabilities *x,

@@ -3,9 +3,11 @@
 #include <string.h>
 
 #include "proto/policy.h"
+#include "session/check.h"
 #include "session/election/election.h"
 #include "session/election/former.h"
 #include "session/partition/partitions.h"
+#include "session/shared/digest.h"
 #include "session/shared/progress.h"
 #include "session/table/extras.h"
 #include "session/table/features.h"
@@ -133,6 +135,9 @@ static void view_session(const struct registry *r, slot s,
         .stop_ms = extra == NULL ? 0 : extra->stop_ms,
         .parent = name_get(&r->names, extra == NULL ? 0 : extra->parent_name),
     };
+    if (extra != NULL && extra->contender != 0) {
+        out->contender = slot_contender_names(r, s);
+    }
     const struct scope_ref of_group = {.group = d->group};
     if (d->scope.holder_session == session->id) {
         out->device_epoch = d->scope.epoch;
@@ -457,6 +462,32 @@ uint32_t registry_lease_next(const struct registry *r, uint64_t lease,
         return first;
     }
     return s->lease_next == first ? 0 : s->lease_next;
+}
+
+bool registry_contender(const struct registry *r, const Pb__Path *group,
+                        struct contender_walk *walk, struct session_view *out)
+{
+    const struct bytes namespace_name = check_bytes(group->namespace_);
+    const struct bytes name = check_bytes(group->group);
+    if (walk->parent == 0) {
+        walk->parent = digest_parent(namespace_name, name);
+    }
+    slot s = walk->session == 0 ? 0 : find_session(r, walk->session);
+    while ((s = parents_next(r, walk->parent, s)) != 0) {
+        const struct session_extra *e = session_extra(r, session_at(r, s));
+        if (name_is(&r->names, e->parent_name, name) &&
+            name_is(&r->names, session_namespace(r, s)->name, namespace_name)) {
+            view_session(r, s, out);
+            walk->session = out->id;
+            return true;
+        }
+    }
+    return false;
+}
+
+bool registry_may_have_roles(const struct registry *r)
+{
+    return r->contenders.pool.live > 0;
 }
 
 bool registry_session_leads(const struct registry *r, uint32_t at, bool group,

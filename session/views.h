@@ -66,6 +66,7 @@ struct session_view {
     struct worker worker;
     uint32_t stop_ms;
     struct bytes parent; /* only of a contender for a slot */
+    struct contender_names contender;
 };
 
 /* A partition, for its holder. The fields are as in struct session_view. */
@@ -194,6 +195,23 @@ bool registry_session_at(const struct registry *r, uint32_t slot,
  * since it began. Once the lease has ended, it may miss others, too. */
 uint32_t registry_lease_next(const struct registry *r, uint64_t lease,
                              uint32_t after, uint64_t told);
+/* A walk over the contenders for a group's slots, in no order. It may continue
+ * after an apply. Then it misses those that opened since it began, and starts
+ * again if the last one has closed. */
+struct contender_walk {
+    uint64_t parent;  /* its digest */
+    uint64_t session; /* the last one found */
+};
+/* The walk is first all zero; false at the end. */
+bool registry_contender(const struct registry *r, const Pb__Path *group,
+                        struct contender_walk *walk, struct session_view *out);
+/* False: no session has the names of a contender, so no role is held. */
+bool registry_may_have_roles(const struct registry *r);
+static inline bool session_view_holds_role(const struct session_view *s)
+{
+    return s->contender.pool.n > 0 && s->contender.number == 0 &&
+           s->device_epoch != 0;
+}
 /* Returns the scope that the session leads, its group's or its device's; false:
  * it doesn't. */
 bool registry_session_leads(const struct registry *r, uint32_t slot, bool group,

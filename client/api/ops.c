@@ -146,6 +146,7 @@ enum baton_status ops_open(struct baton *b, const struct baton_call *call,
     op.stop_ms = more.stop_ms;
     op.in_order = more.in_order;
     op.if_vacant = more.if_vacant;
+    op.contender = (Pb__Contender *)more.contender;
     if (more.process != NULL) {
         op.process = (uint32_t)order_name(0, more.process) | 1;
     }

@@ -103,6 +103,8 @@ static const ProtobufCMessageDescriptor *raw_descriptor(enum raw_type type)
         return &pb__session_info__descriptor;
     case RAW_SCOPE:
         return &pb__leader_result__descriptor;
+    case RAW_ROLE:
+        return &pb__role_holder__descriptor;
     case RAW_MARK:
         return &pb__group_mark__descriptor;
     case RAW_NONE:

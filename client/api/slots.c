@@ -59,6 +59,8 @@ struct baton_slots {
     char namespace_name[NAME_BYTES_MAX + 1]; /* canonical, as in events */
     char tab[NAME_BYTES_MAX + 1];            /* canonical */
     char parent[NAME_BYTES_MAX + 1];         /* the pool's group; canonical */
+    char pool[NAME_BYTES_MAX + 1];
+    bool is_role;
     struct baton_capability capabilities[CAPABILITIES_MAX];
     size_t capabilities_n;
     char feature_names[FEATURES_BYTES_MAX];
@@ -113,9 +115,16 @@ static enum baton_status make_call(struct baton_slots *s, int slot,
                                             .capabilities = s->capabilities,
                                             .capabilities_n =
                                                 s->capabilities_n};
+    Pb__Contender names = PB__CONTENDER__INIT;
+    names.pool = s->pool;
+    names.slot = (uint32_t)slot;
+    names.tab = s->tab;
+    names.is_role = s->is_role;
     /* The name may belong to our contender on a lease that has ended. */
-    const struct ops_opening more = {
-        .replace = true, .parent = s->parent, .stop_ms = s->stop_ms};
+    const struct ops_opening more = {.replace = true,
+                                     .parent = s->parent,
+                                     .contender = &names,
+                                     .stop_ms = s->stop_ms};
     return ops_open(s->b, &call, &o, more, NULL);
 }
 
@@ -500,6 +509,8 @@ static void copy_options(struct baton_slots *s,
 {
     names_form(o->pool.namespace_name, s->namespace_name);
     names_form(o->pool.group, s->parent);
+    (void)snprintf(s->pool, sizeof s->pool, "%s",
+                   o->pool.name != NULL ? o->pool.name : SLOT_POOL_DEFAULT);
     for (; s->capabilities_n < o->capabilities_n; s->capabilities_n++) {
         s->capabilities[s->capabilities_n] = o->capabilities[s->capabilities_n];
     }

@@ -135,9 +135,10 @@ enum baton_status ops_command(struct baton *b, const struct baton_call *call,
 /* Fields of OpenSession that baton_session_options lacks. */
 struct ops_opening {
     bool replace;
-    const char *parent;           /* NULL: none */
-    const char *parent_namespace; /* NULL: the session's */
-    uint32_t partitions;          /* not 0: a worker */
+    const char *parent;             /* NULL: none */
+    const char *parent_namespace;   /* NULL: the session's */
+    const Pb__Contender *contender; /* NULL: none; it needs `parent` */
+    uint32_t partitions;            /* not 0: a worker */
     uint32_t weight;
     const char *device_key; /* NULL: none */
     uint32_t stop_ms;

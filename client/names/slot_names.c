@@ -70,8 +70,40 @@ enum baton_status baton_slot_scope(const struct baton_pool *pool, uint32_t slot,
     char name[NAME_BYTES_MAX + 1];
     names_form(pool->group, user);
     (void)snprintf(name, sizeof name, "%s/%u",
-                   pool->name != NULL ? pool->name : "slots", slot);
+                   pool->name != NULL ? pool->name : SLOT_POOL_DEFAULT, slot);
     slot_names_hash(SLOT_GROUP_PREFIX, (const char *[]){user, name}, group);
     *out = (struct baton_scope){pool->namespace_name, group, SLOT_DEVICE};
     return BATON_OK;
+}
+
+const char *slot_names_role_fault(const char *name)
+{
+    static const char *const reserved[] = {"user", "device", "room", "leader",
+                                           "backup"};
+    for (size_t i = 0; i < countof(reserved); i++) {
+        if (strcmp(name, reserved[i]) == 0) {
+            return "a role can't have the name user, device, room, leader or "
+                   "backup";
+        }
+    }
+    if (name[0] == '\0' || !utf8_is_text(codec_text(name), POOL_BYTES_MAX)) {
+        return "a role's name must be 1 to 124 bytes of UTF-8 without control "
+               "characters";
+    }
+    return NULL;
+}
+
+void slot_names_of_role(struct slot_role role, char out[BATON_SLOT_GROUP_BYTES])
+{
+    char name[NAME_BYTES_MAX + 1];
+    char of_device[BATON_SLOT_GROUP_BYTES];
+    const char *pair[] = {role.group, name};
+    const int n = snprintf(name, sizeof name, "%s/0", role.name);
+    ASSERT(n > 0 && (size_t)n < sizeof name);
+    if (role.device != NULL && role.device[0] != '\0') {
+        /* No slot of the group has a control character in its name. */
+        slot_names_hash("\x01", (const char *[]){role.device, name}, of_device);
+        pair[1] = of_device;
+    }
+    slot_names_hash(SLOT_GROUP_PREFIX, pair, out);
 }

@@ -37,6 +37,9 @@ void watch_event_push(struct baton *b, struct watch_place at,
     }
     event_set_names(n, e->device, e->tab);
     n->event.kind = kind_name(e);
+    if (e->contender != NULL) {
+        event_set_message(n, e->contender->pool);
+    }
     event_set_raw(n, RAW_EVENT, &e->base);
     event_push(b, n);
 }
@@ -67,6 +70,21 @@ static void push_scope(struct baton *b, struct watch_place at,
     event_push(b, n);
 }
 
+static void push_role(struct baton *b, struct watch_place at,
+                      const Pb__RoleHolder *row)
+{
+    const Pb__Contender *holder = row->contender;
+    struct event_node *n = watch_event_make(BATON_WATCH_ROLE, at);
+    n->event.session = row->session;
+    n->event.epoch = row->epoch;
+    event_set_scope(n, row->namespace_, row->group,
+                    holder->per_device ? holder->device : "");
+    event_set_names(n, holder->device, holder->tab);
+    event_set_message(n, holder->pool);
+    event_set_raw(n, RAW_ROLE, &row->base);
+    event_push(b, n);
+}
+
 void watch_rows_push(struct baton *b, uint64_t tag, const Pb__WatchPart *part)
 {
     const struct watch_place at = {tag, part->revision};
@@ -76,6 +94,11 @@ void watch_rows_push(struct baton *b, uint64_t tag, const Pb__WatchPart *part)
     for (size_t i = 0; i < part->n_scopes; i++) {
         if (part->scopes[i]->scope != NULL) {
             push_scope(b, at, part->scopes[i]);
+        }
+    }
+    for (size_t i = 0; i < part->n_roles; i++) {
+        if (part->roles[i]->contender != NULL) {
+            push_role(b, at, part->roles[i]);
         }
     }
 }

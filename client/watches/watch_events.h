@@ -16,7 +16,7 @@ struct event_node *watch_event_make(enum baton_event_type type,
 /* `more`: events of the same revision follow. */
 void watch_event_push(struct baton *b, struct watch_place at,
                       const Pb__Event *e, bool more);
-/* Pushes the part's sessions and scopes. */
+/* Pushes the part's sessions, scopes and roles. */
 void watch_rows_push(struct baton *b, uint64_t tag, const Pb__WatchPart *part);
 
 #endif

@@ -423,7 +423,7 @@ static void deliver_rows(struct baton *b, struct watcher *w,
         group_set_rows(b, w, part);
         return;
     }
-    if (part->n_sessions + part->n_scopes == 0 ||
+    if (part->n_sessions + part->n_scopes + part->n_roles == 0 ||
         watch_row(&w->state) != WATCH_DELIVER) {
         return;
     }

@@ -2,6 +2,7 @@
 
 #include "node/node_state.h"
 #include "proto/feature.h"
+#include "session/table/slot_contenders.h"
 
 /* From this size on, a page of shared data may have to wait. */
 #define LARGE_PAGE_BYTES (16u << 10)
@@ -38,6 +39,16 @@ size_t answer_features(struct bytes features, struct arena *a, char ***out)
 {
     *out = features.n == 0 ? NULL : arena_alloc(a, FEATURES_MAX * sizeof **out);
     return *out == NULL ? 0 : features_split(features, *out);
+}
+
+Pb__Contender *answer_contender(const struct contender_names *names,
+                                struct arena *a)
+{
+    Pb__Contender *m = arena_alloc(a, sizeof *m);
+    if (m != NULL) {
+        *m = slot_contender_to_message(names);
+    }
+    return m;
 }
 
 static uint64_t since_ms_of(const struct scope_view *scope, uint64_t time_ms)
@@ -111,6 +122,9 @@ void answer_session(const struct session_view *session, uint64_t time_ms,
     out->weight = session->worker.weight;
     out->stop_ms = session->stop_ms;
     out->parent = answer_text(session->parent);
+    if (session->contender.pool.n > 0) {
+        out->contender = answer_contender(&session->contender, a);
+    }
 }
 
 bool answer_held(const struct registry *r, uint64_t time_ms, struct arena *a,

@@ -51,6 +51,9 @@ void answer_session(const struct session_view *session, uint64_t time_ms,
  * False: `a` is full. */
 MUST_USE bool answer_held(const struct registry *r, uint64_t time_ms,
                           struct arena *a, Pb__SessionInfo *worker);
+/* NULL: `a` is full. */
+Pb__Contender *answer_contender(const struct contender_names *names,
+                                struct arena *a);
 size_t answer_features(struct bytes features, struct arena *a, char ***out);
 size_t answer_caps(const struct capabilities *caps, struct arena *a,
                    Pb__Capability ***out);

@@ -360,6 +360,7 @@ static const Pb__Path *read_of(const Pb__ClientRequest *request,
         read->session = request->get_sessions->session;
         read->cursor = request->get_sessions->cursor;
         read->limit = request->get_sessions->limit;
+        read->contenders = request->get_sessions->contenders;
         scratch->namespace_ = request->get_sessions->namespace_;
         scratch->group = request->get_sessions->group;
         return scratch;

@@ -68,6 +68,31 @@ static bool canonical_fence(struct node *n, Pb__PutKey *c, struct refusal *out)
     return out->status == BATON_OK;
 }
 
+/* The pool's name stays, because the scope has the hash of its bytes. */
+static bool canonical_contender(struct node *n, Pb__OpenSession *c,
+                                struct refusal *out)
+{
+    char **const names[] = {&c->parent, &c->contender->device,
+                            &c->contender->tab};
+    for (size_t i = 0; i < countof(names); i++) {
+        uint8_t *buffer = arena_alloc(&n->input, NAME_BYTES_MAX + 1);
+        if (buffer == NULL) {
+            *out = (struct refusal){BATON_BUSY, REASON_NONE, 0};
+            return false;
+        }
+        struct canon_fault fault;
+        const struct canon_room room = {buffer, NAME_BYTES_MAX + 1};
+        const struct bytes given = codec_text(*names[i]);
+        const struct bytes form =
+            given.n == 0 ? given : canon_name(given, room, &fault);
+        if (form.data == NULL) {
+            return refuse(out, REASON_CONTENDER, 0);
+        }
+        *names[i] = (char *)(uintptr_t)form.data;
+    }
+    return true;
+}
+
 bool node_names_command(struct node *n, Pb__Command *c, struct refusal *out)
 {
     if (c->open_lease == NULL) {
@@ -95,6 +120,9 @@ bool node_names_command(struct node *n, Pb__Command *c, struct refusal *out)
             return false;
         }
         c->open_session->tab = asked->parts[ASKED_TAB];
+        if (c->open_session->contender != NULL) {
+            return canonical_contender(n, c->open_session, out);
+        }
     } else if (c->op_case == PB__COMMAND__OP_FORGET_NAMESPACE) {
         c->forget_namespace->namespace_ = asked->parts[ASKED_NAMESPACE];
     } else if (c->op_case == PB__COMMAND__OP_SET_POLICY) {

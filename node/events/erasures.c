@@ -251,6 +251,7 @@ static void erase(Pb__Event *event)
         }
     }
     event->n_capabilities = 0;
+    event->contender = NULL;
     event->message_id = 0; /* a backend may derive it from a name */
     event->parent = 0;
     event->parent_rest = 0;

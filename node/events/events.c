@@ -76,6 +76,10 @@ static bool event_to_message(const struct event *e, struct arena *a,
     m->device = answer_text(e->device);
     m->tab = answer_text(e->tab);
     m->text = answer_text(e->text);
+    if (e->kind == EVENT_ROLE_CHANGED) {
+        m->contender = answer_contender(&e->contender, a);
+        return m->contender != NULL;
+    }
     return e->kind != EVENT_CLAIM_REJECTED || claims_to_message(e, a, m);
 }
 

@@ -10,6 +10,7 @@
 #include "node/events/watches.h"
 #include "node/work.h"
 #include "proto/list.h"
+#include "session/views.h"
 
 enum watch_kind {
     WATCH_ALL = 0,
@@ -64,8 +65,9 @@ struct watch {
     /* STATE: a group that was sent in part; for a lease: the slot of the last
      * session sent */
     uint32_t walking;
-    uint64_t told_session; /* the last session sent */
-    uint64_t told_cursor;  /* its cursor in the group */
+    uint64_t told_session;       /* the last session sent */
+    uint64_t told_cursor;        /* its cursor in the group */
+    struct contender_walk roles; /* of its group, or its set's due member */
     /* for WATCH_AHEAD_BYTES */
     uint64_t ahead_to;    /* its last part's end in the connection's output */
     uint64_t ahead_bytes; /* sent since it last had nothing in that queue */

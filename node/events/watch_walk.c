@@ -12,6 +12,7 @@ void watch_begin_state(struct watches *ws, uint32_t slot, bool reset)
     struct watch *w = &ws->slots[slot];
     w->walked = 0;
     w->walking = 0;
+    w->roles = (struct contender_walk){0};
     w->tell_reset = reset;
     if (reset && w->kind == WATCH_SET) {
         /* Its client adds the groups again, at its own pace. */
@@ -56,10 +57,13 @@ static bool send_ahead(const struct watch_env *env, struct watch *w,
 struct rows {
     Pb__SessionInfo *sessions[PART_ROWS_MAX];
     Pb__LeaderResult *scopes[PART_ROWS_MAX];
+    Pb__RoleHolder *roles[PART_ROWS_MAX];
     Pb__GroupMark *begun[PART_ROWS_MAX];
     Pb__GroupMark *loaded[PART_ROWS_MAX];
     uint32_t sessions_n;
     uint32_t scopes_n;
+    uint32_t roles_n;
+    uint32_t contenders_n; /* in `sessions`; their names take a row's space */
     uint32_t begun_n;
     uint32_t loaded_n;
     uint32_t holders_n;    /* in `loaded` */
@@ -70,6 +74,8 @@ static void clear(struct rows *rows, const struct watch_env *env)
 {
     rows->sessions_n = 0;
     rows->scopes_n = 0;
+    rows->roles_n = 0;
+    rows->contenders_n = 0;
     rows->begun_n = 0;
     rows->loaded_n = 0;
     rows->holders_n = 0;
@@ -80,7 +86,8 @@ static void clear(struct rows *rows, const struct watch_env *env)
 static bool is_full(const struct rows *rows)
 {
     /* A session adds at most two scopes, and its group's comes before it. */
-    return rows->sessions_n == PART_ROWS_MAX ||
+    return rows->sessions_n + rows->contenders_n + rows->roles_n >=
+               PART_ROWS_MAX ||
            rows->scopes_n + 2 >= PART_ROWS_MAX ||
            rows->begun_n + rows->loaded_n + rows->holders_n >= PART_ROWS_MAX ||
            rows->partitions_n >= PARTITIONS_MAX / 4;
@@ -106,14 +113,31 @@ static void add_session(struct rows *rows, const struct watch_env *env,
         answer_held(env->registry, env->cluster_ms, env->arena, m);
     ASSERT(fits);
     rows->partitions_n += m->partitions;
+    rows->contenders_n += m->contender != NULL;
     rows->sessions[rows->sessions_n++] = m;
+}
+
+static void add_role(struct rows *rows, const struct watch_env *env,
+                     const struct session_view *holder)
+{
+    Pb__RoleHolder *m = arena_alloc(env->arena, sizeof *m);
+    ASSERT(m != NULL);
+    pb__role_holder__init(m);
+    m->namespace_ = answer_text(holder->namespace_name);
+    m->group = answer_text(holder->parent);
+    m->contender = answer_contender(&holder->contender, env->arena);
+    ASSERT(m->contender != NULL);
+    m->session = holder->id;
+    m->epoch = holder->device_epoch;
+    rows->roles[rows->roles_n++] = m;
 }
 
 static bool send_rows(const struct watch_env *env, struct watch *w,
                       struct rows *rows, bool synced)
 {
     if (rows->sessions_n == 0 && rows->scopes_n == 0 && rows->begun_n == 0 &&
-        rows->loaded_n == 0 && !synced && !w->tell_reset) {
+        rows->loaded_n == 0 && rows->roles_n == 0 && !synced &&
+        !w->tell_reset) {
         return true;
     }
     Pb__WatchPart part = PB__WATCH_PART__INIT;
@@ -121,6 +145,8 @@ static bool send_rows(const struct watch_env *env, struct watch *w,
     part.n_sessions = rows->sessions_n;
     part.scopes = rows->scopes;
     part.n_scopes = rows->scopes_n;
+    part.roles = rows->roles;
+    part.n_roles = rows->roles_n;
     part.begun = rows->begun;
     part.n_begun = rows->begun_n;
     part.loaded = rows->loaded;
@@ -191,6 +217,11 @@ static enum walk walk_group(struct watches *ws, const struct watch_env *env,
             add_scope(rows, env, &row.device);
         }
         add_session(rows, env, &row.session);
+        /* These watches have the parent too, and meet each role in its slot. */
+        if (session_view_holds_role(&row.session) &&
+            (w->kind == WATCH_ALL || w->kind == WATCH_NAMESPACE)) {
+            add_role(rows, env, &row.session);
+        }
         (void)work_spend(&ws->left, WORK_LOOK, row.session.worker.partitions_n);
         w->walking = group;
         w->told_session = row.session.id;
@@ -255,6 +286,33 @@ static enum walk walk_groups(struct watches *ws, const struct watch_env *env,
     return WALK_DONE;
 }
 
+/* Sends the state of the one group with that name, and then its roles. It may
+ * have roles without any session of its own. */
+static enum walk walk_with_roles(struct watches *ws,
+                                 const struct watch_env *env, struct watch *w,
+                                 struct rows *rows)
+{
+    enum walk walk = walk_groups(ws, env, w, rows);
+    if (!registry_may_have_roles(env->registry)) {
+        return walk;
+    }
+    struct session_view view;
+    Pb__Path group = PB__PATH__INIT;
+    group.namespace_ = w->namespace_name;
+    group.group = w->set != NULL ? set_due(w->set)->name : w->group;
+    while (walk == WALK_DONE &&
+           registry_contender(env->registry, &group, &w->roles, &view)) {
+        if (session_view_holds_role(&view)) {
+            add_role(rows, env, &view);
+            walk = send_full(env, w, rows);
+        }
+        if (!work_spend(&ws->left, WORK_ROW, 1) && walk == WALK_DONE) {
+            walk = WALK_WAITS;
+        }
+    }
+    return walk;
+}
+
 static Pb__GroupMark *mark_of(const struct watch_env *env, struct set_member *m)
 {
     Pb__GroupMark *mark = arena_alloc(env->arena, sizeof *mark);
@@ -305,10 +363,11 @@ static enum walk walk_set(struct watches *ws, const struct watch_env *env,
         }
         if (!m->begun) {
             m->begun = true;
+            w->roles = (struct contender_walk){0};
             w->walked = 0;
             w->walking = 0;
         }
-        enum walk walk = walk_groups(ws, env, w, rows);
+        enum walk walk = walk_with_roles(ws, env, w, rows);
         if (walk != WALK_DONE) {
             return walk;
         }
@@ -375,6 +434,7 @@ static enum walk walk_any(struct watches *ws, const struct watch_env *env,
     }
     return w->set != NULL           ? walk_set(ws, env, w, rows)
            : w->kind == WATCH_LEASE ? walk_lease(ws, env, w, rows)
+           : w->kind == WATCH_GROUP ? walk_with_roles(ws, env, w, rows)
                                     : walk_groups(ws, env, w, rows);
 }
 

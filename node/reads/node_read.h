@@ -82,6 +82,7 @@ struct read {
     bool messages;
     bool prefix;
     bool versions;
+    bool contenders; /* SESSIONS: see GetSessions */
 };
 
 /* A backup's READ_REVISION waits like an HTTP request, but on a connection. */

@@ -80,7 +80,14 @@ static enum baton_status build_sessions(struct node *n, const struct read *read,
     b->message.sessions = out;
     if (read->session == 0) {
         struct session_page page = {.out = out, .limit = limit};
-        node_sessions_page(n, read->cursor, &b->asked, &page);
+        if (!read->contenders) {
+            node_sessions_page(n, read->cursor, &b->asked, &page);
+        } else if (b->asked.keys[ASKED_GROUP].n > 0) {
+            node_sessions_contenders(n, read->cursor, &b->asked, &page);
+        } else {
+            b->reason = REASON_GROUP;
+            return BATON_INVALID;
+        }
         return BATON_OK;
     }
     struct session_view view;

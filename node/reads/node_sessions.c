@@ -8,6 +8,8 @@
 #define CURSOR_BOOKMARK   (CURSOR_GROUP / BOOKMARKS_N)
 #define GROUPS_A_PAGE     65536u /* groups searched for one page */
 #define PARTITIONS_A_PAGE 65536u /* likewise, for the workers of one group */
+/* So many fit into a frame, also with the longest names. */
+#define CONTENDERS_A_PAGE 512u
 
 /* Returns the cursor of the next page. */
 static uint64_t leave(struct node *n, const struct bookmark *at)
@@ -51,6 +53,7 @@ static bool fill(struct node *n, const struct session_view *view,
                  struct session_page *page, Pb__SessionInfo *out)
 {
     answer_session(view, node_cluster_ms(n), &n->answer, out);
+    page->contenders_n += out->contender != NULL;
     if (!page->with_held) {
         return true;
     }
@@ -67,6 +70,7 @@ static bool page_group(struct node *n, struct bookmark at,
     uint64_t walk = at.walk;
     while (registry_group_session(n->registry, at.group, &walk, &view)) {
         const bool full = page->out->n_sessions == page->limit ||
+                          page->contenders_n == CONTENDERS_A_PAGE ||
                           page->partitions_n >= PARTITIONS_A_PAGE;
         Pb__SessionInfo *info =
             full ? NULL : arena_alloc(&n->answer, sizeof *info);
@@ -122,4 +126,40 @@ void node_sessions_page(struct node *n, uint64_t cursor,
             return;
         }
     }
+}
+
+void node_sessions_contenders(struct node *n, uint64_t cursor,
+                              const struct asked *asked,
+                              struct session_page *page)
+{
+    const uint64_t max = min_u64(page->limit, CONTENDERS_A_PAGE);
+    uint64_t ids[CONTENDERS_A_PAGE + 1] = {0}; /* the highest, descending */
+    uint64_t found_n = 0;
+    struct contender_walk walk = {0};
+    struct session_view view;
+    Pb__Path group = PB__PATH__INIT;
+    group.namespace_ = asked->parts[ASKED_NAMESPACE];
+    group.group = answer_text(asked->keys[ASKED_GROUP]);
+    while (registry_contender(n->registry, &group, &walk, &view)) {
+        turn_charge(n, WORK_ROW, 1);
+        if (cursor != 0 && view.id >= cursor) {
+            continue;
+        }
+        /* The walk mostly goes from new to old, so few ids move. */
+        uint64_t at = min_u64(found_n++, max);
+        for (; at > 0 && ids[at - 1] < view.id; at--) {
+            ids[at] = ids[at - 1];
+        }
+        ids[at] = view.id;
+    }
+    for (uint64_t i = 0; i < min_u64(found_n, max); i++) {
+        Pb__SessionInfo *info = arena_alloc(&n->answer, sizeof *info);
+        const enum baton_status status =
+            registry_session(n->registry, ids[i], &view);
+        ASSERT(info != NULL);
+        ASSERT(status == BATON_OK);
+        answer_session(&view, node_cluster_ms(n), &n->answer, info);
+        page->out->sessions[page->out->n_sessions++] = info;
+    }
+    page->out->next = found_n > max ? ids[max - 1] : 0;
 }

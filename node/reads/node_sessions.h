@@ -32,11 +32,17 @@ struct session_page {
     uint32_t limit;
     bool with_held;        /* workers come with their partitions */
     uint32_t partitions_n; /* looked at for that */
+    uint32_t contenders_n;
 };
 
 /* Fills the page at `cursor` with sessions of the asked namespace and group,
  * which live in n->answer. */
 void node_sessions_page(struct node *n, uint64_t cursor,
                         const struct asked *asked, struct session_page *page);
+/* The same with the contenders for the asked group's slots, newest first. The
+ * cursor is the last session that was sent. */
+void node_sessions_contenders(struct node *n, uint64_t cursor,
+                              const struct asked *asked,
+                              struct session_page *page);
 
 #endif

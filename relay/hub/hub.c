@@ -280,6 +280,7 @@ void hub_event(struct hub *h, const struct baton_event *e,
         break;
     /* Pings already tell tabs how long they may lead. */
     case BATON_ENDING:
+    case BATON_WATCH_ROLE:
         break;
     }
 }

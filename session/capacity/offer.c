@@ -7,7 +7,7 @@
 #include "session/table/extras.h"
 #include "session/table/state.h"
 
-#define PARTS_MAX 16
+#define PARTS_MAX 17
 /* Divisors of a node's bytes. */
 #define SPARE_SHARE 8u
 #define KEPT_SHARE  16u
@@ -108,10 +108,16 @@ static void list_parts(const struct registry *r, struct offer_parts *out)
                           sizeof(struct tab_link) + sizeof(struct stake));
     (void)add_objects(out, r, CAPACITY_SESSIONS, OBJECT_DEVICE, scope_bytes);
     (void)add_objects(out, r, CAPACITY_SESSIONS, OBJECT_GROUP, scope_bytes);
+    const bool has_contenders = r->contenders.pool.high > 0;
+    if (has_contenders) {
+        (void)add_part(out, CAPACITY_SESSIONS, &r->contenders.pool, 0);
+    }
     for (size_t i = 0; i < countof(r->names.classes); i++) {
         struct offer_part *p =
             add_part(out, CAPACITY_SESSIONS, &r->names.classes[i], 0);
-        p->slots_n = 3; /* tab, device and group */
+        /* Tab, device and group. A slot's contender has four more names, but
+         * its device and group together are shorter than one. */
+        p->slots_n = has_contenders ? 6 : 3;
         p->either = true;
     }
     (void)add_objects(out, r, CAPACITY_LEASES, OBJECT_LEASE,

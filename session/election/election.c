@@ -7,6 +7,7 @@
 #include "session/election/ranking.h"
 #include "session/election/settle.h"
 #include "session/emit.h"
+#include "session/named_roles.h"
 #include "session/partition/partitions.h"
 #include "session/shared/progress.h"
 #include "session/table/extras.h"
@@ -82,6 +83,12 @@ static void follow_holder(struct apply *a, struct scope_ref ref, slot gave_up)
     }
 }
 
+static bool may_be_role(const struct registry *r, struct scope_ref ref)
+{
+    return r->contenders.pool.live > 0 && ref.device != 0 &&
+           !scope_is_partition(r, ref);
+}
+
 void election_session_rank(struct registry *r, slot session)
 {
     const struct scope_ref ref = device_ref(r, session_at(r, session)->device);
@@ -138,6 +145,9 @@ void scope_grant(struct apply *a, struct scope_ref ref, const struct grant *g)
     e->waits = former_runs(r, scope);
     e->state_bytes = scope->idle ? 0 : state_bytes;
     ASSERT(scope->holder_session != 0);
+    if (may_be_role(r, ref)) {
+        named_roles_follow(a, ref, was, e);
+    }
 }
 
 uint32_t scope_release(struct apply *a, struct scope_ref ref,
@@ -168,11 +178,15 @@ uint32_t scope_release(struct apply *a, struct scope_ref ref,
 
 void scope_vacate(struct apply *a, struct scope_ref ref, const struct grant *g)
 {
+    const slot was = scope_at(a->r, ref)->holder;
     const uint32_t state_bytes = scope_release(a, ref, g);
     struct event *e = emit_scope(a, EVENT_VACATED, ref);
     e->cause = g->cause;
     e->waits = former_runs(a->r, scope_at(a->r, ref));
     e->state_bytes = state_bytes;
+    if (may_be_role(a->r, ref)) {
+        named_roles_follow(a, ref, was, e);
+    }
 }
 
 /* The holder can't continue: grants to its successor, or vacates. */

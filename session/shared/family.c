@@ -7,7 +7,7 @@ struct family family_of(const struct shared_place *p)
 {
     return (struct family){p->group,
                            digest_short(p->namespace_name, p->group_name),
-                           p->namespace_name};
+                           p->namespace_name, p->group_name};
 }
 
 static bool is_in_group(const struct registry *r, struct family f, slot s)
@@ -32,10 +32,30 @@ static bool is_child(const struct registry *r, struct family f, slot s)
                                             sizeof claims - 1}));
 }
 
+/* True for the user's contender in a room, unless the family has it anyway. */
+static bool is_in_room(const struct registry *r, struct family f, slot s)
+{
+    const struct bytes member = slot_contender_member(r, s);
+    return member.n > 0 && bytes_same(member, f.group_name) &&
+           name_is(&r->names, session_namespace(r, s)->name,
+                   f.namespace_name) &&
+           !is_in_group(r, f, s) && !is_child(r, f, s);
+}
+
+static slot next_in_rooms(const struct registry *r, struct family f, slot after)
+{
+    slot s = after;
+    do {
+        s = slot_contender_next(r, f.parent.head, s);
+    } while (s != 0 && !is_in_room(r, f, s));
+    return s;
+}
+
 bool family_has(const struct registry *r, struct family f, slot session)
 {
     ASSERT(f.parent.head != 0);
-    return is_in_group(r, f, session) || is_child(r, f, session);
+    return is_in_group(r, f, session) || is_child(r, f, session) ||
+           is_in_room(r, f, session);
 }
 
 slot family_next_own(const struct registry *r, slot group, slot after)
@@ -52,6 +72,9 @@ slot family_next_own(const struct registry *r, slot group, slot after)
 slot family_next(const struct registry *r, struct family f, slot after)
 {
     ASSERT_IMPLIES(after != 0, family_has(r, f, after));
+    if (after != 0 && is_in_room(r, f, after)) {
+        return next_in_rooms(r, f, after);
+    }
     slot s = after;
     if (f.group != 0 && (after == 0 || is_in_group(r, f, after))) {
         s = family_next_own(r, f.group, after);
@@ -63,7 +86,7 @@ slot family_next(const struct registry *r, struct family f, slot after)
     do {
         s = parents_next(r, f.parent.head, s);
     } while (s != 0 && (is_in_group(r, f, s) || !is_child(r, f, s)));
-    return s;
+    return s != 0 ? s : next_in_rooms(r, f, 0);
 }
 
 slot family_spared(const struct registry *r, const struct shared_place *p)

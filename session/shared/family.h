@@ -1,5 +1,6 @@
 /* family.h - the sessions that a Forget closes: those of the group, and those
- * that have it as their parent (session/table/parents.h). */
+ * that have it as their parent (session/table/parents.h). A user's contenders
+ * in rooms come last (session/table/slot_contenders.h). */
 #ifndef SESSION_SHARED_FAMILY_H
 #define SESSION_SHARED_FAMILY_H
 
@@ -10,6 +11,7 @@ struct family {
     slot group; /* 0: it has no session */
     struct short_digest parent;
     struct bytes namespace_name;
+    struct bytes group_name;
 };
 
 struct family family_of(const struct shared_place *p);

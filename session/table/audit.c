@@ -167,6 +167,7 @@ static void check_session(const struct registry *r, slot s)
     ASSERT(session->id <= r->applied);
     ASSERT(session->attachment > 0);
     parents_check(r, s);
+    slot_contender_check(r, s);
     ASSERT(l->id != 0 && (l->object.flags & FLAG_DELETED) == 0);
     ASSERT_IMPLIES(detached, (l->object.flags & FLAG_ENDED) != 0);
     ASSERT_IMPLIES(detached, session_extra(r, session) != NULL);
@@ -312,6 +313,7 @@ struct sums {
     uint32_t scope_extras;
     uint32_t session_extras;
     uint32_t feature_lists;
+    uint32_t contenders;
     uint64_t detached;
     uint64_t leases_live;
     uint64_t batons;
@@ -379,6 +381,7 @@ static void sum_object(const struct registry *r, enum object_kind kind, slot s,
         sums->odd += odd(r, session_at(r, s)->tab);
         sums->due_n += session_at(r, s)->heap_at != 0;
         sums->session_extras += session_at(r, s)->extra != 0;
+        sums->contenders += slot_contender_names(r, s).pool.n != 0;
         sums->feature_lists += features_of(r, session_at(r, s)).n != 0;
         sums->detached += (session_at(r, s)->object.flags & FLAG_DETACHED) != 0;
         break;
@@ -411,6 +414,7 @@ static void check_sums(const struct registry *r, const struct sums *sums)
     ASSERT(sums->blocks == n[OBJECT_WINDOW]);
     ASSERT(sums->scope_extras == r->scope_extras.live);
     ASSERT(sums->session_extras == r->session_extras.live);
+    ASSERT(sums->contenders == r->contenders.pool.live);
     ASSERT(sums->feature_lists == r->feature_lists.live);
     ASSERT(sums->detached == r->detached_n);
     ASSERT(sums->leases_live == r->leases_live);

@@ -71,6 +71,7 @@ struct session_extra {
     uint32_t stop_ms; /* as in OpenSession */
     /* Only a contender for a slot has it, to find its saved progress. */
     name_ref parent_name;
+    slot contender; /* see slot_contenders.h; 0: none */
 };
 
 /* NULL: none, which means the same as all zero. */

@@ -272,6 +272,9 @@ static void load_session_fields(struct registry *r, slot s,
                                     row->parent_namespace});
         session_extra_need(r, session)->parent_name =
             name_put(&r->names, check_bytes(row->parent_name));
+        if (row->contender != NULL) {
+            slot_contender_add(r, s, slot_contender_of_message(row->contender));
+        }
     }
     if (row->n_features > 0) {
         features_set(r, session, row->features, row->n_features);
@@ -312,6 +315,9 @@ static bool load_session(struct registry *r, const Pb__SessionRow *row,
         !has_slot(r, OBJECT_SESSION) || find_session(r, row->id) != 0 ||
         !features_are_valid(row->features, row->n_features) ||
         row->path == NULL ||
+        (row->contender != NULL &&
+         !slot_contender_is_valid(row->contender, row->path,
+                                  row->parent_name)) ||
         check_capabilities(row->capabilities, row->n_capabilities, &caps,
                            &reason, &detail) != BATON_OK) {
         return false;

@@ -311,6 +311,7 @@ void remove_session(struct apply *a, slot session)
     bool detached = (s->object.flags & FLAG_DETACHED) != 0;
     due_set(r, DUE_SESSION, session, UINT64_MAX);
     if (parents_of(r, s).head != 0) {
+        slot_contender_remove(r, session);
         parents_remove(r, session);
     }
     session_extra_drop(r, s);

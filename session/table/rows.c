@@ -252,6 +252,7 @@ static struct bytes encode_session(const struct registry *r, slot s,
     const struct session *session = session_at(r, s);
     const struct session_extra *extra = session_extra(r, session);
     Pb__SessionRow row = PB__SESSION_ROW__INIT;
+    Pb__Contender contender;
     Pb__Path path = PB__PATH__INIT;
     Pb__Capability caps[CAP_END];
     Pb__Capability *pointers[CAP_END];
@@ -300,6 +301,11 @@ static struct bytes encode_session(const struct registry *r, slot s,
         row.parent_name = text_of(r, extra->parent_name);
         row.n_features = features_split(features_of(r, session), features);
         row.features = features;
+        if (extra->contender != 0) {
+            const struct contender_names names = slot_contender_names(r, s);
+            contender = slot_contender_to_message(&names);
+            row.contender = &contender;
+        }
     }
     return encode(arena, &row.base);
 }

@@ -5,6 +5,7 @@
  *   find.h     finds them by name or id
  *   tabs.h     finds a device's session by its tab
  *   parents.h  finds sessions by their parent
+ *   slot_contenders.h  the names behind a slot's hashes
  *   stakes.h   finds the namespaces of a lease
  *   accounts.h counts leases and revocations by their owners
  *   remnants.h former holders of removed scopes
@@ -31,6 +32,7 @@
 #include "session/table/parents.h"
 #include "session/table/pool.h"
 #include "session/table/remnants.h"
+#include "session/table/slot_contenders.h"
 #include "session/table/stakes.h"
 #include "session/table/stored_map.h"
 #include "session/table/table.h"
@@ -99,6 +101,7 @@ struct registry {
     struct table leases;
     struct table nonces;
     struct parents parents;
+    struct slot_contenders contenders;
     struct pool stakes;
     struct table stake_table;
 

@@ -298,7 +298,8 @@ void handover_oracle_committed(struct handover_oracle *o, const Pb__Event *e)
         on_closed(o, e);
     } else if (e->kind == PB__EVENT_KIND__SESSION_ATTACHED) {
         record_of(o, e->session)->has_moved = true;
-    } else if (scope < WORKER_SCOPES) {
+    } else if (scope < WORKER_SCOPES &&
+               e->kind != PB__EVENT_KIND__ROLE_CHANGED) {
         on_scope(o, scope, e);
     }
 }

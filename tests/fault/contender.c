@@ -428,6 +428,7 @@ static void take_event(struct contender *c, const struct baton_event *e)
     case BATON_SESSION_TAKEN:
     case BATON_WATCH_SESSION:
     case BATON_WATCH_SCOPE:
+    case BATON_WATCH_ROLE:
         break;
     }
 }

@@ -131,6 +131,7 @@ static const char *const reasons[REASON_END] = {
     NAME(HELD),
     NAME(STOP_TIME),
     NAME(SAVED_SCOPE),
+    [REASON_CONTENDER] = "CONTENDER",
 };
 
 const char *text_reason(uint32_t reason)
@@ -232,7 +233,11 @@ static void text_event(FILE *f, const struct event *e)
         before = ",";
     }
     word(f, "text", e->text);
-    text_claims(f, e->claims);
+    if (e->kind == EVENT_ROLE_CHANGED) {
+        word(f, e->contender.is_role ? "role" : "pool", e->contender.pool);
+    } else {
+        text_claims(f, e->claims);
+    }
     (void)fprintf(f, "%s\n", e->waits ? " waits" : "");
 }
 

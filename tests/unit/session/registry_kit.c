@@ -545,8 +545,11 @@ static bool same_event(const struct event *x, const struct event *y)
            same_text(x->group, y->group) && same_text(x->device, y->device) &&
            same_text(x->tab, y->tab) && same_text(x->text, y->text) &&
            same_text(x->vacated, y->vacated) && same_caps(&x->caps, &y->caps) &&
-           same_claim(&x->claims[0], &y->claims[0]) &&
-           same_claim(&x->claims[1], &y->claims[1]);
+           (x->kind == EVENT_ROLE_CHANGED
+                ? same_text(x->contender.pool, y->contender.pool) &&
+                      x->contender.is_role == y->contender.is_role
+                : same_claim(&x->claims[0], &y->claims[0]) &&
+                      same_claim(&x->claims[1], &y->claims[1]));
 }
 
 static bool same_reply(const struct reply *x, const struct reply *y)

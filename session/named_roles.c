@@ -1,0 +1,137 @@
+#include "session/named_roles.h"
+
+#include "session/check.h"
+#include "session/emit.h"
+#include "session/table/find.h"
+#include "session/table/spelling.h"
+
+static bool contends_for_role(const struct registry *r, slot session)
+{
+    if (session == 0 || session_at(r, session)->extra == 0) {
+        return false;
+    }
+    const struct contender_names names = slot_contender_names(r, session);
+    return names.pool.n > 0 && names.number == 0;
+}
+
+static struct bytes parent_name(const struct registry *r, slot session)
+{
+    return name_get(&r->names,
+                    session_extra(r, session_at(r, session))->parent_name);
+}
+
+/* --- older clients -------------------------------------------------------- */
+
+static bool lacks_names(const struct registry *r, slot session)
+{
+    if (session == 0 || parents_of(r, session_at(r, session)).head == 0) {
+        return false;
+    }
+    const struct session *s = session_at(r, session);
+    return session_extra(r, s)->contender == 0 &&
+           name_is(&r->names, device_at(r, s->device)->name,
+                   check_bytes(SLOT_DEVICE));
+}
+
+/* Returns the oldest one, because replicas differ in the list's order. */
+static slot find_named(struct apply *a, slot device)
+{
+    const struct registry *r = a->r;
+    slot oldest = 0;
+    for (slot s = device_at(r, device)->sessions; s != 0;
+         s = session_at(r, s)->next) {
+        a->out->compared_n++;
+        if (contends_for_role(r, s) &&
+            (oldest == 0 || session_at(r, s)->id < session_at(r, oldest)->id)) {
+            oldest = s;
+        }
+    }
+    return oldest;
+}
+
+/* Gives names to the holder of the scope of `from`, if they suit it. */
+static bool adopt(struct registry *r, slot from)
+{
+    if (!contends_for_role(r, from)) {
+        return false;
+    }
+    const slot holder = device_at(r, session_at(r, from)->device)->scope.holder;
+    struct contender_names names = slot_contender_names(r, from);
+    if (!lacks_names(r, holder) || names.per_device) {
+        return false;
+    }
+    struct session *s = session_at(r, holder);
+    struct session_extra *e = session_extra_need(r, s);
+    if (e->parent.head != parents_of(r, session_at(r, from)).head) {
+        return false;
+    }
+    /* A session from before version 11 has only the parent's digest. */
+    name_drop(&r->names, e->parent_name);
+    e->parent_name = name_put(&r->names, parent_name(r, from));
+    names.is_role = false;
+    names.device = check_bytes("");
+    names.tab = name_get(&r->names, s->tab);
+    slot_contender_add(r, holder, names);
+    dirty_mark(r, OBJECT_SESSION, holder);
+    return true;
+}
+
+/* --- events --------------------------------------------------------------- */
+
+static struct bytes keep(struct bytes name, char out[NAME_BYTES_MAX + 1])
+{
+    spelling_copy(name, out);
+    return (struct bytes){(const uint8_t *)out, name.n};
+}
+
+/* `named` holds the role, or has just left it vacant. The event has no lease,
+ * because the contenders' clients get the slot's own events. It has no slot of
+ * a group, so a watch takes it at any point of its walk. */
+static struct event *emit_role(struct apply *a, slot named)
+{
+    const struct registry *r = a->r;
+    const struct scope *scope =
+        &device_at(r, session_at(r, named)->device)->scope;
+    ASSERT(a->out->roles_n < countof(a->out->roles));
+    struct role_texts *texts = &a->out->roles[a->out->roles_n++];
+    struct event *e = emit_session(a, EVENT_ROLE_CHANGED, 0);
+    e->namespace_name = name_get(&r->names, session_namespace(r, named)->name);
+    e->group = keep(parent_name(r, named), texts->parent);
+    e->contender = slot_contender_names(r, named);
+    e->contender.pool = keep(e->contender.pool, texts->pool);
+    e->contender.device = keep(e->contender.device, texts->device);
+    e->contender.tab = keep(e->contender.tab, texts->tab);
+    e->device = e->contender.device;
+    e->tab = e->contender.tab;
+    e->group_scope = !e->contender.per_device;
+    e->session = scope->holder == named ? scope->holder_session : 0;
+    e->epoch = scope->epoch;
+    e->reason = (enum grant_reason)scope->reason;
+    e->previous_session = scope->previous_session;
+    e->previous_epoch = scope->previous_epoch;
+    return e;
+}
+
+void named_roles_follow(struct apply *a, struct scope_ref ref, slot was,
+                        const struct event *change)
+{
+    struct registry *r = a->r;
+    ASSERT(ref.device != 0);
+    const slot holder = scope_at(r, ref)->holder;
+    if (lacks_names(r, holder)) {
+        /* If any contender has names, the last holder has adopted them. */
+        (void)adopt(r, was != 0 ? was : find_named(a, ref.device));
+    }
+    const slot named = contends_for_role(r, holder) ? holder : was;
+    if (contends_for_role(r, named)) {
+        emit_role(a, named)->cause = change->cause;
+    }
+}
+
+void named_roles_joined(struct apply *a, slot session)
+{
+    const struct device *d = device_at(a->r, session_at(a->r, session)->device);
+    if (adopt(a->r, session)) {
+        (void)emit_role(a, d->scope.holder);
+    }
+}

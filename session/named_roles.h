@@ -1,0 +1,23 @@
+/* named_roles.h - reports the holders of a group's named roles.
+ *
+ * The role NAME is slot 0 of the pool NAME: an ordinary scope, in a group whose
+ * name is a hash. Its holder's names (session/table/slot_contenders.h) say
+ * which role of which parent it is. Each change of that holder adds a
+ * ROLE_CHANGED in the parent, which needn't exist.
+ *
+ * An older client's contender has no names. As the holder, it *adopts* the
+ * pool's name from another contender, and keeps it. Until then, the role counts
+ * as vacant. So a role's state is always what its last event said. */
+#ifndef SESSION_NAMED_ROLES_H
+#define SESSION_NAMED_ROLES_H
+
+#include "session/apply.h"
+
+/* A device's scope has granted or was vacated, as `change` reports. `was`: its
+ * holder before; 0: none. */
+void named_roles_follow(struct apply *a, struct scope_ref ref, slot was,
+                        const struct event *change);
+/* A contender with names has opened, and has been through its election. */
+void named_roles_joined(struct apply *a, slot session);
+
+#endif
