@@ -37,6 +37,8 @@ export interface Owner {
   readonly hasLateTimers: boolean;
   /** With the option `encrypt`, a goodbye needs term.state in advance. */
   readonly cipher?: { prepare(): void };
+  /** Why a right runs out, if no relay renews it. */
+  readonly whyLapsed?: string;
   ask(frame: Ask): Promise<unknown>;
   /** Calls user code only after the caller has finished. */
   changed(why: string): void;
@@ -191,7 +193,7 @@ export class Lead {
    * Accepts at once, unless warm code has to prepare first. Declines if lead()
    * has no function.
    */
-  offer({ offer }: Offer): void {
+  offer({ offer }: Pick<Offer, "offer">): void {
     this.#offer = offer;
     this.#jobs.forEach((job) => job.warm && !job.rests && job.start());
     this.answerOffer();
@@ -282,7 +284,11 @@ export class Lead {
     }
   }
 
-  async revoke({ epoch, deadline_ms, reason }: Revoke): Promise<void> {
+  async revoke({
+    epoch,
+    deadline_ms,
+    reason,
+  }: Pick<Revoke, "epoch" | "deadline_ms" | "reason">): Promise<void> {
     if (epoch != this.held) {
       return;
     }
@@ -290,10 +296,12 @@ export class Lead {
       const above = this.#dropAll(reason);
       const jobs = [...this.#jobs, ...(above ? above.#jobs : [])];
       // Gives cleanup after the signal some time.
+      let timer: ReturnType<typeof setTimeout> | undefined;
       await Promise.race([
         Promise.all(jobs.map((job) => job.done)),
-        new Promise((done) => setTimeout(done, deadline_ms * 0.8)),
+        new Promise((done) => (timer = setTimeout(done, deadline_ms * 0.8))),
       ]);
+      clearTimeout(timer);
       const yielded = { level: this.#level, epoch, state: this.#packed(above) };
       this.ignoreHarmless(this.#give(epoch, { yielded }));
     } else {
@@ -380,7 +388,7 @@ export class Lead {
   check(leeway = this.owner.leeway()): number {
     const left = this.#left(leeway);
     if (left <= 0) {
-      this.end("the relay doesn't answer");
+      this.end(this.owner.whyLapsed ?? "the relay doesn't answer");
     }
     return this.leads ? left : Infinity;
   }

@@ -37,8 +37,8 @@ import {
   UNSUPPORTED,
 } from "../wire/wire.js";
 
-const TIMEOUT_MS = 10_000;
-const REASON_MAX = 1000;
+export const TIMEOUT_MS = 10_000;
+export const REASON_MAX = 1000;
 const UNDELIVERED =
   "didn't get the request: it's away or busy, or its library is too old for requests";
 
@@ -47,7 +47,7 @@ const newNumber = (): Uint8Array =>
   randomBytes(8).map((byte, at) => (at < 7 ? byte | 128 : (byte & 127) | 1));
 
 /** Bytes stay bytes, as far as the receiver can tell: they aren't JSON. */
-function valueOf({ data, kind }: Received): unknown {
+export function valueOf({ data, kind }: Received): unknown {
   if (kind == "bytes") {
     return data;
   }
@@ -58,7 +58,7 @@ function valueOf({ data, kind }: Received): unknown {
   }
 }
 
-function requestError(
+export function requestError(
   status: number,
   text: string,
   maybeDone = status == UNKNOWN,
@@ -66,7 +66,7 @@ function requestError(
   return Object.assign(failure(status, text), { maybeDone });
 }
 
-function errorOf(answer: Received): RequestError {
+export function errorOf(answer: Received): RequestError {
   const who = `${answer.device}/${answer.tab}`;
   if (answer.unreadable) {
     const error = unreadable(`the answer of ${who}`, answer.unreadable);
@@ -285,7 +285,10 @@ function abortAll(this: AbortSignal): void {
 }
 
 /** Returns a function that ends the wait. */
-function onAbort(signal: AbortSignal | undefined, act: () => void): () => void {
+export function onAbort(
+  signal: AbortSignal | undefined,
+  act: () => void,
+): () => void {
   if (!signal) {
     return () => {};
   }

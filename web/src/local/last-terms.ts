@@ -1,0 +1,72 @@
+/* The last known term of each local role, with the state that it has left.
+ * localStorage carries that state over a reload, until a successor takes it. */
+import { readHint, withLocal, writeHint } from "../storage/local.js";
+import type { RoleKey, TermNote } from "./protocol.js";
+
+/* Roles may be named after the app's ids, so their number has no end. */
+const ROLES_MAX = 1000;
+
+export class LastTerms {
+  readonly #notes = new Map<RoleKey, TermNote>();
+  readonly #prefix: string;
+  readonly #mayStore: boolean;
+  #isForgotten = false;
+
+  constructor(table: string, mayStore: boolean) {
+    this.#prefix = `${table}/`;
+    this.#mayStore = mayStore;
+  }
+
+  /** After forget(), the tab passes no state on. */
+  get isForgotten(): boolean {
+    return this.#isForgotten;
+  }
+
+  get(key: RoleKey): TermNote {
+    return this.#notes.get(key) ?? { key, epoch: 0 };
+  }
+
+  /** Returns true if the note is news. */
+  learn(note: TermNote): boolean {
+    const notes = this.#notes;
+    const { epoch, state } = this.get(note.key);
+    const isNews =
+      note.epoch > epoch || (note.epoch == epoch && !state && !!note.state);
+    if (isNews) {
+      notes.delete(note.key);
+      notes.set(note.key, note);
+    }
+    if (notes.size > ROLES_MAX) {
+      notes.delete(notes.keys().next().value!);
+    }
+    return isNews;
+  }
+
+  /** Like get(), but also looks into storage. */
+  load(key: RoleKey): TermNote {
+    const stored = readHint<TermNote>(this.#prefix + key);
+    if (stored && stored.epoch < 1) {
+      this.learn({ ...stored, key });
+    }
+    return this.get(key);
+  }
+
+  store(note: TermNote): void {
+    if (this.learn(note)) {
+      writeHint(
+        this.#prefix + note.key,
+        note.state && this.#mayStore ? note : [],
+      );
+    }
+  }
+
+  forget(): void {
+    this.#isForgotten = true;
+    this.#notes.clear();
+    withLocal((local) =>
+      Array.from({ length: local.length }, (_, at) => local.key(at)!)
+        .filter((key) => key.startsWith(this.#prefix))
+        .forEach((key) => local.removeItem(key)),
+    );
+  }
+}

@@ -1,0 +1,415 @@
+/* Messages and requests among the tabs of a browser, over their channel. Each
+ * waits in the outbox until the table names its receiver. A request returns there
+ * only if it's certain that no handler got it. */
+import { checkOptions } from "../arguments.js";
+import { hex, parseJson, randomBytes } from "../bytes.js";
+import { failure } from "../errors.js";
+import { TIMER_MAX_MS } from "../host/limits.js";
+import type { Received } from "../host/protocol.js";
+import { isRoleName } from "../lead/names.js";
+import {
+  errorOf,
+  onAbort,
+  REASON_MAX,
+  requestError,
+  TIMEOUT_MS,
+  valueOf,
+} from "../messages/calls.js";
+import { checkTarget, payloadOf } from "../messages/envelope.js";
+import type {
+  Message,
+  RequestOptions,
+  RoleTerm,
+  Scope,
+  SendOptions,
+  Target,
+} from "../types.js";
+import { isBlob, readBlob } from "../values.js";
+import {
+  FAILURE_ERROR,
+  FAILURE_NO_HANDLER,
+  INVALID,
+  NOT_FOUND,
+  STALE_EPOCH,
+  UNAVAILABLE,
+  UNKNOWN,
+  UNSUPPORTED,
+} from "../wire/wire.js";
+import { STATE_WAIT_MS, type Mail, type RoleKey } from "./protocol.js";
+import { candidatesOf } from "./role.js";
+import type { LocalTabs } from "./tabs.js";
+
+/* The pauses before a holder without a handler is asked again. */
+const RETRY_FIRST_MS = 10;
+const RETRY_LONGEST_MS = 250;
+
+/** A call of send() or request() that hasn't ended. */
+interface Call {
+  to: Target;
+  mail: Mail;
+  term?: RoleTerm;
+  /** "reading": its Blob. "refused": it pauses after a holder had no handler. */
+  state: "reading" | "waiting" | "sent" | "refused";
+  /** The table was read after the call, so a missing tab is really absent. */
+  isChecked?: boolean;
+  refusals: number;
+  timer?: ReturnType<typeof setTimeout>;
+  resolve(value: unknown): void;
+  reject(error: unknown): void;
+}
+
+/** "pending": an election will name the receiver. */
+type Address = Pick<Mail, "to" | "key"> | "pending" | "absent";
+
+const withData = (message: Mail["message"]): Message => ({
+  ...message,
+  get data() {
+    return parseJson(message.bytes);
+  },
+});
+
+const asReceived = ({ message, failed }: Mail) =>
+  ({ ...message, data: message.bytes, failed }) as unknown as Received;
+
+export class Mailbox {
+  readonly #tabs: LocalTabs;
+  /** By their messages' ids, in the order of the calls. */
+  readonly #calls = new Map<string, Call>();
+  /** Those of them that aren't with a receiver. */
+  readonly #outbox = new Set<Call>();
+  /** The ids of the requests whose handlers run in this tab. */
+  readonly #taken = new Set<string>();
+
+  constructor(tabs: LocalTabs) {
+    this.#tabs = tabs;
+  }
+
+  async send(to: Target, data: unknown, options: SendOptions): Promise<string> {
+    checkOptions(this.#tabs.owner, "send()", options, "term keep urgency kind");
+    const { term, kind = "" } = options;
+    const message = { ...this.#messageOf("data", data, term), kind };
+    await this.#call(to, { message }, data, { term });
+    return message.id;
+  }
+
+  async request(
+    to: Target,
+    data: unknown,
+    options: RequestOptions,
+  ): Promise<unknown> {
+    checkOptions(
+      this.#tabs.owner,
+      "request()",
+      options,
+      "term urgency timeout signal kind",
+    );
+    try {
+      if (to == "all") {
+        throw failure(INVALID, 'a request has one receiver, not "all"');
+      }
+      const message = this.#messageOf("data", data, options.term);
+      return await this.#call(to, { message, isRequest: true }, data, options);
+    } catch (error) {
+      throw Object.assign(
+        error as Error,
+        { maybeDone: false },
+        { ...(error as Error) },
+      );
+    }
+  }
+
+  /** The table has been read. */
+  retry(): void {
+    for (const call of this.#calls.values()) {
+      if (call.state == "sent" && !this.#tabs.table?.isAlive(call.mail.to!)) {
+        // Its answer or goodbye may be slower than the end of its lock.
+        call.timer ??= setTimeout(
+          () => this.#giveUp(call, "its receiver has ended"),
+          STATE_WAIT_MS,
+        );
+      }
+    }
+    this.#flush();
+  }
+
+  /** A tab's answers precede its goodbye, so it never got the other requests. */
+  takeGoodbye(from: string, taken: string[]): void {
+    for (const [id, call] of this.#calls) {
+      if (call.state == "sent" && call.mail.to == from) {
+        if (taken.includes(id)) {
+          this.#giveUp(call, "its receiver has left");
+        } else {
+          this.#putBack(call, "waiting");
+        }
+      }
+    }
+  }
+
+  /** Returns the requests that this tab leaves unanswered. */
+  leave(): string[] {
+    for (const call of this.#calls.values()) {
+      if (call.state == "sent") {
+        this.#giveUp(call, "this tab has frozen or closed");
+      }
+    }
+    return [...this.#taken];
+  }
+
+  receive(mail: Mail, from: string): void {
+    const { table, isAlone, owner } = this.#tabs;
+    if (mail.to ? mail.to != table?.id : !isAlone) {
+      return;
+    }
+    if (mail.answers) {
+      this.#takeAnswer(mail);
+    } else if (mail.isRequest) {
+      void this.#answer(mail, from);
+    } else {
+      owner.deliver?.(withData(mail.message));
+    }
+  }
+
+  #messageOf(
+    name: "data" | "answer",
+    data: unknown,
+    term?: RoleTerm,
+  ): Mail["message"] {
+    const { owner } = this.#tabs;
+    return {
+      ...payloadOf(owner, name, data),
+      id: hex(randomBytes(16)),
+      recovered: false,
+      device: owner.device,
+      tab: owner.tab,
+      scope: term?.scope as Scope | undefined,
+      ...(isRoleName(term?.scope) && { role: term!.scope }),
+      epoch: term?.epoch ?? 0,
+    };
+  }
+
+  #call(
+    to: Target,
+    mail: Mail,
+    data: unknown,
+    options: RequestOptions,
+  ): Promise<unknown> {
+    const { term, signal, timeout = TIMEOUT_MS } = options;
+    checkTarget(to);
+    if (to == "backend") {
+      throw failure(
+        UNSUPPORTED,
+        "only a relay reaches the backend: give connect() its URL",
+      );
+    }
+    const ends: (() => void)[] = [];
+    return new Promise((resolve, reject) => {
+      const ending = (settle: (value: unknown) => void) => (value: unknown) => {
+        this.#calls.delete(mail.message.id);
+        this.#outbox.delete(call);
+        clearTimeout(call.timer);
+        settle(value);
+      };
+      const state = isBlob(data) ? "reading" : "waiting";
+      const call: Call = {
+        to,
+        mail,
+        term,
+        state,
+        refusals: 0,
+        resolve: ending(resolve),
+        reject: ending(reject),
+      };
+      this.#calls.set(mail.message.id, call);
+      this.#outbox.add(call);
+      const timer = setTimeout(
+        () => this.#expire(call, timeout),
+        Math.min(timeout, TIMER_MAX_MS),
+      );
+      ends.push(
+        () => clearTimeout(timer),
+        onAbort(this.#tabs.owner.closed, () =>
+          this.#giveUp(call, "the client is closed"),
+        ),
+        onAbort(signal, () => this.#giveUp(call, "aborted")),
+      );
+      if (this.#outbox.size == 1) {
+        this.#flush();
+      }
+      if (this.#outbox.has(call)) {
+        void this.#prepare(call, data);
+      }
+    }).finally(() => ends.forEach((end) => end()));
+  }
+
+  async #prepare(call: Call, data: unknown): Promise<void> {
+    if (isBlob(data)) {
+      await readBlob(data).then((bytes) => {
+        call.mail.message.bytes = bytes;
+        call.state = "waiting";
+      }, call.reject);
+    }
+    await this.#tabs.refresh();
+    call.isChecked = true;
+    if (this.#outbox.size) {
+      void this.#tabs.refresh(); // one more reading serves all such calls
+    }
+  }
+
+  #expire(call: Call, ms: number): void {
+    if (call.state == "sent") {
+      this.#giveUp(call, `no answer within ${ms} ms`);
+    } else if (this.#addressOf(call) == "pending") {
+      call.reject(
+        requestError(NOT_FOUND, `no tab has taken the role within ${ms} ms`),
+      );
+    } else if (call.refusals) {
+      call.reject(
+        requestError(
+          UNSUPPORTED,
+          "the role's holder takes no requests: call term.respond()",
+        ),
+      );
+    } else {
+      this.#giveUp(call, `no receiver within ${ms} ms`);
+    }
+  }
+
+  #giveUp(call: Call, why: string): void {
+    call.reject(
+      call.state == "sent"
+        ? requestError(UNKNOWN, `${why}: the request may have been done`)
+        : requestError(UNAVAILABLE, `${why}: nothing was sent`),
+    );
+  }
+
+  #putBack(call: Call, state: Call["state"]): void {
+    clearTimeout(call.timer);
+    call.timer = undefined;
+    call.state = state;
+    this.#outbox.add(call);
+  }
+
+  #flush(): void {
+    for (const call of this.#outbox) {
+      // Later messages must not overtake a Blob.
+      if (call.state == "reading" || !this.#tabs.table) {
+        return;
+      }
+      if (call.state == "waiting") {
+        this.#attempt(call);
+      }
+    }
+  }
+
+  #attempt(call: Call): void {
+    const { mail, term } = call;
+    if (term && !term.right()) {
+      return call.reject(requestError(STALE_EPOCH, "the term is over"));
+    }
+    const address = this.#addressOf(call);
+    if (typeof address == "object") {
+      call.state = "sent";
+      this.#outbox.delete(call);
+      this.#post(Object.assign(mail, address));
+      if (!mail.isRequest) {
+        call.resolve(undefined);
+      }
+    } else if (address == "absent" && call.isChecked) {
+      call.reject(requestError(NOT_FOUND, "this browser has no such receiver"));
+    }
+  }
+
+  #addressOf({ to, mail: { isRequest } }: Call): Address {
+    const tabs = this.#tabs;
+    const { device, tab, role }: Exclude<Target, string> =
+      typeof to == "object"
+        ? to
+        : to == "leader" || to == "backup"
+          ? { role: to }
+          : {};
+    const at = (id?: string): Address => (id ? { to: id } : "absent");
+    if (device && device != tabs.owner.device) {
+      return "absent";
+    }
+    // A Message or Leader names its tab, whatever its role.
+    if (tab && !(role && !isRoleName(role))) {
+      return at(tabs.rows.filter((row) => row.tab == tab).at(-1)?.id);
+    }
+    if (!role && !isRequest) {
+      return {};
+    }
+    if (!role) {
+      const newest = tabs.rows.filter(({ isAlone }) => isAlone).at(-1);
+      return at((tabs.holderOf("user/device")?.row ?? newest)?.id);
+    }
+    let key: RoleKey = device ? "user/device" : "user/user";
+    if (role == "backup") {
+      return at(tabs.backupOf(key)?.row.id);
+    }
+    if (role != "leader") {
+      key = `${device || !tabs.isAlone || tabs.hasDeviceRole(role) ? "device" : "user"}/${role}`;
+    }
+    const holder = tabs.holderOf(key);
+    if (holder) {
+      return { to: holder.row.id, key };
+    }
+    const isContested = candidatesOf(tabs.rows, key).some(
+      ({ score }) => score != undefined,
+    );
+    return isContested || (isRequest && role != "leader")
+      ? "pending"
+      : "absent";
+  }
+
+  #post(mail: Mail): void {
+    const { table } = this.#tabs;
+    if (table && mail.to == table.id) {
+      queueMicrotask(() => this.receive(mail, table.id));
+    } else {
+      table?.post({ mail });
+    }
+  }
+
+  #takeAnswer(answer: Mail): void {
+    const call = this.#calls.get(answer.answers!);
+    if (answer.failed == FAILURE_NO_HANDLER && call?.mail.key) {
+      const ms = Math.min(
+        RETRY_FIRST_MS * 2 ** call.refusals++,
+        RETRY_LONGEST_MS,
+      );
+      this.#putBack(call, "refused");
+      call.timer = setTimeout(() => {
+        this.#putBack(call, "waiting");
+        void this.#tabs.refresh();
+      }, ms);
+    } else if (answer.failed) {
+      call?.reject(errorOf(asReceived(answer)));
+    } else {
+      call?.resolve(valueOf(asReceived(answer)));
+    }
+  }
+
+  async #answer(request: Mail, from: string): Promise<void> {
+    const { key, message } = request;
+    const lead = key && this.#tabs.roleOf(key)?.lead;
+    const handler =
+      lead?.handler ??
+      (!key || lead?.leads ? this.#tabs.owner.handler?.() : undefined);
+    const reply = async (data: unknown, failed?: number) => {
+      const answer = this.#messageOf("answer", data);
+      if (isBlob(data)) {
+        answer.bytes = await readBlob(data);
+      }
+      this.#post({ to: from, message: answer, answers: message.id, failed });
+      this.#taken.delete(message.id);
+    };
+    this.#taken.add(message.id);
+    try {
+      await (handler
+        ? reply(await handler(valueOf(asReceived(request)), withData(message)))
+        : reply("", FAILURE_NO_HANDLER));
+    } catch (error) {
+      await reply(String(error).slice(0, REASON_MAX), FAILURE_ERROR);
+    }
+  }
+}

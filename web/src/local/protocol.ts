@@ -1,0 +1,84 @@
+/* What the tabs of a browser tell each other. Pages of different releases meet
+ * here, so fields may be added, but the times below must stay. */
+import type { Message, Scope } from "../types.js";
+
+/** A tab with a claim writes its row so often. Throttling adds up to 1,000 ms. */
+export const RENEW_MS = 400;
+/** A row gives a right for so long, from before it was written. */
+export const RIGHT_MS = 1700;
+/** A row may be evicted so long after it was seen. Each clock may err by 100 ms. */
+export const EVICT_MS = RIGHT_MS + 200;
+/** A successor waits so long for a state that it knows to be on its way. */
+export const STATE_WAIT_MS = 1000;
+
+/** Roles of the device and of the user may have the same name. */
+export type RoleKey = `${Scope}/${string}`;
+
+/** A tab's part in the election for one role. */
+export interface Candidacy {
+  /** The higher one is preferred. Absent: the tab can't lead now. */
+  score?: number;
+  /** The tab holds the role, or is about to. */
+  claims?: boolean;
+  /** Of its term. */
+  epoch?: number;
+  /** It's ready to take over from the term with this epoch. */
+  readyFor?: number;
+  /** It has posted the state of its ended term with this epoch. */
+  left?: number;
+}
+
+export interface Presence {
+  tab: string;
+  visible: boolean;
+  features: string[];
+  info?: unknown;
+}
+
+/** A tab's content in the table. */
+export interface Entry extends Presence {
+  /** Its client has no URL. */
+  isAlone: boolean;
+  roles: Partial<Record<RoleKey, Candidacy>>;
+}
+
+export interface Row extends Entry {
+  /** New each time that the tab joins. Older tabs sort first. */
+  id: string;
+  version: number;
+  /** The highest epoch that the tab knows. */
+  highest: number;
+}
+
+/** A term has begun or, with `state` as JSON, has ended. */
+export interface TermNote {
+  key: RoleKey;
+  epoch: number;
+  state?: string;
+}
+
+export interface Mail {
+  /** A row's id. Absent: all other clients without a URL. */
+  to?: string;
+  message: Omit<Message, "data">;
+  /** It's for the holder of this role. */
+  key?: RoleKey;
+  isRequest?: boolean;
+  /** The id of a request. */
+  answers?: string;
+  /** Of enum Failure. */
+  failed?: number;
+}
+
+/** A message on the channel. */
+export interface Post {
+  /** The sender's row has this version now. */
+  version?: number;
+  /** The table has changed by more than a renewal. */
+  changed?: boolean;
+  terms?: TermNote[];
+  /** The sender's last post, with the requests that it has taken and not answered. */
+  goodbye?: string[];
+  mail?: Mail;
+  broadcast?: unknown;
+}

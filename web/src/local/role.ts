@@ -1,0 +1,405 @@
+/* One tab's part in the local election for one role. To its Lead, it plays the
+ * relay: it offers, grants, renews and revokes.
+ *
+ *    following --no tab claims--> claiming --its claim is the only one--> holding
+ *        ^---- a better claim -------'                                       |
+ *        '---- yielding <---- a better tab is ready, or it has no work ------'
+ *
+ * The better tab asks for a hand-off itself, so a frozen one never gets it. */
+import { fromUtf8, toUtf8 } from "../bytes.js";
+import type { Ask } from "../host/protocol.js";
+import type { Run } from "../lead/job.js";
+import { Lead, pack, type Owner } from "../lead/lead.js";
+import { clock } from "../tab/clock.js";
+import type { RoleOptions, Scope } from "../types.js";
+import { LEVEL_DEVICE } from "../wire/wire.js";
+import type { Epochs } from "./epochs.js";
+import type { LastTerms } from "./last-terms.js";
+import {
+  RENEW_MS,
+  STATE_WAIT_MS,
+  type Candidacy,
+  type RoleKey,
+  type Row,
+  type TermNote,
+} from "./protocol.js";
+import type { Reading, Table } from "./table.js";
+
+/* A tab must be the better one for so long, so that a glance at it moves nothing. */
+const DWELL_MS = 2000;
+/* A vacant role is left to a better tab for so long. That tab may be frozen. */
+const DEFER_MS = 250;
+const DEFER_EVICTION_MS = 60;
+/* Warm code that isn't ready by then starts again. */
+const OFFER_MS = 30_000;
+const YIELD_MS = 2000;
+/* After resign(), as in a cluster's default policy. */
+const COOLDOWN_MS = 30_000;
+/* For a late timer, and for the cleanup after the abort. */
+const LEEWAY_MS = 20;
+/* For the option `local`: below any other epoch, and not that of warm code. */
+const FALLBACK_EPOCH = -1;
+
+export interface RoleOwner {
+  /** Its terms have no real epoch, and pass no state on. */
+  readonly isFallback: boolean;
+  readonly epochs: Epochs;
+  readonly lastTerms: LastTerms;
+  /** undefined: the tab can't lead with these options. */
+  scoreOf(options: RoleOptions): number | undefined;
+  /** Tells the other tabs. */
+  announce(note: TermNote): void;
+  refresh(): Promise<void>;
+  changed(why: string): void;
+  failed(error: unknown): void;
+}
+
+export type Candidate = Candidacy & { row: Row };
+
+export const nameOf = (key: RoleKey): string => key.slice(key.indexOf("/") + 1);
+
+export const candidatesOf = (rows: Row[], key: RoleKey): Candidate[] =>
+  rows.flatMap((row) => (row.roles[key] ? { ...row.roles[key], row } : []));
+
+/** All tabs agree on this order. */
+export function isBetter(
+  one: Candidate,
+  score: number | undefined,
+  id: string,
+): boolean {
+  return one.score == score
+    ? one.row.id < id
+    : (one.score ?? -Infinity) > (score ?? -Infinity);
+}
+
+/** A call of lead(). `off` is set while the tab meets its conditions. */
+interface Work {
+  run: Run;
+  options: RoleOptions;
+  off?: () => void;
+}
+
+export class Role implements Owner {
+  readonly lead: Lead;
+  readonly hasLateTimers = false;
+  readonly whyLapsed = "it was blocked or asleep for too long";
+  readonly #key: RoleKey;
+  readonly #owner: RoleOwner;
+  readonly #works = new Set<Work>();
+  #state: "following" | "claiming" | "holding" | "yielding" = "following";
+  #epoch?: number;
+  #left?: TermNote;
+  /** Against the term with that epoch. All times are of performance.now(). */
+  #challenge?: { epoch: number; due: number; state?: "offered" | "ready" };
+  #claimAt?: number;
+  #stateDue?: number;
+  #cooldownEnd = 0;
+
+  constructor(key: RoleKey, owner: RoleOwner) {
+    this.#key = key;
+    this.#owner = owner;
+    this.lead = new Lead(nameOf(key) as Scope, LEVEL_DEVICE, this);
+  }
+
+  /** undefined: the tab has nothing to do with the role any more. */
+  get candidacy(): Candidacy | undefined {
+    const challenge = this.#challenge;
+    const claims = this.#state != "following" || undefined;
+    if (this.#works.size || claims || this.#left || this.#cooldownEnd) {
+      return {
+        score: this.#score,
+        claims,
+        epoch: this.#epoch,
+        readyFor: challenge?.state == "ready" ? challenge.epoch : undefined,
+        left: this.#left?.epoch,
+      };
+    }
+    return undefined;
+  }
+
+  get #score(): number | undefined {
+    const scores = [...this.#works].flatMap(
+      ({ options }) => this.#owner.scoreOf(options) ?? [],
+    );
+    return scores.length && this.hasWork && !this.#cooldownEnd
+      ? Math.max(...scores)
+      : undefined;
+  }
+
+  add(run: Run, options: RoleOptions): () => void {
+    const work: Work = {
+      run: (term) => run(Object.assign(term, { local: true })),
+      options,
+    };
+    this.#works.add(work);
+    this.checkConditions();
+    return () => {
+      this.#works.delete(work);
+      work.off?.();
+      this.report();
+    };
+  }
+
+  /** The tab's features may have changed. */
+  checkConditions(): void {
+    for (const work of this.#works) {
+      const { off, run, options } = work;
+      if (this.#owner.scoreOf(options) == undefined) {
+        work.off = undefined;
+        off?.();
+      } else if (!off) {
+        work.off = () => {}; // `run` may start now, and call update()
+        this.lead.check();
+        work.off = this.lead.handle(run, options);
+      }
+    }
+    this.report();
+  }
+
+  /** Acts on the table. Returns the time of its next decision. */
+  decide(table: Table, reading?: Reading): number {
+    const rivals = candidatesOf(table.others, this.#key);
+    this.#followTerms(rivals);
+    if (performance.now() >= this.#cooldownEnd) {
+      this.#cooldownEnd = 0;
+    }
+    if (reading?.wasEvicted && this.holds) {
+      this.#reset("another tab has taken over");
+    }
+    if (reading && this.#state == "claiming") {
+      this.#claim(table, rivals, reading);
+    } else if (reading && this.#state == "holding") {
+      this.#hold(rivals, reading);
+    }
+    return this.#state == "following"
+      ? this.#follow(table, rivals)
+      : performance.now() + RENEW_MS;
+  }
+
+  /** The page closes or freezes. Returns the state for a successor. */
+  leave(why: string): TermNote | undefined {
+    const epoch = this.#epoch;
+    this.#reset(why);
+    if (epoch && !this.#owner.isFallback) {
+      this.#keep(epoch, pack({ [this.lead.scope]: this.lead.state }, this));
+    }
+    return this.#left;
+  }
+
+  /** Ends the pauses of failed functions, too. */
+  close(): void {
+    this.#works.forEach(({ off }) => off?.());
+  }
+
+  #reset(why: string): void {
+    this.#state = "following";
+    this.#epoch = this.#challenge = this.#claimAt = undefined;
+    this.lead.drop(why);
+  }
+
+  #keep(epoch: number, state?: Uint8Array): void {
+    const { isFallback, lastTerms } = this.#owner;
+    if (state?.length && !isFallback && !lastTerms.isForgotten) {
+      this.#left = { key: this.#key, epoch, state: fromUtf8(state) };
+      lastTerms.store(this.#left);
+    }
+  }
+
+  #followTerms(rivals: Candidate[]): void {
+    const { lastTerms } = this.#owner;
+    const key = this.#key;
+    rivals.forEach(({ epoch }) => epoch && lastTerms.learn({ key, epoch }));
+    if (this.#left && lastTerms.get(key).epoch > this.#left.epoch) {
+      this.#left = undefined;
+    }
+    // The successor may have opened after the first post.
+    if (this.#left && rivals.some(({ claims }) => claims)) {
+      this.#owner.announce(this.#left);
+    }
+  }
+
+  #follow(table: Table, rivals: Candidate[]): number {
+    const now = performance.now();
+    const score = this.#score;
+    if (score == undefined) {
+      this.#reset("it can't lead");
+      return this.#cooldownEnd || Infinity;
+    }
+    const { epoch } = this.#owner.lastTerms.get(this.#key);
+    const isReady = this.#challenge?.state == "ready";
+    const defers = rivals.some(
+      (rival) =>
+        !rival.claims &&
+        ((rival.readyFor == epoch) == isReady
+          ? isBetter(rival, score, table.id)
+          : !isReady),
+    );
+    const claimants = rivals.filter(({ claims }) => claims);
+    if (claimants.length) {
+      const due = this.#evictExpired(
+        table,
+        claimants,
+        defers ? DEFER_EVICTION_MS : 0,
+      );
+      // After an eviction, the role has been without a leader for long enough.
+      this.#claimAt = due <= now ? now : undefined;
+      const holder = claimants.find(({ epoch }) => epoch);
+      return Math.min(
+        due <= now ? now + RENEW_MS : due,
+        holder ? this.#contest(holder, score) : Infinity,
+      );
+    }
+    this.#claimAt ??= now + DEFER_MS;
+    if (defers && now < this.#claimAt) {
+      return this.#claimAt;
+    }
+    this.#state = "claiming";
+    this.#claimAt = this.#stateDue = undefined;
+    return now + RENEW_MS;
+  }
+
+  /** Returns the time of the first eviction, past or future. */
+  #evictExpired(table: Table, claimants: Candidate[], delayMs: number): number {
+    let first = Infinity;
+    for (const { row } of claimants) {
+      const due = table.expiryOf(row) + delayMs;
+      first = Math.min(first, due);
+      if (due <= performance.now()) {
+        table.evict(row);
+      }
+    }
+    return first;
+  }
+
+  /** Prepares a hand-off if this tab is better. Returns the time of the next step. */
+  #contest(holder: Candidate, score: number): number {
+    const now = performance.now();
+    const epoch = holder.epoch!;
+    const isAhead = score > (holder.score ?? -Infinity);
+    const last = this.#challenge;
+    if (
+      last &&
+      (!isAhead || last.epoch != epoch || (last.state && now >= last.due))
+    ) {
+      this.#challenge = undefined;
+      this.lead.drop("the offer is over");
+    }
+    if (!isAhead) {
+      return Infinity;
+    }
+    const challenge = (this.#challenge ??= { epoch, due: now + DWELL_MS });
+    if (now >= challenge.due) {
+      challenge.state = "offered";
+      challenge.due = now + OFFER_MS;
+      this.lead.offer({ offer: epoch });
+    }
+    return challenge.due;
+  }
+
+  #claim(table: Table, rivals: Candidate[], { own, until }: Reading): void {
+    const score = this.#score;
+    const claimants = rivals.filter(({ claims }) => claims);
+    if (
+      score == undefined ||
+      claimants.some((one) => one.epoch || isBetter(one, score, table.id))
+    ) {
+      this.#state = "following";
+    } else if (claimants.length) {
+      this.#evictExpired(table, claimants, 0);
+    } else if (own?.roles[this.#key]?.claims && until > clock() + RENEW_MS) {
+      const now = performance.now();
+      const last = this.#owner.lastTerms.load(this.#key);
+      const isPosted = rivals.some(
+        ({ left = -1 }) =>
+          left > last.epoch || (left == last.epoch && !last.state),
+      );
+      const due = isPosted ? (this.#stateDue ??= now + STATE_WAIT_MS) : 0;
+      if (now >= Math.max(due, table.goodbyesDue)) {
+        this.#begin(last, until);
+      }
+    }
+  }
+
+  #begin(last: TermNote, until: number): void {
+    const { epochs, lastTerms, isFallback } = this.#owner;
+    epochs.learn(last.epoch);
+    const epoch = (this.#epoch = epochs.next());
+    this.#state = "holding";
+    this.#challenge = this.#left = undefined;
+    // Before the app's code, which may block or crash the tab.
+    lastTerms.store({ key: this.#key, epoch });
+    this.#owner.announce({ key: this.#key, epoch });
+    const state = toUtf8(last.state);
+    this.lead.grant(
+      { epoch: isFallback ? FALLBACK_EPOCH : epoch, state, idle: false },
+      until,
+    );
+  }
+
+  #hold(rivals: Candidate[], { until }: Reading): void {
+    const { lead } = this;
+    const score = this.#score;
+    if (
+      score == undefined ||
+      rivals.some((one) => one.readyFor == this.#epoch && one.score! > score)
+    ) {
+      const reason =
+        score == undefined ? "it has no work" : "a better tab takes over";
+      this.#state = "yielding";
+      void lead.revoke({ epoch: lead.held, deadline_ms: YIELD_MS, reason });
+    } else {
+      // No other tab has led, so a lapse that the app hasn't noticed ends nothing.
+      lead.until = until;
+      lead.renew(until);
+    }
+  }
+
+  // --- for its Lead ---
+
+  get hasWork(): boolean {
+    return this.lead.hasWork;
+  }
+
+  get holds(): boolean {
+    return !!this.#epoch;
+  }
+
+  ask({ ready, resign, yielded }: Ask): Promise<void> {
+    const ended = resign ?? yielded;
+    const epoch = this.#epoch;
+    if (ready?.accept && this.#challenge) {
+      this.#challenge.state = "ready";
+    }
+    if (resign) {
+      this.#cooldownEnd = performance.now() + COOLDOWN_MS;
+    }
+    if (epoch && ended?.epoch == this.lead.epoch) {
+      this.#reset("it has yielded");
+      this.#keep(epoch, ended.state);
+      if (this.#left) {
+        this.#owner.announce(this.#left);
+      }
+    }
+    return this.#owner.refresh();
+  }
+
+  changed(why: string): void {
+    this.#owner.changed(why);
+  }
+
+  report(): void {
+    void this.#owner.refresh();
+  }
+
+  rested(): void {
+    this.report();
+  }
+
+  failed(error: unknown): void {
+    this.#owner.failed(error);
+  }
+
+  leeway(): number {
+    return LEEWAY_MS;
+  }
+}

@@ -1,0 +1,354 @@
+/* A table with a row for each tab, kept in the names of Web Locks. A tab writes
+ * only its own row, and query() reads all rows at one instant. The channel only
+ * tells tabs when to read. ADR 63 has the argument why terms can't overlap.
+ *
+ *    NAME life ID                    exclusive; others wait for it to notice a crash
+ *    NAME row ID VERSION I N TEXT    shared; part I of the N parts of a row's JSON
+ *    NAME will ID                    shared among the others; ID breaks it to
+ *                                    announce a goodbye, which may come after its end
+ *
+ * A lock counts only in that mode, so a waiter or thief never passes for its owner. */
+import { parseJson, randomName } from "../bytes.js";
+import { clock } from "../tab/clock.js";
+import type { Epochs } from "./epochs.js";
+import { breakLock, Hold, platform, type Channel } from "./platform.js";
+import {
+  EVICT_MS,
+  RENEW_MS,
+  RIGHT_MS,
+  STATE_WAIT_MS,
+  type Entry,
+  type Post,
+  type Row,
+} from "./protocol.js";
+
+/* WebKit refuses names of over 1,024 UTF-16 units. */
+const PARTS = /.{1,450}/gsu;
+
+/** This tab's row, as found at the same instant as `Table.others`. */
+export interface Reading {
+  own?: Row;
+  /** No tab can evict that row before this time of clock(). */
+  until: number;
+  /** The tab has been without a row at some time since the last reading. */
+  wasEvicted: boolean;
+}
+
+export interface TableOwner {
+  readonly epochs: Epochs;
+  /** undefined: the tab only reads, and holds no lock. */
+  entry(): Entry | undefined;
+  /** Without a reading, a tab has just ended. */
+  decide(reading?: Reading): void;
+  receive(post: Post, from: string): void;
+  /** The table is of no more use. Without an error, a new one may work. */
+  broken(error?: unknown): void;
+}
+
+interface Written {
+  version: number;
+  text: string;
+  highest: number;
+  at: number;
+  holds: Hold[];
+}
+
+interface Contents {
+  alive: Set<string>;
+  wills: Set<string>;
+  /** In the order of their versions, each with one of its locks. */
+  rows: (Row & { lock: string })[];
+}
+
+function parse(table: string, { held = [] }: LockManagerSnapshot): Contents {
+  const found: Contents = { alive: new Set(), wills: new Set(), rows: [] };
+  const texts: Record<string, string[]> = {};
+  for (const { name: lock = "", mode } of held) {
+    const [name, kind, id, version, at, count, ...words] = lock.split(" ");
+    if (name != table || (mode == "exclusive") != (kind == "life")) {
+      continue;
+    }
+    if (kind == "life") {
+      found.alive.add(id);
+    } else if (kind == "will") {
+      found.wills.add(id);
+    } else if (kind == "row") {
+      const parts = (texts[`${id} ${version}`] ??= []);
+      parts[+at] = words.join(" ");
+      if (Object.keys(parts).length == +count) {
+        const row = parseJson(parts.join("")) as Row;
+        found.rows.push({ ...row, id, version: +version, lock });
+      }
+    }
+  }
+  found.rows = found.rows
+    .filter(({ id }) => found.alive.has(id))
+    .sort((a, b) => a.version - b.version);
+  return found;
+}
+
+const hasClaim = ({ roles }: Entry): boolean =>
+  Object.values(roles).some((role) => role?.claims);
+
+export class Table {
+  readonly id = Date.now().toString(36) + randomName();
+  /** The newest row of each other tab, in the order of their ids. */
+  others: Row[] = [];
+  readonly #name: string;
+  readonly #owner: TableOwner;
+  readonly #locks = platform().locks;
+  readonly #channel: Channel;
+  #contents?: Contents;
+  #life?: Hold;
+  #written?: Written;
+  /** The holds of all of its rows, also of one that is being written. */
+  readonly #holds = new Set<Hold>();
+  #version = 0;
+  /** When each tab's newest version was first seen, by performance.now(). */
+  readonly #seen = new Map<string, { version: number; at: number }>();
+  readonly #watches = new Map<string, { life: Hold; will?: Hold }>();
+  /** Tabs that have said goodbye, while their locks linger. */
+  readonly #departed = new Set<string>();
+  /** Ended tabs whose goodbye is on its way, with the end of the wait. */
+  readonly #awaited = new Map<string, number>();
+  #lastSync = Promise.resolve();
+  #isQueued = false;
+  #isClosed = false;
+
+  constructor(name: string, owner: TableOwner) {
+    this.#name = name;
+    this.#owner = owner;
+    this.#channel = platform().channel(name);
+    this.#channel.onmessage = ({ data }: { data: [string, Post] }) =>
+      this.#receive(...data);
+  }
+
+  /** Until this time of performance.now(), a goodbye may still bring a state. */
+  get goodbyesDue(): number {
+    return Math.max(0, ...this.#awaited.values());
+  }
+
+  /** Also true for an evicted tab. */
+  isAlive(id: string): boolean {
+    return id == this.id || !!this.#contents?.alive.has(id);
+  }
+
+  post(post: Post): void {
+    if (!this.#isClosed) {
+      this.#channel.postMessage([this.id, post]);
+    }
+  }
+
+  /** Writes this tab's row if that's due, reads the table, and lets the owner decide. */
+  sync(): Promise<void> {
+    if (!this.#isQueued) {
+      this.#isQueued = true;
+      this.#lastSync = this.#lastSync
+        .then(() => {
+          this.#isQueued = false;
+          return this.#isClosed ? undefined : this.#step();
+        })
+        .catch((error) => void (this.#isClosed || this.#owner.broken(error)));
+    }
+    return this.#lastSync;
+  }
+
+  /** The time of performance.now() at which the row's right is certainly over. */
+  expiryOf({ id }: Row): number {
+    return this.#seen.get(id)!.at + EVICT_MS;
+  }
+
+  /** Only after expiryOf(). A row that the tab has written since then stays. */
+  evict({ id }: Row): void {
+    for (const row of this.#contents!.rows.filter((row) => row.id == id)) {
+      void breakLock(this.#locks, row.lock).then(() => this.sync());
+    }
+  }
+
+  announceGoodbye(): void {
+    void breakLock(this.#locks, `${this.#name} will ${this.id}`);
+  }
+
+  /** The tab's terms must have ended. */
+  close(goodbye: Post): void {
+    if (this.#life) {
+      this.post(goodbye);
+    }
+    this.#isClosed = true;
+    // A message would evict the page from the back-forward cache.
+    this.#channel.close();
+    this.#life?.release();
+    this.#holds.forEach((hold) => hold.release());
+    this.#watches.forEach((_, id) => this.#unwatch(id));
+  }
+
+  #receive(from: string, post: Post): void {
+    if (post.version) {
+      this.#see(from, post.version);
+    }
+    this.#owner.receive(post, from);
+    if (post.goodbye) {
+      this.#departed.add(from);
+      this.#awaited.delete(from);
+      this.#unwatch(from);
+      this.#ended(from);
+    } else if (post.changed) {
+      void this.sync();
+    }
+  }
+
+  #see(id: string, version: number): void {
+    if (version > (this.#seen.get(id)?.version ?? 0)) {
+      this.#seen.set(id, { version, at: performance.now() });
+    }
+  }
+
+  /** A successor claims at once, which saves it one reading. */
+  #ended(id: string): void {
+    if (this.#contents && !this.#isClosed) {
+      this.others = this.others.filter((row) => row.id != id);
+      this.#owner.decide();
+    }
+    void this.sync();
+  }
+
+  #hold(name: string, mode: LockMode): Hold {
+    return new Hold(
+      this.#locks,
+      `${this.#name} ${name}`,
+      mode,
+      () => void this.sync(),
+    );
+  }
+
+  #isDue(entry: Entry): boolean {
+    const last = this.#written;
+    return (
+      last?.text != JSON.stringify(entry) ||
+      last.highest != this.#owner.epochs.highest ||
+      (hasClaim(entry) && clock() > last.at + RENEW_MS / 2)
+    );
+  }
+
+  #write(entry: Entry): Written {
+    const { highest } = this.#owner.epochs;
+    const at = clock();
+    const version = ++this.#version;
+    const parts = JSON.stringify({ ...entry, highest }).match(PARTS)!;
+    this.#life ??= this.#hold(`life ${this.id}`, "exclusive");
+    const holds = parts.map((part, i) =>
+      this.#hold(
+        `row ${this.id} ${version} ${i} ${parts.length} ${part}`,
+        "shared",
+      ),
+    );
+    holds.forEach((hold) => this.#holds.add(hold));
+    return { version, text: JSON.stringify(entry), highest, at, holds };
+  }
+
+  async #step(): Promise<void> {
+    const owner = this.#owner;
+    const entry = owner.entry();
+    const last = this.#written;
+    const next = entry && this.#isDue(entry) ? this.#write(entry) : last;
+    let contents = parse(this.#name, await this.#locks.query());
+    const find = (written?: Written) =>
+      contents.rows.find(
+        (row) => row.id == this.id && row.version == written?.version,
+      );
+    if (next && !find(next)) {
+      // The query may have overtaken the requests.
+      await Promise.all([this.#life!, ...next.holds].map((one) => one.granted));
+      contents = parse(this.#name, await this.#locks.query());
+    }
+    if (this.#isClosed) {
+      return;
+    }
+    if (next && !contents.alive.has(this.id)) {
+      return owner.broken();
+    }
+    const own = find(next);
+    const wasEvicted = !own || !find(last);
+    this.#keepOnly(own && next);
+    if (own && next != last) {
+      this.post({
+        version: own.version,
+        changed: wasEvicted || next!.text != last!.text,
+      });
+    }
+    this.#take(contents);
+    owner.decide({ own, until: own ? next!.at + RIGHT_MS : 0, wasEvicted });
+    const decided = owner.entry();
+    if (decided && this.#isDue(decided)) {
+      void this.sync();
+    }
+  }
+
+  #keepOnly(written?: Written): void {
+    this.#written = written;
+    for (const hold of this.#holds) {
+      if (!written?.holds.includes(hold)) {
+        this.#holds.delete(hold);
+        hold.release();
+      }
+    }
+  }
+
+  #take(contents: Contents): void {
+    const { alive, wills, rows } = (this.#contents = contents);
+    const now = performance.now();
+    const newest = new Map<string, Row>();
+    for (const row of rows) {
+      this.#owner.epochs.learn(row.highest);
+      if (row.id != this.id && !this.#departed.has(row.id)) {
+        this.#see(row.id, row.version);
+        newest.set(row.id, row);
+      }
+    }
+    this.others = [...newest.keys()].sort().map((id) => newest.get(id)!);
+    this.#awaited.forEach((due, id) => due < now && this.#awaited.delete(id));
+    for (const id of [...this.#seen.keys(), ...this.#departed]) {
+      if (!alive.has(id)) {
+        const will = this.#watches.get(id)?.will?.state;
+        if (will == "stolen" || (will == "held" && !wills.has(id))) {
+          this.#awaited.set(id, now + STATE_WAIT_MS);
+        }
+        this.#unwatch(id);
+        this.#seen.delete(id);
+        this.#departed.delete(id);
+      }
+    }
+    // If all tabs watched each other, each query would list n² requests.
+    const neighbour =
+      this.others.find(({ id }) => id > this.id) ?? this.others[0];
+    this.others
+      .filter((row) => row == neighbour || hasClaim(row))
+      .forEach((row) => this.#watch(row));
+  }
+
+  #watch(row: Row): void {
+    const { id } = row;
+    let watch = this.#watches.get(id);
+    if (!watch) {
+      watch = { life: this.#hold(`life ${id}`, "shared") };
+      this.#watches.set(id, watch);
+      const ended = () => {
+        if (this.others.some((other) => other.id == id && !hasClaim(other))) {
+          this.post({ changed: true });
+        }
+        this.#ended(id);
+      };
+      watch.life.granted.then(ended, () => undefined);
+    }
+    if (this.#life && hasClaim(row)) {
+      watch.will ??= this.#hold(`will ${id}`, "shared");
+    }
+  }
+
+  #unwatch(id: string): void {
+    const watch = this.#watches.get(id);
+    this.#watches.delete(id);
+    watch?.life.release();
+    watch?.will?.release();
+  }
+}

@@ -1,0 +1,498 @@
+/* One client among the tabs of its browser: its local roles, and its view of the
+ * others. It joins the table (table.ts) while its page is awake, lets each role
+ * decide after each reading (role.ts), and has one timer for all of them. */
+import { digest } from "../bytes.js";
+import { isWebKit } from "../engine.js";
+import { BatonError, failure } from "../errors.js";
+import { Alarm } from "../lead/alarm.js";
+import type { Run } from "../lead/job.js";
+import { isRoleName } from "../lead/names.js";
+import { clock } from "../tab/clock.js";
+import { follow, hidden } from "../tab/lifecycle.js";
+import type {
+  Capabilities,
+  Handler,
+  Leader,
+  Message,
+  Options,
+  RequestOptions,
+  RoleOptions,
+  RoleTerm,
+  Scope,
+  SendOptions,
+  Target,
+} from "../types.js";
+import { UNSUPPORTED } from "../wire/wire.js";
+import { Epochs } from "./epochs.js";
+import { LastTerms } from "./last-terms.js";
+import { Mailbox } from "./mailbox.js";
+import { platform } from "./platform.js";
+import {
+  RENEW_MS,
+  type Entry,
+  type Post,
+  type Presence,
+  type RoleKey,
+  type Row,
+  type TermNote,
+} from "./protocol.js";
+import {
+  candidatesOf,
+  isBetter,
+  nameOf,
+  Role,
+  type Candidate,
+  type RoleOwner,
+} from "./role.js";
+import { Table, type Reading, type TableOwner } from "./table.js";
+
+export const NEEDS_LOCKS = "a local election needs Web Locks, which need HTTPS";
+
+export interface LocalOwner {
+  readonly options: Options;
+  readonly device: string;
+  readonly tab: string;
+  readonly closed: AbortSignal;
+  failed(error: unknown): void;
+  /** Adds a line to the log. */
+  changed(why: string): void;
+  showLeader?(leader: Leader): void;
+  /** The result of tabs() has changed. */
+  showTabs?(): void;
+  deliver?(message: Message): void;
+  /** The newest handler of the tab's respond(). */
+  handler?(): Handler | undefined;
+  /** Gets the values of the other tabs' broadcast(). */
+  hear?(value: never): void;
+}
+
+/**
+ * "alone": the client has no URL. "connected": it has one, and knows only the
+ * device's roles. "fallback": the separate election for the option `local`.
+ */
+export type LocalKind = "alone" | "connected" | "fallback";
+
+export interface LocalChanges extends Pick<
+  Capabilities,
+  "priority" | "visible"
+> {
+  features?: string[];
+  /** Any JSON value, for the other tabs' tabs(). */
+  info?: unknown;
+}
+
+export class LocalTabs implements TableOwner, RoleOwner {
+  /** Resolves after the first reading of the table. */
+  readonly ready: Promise<void>;
+  readonly owner: LocalOwner;
+  readonly isAlone: boolean;
+  readonly isFallback: boolean;
+  readonly epochs = new Epochs();
+  readonly lastTerms: LastTerms;
+  /** Absent while the page is frozen, and after close. */
+  table?: Table;
+  readonly #name: string;
+  readonly #roles = new Map<RoleKey, Role>();
+  readonly #mailbox = new Mailbox(this);
+  readonly #settings: LocalChanges;
+  #hasRow: boolean;
+  /** Why this page can't elect. */
+  #refusal = platform().isShared ? "" : NEEDS_LOCKS;
+  readonly #alarm = new Alarm(() => this.#tick());
+  #timer?: ReturnType<typeof setTimeout>;
+  /** By clock(). */
+  #timerDue = Infinity;
+  readonly #shownLeaders = new Map<RoleKey, string>();
+  #shownTabs = "";
+
+  constructor(owner: LocalOwner, kind: LocalKind) {
+    const { options, closed } = owner;
+    const { scope = "", device = "", capabilities, features } = options;
+    this.owner = owner;
+    this.#hasRow = this.isAlone = kind == "alone";
+    this.isFallback = kind == "fallback";
+    const names =
+      typeof scope == "string" ? scope : Object.entries(scope ?? {}).sort();
+    this.#name = `baton-local/${digest(JSON.stringify([names, device]))}`;
+    this.lastTerms = new LastTerms(this.#name, !options.encrypt);
+    this.#settings = { ...capabilities, features };
+    const life = {
+      leave: (frozen: boolean) =>
+        this.#leave(frozen ? "the page freezes" : "the page closes"),
+      // WebKit drops the lock requests of a page that is closing.
+      warn: () => isWebKit() && this.#hasState && this.table?.announceGoodbye(),
+      restored: () => void this.#join(),
+      wake: () => void this.#join(),
+      seen: () => void this.refresh(),
+    };
+    follow(life, options.lifecycle?.resignOnFreeze != false, closed);
+    closed.addEventListener("abort", () => {
+      this.#leave("the client is closed");
+      this.#roles.forEach((role) => role.close());
+    });
+    this.ready = this.#join();
+  }
+
+  // --- for the client ---
+
+  lead(name: string, run: Run, options: RoleOptions = {}): () => void {
+    if (this.#refusal) {
+      queueMicrotask(() => this.failed(failure(UNSUPPORTED, this.#refusal)));
+      return () => {};
+    }
+    const key: RoleKey = `${(isRoleName(name) && options.per) || "user"}/${name}`;
+    const role = this.#roles.get(key) ?? new Role(key, this);
+    this.#roles.set(key, role);
+    this.#hasRow = true;
+    return role.add(run, options);
+  }
+
+  async resign(
+    name: string,
+    { reason, to }: { reason?: string; to?: string } = {},
+  ): Promise<void> {
+    const lead = [...this.#roles.values()].find(
+      ({ lead }) => lead.scope == name && lead.held,
+    )?.lead;
+    if (lead && to && to != "backup") {
+      throw new BatonError(
+        "CONFLICT",
+        `"${name}" can't pass to another device: this browser elects it`,
+      );
+    }
+    await lead?.resign(reason);
+  }
+
+  /** A field that is undefined stays as it is. */
+  update(changes: LocalChanges): void {
+    const given = Object.entries(changes).filter(
+      ([, value]) => value !== undefined,
+    );
+    Object.assign(this.#settings, Object.fromEntries(given));
+    this.#roles.forEach((role) => role.checkConditions());
+    void this.refresh();
+  }
+
+  /** Resolves when the tab has written its changes, and has read the table again. */
+  async refresh(): Promise<void> {
+    await this.table?.sync();
+  }
+
+  /** True if any tab has called lead() for it. */
+  hasDeviceRole(name: string): boolean {
+    return candidatesOf(this.rows, `device/${name}`).length > 0;
+  }
+
+  leaders(): Leader[] {
+    const { rows } = this;
+    return this.#keysOf(rows).map((key) => this.#leaderOf(key, rows));
+  }
+
+  roles(): Record<string, string> {
+    return this.#byName(({ lead, candidacy }, key) => {
+      if (lead.leads || candidacy?.score == undefined) {
+        return lead.leads ? "leader" : "observer";
+      }
+      return this.backupOf(key)?.row.id == this.table?.id
+        ? "backup"
+        : "candidate";
+    });
+  }
+
+  rights(): Record<string, number> {
+    return this.#byName(({ lead }) =>
+      lead.leads ? Math.max(lead.until - clock(), 0) : 0,
+    );
+  }
+
+  /** The clients without a URL, the oldest first. */
+  tabs(): Presence[] {
+    return this.rows
+      .filter(({ isAlone }) => isAlone)
+      .map(({ tab, visible, features, info }) => ({
+        tab,
+        visible,
+        features,
+        info,
+      }));
+  }
+
+  /** Resolves with the message's id. */
+  send(
+    to: Target,
+    data: unknown,
+    how: RoleTerm | SendOptions = {},
+  ): Promise<string> {
+    return this.#mailbox.send(to, data, "epoch" in how ? { term: how } : how);
+  }
+
+  request(
+    to: Target,
+    data: unknown,
+    options: RequestOptions = {},
+  ): Promise<unknown> {
+    return this.#mailbox.request(to, data, options);
+  }
+
+  /** Passes a cloneable value to the other clients without a URL. */
+  broadcast(broadcast: object): void {
+    this.table?.post({ broadcast });
+  }
+
+  /** From term.respond(), while this tab holds that role of the device. */
+  handlerOf(name: string): Handler | undefined {
+    return this.roleOf(`device/${name}`)?.lead.handler;
+  }
+
+  /** Erases the states that terms have left, and leaves no more. */
+  forget(): void {
+    this.lastTerms.forget();
+  }
+
+  // --- for the mailbox ---
+
+  /** Of all tabs, the oldest first. This tab's own may not be written yet. */
+  get rows(): Row[] {
+    const { id = "", others = [] } = this.table ?? {};
+    const entry = this.entry();
+    const own = entry ? [{ ...entry, id, version: 0, highest: 0 }] : [];
+    return [...others, ...own].sort((a, b) => (a.id < b.id ? -1 : 1));
+  }
+
+  roleOf(key: RoleKey): Role | undefined {
+    return this.#roles.get(key);
+  }
+
+  holderOf(key: RoleKey, rows = this.rows): Candidate | undefined {
+    const leads = this.roleOf(key)?.lead.leads;
+    // An evicted tab writes its old term once more before it knows.
+    const newest = this.lastTerms.get(key).epoch;
+    return candidatesOf(rows, key).find(({ epoch = -1, row }) =>
+      row.id == this.table?.id ? leads : epoch >= newest,
+    );
+  }
+
+  backupOf(key: RoleKey): Candidate | undefined {
+    return candidatesOf(this.rows, key)
+      .filter(({ score, claims }) => score != undefined && !claims)
+      .sort((a, b) => (isBetter(a, b.score, b.row.id) ? -1 : 1))[0];
+  }
+
+  // --- for the roles ---
+
+  /** The priority decides, and among equals the visibility. */
+  scoreOf({ feature, priority }: RoleOptions): number | undefined {
+    const settings = this.#settings;
+    if (
+      this.owner.options.eligible?.tab == false ||
+      (feature && !settings.features?.includes(feature))
+    ) {
+      return undefined;
+    }
+    const rank = Math.round(priority ?? settings.priority ?? 0) || 0;
+    return 2 * Math.max(-100, Math.min(rank, 100)) + +this.#isVisible;
+  }
+
+  announce(note: TermNote): void {
+    this.table?.post({ terms: [note] });
+  }
+
+  changed(why: string): void {
+    this.owner.changed(why);
+    queueMicrotask(() => this.#show());
+  }
+
+  failed(error: unknown): void {
+    this.owner.failed(error);
+  }
+
+  // --- for the table ---
+
+  entry(): Entry | undefined {
+    if (!this.#hasRow) {
+      return undefined;
+    }
+    const { features = [], info } = this.#settings;
+    const roles: Entry["roles"] = {};
+    this.#roles.forEach((role, key) => (roles[key] = role.candidacy));
+    return {
+      tab: this.owner.tab,
+      visible: this.#isVisible,
+      features,
+      info,
+      isAlone: this.isAlone,
+      roles,
+    };
+  }
+
+  decide(reading?: Reading): void {
+    const table = this.table!;
+    let due = Infinity;
+    for (const [key, role] of this.#roles) {
+      due = Math.min(due, role.decide(table, reading));
+      if (table != this.table) {
+        return; // the app's code has closed the client
+      }
+      if (!role.candidacy) {
+        this.#roles.delete(key);
+      }
+    }
+    this.#setTimer(due - performance.now());
+    this.#show();
+    this.#mailbox.retry();
+  }
+
+  receive({ terms, goodbye, mail, broadcast }: Post, from: string): void {
+    for (const note of terms ?? []) {
+      this.epochs.learn(note.epoch);
+      if (this.lastTerms.learn(note)) {
+        void this.refresh();
+      }
+    }
+    if (goodbye) {
+      this.#mailbox.takeGoodbye(from, goodbye);
+    } else if (mail) {
+      this.#mailbox.receive(mail, from);
+    } else if (broadcast && this.isAlone) {
+      this.owner.hear?.(broadcast as never);
+    }
+  }
+
+  broken(error?: unknown): void {
+    this.#leave("the browser has taken its locks");
+    if (!error) {
+      void this.#join();
+      return;
+    }
+    this.#refusal = `the browser refuses Web Locks: ${String(error)}`;
+    if (this.#roles.size) {
+      this.failed(failure(UNSUPPORTED, this.#refusal));
+    }
+  }
+
+  // --- the page's life ---
+
+  get #isVisible(): boolean {
+    const { visible = "auto" } = this.#settings;
+    return visible == "auto" ? !!globalThis.document && !hidden() : !!visible;
+  }
+
+  get #hasState(): boolean {
+    return [...this.#roles.values()].some(
+      ({ holds, lead }) => holds && lead.state !== undefined,
+    );
+  }
+
+  #join(): Promise<void> {
+    try {
+      if (!this.owner.closed.aborted) {
+        this.table ??= new Table(this.#name, this);
+      }
+    } catch (error) {
+      this.broken(error); // Firefox refuses a channel if storage is forbidden
+    }
+    return this.refresh();
+  }
+
+  #leave(why: string): void {
+    const { table } = this;
+    if (table) {
+      // The app's listeners for the abort may still send.
+      const terms = [...this.#roles.values()].flatMap(
+        (role) => role.leave(why) ?? [],
+      );
+      if (terms.length) {
+        table.announceGoodbye();
+      }
+      this.table = undefined;
+      table.close({ terms, goodbye: this.#mailbox.leave() });
+      this.#setTimer(Infinity);
+    }
+  }
+
+  #setTimer(wantedMs: number): void {
+    const ends = [...this.#roles.values()].map(({ lead }) =>
+      lead.leads ? lead.until - clock() : 0,
+    );
+    const ms = Math.ceil(
+      Math.max(Math.min(wantedMs, ...ends.filter((end) => end > 0)), 1),
+    );
+    clearTimeout(this.#timer);
+    this.#timerDue = clock() + ms;
+    if (ms < Infinity) {
+      this.#timer = setTimeout(() => this.#tick(), ms);
+      if (hidden()) {
+        this.#alarm.set(ms);
+      }
+    }
+  }
+
+  #tick(): void {
+    const { table } = this;
+    // After a pause, a term without a rival may wait for the next reading.
+    const wasPaused = clock() > this.#timerDue + RENEW_MS;
+    for (const [key, { lead }] of this.#roles) {
+      if (!wasPaused || candidatesOf(table?.others ?? [], key).length) {
+        lead.check();
+      }
+    }
+    // The terms must also end if that reading never comes.
+    const leads = [...this.#roles.values()].some(({ lead }) => lead.leads);
+    this.#setTimer(leads ? RENEW_MS : Infinity);
+    void this.refresh();
+  }
+
+  // --- the view ---
+
+  #keysOf(rows: Row[]): RoleKey[] {
+    const keys = new Set(
+      rows.flatMap(({ roles }) => Object.keys(roles) as RoleKey[]),
+    );
+    return [...keys].filter((key) => this.isAlone || key.startsWith("device/"));
+  }
+
+  #byName<T>(of: (role: Role, key: RoleKey) => T): Record<string, T> {
+    return Object.fromEntries(
+      [...this.#roles].map(([key, role]) => [nameOf(key), of(role, key)]),
+    );
+  }
+
+  #leaderOf(key: RoleKey, rows: Row[]): Leader {
+    const name = nameOf(key);
+    const holder = this.holderOf(key, rows);
+    const [device, tab] = holder
+      ? [this.owner.device, holder.row.tab]
+      : ["", ""];
+    return {
+      scope: name as Scope,
+      ...(isRoleName(name) && { role: name, per: key.split("/")[0] as Scope }),
+      holder: tab && `${device}/${tab}`,
+      device,
+      tab,
+      epoch: holder?.epoch ?? 0,
+      isMe: !!this.roleOf(key)?.lead.leads,
+    };
+  }
+
+  #show(): void {
+    const { rows } = this;
+    const shown = this.#shownLeaders;
+    for (const key of new Set([...shown.keys(), ...this.#keysOf(rows)])) {
+      const leader = this.#leaderOf(key, rows);
+      const text = leader.epoch ? JSON.stringify(leader) : undefined;
+      if (text != shown.get(key)) {
+        if (text) {
+          shown.set(key, text);
+        } else {
+          shown.delete(key);
+        }
+        this.owner.showLeader?.(leader);
+      }
+    }
+    const tabs = JSON.stringify(this.tabs());
+    if (tabs != this.#shownTabs) {
+      this.#shownTabs = tabs;
+      this.owner.showTabs?.();
+    }
+  }
+}
