@@ -10,8 +10,6 @@
 #include "proto/text/utf8.h"
 
 #define HASH_BYTES 16
-/* A relay takes 128 bytes, with the number: "/255". */
-#define POOL_BYTES_MAX (NAME_BYTES_MAX - 4)
 
 _Static_assert(sizeof SLOT_GROUP_PREFIX + 2 * (size_t)HASH_BYTES ==
                    BATON_SLOT_GROUP_BYTES,
@@ -35,7 +33,7 @@ const char *slot_names_fault(const struct baton_pool *pool)
     }
     if (pool->name != NULL &&
         (pool->name[0] == '\0' ||
-         !utf8_is_text(codec_text(pool->name), POOL_BYTES_MAX))) {
+         !utf8_is_text(codec_text(pool->name), SLOT_POOL_BYTES_MAX))) {
         return "a pool's name must be 1 to 124 bytes of UTF-8 without control "
                "characters";
     }
@@ -86,7 +84,8 @@ const char *slot_names_role_fault(const char *name)
                    "backup";
         }
     }
-    if (name[0] == '\0' || !utf8_is_text(codec_text(name), POOL_BYTES_MAX)) {
+    if (name[0] == '\0' ||
+        !utf8_is_text(codec_text(name), SLOT_POOL_BYTES_MAX)) {
         return "a role's name must be 1 to 124 bytes of UTF-8 without control "
                "characters";
     }

@@ -8,6 +8,8 @@
 
 #define SLOT_GROUP_PREFIX "#slot-"
 #define SLOT_POOL_DEFAULT "slots"
+/* A relay takes 128 bytes, with the number: "/255". */
+#define SLOT_POOL_BYTES_MAX (NAME_BYTES_MAX - 4)
 
 /* Returns what is wrong with the pool's names, as a sentence; NULL: nothing. */
 const char *slot_names_fault(const struct baton_pool *pool);

@@ -38,12 +38,20 @@ static void convert_name(char **at, struct arena *a)
     *at = (char *)(uintptr_t)canonical(*at, canon_name, NAME_BYTES_MAX, a);
 }
 
+/* A slot or role may be any text; only equivalent characters are unified. */
+static void convert_slot(char **at, struct arena *a)
+{
+    *at = (char *)(uintptr_t)canonical(*at, canon_text, NAME_BYTES_MAX, a);
+}
+
 /* --- from browsers -------------------------------------------------------- */
 
 static void convert_send(Pb__TabSend *s, struct arena *a)
 {
     convert_name(&s->device, a);
     convert_name(&s->name, a);
+    convert_slot(&s->role, a);
+    convert_slot(&s->term_slot, a);
     for (size_t i = 0; i < s->n_had; i++) {
         convert_name(&s->had[i], a);
     }
@@ -52,8 +60,7 @@ static void convert_send(Pb__TabSend *s, struct arena *a)
 static void convert_open_tab(Pb__TabOpen *o, struct arena *a)
 {
     convert_name(&o->name, a);
-    o->slot =
-        (char *)(uintptr_t)canonical(o->slot, canon_text, NAME_BYTES_MAX, a);
+    convert_slot(&o->slot, a);
 }
 
 /* The hello's own device name stays as it is: the hub converts that name,
@@ -89,6 +96,9 @@ void canonical_names_frame(Pb__TabFrame *frame, struct arena *a)
         break;
     case PB__TAB_FRAME__OP_SEND:
         convert_send(frame->send, a);
+        break;
+    case PB__TAB_FRAME__OP_PUT:
+        convert_slot(&frame->put->term_slot, a);
         break;
     case PB__TAB_FRAME__OP_CLAIM:
         /* A key may be any text; only equivalent characters are unified. */
@@ -191,6 +201,8 @@ void canonical_names_event(struct baton_event *e, ProtobufCMessage *m,
         convert_session((Pb__SessionInfo *)m, a);
     } else if (m->descriptor == &pb__leader_result__descriptor) {
         convert_leader((Pb__LeaderResult *)m, a);
+    } else if (m->descriptor == &pb__role_holder__descriptor) {
+        convert_name(&((Pb__RoleHolder *)m)->group, a);
     } else if (m->descriptor == &pb__group_mark__descriptor) {
         convert_mark((Pb__GroupMark *)m, a);
     }

@@ -189,6 +189,7 @@ static enum baton_status open_session(struct baton *b,
         .observer = request->observer,
     };
     const struct ops_opening more = {.parent = request->parent,
+                                     .contender = request->contender,
                                      .parent_namespace =
                                          request->parent_namespace,
                                      .device_key = request->device_key};

@@ -261,6 +261,7 @@ void hub_event(struct hub *h, const struct baton_event *e,
         break;
     case BATON_WATCH_SESSION:
     case BATON_WATCH_SCOPE:
+    case BATON_WATCH_ROLE:
     case BATON_WATCH_SYNCED:
     case BATON_WATCH_RESET:
     case BATON_WATCH_EVENT:
@@ -280,7 +281,6 @@ void hub_event(struct hub *h, const struct baton_event *e,
         break;
     /* Pings already tell tabs how long they may lead. */
     case BATON_ENDING:
-    case BATON_WATCH_ROLE:
         break;
     }
 }

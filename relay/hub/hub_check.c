@@ -24,7 +24,7 @@ static void check_tab(const struct hub *h, const struct tab *t)
     }
     /* A contender, the session by which a page competes for a slot, leads only
      * at the device's level. */
-    ASSERT_IMPLIES(t->is_contender, t->lead[HUB_GROUP].epoch == 0);
+    ASSERT_IMPLIES(tab_is_contender(t), t->lead[HUB_GROUP].epoch == 0);
     /* A tab that gives up its device has stopped leading its group. */
     ASSERT_IMPLIES(t->lead[HUB_DEVICE].given_up, !t->lead[HUB_GROUP].announced);
     ASSERT_IMPLIES(tab_is_attached(&t->state), t->state.session != 0);
@@ -76,8 +76,9 @@ static uint32_t check_conn(const struct hub *h, const struct browser_conn *c)
     uint32_t contenders_n = 0;
     for (const struct tab *t = c->tabs; t != NULL; t = t->conn_next) {
         /* Only a contender belongs to another device than its connection. */
-        ASSERT(t->conn == c && (t->device == c->device) == !t->is_contender);
-        contenders_n += t->is_contender;
+        ASSERT(t->conn == c &&
+               (t->device == c->device) == !tab_is_contender(t));
+        contenders_n += tab_is_contender(t);
         n++;
     }
     ASSERT(n == c->tabs_n);

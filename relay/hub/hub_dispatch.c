@@ -108,6 +108,9 @@ static void fill_session_call(struct hub *h, struct pending_call *c,
     out->observer = t->capabilities.observer;
     switch (c->type) {
     case HUB_OPEN:
+        if (tab_is_contender(t) && t->contender->real.pool[0] != '\0') {
+            out->contender = &t->contender->real;
+        }
         fill_capabilities(h, c, t->capabilities.known, out);
         t->capabilities.features_changed = t->capabilities.features != NULL;
         break;

@@ -110,8 +110,8 @@ struct hub_device {
     struct activity_order activity_order;
     struct activity_stamp activity_stamp;
     /* If the group serves a slot (a named election, TabOpen.slot) or is a room,
-     * this names the user's own group, so that erasing the user also ends these
-     * sessions. Owned; else NULL. */
+     * this names the slot's user or room, or the member's own group. Erasing
+     * that group also ends these sessions. Owned; else NULL. */
     char *parent;
     /* True if the last tab left because the browser froze it. */
     bool frozen;

@@ -9,6 +9,7 @@
 #include "relay/hub/hub_queue.h"
 #include "relay/hub/hub_state.h"
 #include "relay/hub/sessions/hub_capabilities.h"
+#include "relay/hub/sessions/hub_slot.h"
 
 /* --- hub_conn.c ----------------------------------------------------------- */
 /* Creates a connection. `member` is NULL for a browser's real connection. A

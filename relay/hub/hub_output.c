@@ -84,6 +84,9 @@ static struct packet *respell(struct hub *h, const struct browser_conn *c,
         for (size_t i = 0; i < f->view->n_devices; i++) {
             respell_name(&f->view->devices[i]->device, c);
         }
+        for (size_t i = 0; i < f->view->n_roles; i++) {
+            respell_name(&f->view->roles[i]->device, c);
+        }
         if (f->view->leader != NULL) {
             respell_name(&f->view->leader->device, c);
             respell_name(&f->view->leader->backup_device, c);

@@ -13,7 +13,7 @@
  * cluster's events about a set of groups. It is named by the tag of the
  * HUB_WATCH that started it. */
 enum hub_call_type {
-    HUB_OPEN = 1, /* tab, secret, capabilities, observer, parent */
+    HUB_OPEN = 1, /* tab, secret, capabilities, observer, parent, contender */
     HUB_ATTACH,   /* session, secret, attachment, reopens, to_close */
     HUB_UPDATE,   /* session, capabilities, observer if set_observer */
     HUB_CLOSE,    /* session, state */
@@ -49,6 +49,7 @@ struct hub_call {
     const char *parent;
     const char *parent_namespace;
     const char *device_key;
+    const Pb__Contender *contender; /* NULL: the session is in no pool */
     uint64_t session;
     uint64_t epoch;
     /* The tag of the watch to change or end. */

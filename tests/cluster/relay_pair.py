@@ -17,9 +17,9 @@ def redis(lab):
     return 'redis://127.0.0.1:%d/lab' % port
 
 
-def pair(lab, backplane='mesh'):
+def pair(lab, backplane='mesh', cluster=None):
     """Returns two relays that reach each other."""
-    cluster = lab.cluster(size=1)
+    cluster = cluster or lab.cluster(size=1)
     relays = [Gateway(lab, cluster, name, backplane=backplane).start()
               for name in ('one', 'two')]
     # A relay's name is its lease, which it opens with its first session.

@@ -111,7 +111,8 @@ def nothing_leaves_a_room(lab):
     equal('refused', [
         say(alice, b'', 'TARGET_BACKEND').status,
         alice.answer(claim={'tab': 1, 'key': 'k', 'ttl_ms': 1000}).status,
-        alice.answer(open={**alice.open_of(2, 'one'), 'slot': 's'}).status,
+        alice.answer(open={**alice.open_of(2, 'one'), 'slot': 's/0',
+                           'per_device': True}).status,
         say(alice.guest, b'', 'TARGET_USER', device='bob').status],
         ['UNSUPPORTED'] * 3 + ['INVALID'])
     # Even with the secret, a session stays its user's.

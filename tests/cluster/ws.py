@@ -251,6 +251,7 @@ class Device:
         self.sessions = dict(sessions or {})
         self.group = {}
         self.leader = None
+        self.roles = {}
         self.heard = []
 
     def open_of(self, tab, name):
@@ -307,6 +308,13 @@ class Device:
             if one.presence == 'PRESENCE_OFFLINE':
                 del self.group[one.device]
         self.leader = view.leader or self.leader
+        if view.whole or view.roles_whole:
+            self.roles = {}
+        for role in view.roles:
+            key = (role.device, role.name) if role.per_device else role.name
+            self.roles[key] = (role.device, role.tab, role.epoch)
+            if not role.epoch:
+                del self.roles[key]
 
     def knows(self, what, test, patience=15.0):
         """Receives frames until `test` holds for the known state."""

@@ -203,7 +203,10 @@ void hub_find_receivers(struct hub *h, const struct hub_group *g,
     struct group_tab to;
     uint64_t cursor = 0;
     h->messages.receivers_n = 0;
-    if (m->target == PB__TARGET__TARGET_LEADER) {
+    if (m->delivery->role[0] != '\0') {
+        const struct role_name role = {m->delivery->role, m->to_device};
+        add_session(h, g, hub_role_session(g, role));
+    } else if (m->target == PB__TARGET__TARGET_LEADER) {
         add_session(h, g, group_holder(g->cached, device).session);
     } else if (m->target == PB__TARGET__TARGET_BACKUP) {
         add_session(h, g, group_holder(g->cached, device).backup);
@@ -239,8 +242,8 @@ bool hub_mark_receivers(struct browser_conn *c, const Pb__KeptMessage *m)
     bool any = false;
     for (struct tab *t = c->tabs; t != NULL; t = t->conn_next) {
         /* A contender only competes for a named baton, and gets no messages. */
-        t->is_receiver =
-            for_device && !t->is_contender && is_for_tab(m, device, t->name);
+        t->is_receiver = for_device && !tab_is_contender(t) &&
+                         is_for_tab(m, device, t->name);
         any = any || t->is_receiver;
     }
     return any;
@@ -559,6 +562,11 @@ void hub_send_direct(struct hub *h, struct hub_group *g,
      * freed in the same way if the message needs no mail. */
     receipt->pending_n = 1;
     receipt->to_all = m->target == PB__TARGET__TARGET_ALL;
+    if (m->target == PB__TARGET__TARGET_LEADER) {
+        /* A tab may have several terms, each with its own handler. */
+        m->delivery->target = m->target;
+        m->delivery->per_device = m->to_device[0] != '\0';
+    }
     hub_find_receivers(h, g, m);
     send_to_receivers(h, g, m->delivery, receipt);
     if (receipt->pending_n == 1) {

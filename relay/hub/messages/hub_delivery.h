@@ -71,12 +71,13 @@ struct receiver {
     uint64_t session;
 };
 
-/* A tab's claim to lead its device or group under this epoch. With epoch 0, the
- * tab claims nothing. */
+/* A tab's claim to lead its device, its group or a slot under this epoch. With
+ * epoch 0, the tab claims nothing. */
 struct leader_claim {
     uint32_t tab;
     Pb__Level level;
     uint64_t epoch;
+    const char *slot; /* replaces `level`; "": none */
 };
 
 /* `c` may be NULL; the result then discards the answer. */
@@ -84,7 +85,8 @@ struct reply_address hub_reply_address(const struct browser_conn *c,
                                        uint32_t re);
 /* Sends a message to the tabs that are connected now, and answers `reply_to`
  * when all mail has left or failed. If the target is a leader or backup, an
- * empty `to_device` means the group's. */
+ * empty `to_device` means the group's. With Delivery.role, the leader is that
+ * role's holder. */
 void hub_send_direct(struct hub *h, struct hub_group *g,
                      const Pb__KeptMessage *m, struct reply_address reply_to);
 /* True if the target includes tabs of this device. Only for the targets that a

@@ -69,7 +69,7 @@ static uint64_t first_revision(const struct hub *h,
 {
     uint64_t revision = group_revision(c->group->cached);
     for (const struct tab *t = c->tabs; t != NULL; t = t->conn_next) {
-        if (c->kept.at.stream == 0 && !t->is_contender) {
+        if (c->kept.at.stream == 0 && !tab_is_contender(t)) {
             revision = min_u64(revision, new_session_of(h, t));
         }
     }

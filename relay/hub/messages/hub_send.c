@@ -12,6 +12,7 @@
 #include <string.h>
 #include <xxhash.h>
 
+#include "client/names/slot_names.h"
 #include "proto/text/utf8.h"
 #include "relay/hub/hub_inner.h"
 #include "relay/hub/messages/hub_subscription.h"
@@ -28,7 +29,8 @@
 static bool verify_claim(struct hub *h, const struct tab *t,
                          const struct leader_claim *claim)
 {
-    const bool group = claim->level == PB__LEVEL__LEVEL_GROUP;
+    const bool group =
+        !tab_is_contender(t) && claim->level == PB__LEVEL__LEVEL_GROUP;
     if (hub_leads_under(t, group ? HUB_GROUP : HUB_DEVICE, claim->epoch)) {
         return true;
     }
@@ -44,6 +46,30 @@ static bool verify_claim(struct hub *h, const struct tab *t,
     return false;
 }
 
+/* Finds the contender by which a tab claims a slot, and puts it in *t. */
+static const char *contender_error(const struct tab **t,
+                                   const struct leader_claim *claim,
+                                   enum baton_status *status)
+{
+    *status = BATON_INVALID;
+    if (claim->epoch == 0) {
+        return "term_slot needs the term's epoch";
+    }
+    *status = BATON_STALE_EPOCH;
+    const struct tab *contender = hub_contender_of(*t, claim->slot);
+    if (contender == NULL) {
+        return "the tab doesn't contend for that slot: nothing was sent";
+    }
+    /* The grant may have come from another relay. */
+    *status = BATON_UNAVAILABLE;
+    if (contender->lead[HUB_DEVICE].epoch == 0 &&
+        !group_ready(contender->device->group->cached)) {
+        return "this relay doesn't know the slot's holder yet: try again";
+    }
+    *t = contender;
+    return NULL;
+}
+
 const char *hub_sender_error(struct hub *h, const struct browser_conn *c,
                              const struct leader_claim *claim,
                              enum baton_status *status)
@@ -51,8 +77,13 @@ const char *hub_sender_error(struct hub *h, const struct browser_conn *c,
     const struct tab *t = hub_tab_of(c, claim->tab);
     *status = BATON_NOT_FOUND;
     /* A contender only competes for a named baton, and can't send. */
-    if (t == NULL || t->is_contender) {
+    if (t == NULL || tab_is_contender(t)) {
         return hub_no_tab;
+    }
+    const char *error =
+        claim->slot[0] == '\0' ? NULL : contender_error(&t, claim, status);
+    if (error != NULL) {
+        return error;
     }
     /* All clients of the group see the holder's session id, so naming that id
      * proves nothing. The cluster must have confirmed the tab's session. */
@@ -85,7 +116,8 @@ static bool is_upcall(const Pb__TabSend *send)
 
 static const char *field_error(struct hub *h, const Pb__TabSend *send)
 {
-    if (send->epoch != 0 && send->level != PB__LEVEL__LEVEL_DEVICE &&
+    if (send->epoch != 0 && send->term_slot[0] == '\0' &&
+        send->level != PB__LEVEL__LEVEL_DEVICE &&
         send->level != PB__LEVEL__LEVEL_GROUP) {
         return "with an epoch, the level is 1 (device) or 2 (group)";
     }
@@ -95,6 +127,12 @@ static const char *field_error(struct hub *h, const Pb__TabSend *send)
     }
     if (send->target == PB__TARGET__TARGET_USER && send->device[0] == '\0') {
         return "a message for a user has that user's name in `device`";
+    }
+    if (send->role[0] != '\0' && send->target != PB__TARGET__TARGET_LEADER) {
+        return "a message for a role has the target TARGET_LEADER";
+    }
+    if (!utf8_is_text(codec_text(send->role), SLOT_POOL_BYTES_MAX)) {
+        return "a role's name has at most 124 bytes of text";
     }
     if (is_upcall(send) && send->answers != 0) {
         return "an answer goes to the tab that its request names";
@@ -153,6 +191,11 @@ static const char *message_error(struct hub *h, const struct browser_conn *c,
     if (is_upcall(send) && h->o.upcalls_max == 0) {
         return "this relay knows no backend: give it the setting backend-url";
     }
+    if (send->role[0] != '\0' && send->device[0] == '\0' &&
+        hub_role_is_unreported(h, c->group, send->role)) {
+        return "the cluster doesn't report this role's holder: upgrade all "
+               "nodes and relays";
+    }
     *status = BATON_UNAVAILABLE;
     /* Kept messages and backend calls need no list of receivers. They need the
      * group's state only to check an epoch, or if they would overtake deferred
@@ -162,7 +205,8 @@ static const char *message_error(struct hub *h, const struct browser_conn *c,
     if (!group_ready(c->group->cached) && needs_group) {
         return "this relay doesn't know the group yet: try again";
     }
-    const struct leader_claim claim = {send->tab, send->level, send->epoch};
+    const struct leader_claim claim = {send->tab, send->level, send->epoch,
+                                       send->term_slot};
     error = hub_sender_error(h, c, &claim, status);
     /* A member's connection is to a room, whose users share one rate limit.
      * Other members may have used up the room's limit, so exceeding it closes
@@ -198,8 +242,12 @@ static Pb__Delivery delivery_of(struct hub *h, const struct tab *t,
     d.tab = (char *)t->name;
     d.session = tab_is_attached(&t->state) ? t->state.session : 0;
     d.data = send->data;
-    d.level = send->epoch == 0 ? PB__LEVEL__LEVEL_NONE : send->level;
+    d.level = send->epoch == 0 || send->term_slot[0] != '\0'
+                  ? PB__LEVEL__LEVEL_NONE
+                  : send->level;
     d.epoch = send->epoch;
+    d.term_slot = send->term_slot;
+    d.role = send->role;
     d.id = send->id == 0 && (is_kept(send) || is_upcall(send)) ? draw_id(h)
                                                                : send->id;
     d.urgency = send->urgency;

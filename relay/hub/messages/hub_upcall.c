@@ -63,6 +63,7 @@ struct upcall {
     /* The tab sent the message as the leader at this level, or LEVEL_NONE. The
      * index into `epochs` is one less. */
     Pb__Level claimed_level;
+    bool claims_slot; /* instead of a level; see Delivery.term_slot */
     bool is_request;
     bool is_running;
 };
@@ -239,6 +240,7 @@ void hub_upcall_add(struct hub *h, const struct tab *t, const Pb__Delivery *d,
                    granted_epoch(&t->lead[HUB_GROUP])},
         .tab = t->number,
         .claimed_level = d->level,
+        .claims_slot = d->term_slot[0] != '\0',
         .is_request = d->request != 0,
     };
     /* hub_send.c has verified the claimed epoch. It counts even if its Grant
@@ -379,6 +381,21 @@ static void check_epochs(const struct hub *h, struct upcall *call)
     }
 }
 
+/* True if the call was sent in a slot's term, which may be over by now. */
+static bool slot_term_has_ended(struct hub *h, const struct upcall *call)
+{
+    if (!call->claims_slot) {
+        return false;
+    }
+    const Pb__Delivery *d = delivery_of(h, call);
+    const struct tab *t = hub_tab_of(conn_of(h, call), call->tab);
+    const struct tab *contender =
+        t == NULL ? NULL : hub_contender_of(t, d->term_slot);
+    return contender == NULL || !tab_is_attached(&contender->state) ||
+           h->right_until_ms <= h->now_ms ||
+           !still_leads(contender, HUB_DEVICE, d->epoch);
+}
+
 bool hub_upcalls_are_due(struct hub *h)
 {
     return resource_next(&h->messages.upcalls.turns,
@@ -397,8 +414,9 @@ bool hub_next_upcall(struct hub *h, struct hub_upcall *out)
             continue;
         }
         check_epochs(h, call);
-        if (call->claimed_level != PB__LEVEL__LEVEL_NONE &&
-            call->epochs[call->claimed_level - 1] == 0) {
+        if (slot_term_has_ended(h, call) ||
+            (call->claimed_level != PB__LEVEL__LEVEL_NONE &&
+             call->epochs[call->claimed_level - 1] == 0)) {
             refuse(h, call, BATON_STALE_EPOCH,
                    "the tab doesn't lead under that epoch any more: nothing "
                    "was sent");

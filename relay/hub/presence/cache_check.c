@@ -76,7 +76,9 @@ static void check_group(const struct group_cache *cache,
     const bool queued = list_is_in(&u->in_changed);
     ASSERT(g->refs > 0);
     ASSERT_IMPLIES(queued, group_ready(g));
-    ASSERT_IMPLIES(queued, u->leader || u->devices_n > 0);
+    ASSERT_IMPLIES(queued, u->leader || u->devices_n > 0 ||
+                               roles_first_unsent(g) != NULL);
+    ASSERT_IMPLIES(roles_first_unsent(g) != NULL, queued);
     ASSERT_IMPLIES(u->leader, queued);
     ASSERT_IMPLIES(u->devices_n > 0, queued || u->paused);
     if (group_ready(g) && !g->ns->mid_revision) {

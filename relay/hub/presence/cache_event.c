@@ -7,6 +7,7 @@
  *
  *   a GroupMark with BATON_WATCH_RESET   state_begin()
  *   the group's sessions and scopes      put_session(), scope_put()
+ *   its held roles                       take_role()
  *   a second GroupMark                   state_end()
  *   events, from then on                 take_event()
  *
@@ -29,6 +30,7 @@ struct session_report {
     char *const *features;
     size_t features_n;
     bool attached;
+    bool observer;
     uint64_t revision;
     uint64_t now_ms;
 };
@@ -131,6 +133,7 @@ static void put_session(struct cached_group *g,
     s->caps.attached = report->attached;
     s->generation = g->generation;
     s->lease = report->lease;
+    s->observer = report->observer;
     session_tally(s, 1);
     const bool same = !is_new && caps_same(&was, &s->caps);
     /* Without a holder, any session's capabilities or attachment may change
@@ -210,6 +213,7 @@ static void state_begin(struct cached_group *g)
     state_invalidate(g);
     g->phase = GROUP_LOADING;
     g->generation++;
+    roles_clear(g);
     past_clear(g);
     g->recoverable_from = 0;
 }
@@ -281,6 +285,7 @@ static void take_event(struct cached_group *g, const Pb__Event *e,
                         .features = e->features,
                         .features_n = e->n_features,
                         .attached = e->kind != PB__EVENT_KIND__SESSION_DETACHED,
+                        .observer = e->role == PB__ROLE__ROLE_OBSERVER,
                         .revision = revision,
                         .now_ms = now_ms,
                     });
@@ -296,6 +301,11 @@ static void take_event(struct cached_group *g, const Pb__Event *e,
     case PB__EVENT_KIND__BACKUP_CHANGED:
         scope_put(g, e->group_scope ? "" : e->device,
                   (struct holder){e->session, e->epoch, e->backup}, revision);
+        return;
+    case PB__EVENT_KIND__ROLE_CHANGED:
+        if (e->contender != NULL) {
+            role_changed(g, e->contender, e->session == 0 ? 0 : e->epoch);
+        }
         return;
     case PB__EVENT_KIND__GROUP_FORGOTTEN:
         group_erase(g, revision);
@@ -318,6 +328,7 @@ static void take_session(struct cached_group *g, const Pb__SessionInfo *row,
                        .features = row->features,
                        .features_n = row->n_features,
                        .attached = !row->detached,
+                       .observer = row->observer,
                        .revision = revision,
                        .now_ms = now_ms,
                    });
@@ -349,6 +360,14 @@ static void take_row_or_event(struct cached_namespace *ns,
         scope_put(g, scope->scope->device,
                   (struct holder){scope->session, scope->epoch, scope->backup},
                   revision);
+    }
+}
+
+static void take_role(struct cached_namespace *ns, const Pb__RoleHolder *row)
+{
+    struct cached_group *g = group_find(ns, row->group);
+    if (g != NULL && g->phase != GROUP_UNKNOWN && row->contender != NULL) {
+        role_changed(g, row->contender, row->epoch);
     }
 }
 
@@ -386,6 +405,8 @@ void group_cache_event(struct group_cache *cache, const char *namespace_name,
     const uint64_t revision = event->revision;
     if (raw != NULL && raw->descriptor == &pb__group_mark__descriptor) {
         take_mark(ns, event, (const Pb__GroupMark *)raw, now_ms);
+    } else if (raw != NULL && raw->descriptor == &pb__role_holder__descriptor) {
+        take_role(ns, (const Pb__RoleHolder *)raw);
     } else if (raw != NULL) {
         take_row_or_event(ns, raw, revision, now_ms);
     } else if (event->type == BATON_WATCH_SYNCED) {

@@ -117,6 +117,7 @@ void group_drop(struct cached_group *g)
         drop_sessions(d);
         device_drop(d);
     }
+    roles_clear(g);
     past_clear(g);
     ASSERT(g->sessions_n == 0);
     struct group_cache *cache = g->ns->cache;
@@ -136,6 +137,7 @@ void group_erase(struct cached_group *g, uint64_t revision)
             device_drop(d);
         }
     }
+    roles_clear(g);
     past_clear(g);
     /* A client that last saw an earlier revision now needs the whole state, and
      * can't get the leaders that it has missed. */
@@ -341,6 +343,7 @@ void group_unqueue(struct cached_group *g)
         u->devices[--u->devices_n]->mask = 0;
     }
     u->leader = false;
+    roles_unqueue(g);
     list_remove(&u->in_changed);
 }
 
@@ -349,6 +352,15 @@ void group_changed(struct cached_group *g, uint64_t revision)
     g->changed = max_u64(g->changed, revision);
     if (g->phase == GROUP_READY) {
         g->unsent.leader = true;
+        queue_group(g);
+    }
+}
+
+void role_changed(struct cached_group *g, const Pb__Contender *c,
+                  uint64_t epoch)
+{
+    roles_put(g, c, epoch);
+    if (g->phase == GROUP_READY) {
         queue_group(g);
     }
 }

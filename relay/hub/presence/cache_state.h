@@ -7,6 +7,7 @@
  *
  *   namespace --< group --< device --< session
  *                   |         '-- status: absence, freeze, activity
+ *                   |-- roles: the holders of its named roles
  *                   |-- unsent: the changes for the next View
  *                   '-- past: the group's past holders, newest first
  *
@@ -18,6 +19,7 @@
  *   cache_presence.c  applies what relays report; ends grace periods
  *   group_cache.c     opens the cache, counts references, answers queries
  *   cache_rows.c      creates, finds, links and frees rows
+ *   cache_roles.c     stores a group's named roles
  *   cache_caps.c      stores a session's capabilities and features
  */
 #ifndef RELAY_HUB_PRESENCE_CACHE_STATE_H
@@ -31,6 +33,8 @@
 
 /* A View has at most this many devices, so that it fits a fixed buffer. */
 #define VIEW_DEVICES_MAX 128
+/* The same for roles. With the longest names, they take 26 KB of a frame. */
+#define VIEW_ROLES_MAX 64
 /* The keys of enum baton_capability_key run from 1 to this number. */
 #define CAPABILITIES_N 9
 /* relay.proto promises this limit for DeviceView.features. */
@@ -73,7 +77,8 @@ struct cached_session {
     uint32_t generation;
     /* True if the session's relay has reported the device as gone. The session
      * is still attached, but no longer keeps the device online. */
-    bool reported_gone;
+    bool reported_gone : 1;
+    bool observer : 1;
     char tab[];
 };
 
@@ -179,6 +184,21 @@ struct past_holder {
     char names[];
 };
 
+struct cached_role {
+    struct list_node in_held;
+    struct list_node in_unsent;
+    Pb__RoleView view; /* its texts are in `names` */
+    char names[];
+};
+
+/* Each row is in `by_name`, and in one of the lists or both. */
+struct cached_roles {
+    struct map by_name;
+    struct list held;
+    /* The roles that have changed since the last View. */
+    struct list unsent;
+};
+
 /* A group's changes that no View has carried yet. Only a ready group collects
  * changes. */
 struct unsent {
@@ -219,6 +239,8 @@ struct cached_group {
     void *context;
     struct unsent unsent;
     struct past_holder *past;
+    /* NULL if the group has had no role since its state was loaded. */
+    struct cached_roles *roles;
     struct holder holder;
     /* Tells this row from earlier rows of the same group. The watch repeats the
      * number in the GroupMark messages that it sends before and after the
@@ -275,6 +297,14 @@ struct view_buffer {
     Pb__Capability capabilities[VIEW_DEVICES_MAX][CAPABILITIES_N];
     Pb__Capability *capability_lists[VIEW_DEVICES_MAX][CAPABILITIES_N];
     char *features[VIEW_DEVICES_MAX][DEVICE_FEATURES_MAX];
+    /* Copies, because a vacant role's row ends when it enters a View. */
+    struct shown_role {
+        Pb__RoleView view;
+        char name[NAME_BYTES_MAX + 1];
+        char device[NAME_BYTES_MAX + 1];
+        char tab[NAME_BYTES_MAX + 1];
+    } roles[VIEW_ROLES_MAX];
+    Pb__RoleView *role_list[VIEW_ROLES_MAX];
 };
 
 /* A map moves all its entries when it grows: for 0.1 s with a million, while no
@@ -353,6 +383,18 @@ bool cached_features_set(struct cached_session *s, char *const *names,
  * needs space for DEVICE_FEATURES_MAX. Returns their number. */
 size_t cached_features_get(const struct cached_device *d, char **out);
 
+/* --- cache_roles.c -------------------------------------------------------- */
+/* Sets the holder of the contender's role. With epoch 0, the role is vacant. */
+void roles_put(struct cached_group *g, const Pb__Contender *c, uint64_t epoch);
+/* Frees all roles, without a View. */
+void roles_clear(struct cached_group *g);
+/* Returns the oldest change that no View has carried; NULL: none. It lasts
+ * until roles_mark_sent() discards it. */
+const Pb__RoleView *roles_first_unsent(const struct cached_group *g);
+void roles_mark_sent(struct cached_group *g);
+/* Discards all recorded changes. */
+void roles_unqueue(struct cached_group *g);
+
 /* --- cache_rows.c --------------------------------------------------------- */
 uint32_t rows_in(const struct map maps[MAPS_N]);
 /* For an unknown row, x_find() returns NULL, and x_ensure() creates the row. */
@@ -401,6 +443,9 @@ uint32_t device_visible_fields(const struct cached_device *d, uint32_t mask);
 void device_changed(struct cached_device *d, uint32_t mask, uint64_t revision);
 /* Records a change of the group's holder or backup, which no pause delays. */
 void group_changed(struct cached_group *g, uint64_t revision);
+/* Like roles_put(), and makes a View due, which no pause delays. */
+void role_changed(struct cached_group *g, const Pb__Contender *c,
+                  uint64_t epoch);
 /* Makes a View of the recorded changes due, even during a pause, unless the
  * group is a room. */
 void group_flush(struct cached_group *g);

@@ -4,7 +4,8 @@
  * its *cursor*, the revision of its last View. group_cache.h has both
  * contracts.
  *
- * All Views are built in one buffer, and their texts point into the rows. */
+ * All Views are built in one buffer, and most texts point into the rows. */
+#include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
 
@@ -25,6 +26,7 @@ static void begin_view(struct group_cache *cache)
     pb__view__init(&buffer->view);
     buffer->view.stream = cache->stream;
     buffer->view.devices = buffer->device_list;
+    buffer->view.roles = buffer->role_list;
 }
 
 /* Adds the group's *holder*, the tab that leads it. An empty GroupLeader says
@@ -107,6 +109,57 @@ static void add_device(struct group_cache *cache, const struct cached_device *d,
     }
 }
 
+static void add_role(struct view_buffer *buffer, const Pb__RoleView *role)
+{
+    const size_t i = buffer->view.n_roles++;
+    ASSERT(i < VIEW_ROLES_MAX);
+    struct shown_role *r = &buffer->roles[i];
+    (void)snprintf(r->name, sizeof r->name, "%s", role->name);
+    (void)snprintf(r->device, sizeof r->device, "%s", role->device);
+    (void)snprintf(r->tab, sizeof r->tab, "%s", role->tab);
+    r->view = *role;
+    r->view.name = r->name;
+    r->view.device = r->device;
+    r->view.tab = r->tab;
+    buffer->role_list[i] = &r->view;
+}
+
+/* False: more roles have changed than fit into this View. */
+static bool add_changed_roles(struct view_buffer *buffer,
+                              struct cached_group *g)
+{
+    while (roles_first_unsent(g) != NULL &&
+           buffer->view.n_roles < VIEW_ROLES_MAX) {
+        add_role(buffer, roles_first_unsent(g));
+        roles_mark_sent(g);
+    }
+    return roles_first_unsent(g) == NULL;
+}
+
+/* Adds the next roles for a client that catches up. The client gets all roles,
+ * because its cursor may come from an older relay, which showed none. */
+static void add_held_roles(struct view_buffer *buffer,
+                           const struct cached_group *g, struct view_cursor *at)
+{
+    if (at->without_roles || g->roles == NULL) {
+        return;
+    }
+    if (at->next_device == 0) {
+        buffer->view.roles_whole = true;
+        at->next_role = list_first(&g->roles->held);
+    }
+    while (at->next_role != NULL && buffer->view.n_roles < VIEW_ROLES_MAX) {
+        add_role(buffer,
+                 &LIST_OWNER(at->next_role, struct cached_role, in_held)->view);
+        at->next_role = list_after(&g->roles->held, at->next_role);
+    }
+}
+
+static bool is_at_end(const struct view_cursor *at)
+{
+    return at->next_device == NO_MORE_DEVICES && at->next_role == NULL;
+}
+
 /* Builds the next View of the group's unsent changes. The group stays in the
  * queue until its last View. Only that View has a revision, because a client
  * must not resume from the middle. */
@@ -114,6 +167,10 @@ static void build_changes(struct group_cache *cache, struct cached_group *g)
 {
     struct unsent *u = &g->unsent;
     begin_view(cache);
+    /* Roles come first, so a client without them still gets the revision. */
+    if (!add_changed_roles(&cache->buffer, g)) {
+        return;
+    }
     if (u->leader) {
         const struct past_holder *p = past_after(g, u->holders_sent_to);
         if (p != NULL) {
@@ -174,7 +231,7 @@ static uint32_t missed_fields(const struct cached_device *d, bool whole,
 bool group_cache_since(struct group_cache *cache, struct cached_group *g,
                        struct view_cursor *at, const Pb__View **out)
 {
-    if (!group_ready(g) || at->next_device == NO_MORE_DEVICES) {
+    if (!group_ready(g) || is_at_end(at)) {
         return false;
     }
     /* `recovered`: the cache has every holder since the cursor. `whole`: the
@@ -197,8 +254,11 @@ bool group_cache_since(struct group_cache *cache, struct cached_group *g,
             return true;
         }
     }
+    add_held_roles(&cache->buffer, g, at);
     const struct cached_device *d =
-        (const struct cached_device *)(uintptr_t)at->next_device;
+        at->next_device == NO_MORE_DEVICES
+            ? NULL
+            : (const struct cached_device *)(uintptr_t)at->next_device;
     if (at->next_device == 0) {
         d = g->devices;
         cache->buffer.view.whole = whole;
@@ -217,7 +277,7 @@ bool group_cache_since(struct group_cache *cache, struct cached_group *g,
         }
     }
     at->next_device = d != NULL ? (uint64_t)(uintptr_t)d : NO_MORE_DEVICES;
-    if (d == NULL) {
+    if (is_at_end(at)) {
         /* Only a whole View can move a cursor back. Otherwise the cursor keeps
          * its revision if it came from a relay ahead of us. */
         cache->buffer.view.revision =

@@ -166,6 +166,13 @@ uint64_t group_revision(const struct cached_group *g)
     return max_u64(g->ns->revision, g->state_at);
 }
 
+bool group_in_step(const struct cached_group *a, const struct cached_group *b)
+{
+    ASSERT(a->ns == b->ns);
+    return group_ready(a) && group_ready(b) && !a->ns->mid_revision &&
+           group_revision(a) == group_revision(b);
+}
+
 uint32_t group_tabs_n(const struct cached_group *g)
 {
     return g->sessions_n;
@@ -184,6 +191,7 @@ static void fill_tab(const struct cached_session *s, struct group_tab *out)
         .device = s->device->name,
         .tab = s->tab,
         .attached = s->caps.attached,
+        .observer = s->observer,
     };
 }
 

@@ -25,6 +25,9 @@
  * if the client has missed no holder. If the cursor is also older than the past
  * holders, the client gets only the whole View.
  *
+ * Named roles have no history. A View has the latest holder of each role that
+ * changed, and a client that catches up gets all held roles again.
+ *
  * Presence. A device with an attached session is ACTIVE, or AWAY if all its
  * tabs are hidden. After its last session has closed, its presence stays for
  * close_grace_ms, which covers a page reload. If its sessions are only
@@ -107,6 +110,7 @@ struct group_tab {
     const char *device;
     const char *tab;
     bool attached;
+    bool observer;
 };
 /* The session that leads a device or group, its epoch, and the session that is
  * next in line (backup); 0: none. */
@@ -117,6 +121,18 @@ struct holder {
 };
 /* Returns the device's holder, or the group's if `device` is NULL. */
 struct holder group_holder(const struct cached_group *g, const char *device);
+struct role_name {
+    const char *pool;
+    const char *device; /* for a role of that device; "": of the group */
+};
+/* Returns the role's holder, which lasts until the cache changes. NULL: the
+ * role is vacant. */
+const Pb__RoleView *group_role(const struct cached_group *g,
+                               struct role_name name);
+/* Counts the held roles, and those that became vacant since the last View. */
+uint32_t group_roles_n(const struct cached_group *g);
+/* True if two groups of a namespace are ready, and show the same revision. */
+bool group_in_step(const struct cached_group *a, const struct cached_group *b);
 /* The last revision up to which the watch has reported everything. */
 uint64_t group_revision(const struct cached_group *g);
 uint32_t group_tabs_n(const struct cached_group *g);
@@ -220,13 +236,15 @@ void group_pause(struct cached_group *g);
 void group_resume(struct cached_group *g);
 
 /* The caller sets `stream` and `revision` to those of the client's last View
- * (0: none), and zeroes the rest, where group_cache_since() keeps its
- * progress. */
+ * (0: none), and `without_roles`. It zeroes the rest, where group_cache_since()
+ * keeps its progress. */
 struct view_cursor {
     uint64_t stream;
     uint64_t revision;
     uint64_t next_device;
     uint64_t past; /* newest epoch of the past holders sent so far */
+    struct list_node *next_role;
+    bool without_roles; /* the client gets no View.roles */
 };
 /* Gets the next View that a client needs after its cursor; the cache must not
  * change between the calls. First comes each missed holder, in a View of its

@@ -24,6 +24,12 @@
 /* A token needs `presence` to see the devices, and `read` to see the holder. */
 #define VIEW_SCOPES (TOKEN_SCOPE_PRESENCE | TOKEN_SCOPE_READ)
 
+static bool sees_roles(const struct browser_conn *c)
+{
+    return conn_has_feature(c, PB__FEATURE__FEATURE_ROLES) &&
+           (c->scopes & TOKEN_SCOPE_READ) != 0;
+}
+
 /* Encodes the part of the View that `scopes` allow; NULL: nothing is left to
  * send. If the client's hello named no user, View.stream (the cluster's id) is
  * *marked* with a hash of the user. The client sends it back in its next hello,
@@ -41,11 +47,18 @@ static struct packet *pack_view(const Pb__View *view,
     if ((scopes & TOKEN_SCOPE_READ) == 0) {
         visible.leader = NULL;
     }
-    const bool filtered =
-        visible.n_devices != view->n_devices || visible.leader != view->leader;
-    const bool says_nothing =
-        visible.n_devices == 0 && visible.leader == NULL && !visible.whole;
-    if ((scopes & VIEW_SCOPES) == 0 || (filtered && says_nothing)) {
+    if (!sees_roles(c)) {
+        visible.n_roles = 0;
+    }
+    const bool has_roles = visible.n_roles > 0 || visible.roles_whole;
+    const bool filtered = visible.n_devices != view->n_devices ||
+                          visible.leader != view->leader ||
+                          visible.n_roles != view->n_roles;
+    const bool says_nothing = visible.n_devices == 0 &&
+                              visible.leader == NULL && !visible.whole &&
+                              !has_roles;
+    if (((scopes & VIEW_SCOPES) == 0 && !has_roles) ||
+        (filtered && says_nothing)) {
         return NULL;
     }
     Pb__RelayFrame frame = PB__RELAY_FRAME__INIT;
@@ -55,8 +68,8 @@ static struct packet *pack_view(const Pb__View *view,
     p->revision = visible.revision;
     /* A slow client may skip a mere change of devices, but must see every
      * holder. */
-    p->replaceable =
-        visible.revision != 0 && visible.leader == NULL && !visible.whole;
+    p->replaceable = visible.revision != 0 && visible.leader == NULL &&
+                     !visible.whole && !has_roles;
     return p;
 }
 
@@ -93,7 +106,9 @@ void hub_view_catch_up(struct hub *h, struct browser_conn *c)
     }
     /* The client may have sent the marked id that pack_view() gave it. */
     hub_owner_unmark(h, c);
-    struct view_cursor at = {.stream = c->stream, .revision = c->revision};
+    struct view_cursor at = {.stream = c->stream,
+                             .revision = c->revision,
+                             .without_roles = !sees_roles(c)};
     if (c->stream != h->cluster) {
         c->written_revision = 0;
         c->holders_seen_to = 0;
@@ -157,13 +172,13 @@ void hub_group_due(struct hub *h, struct hub_group *g)
 
 /* --- changes -------------------------------------------------------------- */
 
-/* Most clients may see all of the View, so they share two packets: one with the
- * user's mark and one without. A client that already knows the View's holder
- * gets the View as if it lacked `read`. */
+/* Most clients may see all of the View, so they share a few packets: with the
+ * user's mark or without, and with roles or without. A client that already
+ * knows the View's holder gets that part as if it lacked `read`. */
 static void send_change(struct hub *h, const struct hub_group *g,
                         const Pb__View *view)
 {
-    struct packet *unfiltered[2] = {NULL, NULL};
+    struct packet *unfiltered[2][2] = {{NULL}};
     for (struct browser_conn *c = g->conns; c != NULL; c = c->group_next) {
         if (!c->has_view) {
             continue;
@@ -172,7 +187,7 @@ static void send_change(struct hub *h, const struct hub_group *g,
                                     ? c->scopes & ~(uint32_t)TOKEN_SCOPE_READ
                                     : c->scopes;
         if ((scopes & VIEW_SCOPES) == VIEW_SCOPES) {
-            struct packet **shared = &unfiltered[c->owner.named];
+            struct packet **shared = &unfiltered[c->owner.named][sees_roles(c)];
             *shared =
                 *shared == NULL ? pack_view(view, c, VIEW_SCOPES) : *shared;
             queue_view(h, c, view, *shared);
@@ -182,8 +197,10 @@ static void send_change(struct hub *h, const struct hub_group *g,
             drop(filtered);
         }
     }
-    drop(unfiltered[0]);
-    drop(unfiltered[1]);
+    for (size_t i = 0; i < countof(unfiltered); i++) {
+        drop(unfiltered[i][0]);
+        drop(unfiltered[i][1]);
+    }
 }
 
 void hub_view_send_changes(struct hub *h)

@@ -165,11 +165,30 @@ void hub_yielded(struct hub *h, struct browser_conn *c,
     call_for_frame(h, c, frame, &call);
 }
 
-/* The session of the named device's leader tab; 0: none. */
-static uint64_t leader_of(const struct browser_conn *c, const char *device)
+/* Finds the session on TabResign.to_device that gets the tab's baton. False:
+ * there is none, and the client has its answer. */
+static bool find_successor(struct hub *h, const struct tab *t,
+                           const Pb__TabFrame *frame, uint64_t *out)
 {
-    return device[0] == '\0' ? 0
-                             : group_holder(c->group->cached, device).session;
+    const char *device = frame->resign->to_device;
+    const struct cached_group *group = t->conn_group->cached;
+    *out = tab_is_contender(t) ? hub_slot_successor(t, device)
+                               : group_holder(group, device).session;
+    if (*out != 0) {
+        return true;
+    }
+    if (!tab_is_contender(t)) {
+        hub_answer(h, t->conn, frame->id, BATON_NOT_FOUND,
+                   "the device named in the request has no leader");
+    } else if (group_ready(group) && group_ready(t->device->group->cached)) {
+        hub_answer(
+            h, t->conn, frame->id, BATON_NOT_FOUND,
+            "no tab of the device named in the request contends for this role");
+    } else {
+        hub_answer(h, t->conn, frame->id, BATON_UNAVAILABLE,
+                   "this relay doesn't know the contenders yet: try again");
+    }
+    return false;
 }
 
 void hub_resign(struct hub *h, struct browser_conn *c,
@@ -193,12 +212,8 @@ void hub_resign(struct hub *h, struct browser_conn *c,
         refuse(h, t, r->level, &over);
         return;
     }
-    /* The successor's session; 0: the cluster chooses. A contender competes for
-     * an app's named baton (hub_tab.c), which no device's leader can take. */
-    const uint64_t to = t->is_contender ? 0 : leader_of(c, r->to_device);
-    if (r->to_device[0] != '\0' && to == 0) {
-        hub_answer(h, c, frame->id, BATON_NOT_FOUND,
-                   "the device named in the request has no leader");
+    uint64_t to = 0; /* the successor's session; 0: the cluster chooses */
+    if (r->to_device[0] != '\0' && !find_successor(h, t, frame, &to)) {
         return;
     }
     /* With a named successor, the tab leads on until the cluster asks it to

@@ -452,9 +452,9 @@ static void lost(struct hub *h, struct tab *t, const struct baton_event *e)
 bool hub_lead_event(struct hub *h, struct tab *t, const struct baton_event *e)
 {
     /* A contender competes for an app's named baton, which is a device's baton
-     * in a hidden group (hub_tab.c). The cluster also elects a leader for that
+     * in a hidden group (hub_slot.h). The cluster also elects a leader for that
      * group. No client learns of this, so there is never any work to stop. */
-    if (t->is_contender && e->group_scope) {
+    if (tab_is_contender(t) && e->group_scope) {
         if (e->type == BATON_LOST && is_awaited(e)) {
             hub_stop_awaited(h, t, e, true);
         }

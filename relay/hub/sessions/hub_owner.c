@@ -90,13 +90,21 @@ void hub_owner_unmark(const struct hub *h, struct browser_conn *c)
 
 /* --- sessions ------------------------------------------------------------- */
 
-bool hub_owner_unknown(const struct hub_device *d, uint64_t session)
+/* Members share the group and the device of a room's slot, so only a
+ * contender's name shows whose session it is. */
+static bool is_room_contender(const struct tab *t)
+{
+    return tab_is_contender(t) && t->conn_group->is_room;
+}
+
+bool hub_owner_unknown(const struct tab *t, uint64_t session)
 {
     struct group_tab found;
-    const struct hub_group *group = d->group;
+    const struct hub_group *group = t->device->group;
     return session != 0 &&
            (!group_find_tab(group->cached, session, &found) ||
-            (group->is_room && strcmp(found.device, d->name) != 0));
+            (group->is_room && strcmp(found.device, t->device->name) != 0) ||
+            (is_room_contender(t) && strcmp(found.tab, t->name) != 0));
 }
 
 /* Compares names by their canonical forms, because the cluster may have stored
@@ -133,7 +141,8 @@ bool hub_owner_learn(struct tab *t, const struct baton_reply *r)
     const bool own =
         s != NULL && is_same_name(s->namespace_name, group->ns->name) &&
         is_same_name(s->group, group_name(group->cached)) &&
-        (!group->is_room || is_same_name(s->device, t->device->name));
+        (!group->is_room || is_same_name(s->device, t->device->name)) &&
+        (!is_room_contender(t) || is_same_name(s->tab, t->name));
     /* A restricted tab may not lead, and the session might hold a baton. */
     tab_state_check(&t->state, own && !t->restricted);
     /* A new cluster reuses the old cluster's ids for unrelated tabs. So the

@@ -58,8 +58,8 @@ uint64_t hub_owner_mark(const struct hub_group *group, uint64_t stream);
 void hub_owner_unmark(const struct hub *h, struct browser_conn *c);
 
 /* True if the group cache can't confirm that `session` belongs to the user of
- * `d`, so that the hub must ask the cluster. False for session 0. */
-bool hub_owner_unknown(const struct hub_device *d, uint64_t session);
+ * `t`, so that the hub must ask the cluster. False for session 0. */
+bool hub_owner_unknown(const struct tab *t, uint64_t session);
 /* Takes the answer to HUB_SESSION. True: the session is another user's. */
 MUST_USE bool hub_owner_learn(struct tab *t, const struct baton_reply *r);
 

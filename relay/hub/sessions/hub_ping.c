@@ -168,7 +168,7 @@ void hub_echo(struct hub *h, struct browser_conn *c, const Pb__TabEcho *echo)
     hub_activity_echo(h, c, echo->seq);
     c->heard_ms = h->now_ms;
     bool needs_ping = false;
-    /* Contenders need an ordinary tab beside them (hub_tab.c). If the
+    /* Contenders need an ordinary tab beside them (hub_slot.h). If the
      * connection has only contenders, the loop ignores their echoes, so they
      * end as silent. */
     for (size_t i = 0; conn_ordinary_tabs(c) > 0 && i < echo->n_tabs; i++) {

@@ -58,7 +58,7 @@ bool hub_leads_under(const struct tab *t, enum hub_level level, uint64_t epoch)
            l->lost_epoch < epoch;
 }
 
-/* The interval of pings while the tab leads or is its group's backup. */
+/* The interval of pings while the tab leads or is a backup. */
 static uint32_t ping_ms(const struct hub *h, const struct tab *t)
 {
     return t->liveness.late_timers
@@ -132,6 +132,13 @@ uint64_t hub_silent_at(const struct hub *h, const struct tab *t)
                      h->grace_ms;
 }
 
+/* True if the tab is next in line for its group, or for a named role. */
+static bool is_backup(const struct tab *t)
+{
+    const bool for_role = tab_is_contender(t) && t->contender->real.is_role;
+    return t->lead[for_role ? HUB_DEVICE : HUB_GROUP].role == BATON_ROLE_BACKUP;
+}
+
 uint32_t hub_ping_period_ms(const struct hub *h, const struct browser_conn *c)
 {
     uint32_t ms = h->o.idle_ping_ms;
@@ -142,7 +149,7 @@ uint32_t hub_ping_period_ms(const struct hub *h, const struct browser_conn *c)
         ms = (uint32_t)min_u64(ms, WATCHED_PING_MS);
     }
     for (const struct tab *t = c->tabs; t != NULL; t = t->conn_next) {
-        if (hub_leads(t) || t->lead[HUB_GROUP].role == BATON_ROLE_BACKUP) {
+        if (hub_leads(t) || is_backup(t)) {
             ms = (uint32_t)min_u64(ms, ping_ms(h, t));
         }
     }

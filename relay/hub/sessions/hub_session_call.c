@@ -101,7 +101,7 @@ static bool next_to_end(const struct hub *h, const struct tab *t,
 static bool admits_contenders(const struct browser_conn *c)
 {
     const struct tab *t = c->tabs;
-    while (t != NULL && (t->is_contender || !tab_is_attached(&t->state))) {
+    while (t != NULL && (tab_is_contender(t) || !tab_is_attached(&t->state))) {
         t = t->conn_next;
     }
     return t != NULL;
@@ -131,7 +131,7 @@ bool hub_session_next(const struct hub *h, const struct tab *t,
     *out = t->state.session != 0 ? call_to_attach(t) : HUB_OPEN;
     /* A disconnected client may be at another relay by now. */
     return t->conn != NULL && has_sign_of_life(h, t) && !name_is_closing(t) &&
-           (!t->is_contender || admits_contenders(t->conn));
+           (!tab_is_contender(t) || admits_contenders(t->conn));
 }
 
 void hub_correlate(const struct hub *h, struct tab *t)
@@ -167,7 +167,7 @@ void hub_slots_admit(struct hub *h, const struct browser_conn *c)
 {
     for (struct tab *t = c->tabs; c->contenders_n > 0 && t != NULL;
          t = t->conn_next) {
-        if (t->is_contender && !tab_is_attached(&t->state)) {
+        if (tab_is_contender(t) && !tab_is_attached(&t->state)) {
             hub_session_schedule(h, t);
         }
     }

@@ -57,7 +57,7 @@
  * Reserved keys (hub_reserve.h) are sessions, too, but have no tab.
  *
  * A *contender* is an extra tab that a page opens only to compete for a *slot*,
- * a baton that the app names. */
+ * a baton that the app names (hub_slot.h). */
 #ifndef RELAY_HUB_SESSIONS_HUB_SESSIONS_H
 #define RELAY_HUB_SESSIONS_HUB_SESSIONS_H
 
@@ -142,8 +142,8 @@ uint64_t hub_silent_at(const struct hub *h, const struct tab *t);
 /* The longest time from any tab's last echo until its session is closed. */
 uint32_t hub_silence_ms(const struct hub *h);
 /* Returns the time between the connection's pings. It is shorter if a tab leads
- * or is its group's backup, and if the group has tabs elsewhere, which see this
- * device's presence. */
+ * or is a group's or role's backup, and if the group has tabs elsewhere, which
+ * see this device's presence. */
 uint32_t hub_ping_period_ms(const struct hub *h, const struct browser_conn *c);
 /* True if a new ping could extend the tab's right, and the current right is too
  * short to last until the next one. */

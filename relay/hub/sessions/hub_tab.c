@@ -14,13 +14,8 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "client/names/slot_names.h"
-#include "proto/text/utf8.h"
 #include "relay/hub/hub_inner.h"
 
-/* Bounds the sessions that one client can make for slots, which the policy's
- * limit on tabs doesn't count. */
-#define SLOTS_PER_CONNECTION 256
 /* A page sends its last will when it expects to close. If the page stays
  * connected for this long, it has gone on working and that state is
  * outdated. */
@@ -49,7 +44,7 @@ static void leave_conn(struct hub *h, struct tab *t)
     }
     *at = t->conn_next;
     c->tabs_n--;
-    c->contenders_n -= t->is_contender;
+    c->contenders_n -= tab_is_contender(t);
     t->conn = NULL;
     t->conn_next = NULL;
     t->re = 0;
@@ -82,6 +77,7 @@ void hub_tab_free_if_idle(struct hub *h, struct tab *t)
     }
     free((void *)(uintptr_t)t->last_will.state.data);
     free(t->capabilities.features);
+    free(t->contender);
     hub_group_drop(h, t->conn_group);
     free(t);
     hub_device_trim(h, d);
@@ -190,43 +186,6 @@ void hub_tab_due(struct hub *h, struct tab *t)
     hub_tab_leave(h, t, hub_tab_last_will(t, t->parked_ms));
 }
 
-/* --- slots ---------------------------------------------------------------- */
-
-/* Finds or makes the device of a contender, and writes the contender's name on
- * that device to out_tab.
- *
- * A *slot* is a further baton of a user, with a name that the app chooses. A
- * tab competes for it by opening a *contender*. For the cluster, the slot is
- * the only device of a group of its own, and the contenders are that device's
- * tabs:
- *
- *   acme/alice, slot "uploads/3"  -->  acme/#slot-HASH/slot
- *   device laptop, tab inbox      -->  the tab #HASH
- *
- * So no relay shows contenders in the user's presence. The user's group is
- * their parent, so erasing the user reaches them. The policy's limits for
- * devices and tabs don't see slots. Therefore a contender gets a session only
- * beside an ordinary tab that has one, and ends without such a tab. */
-static struct hub_device *get_slot_device(struct hub *h,
-                                          const struct browser_conn *c,
-                                          const Pb__TabOpen *open,
-                                          char out_tab[NAME_BYTES_MAX + 1])
-{
-    char group[NAME_BYTES_MAX + 1];
-    const char *const slot[] = {group_name(c->group->cached), open->slot};
-    const char *const tab[] = {c->device->name, open->name};
-    slot_names_hash(SLOT_GROUP_PREFIX, slot, group);
-    slot_names_hash("#", tab, out_tab);
-    struct hub_group *g = hub_group_get(h, c->group->ns->name, group);
-    struct hub_device *d = hub_device_get(h, g, SLOT_DEVICE);
-    hub_group_drop(h, g);
-    if (d->parent == NULL) {
-        const size_t n = strlen(slot[0]) + 1;
-        d->parent = memcpy(hub_alloc(n), slot[0], n);
-    }
-    return d;
-}
-
 /* --- opening -------------------------------------------------------------- */
 
 static bool is_restricted(const struct browser_conn *c)
@@ -254,7 +213,7 @@ static void join_conn(struct hub *h, struct browser_conn *c, struct tab *t,
     t->conn_next = c->tabs;
     c->tabs = t;
     c->tabs_n++;
-    c->contenders_n += t->is_contender;
+    c->contenders_n += tab_is_contender(t);
     t->number = number;
     t->attachment.since =
         t->attachment.conn_serial == c->serial ? t->attachment.since : 0;
@@ -269,22 +228,22 @@ static void join_conn(struct hub *h, struct browser_conn *c, struct tab *t,
 }
 
 static struct tab *make_tab(const struct browser_conn *c, struct hub_device *d,
-                            const Pb__TabOpen *open)
+                            const char *name, const Pb__TabOpen *open)
 {
-    size_t n = strlen(open->name) + 1;
+    size_t n = strlen(name) + 1;
     struct tab *t = hub_alloc(sizeof *t + n);
-    memcpy(t->name, open->name, n);
+    memcpy(t->name, name, n);
     memcpy(t->secret, open->secret.data, sizeof t->secret);
     t->device = d;
     t->conn_group = c->group;
     hub_group_hold(t->conn_group);
     t->device_next = d->tabs;
     d->tabs = t;
-    t->is_contender = d != c->device;
+    t->contender = d == c->device ? NULL : hub_contender_names(c, open);
     t->restricted = is_restricted(c);
     /* A restricted tab won't use its session, but the check must still reveal
      * a client of another user. */
-    const bool needs_check = hub_owner_unknown(d, open->session);
+    const bool needs_check = hub_owner_unknown(t, open->session);
     tab_state_init(&t->state, t->restricted && !needs_check ? 0 : open->session,
                    needs_check);
     t->attachment.number = HUB_FIRST_ATTACHMENT;
@@ -359,9 +318,6 @@ static const char *request_error(struct hub *h, const struct browser_conn *c,
     if (open->tab == 0) {
         return number_in_use;
     }
-    if (!utf8_is_text(codec_text(open->slot), NAME_BYTES_MAX)) {
-        return "a slot's name has at most 128 bytes of text";
-    }
     const char *error = hub_name_error(h, "tab", open->name);
     if (error != NULL) {
         return error;
@@ -373,12 +329,11 @@ static const char *request_error(struct hub *h, const struct browser_conn *c,
     if (error == NULL) {
         error = hub_features_error(open->features, open->n_features);
     }
+    if (error == NULL) {
+        error = hub_slot_error(c, open, status);
+    }
     if (error != NULL) {
         return error;
-    }
-    *status = BATON_UNSUPPORTED;
-    if (open->slot[0] != '\0' && c->group->is_room) {
-        return "a room has no slots";
     }
     *status = BATON_NOT_ALLOWED;
     if ((c->scopes & TOKEN_SCOPE_SESSION) == 0) {
@@ -398,6 +353,21 @@ static struct tab *find_by_name(const struct hub_device *d, const char *name)
         t = t->device_next;
     }
     return t;
+}
+
+/* A new contender begins with its tab's round trip, so that even the first
+ * election weighs it. */
+static void inherit_rtt(const struct browser_conn *c, struct tab *t)
+{
+    const uint32_t at = BATON_RTT_MS - 1; /* keys count from 1 */
+    const struct tab *own =
+        tab_is_contender(t) ? find_by_name(c->device, t->contender->real.tab)
+                            : NULL;
+    if (own != NULL) {
+        t->liveness.rtt_ms = own->liveness.rtt_ms;
+        t->capabilities.values[at] = own->capabilities.values[at];
+        t->capabilities.known |= own->capabilities.known & (uint16_t)(1u << at);
+    }
 }
 
 /* Taking over a tab needs its secret. A token that forbids leading must not get
@@ -434,9 +404,7 @@ static const char *admission_error(const struct hub *h,
         return NULL;
     }
     if (open->slot[0] != '\0') {
-        return c->contenders_n >= SLOTS_PER_CONNECTION
-                   ? "at most 256 contenders for slots on one connection"
-                   : NULL;
+        return hub_slot_limit(c, open);
     }
     return conn_ordinary_tabs(c) >= h->o.tabs_per_connection
                ? "too many tabs on one connection"
@@ -468,14 +436,14 @@ bool hub_tab_open(struct hub *h, struct browser_conn *c,
         send_ended(h, c, open->tab, &r);
         return false;
     }
-    char name[NAME_BYTES_MAX + 1];
-    Pb__TabOpen named = *open;
+    char hash[NAME_BYTES_MAX + 1];
+    const char *name = open->name;
     struct hub_device *d = c->device;
     if (open->slot[0] != '\0') {
-        d = get_slot_device(h, c, open, name);
-        named.name = name;
+        d = hub_slot_device(h, c, open, hash);
+        name = hash;
     }
-    struct tab *t = find_by_name(d, named.name);
+    struct tab *t = find_by_name(d, name);
     r.message = admission_error(h, c, t, open, &r.status);
     if (r.message != NULL) {
         send_ended(h, c, open->tab, &r);
@@ -493,7 +461,8 @@ bool hub_tab_open(struct hub *h, struct browser_conn *c,
     if (t != NULL) {
         take_over(h, c, t, open);
     } else {
-        t = make_tab(c, d, &named);
+        t = make_tab(c, d, name, open);
+        inherit_rtt(c, t);
         join_conn(h, c, t, open->tab);
     }
     /* A returning tab may still lead by a right from its last connection. */
@@ -551,13 +520,13 @@ void hub_tab_send_state(struct hub *h, struct tab *t)
     state.device_role = (Pb__Role)t->lead[HUB_DEVICE].role;
     state.group_role = (Pb__Role)t->lead[HUB_GROUP].role;
     state.resumed = t->resumed;
-    state.slot = t->is_contender;
+    state.slot = tab_is_contender(t);
     Pb__RelayFrame frame = PB__RELAY_FRAME__INIT;
     frame.re = t->re;
     frame.body_case = PB__RELAY_FRAME__BODY_STATE;
     frame.state = &state;
     t->re = 0;
-    if (!t->is_contender) {
+    if (!tab_is_contender(t)) {
         /* Contenders get their sessions only once an ordinary tab has one. */
         hub_slots_admit(h, t->conn);
     }

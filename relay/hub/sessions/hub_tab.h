@@ -125,6 +125,9 @@ struct tab {
     struct browser_conn *conn; /* NULL: the tab is parked, or has left */
     struct tab *conn_next;
     uint64_t parked_ms; /* when the tab lost its connection */
+    /* Not NULL if the tab contends for a slot (hub_slot.h). `device` is then
+     * the slot, and not the connection's device. Owned. */
+    struct contender_names *contender;
 
     struct tab_state state;
     struct tab_attachment attachment;
@@ -149,9 +152,6 @@ struct tab {
     /* The client draws the secret, and later proves with it that it is the same
      * tab. */
     uint8_t secret[BATON_SECRET_BYTES];
-    /* The tab contends for a slot (hub_tab.c), so `device` is the slot and not
-     * the connection's device. */
-    bool is_contender;
     /* The token doesn't allow leading. So the tab attaches no session that it
      * brings or finds by name, because that session might hold a baton. */
     bool restricted;
@@ -160,6 +160,11 @@ struct tab {
     bool is_receiver;
     char name[];
 };
+
+static inline bool tab_is_contender(const struct tab *t)
+{
+    return t->contender != NULL;
+}
 
 /* --- hub_tab.c ------------------------------------------------------------ */
 extern const char hub_name_in_use[]; /* the message of a name conflict */

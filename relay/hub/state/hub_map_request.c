@@ -69,14 +69,19 @@ static const char *put_error(struct hub *h, const struct browser_conn *c,
     if (put->value.len > HUB_DATA_BYTES_MAX) {
         return value_too_long;
     }
+    *status = BATON_INVALID;
+    const bool in_slot = put->term_slot[0] != '\0';
+    if (in_slot && put->leader_only) {
+        return "a role's or slot's term can't make a key the leader's";
+    }
     const char *error = key_error(put->key, status);
-    if (error != NULL || put->epoch == 0) {
+    if (error != NULL || (put->epoch == 0 && !in_slot)) {
         return error;
     }
-    /* A write with an epoch is valid only if the tab leads the group under that
-     * epoch. */
+    /* A write with an epoch is valid only if the tab leads the group or the
+     * slot under that epoch. */
     const struct leader_claim claim = {put->tab, PB__LEVEL__LEVEL_GROUP,
-                                       put->epoch};
+                                       put->epoch, put->term_slot};
     return hub_sender_error(h, c, &claim, status);
 }
 

@@ -89,6 +89,9 @@ struct shared_op {
     /* The last sequence given to a write that its client didn't number. Unlike
      * the other fields, this counter lasts. */
     uint64_t writes_n;
+    /* The scope of the slot under whose epoch a key is written. */
+    Pb__Path fence;
+    char fence_group[NAME_BYTES_MAX + 1];
     union {
         Pb__GetShared get;
         Pb__PutKey put;

@@ -477,6 +477,13 @@ static bool message_is_fenced(struct hub *h, const struct write_queue *w)
     }
     const Pb__Delivery *d =
         ((const Pb__KeptMessage *)unpack_job(h, w->first))->delivery;
+    if (d->term_slot[0] != '\0') {
+        /* The slot leaves the cache only after the sender's contender has
+         * ended. */
+        const struct cached_group *slot =
+            hub_slot_cached(h, w->group, d->term_slot);
+        return slot == NULL || group_holder(slot, SLOT_DEVICE).epoch > d->epoch;
+    }
     const char *device = d->level == PB__LEVEL__LEVEL_GROUP ? NULL : w->device;
     return d->epoch != 0 &&
            group_holder(w->group->cached, device).epoch > d->epoch;
@@ -633,6 +640,13 @@ static ProtobufCMessage *put_key(struct hub *h, struct write_queue *w)
     put->conditional = request->conditional;
     put->expected = request->conditional ? request->based_on : 0;
     put->epoch = request->epoch;
+    if (request->term_slot[0] != '\0') {
+        hub_slot_group(w->group, request->term_slot, h->shared.op.fence_group);
+        put->fence = &h->shared.op.fence;
+        *put->fence = *put->group;
+        put->fence->group = h->shared.op.fence_group;
+        put->fence->device = (char *)SLOT_DEVICE;
+    }
     /* PutKey.writer is the writing device's name. */
     put->writer = w->device;
     put->device_key = device_key_of(w);

@@ -78,6 +78,12 @@ static void put_view(struct kit *k, const Pb__View *v)
             put(k, "+%s", d->features[j]);
         }
     }
+    put(k, "%s", v->roles_whole ? " all roles" : "");
+    for (size_t i = 0; i < v->n_roles; i++) {
+        const Pb__RoleView *r = v->roles[i];
+        put(k, " %s=%s/%s%s", r->name, r->device, r->tab,
+            r->epoch == 0 ? "(vacant)" : "");
+    }
     const struct say *s = k->arg;
     if (s->leaders && v->leader != NULL) {
         put(k, ", %s leads", v->leader->device);
@@ -98,7 +104,12 @@ static void put_delivery(struct kit *k, const Pb__Delivery *d)
 {
     put(k, "delivery from %s/%s to %zu: ", d->device, d->tab, d->n_tabs);
     put_data(k, d->data);
-    if (d->epoch != 0) {
+    if (d->role[0] != '\0') {
+        put(k, " for %s%s", d->per_device ? "the device's " : "", d->role);
+    }
+    if (d->term_slot[0] != '\0') {
+        put(k, " in a term of %s", d->term_slot);
+    } else if (d->epoch != 0) {
         put(k, " as the %s's leader in session %llu", level_name(d->level),
             (unsigned long long)d->session);
     }
