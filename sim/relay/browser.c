@@ -53,6 +53,10 @@ static void fill_open(struct browser *b, uint32_t i, struct tab_opening *out)
         codec_binary((struct bytes){out->secret, sizeof out->secret});
     out->open.capabilities = out->capabilities;
     out->open.n_capabilities = b->priority != 0;
+    if (browser_is_contender(b, i)) {
+        out->open.slot = (char *)BROWSER_ROLE "/0";
+        out->open.is_role = true;
+    }
     t->since_ms = b->now_ms;
     t->seated = false;
     t->lead[0].granted = false;
@@ -395,7 +399,8 @@ void browser_act(struct browser *b)
 void browser_calm(struct browser *b, uint32_t tabs_n)
 {
     for (uint32_t i = 0; i < BROWSER_TABS; i++) {
-        if (b->tabs[i].frozen || (!b->tabs[i].open && i < tabs_n)) {
+        const bool wanted = i < tabs_n || browser_is_contender(b, i);
+        if (b->tabs[i].frozen || (!b->tabs[i].open && wanted)) {
             wake(b, i);
         }
     }

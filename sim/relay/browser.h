@@ -16,6 +16,7 @@
 #define BROWSER_TABS  3u
 #define BROWSER_ECHOS 64u
 #define BROWSER_NAME  40u
+#define BROWSER_ROLE  "sync"
 /* The ids of its requests are below this; the owner has the others. */
 #define BROWSER_IDS 1000u
 
@@ -49,6 +50,7 @@ struct browser {
     int32_t priority; /* in each TabOpen; 0: none */
     uint64_t now_ms;  /* before each call */
     bool renews;      /* a tab's secret changes with each goodbye */
+    bool contends;    /* its last tab is a contender for BROWSER_ROLE */
     struct sim_random random;
     void (*say)(void *arg, const Pb__TabFrame *frame);
     void *arg;
@@ -81,10 +83,16 @@ bool browser_is_unheard(const struct browser *b, const Pb__RelayFrame *f);
 uint64_t browser_step(struct browser *b);
 /* Does one random thing that a user or a browser does to a tab. */
 void browser_act(struct browser *b);
-/* Opens and wakes the first tabs_n tabs, and wakes the others. */
+/* Opens and wakes the first tabs_n tabs and the contender, and wakes the
+ * others. */
 void browser_calm(struct browser *b, uint32_t tabs_n);
 /* Closes all tabs. */
 void browser_leave(struct browser *b);
+
+static inline bool browser_is_contender(const struct browser *b, uint32_t i)
+{
+    return b->contends && i == BROWSER_TABS - 1;
+}
 
 static inline bool browser_has_right(const struct browser_lead *l,
                                      uint64_t now_ms)

@@ -43,7 +43,8 @@ static struct sim_random *random_of(const struct sim_page *p)
 uint32_t page_seated_tab(const struct sim_page *p)
 {
     for (uint32_t i = 0; i < BROWSER_TABS; i++) {
-        if (p->browser.tabs[i].seated && !p->browser.tabs[i].frozen) {
+        if (p->browser.tabs[i].seated && !p->browser.tabs[i].frozen &&
+            !browser_is_contender(&p->browser, i)) {
             return i + 1;
         }
     }
@@ -95,6 +96,9 @@ static void greet(struct sim_page *p)
         hello.token = token.text;
     }
     hello.features = p->old ? OLD_FEATURES : FEATURES;
+    if (p->browser.contends) {
+        hello.features |= PB__FEATURE__FEATURE_ROLES;
+    }
     (void)snprintf(user, sizeof user, RELAY_NAMESPACE "/%s", token.text);
     hello.user = p->old ? hello.user : user;
     hello.writer = p->old ? 0 : p->author.id;
@@ -159,13 +163,15 @@ static void begin(struct sim_page *p, uint32_t user)
     p->user = user;
     p->old = process->number % 3 == 2 && !relay_is_room(user);
     p->author = page_oracle_author(page_oracle_of(p), host, user);
-    p->browser = (struct browser){.life = p->author.id,
-                                  .priority = priority,
-                                  .now_ms = process->now_ms,
-                                  .renews = p->author.id % 2 == 0,
-                                  .random = {sim_random(random_of(p))},
-                                  .say = say,
-                                  .arg = p};
+    p->browser = (struct browser){
+        .life = p->author.id,
+        .priority = priority,
+        .now_ms = process->now_ms,
+        .renews = p->author.id % 2 == 0,
+        .contends = process->world->options.roles_n > 0 && !p->old,
+        .random = {sim_random(random_of(p))},
+        .say = say,
+        .arg = p};
     sim_host_text(host, p->browser.device, sizeof p->browser.device);
     browser_calm(&p->browser, 1);
     map_fini(&p->mail.heard);

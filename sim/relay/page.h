@@ -71,6 +71,8 @@ struct page_view {
     uint64_t revision;
     uint64_t led; /* it knows all leaders up to this epoch; 0: it has no view */
     struct page_device devices[SIM_PAGES_MAX];
+    uint64_t role_epoch; /* of BROWSER_ROLE; 0: vacant */
+    uint32_t role_page;  /* its holder */
     /* each device's last activity that this connection has brought */
     uint32_t newest[SIM_PAGES_MAX];
     uint32_t activity;          /* its own */

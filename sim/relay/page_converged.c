@@ -38,21 +38,32 @@ static void check_waiting(const struct sim_page *p, struct lack *l)
     }
 }
 
-/* The page's device has a leader, or its user has. */
+/* The page's device or user has a leader, or its role a holder that it shows.
+ */
 static void check_leader(const struct page_oracle *o, const struct sim_page *p,
-                         bool of_group, struct lack *l)
+                         enum right_scope scope, struct lack *l)
 {
     struct right_seen all[RIGHTS_MAX];
     const uint32_t n = page_oracle_all_rights(o, all);
     for (uint32_t i = 0; i < n; i++) {
-        if (all[i].of_group == of_group &&
-            (of_group ? all[i].user == p->user
-                      : all[i].host == p->author.host)) {
-            return;
+        const struct right_seen *r = &all[i];
+        if (r->scope != scope ||
+            (scope == RIGHT_OF_DEVICE ? r->host != p->author.host
+                                      : r->user != p->user)) {
+            continue;
         }
+        if (scope == RIGHT_OF_ROLE &&
+            (p->view.role_epoch != r->epoch ||
+             SIM_HOST_OF_PAGE(p->view.role_page) != r->host)) {
+            lacks(l, "P6",
+                  "p%u doesn't show that %s holds the role under epoch %llu",
+                  p->process.number, page_oracle_host(r->host).text,
+                  (unsigned long long)r->epoch);
+        }
+        return;
     }
-    lacks(l, "P6", "no tab may lead the %s of p%u",
-          of_group ? "group" : "device", p->process.number);
+    lacks(l, "P6", "no tab may lead the %s of p%u", right_scope_name(scope),
+          p->process.number);
 }
 
 static void check_written(const struct page_oracle *o, const struct sim_page *p,
@@ -169,8 +180,11 @@ bool page_oracle_converged(struct page_oracle *o, bool last)
     }
     for (uint32_t i = 0; i < w->options.pages_n; i++) {
         const struct sim_page *p = page_at(w, i);
-        check_leader(o, p, false, &l);
-        check_leader(o, p, true, &l);
+        check_leader(o, p, RIGHT_OF_DEVICE, &l);
+        check_leader(o, p, RIGHT_OF_GROUP, &l);
+        if (p->browser.contends) {
+            check_leader(o, p, RIGHT_OF_ROLE, &l);
+        }
         for (uint32_t j = 0; j < w->options.pages_n; j++) {
             check_pair(p, page_at(w, j), &l);
         }
@@ -183,7 +197,7 @@ bool page_oracle_devices_led(struct page_oracle *o, bool last)
 {
     struct lack l = {NULL, ""};
     for (uint32_t i = 0; i < o->world->options.pages_n; i++) {
-        check_leader(o, page_at(o->world, i), false, &l);
+        check_leader(o, page_at(o->world, i), RIGHT_OF_DEVICE, &l);
     }
     return judge(o->world, &l, last);
 }

@@ -53,12 +53,24 @@ static inline bool page_note_is_for(const struct page_oracle *o,
            n->key - 1 == page_owner(o->world, p->process.number);
 }
 
+enum right_scope {
+    RIGHT_OF_DEVICE,
+    RIGHT_OF_GROUP,
+    RIGHT_OF_ROLE
+};
+
+static inline const char *right_scope_name(enum right_scope scope)
+{
+    static const char *const names[] = {"device", "group", "role"};
+    return names[scope];
+}
+
 /* A right to lead that hasn't ended. */
 struct right_seen {
     uint32_t host;
     uint32_t tab; /* from 1; 0: a server */
     uint32_t user;
-    bool of_group; /* else of the host's device */
+    enum right_scope scope;
     uint64_t epoch;
     uint64_t left_ms;
 };

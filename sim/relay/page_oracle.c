@@ -111,13 +111,17 @@ static uint32_t rights_of_page(const struct sim_page *p, struct right_seen *out)
     uint32_t n = 0;
     for (uint32_t i = 0; i < 2 * BROWSER_TABS; i++) {
         const struct browser_lead *l = &p->browser.tabs[i / 2].lead[i % 2];
+        const enum right_scope own = browser_is_contender(&p->browser, i / 2)
+                                         ? RIGHT_OF_ROLE
+                                         : RIGHT_OF_DEVICE;
         if (browser_has_right(l, now_ms)) {
-            out[n++] = (struct right_seen){.host = p->author.host,
-                                           .tab = i / 2 + 1,
-                                           .user = p->user,
-                                           .of_group = i % 2 == 1,
-                                           .epoch = l->epoch,
-                                           .left_ms = l->until_ms - now_ms};
+            out[n++] =
+                (struct right_seen){.host = p->author.host,
+                                    .tab = i / 2 + 1,
+                                    .user = p->user,
+                                    .scope = i % 2 == 1 ? RIGHT_OF_GROUP : own,
+                                    .epoch = l->epoch,
+                                    .left_ms = l->until_ms - now_ms};
         }
     }
     return n;
@@ -138,7 +142,7 @@ uint32_t page_oracle_all_rights(const struct page_oracle *o,
         if (s->process.client->up && now_ms < s->until_ms) {
             out[n++] = (struct right_seen){.host = s->author.host,
                                            .user = s->author.user,
-                                           .of_group = true,
+                                           .scope = RIGHT_OF_GROUP,
                                            .epoch = s->epoch,
                                            .left_ms = s->until_ms - now_ms};
         }
@@ -149,14 +153,13 @@ uint32_t page_oracle_all_rights(const struct page_oracle *o,
 static void check_overlap(struct page_oracle *o, const struct right_seen *a,
                           const struct right_seen *b)
 {
-    if (a != b && a->user == b->user && a->of_group == b->of_group &&
-        (a->of_group || a->host == b->host)) {
+    if (a != b && a->user == b->user && a->scope == b->scope &&
+        (a->scope != RIGHT_OF_DEVICE || a->host == b->host)) {
         sim_world_fail(
             o->world, SIM_UNSAFE, "P1",
-            "%s (tab %u) may lead %s of %s under epoch %llu, while %s (tab "
-            "%u) may for another %llu ms under epoch %llu",
-            page_oracle_host(a->host).text, a->tab,
-            a->of_group ? "the group" : "its device",
+            "%s (tab %u) may lead the %s of %s under epoch %llu, while %s "
+            "(tab %u) may for another %llu ms under epoch %llu",
+            page_oracle_host(a->host).text, a->tab, right_scope_name(a->scope),
             relay_user_name(a->user).word, (unsigned long long)a->epoch,
             page_oracle_host(b->host).text, b->tab,
             (unsigned long long)b->left_ms, (unsigned long long)b->epoch);

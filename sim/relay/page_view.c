@@ -78,10 +78,28 @@ static void take_leader(struct sim_page *p, const Pb__View *view)
     page_oracle_no_leader(page_oracle_of(p), p, v->led, view->revision);
 }
 
+static void take_roles(struct sim_page *p, const Pb__View *view)
+{
+    if (view->whole || view->roles_whole) {
+        p->view.role_epoch = 0;
+    }
+    for (size_t i = 0; i < view->n_roles; i++) {
+        const Pb__RoleView *role = view->roles[i];
+        ASSERT(p->browser.contends);
+        ASSERT(strcmp(role->name, BROWSER_ROLE) == 0);
+        p->view.role_epoch = role->epoch;
+        if (role->epoch != 0) {
+            p->view.role_page =
+                page_oracle_device(page_oracle_of(p), p, p->user, role->device);
+        }
+    }
+}
+
 static void take_view(struct sim_page *p, const Pb__View *view)
 {
     struct page_view *v = &p->view;
     take_leader(p, view);
+    take_roles(p, view);
     if (view->whole) {
         memset(v->devices, 0, sizeof v->devices);
     }

@@ -64,6 +64,7 @@ void relay_chaos_options(struct sim_options *o)
             sim_random_of(o->seed, SIM_FOR_EXTRAS, SIM_EXTRA_JOBS);
         o->jobs = sim_chance(&jobs, 700);
     }
+    o->roles_n = o->seed > SIM_MUTANT_SEEDS && sim_chance(&r, 400);
 }
 
 /* --- faults --------------------------------------------------------------- */

@@ -5,17 +5,17 @@
 
 bool relay_words_line(struct sentence *p)
 {
-    static const char *const words[] = {"pages",    "servers", "users",
-                                        "rooms",    "workers", "partitions",
-                                        "libraries"};
-    static const uint32_t least[] = {1, 0, 1, 0, 0, 1, 0};
+    static const char *const words[] = {"pages",     "servers", "users",
+                                        "rooms",     "workers", "partitions",
+                                        "libraries", "roles"};
+    static const uint32_t least[] = {1, 0, 1, 0, 0, 1, 0, 0};
     static const uint32_t most[] = {
-        SIM_PAGES_MAX,   SIM_SERVERS_MAX,    SIM_USERS_MAX,    SIM_ROOMS_MAX,
-        SIM_WORKERS_MAX, SIM_PARTITIONS_MAX, SIM_LIBRARIES_MAX};
+        SIM_PAGES_MAX,   SIM_SERVERS_MAX,    SIM_USERS_MAX,     SIM_ROOMS_MAX,
+        SIM_WORKERS_MAX, SIM_PARTITIONS_MAX, SIM_LIBRARIES_MAX, 1};
     struct sim_options *o = &p->s->options;
     uint32_t *const numbers[] = {
-        &o->pages_n,   &o->servers_n,    &o->users_n,    &o->rooms_n,
-        &o->workers_n, &o->partitions_n, &o->libraries_n};
+        &o->pages_n,   &o->servers_n,    &o->users_n,     &o->rooms_n,
+        &o->workers_n, &o->partitions_n, &o->libraries_n, &o->roles_n};
     uint32_t which = 0;
     p->relays = words_place(p);
     o->pages_n = 4;
@@ -26,8 +26,8 @@ bool relay_words_line(struct sentence *p)
     }
     while (p->at < p->n) {
         if (!words_word(p,
-                        "pages, servers, users, rooms, workers, partitions or "
-                        "libraries",
+                        "pages, servers, users, rooms, roles, workers, "
+                        "partitions or libraries",
                         words, countof(words), &which) ||
             !words_u32(p, least[which], most[which], numbers[which])) {
             return false;

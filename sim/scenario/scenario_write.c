@@ -18,8 +18,9 @@ static void write_relays(const struct sim_options *o, char *out,
                        o->workers_n, o->partitions_n);
     }
     (void)snprintf(out, out_bytes,
-                   "relays %u pages %u servers %u users %u%s%s\n", o->relays_n,
-                   o->pages_n, o->servers_n, o->users_n, rooms, workers);
+                   "relays %u pages %u servers %u users %u%s%s%s\n",
+                   o->relays_n, o->pages_n, o->servers_n, o->users_n, rooms,
+                   o->roles_n > 0 ? " roles 1" : "", workers);
 }
 
 void scenario_write_options(const struct sim_options *o, char *out,
