@@ -310,6 +310,8 @@ export interface Device<Activity = string> {
   capabilities: Capabilities;
   /** Of any of its tabs. */
   features: string[];
+  /** Its roles with `per: "device"` that have a holder; absent without any. */
+  roles?: string[];
 }
 
 export interface Message<Data = unknown> {

@@ -72,9 +72,16 @@ export class Outgoing {
     const tagged =
       broadcast && ({ key_id: keyring.id, broadcast } satisfies Tagged);
     const post = () => link.post(tagged ? { broadcast: tagged } : message);
-    // Other tabs must not hear of a write before storage does. Rooms and
-    // contenders have their own order.
-    if (away || echo || deposit || inner || (sequencer.isEmpty && !broadcast)) {
+    // Other tabs must not hear of a write before storage does. Rooms have their
+    // own order. A contender's term must end after its page's last messages.
+    const isInOrder = message.contender && !(inner!.echo ?? inner!.deposit);
+    if (
+      away ||
+      echo ||
+      deposit ||
+      (inner && !isInOrder) ||
+      (sequencer.isEmpty && !broadcast)
+    ) {
       return post();
     }
     sequencer.add({ run: post, hurry: post });

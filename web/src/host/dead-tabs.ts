@@ -48,10 +48,14 @@ export class DeadTabs {
           }
         }
         if (tab.lock == lock) {
+          // Their goodbyes may still arrive, and the last page ends the host.
+          const contenders = Object.values(tab.contenders);
+          await Promise.all(contenders.map((one) => one.lock && one.watched));
           this.#host.leave(tab, tab.deposit);
         }
       })
       .catch(() => undefined);
+    tab.watched = watched;
     navigator.locks
       .request(closingLockOf(lock), () => watched)
       .catch(() => (waits = CLOSING_WAITS));
@@ -113,6 +117,6 @@ export class DeadTabs {
     const busy = { idle: false, idle_device: false, idle_group: false };
     const again = (dead.open = { ...open, ...busy, tab: dead.number });
     dead.will = { open, bye, user };
-    this.#host.connection.send({ open: again });
+    this.#host.sendOpen(again);
   }
 }

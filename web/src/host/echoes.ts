@@ -12,6 +12,8 @@ export class Echoes {
   readonly #send: (echo: Echo) => boolean;
   #seq = 0;
   #alive: number[] = [];
+  /** All tabs that have answered this ping. */
+  readonly #answered = new Set<number>();
   #timer?: ReturnType<typeof setTimeout>;
   #sent: Echo[] = [];
   #counted = 0;
@@ -24,14 +26,21 @@ export class Echoes {
   ping(seq: number): void {
     this.#seq = seq;
     this.#alive = []; // they will answer this one
+    this.#answered.clear();
   }
 
-  /** A tab has answered; `all` is the number of tabs asked. */
-  answer(tab: number, seq: number, all: number): void {
+  /**
+   * A tab has answered; `all` is the number of tabs asked. A contender's answer
+   * waits for that of its `page`, so that roles cost no further frames.
+   */
+  answer(tab: number, seq: number, all: number, page = tab): void {
     if (seq != this.#seq) {
       return; // it will answer the newer one
     }
     this.#alive.push(tab);
+    if (!this.#answered.add(tab).has(page)) {
+      return;
+    }
     clearTimeout(this.#timer);
     if (this.#alive.length < all) {
       this.#timer = setTimeout(() => this.#flush(seq), GATHER_MS);

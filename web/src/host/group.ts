@@ -1,5 +1,6 @@
 /* The user's devices: adds up the relay's views and converts them for the
  * API. */
+import { isSameName } from "../lead/names.js";
 import { describe } from "../tab/capabilities.js";
 import type { Device } from "../types.js";
 import { decodeActivity } from "../wire/activity.js";
@@ -7,12 +8,15 @@ import {
   PRESENCE_OFFLINE,
   type DeviceView,
   type GroupLeader,
+  type RoleView,
   type View,
 } from "../wire/wire.js";
 
 export interface Group {
   devices: Record<string, DeviceView>;
   leader?: GroupLeader;
+  /** The roles that have a holder. */
+  roles?: RoleView[];
 }
 
 const PRESENCE = " active away frozen offline".split(" ");
@@ -26,10 +30,31 @@ const FIELDS = [
   ["capabilities", "features"],
 ];
 
-export function merge(
-  group: Group,
-  { whole, devices: views, leader }: View,
-): Group {
+/** Empty for a role of the user or room. */
+const ownerOf = (role: RoleView) => (role.per_device ? role.device : "");
+
+/** With `device`: that device's role. */
+export const findRole = (roles: RoleView[] = [], name: string, device = "") =>
+  roles.find((role) => isSameName(role.name, name) && ownerOf(role) == device);
+
+function mergeRoles(before: RoleView[] = [], view: View): RoleView[] {
+  const all = [
+    ...(view.whole || view.roles_whole ? [] : before),
+    ...view.roles,
+  ];
+  const newest = new Map(
+    all.map((one) => [`${ownerOf(one)}/${one.name}`, one]),
+  );
+  return [...newest.values()].filter(({ epoch }) => epoch);
+}
+
+function rolesOf({ roles = [] }: Group, device: string): Pick<Device, "roles"> {
+  const own = roles.filter((role) => ownerOf(role) == device);
+  return own.length ? { roles: own.map(({ name }) => name).sort() } : {};
+}
+
+export function merge(group: Group, view: View): Group {
+  const { whole, devices: views, leader } = view;
   const devices = whole ? {} : { ...group.devices };
   for (const device in devices) {
     if (devices[device].presence == PRESENCE_OFFLINE) {
@@ -47,7 +72,11 @@ export function merge(
       }
     });
   }
-  return { devices, leader: leader ?? (whole ? undefined : group.leader) };
+  return {
+    devices,
+    leader: leader ?? (whole ? undefined : group.leader),
+    roles: mergeRoles(group.roles, view),
+  };
 }
 
 /**
@@ -76,4 +105,5 @@ export const devicesOf = (group: Group): Device[] =>
     activity: decodeActivity(view.activity) as string, // or the app's own type
     features: view.features ?? [],
     capabilities: describe(view.capabilities ?? []),
+    ...rolesOf(group, view.device),
   }));

@@ -8,6 +8,7 @@ import type { WebSocketClass } from "../types.js";
 import {
   CLOSE_FORGOTTEN,
   FEATURE_BACKEND,
+  FEATURE_ROLES,
   INVALID,
   OK,
   TARGET_BACKEND,
@@ -23,6 +24,7 @@ import {
   type DeviceView,
   type RelayFrame,
   type TabLeave,
+  type TabOpen,
   type TabState,
   type View,
 } from "../wire/wire.js";
@@ -43,6 +45,10 @@ import type {
   ToTab,
   Will,
 } from "./protocol.js";
+
+/** An older relay would ignore the role or the fence, and serve another scope. */
+const needsRoles = ({ slot }: HostTab, { send, put, resign }: Ask): boolean =>
+  !!(send?.role || (send ?? put)?.term_slot || (slot && resign?.to_device));
 
 export class Host implements ConnectionOwner {
   /** In a room, the relay chooses it (rooms/memberships.ts). */
@@ -163,7 +169,7 @@ export class Host implements ConnectionOwner {
       this.#open(tab, message);
     }
     if (echo) {
-      this.#echoes.answer(tab.number, echo, this.tabs.size);
+      this.#echoes.answer(tab.number, echo, this.tabs.size, tab.page?.number);
     }
     if (ask) {
       this.#ask(tab, ask);
@@ -198,6 +204,7 @@ export class Host implements ConnectionOwner {
       postMessage: (inner) => page.port.postMessage({ contender, inner }),
       onmessage: null,
     });
+    page.contenders[contender].page = page;
     const unsent = this.#fromTab(page.contenders[contender], message);
     if (message.bye) {
       delete page.contenders[contender];
@@ -219,14 +226,37 @@ export class Host implements ConnectionOwner {
     Object.assign(tab, { name, slot, ended: false, isOpening: true });
     tab.open = { ...open, tab: tab.number };
     if (this.connection.isOpen) {
-      this.connection.send({ open: tab.open });
+      this.sendOpen(tab.open);
     } else {
       this.connection.start();
     }
   }
 
+  get #hasRoles(): boolean {
+    const { state, welcome } = this.connection;
+    return state == "online" && !!(welcome!.features & FEATURE_ROLES);
+  }
+
+  /**
+   * An older relay would take a device's role for the user's. So that open
+   * waits for the welcome of a relay that knows roles.
+   */
+  sendOpen(open: TabOpen): void {
+    if (!open.per_device || this.#hasRoles) {
+      this.connection.send({ open });
+    }
+  }
+
+  get #opens(): TabOpen[] {
+    return [...this.tabs.values()].flatMap(({ open }) => open ?? []);
+  }
+
   /** Returns true if the relay couldn't be informed. */
   leave(tab: HostTab, leave: TabLeave = { frozen: false }, will?: Will) {
+    // A page that has crashed leaves those behind that have no lock.
+    Object.values(tab.contenders).forEach((one) =>
+      this.leave(one, one.deposit),
+    );
     if (!this.tabs.delete(tab.number)) {
       return false;
     }
@@ -259,7 +289,12 @@ export class Host implements ConnectionOwner {
       this.#deliveries.forget();
     }
     const alone = !this.pages[1] && this.connection.credentials;
-    this.tabs.forEach((tab) => {
+    const tabs = [...this.tabs.values()];
+    if (message.frame?.ping) {
+      // A page answers after its contenders (echoes.ts).
+      tabs.sort((a, b) => Number(!a.page) - Number(!b.page));
+    }
+    tabs.forEach((tab) => {
       if (rollCall) {
         tab.open = undefined;
       }
@@ -286,6 +321,10 @@ export class Host implements ConnectionOwner {
     if (send && this.shared && this.#local.deliver(tab, send)) {
       answer(tab, id, OK); // all its receivers are tabs of this host
     } else if (isInOrder && state == "online" && tab.open && !tab.ended) {
+      if (needsRoles(tab, ask) && !this.#hasRoles) {
+        answer(tab, id, UNSUPPORTED, "named roles need a newer relay");
+        return;
+      }
       // A request has one operation, which gets the tab's number for the relay.
       const [[kind, fields]] = Object.entries(operation);
       if (update?.set_activity) {
@@ -343,7 +382,7 @@ export class Host implements ConnectionOwner {
   }
 
   sendHello(token: string, user: string, device = this.device): void {
-    const tabs = [...this.tabs.values()].flatMap(({ open }) => open ?? []);
+    const tabs = this.#opens.filter((open) => !open.per_device);
     this.connection.send({
       hello: {
         ...this.#view,
@@ -377,6 +416,7 @@ export class Host implements ConnectionOwner {
     this.#count((ping ?? grant)?.echoes ?? 0);
     if (welcome && !re) {
       this.#activity.onWelcome();
+      this.#opens.forEach((open) => open.per_device && this.sendOpen(open));
     } else if (frame.status) {
       this.#activity.onRefusal(re);
     }

@@ -9,7 +9,7 @@ import {
   TARGET_TAB,
   TARGET_USER,
 } from "../wire/wire.js";
-import { leaderSession } from "./group.js";
+import { findRole, leaderSession } from "./group.js";
 import type { Host } from "./host.js";
 import { HELD_MAX } from "./limits.js";
 import type { Envelope, HostTab, Received } from "./protocol.js";
@@ -45,6 +45,7 @@ export class LocalDelivery {
       session: from.session,
       level: 0,
       epoch: 0,
+      per_device: !!send.device,
       local: audience.isComplete ? "only" : "copy",
     } as Received;
     audience.tabs.forEach((tab) => tab.port.postMessage({ delivery }));
@@ -83,9 +84,19 @@ export class LocalDelivery {
     const hasIds =
       (connection.welcome?.features ?? FEATURE_KEPT) & FEATURE_KEPT;
     const some = hasIds ? { tabs: others, isComplete: false } : undefined;
+    // Offline, each attempt to connect has a roll call, which a request can't await.
+    const isCall = !connection.isOpen && (send.request ?? send.answers);
+    const named = (name?: string) =>
+      one(
+        pages.find((tab) => name && tab.name == name && (tab.open ?? isCall)),
+      );
+    if (send.role) {
+      const holder = findRole(group.roles, send.role, send.device);
+      return holder?.device == device ? named(holder.tab) : undefined;
+    }
     switch (target) {
       case TARGET_TAB:
-        return one(pages.find((tab) => tab.open?.name == name));
+        return named(name);
       case TARGET_LEADER: {
         const leader = leaderSession(group, device, send.device);
         return one(pages.find(({ session }) => leader && session == leader));

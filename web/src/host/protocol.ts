@@ -1,6 +1,7 @@
 /* The messages between a tab and the host of its connection, over a MessagePort
  * or a substitute. Pages with old and new versions may share a host. So any
- * change other than a new field needs a new number in PROTOCOL. */
+ * change other than a new field needs a new number in PROTOCOL. So does a field
+ * that a host must not ignore, such as a fence. */
 import type { Group } from "./group.js";
 import type { Quality, Status } from "../types.js";
 import type {
@@ -14,7 +15,7 @@ import type {
   TabOpen,
 } from "../wire/wire.js";
 
-export const PROTOCOL = "baton-6";
+export const PROTOCOL = "baton-7";
 
 /**
  * "first": no earlier message of the tab is under way. "next": it follows those
@@ -221,6 +222,10 @@ export interface HostTab {
   alarm?: ReturnType<typeof setTimeout>;
   /** It's a contender for this slot. */
   slot?: string;
+  /** A contender's page. */
+  page?: HostTab;
+  /** Settles when `lock` is free, and the host has acted on that. */
+  watched?: Promise<unknown>;
   /** Its contenders, by their numbers. */
   contenders: Record<number, HostTab>;
   deposit?: TabLeave;

@@ -1,11 +1,12 @@
 /* The names of roles, and their slots on the wire. */
 import { toUtf8 } from "../bytes.js";
-import { failure } from "../errors.js";
-import type { RoleTerm, SlotTerm } from "../types.js";
+import { failure, oneOf } from "../errors.js";
+import type { RoleOptions, RoleTerm, SlotTerm } from "../types.js";
 import { INVALID } from "../wire/wire.js";
 
 const RESERVED = ["user", "device", "room", "leader", "backup"];
 const NAME_BYTES = 124;
+const PRIORITY_MAX = 100;
 
 export const isRoleName = (name: unknown): boolean =>
   typeof name == "string" &&
@@ -20,6 +21,20 @@ export function checkRoleName(name: unknown): void {
   }
 }
 
+/** Checks the arguments of lead() for a named role. */
+export function checkRole(name: string, options: RoleOptions): void {
+  const { per = "user", feature, priority } = options;
+  checkRoleName(name);
+  oneOf(["user", "device"], "value of `per`", per);
+  if (typeof (feature ?? "") != "string") {
+    throw failure(INVALID, "`feature` is the name of one feature");
+  }
+  if (!(Math.abs(priority ?? 0) <= PRIORITY_MAX)) {
+    const text = `a priority is from -${PRIORITY_MAX} to ${PRIORITY_MAX}, not ${priority}`;
+    throw failure(INVALID, text);
+  }
+}
+
 /** The term's slot, for `term_slot`; undefined for "user" and "device". */
 export function slotOf(term: RoleTerm): string | undefined {
   const { scope, slot } = term as Partial<SlotTerm>;
@@ -29,3 +44,7 @@ export function slotOf(term: RoleTerm): string | undefined {
 
 /** The name that lead() got for this slot. */
 export const poolOf = (slot: string): string => slot.replace(/\/\d+$/, "");
+
+/** A relay reports a name in its canonical spelling (docs/reference/names.md). */
+export const isSameName = (a: string, b: string): boolean =>
+  a == b || a.normalize().trim() == b.normalize().trim();

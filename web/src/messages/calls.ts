@@ -1,7 +1,7 @@
 /* Requests to tabs and to the backend, and their answers. Each is a direct
  * message, sent at most once. */
 import { checkOptions } from "../arguments.js";
-import { fromUtf8, randomBytes } from "../bytes.js";
+import { fromUtf8, parseJson, randomBytes } from "../bytes.js";
 import { failure } from "../errors.js";
 import { TIMER_MAX_MS } from "../host/limits.js";
 import type { Envelope, Received } from "../host/protocol.js";
@@ -12,6 +12,7 @@ import {
   envelopeOf,
   messageOf,
   payloadOf,
+  roleOf,
   senderOf,
 } from "./envelope.js";
 import type { Core } from "../tab/core.js";
@@ -35,16 +36,43 @@ import {
   UNAVAILABLE,
   UNKNOWN,
   UNSUPPORTED,
+  type RelayFrame,
 } from "../wire/wire.js";
 
 export const TIMEOUT_MS = 10_000;
 export const REASON_MAX = 1000;
+/* The pauses of a request that waits for the holder of a named role. */
+const FIRST_PAUSE_MS = 10;
+const LONGEST_PAUSE_MS = 500;
 const UNDELIVERED =
   "didn't get the request: it's away or busy, or its library is too old for requests";
 
 /** A random number of 56 bits, as the varint that goes on the wire. */
 const newNumber = (): Uint8Array =>
   randomBytes(8).map((byte, at) => (at < 7 ? byte | 128 : (byte & 127) | 1));
+
+/** After these errors, no handler has got the request, but a later one may. */
+const repeatable = new WeakSet<Error>();
+
+function mayRepeat(error: RequestError): RequestError {
+  repeatable.add(error);
+  return error;
+}
+
+const isForOwnTab = (core: Core, { name, device }: Envelope): boolean =>
+  !!name && (device || core.device) == core.device;
+
+/** Any of the signals ends it early. */
+function pause(ms: number, signals: (AbortSignal | undefined)[]) {
+  let ends: (() => void)[];
+  return new Promise<void>((done) => {
+    const timer = setTimeout(done, ms);
+    ends = [
+      () => clearTimeout(timer),
+      ...signals.map((one) => onAbort(one, done)),
+    ];
+  }).then(() => ends.forEach((end) => end()));
+}
 
 /** Bytes stay bytes, as far as the receiver can tell: they aren't JSON. */
 export function valueOf({ data, kind }: Received): unknown {
@@ -80,9 +108,11 @@ export function errorOf(answer: Received): RequestError {
     const text = `the handler of ${who} failed: ${String(valueOf(answer))}`;
     return Object.assign(requestError(UNKNOWN, text), { status: "FAILED" });
   }
-  return answer.failed == FAILURE_NO_HANDLER
-    ? requestError(UNSUPPORTED, `${who} takes no requests: call respond()`)
-    : requestError(UNAVAILABLE, `${who} ${UNDELIVERED}`);
+  return mayRepeat(
+    answer.failed == FAILURE_NO_HANDLER
+      ? requestError(UNSUPPORTED, `${who} takes no requests: call respond()`)
+      : requestError(UNAVAILABLE, `${who} ${UNDELIVERED}`),
+  );
 }
 
 /**
@@ -142,6 +172,10 @@ export class Calls {
     };
   }
 
+  get handler(): Handler | undefined {
+    return this.#handlers.at(-1)?.handler;
+  }
+
   /** Takes a request or an answer. */
   async receive(delivery: Received): Promise<void> {
     const core = this.#core;
@@ -166,11 +200,11 @@ export class Calls {
       core.failed(unreadable(what, delivery.unreadable));
       return reply("", FAILURE_NO_HANDLER, UNREAD).catch(() => {});
     }
-    const last = this.#handlers.at(-1);
+    const handler = core.named.handlerFor(delivery, this.handler);
     try {
       const message: Message = messageOf(delivery);
-      await (last
-        ? reply(await last.handler(valueOf(delivery), message))
+      await (handler
+        ? reply(await handler(valueOf(delivery), message))
         : reply("", FAILURE_NO_HANDLER));
     } catch (error) {
       // The asking tab reports it, or its timeout does.
@@ -190,14 +224,60 @@ export class Calls {
     data: unknown,
     options: RequestOptions = {},
   ): Promise<unknown> {
-    const { timeout = TIMEOUT_MS, signal } = options;
-    const core = this.#core;
     checkOptions(
-      core,
+      this.#core,
       "request()",
       options,
       "term urgency timeout signal kind",
     );
+    const asked =
+      to && roleOf(to)
+        ? this.#askRole(to, data, options)
+        : this.#ask(to, data, options);
+    return asked.catch((error: Error) => {
+      throw Object.assign(error, { maybeDone: false }, { ...error });
+    });
+  }
+
+  /** Waits for a holder with a handler, in this browser or elsewhere. */
+  async #askRole(to: Target, given: unknown, options: RequestOptions) {
+    const { named, closed } = this.#core;
+    const { signal, timeout: whole = TIMEOUT_MS } = options;
+    const end = performance.now() + whole;
+    const left = () => Math.ceil(end - performance.now());
+    checkTarget(to);
+    // The app may change its value during the wait.
+    const { bytes, kind } = payloadOf(this.#core, "data", given);
+    const data = isBlob(given) ? given : kind ? bytes : parseJson(bytes);
+    for (let ms = FIRST_PAUSE_MS; ; ms = Math.min(2 * ms, LONGEST_PAUSE_MS)) {
+      const lookUp = named.lookUp(to);
+      if (lookUp) {
+        await lookUp;
+      }
+      const rest = { ...options, timeout: left() };
+      if (named.isLocal(to)) {
+        return named.local!.request(to, data, rest);
+      }
+      const before = left();
+      try {
+        return await this.#ask(to, data, rest);
+      } catch (error) {
+        if (!repeatable.has(error as Error)) {
+          throw error;
+        }
+        // An attempt that the timeout cuts short would leave the caller in doubt.
+        const needed = 2 * (before - left()) + FIRST_PAUSE_MS;
+        await pause(Math.min(ms, left()), [signal, closed]);
+        if (left() < needed) {
+          throw error;
+        }
+      }
+    }
+  }
+
+  #ask(to: Target, data: unknown, options: RequestOptions): Promise<unknown> {
+    const { timeout = TIMEOUT_MS, signal } = options;
+    const core = this.#core;
     const ends: (() => void)[] = [];
     return new Promise((resolve, reject) => {
       const { send, otherwise } = envelopesOf(core, to, data, options);
@@ -220,8 +300,11 @@ export class Calls {
           reject(requestError(UNSUPPORTED, "requests need a newer relay"));
           return;
         }
+        if (!core.session && !send.role && !isForOwnTab(core, send)) {
+          return;
+        }
         left = true;
-        let answer = await core.attempt({ send });
+        let answer = await this.#post(send);
         if (answer.status == NOT_FOUND && otherwise && !over) {
           answer = await core.attempt({
             send: { ...otherwise, data: send.data },
@@ -237,7 +320,12 @@ export class Calls {
           reject(backendError(answer));
         } else if (status && left && status != LOST) {
           // After LOST, a tab's answer may still come on the next connection.
-          reject(requestError(status, message, false));
+          const error = requestError(status, message, false);
+          reject(status == NOT_FOUND ? mayRepeat(error) : error);
+        } else if (!left && send.role) {
+          const text = "there's no connection: the request wasn't sent";
+          over = true;
+          reject(mayRepeat(requestError(UNAVAILABLE, text)));
         }
       };
       const timer = setTimeout(
@@ -257,22 +345,29 @@ export class Calls {
         onAbort(core.closed, () => giveUp("the client is closed")),
         onAbort(signal, () => giveUp("aborted")),
       );
-      // Without a session, the answer couldn't find this tab.
-      const start = () => void (core.session && attempt());
       if (isBlob(data)) {
         readBlob(data).then((bytes) => {
           send.data = bytes;
           isRead = true;
-          start();
+          void attempt();
         }, reject);
       } else {
-        start();
+        void attempt();
       }
-    })
-      .catch((error: Error) => {
-        throw Object.assign(error, { maybeDone: false }, { ...error });
-      })
-      .finally(() => ends.forEach((end) => end()));
+    }).finally(() => ends.forEach((end) => end()));
+  }
+
+  /** Without a session, only the answer of a tab of the same host finds this one. */
+  async #post(send: Envelope): Promise<RelayFrame> {
+    const core = this.#core;
+    if (!core.session) {
+      const answer = await core.attempt({ send: { ...send, route: "local" } });
+      const isPending = this.#pending.has(String(send.request));
+      if (answer.status != NOT_SENT || !core.session || !isPending) {
+        return answer;
+      }
+    }
+    return core.attempt({ send });
   }
 }
 

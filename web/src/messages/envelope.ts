@@ -3,13 +3,21 @@ import { toJson } from "../arguments.js";
 import { hex, parseJson, randomBytes, toUtf8 } from "../bytes.js";
 import type { Envelope } from "../host/protocol.js";
 import { failure, oneOf } from "../errors.js";
-import type { Message, Scope, SendOptions, Target } from "../types.js";
+import { checkRoleName, isRoleName, poolOf, slotOf } from "../lead/names.js";
+import type {
+  Message,
+  RoleTerm,
+  Scope,
+  SendOptions,
+  Target,
+} from "../types.js";
 import { copyBytes, isBinary, isBlob } from "../values.js";
 import {
   LEVEL_DEVICE,
   LEVEL_GROUP,
   INVALID,
   LIMIT,
+  STALE_EPOCH,
   type Delivery,
 } from "../wire/wire.js";
 
@@ -22,6 +30,18 @@ const SCOPES: Scope[] = ["device", "user"];
 
 const isObject = (value: unknown): boolean => Object(value) === value;
 
+/**
+ * The library's own objects that name a tab are targets, too: a Message, Device
+ * or Leader, a Snapshot, and a client.
+ */
+const isWhole = (to: object): boolean =>
+  "tab" in to &&
+  ("send" in to || (!("user" in to) && ("epoch" in to || "session" in to)));
+
+/** The named role that a target addresses, if any. A tab's name goes first. */
+export const roleOf = (to: Target): string | undefined =>
+  typeof to == "object" && !to.tab && isRoleName(to.role) ? to.role : undefined;
+
 /** Throws for a target that would reach other tabs than its caller means. */
 export function checkTarget(to: Target): void {
   if (!to || typeof to != "object") {
@@ -29,16 +49,14 @@ export function checkTarget(to: Target): void {
     return;
   }
   const { device, tab, role } = to;
-  // The library's own objects that name a tab are targets, too: a Message,
-  // Device or Leader, a Snapshot, and a client.
-  const whole =
-    "tab" in to &&
-    ("send" in to || (!("user" in to) && ("epoch" in to || "session" in to)));
-  for (const name of whole ? [] : Object.keys(to)) {
+  for (const name of isWhole(to) ? [] : Object.keys(to)) {
     oneOf(["device", "tab", "role"], "field of a target", name);
   }
-  if (role != undefined) {
-    oneOf(["leader", "backup"], "role", role);
+  if (role != undefined && role != "leader" && role != "backup") {
+    checkRoleName(role);
+    if (tab && !isWhole(to)) {
+      throw failure(INVALID, "a target has a tab or a named role, not both");
+    }
   }
   if (!(device || tab || role) || [device, tab].some(isObject)) {
     const text = "a target needs the name of a device or tab, or a role";
@@ -66,6 +84,9 @@ function addressOf(to: Target | UserTarget) {
     return { target: "user", device: to.user };
   }
   const { device, tab, role } = to;
+  if (isRoleName(role)) {
+    return { target: tab ? "tab" : "leader", device, tab, role: roleOf(to) };
+  }
   return { target: role ?? (tab ? "tab" : "device"), device, tab };
 }
 
@@ -100,13 +121,32 @@ export function payloadOf(
   return { bytes, kind };
 }
 
+/** The fields by which a relay checks the term. */
+function fenceOf(term?: RoleTerm): Partial<Envelope> {
+  // With the option `local`, the same function also runs in the cluster's terms.
+  if (!term || (term.local && term.epoch < 0)) {
+    return {};
+  }
+  if (term.local) {
+    const text = `the cluster can't check the term of "${term.scope}", which this device has elected: send without it`;
+    throw failure(INVALID, text);
+  }
+  const { epoch, scope } = term;
+  const term_slot = slotOf(term);
+  if (term_slot && !epoch) {
+    throw failure(STALE_EPOCH, "the term hasn't begun: await term.ready()");
+  }
+  return term_slot
+    ? { epoch, term_slot }
+    : { epoch, level: scope == "device" ? LEVEL_DEVICE : LEVEL_GROUP };
+}
+
 export function envelopeOf(
   to: Target | UserTarget,
   payload: Payload,
-  { term: given, keep, urgency = "normal", kind }: SendOptions,
+  { term, keep, urgency = "normal", kind }: SendOptions,
 ): Envelope {
-  const term = given?.local ? undefined : given; // the cluster doesn't know it
-  const { target, device, tab } = addressOf(to);
+  const { target, device, tab, role } = addressOf(to);
   oneOf(URGENCIES, "level of urgency", urgency);
   const correlation_id = randomBytes(16);
   return {
@@ -114,8 +154,8 @@ export function envelopeOf(
     device,
     name: tab,
     data: payload.bytes,
-    level: term && (term.scope == "device" ? LEVEL_DEVICE : LEVEL_GROUP),
-    epoch: term?.epoch,
+    role,
+    ...fenceOf(term),
     keep:
       !/leader|backup|backend/.test(target) &&
       (keep ?? (to == "all" || !!device)),
@@ -132,7 +172,8 @@ export const senderOf = ({ device, tab }: Delivery): string =>
 
 export function messageOf(delivery: Delivery): Message {
   const { kind = "", recovered = false, device, tab, epoch } = delivery;
-  const { correlation_id, level, data: bytes } = delivery;
+  const { correlation_id, level, term_slot, data: bytes } = delivery;
+  const role = term_slot && poolOf(term_slot);
   return {
     id: hex(correlation_id),
     kind,
@@ -140,6 +181,7 @@ export function messageOf(delivery: Delivery): Message {
     device,
     tab,
     scope: SCOPES[level - 1],
+    ...(role && { scope: role as Scope, role }),
     epoch,
     bytes,
     get data() {

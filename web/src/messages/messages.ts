@@ -16,8 +16,8 @@
  * for "all" and for a device. Other messages are *direct*. Connected tabs may get an
  * *early copy* of a kept message, before the cluster has it. */
 import { checkOptions } from "../arguments.js";
-import { hex } from "../bytes.js";
-import type { Envelope, ToTab } from "../host/protocol.js";
+import { hex, parseJson } from "../bytes.js";
+import type { ToTab } from "../host/protocol.js";
 import type { Core } from "../tab/core.js";
 import type { RoleTerm, SendOptions, Target } from "../types.js";
 import { isBlob, readBlob } from "../values.js";
@@ -27,6 +27,7 @@ import {
   envelopeOf,
   isUserTarget,
   payloadOf,
+  type Payload,
 } from "./envelope.js";
 import { Inbox } from "./inbox.js";
 import { SendQueue } from "./send-queue.js";
@@ -36,7 +37,7 @@ export class Messages {
   readonly queue: SendQueue;
   readonly calls: Calls;
   readonly #core: Core;
-  /** The messages that wait until a Blob is read, and the turn of the last one. */
+  /** The messages that wait in #readInTurn(), and the turn of the last one. */
   #delayed = 0;
   #lastTurn?: Promise<unknown>;
 
@@ -57,28 +58,44 @@ export class Messages {
     data: unknown,
     how: RoleTerm | SendOptions = {},
   ): Promise<void> {
-    const { linkOptions, counts } = this.#core;
+    const { linkOptions, counts, named } = this.#core;
     const options = "epoch" in how ? { term: how } : how;
     if (!(linkOptions.room && isUserTarget(to))) {
       checkTarget(to);
     }
     checkOptions(this.#core, "send()", options, "term keep urgency kind");
     const payload = payloadOf(this.#core, "data", data);
-    const envelope = envelopeOf(to, payload, options);
+    const lookUp = named.lookUp(to);
+    const wrap = () => {
+      const envelope = envelopeOf(to, payload, options);
+      this.inbox.exclude(envelope);
+      counts.last = hex(envelope.correlation_id);
+      return envelope;
+    };
+    // A message to a role of this browser needs no envelope.
+    const envelope = lookUp || named.isLocal(to) ? undefined : wrap();
     // A term ends with its page, and the backend's verdict needs its caller.
     const mayBeStored = !options.term && to != "backend";
-    this.inbox.exclude(envelope);
-    counts.last = hex(envelope.correlation_id);
     try {
-      if (isBlob(data) || this.#delayed) {
+      if (isBlob(data) || lookUp || this.#delayed) {
         this.#delayed++;
         try {
-          await this.#readInTurn(envelope, data);
+          await this.#readInTurn(payload, data, lookUp);
         } finally {
           this.#delayed--;
         }
       }
-      await this.queue.add(envelope, mayBeStored);
+      const { bytes, kind } = payload;
+      if (!envelope && named.isLocal(to)) {
+        // The app may have changed `data` since the call.
+        const copy = kind ? bytes : parseJson(bytes);
+        counts.last = await named.local!.send(to, copy, options);
+      } else {
+        await this.queue.add(
+          { ...(envelope ?? wrap()), data: bytes },
+          mayBeStored,
+        );
+      }
       counts.sent++;
     } catch (error) {
       counts.lost++;
@@ -86,11 +103,15 @@ export class Messages {
     }
   }
 
-  /** Reading a Blob takes time, and later messages must not overtake it. */
-  #readInTurn(envelope: Envelope, data: unknown): Promise<void> {
-    const turn = Promise.resolve(this.#lastTurn).then(async () => {
+  /** A Blob or a role's look-up takes time, and later messages must not overtake. */
+  #readInTurn(
+    payload: Payload,
+    data: unknown,
+    lookUp?: Promise<unknown>,
+  ): Promise<void> {
+    const turn = Promise.all([this.#lastTurn, lookUp]).then(async () => {
       if (isBlob(data)) {
-        envelope.data = await readBlob(data);
+        payload.bytes = await readBlob(data);
       }
     });
     this.#lastTurn = turn.catch(() => undefined);

@@ -112,11 +112,12 @@ class Membership {
 
   /** Puts in what only the device's connection knows. */
   #translate(message: ToTab): ToTab {
-    const { status, alone } = message;
+    const { status, alone, inner } = message;
     const { credentials, status: own } = this.#outer.connection;
     this.#admitted ||= status?.state == "online";
     return {
       ...message,
+      inner: inner && this.#translate(inner), // for a contender
       alone: alone && credentials,
       status:
         status?.state == "closed" && this.#suspended
@@ -252,7 +253,7 @@ export class Memberships {
     // The lock of a closed page may overtake the goodbyes of its tabs in rooms.
     if (
       !this.#outer.tabs.has(page.number) &&
-      !(inner!.bye && this.#all.has(key))
+      !((inner!.inner ?? inner!).bye && this.#all.has(key))
     ) {
       return;
     }

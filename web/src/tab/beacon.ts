@@ -16,8 +16,8 @@ type Signed = Credentials & { proof?: TabProof };
 function post({ url, token, proof }: Signed, core: Core, { open, bye }: Will) {
   const { device, room: inRoom } = core.linkOptions;
   const user = inRoom && core.user;
-  const { name, session, secret, slot } = open;
-  const tabs = [{ tab: 1, name, session, secret, slot }];
+  const { name, session, secret, slot, per_device } = open;
+  const tabs = [{ tab: 1, name, session, secret, slot, per_device }];
   const to = new URL(url.replace("ws", "http"));
   to.search += `${to.search && "&"}leave`;
   const bodyWith = (state?: Uint8Array) =>

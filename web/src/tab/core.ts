@@ -2,6 +2,7 @@
 import type { Cipher } from "../crypt/crypt.js";
 import type { Refusal } from "../errors.js";
 import type { Ask, HostStatus, ToHost, ToTab, Will } from "../host/protocol.js";
+import type { Roles } from "../lead/roles.js";
 import type { Store } from "../storage/store.js";
 import type { Baton, Counts, Events, Options, Transport } from "../types.js";
 import type { RelayFrame } from "../wire/wire.js";
@@ -39,6 +40,7 @@ export interface Core extends Baton {
   readonly cipher?: Cipher;
   readonly status: HostStatus;
   readonly transport: Transport;
+  readonly named: Roles;
   readonly counts: Counts;
   /** Aborts at close(). Later calls fail with `whyClosed`. */
   readonly closed: AbortSignal;

@@ -13,7 +13,7 @@ import { TabHost } from "../host/tab-host.js";
 import type { Records } from "../storage/records.js";
 import type { Prover } from "../trust/trust.js";
 import type { Core } from "./core.js";
-import type { Transport, WebSocketClass } from "../types.js";
+import type { Scope, Transport, WebSocketClass } from "../types.js";
 
 /* a busy machine may take this long to start a worker */
 const WORKER_MS = 10_000;
@@ -39,6 +39,8 @@ export interface LinkOptions {
   at?: number;
   /** A contender's slot. */
   slot?: string;
+  /** That slot is a named role, of the device or of the user or room. */
+  per?: Scope;
   /** For a tab in a room: the room's name. */
   room?: string;
   /** For these two: the page's tab, and the way to the host through it. */

@@ -42,6 +42,11 @@ export class Report {
     this.#owner = owner;
   }
 
+  /** The app's values, from connect() and update(). */
+  get given(): { capabilities: Capabilities; features: string[] } {
+    return { capabilities: this.#set, features: this.#features };
+  }
+
   get idle(): boolean {
     return this.#reported.idle;
   }

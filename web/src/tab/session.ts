@@ -101,12 +101,13 @@ export abstract class Session implements Owner {
   inCooldown = false;
 
   protected readonly requests = new Requests((ask) => this.#send(ask));
-  protected readonly reporter: Report;
+  readonly reporter: Report;
   readonly events = new Emitter<CoreEvents>();
-  protected roles = [0, 0];
+  roles = [0, 0];
   protected pings = 0;
 
   #state: State = "starting";
+  #isDeparting = false;
   #link!: Link;
   readonly #closed = new AbortController();
   readonly closed = this.#closed.signal;
@@ -217,6 +218,11 @@ export abstract class Session implements Owner {
     return this.#link?.transport;
   }
 
+  /** The tab has a session, and isn't about to end it. */
+  get isPresent(): boolean {
+    return !!this.session && !this.#isDeparting && !this.closed.aborted;
+  }
+
   get #hasHost(): boolean {
     return ["detached", "deferred", "opening", "open"].includes(this.#state);
   }
@@ -282,6 +288,7 @@ export abstract class Session implements Owner {
     if (!this.#hasHost) {
       return;
     }
+    this.#isDeparting = true;
     this.events.emit("leave", () => frozen);
     this.#state = "leaving";
     const held = this.leads.filter((lead) => lead.held);
@@ -299,6 +306,7 @@ export abstract class Session implements Owner {
     this.#link.close();
     this.#liveness.release();
     this.session = 0;
+    this.#isDeparting = false;
     // If another tab thinks that this one crashed, it can close only the old
     // session, not the next one.
     this.#secret = randomBytes(16);
@@ -354,6 +362,8 @@ export abstract class Session implements Owner {
       session: this.session,
       secret: this.#secret,
       slot: this.linkOptions.slot,
+      is_role: !!this.linkOptions.per,
+      per_device: this.linkOptions.per == "device",
     };
     const lock = this.#liveness.lock || undefined; // "" would give one back
     this.#link.post({ lock, open: this.#lastOpen, ...this.resumption });
@@ -520,7 +530,8 @@ export abstract class Session implements Owner {
     if (status == LIMIT) {
       this.failed(failure(status, message));
     }
-    if (status == CONFLICT) {
+    // Messages find a role's holder by the name of its page.
+    if (status == CONFLICT && !this.linkOptions.per) {
       const { tab } = this.linkOptions;
       const start = new Uint8Array(NAME_BYTES);
       const { read } = new TextEncoder().encodeInto(tab, start);
@@ -543,6 +554,11 @@ export abstract class Session implements Owner {
 
   get holds(): boolean {
     return this.leads.some((lead) => lead.holds);
+  }
+
+  /** The backup, too, must notice at once if the host crashes with the leader. */
+  get isLeaderOrBackup(): boolean {
+    return this.holds || this.roles[0] == ROLE_BACKUP;
   }
 
   /** The relay can leave a scope to other tabs. A slot is a single scope. */
@@ -568,9 +584,7 @@ export abstract class Session implements Owner {
     if (!this.#hasHost) {
       return;
     }
-    // The backup must notice at once if the host crashes with the leader.
-    const isBackup = this.roles[0] == ROLE_BACKUP;
-    this.#liveness.check(this.holds || isBackup || !hidden() || this.needsLock);
+    this.#liveness.check(this.isLeaderOrBackup || !hidden() || this.needsLock);
     if (ms < Infinity) {
       this.#timer = setTimeout(() => this.#check(), ms);
       // A hidden page's own timers may be late.

@@ -6,14 +6,14 @@ import {
   requireFunction,
 } from "../arguments.js";
 import { cipherFor } from "../crypt/crypt.js";
-import { oneOf, type Refusal } from "../errors.js";
+import type { Refusal } from "../errors.js";
 import { devicesOf, type Group } from "../host/group.js";
 import type { HostStatus, ToTab } from "../host/protocol.js";
 import { passOnIfIdle } from "../lead/idle.js";
 import type { Run } from "../lead/job.js";
 import type { Lead } from "../lead/lead.js";
 import { leadLocally } from "../lead/local.js";
-import { Pool } from "../lead/slots.js";
+import { leaderOf, Roles } from "../lead/roles.js";
 import { Messages } from "../messages/messages.js";
 import { Rooms } from "../rooms/page.js";
 import { States } from "../state/state.js";
@@ -85,17 +85,18 @@ export class Tab extends Session implements Core {
   };
   readonly states = new States(this);
   readonly stores: Stores = storesOf(this);
+  readonly named: Roles = new Roles(this, () => this.#messages.calls.handler);
   group: Group = { devices: {} };
 
   readonly #messages = new Messages(this);
-  readonly #pools = new Set<Pool>();
   /** The page's tabs in rooms, and its contenders for slots. */
   readonly #children = new Set<Tab>();
   #rooms?: Rooms;
   #activity: ToTab["activity"];
   #quality?: [Quality];
   #polledAt = performance.now();
-  #shown = ["", ""]; // the leaders in the last event
+  /** The last `leader` event of each scope, as JSON. */
+  readonly #shown = new Map<string, string>();
   readonly #log: { time: number; text: string }[] = [];
 
   // --- start and end ---
@@ -112,7 +113,7 @@ export class Tab extends Session implements Core {
     options.signal?.addEventListener("abort", () => this.close(), {
       signal: closed,
     });
-    this.events.add("leave", () => this.#pools.forEach((pool) => pool.leave()));
+    this.events.add("leave", () => this.named.leave());
     // Contenders and tabs in rooms share the user and connection of their page.
     if (!linkOptions.page) {
       watchSignOut(this);
@@ -136,10 +137,13 @@ export class Tab extends Session implements Core {
     return child;
   }
 
+  /** With its rooms, and all their contenders. */
+  get #family(): Tab[] {
+    return [this, ...[...this.#children].flatMap((child) => child.#family)];
+  }
+
   async close(): Promise<void> {
-    const ciphers = [this, ...this.#children].flatMap(
-      (tab) => tab.cipher ?? [],
-    );
+    const ciphers = this.#family.flatMap((tab) => tab.cipher ?? []);
     if (ciphers.length && !this.closed.aborted) {
       await Promise.all(ciphers.map((cipher) => cipher.finish()));
     }
@@ -154,6 +158,7 @@ export class Tab extends Session implements Core {
   dropData(refusal: Refusal, unsent: Unsent = { writes: [], messages: 0 }) {
     unsent.messages += this.#messages.open;
     this.#messages.inbox.clear();
+    this.named.local?.forget();
     this.states.sync?.dropData(refusal, unsent);
     this.store.stopped = true;
     return unsent;
@@ -182,7 +187,7 @@ export class Tab extends Session implements Core {
     this.retryWaiting();
     this.#messages.calls.resume();
     this.states.sync?.subscribe();
-    this.#pools.forEach((pool) => pool.fill());
+    this.named.fill();
     this.report(); // lead() may have been called since the open
   }
 
@@ -193,7 +198,12 @@ export class Tab extends Session implements Core {
 
   /** Only the page's own tab notices that its host has ended. */
   protected get needsLock(): boolean {
-    return !!this.#rooms?.needLock;
+    return (
+      !!this.#rooms?.needLock ||
+      [...this.#children].some(
+        (child) => child.linkOptions.slot && child.isLeaderOrBackup,
+      )
+    );
   }
 
   protected override receive(message: ToTab): boolean {
@@ -248,12 +258,16 @@ export class Tab extends Session implements Core {
   // --- leading ---
 
   changed(why: string): void {
+    const { page, per, slot } = this.linkOptions;
     this.#note(why);
+    if (per == "user") {
+      page!.changed(`${slot}: ${why}`);
+    }
     queueMicrotask(() => this.#showLeaders());
   }
 
-  #leadOf(scope: string): Lead {
-    oneOf(SCOPES, "scope", scope);
+  /** undefined: the name may be a role's. */
+  #leadOf(scope: string): Lead | undefined {
     return this.leads[SCOPES.indexOf(scope as Scope)];
   }
 
@@ -264,12 +278,14 @@ export class Tab extends Session implements Core {
   ): () => void {
     const run = given as Run;
     const { slots, local } = options;
-    checkOptions(this, "lead()", options, "warm local slots");
+    const lead = this.#leadOf(scope);
+    const more = lead || slots ? "" : " per feature priority";
+    checkOptions(this, "lead()", options, `warm local slots${more}`);
     requireFunction("lead()", run);
     // A mistake with these options is reported, and doesn't throw.
     try {
       if (slots != undefined) {
-        return this.#leadSlot(new Pool(this, scope, run, slots));
+        return this.named.leadSlot(scope, run, slots);
       }
       if (local) {
         return leadLocally(this, scope, run, options);
@@ -278,20 +294,14 @@ export class Tab extends Session implements Core {
       queueMicrotask(() => this.failed(error));
       return () => {};
     }
-    const off = this.#leadOf(scope).handle(run, options);
+    if (!lead) {
+      return this.named.lead(scope, run, options);
+    }
+    const off = lead.handle(run, options);
     this.report();
     return () => {
       off();
       this.rested(scope as Scope);
-    };
-  }
-
-  #leadSlot(pool: Pool): () => void {
-    this.#pools.add(pool);
-    pool.fill();
-    return () => {
-      this.#pools.delete(pool);
-      pool.end();
     };
   }
 
@@ -308,7 +318,8 @@ export class Tab extends Session implements Core {
     const { reason, to } = options;
     checkOptions(this, "resign()", options, "reason to");
     const device = to == "backup" ? "" : to;
-    await this.#leadOf(scope).resign(reason, device);
+    await (this.#leadOf(scope)?.resign(reason, device) ??
+      this.named.resign(scope, { reason, to: device }));
   }
 
   // --- messages, state and rooms ---
@@ -350,10 +361,13 @@ export class Tab extends Session implements Core {
     const { activity, ...others } = changes;
     // The other changes count even if the activity is refused. Both share a report.
     const sent = this.reporter.change(others);
+    if (Object.keys(others).length) {
+      this.named.update();
+    }
+    sent.catch(() => this.named.update()); // refused features are taken back
     if (activity === undefined) {
       return sent;
     }
-    sent.catch(() => undefined);
     return this.reporter.change({ activity: encodeActivity(this, activity) });
   }
 
@@ -419,42 +433,61 @@ export class Tab extends Session implements Core {
     return { ...this.status, transport: this.transport };
   }
 
-  /** Our own knowledge wins over the relay's view, because it's newer. */
-  #leaders(): Leader[] {
-    const views = [this.group.devices[this.device], this.group.leader];
-    return SCOPES.map((scope, at) => {
-      const { leads, epoch } = this.leads[at];
-      const view = leads
-        ? { device: this.device, tab: this.tab, epoch }
-        : views[at];
-      const { device = "", tab = "" } = view?.tab ? view : {};
-      return {
-        scope,
-        holder: tab && `${device}/${tab}`,
-        device,
-        tab,
-        epoch: view?.epoch ?? 0,
-        isMe: leads,
-      };
-    });
+  #leaderOf(scope: string): Leader {
+    const { devices, leader } = this.group;
+    const lead = this.#leadOf(scope);
+    const view = scope == "user" ? leader : devices[this.device];
+    return lead
+      ? leaderOf(this, scope, lead, view)
+      : this.named.leaderOf(scope);
   }
 
+  /** A shown role stays while a page with `{ slots: 1 }` holds it. */
+  get #scopes(): string[] {
+    return [
+      ...new Set([...SCOPES, ...this.#shown.keys(), ...this.named.names]),
+    ];
+  }
+
+  #leaders(): Leader[] {
+    const elected = this.#scopes.map((scope) => this.#leaderOf(scope));
+    return [...elected, ...(this.named.local?.leaders() ?? [])];
+  }
+
+  /** A named role shows from its first holder until it is vacant. */
   #showLeaders(): void {
-    this.#leaders().forEach((leader, at) => {
-      const shown = JSON.stringify(leader);
-      if (shown != this.#shown[at]) {
-        this.#shown[at] = shown;
+    const shown = this.#shown;
+    for (const scope of this.#scopes) {
+      const leader = this.#leaderOf(scope);
+      const text =
+        leader.role && !leader.epoch ? undefined : JSON.stringify(leader);
+      if (text != shown.get(scope)) {
+        if (text) {
+          shown.set(scope, text);
+        } else {
+          shown.delete(scope);
+        }
         this.emit("leader", () => leader);
       }
-    });
+    }
   }
 
   // --- diagnostics ---
 
   #snapshot(): Snapshot {
-    const both = <T>(of: (lead: Lead, at: number) => T): Record<Scope, T> => {
-      const [device, user] = this.leads.map(of);
-      return { device, user };
+    const { named } = this;
+    const each = <T>(
+      of: (lead: Lead, role: number) => T,
+      local?: Record<string, T>,
+    ) => {
+      const [device, user] = this.leads.map((lead, at) =>
+        of(lead, this.roles[at]),
+      );
+      const roles = named.names.flatMap((name): [string, T][] => {
+        const tab = named.contenderOf(name);
+        return tab ? [[name, of(tab.leads[0], tab.roles[0])]] : [];
+      });
+      return { device, user, ...Object.fromEntries(roles), ...local };
     };
     return {
       device: this.device,
@@ -463,10 +496,14 @@ export class Tab extends Session implements Core {
       status: this.#fullStatus(),
       leaders: this.#leaders(),
       devices: devicesOf(this.group),
-      roles: both(({ leads }, at) =>
-        leads ? "leader" : ROLES[this.roles[at]],
+      roles: each(
+        ({ leads }, role) => (leads ? "leader" : ROLES[role]),
+        named.local?.roles(),
       ),
-      right: both(({ leads, until }) => (leads ? until - clock() : 0)),
+      right: each(
+        ({ leads, until }) => (leads ? until - clock() : 0),
+        named.local?.rights(),
+      ),
       queue: this.requests.size + this.#messages.queue.waiting,
       messages: { ...this.counts },
       rtt: this.requests.rtt,

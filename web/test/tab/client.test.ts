@@ -447,10 +447,10 @@ test("a tab that is refused leaves no connection behind", async () => {
 
 test("invalid arguments are refused, and the connection stays", async () => {
   await open();
-  assert.throws(() => baton.lead("planet" as "user", () => undefined), {
-    message: /"planet" isn't a scope/,
+  assert.throws(() => baton.lead("backup", () => undefined), {
+    message: /"backup" isn't a role's name/,
   });
-  await assert.rejects(baton.resign("planet" as "user"), { status: "INVALID" });
+  await assert.rejects(baton.resign("backup"), { status: "INVALID" });
   // The relay answers 0 with an error. A malformed frame would end the
   // connection.
   for (const ttl of [-1, NaN, Infinity, 0.5]) {

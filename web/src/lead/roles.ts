@@ -1,0 +1,224 @@
+/* The named roles and pools of a client with a relay, or of one of its rooms.
+ *
+ * The cluster elects the holder of a user's or room's role (slots.ts). The
+ * browser's tabs elect that of a device's role (local/tabs.ts). That holder
+ * announces itself by a contender, whose fate never touches its term. */
+import { findRole } from "../host/group.js";
+import type { Received } from "../host/protocol.js";
+import { LocalTabs } from "../local/tabs.js";
+import { roleOf } from "../messages/envelope.js";
+import type { Tab } from "../tab/tab.js";
+import type { Handler, Leader, RoleOptions, Scope, Target } from "../types.js";
+import { TARGET_LEADER } from "../wire/wire.js";
+import type { Run } from "./job.js";
+import type { Lead } from "./lead.js";
+import { checkRole, checkRoleName, isSameName } from "./names.js";
+import { Pool } from "./slots.js";
+
+type Holder = Pick<Leader, "device" | "tab" | "epoch">;
+
+/** The tab's own knowledge wins over the relay's view, because it's newer. */
+export function leaderOf(
+  own: Tab,
+  scope: string,
+  lead?: Lead,
+  seen?: Holder,
+): Leader {
+  const isMe = !!lead?.leads;
+  const view = isMe
+    ? { device: own.device, tab: own.tab, epoch: lead.epoch }
+    : seen;
+  const { device = "", tab = "" } = view?.tab ? view : {};
+  return {
+    scope: scope as Scope,
+    holder: tab && `${device}/${tab}`,
+    device,
+    tab,
+    epoch: view?.epoch ?? 0,
+    isMe,
+  };
+}
+
+export class Roles {
+  /** Rooms and contenders have no device's roles. */
+  readonly local?: LocalTabs;
+  readonly #tab: Tab;
+  readonly #pools = new Set<Pool>();
+  /** Ends each announcement, by the role's name. */
+  readonly #announced = new Map<string, () => void>();
+
+  /** `handler` returns the newest one of the tab's respond(). */
+  constructor(tab: Tab, handler: () => Handler | undefined) {
+    this.#tab = tab;
+    if (!tab.linkOptions.page) {
+      this.local = new LocalTabs(
+        {
+          options: tab.options,
+          device: tab.device,
+          get tab() {
+            return tab.tab;
+          },
+          closed: tab.closed,
+          failed: (error) => tab.failed(error),
+          changed: (why) => tab.changed(why),
+          showLeader: (leader) => {
+            this.#announce(leader);
+            tab.emit("leader", () => leader);
+          },
+          deliver: (message) => {
+            tab.counts.delivered += Number(tab.emit("message", () => message));
+          },
+          handler,
+        },
+        "connected",
+      );
+    }
+  }
+
+  // --- leading ---
+
+  lead(name: string, run: Run, options: RoleOptions): () => void {
+    checkRole(name, options);
+    if (options.per == "device") {
+      return this.local!.lead(name, run, options);
+    }
+    const pool =
+      this.#named(name).find(({ per }) => per) ?? this.#add(name, 1, "user");
+    return pool.add(run, options);
+  }
+
+  /** Each call contends for itself, also with the same name. */
+  leadSlot(name: string, run: Run, slots: number): () => void {
+    return this.#add(name, slots).add(run, {});
+  }
+
+  #announce({ scope: name, isMe }: Leader): void {
+    if (!isMe) {
+      this.#announced.get(name)?.();
+      this.#announced.delete(name);
+    } else if (!this.#announced.has(name)) {
+      this.#announced.set(
+        name,
+        this.#add(name, 1, "device").add(() => {}, {}),
+      );
+    }
+  }
+
+  #add(name: string, slots: number, per?: Scope): Pool {
+    this.#pools.forEach((old) => old.isEmpty && this.#pools.delete(old));
+    const pool = new Pool(this.#tab, name, slots, per);
+    this.#pools.add(pool);
+    return pool;
+  }
+
+  /** Without announcements. */
+  #named(name: string): Pool[] {
+    return [...this.#pools].filter(
+      (pool) => pool.per != "device" && isSameName(pool.name, name),
+    );
+  }
+
+  /** This page's contender for the role; of several, the one that holds it. */
+  contenderOf(name: string): Tab | undefined {
+    const tabs = this.#named(name).flatMap(({ tabs }) => tabs[0] ?? []);
+    return tabs.find(({ holds }) => holds) ?? tabs[0];
+  }
+
+  async resign(
+    name: string,
+    options: { reason?: string; to?: string },
+  ): Promise<void> {
+    checkRoleName(name);
+    const tabs = this.#named(name).flatMap(({ tabs }) => tabs);
+    await Promise.all([
+      this.local?.resign(name, options),
+      ...tabs.map((tab) => tab?.resign("device", options)),
+    ]);
+  }
+
+  /** The tab has a new session. */
+  fill(): void {
+    this.#pools.forEach((pool) => pool.fill());
+  }
+
+  /** The app has changed the tab's capabilities or features. */
+  update(): void {
+    const { features, capabilities } = this.#tab.reporter.given;
+    const { priority, visible } = capabilities;
+    this.local?.update({ features, priority, visible });
+    this.fill();
+  }
+
+  /** The page closes or freezes. */
+  leave(): void {
+    this.#pools.forEach((pool) => pool.leave());
+  }
+
+  // --- holders ---
+
+  /** The cluster's roles that have a holder, or a contender in this page. */
+  get names(): string[] {
+    const own = [...this.#pools].flatMap(({ name, per, isEmpty }) =>
+      per == "user" && !isEmpty ? name : [],
+    );
+    const others = (this.#tab.group.roles ?? []).flatMap(
+      ({ name, is_role, per_device }) =>
+        is_role && !per_device && !own.some((one) => isSameName(one, name))
+          ? name
+          : [],
+    );
+    return [...own, ...others];
+  }
+
+  leaderOf(role: string): Leader {
+    const view = findRole(this.#tab.group.roles, role);
+    const lead = this.contenderOf(role)?.leads[0];
+    return { ...leaderOf(this.#tab, role, lead, view), role, per: "user" };
+  }
+
+  // --- messages ---
+
+  /** True if the target is a role that this browser's tabs elect. */
+  isLocal(to: Target): boolean {
+    const name = roleOf(to);
+    const { device } = to as { device?: string };
+    if (!name || !this.local) {
+      return false;
+    }
+    return (
+      (device || this.#tab.device) == this.#tab.device &&
+      this.local.hasDeviceRole(name)
+    );
+  }
+
+  /** Set if isLocal() may be outdated: another tab may just have begun to contend. */
+  lookUp(to: Target): Promise<unknown> | undefined {
+    const name = roleOf(to);
+    const isKnown =
+      !name ||
+      this.isLocal(to) ||
+      this.#named(name)[0] ||
+      findRole(this.#tab.group.roles, name);
+    return isKnown ? undefined : this.local?.refresh();
+  }
+
+  /** A tab that has lost a named role answers no request to it. */
+  handlerFor(
+    { role, per_device, target }: Received,
+    ofTab?: Handler,
+  ): Handler | undefined {
+    if (!role) {
+      const lead = this.#tab.leads[per_device ? 0 : 1];
+      return (target == TARGET_LEADER && lead.handler) || ofTab;
+    }
+    if (per_device) {
+      const rights = this.local?.rights() ?? {};
+      const name = Object.keys(rights).find(
+        (one) => rights[one] > 0 && isSameName(one, role),
+      );
+      return name ? (this.local!.handlerOf(name) ?? ofTab) : undefined;
+    }
+    const lead = this.contenderOf(role)?.leads[0];
+    return lead?.handler ?? (lead?.leads ? ofTab : undefined);
+  }
+}
