@@ -24,6 +24,6 @@ for (const name of names) {
   writeFileSync(`${file}.gz`, gzipSync(readFileSync(file), { level: 9 }));
 }
 if (!quick) {
-  declare(out, ["client", "node", "panel"]);
+  declare(out, ["client", "local-client", "node", "panel"]);
 }
 cpSync(join(here, "../LICENSE"), join(out, "LICENSE"));

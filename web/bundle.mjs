@@ -127,11 +127,13 @@ async function squeeze(file) {
 export async function library(out, { quick = false } = {}) {
   const file = (name) => join(out, name);
   await bundle("client", file("client.js"));
+  // Pages of older releases load another local.js (released/parts.mjs).
+  await bundle("local-client", file("local-client.js"));
   await bundle("panel", file("panel.js"));
   // The same library for a copy under any name: it starts no worker by itself.
   await bundle("client", file("whole.js"), NO_URL);
   await bundle("node", file("node.js"), READABLE);
-  const forBrowsers = ["client.js", "panel.js", "whole.js"];
+  const forBrowsers = ["client.js", "local-client.js", "panel.js", "whole.js"];
   for (const name of quick ? [] : forBrowsers) {
     await squeeze(file(name));
   }

@@ -51,10 +51,14 @@ async function buildCode() {
   await bundle("react", file("react.js"), hooks);
   await bundle("react", file("react.cjs"), { ...hooks, ...common });
   await bundle("node", file("node.cjs"), { ...READABLE, ...common });
+  await bundle("local-client", file("local-client.cjs"), {
+    ...READABLE,
+    ...common,
+  });
   await bundle("panel", file("panel.cjs"), common);
   for (const name of declare(
     dist,
-    ["client", "panel", "react"],
+    ["client", "local-client", "panel", "react"],
     ["--noCheck"],
   )) {
     const types = read(file(`${name}.d.ts`));

@@ -5,11 +5,14 @@
  * send() to another tab's listener. Start reading there. */
 import { hostReleasedTabs } from "./host/released.js";
 import { Host } from "./host/host.js";
+import { connectLocally } from "./local/connect.js";
+import { warn } from "./arguments.js";
 import { randomName } from "./bytes.js";
 import type { BatonError } from "./errors.js";
 import {
   checkConnectOptions,
   hasToken,
+  lacksUrl,
   NEEDS_TOKEN,
   socketUrls,
 } from "./tab/options.js";
@@ -17,7 +20,7 @@ import { inExtension, Records } from "./storage/records.js";
 import { Prover } from "./trust/trust.js";
 import { Tab } from "./tab/tab.js";
 import { PROTOCOL, type HostPort } from "./host/protocol.js";
-import type { Baton, Options, WebSocketClass } from "./types.js";
+import type { Baton, LocalOptions, Options, WebSocketClass } from "./types.js";
 import { CLOSE_TOKEN } from "./wire/wire.js";
 
 export { BatonError } from "./errors.js";
@@ -40,6 +43,10 @@ const hostsReleased = hostReleasedTabs();
 const ownFile = (): string =>
   /client\.js/.test(import.meta.url) ? import.meta.url : "";
 
+/** Without a URL: connects this tab to the browser's other tabs only. */
+export function connect<Data = unknown, Activity = string>(
+  options?: LocalOptions,
+): Promise<Baton<Data, Activity>>;
 /**
  * Resolves when a relay has welcomed this tab, or after 5 s; the library keeps
  * trying by itself. Rejects if a relay refuses for good, or `signal` aborts.
@@ -53,17 +60,22 @@ export function connect(
   url: string | string[],
   options?: Options,
 ): Promise<Baton>;
-export async function connect(
-  url: string | string[],
-  options: Options = {},
-): Promise<Baton> {
+export async function connect(...given: unknown[]): Promise<Baton> {
   if (hosts || hostsReleased) {
     // an app that runs in our worker stops here: it's no tab
     return new Promise(() => {});
   }
+  if (lacksUrl(given)) {
+    return connectLocally(given[0]);
+  }
+  const [url, options = {}] = given as [string | string[], Options?];
   const { webSocket, signal, transports = ["worker", "tab", "own"] } = options;
   const urls = socketUrls(url);
   checkConnectOptions(options);
+  // Without a token, a page still has its stored state and its other tabs.
+  if (!hasToken(options)) {
+    warn(options, NEEDS_TOKEN);
+  }
   const calledAt = performance.now();
   const records = await Records.open();
   const device = options.device ?? records.defaultDevice;

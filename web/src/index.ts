@@ -1,6 +1,7 @@
 /* @baton/client for bundlers. Vite, webpack, Turbopack and Parcel recognise the
  * URL below, and copy the worker's file into the app. */
 import { connect as connectAnywhere } from "./client.js";
+import { lacksUrl } from "./tab/options.js";
 import type { Baton, Options } from "./types.js";
 
 export { BatonError } from "./client.js";
@@ -31,9 +32,12 @@ function explain(worker: string | URL): void {
 }
 
 export const connect: typeof connectAnywhere = async (
-  url: string | string[],
-  options: Options = {},
+  ...given: unknown[]
 ): Promise<Baton> => {
+  if (lacksUrl(given)) {
+    return connectAnywhere(...given);
+  }
+  const [url, options = {}] = given as [string | string[], Options?];
   const { worker = workerUrl(), transports, webSocket } = options;
   const baton = await connectAnywhere(url, { ...options, worker });
   const wanted = !webSocket && (transports?.[0] ?? "worker") == "worker";

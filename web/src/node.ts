@@ -8,6 +8,7 @@ import type { Socket } from "node:net";
 import { connect as connectAnywhere } from "./client.js";
 import { fetchHead, resolverOf } from "./node-names.js";
 import { acceptKey, frame, Op, reader } from "./wire/frames.js";
+import { lacksUrl } from "./tab/options.js";
 import type { Baton, Options, WebSocketClass, WebSocketLike } from "./types.js";
 
 export { BatonError } from "./client.js";
@@ -163,11 +164,12 @@ function defaultClass(): WebSocketClass {
   });
 }
 
-export const connect: typeof connectAnywhere = (
-  url: string | string[],
-  options: Options = {},
-): Promise<Baton> =>
-  connectAnywhere(url, {
-    webSocket: defaultClass(),
-    ...options,
-  });
+export const connect: typeof connectAnywhere = async (
+  ...given: unknown[]
+): Promise<Baton> => {
+  if (lacksUrl(given)) {
+    return connectAnywhere(...given);
+  }
+  const [url, options = {}] = given as [string | string[], Options?];
+  return connectAnywhere(url, { webSocket: defaultClass(), ...options });
+};

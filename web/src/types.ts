@@ -261,6 +261,20 @@ export interface Options {
   webSocket?: WebSocketClass;
 }
 
+/** The options of connect() without a URL. */
+export type LocalOptions = Pick<
+  Options,
+  | "scope"
+  | "capabilities"
+  | "features"
+  | "signal"
+  | "wait"
+  | "eligible"
+  | "lifecycle"
+  | "device"
+  | "tab"
+>;
+
 /**
  * Where the connection is: in a SharedWorker, in one of the device's tabs, or
  * in this tab for itself.

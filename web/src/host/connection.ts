@@ -280,6 +280,7 @@ export class Connection {
     this.#prober?.stop();
     this.fallback?.cancel();
     this.#state = "handshaking";
+    this.#host.postToAll({ answers: true });
     this.credentials = { url: this.#url, token };
     this.#host.sendHello(token, this.#user || "*");
   }

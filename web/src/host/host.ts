@@ -109,6 +109,7 @@ export class Host implements ConnectionOwner {
     const { status, welcome } = this.connection;
     port.postMessage({
       status: status.state == "closed" ? undefined : status,
+      answers: this.connection.isOpen,
       stream: welcome?.stream,
       // A new host knows no group yet, but the tab may still have the last one.
       group: this.#view.revision ? this.group : undefined,

@@ -170,6 +170,8 @@ export interface ToTab {
   /** Events or messages were missed. */
   gap?: boolean;
   status?: HostStatus;
+  /** The socket is open, so a welcome or a refusal follows. */
+  answers?: boolean;
   quality?: Quality;
   /** A Web Lock that the host holds while it lives. */
   lock?: string;

@@ -81,6 +81,13 @@ export interface LocalChanges extends Pick<
   info?: unknown;
 }
 
+/** Clients with the same result share their elections and their data. */
+export function partitionOf({ scope = "", device = "" }: Options): string {
+  const names =
+    typeof scope == "string" ? scope : Object.entries(scope ?? {}).sort();
+  return digest(JSON.stringify([names, device]));
+}
+
 export class LocalTabs implements TableOwner, RoleOwner {
   /** Resolves after the first reading of the table. */
   readonly ready: Promise<void>;
@@ -107,13 +114,11 @@ export class LocalTabs implements TableOwner, RoleOwner {
 
   constructor(owner: LocalOwner, kind: LocalKind) {
     const { options, closed } = owner;
-    const { scope = "", device = "", capabilities, features } = options;
+    const { capabilities, features } = options;
     this.owner = owner;
     this.#hasRow = this.isAlone = kind == "alone";
     this.isFallback = kind == "fallback";
-    const names =
-      typeof scope == "string" ? scope : Object.entries(scope ?? {}).sort();
-    this.#name = `baton-local/${digest(JSON.stringify([names, device]))}`;
+    this.#name = `baton-local/${partitionOf(options)}`;
     this.lastTerms = new LastTerms(this.#name, !options.encrypt);
     this.#settings = { ...capabilities, features };
     const life = {
@@ -236,7 +241,14 @@ export class LocalTabs implements TableOwner, RoleOwner {
 
   /** Passes a cloneable value to the other clients without a URL. */
   broadcast(broadcast: object): void {
-    this.table?.post({ broadcast });
+    if (this.table) {
+      this.table.post({ broadcast });
+    } else if (!this.#refusal) {
+      // A commit may end after close().
+      const channel = platform().channel(this.#name);
+      channel.postMessage(["", { broadcast }]);
+      channel.close();
+    }
   }
 
   /** From term.respond(), while this tab holds that role of the device. */

@@ -122,6 +122,7 @@ export class Rooms implements Page {
   /** A room's stored data belong to one user, so join() must know which. */
   async #user(): Promise<string> {
     const { core } = this;
+    await core.startup.identifying;
     for (;;) {
       const { state, reason, code } = core.status;
       const user = core.user || core.store.loginsFor(core.claims)[0]?.user;

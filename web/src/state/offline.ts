@@ -8,6 +8,12 @@ const CORRECTION_MS = 60_000;
 /* The stored time lags by at most this part of the limit, to save writes. */
 const LAG = 0.01;
 
+/** For how many ms the state stays open, after a relay's last frame at `time`. */
+export function leftAfter(offlineFor: number, time = -Infinity): number {
+  const age = Date.now() - time;
+  return age >= -CORRECTION_MS && age < offlineFor ? offlineFor - age : 0;
+}
+
 export class Offline {
   readonly #core: Core;
   #heard = -Infinity;
@@ -36,10 +42,8 @@ export class Offline {
     }
   }
 
-  #leftAfter(time = -Infinity): number {
-    const age = Date.now() - time;
-    const left = this.#core.options.offlineFor! - age;
-    return age >= -CORRECTION_MS && left > 0 ? left : 0;
+  #leftAfter(time?: number): number {
+    return leftAfter(this.#core.options.offlineFor!, time);
   }
 
   get #storedLeft(): number {

@@ -321,6 +321,7 @@ export class Sender {
         conditional: write.kind != "set",
         ttl_ms: expires && !deleted ? Math.max(1, expires - steady()) : 0,
         epoch,
+        term_slot: write.slot,
         leader_only: write.leaderOnly && !deleted,
       },
     });

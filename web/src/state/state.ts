@@ -5,11 +5,10 @@
  *    replica.ts   pure: the map, and the writes that wait (write.ts)
  *
  * sender.ts, journal.ts, conflicts.ts and losses.ts each do one job of sync.ts. */
-import { checkOptions } from "../arguments.js";
 import type { Core } from "../tab/core.js";
 import { Sync } from "./sync.js";
 import type { StateOptions } from "./types.js";
-import { View } from "./view.js";
+import { openView, type View } from "./view.js";
 
 export class States {
   /** Absent until the first call of state(). */
@@ -21,14 +20,7 @@ export class States {
   }
 
   open(name: string, options?: StateOptions<Record<string, unknown>>): View {
-    checkOptions(this.#core, "state()", options, "merge");
-    const sync = (this.sync ??= new Sync(this.#core));
-    const view = sync.views.get(name) ?? new View(this.#core, sync, name);
-    view.options = options ?? view.options;
-    if (!sync.views.has(name)) {
-      sync.views.set(name, view);
-      sync.wake();
-    }
-    return view;
+    this.sync ??= new Sync(this.#core);
+    return openView(this.#core, this.sync, name, options);
   }
 }

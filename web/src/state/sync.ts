@@ -6,7 +6,7 @@
  * and the app. */
 import { randomId } from "../bytes.js";
 import { errorFrom, failure, type Refusal } from "../errors.js";
-import { TIMER_MAX_MS } from "../host/limits.js";
+import { slotOf } from "../lead/names.js";
 import { nextOrder } from "../storage/local.js";
 import type { Core, Unsent } from "../tab/core.js";
 import type { Status } from "../types.js";
@@ -25,10 +25,12 @@ import {
 import { Conflicts } from "./conflicts.js";
 import { Journal, type Broadcast, type JournalOwner } from "./journal.js";
 import { Losses } from "./losses.js";
-import type { Entry, Text } from "./map.js";
+import { entryOf, type Entry, type Text } from "./map.js";
 import { Offline } from "./offline.js";
 import { Replica, WRITES_BYTES, WRITES_MAX } from "./replica.js";
 import { RETRY_MS, Sender, type Redo, type SenderOwner } from "./sender.js";
+import type { NewWrite, PastEntry, Source } from "./source.js";
+import { Steps } from "./steps.js";
 import { PlainStateStore, type Saved, type StateStore } from "./store.js";
 import { steady } from "./time.js";
 import type { View } from "./view.js";
@@ -46,11 +48,6 @@ import {
 /* A closing page may still write, in its own listeners for pagehide. */
 const LEAVE_MS = 500;
 
-export type NewWrite = Pick<
-  Write,
-  "key" | "text" | "kind" | "expires" | "epoch" | "leaderOnly"
-> & { redo?: Redo; signal?: AbortSignal };
-
 /** A write of this page, and the caller that waits for it. */
 interface Call {
   write: Write;
@@ -63,7 +60,7 @@ interface Call {
   error?: unknown;
 }
 
-export class Sync implements SenderOwner, JournalOwner {
+export class Sync implements Source, SenderOwner, JournalOwner {
   readonly page = randomId();
   readonly views = new Map<string, View>();
   readonly offline: Offline;
@@ -94,13 +91,11 @@ export class Sync implements SenderOwner, JournalOwner {
   #sure = false; // a relay has named the user
   /** Identifies the current subscription. */
   #subscription?: object;
-  #reading = Promise.resolve();
+  #reading: Promise<void>;
   /** Nothing is sent during these reads, since they may find earlier writes. */
   #reads = 0;
   #lastId = this.page;
-  #due = false;
-  #timer?: ReturnType<typeof setTimeout>;
-  #timer_at = Infinity;
+  readonly #steps = new Steps((now) => this.#step(now));
 
   constructor(core: Core) {
     const store = new PlainStateStore(core.store, this.page);
@@ -111,6 +106,8 @@ export class Sync implements SenderOwner, JournalOwner {
     this.#sender = new Sender(core, this);
     this.#conflicts = new Conflicts(core, this);
     this.#losses = new Losses(core, this);
+    this.#reading = Promise.resolve(core.startup.identifying);
+    void core.startup.ended.then(this.#wakeNow);
     core.on("status", (status) => this.#onStatus(status));
     core.events.add("host", ({ frame, broadcast }) => {
       if (frame?.shared) {
@@ -143,6 +140,27 @@ export class Sync implements SenderOwner, JournalOwner {
   }
 
   // --- the connection ---
+
+  get expectsMap(): boolean {
+    const { state, stale } = this.status ?? {};
+    return !this.#core.startup.isOver || (state == "online" && !stale);
+  }
+
+  async history(key: string): Promise<PastEntry[] | undefined> {
+    const answer = await this.#core.attempt({ history: { key } });
+    if (!answer.status) {
+      return (answer.versions?.versions ?? []).map((version) => ({
+        ...entryOf(version, Date.now()),
+        time: version.wall_ms,
+        leaderOnly: version.leader_only,
+      }));
+    }
+    if (!isTemporary(answer.status)) {
+      throw errorFrom(answer);
+    }
+    await new Promise((go) => setTimeout(go, answer.retry_ms || RETRY_MS));
+    return undefined;
+  }
 
   #onStatus(status: Status): void {
     const { state, user, reason } = status;
@@ -283,7 +301,7 @@ export class Sync implements SenderOwner, JournalOwner {
     this.#unsubscribe();
     this.loaded = true;
     this.#endCalls(this.refusal);
-    this.#step();
+    this.#steps.take();
   }
 
   // --- the user ---
@@ -367,8 +385,9 @@ export class Sync implements SenderOwner, JournalOwner {
 
   async #load(withMap: boolean): Promise<void> {
     const { replica, journal } = this;
-    const { store, claims, subject } = this.#core;
-    if (!store.isDurable) {
+    const { store, claims, subject, startup } = this.#core;
+    // A refused token without claims says nothing about its user.
+    if (!store.isDurable || (startup.isRefused && !claims && !this.#sure)) {
       return;
     }
     replica.user ||= store.loginsFor(claims)[0]?.user ?? "";
@@ -457,13 +476,16 @@ export class Sync implements SenderOwner, JournalOwner {
 
   // --- writes ---
 
-  write({ redo, signal, ...fields }: NewWrite): Promise<Text> {
+  write({ redo, term, ...fields }: NewWrite): Promise<Text> {
     if (this.refusal) {
       throw errorFrom(this.refusal);
     }
     const { replica, page } = this;
+    const signal = term?.signal;
     const write: Write = {
       ...fields,
+      epoch: term?.epoch ?? 0,
+      ...(term && { slot: slotOf(term) }),
       ...replica.baseFor(fields.key, steady()),
       id: (this.#lastId = idAfter(this.#lastId)),
       state: "unsent",
@@ -501,13 +523,22 @@ export class Sync implements SenderOwner, JournalOwner {
   }
 
   /** An unsent write of the same kind gives way, so that few are sent. */
-  #replaceable({ key, kind, epoch, leaderOnly }: Write): Call | undefined {
+  #replaceable({
+    key,
+    kind,
+    epoch,
+    slot,
+    leaderOnly,
+  }: Write): Call | undefined {
     const last = this.replica.last(key);
     if (last?.state != "unsent" || kind == "update") {
       return undefined;
     }
     const isAlike =
-      last.kind == kind && last.epoch == epoch && last.leaderOnly == leaderOnly;
+      last.kind == kind &&
+      last.epoch == epoch &&
+      last.slot == slot &&
+      last.leaderOnly == leaderOnly;
     // Otherwise, writes that come faster than storage commits would never leave.
     const isDue =
       this.live && this.journal.holds(last) && last == this.replica.first(key);
@@ -638,27 +669,13 @@ export class Sync implements SenderOwner, JournalOwner {
 
   #wakeNow = (): void => this.wake();
 
-  /** Takes a step at that time, or else soon. */
   wake(at?: number): void {
-    if (this.#core.closed.aborted) {
-      return;
-    }
-    if (!at && !this.#due) {
-      this.#due = true;
-      queueMicrotask(() => this.#step());
-    } else if (at && at < this.#timer_at) {
-      this.#timer_at = at;
-      clearTimeout(this.#timer);
-      const ms = Math.min(at - steady(), TIMER_MAX_MS);
-      this.#timer = setTimeout(() => this.#step(), ms);
+    if (!this.#core.closed.aborted) {
+      this.#steps.wake(at);
     }
   }
 
-  #step(): void {
-    const now = steady();
-    this.#due = false;
-    this.#timer_at = Infinity;
-    clearTimeout(this.#timer);
+  #step(now: number): void {
     this.#finish();
     if (this.live && this.#needsLiveMap) {
       this.#needsLiveMap = false;

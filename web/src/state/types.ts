@@ -20,9 +20,9 @@ export interface StateOptions<T> {
 export interface WriteOptions {
   /** The key expires so many ms after this call. Default: never. */
   ttl?: number;
-  /** Writes as the user's leader; refused if the term is over. */
+  /** Writes as the holder of a role or slot; refused if the term is over. */
   term?: RoleTerm;
-  /** With `term`: from now on, the key takes only writes with a term. */
+  /** With the term of "user": from now on, the key takes only such writes. */
   leaderOnly?: boolean;
 }
 

@@ -8,17 +8,19 @@ import {
   toJson,
 } from "../arguments.js";
 import { isUnreadable, unreadable } from "../crypt/unreadable.js";
+import { slotOf } from "../lead/names.js";
 import { userOf } from "../rooms/names.js";
 import { Emitter } from "../tab/events.js";
 import type { Core } from "../tab/core.js";
-import { entryOf, textAt, type Entry, type Text } from "./map.js";
+import { textAt, type Entry, type Text } from "./map.js";
 import type { Write } from "./write.js";
 import { errorFrom, failure } from "../errors.js";
 import { toUtf8 } from "../bytes.js";
-import { RETRY_MS, type Redo } from "./sender.js";
-import type { Sync } from "./sync.js";
+import type { Redo } from "./sender.js";
+import type { Shown, Source } from "./source.js";
 import { steady } from "./time.js";
 import type {
+  Conflict,
   Reencrypted,
   ReencryptOptions,
   SharedState,
@@ -32,7 +34,6 @@ import {
   CONFLICT,
   EXPIRED,
   INVALID,
-  isTemporary,
   LIMIT,
   NOT_FOUND,
   STALE_EPOCH,
@@ -49,6 +50,11 @@ const FIRST_MS = 1_000;
 type Values = Record<string, unknown>;
 interface ViewEvents extends StateEvents<Values> {
   change: string[];
+}
+
+export interface ViewOwner extends Pick<Core, "cipher" | "failed"> {
+  readonly linkOptions?: { room?: string };
+  emit(name: "conflict", make: () => Conflict): boolean;
 }
 
 const bytesOf = (text = ""): number => toUtf8(text).length;
@@ -77,8 +83,8 @@ export class View {
   /** Resolves when calls have something to work on. Until then, they wait. */
   readonly opened: Promise<void>;
   options?: StateOptions<Values>;
-  readonly #core: Core;
-  readonly #sync: Sync;
+  readonly #core: ViewOwner;
+  readonly #sync: Source;
   readonly #prefix: string;
   readonly #name: string;
   /** The calls that wait for `opened`, and the values of their writes by key. */
@@ -93,7 +99,7 @@ export class View {
   #reported = new Set<string>();
   #status: StateStatus = { source: "none", pending: 0 };
 
-  constructor(core: Core, sync: Sync, name: string) {
+  constructor(core: ViewOwner, sync: Source, name: string) {
     this.#core = core;
     this.#sync = sync;
     this.#name = name;
@@ -174,10 +180,9 @@ export class View {
   }
 
   #isReady(now: number, patience_ms: number): boolean {
-    const { loaded, live, refusal, status } = this.#sync;
+    const { loaded, live, refusal, expectsMap } = this.#sync;
     const at = this.#createdAt + patience_ms;
-    const away = status?.state != "online" || status.stale;
-    const ready = live || !!refusal || away || now >= at;
+    const ready = live || !!refusal || !expectsMap || now >= at;
     if (!ready) {
       this.#sync.wake(at);
     }
@@ -185,7 +190,10 @@ export class View {
   }
 
   #isKnown(now: number, patience_ms: number): boolean {
-    return !!this.#sync.replica.map.stream || this.#isReady(now, patience_ms);
+    const { replica, offline } = this.#sync;
+    return (
+      !!(replica.map.stream && offline.left) || this.#isReady(now, patience_ms)
+    );
   }
 
   // --- reading ---
@@ -230,7 +238,7 @@ export class View {
   }
 
   /** The cluster's versions of this name. */
-  #entries(now: number): Entry[] {
+  #entries(now: number): Shown[] {
     return [...this.#sync.replica.map.entries.values()].filter(
       (entry) =>
         entry.key.startsWith(this.#prefix) && textAt(now, entry) != undefined,
@@ -340,14 +348,14 @@ export class View {
   }
 
   #author(writer: string): Pick<Version, "writer" | "user"> {
-    return this.#core.linkOptions.room
+    return this.#core.linkOptions?.room
       ? { writer, user: userOf(writer) }
       : { writer };
   }
 
   async #live(): Promise<void> {
     const sync = this.#sync;
-    await this.#until(() => sync.live || !!sync.refusal);
+    await this.#until(() => sync.isLocal || sync.live || !!sync.refusal);
     if (sync.refusal) {
       throw errorFrom(sync.refusal);
     }
@@ -356,21 +364,12 @@ export class View {
   async #history(key: string): Promise<[Version, Text][]> {
     for (const whole = this.#key(key); ;) {
       await this.#live();
-      const {
-        status,
-        message = "",
-        retry_ms,
-        versions,
-      } = await this.#core.attempt({ history: { key: whole } });
-      const now = Date.now(); // these times are for display
-      if (!status) {
-        return (versions?.versions ?? []).map((version) => {
-          const { text, revision, writer, expires } = entryOf(version, now);
-          const { wall_ms: time, leader_only: leaderOnly } = version;
-          const value = parse(text);
-          return [
+      const versions = await this.#sync.history(whole);
+      if (versions) {
+        return versions.map(
+          ({ text, revision, writer, time, expires, leaderOnly }) => [
             {
-              value,
+              value: parse(text),
               revision,
               ...this.#author(writer),
               time,
@@ -379,11 +378,9 @@ export class View {
               ...(isUnreadable(text) && { unreadable: true as const }),
             },
             text,
-          ];
-        });
+          ],
+        );
       }
-      this.#check(isTemporary(status), status, message);
-      await new Promise((go) => setTimeout(go, retry_ms || RETRY_MS));
     }
   }
 
@@ -451,6 +448,35 @@ export class View {
     );
   }
 
+  #checkTerm({ term, leaderOnly }: WriteOptions): void {
+    const { isLocal } = this.#sync;
+    this.#check(
+      !leaderOnly || (term?.scope == "user" && !slotOf(term)),
+      INVALID,
+      'leaderOnly needs the term of lead("user")',
+    );
+    if (!term) {
+      return;
+    }
+    this.#check(
+      term.scope == "user" || slotOf(term) || isLocal,
+      INVALID,
+      'a write as the leader needs the term of lead("user"), or of a named role',
+    );
+    this.#check(
+      !term.local == !isLocal,
+      INVALID,
+      isLocal
+        ? "a client without a URL takes only local terms"
+        : "the cluster can't check a term of this device's own election: write without it",
+    );
+    this.#check(
+      term.epoch && !term.signal.aborted,
+      STALE_EPOCH,
+      "the term is over, or hasn't begun",
+    );
+  }
+
   #write(key: string, text: Text, options: WriteOptions = {}, redo?: Redo) {
     const { ttl, term, leaderOnly = false } = options;
     checkOptions(this.#core, "a write", options, "ttl term leaderOnly");
@@ -460,16 +486,7 @@ export class View {
       INVALID,
       `ttl is ${ttl}: give a number of ms above 0`,
     );
-    this.#check(
-      term ? term.scope == "user" : !leaderOnly,
-      INVALID,
-      'a write as the leader needs the term of lead("user")',
-    );
-    this.#check(
-      !term || (term.epoch && !term.signal.aborted),
-      STALE_EPOCH,
-      "the term is over, or hasn't begun",
-    );
+    this.#checkTerm(options);
     const whole = this.#key(key);
     const kind = redo ? "update" : this.merges && !term ? "merge" : "set";
     if (kind == "merge" && text != undefined) {
@@ -480,10 +497,9 @@ export class View {
       text,
       kind,
       expires: ttl ? steady() + Math.ceil(ttl) : 0,
-      epoch: term?.epoch ?? 0,
       leaderOnly,
       redo,
-      signal: term?.signal,
+      term,
     });
   }
 
@@ -530,7 +546,7 @@ export class View {
     };
     const now = steady();
     const written: string[] = [];
-    const rewrite = async ({ key, text, sealed, expires }: Entry) => {
+    const rewrite = async ({ key, text, sealed, expires }: Shown) => {
       if (isUnreadable(text)) {
         text = plaintext ? cipher!.plaintextOf(sealed!) : undefined;
       }
@@ -556,7 +572,10 @@ export class View {
     return !!this.options?.merge;
   }
 
-  merge({ key, before, text }: Write, theirs: Text): Text {
+  merge(
+    { key, before, text }: Pick<Write, "key" | "before" | "text">,
+    theirs: Text,
+  ): Text {
     checkReadable(key, theirs);
     const [base, mine, other] = [before, text, theirs].map(parse);
     return this.#json(
@@ -582,4 +601,21 @@ export class View {
       );
     }
   }
+}
+
+/** Each call with one name returns the same view. */
+export function openView(
+  owner: ViewOwner,
+  source: Source,
+  name: string,
+  options?: StateOptions<Values>,
+): View {
+  checkOptions(owner, "state()", options, "merge");
+  const view = source.views.get(name) ?? new View(owner, source, name);
+  view.options = options ?? view.options;
+  if (!source.views.has(name)) {
+    source.views.set(name, view);
+    source.wake();
+  }
+  return view;
 }

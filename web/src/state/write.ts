@@ -48,6 +48,8 @@ export interface Write extends Expiring {
   key: string;
   text: Text;
   epoch: number;
+  /** The epoch is this slot's, not that of the user's leader. */
+  slot?: string;
   leaderOnly: boolean;
   /** "merge" and "update" apply only while the key has the value `before`. */
   kind: "set" | "merge" | "update";

@@ -7,16 +7,21 @@ import type { Login } from "./store.js";
 const FLEETING =
   /,?\s*"(exp|iat|nbf|\w*jti|sid|nonce|auth_time|\w+_hash|event_id|session_state|uti|aio|rh)":[^,}]*/g;
 
-/** Returns the token's lasting claims as text; "": it's no JSON Web Token. */
-export function claimsOf(token = ""): string {
+function payloadOf(token = ""): string {
   try {
-    return atob(
-      token.split(".")[1].replace(/-/g, "+").replace(/_/g, "/"),
-    ).replace(FLEETING, "");
+    return atob(token.split(".")[1].replace(/-/g, "+").replace(/_/g, "/"));
   } catch {
     return "";
   }
 }
+
+/** Returns the token's lasting claims as text; "": it's no JSON Web Token. */
+export const claimsOf = (token?: string): string =>
+  payloadOf(token).replace(FLEETING, "");
+
+/** As Date.now(); Infinity: the token doesn't say. */
+export const expiryOf = (token?: string): number =>
+  1000 * Number(/"exp":\s*(\d+)/.exec(payloadOf(token))?.[1] ?? Infinity);
 
 /** The claims that stay when the user's name or permissions change. */
 export const subjectOf = (claims: string): string =>

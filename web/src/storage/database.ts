@@ -81,6 +81,11 @@ export class Database {
     }
   }
 
+  /** False also after the user has cleared the site's data. */
+  get isOpen(): boolean {
+    return !!this.#connection;
+  }
+
   /** A transaction would get NO_ANSWER now, so it needs only its changes. */
   get isStalled(): boolean {
     return this.#overdue > 0;
@@ -155,6 +160,10 @@ export class Database {
     return connection;
   }
 }
+
+/** A connection to the library's one database. */
+export const storeDatabase = (): Database =>
+  new Database("baton-store", ["records"]);
 
 /** Doesn't wait for a frozen page that has the database open, nor for a stall. */
 function briefly(ask: () => IDBOpenDBRequest): Promise<unknown> {

@@ -1,4 +1,4 @@
-/* Erases what a browser has stored for one user, and leaves the other users'. */
+/* Finds and erases what a browser has stored for one user, and leaves the other users'. */
 import { memberOf } from "../rooms/names.js";
 import type { Write } from "../state/write.js";
 import type { Unsent } from "../tab/core.js";
@@ -48,6 +48,16 @@ async function readAll({ records, location }: Store): Promise<StoredRecord[]> {
     records.released.read(prefix, location),
   ];
   return (await Promise.all(reads || [])).flat();
+}
+
+/** True if the store has a map of its user, or one of that user's rooms has. */
+export async function hasMap(store: Store, user: string): Promise<boolean> {
+  return (await readAll(store)).some(
+    (one) =>
+      one.key[2] == "map" &&
+      store.isOfCluster(one) &&
+      (isInScope(store, one) ? one.user : memberOf(scopeOf(one))) == user,
+  );
 }
 
 /** Rejects if the browser's storage fails. */

@@ -4,7 +4,7 @@
  * No write depends on a read (database.ts), so no two pages write different
  * facts under one key. A reader merges the records of several pages. */
 import { randomName } from "../bytes.js";
-import { Database, NO_ANSWER } from "./database.js";
+import { NO_ANSWER, storeDatabase } from "./database.js";
 import { withLocal } from "./local.js";
 import { DEVICE_KEY, Released } from "./released.js";
 
@@ -54,7 +54,7 @@ export class Records {
   /** The name of the device, unless the app gives one. */
   defaultDevice = "";
   readonly released = new Released(this);
-  readonly #database = new Database("baton-store", ["records"]);
+  readonly #database = storeDatabase();
 
   static async open(): Promise<Records> {
     const records = new Records();

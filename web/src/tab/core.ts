@@ -8,6 +8,7 @@ import type { Baton, Counts, Events, Options, Transport } from "../types.js";
 import type { RelayFrame } from "../wire/wire.js";
 import type { Emitter } from "./events.js";
 import type { LinkOptions } from "./link.js";
+import type { Start } from "./start.js";
 import type { Tab } from "./tab.js";
 
 /** A sign-out drops these: the ids or keys of writes, and a number of messages. */
@@ -36,6 +37,7 @@ export interface Core extends Baton {
   readonly options: Options;
   readonly linkOptions: LinkOptions;
   readonly store: Store;
+  readonly startup: Start;
   /** With the option `encrypt`. */
   readonly cipher?: Cipher;
   readonly status: HostStatus;

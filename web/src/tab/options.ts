@@ -5,12 +5,20 @@ import type { Options } from "../types.js";
 import { INVALID } from "../wire/wire.js";
 import { CAPABILITIES } from "./capabilities.js";
 
-const NEEDS_URL = "connect() needs a relay's URL, such as wss://HOST";
+export const NEEDS_URL = "connect() needs a relay's URL, such as wss://HOST";
 export const NEEDS_TOKEN =
   "connect() needs the option `token`: text, or a function that returns it";
 
 const OPTIONS =
-  "token deviceKey offlineFor scope encrypt plainBackend capabilities features signal eligible lifecycle device tab queue transports worker webSocket";
+  "token deviceKey offlineFor scope encrypt plainBackend capabilities features signal wait eligible lifecycle device tab queue transports worker webSocket";
+
+/**
+ * True for the arguments of connect() and connect(options). A URL that is
+ * undefined by mistake has options after it.
+ */
+export const lacksUrl = (given: unknown[]): given is [Options?] =>
+  given[1] === undefined &&
+  (given[0] === undefined || String(given[0]) == "[object Object]");
 
 export const hasToken = ({ token }: Options): boolean =>
   !!token && (typeof token == "string" || typeof token == "function");
@@ -62,8 +70,4 @@ export function checkConnectOptions(options: Options): void {
     lifecycle?.connectWhenHidden,
     "always desktop never",
   );
-  // Without a token, a page still has its stored state and its other tabs.
-  if (!hasToken(options)) {
-    warn(options, NEEDS_TOKEN);
-  }
 }

@@ -54,6 +54,7 @@ import { connectHost, type Link, type LinkOptions } from "./link.js";
 import { Liveness } from "./liveness.js";
 import { Report } from "./report.js";
 import { Requests } from "./requests.js";
+import { Start } from "./start.js";
 import { Tokens } from "./tokens.js";
 
 type State =
@@ -65,10 +66,6 @@ type State =
   | "leaving"
   | "away";
 
-const START_MS = 5_000;
-/* Without a majority there's no session. But a refusal follows directly after
- * the welcome. */
-const REFUSAL_MS = 250;
 const OFTEN_MS = 1_000;
 const SELDOM_MS = 10_000;
 /* After the host has given up on refused tokens, a tab tries again so late. */
@@ -113,9 +110,7 @@ export abstract class Session implements Owner {
   readonly closed = this.#closed.signal;
   readonly #tokens = new Tokens(this, (claims) => this.#chooseHost(claims));
   readonly #liveness = new Liveness(this);
-  /** The caller of start(), and the timer that ends its wait. */
-  #first?: { resolve(): void; reject(error: unknown): void };
-  #patience?: ReturnType<typeof setTimeout>;
+  readonly startup: Start = new Start(this, () => !this.#tokens.isExpired);
   /** Set while the tab reads the stored data that a session needs. */
   #loading?: Promise<void>;
   /** Other tabs' wills, for the next host. */
@@ -170,10 +165,7 @@ export abstract class Session implements Owner {
 
   // --- start and end ---
 
-  /**
-   * Resolves when a relay has welcomed the tab, or the first attempt failed or
-   * takes too long. The library keeps trying.
-   */
+  /** start.ts says when it resolves. The library keeps trying. */
   protected async connect(calledAt: number): Promise<void> {
     watchCapabilities(() => this.report(), this.closed);
     follow(
@@ -196,26 +188,26 @@ export abstract class Session implements Owner {
     } else {
       void this.#tokens.start();
     }
-    await new Promise<void>((resolve, reject) => {
-      this.#first = { resolve, reject };
-      this.#patience = setTimeout(
-        resolve,
-        calledAt + START_MS - performance.now(),
-      );
-    }).finally(() => clearTimeout(this.#patience));
-    this.#tokens.stopWaiting();
-    await this.#loading;
+    const { startup } = this;
+    const started = startup
+      .wait(calledAt)
+      .then(() => {
+        this.#tokens.stopWaiting();
+        return this.#loading;
+      })
+      .finally(() => startup.identified());
+    await Promise.race([started, startup.cutShort]);
   }
 
   closeNow(): void {
-    this.#first?.resolve();
+    this.startup.succeed();
     this.#closed.abort();
     this.depart(false);
     this.requests.close(this.whyClosed);
   }
 
   get transport(): Transport {
-    return this.#link?.transport;
+    return this.#link?.transport ?? this.linkOptions.transports[0];
   }
 
   /** The tab has a session, and isn't about to end it. */
@@ -249,6 +241,10 @@ export abstract class Session implements Owner {
       const loading = (this.#loading = this.load().then(() => {
         if (this.#loading == loading) {
           this.#loading = undefined;
+          // Without claims, the last user may be another: a relay gets its time to tell.
+          if (claims || this.linkOptions.room) {
+            this.startup.identified();
+          }
           this.#open();
         }
       }));
@@ -409,6 +405,7 @@ export abstract class Session implements Owner {
       this.#open();
     }
     this.#tokens.receive(message);
+    this.startup.receive(message);
     if (status) {
       this.#onStatus(this.#tokens.explain(status));
     }
@@ -465,9 +462,7 @@ export abstract class Session implements Owner {
     const { state, reason, code } = status;
     const before = this.status;
     if (state == "closed") {
-      this.#first?.reject(
-        Object.assign(failure(NOT_ALLOWED, reason), { code }),
-      );
+      this.startup.fail(Object.assign(failure(NOT_ALLOWED, reason), { code }));
       if (code == CLOSE_FORGOTTEN) {
         this.leads.forEach((lead) => lead.drop(reason)); // its session is gone
       }
@@ -475,10 +470,9 @@ export abstract class Session implements Owner {
         this.#openIn(TOKEN_MS * (1 + Math.random()));
       }
     } else if (state == "offline" && code != CLOSE_TOKEN) {
-      this.#first?.resolve();
+      this.startup.succeed();
     } else if (state == "online") {
-      clearTimeout(this.#patience);
-      this.#patience = setTimeout(() => this.#first?.resolve(), REFUSAL_MS);
+      this.startup.welcomed();
     }
     // After refused tokens, the tab stays closed until one is accepted.
     const tries = before.state == "closed" && before.code == CLOSE_TOKEN;
@@ -507,7 +501,7 @@ export abstract class Session implements Owner {
     this.roles = [device_role, group_role];
     this.#tries = 0;
     clearTimeout(this.#retry);
-    this.#first?.resolve();
+    this.startup.succeed();
     // Not earlier, because the last host's message that the tab left may
     // arrive after this one's start.
     this.post({ wills: this.#wills });
@@ -523,7 +517,7 @@ export abstract class Session implements Owner {
     this.leads.forEach((lead) => lead.drop(message));
     this.changed(`no session: ${message}`);
     if (status == NOT_ALLOWED || status == INVALID) {
-      this.#first?.reject(failure(status, message));
+      this.startup.fail(failure(status, message));
       this.#onStatus({ ...this.status, state: "closed", reason: message });
       return; // it would be refused again
     }

@@ -152,7 +152,7 @@ export class Tab extends Session implements Core {
   }
 
   signOut(): Promise<SignedOut> {
-    return signOut(this);
+    return this.startup.identifying?.then(() => signOut(this)) ?? signOut(this);
   }
 
   dropData(refusal: Refusal, unsent: Unsent = { writes: [], messages: 0 }) {

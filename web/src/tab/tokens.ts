@@ -9,7 +9,7 @@ import {
   type ToHost,
   type ToTab,
 } from "../host/protocol.js";
-import { claimsOf, subjectOf } from "../storage/claims.js";
+import { claimsOf, expiryOf, subjectOf } from "../storage/claims.js";
 import { NO_PROOFS, SCHEME } from "../trust/trust.js";
 import { lacksProofs } from "../wire/older-relays.js";
 import { CLOSE_TOKEN } from "../wire/wire.js";
@@ -24,12 +24,18 @@ export class Tokens {
   readonly #tab: Session;
   readonly #chooseHost: (claims: string) => void;
   #awaitsFirst = false;
+  #expires = Infinity;
   /** The token that chose the host, until that asks for one. */
   #spare?: Given;
 
   constructor(tab: Session, chooseHost: (claims: string) => void) {
     this.#tab = tab;
     this.#chooseHost = chooseHost;
+  }
+
+  /** By the last token's own word, and the device's clock. */
+  get isExpired(): boolean {
+    return this.#expires <= Date.now();
   }
 
   start(): Promise<void> {
@@ -95,6 +101,7 @@ export class Tokens {
     const tab = this.#tab;
     const given = this.#spare ?? (await this.#ask());
     const claims = claimsOf(given.token);
+    this.#expires = expiryOf(given.token);
     this.#spare = undefined;
     if (this.#awaitsFirst || (claims && !tab.claims)) {
       this.#awaitsFirst = false;

@@ -72,7 +72,9 @@ test("other calls name unknown options and events once", async () => {
 });
 
 test("a missing URL, token or function gets one sentence", async () => {
-  for (const url of [undefined, [], { token: "t" }]) {
+  await assert.rejects(connect(MISSING, { token: "t" }), /needs a relay's URL/);
+  await assert.rejects(connect(MISSING, {}), /needs a relay's URL/);
+  for (const url of [null, [], { token: "t" }]) {
     await assert.rejects(connect(url as never), /needs a relay's URL/);
   }
   const tab = await openTab({ token: undefined });

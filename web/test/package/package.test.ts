@@ -106,6 +106,7 @@ const SERVER = `const { createElement } = await load("react");
 const { renderToString } = await load("react-dom/server");
 const { useBaton, useLeader, useSharedState } = await load("@baton/client/react");
 await load("@baton/client/panel");
+await (await (await load("@baton/client/local")).connect()).close();
 for (const name of ["/whole", "/client.js"]) await import("@baton/client" + name);
 function Page() {
   const { baton } = useBaton("wss://relay.invalid");
@@ -138,7 +139,7 @@ const JSDOM = `await import("node:http");
 for (const name of "TextEncoder TextDecoder MessageChannel BroadcastChannel structuredClone fetch".split(" ")) {
   delete globalThis[name];
 }
-for (const name of ["", "/react", "/panel"]) {
+for (const name of ["", "/local", "/react", "/panel"]) {
   require("@baton/client" + name);
   await import("@baton/client" + name);
 }

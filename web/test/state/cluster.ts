@@ -28,6 +28,7 @@ export class Cluster {
   kept = 10;
   keys_max = 256;
   epoch = 0;
+  readonly slotEpochs: Record<string, number> = {};
   /** Deletions up to this revision are no longer known. */
   purged = 0;
 
@@ -63,7 +64,8 @@ export class Cluster {
     if (repeat) {
       return { written: { revision: repeat.revision } };
     }
-    if (put.epoch && put.epoch != this.epoch) {
+    const epoch = put.term_slot ? this.slotEpochs[put.term_slot] : this.epoch;
+    if (put.epoch && put.epoch != epoch) {
       return { status: STALE_EPOCH, message: "the epoch is over" };
     }
     if (current?.leader_only && !put.epoch) {

@@ -318,6 +318,19 @@ test("a leader's key takes only writes of the term, which end with it", async ()
   assert.equal(here.get("cursor"), 1);
 });
 
+test("the term of a role or slot fences a write by its own epoch", async () => {
+  const state = await prefs(phone);
+  const { signal } = new AbortController();
+  const set = (term: object, leaderOnly = false) =>
+    state.set("n", 1, { term: { ...term, signal } as Term, leaderOnly });
+  Object.assign(world.cluster().slotEpochs, { "sync/0": 7, "user/2": 8 });
+  await world.until(set({ scope: "sync", epoch: 7 }));
+  await world.until(set({ scope: "user", slot: 2, epoch: 8 }));
+  await refuses(set({ scope: "sync", epoch: 6 }), "STALE_EPOCH");
+  await refuses(set({ scope: "sync", epoch: 7 }, true), "INVALID");
+  await refuses(set({ scope: "sync", epoch: 0.1, local: true }), "INVALID");
+});
+
 test("history lists the last versions, and restore writes one again", async () => {
   const state = await prefs(phone);
   for (let n = 1; n <= 12; n++) {

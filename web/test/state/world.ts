@@ -286,6 +286,7 @@ export class Page {
         urls: ["ws://one"],
       }),
       linkOptions: { prover: jkt && { jkt } },
+      startup: { isOver: true, ended: Promise.resolve() },
       whyClosed: { status: UNAVAILABLE, message: "the client is closed" },
       status: device.status,
       user: "",
