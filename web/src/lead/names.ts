@@ -6,6 +6,8 @@ import { INVALID } from "../wire/wire.js";
 
 const RESERVED = ["user", "device", "room", "leader", "backup"];
 const NAME_BYTES = 124;
+/* A relay takes so many contenders on one connection. */
+const SLOTS_MAX = 256;
 const PRIORITY_MAX = 100;
 
 export const isRoleName = (name: unknown): boolean =>
@@ -31,6 +33,13 @@ export function checkRole(name: string, options: RoleOptions): void {
   }
   if (!(Math.abs(priority ?? 0) <= PRIORITY_MAX)) {
     const text = `a priority is from -${PRIORITY_MAX} to ${PRIORITY_MAX}, not ${priority}`;
+    throw failure(INVALID, text);
+  }
+}
+
+export function checkSlots(name: string, slots: number): void {
+  if (!name || !Number.isInteger(slots) || slots < 1 || slots > SLOTS_MAX) {
+    const text = `lead() needs a name and 1 to ${SLOTS_MAX} slots, not "${name}" and ${slots}`;
     throw failure(INVALID, text);
   }
 }

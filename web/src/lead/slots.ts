@@ -3,21 +3,19 @@
  * a contender for each: a Tab that reaches the host through the page's tab. While
  * one contender leads, the others are closed. */
 import type { Run } from "./job.js";
+import { checkSlots } from "./names.js";
 import type { Link, Receive } from "../tab/link.js";
 import type { Core } from "../tab/core.js";
 import type { Tab } from "../tab/tab.js";
 import { failure } from "../errors.js";
 import type { RoleOptions, Scope, Term } from "../types.js";
 import {
-  INVALID,
   FEATURE_ROLES,
   FEATURE_SLOTS,
   NOT_ALLOWED,
   UNSUPPORTED,
 } from "../wire/wire.js";
 
-/* A relay takes so many contenders on one connection. */
-const SLOTS_MAX = 256;
 /* A function that failed is retried in its slot. Winning another slot meanwhile
  * would cut its pauses short. */
 const FAILED_MS = 30_000;
@@ -75,10 +73,7 @@ export class Pool {
   #hasReportedRefusal = false;
 
   constructor(page: Tab, name: string, slots: number, per?: Scope) {
-    if (!name || !Number.isInteger(slots) || slots < 1 || slots > SLOTS_MAX) {
-      const text = `lead() needs a name and 1 to ${SLOTS_MAX} slots, not "${name}" and ${slots}`;
-      throw failure(INVALID, text);
-    }
+    checkSlots(name, slots);
     this.#page = page;
     this.name = `${name}`;
     this.per = per;

@@ -7,9 +7,9 @@ import {
   requireFunction,
 } from "../arguments.js";
 import { randomId, randomName } from "../bytes.js";
-import { errorFrom, failure, oneOf, type Refusal } from "../errors.js";
+import { errorFrom, failure, type Refusal } from "../errors.js";
 import type { Run } from "../lead/job.js";
-import { checkRoleName } from "../lead/names.js";
+import { checkRole, checkRoleName } from "../lead/names.js";
 import { openView } from "../state/view.js";
 import { readHint, writeHint } from "../storage/local.js";
 import { storesOf, type Stores } from "../stores.js";
@@ -136,15 +136,14 @@ export class LocalClient implements Baton {
     run: (term: never) => unknown,
     options: LeadOptions & RoleOptions & { slots?: number } = {},
   ): () => void {
-    const { slots, warm, per = "user" } = options;
-    const known = "warm local slots per feature priority";
-    checkOptions(this, "lead()", options, known);
+    const { slots, warm } = options;
+    const more = SCOPES.includes(name) || slots ? "" : " per feature priority";
+    checkOptions(this, "lead()", options, `warm local slots${more}`);
     requireFunction("lead()", run);
     if (slots == undefined && SCOPES.includes(name)) {
       return this.#tabs.lead(name, run as Run, { warm });
     }
-    checkRoleName(name);
-    oneOf(SCOPES, "value of per", per);
+    checkRole(name, options);
     return slots == undefined
       ? this.#tabs.lead(name, run as Run, options)
       : leadSlots(this.#tabs, name, run as Run, slots);

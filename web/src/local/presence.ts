@@ -45,7 +45,11 @@ export class Presence {
 
   get devices(): Device[] {
     const tabs = this.#tabs.tabs();
-    const leader = this.#tabs.leaders().find(({ scope }) => scope == "device");
+    const leaders = this.#tabs.leaders();
+    const roles = leaders
+      .filter(({ per, tab }) => per == "device" && tab)
+      .map(({ scope }) => scope);
+    const leader = leaders.find(({ scope }) => scope == "device");
     return [
       {
         device: this.#owner.device,
@@ -56,6 +60,7 @@ export class Presence {
         activity: decodeActivity(this.#activity?.text) as string,
         capabilities: describe(readCapabilities(this.#capabilities)),
         features: [...new Set(tabs.flatMap(({ features }) => features))].sort(),
+        ...(roles.length > 0 && { roles }),
       },
     ];
   }

@@ -1,11 +1,9 @@
 /* lead() with `slots`, without a relay. Each slot is an election, and the first is
  * the role of that name. A tab that holds a slot contends for no other. */
-import { failure } from "../errors.js";
 import type { Run } from "../lead/job.js";
-import { INVALID } from "../wire/wire.js";
+import { checkSlots } from "../lead/names.js";
 import type { LocalTabs } from "./tabs.js";
 
-const SLOTS_MAX = 256;
 /* No role has a control character in its name. */
 const SEPARATOR = "\n";
 
@@ -18,12 +16,7 @@ export function leadSlots(
   run: Run,
   slots: number,
 ): () => void {
-  if (!Number.isInteger(slots) || slots < 1 || slots > SLOTS_MAX) {
-    throw failure(
-      INVALID,
-      `lead() takes 1 to ${SLOTS_MAX} slots, not ${slots}`,
-    );
-  }
+  checkSlots(name, slots);
   const offs = new Map<number, () => void>();
   let refill: ReturnType<typeof setTimeout> | undefined;
   const leave = (except?: number) => {

@@ -21,6 +21,7 @@ beforeEach((t) => {
 });
 afterEach(async () => {
   await Promise.all(tabs.splice(0).map((tab) => tab.close()));
+  await settle(); // a read that ends later would clear a timer of the next test
   mock.timers.reset();
 });
 
