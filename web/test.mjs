@@ -11,7 +11,13 @@ import { fileURLToPath } from "node:url";
 import { build } from "esbuild";
 
 /** These need Chromium, npm or bundlers, or much processor time. */
-const SLOW = ["tab/browser", "package/package", "package/lint", "state/random"];
+const SLOW = [
+  "local/lifecycle",
+  "tab/browser",
+  "package/package",
+  "package/lint",
+  "state/random",
+];
 
 const here = dirname(fileURLToPath(import.meta.url));
 const root = join(here, "..");

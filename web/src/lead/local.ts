@@ -1,29 +1,22 @@
-/* A device's own election while no relay is reachable, for lead() with
- * `local`. The tab that holds a Web Lock leads. A tab that leads by the
- * cluster's election holds the same lock, so the two kinds of term don't
- * overlap. */
+/* lead() with `local`: while the cluster is out of reach, the device's tabs hold a
+ * local election (local/tabs.ts). A term of either kind runs only while its tab has
+ * one Web Lock, the guard. So the kinds don't overlap, also with pages of 0.4.0,
+ * which elect by that lock alone. */
 import type { Run } from "./job.js";
-import { Lead, type Owner } from "./lead.js";
 import type { Core } from "../tab/core.js";
 import type { LeadOptions, Term } from "../types.js";
 import { digest } from "../bytes.js";
 import { failure } from "../errors.js";
+import { Hold } from "../local/platform.js";
+import { LocalTabs, NEEDS_LOCKS } from "../local/tabs.js";
 import { readHint, writeHint } from "../storage/local.js";
 import { releasedPrefix } from "../storage/released.js";
-import { LEVEL_DEVICE, INVALID, UNSUPPORTED } from "../wire/wire.js";
+import { INVALID, UNSUPPORTED } from "../wire/wire.js";
 
-/** Lower than any epoch of the cluster, and not that of warm code. */
-const LOCAL_EPOCH = -1;
-/* The cluster's leader takes the lock from a tab that hangs for so long. */
+/* The cluster's leader takes the guard from a tab that hangs for so long. */
 const PATIENCE_MS = 1000;
 /* A reconnect that takes less doesn't start a local term. */
 const CALM_MS = 500;
-
-/** A request for the lock, which lasts until `end` aborts. */
-interface Hold {
-  end: AbortController;
-  got: Promise<void>;
-}
 
 /**
  * Each user has their own election. The browser's first one has the lock of
@@ -44,32 +37,77 @@ function lockOf(core: Core): string {
   return (first ?? own) == own ? name : `${name}/${own}`;
 }
 
+/** The guard, for all functions of one term. */
+class Guard {
+  /** Also resolves at release(), and if the browser refuses locks. */
+  readonly got: Promise<void>;
+  users = 0;
+  readonly #name: string;
+  readonly #lost?: () => void;
+  /** A local term also holds this, so that its successor may take the guard. */
+  readonly #mark?: Hold;
+  #hold?: Hold;
+  #resolve!: () => void;
+
+  /** `lost` is given for a local term, which ends with its guard. */
+  constructor(name: string, lost?: () => void) {
+    this.#name = name;
+    this.#lost = lost;
+    this.got = new Promise((resolve) => (this.#resolve = resolve));
+    if (lost) {
+      this.#mark = new Hold(navigator.locks, `${name}/elected`, "shared");
+      void this.#insist();
+    }
+    this.#take("exclusive");
+    const timer = setInterval(() => void this.#insist(), PATIENCE_MS);
+    void this.got.then(() => clearInterval(timer));
+  }
+
+  release(): void {
+    this.#hold?.release();
+    this.#mark?.release();
+  }
+
+  #take(mode: "exclusive" | "steal"): void {
+    this.#hold?.release();
+    const hold = new Hold(navigator.locks, this.#name, mode, this.#lost);
+    const settled = () => hold == this.#hold && this.#resolve();
+    this.#hold = hold;
+    hold.granted.then(settled, settled);
+  }
+
+  /** A local term takes the guard only from another, whose right is over. */
+  async #insist(): Promise<void> {
+    const may = !this.#mark || (await this.#isMarked().catch(() => false));
+    if (may && this.users && this.#hold!.state == "waiting") {
+      this.#take("steal");
+    }
+  }
+
+  async #isMarked(): Promise<boolean> {
+    const { held = [] } = await navigator.locks.query();
+    const holder = held.find(({ name }) => name == this.#name)?.clientId;
+    const mark = `${this.#name}/elected`;
+    return held.some(
+      ({ name, clientId }) => name == mark && clientId == holder,
+    );
+  }
+}
+
 class Election {
-  readonly lead: Lead;
   readonly #core: Core;
-  #local?: Hold;
-  #cluster?: Hold;
-  #terms = 0; // functions that run under the cluster's term
+  readonly #works = new Set<{ run: Run; off?: () => void }>();
+  readonly #guards: { local?: Guard; cluster?: Guard } = {};
+  /** While this tab takes part in the local election. */
+  #local?: { tabs: LocalTabs; end: AbortController };
   #offline = false;
   #here = true;
   #calm?: ReturnType<typeof setTimeout>;
 
   constructor(core: Core) {
     this.#core = core;
-    const owner: Owner = {
-      hasWork: true,
-      holds: false,
-      hasLateTimers: false,
-      ask: () => Promise.resolve(),
-      changed: (why) => core.changed(`locally: ${why}`),
-      report: () => this.check(),
-      rested: () => this.check(),
-      failed: (error) => core.failed(error),
-      leeway: () => 0,
-    };
-    this.lead = new Lead("device", LEVEL_DEVICE, owner);
-    core.on("status", ({ state }) => {
-      if (state == "online" || state == "closed") {
+    core.on("status", ({ state, stale }) => {
+      if ((state == "online" && !stale) || state == "closed") {
         this.#setOffline(false);
       } else {
         this.#calm ??= setTimeout(() => this.#setOffline(true), CALM_MS);
@@ -82,89 +120,83 @@ class Election {
     core.events.add("host", () => (this.#here = true));
   }
 
+  add(run: Run): () => void {
+    const work = { run, off: this.#local?.tabs.lead("device", run) };
+    this.#works.add(work);
+    this.#check();
+    return () => {
+      this.#works.delete(work);
+      work.off?.();
+      this.#check();
+    };
+  }
+
+  /** Resolves when the tab has the guard, and keeps it until the term ends. */
+  exclude({ signal, local }: Term): Promise<void> {
+    const kind = local ? "local" : "cluster";
+    // The term's end makes the tab a candidate again, behind the thief.
+    const lost = () => this.#withdraw();
+    const guard = (this.#guards[kind] ??= new Guard(
+      lockOf(this.#core),
+      local ? lost : undefined,
+    ));
+    guard.users++;
+    signal.addEventListener("abort", () => {
+      if (!--guard.users) {
+        this.#guards[kind] = undefined;
+        // After the app's listeners, which stop its work.
+        queueMicrotask(() => {
+          guard.release();
+          this.#check();
+        });
+      }
+    });
+    this.#check();
+    return guard.got;
+  }
+
   #setOffline(offline: boolean): void {
     if (!offline) {
       clearTimeout(this.#calm);
       this.#calm = undefined;
     }
     this.#offline = offline;
-    this.check();
+    this.#check();
   }
 
   /** Starts or ends this tab's candidacy in the local election. */
-  check(): void {
-    const { lead } = this;
-    const eligible = this.#core.options.eligible?.tab != false;
-    const wanted =
-      eligible && this.#here && this.#offline && !this.#terms && lead.hasWork;
-    if (!wanted) {
-      const hold = this.#local;
-      this.#local = undefined;
-      lead.drop("the local election is over");
-      hold?.end.abort();
+  #check(): void {
+    const core = this.#core;
+    if (
+      !this.#here ||
+      !this.#offline ||
+      this.#guards.cluster ||
+      !this.#works.size
+    ) {
+      this.#withdraw();
     } else if (!this.#local) {
-      const hold = (this.#local = this.#hold(false));
-      const grant = {
-        epoch: LOCAL_EPOCH,
-        state: new Uint8Array(),
-        idle: false,
+      const end = new AbortController();
+      const { eligible, lifecycle } = core.options;
+      // No tab is better than another, because a hand-off would lose the state.
+      const capabilities = { visible: null };
+      const owner = {
+        options: { scope: lockOf(core), eligible, lifecycle, capabilities },
+        device: core.device,
+        tab: core.tab,
+        closed: end.signal,
+        changed: (why: string) => core.changed(`locally: ${why}`),
+        failed: (error: unknown) => core.failed(error),
       };
-      const current = () => this.#local == hold;
-      void hold.got.then(() => current() && lead.grant(grant, Infinity));
-      hold.end.signal.addEventListener("abort", () => {
-        if (current()) {
-          // The cluster's leader has taken the lock: queue up behind it.
-          this.#local = undefined;
-          lead.drop("another tab leads");
-          setTimeout(() => this.check(), CALM_MS);
-        }
-      });
+      const tabs = new LocalTabs(owner, "fallback");
+      this.#local = { tabs, end };
+      this.#works.forEach((work) => (work.off = tabs.lead("device", work.run)));
     }
   }
 
-  /** `got` also resolves if the browser refuses locks; then `end` aborts. */
-  #hold(urgent: boolean): Hold {
-    const end = new AbortController();
-    const { signal } = end;
-    const name = lockOf(this.#core);
-    const ended = new Promise((done) => signal.addEventListener("abort", done));
-    const got = new Promise<void>((resolve) => {
-      const ask = (options: LockOptions) =>
-        navigator.locks
-          .request(name, options, () => {
-            clearTimeout(timer);
-            resolve();
-            return ended;
-          })
-          .catch(() => end.abort());
-      const timer = urgent
-        ? setTimeout(() => void ask({ steal: true }), PATIENCE_MS)
-        : undefined;
-      void ended.then(() => {
-        clearTimeout(timer);
-        resolve();
-      });
-      void ask({ signal });
-    });
-    return { end, got };
-  }
-
-  /** Resolves when no local term runs, and keeps it so until the term ends. */
-  exclude({ signal }: Term): Promise<void> {
-    this.#terms++;
-    this.check();
-    const hold = (this.#cluster ??= this.#hold(true));
-    signal.addEventListener("abort", () => {
-      if (!--this.#terms) {
-        this.#cluster = undefined;
-        // After the app's listeners, which stop its work.
-        queueMicrotask(() => {
-          hold.end.abort();
-          this.check();
-        });
-      }
-    });
-    return hold.got;
+  #withdraw(): void {
+    const local = this.#local;
+    this.#local = undefined;
+    local?.end.abort();
   }
 }
 
@@ -179,6 +211,7 @@ function guarded(election: Election, run: Run): Run {
       (locked ??= granted().then(async () => {
         term.signal.throwIfAborted();
         await election.exclude(term);
+        term.right(); // the tab may have got the guard while it was frozen
         term.signal.throwIfAborted();
       }));
     if (term.epoch) {
@@ -198,19 +231,14 @@ export function leadLocally(
     throw failure(INVALID, 'only the scope "device" has a local election');
   }
   if (!globalThis.navigator?.locks) {
-    const text = "a local election needs Web Locks, which need HTTPS";
-    core.failed(failure(UNSUPPORTED, text));
+    core.failed(failure(UNSUPPORTED, NEEDS_LOCKS));
     return core.lead(scope, run, { warm });
   }
   const election = elections.get(core) ?? new Election(core);
   elections.set(core, election);
   const offs = [
     core.lead(scope, guarded(election, run), { warm }),
-    election.lead.handle((term) => run(Object.assign(term, { local: true }))),
+    election.add(guarded(election, run)),
   ];
-  election.check();
-  return () => {
-    offs.forEach((off) => off());
-    election.check();
-  };
+  return () => offs.forEach((off) => off());
 }

@@ -132,7 +132,9 @@ export class LocalTabs implements TableOwner, RoleOwner {
     };
     follow(life, options.lifecycle?.resignOnFreeze != false, closed);
     closed.addEventListener("abort", () => {
-      this.#leave("the client is closed");
+      this.#leave(
+        this.isFallback ? "the local election is over" : "the client is closed",
+      );
       this.#roles.forEach((role) => role.close());
     });
     this.ready = this.#join();

@@ -1,0 +1,343 @@
+/* The election among a browser's tabs. All times are simulated. */
+import assert from "node:assert/strict";
+import { test } from "node:test";
+
+import type { BatonError, Term } from "../../src/types.js";
+import { elector } from "./elector.js";
+import { staged, type Page } from "./stage.js";
+
+const HIDDEN = { hidden: true };
+
+staged(
+  "tabs that open at once elect one leader, and all see it",
+  async (stage) => {
+    const pages = Array.from({ length: 12 }, () => stage.open(HIDDEN));
+    pages.forEach((page) => stage.lead(page));
+    pages.push(stage.open());
+    await stage.pass(200);
+    const { page, term } = stage.last;
+    assert.ok(term.local && term.epoch > 0 && term.epoch < 1);
+    await stage.pass(6000);
+    assert.equal(stage.terms.length, 1);
+    for (const other of pages) {
+      assert.deepEqual(
+        other.leaders.map(({ tab, epoch, isMe }) => [tab, epoch, isMe]),
+        [[page.tab.name, term.epoch, other == page]],
+      );
+      assert.equal(other.tabs.tabs().length, 13);
+    }
+    pages
+      .splice(
+        pages.findIndex((other) => other != page),
+        1,
+      )[0]
+      .tab.crash();
+    await stage.pass(100);
+    assert.ok(pages.every(({ tabs }) => tabs.tabs().length == 12));
+  },
+);
+
+const ENDS: Record<string, (page: Page) => unknown> = {
+  "the tab's close": ({ tab }) => tab.close(),
+  "close()": (page) => page.close(),
+  "a freeze": ({ tab }) => tab.freeze(Infinity, false),
+  "a navigation": ({ tab }) => tab.freeze(Infinity, true),
+  "resign()": ({ tabs }) => tabs.resign("sync"),
+};
+for (const [name, end] of Object.entries(ENDS)) {
+  for (const channelMs of [0, 800]) {
+    staged(
+      `the state passes at ${name}, with messages of ${channelMs} ms`,
+      async (stage) => {
+        Object.assign(stage, { channelMs, hasStorage: false });
+        const [first, second] = await stage.candidates(HIDDEN, HIDDEN);
+        const { term } = stage.last;
+        term.signal.addEventListener("abort", () => (term.state = "last"));
+        end(first);
+        await stage.pass(50 + channelMs);
+        assert.ok(stage.last.page == second);
+        assert.equal(stage.last.state, "last");
+      },
+    );
+  }
+}
+
+staged("a state outlives a reload, and is taken once", async (stage) => {
+  const [first] = await stage.candidates({});
+  stage.last.term.state = 7;
+  first.tab.close();
+  await stage.pass(100);
+  stage.browser.clockErrorMs -= 3_600_000;
+  const [second] = await stage.candidates({}, {});
+  second.tab.crash();
+  await stage.pass(50);
+  assert.deepEqual(
+    stage.terms.map(({ state }) => state),
+    [undefined, 7, undefined],
+  );
+});
+
+staged(
+  "no state is stored with `encrypt`, or after forget()",
+  async (stage) => {
+    for (const encrypt of [new Uint8Array(16), false, false] as const) {
+      const [page] = await stage.candidates({ encrypt });
+      assert.equal(stage.last.state, undefined);
+      stage.last.term.state = "secret";
+      if (!encrypt) {
+        page.tabs.forget();
+      }
+      page.close();
+      await stage.pass(100);
+    }
+  },
+);
+
+staged(
+  "a blocked leader is replaced within 3 s, past a frozen candidate",
+  async (stage) => {
+    const pages = await stage.candidates({}, {}, HIDDEN, HIDDEN);
+    await stage.pass(stage.scheduler.random.between(0, 2000));
+    const { term } = stage.last;
+    pages.slice(0, 2).forEach(({ tab }) => tab.pause());
+    await stage.pass(3000);
+    assert.equal(stage.terms.length, 2);
+    pages.slice(1).forEach(({ tab }) => tab.crash());
+    pages[0].tab.resume();
+    await stage.pass(100);
+    assert.ok(term.signal.aborted && stage.last.page == pages[0]);
+  },
+);
+
+staged(
+  "a lone tab keeps its term through a dialog and a sleep",
+  async (stage) => {
+    const [{ tab }] = await stage.candidates({});
+    tab.block(10_000, () => undefined);
+    await stage.pass(11_000);
+    stage.browser.clockErrorMs += 3_600_000;
+    await stage.pass(1000);
+    assert.ok(stage.terms[0].term.right());
+  },
+);
+
+staged(
+  "the visible tab takes over with the state, but not at a glance",
+  async (stage) => {
+    const pages = await stage.candidates({}, HIDDEN);
+    stage.last.term.state = 1;
+    for (let turn = 0; turn < 21; turn++) {
+      pages.forEach(({ tab }) => tab.setHidden(!tab.document.hidden));
+      await stage.pass(500);
+    }
+    assert.equal(stage.terms.length, 1);
+    await stage.pass(2000);
+    assert.deepEqual(
+      [stage.last.page == pages[1], stage.last.state],
+      [true, 1],
+    );
+  },
+);
+
+staged(
+  "the holder leads until warm code is ready, and may clean up",
+  async (stage) => {
+    stage.lead(stage.open(HIDDEN), "sync", {}, async (term) => {
+      await new Promise((done) => term.signal.addEventListener("abort", done));
+      await stage.pass(500);
+      term.state = "clean";
+    });
+    await stage.pass(100);
+    let warm!: Term;
+    stage.open().tabs.lead("sync", (term) => (warm = term), { warm: true });
+    await stage.pass(10_000);
+    assert.ok(warm.epoch == 0 && stage.last.term.right());
+    await warm.ready();
+    assert.deepEqual([warm.state, stage.last.term.right()], ["clean", 0]);
+  },
+);
+
+staged("priority, feature and eligible choose the tab", async (stage) => {
+  const [, plain] = await stage.candidates({ eligible: { tab: false } }, {});
+  const phone = stage.open(HIDDEN);
+  stage.lead(phone, "sync", { feature: "ring", priority: 50 });
+  for (const features of [[], ["ring"], []]) {
+    phone.tabs.update({ features });
+    await stage.pass(5000);
+    assert.ok(stage.last.page == (features.length ? phone : plain));
+  }
+  assert.equal(stage.terms.length, 3);
+});
+
+staged(
+  "ten roles with long names cost the heartbeats of one",
+  async (stage) => {
+    const [page] = await stage.candidates({}, {});
+    const count = async () => {
+      await stage.pass(1000);
+      stage.posts = 0;
+      await stage.pass(10_000);
+      return stage.posts;
+    };
+    const one = await count();
+    for (let n = 0; n < 9; n++) {
+      stage.lead(page, `${n} ${"😀".repeat(30)}`);
+    }
+    assert.ok((await count()) <= one + 1);
+    assert.equal(stage.terms.length, 10);
+    assert.ok(
+      stage.browser.locks
+        .snapshot()
+        .held!.every(({ name }) => name!.length <= 1024),
+    );
+  },
+);
+
+staged(
+  "terms never overlap under random faults",
+  async (stage) => {
+    const { random } = stage.scheduler;
+    stage.channelMs = random.pick([0, 100, 5000]);
+    stage.hasStorage = random.chance(0.5);
+    const open = () => {
+      const page = stage.open({ hidden: random.chance(0.5) });
+      stage.lead(page, "sync");
+      stage.lead(page, "database", { per: "device", warm: true });
+      return page;
+    };
+    const pages = [open(), open(), open(), open()];
+    // Without storage, only an open tab remembers an epoch, once it has heard of it.
+    stage.open();
+    const replace = async (at: number) => {
+      await stage.pass(stage.hasStorage ? 0 : stage.channelMs + 20);
+      pages[at] = open();
+    };
+    for (let step = 0; step < 60; step++) {
+      await (random.chance(0.5)
+        ? stage.pass(random.between(0, 2500))
+        : stage.scheduler.skipTasks(random.below(40)));
+      const at = random.below(pages.length);
+      const { tab, tabs } = pages[at];
+      const ms = random.between(0, 5000);
+      if (tab.responsive && !tab.leaving) {
+        await random.pick<() => unknown>([
+          () => tab.block(ms, () => undefined),
+          () => tab.block(1900, () => undefined),
+          () => tab.freeze(ms, random.chance(0.5)),
+          () => tab.setHidden(!tab.document.hidden),
+          () => void tabs.resign("sync"),
+          () => (tab.crash(), replace(at)),
+          () => (tab.close(), replace(at)),
+          () => (stage.browser.clockErrorMs += random.between(-1e6, 1e6)),
+        ])();
+      }
+    }
+    await stage.pass(45_000);
+    assert.equal(
+      stage.terms.filter(
+        ({ page, term }) => pages.includes(page) && term.right(),
+      ).length,
+      2,
+    );
+    assert.deepEqual(
+      pages.flatMap(({ errors }) => errors),
+      [],
+    );
+  },
+  3,
+);
+
+staged(
+  "a request waits for a holder and its handler, and runs once",
+  async (stage) => {
+    const { tabs } = stage.open();
+    const ask = (n: number) => tabs.request({ role: "database" }, n);
+    const early = ask(1);
+    const served: number[] = [];
+    const pages = [stage.open(), stage.open(), stage.open()];
+    for (const page of pages) {
+      await stage.pass(100);
+      stage.lead(page, "database", { per: "device" }, async (term) => {
+        await stage.pass(500);
+        term.respond(
+          (n: number) => (served.push(n), n || new Promise(() => {})),
+        );
+      });
+    }
+    assert.equal(await early, 1);
+    pages[0].close();
+    assert.equal(await ask(2), 2);
+    const lost = ask(0);
+    await stage.pass(100);
+    pages[1].tab.crash();
+    await assert.rejects(lost, { status: "UNKNOWN", maybeDone: true });
+    assert.deepEqual(served, [1, 2, 0]);
+    await assert.rejects(tabs.request({ role: "other" }, 0), {
+      status: "NOT_FOUND",
+      maybeDone: false,
+    });
+  },
+);
+
+staged("messages keep their order, and a term fences them", async (stage) => {
+  const [first, second] = [stage.open(), stage.open()];
+  stage.lead(first);
+  await Promise.all([1, 2].map((n) => first.tabs.send({ role: "sync" }, n)));
+  await stage.pass(50);
+  const { term } = stage.last;
+  await first.tabs.send("all", 3, term);
+  await first.tabs.resign("sync");
+  await assert.rejects(first.tabs.send("all", 4, term), {
+    status: "STALE_EPOCH",
+  });
+  await assert.rejects(first.tabs.send({ tab: "none" }, 5), {
+    status: "NOT_FOUND",
+  });
+  await stage.pass(50);
+  assert.deepEqual(
+    first.messages.map(({ data }) => data),
+    [1, 2],
+  );
+  assert.deepEqual(
+    second.messages.map(({ data, role, epoch }) => [data, role, epoch]),
+    [[3, "sync", term.epoch]],
+  );
+});
+
+staged(
+  "a page without Web Locks reports that, and never leads",
+  async (stage) => {
+    const refuse = () => Promise.reject(new DOMException("", "SecurityError"));
+    for (const locks of [undefined, { request: refuse, query: refuse }]) {
+      const [{ errors }] = await stage.candidates({
+        globals: { navigator: { locks } },
+      });
+      assert.deepEqual(
+        errors.map((error) => (error as BatonError).status),
+        ["UNSUPPORTED"],
+      );
+    }
+    assert.equal(stage.terms.length, 0);
+  },
+);
+
+test("the clients of a Node.js process elect, and leave no timer", async (t) => {
+  const timers = () =>
+    process.getActiveResourcesInfo().filter((kind) => kind == "Timeout");
+  const before = timers();
+  const clients = [elector("a"), elector("b", {}, "connected")];
+  t.after(() => clients.forEach(({ close }) => close()));
+  const lead = (at: number) =>
+    new Promise<Term>((run) =>
+      clients[at].tabs.lead("sync", run, { per: "device" }),
+    );
+  const first = await lead(0);
+  const next = lead(1);
+  first.respond((n: number) => (first.state = n + 1));
+  assert.equal(await clients[1].tabs.request({ role: "sync" }, 1), 2);
+  clients[0].close();
+  const second = await next;
+  assert.ok(second.state == 2 && second.epoch > first.epoch);
+  clients[1].close();
+  assert.deepEqual(timers(), before);
+});
