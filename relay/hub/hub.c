@@ -148,6 +148,7 @@ static void free_tabs(struct hub *h)
             hub_lead_forget(t);
             free((void *)(uintptr_t)t->last_will.state.data);
             free(t->capabilities.features);
+            free(t->contender);
             hub_group_drop(h, t->conn_group);
             free(t);
         }

@@ -75,6 +75,10 @@ const char *hub_slot_error(const struct browser_conn *c,
     if (!utf8_is_text(codec_text(open->slot), NAME_BYTES_MAX)) {
         return "a slot's name has at most 128 bytes of text";
     }
+    /* Another spelling would have another hash, and may be much longer. */
+    if (open->slot[0] != '\0' && !hub_name_is_canonical(open->name)) {
+        return "a contender's name must have its canonical form";
+    }
     const struct slot_parts parts = parts_of(open->slot);
     if ((open->is_role || open->per_device) && !is_first_of_pool(&parts)) {
         return "a role's slot is NAME/0, with a name of 1 to 124 bytes";
@@ -136,11 +140,11 @@ struct hub_device *hub_slot_device(struct hub *h, const struct browser_conn *c,
     return d;
 }
 
-struct contender_names *hub_contender_names(const struct browser_conn *c,
-                                            const Pb__TabOpen *open)
+struct tab_contender *hub_contender_names(const struct browser_conn *c,
+                                          const Pb__TabOpen *open)
 {
     const struct slot_parts parts = parts_of(open->slot);
-    struct contender_names *names =
+    struct tab_contender *names =
         hub_alloc(sizeof *names + strlen(open->slot) + 1 + strlen(parts.pool) +
                   1 + strlen(c->device->name) + 1 + strlen(open->name) + 1);
     Pb__Contender *real = &names->real;

@@ -28,7 +28,7 @@ struct hub_group;
 struct tab;
 
 /* The names with which a page has opened a contender. */
-struct contender_names {
+struct tab_contender {
     /* For the cluster. The pool is empty if `slot` isn't "POOL/NUMBER". */
     Pb__Contender real;
     char slot[]; /* followed by the texts of `real` */
@@ -46,8 +46,8 @@ struct hub_device *hub_slot_device(struct hub *h, const struct browser_conn *c,
                                    const Pb__TabOpen *open,
                                    char out_tab[NAME_BYTES_MAX + 1]);
 /* The caller frees the result. */
-struct contender_names *hub_contender_names(const struct browser_conn *c,
-                                            const Pb__TabOpen *open);
+struct tab_contender *hub_contender_names(const struct browser_conn *c,
+                                          const Pb__TabOpen *open);
 
 /* Writes the name of the group that serves a slot of `parent`. */
 void hub_slot_group(const struct hub_group *parent, const char *slot,

@@ -127,7 +127,7 @@ struct tab {
     uint64_t parked_ms; /* when the tab lost its connection */
     /* Not NULL if the tab contends for a slot (hub_slot.h). `device` is then
      * the slot, and not the connection's device. Owned. */
-    struct contender_names *contender;
+    struct tab_contender *contender;
 
     struct tab_state state;
     struct tab_attachment attachment;

@@ -106,7 +106,9 @@ static Pb__TabOpen role(uint32_t number, const char *slot)
 static void contend(struct kit *k, hub_conn c, Pb__TabOpen open)
 {
     const uint8_t secret[BATON_SECRET_BYTES] = {(uint8_t)c};
-    open.name = (char *)(c == LAPTOP ? "mail" : "app");
+    if (open.name[0] == '\0') {
+        open.name = (char *)(c == LAPTOP ? "mail" : "app");
+    }
     open.secret = codec_binary((struct bytes){secret, sizeof secret});
     Pb__TabFrame f = PB__TAB_FRAME__INIT;
     f.op_case = PB__TAB_FRAME__OP_OPEN;
@@ -178,6 +180,19 @@ static void the_cluster_learns_the_names(void **state)
                   "2: state tab 3 without a session INVALID\n");
 }
 
+/* The edge leaves a name as it is if a frame's other names fill its memory. */
+static void a_contenders_name_must_be_canonical(void **state)
+{
+    struct kit *k = *state;
+    char padded[4 * NAME_BYTES_MAX];
+    (void)snprintf(padded, sizeof padded, "%400s", "mail");
+    Pb__TabOpen open = role(2, "sync/0");
+    open.name = padded;
+    hear_everything(k);
+    contend(k, LAPTOP, open);
+    say_expect(k, "1: state tab 2 without a session INVALID\n");
+}
+
 static void a_role_needs_the_permission_to_lead(void **state)
 {
     struct kit *k = *state;
@@ -240,6 +255,7 @@ static void ten_roles_cost_no_more_than_one(void **state)
 static void a_contender_begins_with_its_tabs_round_trip(void **state)
 {
     struct kit *k = *state;
+    kit_wait(k, 800); /* so each echo comes about a second after its ping */
     (void)traffic(k, 1500);
     contend(k, LAPTOP, role(2, "sync/0"));
     assert_true(seen.rtt_ms >= 512);
@@ -501,6 +517,7 @@ int main(void)
 {
     const struct CMUnitTest tests[] = {
         TEST(the_cluster_learns_the_names),
+        TEST(a_contenders_name_must_be_canonical),
         TEST(a_role_needs_the_permission_to_lead),
         TEST(ten_roles_cost_no_more_than_one),
         TEST(a_contender_begins_with_its_tabs_round_trip),
