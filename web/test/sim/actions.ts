@@ -1,8 +1,10 @@
 /* The ordinary things that users and the app do. */
 import type { Target } from "./api.js";
 import type { Client } from "./client.js";
+import type { LocalClient } from "./local-client.js";
 import type { Page } from "./page.js";
 import type { Random } from "./random.js";
+import type { Role } from "./role.js";
 import { REFUSED_KEY, VERSIONS_KEPT } from "./server/shared-data.js";
 import type { Profile, World } from "./world.js";
 
@@ -142,4 +144,49 @@ export const ACTIONS: Record<string, [number, Action]> = {
     ({ world, profile, random }) =>
       profile.releasedShare && world.upgrade(profile, random),
   ],
+};
+
+const withRole =
+  (use: (role: Role, random: Random) => void): Action =>
+  ({ world, page, random }) =>
+    page?.tab.post(() => {
+      const roles = world.history.roles.filter(
+        ({ client }) => client.page == page && client.open,
+      );
+      if (roles.length) {
+        use(random.pick(roles), random);
+      }
+    });
+
+/** Most of the browser's clients without a URL act at once. */
+const withLocalClients =
+  (use: (client: LocalClient, random: Random) => void): Action =>
+  ({ world, profile, random }) => {
+    for (const { tab, local } of world.pagesOf(profile)) {
+      if (local && random.chance(0.7)) {
+        tab.post(() => local.open && use(local, random));
+      }
+    }
+  };
+
+/** A run with roles draws these, too. */
+export const ROLE_ACTIONS: typeof ACTIONS = {
+  open: [5, open],
+  "ask-role": [
+    12,
+    withRole((role, random) => role.ask(random.pick(role.targets()))),
+  ],
+  "resign-role": [6, withRole((role) => role.resign())],
+  "toggle-role": [
+    4,
+    withRole((role) => (role.contends ? role.stop() : role.contend())),
+  ],
+  "local-claim": [4, withLocalClients((client) => client.claim())],
+  "local-write": [
+    4,
+    withLocalClients((client, random) =>
+      random.chance(0.5) ? client.set() : client.count(),
+    ),
+  ],
+  "local-close": [1, ({ page }) => page?.tab.post(() => page.local?.close())],
 };

@@ -1,10 +1,10 @@
 /* The part of the public API that the simulated app uses. It's declared here,
  * because the simulation also runs released libraries. */
 
-export type Connect = (
-  urls: string | string[],
-  options: object,
-) => Promise<Baton>;
+export interface Connect {
+  (urls: string | string[], options: object): Promise<Baton>;
+  (options: object): Promise<Baton>;
+}
 export type Target =
   "all" | "device" | "leader" | { device: string } | { user: string };
 
@@ -23,10 +23,30 @@ export interface Term {
   epoch: number;
   signal: AbortSignal;
   right(): number;
+  local?: boolean;
+  state?: string;
+  respond(handler: (data: unknown) => unknown): void;
+}
+
+export interface RoleTarget {
+  role: string;
+  device?: string;
+}
+
+/** Released libraries lack these calls. */
+export interface WithRoles {
+  lead(
+    name: string,
+    run: (term: Term) => unknown,
+    options: { per?: "device" },
+  ): () => void;
+  resign(name: string): Promise<void>;
+  request(to: RoleTarget, data: unknown): Promise<unknown>;
 }
 
 interface Events {
   status: Status;
+  leader: { scope: string; epoch: number };
   message: { data: unknown };
   gap: undefined;
   presence: { devices: Device[] } | { members: { devices: Device[] }[] };
@@ -38,7 +58,7 @@ export interface SharedState {
   ready: Promise<void>;
   all(): Record<string, unknown>;
   set(key: string, value: unknown): Promise<void>;
-  update(key: string, change: () => unknown): Promise<unknown>;
+  update(key: string, change: (value: unknown) => unknown): Promise<unknown>;
   saved(): Promise<boolean>;
   on(name: "status", listener: (status: { pending: number }) => void): void;
 }
@@ -58,16 +78,19 @@ export interface Handle {
   debug: { snapshot(): { session: number } };
 }
 
-export interface Room extends Handle {
-  lead(run: (term: Term) => void): void;
-  leave(): Promise<void>;
-}
+export type Room = Handle &
+  WithRoles & {
+    lead(run: (term: Term) => void): void;
+    leave(): Promise<void>;
+  };
 
-export interface Baton extends Handle {
-  lead(scope: "device" | "user", run: (term: Term) => void): void;
-  resign(scope: "device" | "user"): Promise<void>;
-  close(): Promise<void>;
-  /** Release 0.3.0 lacks these two. */
-  join?(name: string): Promise<Room>;
-  signOut?(): Promise<{ dropped: boolean }>;
-}
+export type Baton = Handle &
+  WithRoles & {
+    claim(key: string, options: { ttl: number }): Promise<boolean>;
+    lead(scope: "device" | "user", run: (term: Term) => void): void;
+    resign(scope: "device" | "user"): Promise<void>;
+    close(): Promise<void>;
+    /** Release 0.3.0 lacks these two. */
+    join?(name: string): Promise<Room>;
+    signOut?(): Promise<{ dropped: boolean }>;
+  };

@@ -13,6 +13,7 @@ import { isBug } from "./browser/globals.js";
 import type { Call, History, Operation } from "./history.js";
 import type { Page } from "./page.js";
 import { checkNewTerm } from "./rules/rights.js";
+import { checkHandler } from "./rules/requests.js";
 import type { Group } from "./server/cluster.js";
 
 /* More than a round trip to a relay. */
@@ -211,15 +212,6 @@ export class Client {
     };
   }
 
-  /** No rule can ask a paused page for its rights, so it notes them before. */
-  noteRights(): void {
-    for (const record of this.#history.terms) {
-      if (record.client == this) {
-        record.rightUntil = this.#now + record.term.right();
-      }
-    }
-  }
-
   /** The map that the page shows, once it has opened it. */
   shownState(): Record<string, unknown> {
     this.page.tab.enter();
@@ -302,7 +294,10 @@ export class Client {
       this.#log("message", data);
       this.heard.push({ value: data, at: this.#now });
     });
-    this.handle.respond((data) => data);
+    this.handle.respond((data) => {
+      checkHandler(this.page, data);
+      return data;
+    });
     this.state();
   }
 }

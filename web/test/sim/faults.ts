@@ -158,6 +158,7 @@ const BROWSER_FAULTS: Record<string, Action> = {
       place.random.pick([-1, 1]) * place.random.scaled(1000, 86_400_000);
     note(place, place.profile.browser, `moves its clock by ${seconds(ms)}`);
     place.profile.browser.clockErrorMs += ms;
+    place.profile.browser.clockSetAt.push(place.world.scheduler.now);
   },
   offline: loseNetwork("offline"),
   silence: loseNetwork("silent"),

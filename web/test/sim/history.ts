@@ -1,7 +1,9 @@
 /* Everything that the app did and saw in a run. The rules judge it. */
 import type { Target, Term } from "./api.js";
 import type { Client } from "./client.js";
+import type { LocalClient } from "./local-client.js";
 import type { Page } from "./page.js";
+import type { Role, RoleRequest, RoleTerm } from "./role.js";
 
 export interface Call {
   page: Page;
@@ -15,6 +17,7 @@ export interface Call {
   result?: unknown;
   /** The error's. */
   status?: string;
+  maybeDone?: boolean;
 }
 
 /** A call with a value that no other call of the run has. */
@@ -40,7 +43,7 @@ export interface Send extends Operation {
 }
 
 export interface TermRecord {
-  client: Client;
+  client: Client | LocalClient;
   scope: string;
   term: Term;
   /** The end of its right, as of its page's last pause. */
@@ -61,6 +64,10 @@ export class History {
   readonly sends: Send[] = [];
   readonly activities: Operation[] = [];
   readonly terms: TermRecord[] = [];
+  readonly localClients: LocalClient[] = [];
+  readonly roles: Role[] = [];
+  readonly roleTerms: RoleTerm[] = [];
+  readonly roleRequests: RoleRequest[] = [];
   readonly signOuts: Call[] = [];
   readonly failures: Failure[] = [];
   operations = 0;

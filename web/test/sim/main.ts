@@ -16,6 +16,7 @@ Runs the seeds, and groups their failures. A single seed prints its log.
 
   --library FILE   the library under test; default: web/src/client.ts
   --beside FILE    a released library, which tabs load until their browser's upgrade
+  --roles          adds named roles, and clients without a URL
   --webkit         the browsers name WebKit, where a paused tab holds up storage;
                    add --without freeze-for-good
   --without A,B    skips these faults; a seed's other steps stay
@@ -49,6 +50,7 @@ function readArguments() {
         log: text,
         shrink: flag,
         webkit: flag,
+        roles: flag,
         isolated: flag,
       },
     });
@@ -77,6 +79,8 @@ function countsOf({
   writes,
   clients,
   terms,
+  roleTerms,
+  roleRequests,
 }: History): Record<string, number> {
   return {
     pages: pages.length,
@@ -85,6 +89,12 @@ function countsOf({
     deliveries: clients.flatMap(({ heard }) => heard).length,
     gaps: clients.flatMap(({ gaps }) => gaps).length,
     terms: terms.length,
+    ...(options.roles && {
+      "terms of roles": roleTerms.length,
+      "passed states": roleTerms.filter(({ got }) => got).length,
+      "handled requests": roleRequests.filter(({ handledBy }) => handledBy)
+        .length,
+    }),
   };
 }
 
@@ -111,10 +121,17 @@ const counted = ({ failures }: History) =>
   failures.filter(({ kind }) => kind.includes(options.kind ?? ""));
 
 async function runSeed(seed: number): Promise<History> {
-  const plan = planOf(seed, drawn).filter(
+  const plan = planOf(seed, drawn, options.roles).filter(
     ({ name }) => !skipped.includes(name),
   );
-  let run: Run = { seed, plan, library, released, isWebKit: options.webkit };
+  let run: Run = {
+    seed,
+    plan,
+    library,
+    released,
+    isWebKit: options.webkit,
+    hasRoles: options.roles,
+  };
   const [failure] = options.shrink ? counted(await simulate(run)) : [];
   if (failure) {
     run = await shrink(run, failure.kind);

@@ -7,6 +7,8 @@ import { Tab } from "./browser/tab.js";
 import { Client } from "./client.js";
 import type { Call } from "./history.js";
 import type { Library } from "./library.js";
+import { LocalClient } from "./local-client.js";
+import { DEVICE_ROLE, Role, ROLES } from "./role.js";
 import { ROOM_PREFIX } from "./server/cluster.js";
 import { makeToken } from "./server/tokens.js";
 import type { Profile, World } from "./world.js";
@@ -22,6 +24,12 @@ export interface PageSettings {
   setupMs: number;
   /** It sends the device's other tabs a message as soon as it can. */
   greets?: boolean;
+  /** It contends for these named roles at once. Undefined: it uses none. */
+  roles?: string[];
+  /** It has a client without a URL, beside the other one or alone. */
+  local?: "also" | "only";
+  /** The option of connect(). */
+  wait?: boolean;
 }
 
 export class Page {
@@ -32,6 +40,7 @@ export class Page {
   /** For the user's group, and for each time that it has joined the room. */
   readonly clients: Client[] = [];
   baton?: Baton;
+  local?: LocalClient;
   #room?: { handle: Room; client: Client };
   #joining = false;
 
@@ -43,8 +52,7 @@ export class Page {
   ) {
     this.tab = new Tab(profile.browser);
     this.openedAt = world.scheduler.now;
-    this.tab.beforePause = () =>
-      this.clients.forEach((client) => client.noteRights());
+    this.tab.beforePause = () => this.#noteRights();
     this.tab.post(() => this.#connect());
     world.history.pages.push(this);
   }
@@ -52,6 +60,12 @@ export class Page {
   /** The rules don't blame the library under test for a released one. */
   get judged(): boolean {
     return this.library == this.world.library;
+  }
+
+  /** Pages with the same value take part in the same local elections. */
+  get localScope(): string {
+    const { browser, namesScope } = this.profile;
+    return browser.name + (namesScope ? `/${this.settings.user}` : "");
   }
 
   /** True if both pages are one user's in one browser. */
@@ -102,15 +116,16 @@ export class Page {
         this.log(
           call.text,
           "resolves",
-          name == "connect" || name == "join" ? "" : (result ?? ""),
+          name.endsWith("connect") || name == "join" ? "" : (result ?? ""),
         );
         then?.(result);
       },
-      (error: { status?: string }) => {
+      (error: { status?: string; maybeDone?: boolean }) => {
         Object.assign(call, {
           outcome: "rejected",
           endedAt: scheduler.now,
           status: error.status,
+          maybeDone: error.maybeDone,
         });
         this.log(call.text, "rejects with", error.status, error);
         if (isBug(error)) {
@@ -137,6 +152,7 @@ export class Page {
         if (this.settings.leads && client.open) {
           handle.lead(client.leader("user"));
         }
+        this.#useRoles(client, handle, ["sync"]);
       },
     );
   }
@@ -162,6 +178,30 @@ export class Page {
     }
   }
 
+  /** No rule can ask a paused page for its rights, so it notes them before. */
+  #noteRights(): void {
+    const { history, scheduler } = this.world;
+    for (const record of [...history.terms, ...history.roleTerms]) {
+      if (record.client.page == this) {
+        record.rightUntil = scheduler.now + record.term.right();
+      }
+    }
+  }
+
+  #useRoles(
+    client: Client | LocalClient,
+    handle: Baton | Room,
+    names: string[],
+  ): void {
+    const { roles } = this.settings;
+    for (const name of roles && client.open ? names : []) {
+      const role = new Role(client, handle, name);
+      if (roles!.includes(name)) {
+        role.contend();
+      }
+    }
+  }
+
   #connect(): void {
     const { tab, library, profile, settings } = this;
     const { connect } = library.evaluate(
@@ -170,14 +210,32 @@ export class Page {
     );
     const { urls } = this.world;
     this.relays = String(urls);
+    const names = {
+      ...(profile.namesScope && { scope: settings.user }),
+      ...(profile.namesDevice && { device: tab.browser.name }),
+    };
     const options = {
       token: () => this.#token(),
       worker: library.url,
       queue: profile.queue,
-      ...(profile.namesScope && { scope: settings.user }),
-      ...(profile.namesDevice && { device: tab.browser.name }),
+      ...names,
+      ...(settings.wait === false && { wait: false }),
     };
     this.log(`loads ${library.name}`, settings);
+    if (settings.local) {
+      this.call(
+        "local.connect",
+        "",
+        () => connect(names),
+        (baton) => {
+          this.local = new LocalClient(this, baton);
+          this.#useRoles(this.local, baton, ROLES);
+        },
+      );
+    }
+    if (settings.local == "only") {
+      return;
+    }
     this.call(
       "connect",
       String(urls),
@@ -189,6 +247,7 @@ export class Page {
           baton.lead("device", client.leader("device"));
           baton.lead("user", client.leader("user"));
         }
+        this.#useRoles(client, baton, ["sync", DEVICE_ROLE]);
         if (settings.greets) {
           client.send("device", false);
         }

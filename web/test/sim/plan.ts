@@ -1,6 +1,6 @@
 /* Draws the steps of a run. Each step has its own random numbers, so a plan stays
  * much the same with another library, or without some of its steps. */
-import { ACTIONS, open, type Action } from "./actions.js";
+import { ACTIONS, open, ROLE_ACTIONS, type Action } from "./actions.js";
 import { FAULTS } from "./faults.js";
 import { Random } from "./random.js";
 
@@ -15,14 +15,24 @@ export interface Step {
   wait: { ms: number } | { tasks: number };
 }
 
-const WEIGHTED_ACTIONS = Object.entries(ACTIONS).flatMap(([name, [weight]]) =>
-  Array<string>(weight).fill(name),
-);
 /* Most losses need one of these beside another fault. */
 const COMMON_FAULTS = ["reload", "block", "freeze", "offline", "cluster-away"];
+/* A run with roles has one of each list. */
+const ROLE_FAULTS = [
+  ["offline", "silence", "cluster-away"],
+  ["block", "freeze", "crash", "reload", "hide"],
+];
 
 /** `faults`: the kinds to choose from. A run has only a few, but has them often. */
-export function planOf(seed: number, faults: string[]): Step[] {
+export function planOf(
+  seed: number,
+  faults: string[],
+  hasRoles = false,
+): Step[] {
+  const actions = { ...ACTIONS, ...(hasRoles && ROLE_ACTIONS) };
+  const weighted = Object.entries(actions).flatMap(([name, [weight]]) =>
+    Array<string>(weight).fill(name),
+  );
   const random = new Random(~seed);
   const choices = faults.flatMap((name) =>
     COMMON_FAULTS.includes(name) ? [name, name, name] : name,
@@ -30,6 +40,10 @@ export function planOf(seed: number, faults: string[]): Step[] {
   const kinds = choices.length
     ? Array.from({ length: 2 + random.below(4) }, () => random.pick(choices))
     : [];
+  if (hasRoles) {
+    const more = ROLE_FAULTS.map((names) => random.pick(names));
+    kinds.push(...more.filter((name) => faults.includes(name)));
+  }
   const steps: Step[] = [1, 0, random.pick([0, 0, 2])].map((browser) => ({
     name: "open",
     act: open,
@@ -42,7 +56,7 @@ export function planOf(seed: number, faults: string[]): Step[] {
   const count = 15 + random.below(20);
   for (let i = 0; i < count; i++) {
     const isFault = random.chance(0.3) && kinds.length > 0;
-    const name = random.pick(isFault ? kinds : WEIGHTED_ACTIONS);
+    const name = random.pick(isFault ? kinds : weighted);
     const aimed = i > 0 && random.chance(isFault ? 0.6 : 0.2);
     const { browser, page } =
       aimed && random.chance(0.8)
@@ -53,7 +67,7 @@ export function planOf(seed: number, faults: string[]): Step[] {
       : { ms: i ? random.scaled(30, 5000) : warmUpMs };
     steps.push({
       name,
-      act: isFault ? FAULTS[name] : ACTIONS[name][1],
+      act: isFault ? FAULTS[name] : actions[name][1],
       seed: random.uint32(),
       browser,
       page,

@@ -9,8 +9,11 @@ import {
   checkRejections,
   checkStatuses,
 } from "./rules/calls.js";
+import { checkClaims, checkLocalState } from "./rules/local.js";
 import { checkArrivals, checkDeliveries } from "./rules/messages.js";
+import { checkAnswers } from "./rules/requests.js";
 import { checkLeaders } from "./rules/rights.js";
+import { checkHolders, watchVacancies } from "./rules/roles.js";
 import type { Rule } from "./rules/rule.js";
 import {
   checkConvergence,
@@ -33,6 +36,7 @@ export interface Run {
   library: Library;
   released?: Library;
   isWebKit?: boolean;
+  hasRoles?: boolean;
   logger?: (scheduler: Scheduler) => Log;
 }
 
@@ -93,6 +97,7 @@ function revisit(world: World, random: Random): void {
           leads: false,
           joins: world.hasRoom,
           setupMs: 0,
+          ...(world.hasRoles && { local: "also", roles: [] }),
         });
       }
     }
@@ -106,6 +111,11 @@ function probe(world: World): void {
       client.send("all", true);
       client.write("set", "probe");
     });
+  }
+  for (const role of world.history.roles.filter(({ client }) => client.live)) {
+    for (const to of role.targets().filter((to) => role.holderAt(to))) {
+      role.client.page.tab.post(() => role.ask(to));
+    }
   }
 }
 
@@ -130,6 +140,7 @@ async function script(
     checkStatuses,
     checkActivities,
     checkLeaders,
+    checkHolders,
   ]);
 
   announce("each user returns to each browser");
@@ -137,15 +148,23 @@ async function script(
   await eventually(world, [checkCallsEnded, checkSavedWrites, checkArrivals]);
 
   announce("each client sends and writes");
+  const probedAt = scheduler.now;
   probe(world);
   await eventually(world, [
     checkCallsEnded,
     checkStatuses,
     checkArrivals,
     checkConvergence,
+    checkLocalState,
     checkActivities,
   ]);
-  judge(world, [checkDeliveries, checkWriteEffects, checkRejections]);
+  judge(world, [
+    checkDeliveries,
+    checkWriteEffects,
+    checkRejections,
+    checkClaims,
+    () => checkAnswers(world, probedAt),
+  ]);
 }
 
 function poll(world: World): void {
@@ -182,16 +201,27 @@ export async function simulate({
   library,
   released,
   isWebKit,
+  hasRoles,
   logger,
 }: Run): Promise<History> {
   const random = new Random(seed);
   const scheduler = new Scheduler(new Random(random.uint32()));
   scheduler.log = logger?.(scheduler);
-  const world = new World(scheduler, random, library, released, isWebKit);
+  const world = new World(
+    scheduler,
+    random,
+    library,
+    released,
+    isWebKit,
+    hasRoles,
+  );
   const uncaught = (error: unknown) => recordUncaught(world, error);
   process.on("unhandledRejection", uncaught).on("uncaughtException", uncaught);
   try {
     poll(world);
+    if (hasRoles) {
+      watchVacancies(world);
+    }
     if (!(await scheduler.run(script(world, plan, random)))) {
       world.history.fail(
         "ends: the library spins",

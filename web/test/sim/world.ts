@@ -5,6 +5,7 @@ import { History } from "./history.js";
 import type { Library } from "./library.js";
 import { Page, type PageSettings } from "./page.js";
 import type { Random } from "./random.js";
+import { ROLES } from "./role.js";
 import type { Scheduler } from "./scheduler.js";
 import { Cluster } from "./server/cluster.js";
 import { Relay } from "./server/relay.js";
@@ -48,6 +49,7 @@ export class World {
     readonly library: Library,
     readonly released?: Library,
     readonly isWebKit?: boolean,
+    readonly hasRoles = false,
   ) {
     this.cluster = new Cluster(scheduler, random.pick([4, 256, 256, 256]));
     this.relays = ["r1", "r2"].map((name) => new Relay(this.cluster, name));
@@ -70,7 +72,7 @@ export class World {
         this.#newProfile(random, "desktop", [random.pick(["alice", "bob"])]),
       );
     }
-    this.relays[1].isCurrent &&= random.chance(0.7);
+    this.relays[1].isCurrent &&= random.chance(0.7) || hasRoles;
   }
 
   /** The clients that the rules expect to work. */
@@ -100,7 +102,17 @@ export class World {
       leads: random.chance(0.5),
       joins: this.hasRoom && random.chance(0.8),
       setupMs: random.pick([0, 0, 0, 0, 1500]),
+      ...(this.hasRoles && {
+        roles: ROLES.filter(() => random.chance(0.75)),
+        local: random.pick([undefined, undefined, "also", "only"] as const),
+        wait: random.chance(0.6),
+      }),
       ...settings,
+      ...(library != this.library && {
+        roles: undefined,
+        local: undefined,
+        wait: true,
+      }),
     });
   }
 

@@ -31,6 +31,7 @@ export class Browser {
   readonly disk: Disk;
   readonly network: Network;
   clockErrorMs = 0;
+  readonly clockSetAt: number[] = [];
   readonly killedAt: number[] = [];
 
   constructor(

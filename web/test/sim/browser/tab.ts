@@ -18,6 +18,9 @@ export class Tab extends Realm {
   beforePause?: Task;
   /** True from the start of close() or freeze() to its last event. */
   leaving = false;
+  /** When it last began a block, a freeze or its close. */
+  leftAt = -Infinity;
+  visibilityAt = -Infinity;
 
   constructor(readonly browser: Browser) {
     super(browser.scheduler, `${browser.name}/tab${browser.tabs.length + 1}`);
@@ -28,6 +31,7 @@ export class Tab extends Realm {
   setHidden(hidden: boolean): void {
     if (this.document.hidden != hidden) {
       this.document.hidden = this.throttled = hidden;
+      this.visibilityAt = this.scheduler.now;
       this.document.fire("visibilitychange");
     }
   }
@@ -81,6 +85,7 @@ export class Tab extends Realm {
 
   #leave(events: Task[], stop: Task): void {
     this.leaving = true;
+    this.leftAt = this.scheduler.now;
     events.forEach((event) => this.post(event));
     this.post(() => {
       this.leaving = false;

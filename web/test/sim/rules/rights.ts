@@ -5,7 +5,7 @@ import type { World } from "../world.js";
 import type { Violations } from "./rule.js";
 
 /** A running page must have aborted the signal. A paused one can't. */
-function stillLeads(
+export function stillLeads(
   { client, term, rightUntil }: TermRecord,
   now: number,
 ): boolean {

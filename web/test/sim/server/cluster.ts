@@ -14,6 +14,7 @@ export const COMMIT_MS = 3;
 export class Group {
   readonly connections = new Set<Connection>();
   readonly election = new Election(this);
+  readonly slots = new Map<string, Election>();
   readonly presence = new Presence(this);
   readonly data = new SharedData(this);
   /** The users whom the backend has removed from this room. */
@@ -23,6 +24,15 @@ export class Group {
     readonly cluster: Cluster,
     readonly name: string,
   ) {}
+
+  /** With `device`, it's the slot in which that device announces its role. */
+  slot(name: string, device = ""): Election {
+    const key = `${name} ${device}`;
+    if (!this.slots.has(key)) {
+      this.slots.set(key, new Election(this, true));
+    }
+    return this.slots.get(key)!;
+  }
 
   /** Records a change, which each connection learns soon. Returns its revision. */
   commit(): number {

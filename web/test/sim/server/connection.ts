@@ -99,7 +99,7 @@ export class Connection {
     return {
       welcome: {
         ...WELCOME,
-        ...(this.relay.isCurrent && { features: 16_383, stream: STREAM }),
+        ...(this.relay.isCurrent && { features: 32_767, stream: STREAM }),
         group: this.group.name,
         device: this.device,
         relay: this.relay.name,
@@ -205,7 +205,7 @@ export class Connection {
       this.tabs.update(tab, update);
       this.answer(id);
     } else if (leave) {
-      this.tabs.leave(tab, leave.frozen);
+      this.tabs.leave(tab, leave);
       this.answer(id);
     } else if (resign) {
       this.tabs.resign(tab, resign, id);

@@ -1,5 +1,6 @@
-/* A group's sessions and batons. The session that has waited longest leads, and
- * begins when the former holder has stopped or its right has run out. */
+/* The sessions and batons of a group, or of one of its slots. The session that
+ * has waited longest leads, and begins when the former holder has stopped or its
+ * right has run out. */
 import type { Group } from "./cluster.js";
 import type { Level } from "./frames.js";
 import type { RelayTab } from "./tabs.js";
@@ -14,6 +15,8 @@ export interface Session {
   /** A tab has resumed it without naming it, so a goodbye may be an old one. */
   reopened: boolean;
   closing: boolean;
+  /** Its goodbye or resignation has this for the successor. */
+  state?: Uint8Array;
 }
 
 export interface Baton {
@@ -22,17 +25,25 @@ export interface Baton {
   /** The holder had no work for this scope when it was chosen. */
   idle: boolean;
   beginsAt: number;
+  /** From the former holder, if that has stopped in order. */
+  handed?: { epoch: number; state?: Uint8Array };
 }
 
 export class Election {
   readonly sessions = new Set<Session>();
+  /** Each epoch, with the former one if that has ended in order. */
+  readonly epochs = new Map<number, number | undefined>();
   /** By device; the group's has no name. */
   readonly #batons = new Map<string, Baton>();
 
-  constructor(readonly group: Group) {}
+  /** A slot has one baton for all devices. */
+  constructor(
+    readonly group: Group,
+    readonly isSlot = false,
+  ) {}
 
   baton(level: Level, device = ""): Baton {
-    const scope = level == "LEVEL_DEVICE" ? device : "";
+    const scope = level == "LEVEL_DEVICE" && !this.isSlot ? device : "";
     if (!this.#batons.has(scope)) {
       this.#batons.set(scope, {
         holder: undefined,
@@ -63,10 +74,11 @@ export class Election {
     return session;
   }
 
-  /** `stopped`: the tab has said goodbye, so its successor needn't wait. */
-  close(session: Session, stopped: boolean): void {
+  /** With `state`, the tab has said goodbye, so its successor needn't wait. */
+  close(session: Session, state?: Uint8Array): void {
     if (this.sessions.delete(session)) {
-      session.rightUntil = stopped ? 0 : session.rightUntil;
+      session.state = state;
+      session.rightUntil = state ? 0 : session.rightUntil;
       this.settle();
     }
   }
@@ -89,6 +101,14 @@ export class Election {
   settle(): void {
     const revision = this.group.commit();
     const eligible = [...this.sessions].filter(({ tab }) => !tab.open.observer);
+    if (this.isSlot) {
+      return this.#choose(
+        this.baton("LEVEL_DEVICE"),
+        eligible,
+        "idle_device",
+        revision,
+      );
+    }
     eligible.forEach(({ device }) => this.baton("LEVEL_DEVICE", device));
     for (const [device, baton] of this.#batons) {
       if (device) {
@@ -120,6 +140,11 @@ export class Election {
       baton.holder = best[0];
       baton.epoch = baton.holder ? revision : 0;
       baton.idle = !working.length;
+      if (baton.holder) {
+        this.epochs.set(revision, baton.handed?.epoch);
+      } else {
+        baton.handed = undefined;
+      }
     }
   }
 
@@ -132,6 +157,11 @@ export class Election {
     ) {
       baton.beginsAt = baton.holder.rightUntil;
       scheduler.at(baton.beginsAt, () => this.group.commit());
+    }
+    if (baton.holder) {
+      const { state } = baton.holder;
+      baton.handed = state && { epoch: baton.epoch, state };
+      baton.holder.state = undefined;
     }
     baton.holder = undefined;
   }

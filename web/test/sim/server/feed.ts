@@ -3,7 +3,12 @@
 import { START_MS } from "../scheduler.js";
 import { STREAM } from "./cluster.js";
 import type { Connection } from "./connection.js";
-import type { Cursor, TabHello, Uint64 } from "./frames.js";
+import {
+  FEATURE_ROLES,
+  type Cursor,
+  type TabHello,
+  type Uint64,
+} from "./frames.js";
 import {
   deliveryOf,
   isForDevice,
@@ -14,10 +19,20 @@ import {
 /* Few, so that updates have several parts. */
 const KEYS_PER_PART = 3;
 
+interface RoleView {
+  name: string;
+  device: string;
+  tab: string;
+  epoch: number;
+  is_role: boolean;
+  per_device: boolean;
+}
+
 export class Feed {
   /** The views that the client has, as JSON by device. */
   #devices?: Map<string, string>;
   #leaderEpoch?: number;
+  readonly #roles = new Map<string, RoleView>();
   /** The client's place in the kept messages. */
   #cursor: number;
   #kept: "unstarted" | "recovering" | "current" = "unstarted";
@@ -54,7 +69,7 @@ export class Feed {
         current: stream != STREAM,
       });
     }
-    if (this.connection.tabs.all.size) {
+    if (this.connection.tabs.pages.length) {
       this.#sendMessages();
     }
     this.#sendKeys();
@@ -72,7 +87,7 @@ export class Feed {
       : this.#cursor >= after;
     if (
       isNext &&
-      connection.tabs.all.size &&
+      connection.tabs.pages.length &&
       !this.#copies.has(message.send.id)
     ) {
       this.#copies.add(message.send.id);
@@ -117,7 +132,9 @@ export class Feed {
     };
     this.#devices = current;
     this.#leaderEpoch = epoch;
-    if (devices.length || leader) {
+    const roles =
+      this.hello.features & FEATURE_ROLES ? this.#changedRoles() : [];
+    if (devices.length || leader || roles.length) {
       const recovered = !!known || this.hello.stream == STREAM;
       this.connection.send({
         view: {
@@ -127,9 +144,37 @@ export class Feed {
           recovered,
           devices,
           leader,
+          roles,
         },
       });
     }
+  }
+
+  #changedRoles(): RoleView[] {
+    const changed: RoleView[] = [];
+    for (const [key, slot] of this.connection.group.slots) {
+      const { holder, epoch } = slot.baton("LEVEL_DEVICE");
+      const known = this.#roles.get(key);
+      if (holder && epoch != known?.epoch) {
+        const { slot, name: tab, is_role, per_device } = holder.tab.open;
+        const name = slot.replace(/\/0$/, "");
+        const view = {
+          name,
+          device: holder.device,
+          tab,
+          epoch,
+          is_role,
+          per_device,
+        };
+        this.#roles.set(key, view);
+        changed.push(view);
+      } else if (!holder && known) {
+        const device = known.per_device ? known.device : "";
+        this.#roles.delete(key);
+        changed.push({ ...known, device, tab: "", epoch: 0 });
+      }
+    }
+    return changed;
   }
 
   #sendCursor(flags: { gap?: boolean; current?: boolean }): void {

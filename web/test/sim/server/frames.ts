@@ -4,6 +4,8 @@ export type Uint64 = number | bigint;
 export type Level = "LEVEL_DEVICE" | "LEVEL_GROUP";
 export type RelayFrame = Record<string, unknown>;
 
+export const FEATURE_ROLES = 16_384;
+
 export const CLOSE = {
   abnormal: 1006,
   silent: 4002,
@@ -25,6 +27,7 @@ export interface TabHello extends Cursor {
   token: string;
   device: string;
   user: string;
+  features: number;
   tabs: TabOpen[];
   resigns: TabResign[];
   sends: TabSend[];
@@ -44,6 +47,9 @@ export interface TabOpen extends TabSettings {
   session: number;
   secret: Uint8Array;
   idle: boolean;
+  slot: string;
+  is_role: boolean;
+  per_device: boolean;
 }
 
 export interface TabUpdate extends TabSettings {
@@ -59,6 +65,13 @@ export interface TabResign {
   tab: number;
   level: Level;
   epoch: number;
+  state: Uint8Array;
+}
+
+export interface TabLeave {
+  tab: number;
+  frozen: boolean;
+  state: Uint8Array;
 }
 
 /** The fields by which the cluster finds repeated and late writes. */
@@ -73,6 +86,7 @@ export interface TabSend extends Ordered {
   target: `TARGET_${"TAB" | "DEVICE" | "LEADER" | "ALL" | "USER"}`;
   device: string;
   name: string;
+  role: string;
   data: Uint8Array;
   keep: boolean;
   had: string[];
@@ -94,7 +108,7 @@ export interface TabFrame {
   echo?: { seq: number; tabs: number[] };
   open?: TabOpen;
   update?: TabUpdate;
-  leave?: { tab: number; frozen: boolean };
+  leave?: TabLeave;
   yielded?: TabResign;
   resign?: TabResign;
   send?: TabSend;

@@ -5,7 +5,7 @@ import type { RelayTab } from "./tabs.js";
 
 /* The fields that TabSend and Delivery have in common. */
 const PASSED_ON =
-  "data id urgency kind correlation_id request answers failed writer sequence".split(
+  "data id urgency kind correlation_id request answers failed writer sequence role".split(
     " ",
   );
 
@@ -30,6 +30,14 @@ export function isForDevice(
 function isForTab(message: Message, tab: RelayTab): boolean {
   const { send, from } = message;
   const { connection, open } = tab;
+  if (send.role) {
+    const { holder } = connection.group
+      .slot(`${send.role}/0`, send.device)
+      .baton("LEVEL_DEVICE");
+    return (
+      holder?.device == connection.device && holder.tab.open.name == open.name
+    );
+  }
   if (send.target == "TARGET_LEADER") {
     const level = send.device ? "LEVEL_DEVICE" : "LEVEL_GROUP";
     return (
@@ -51,8 +59,7 @@ function isForTab(message: Message, tab: RelayTab): boolean {
 export const receiversAt = (
   connection: Connection,
   message: Message,
-): RelayTab[] =>
-  [...connection.tabs.all.values()].filter((tab) => isForTab(message, tab));
+): RelayTab[] => connection.tabs.pages.filter((tab) => isForTab(message, tab));
 
 export function deliveryOf(
   { send, from }: Message,
@@ -61,6 +68,7 @@ export function deliveryOf(
 ): RelayFrame {
   const delivery: RelayFrame = {
     tabs: receivers.map(({ open }) => open.tab),
+    per_device: !!send.role && !!send.device,
     ...from,
   };
   PASSED_ON.forEach((name) => (delivery[name] = Reflect.get(send, name)));

@@ -62,7 +62,7 @@ export class Pings {
 
   /** Returns the tab's right, which counts from its last echo. */
   prolong(tab: RelayTab): number {
-    const { scheduler, relay, group, device } = this.connection;
+    const { scheduler, relay, device } = this.connection;
     const until = Math.min(
       (tab.unansweredSince ?? scheduler.now) + TIMEOUT_MS,
       relay.rightUntil,
@@ -71,7 +71,7 @@ export class Pings {
     // A successor waits only for the right that was given before it was chosen.
     if (
       [...tab.granted].every(
-        ([level, epoch]) => group.election.baton(level, device).epoch == epoch,
+        ([level, epoch]) => tab.election.baton(level, device).epoch == epoch,
       )
     ) {
       session.rightUntil = Math.max(session.rightUntil, until);

@@ -29,7 +29,7 @@ export class Presence {
     if (
       !device ||
       [...connections].some(
-        (other) => other.device == name && other.tabs.all.size,
+        (other) => other.device == name && other.tabs.pages.length,
       )
     ) {
       return;

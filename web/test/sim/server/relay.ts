@@ -17,7 +17,7 @@ export interface Socket {
 
 export class Relay {
   state: "up" | "draining" | "down" = "up";
-  /** Unlike a released relay, it sends Welcome.stream and RelayFrame.refusal. */
+  /** Unlike a released relay, it sends Welcome.stream and RelayFrame.refusal, and knows roles. */
   isCurrent = true;
   hasCluster = true;
   /** The clients know that the cluster is away. */
@@ -116,7 +116,7 @@ export class Relay {
   }
 
   /** A goodbye's two frames read as one. */
-  #goodbye({ hello }: TabFrame): void {
+  #goodbye({ hello, leave }: TabFrame): void {
     const [{ session: id, secret }] = hello!.tabs;
     this.cluster.scheduler.log?.(
       "frame",
@@ -124,14 +124,17 @@ export class Relay {
       `goodbye by HTTP for session ${id}`,
     );
     this.call(() => {
-      for (const { election } of this.cluster.groups.values()) {
+      const elections = [...this.cluster.groups.values()].flatMap(
+        ({ election, slots }) => [election, ...slots.values()],
+      );
+      for (const election of elections) {
         const session = [...election.sessions].find((open) => open.id == id);
         if (
           session &&
           !session.reopened &&
           String(session.tab.open.secret) == String(secret)
         ) {
-          election.close(session, true);
+          election.close(session, leave!.state);
         }
       }
     });

@@ -1,10 +1,11 @@
 /* A connection's tabs, their sessions and their grants, after
  * relay/hub/sessions/hub_tab.c and hub_lead.c. */
 import type { Connection } from "./connection.js";
-import type { Session } from "./election.js";
+import type { Election, Session } from "./election.js";
 import {
   CLOSE,
   type Level,
+  type TabLeave,
   type TabOpen,
   type TabResign,
   type TabUpdate,
@@ -34,6 +35,16 @@ export class RelayTab {
     this.heardAt = connection.scheduler.now;
   }
 
+  get election(): Election {
+    const { group, device } = this.connection;
+    const { slot, per_device } = this.open;
+    return slot ? group.slot(slot, per_device ? device : "") : group.election;
+  }
+
+  get levels(): Level[] {
+    return this.open.slot ? ["LEVEL_DEVICE"] : LEVELS;
+  }
+
   get connected(): boolean {
     return this.connection.tabs.all.get(this.open.tab) == this;
   }
@@ -44,6 +55,11 @@ export class Tabs {
   readonly all = new Map<number, RelayTab>();
 
   constructor(readonly connection: Connection) {}
+
+  /** The tabs without the contenders for slots. */
+  get pages(): RelayTab[] {
+    return [...this.all.values()].filter(({ open }) => !open.slot);
+  }
 
   open(open: TabOpen, re = 0): void {
     const { connection } = this;
@@ -64,9 +80,11 @@ export class Tabs {
       observer: open.observer || open.idle,
     });
     this.all.set(open.tab, tab);
-    group.presence.tabOpened(device);
-    connection.feed.forgetCopies();
-    const known = group.election.find(device, open.name);
+    if (!open.slot) {
+      group.presence.tabOpened(device);
+      connection.feed.forgetCopies();
+    }
+    const known = tab.election.find(device, open.name);
     if (known && !known.closing && relay.remembers(known.tab.connection)) {
       this.#attach(tab, re);
     } else {
@@ -84,7 +102,7 @@ export class Tabs {
       tab.open.idle_group = update.idle_group;
     }
     if (update.set_observer || update.set_idle) {
-      relay.call(() => group.election.settle());
+      relay.call(() => tab.election.settle());
     }
     if (update.set_late) {
       tab.open.late = update.late;
@@ -95,27 +113,28 @@ export class Tabs {
     }
   }
 
-  resign(tab: RelayTab, { level, epoch }: TabResign, re: number): void {
-    const { group, device, relay } = this.connection;
+  resign(tab: RelayTab, { level, epoch, state }: TabResign, re: number): void {
+    const { device, relay } = this.connection;
     tab.resigning++;
     relay.call(() => {
-      const baton = group.election.baton(level, device);
+      const baton = tab.election.baton(level, device);
       const holds = baton.holder?.tab == tab && baton.epoch == epoch;
       tab.resigning--;
       if (holds) {
         tab.granted.delete(level);
         tab.granted.delete("LEVEL_GROUP");
-        group.election.release(baton, true);
+        baton.holder!.state = state;
+        tab.election.release(baton, true);
       }
       this.connection.answer(re, holds ? {} : { status: "STALE_EPOCH" });
       this.connection.refreshSoon();
     });
   }
 
-  leave(tab: RelayTab, frozen: boolean): void {
+  leave(tab: RelayTab, { frozen, state }: TabLeave): void {
     this.#detach(tab, frozen && !this.connection.isMember);
     if (!tab.awaitsEcho) {
-      this.#closeSession(tab, true);
+      this.#closeSession(tab, state);
     }
   }
 
@@ -128,7 +147,7 @@ export class Tabs {
           "EXPIRED",
           "the tab didn't answer pings, so its session was closed: open it again",
         );
-        this.#closeSession(tab, false);
+        this.#closeSession(tab);
       }
     }
   }
@@ -140,21 +159,18 @@ export class Tabs {
   /** Tells each tab how its roles have changed. */
   refresh(): void {
     for (const tab of this.all.values()) {
-      if (
-        tab.session &&
-        !this.connection.group.election.sessions.has(tab.session)
-      ) {
+      if (tab.session && !tab.election.sessions.has(tab.session)) {
         this.#end(tab, "EXPIRED", "the session has ended: open the tab again");
       } else if (tab.session && !tab.resigning) {
         this.#tellState(tab);
-        LEVELS.forEach((level) => this.#tellBaton(tab, level));
+        tab.levels.forEach((level) => this.#tellBaton(tab, level));
       }
     }
   }
 
   #attach(tab: RelayTab, re: number): void {
     const { connection } = this;
-    const { election } = connection.group;
+    const { election } = tab;
     const known = election.find(connection.device, tab.open.name);
     if ((this.all.get(tab.open.tab) ?? tab) != tab) {
       return; // a repeated open has replaced this one
@@ -223,7 +239,9 @@ export class Tabs {
   #detach(tab: RelayTab, frozen = false): void {
     if (tab.connected) {
       this.all.delete(tab.open.tab);
-      this.connection.group.presence.tabLeft(this.connection.device, frozen);
+      if (!tab.open.slot) {
+        this.connection.group.presence.tabLeft(this.connection.device, frozen);
+      }
       this.#awaitReturn(tab);
     }
   }
@@ -234,29 +252,29 @@ export class Tabs {
       tab.granted.size && relay.state != "down" ? SILENT_TAB_MS : RETURN_MS;
     scheduler.after(ms, () =>
       group.cluster.decisions.send(
-        () =>
-          tab.session?.tab == tab && group.election.close(tab.session, false),
+        () => tab.session?.tab == tab && tab.election.close(tab.session),
       ),
     );
   }
 
-  #closeSession(tab: RelayTab, stopped: boolean): void {
-    const { group, relay } = this.connection;
+  /** With `state`, which may be empty, the tab has said goodbye. */
+  #closeSession(tab: RelayTab, state?: Uint8Array): void {
+    const { relay } = this.connection;
     if (tab.session) {
       tab.session.closing = true;
     }
     relay.call(
       () =>
         tab.session?.tab == tab &&
-        group.election.close(tab.session, stopped && !tab.awaitsEcho),
+        tab.election.close(tab.session, tab.awaitsEcho ? undefined : state),
     );
   }
 
   #tellState(tab: RelayTab, resumed = false, re = 0): void {
-    const { group, device } = this.connection;
+    const { device } = this.connection;
     const follower = tab.open.observer ? "ROLE_OBSERVER" : "ROLE_CANDIDATE";
-    const [device_role, group_role] = LEVELS.map((level) =>
-      group.election.baton(level, device).holder == tab.session
+    const [device_role, group_role] = tab.levels.map((level) =>
+      tab.election.baton(level, device).holder == tab.session
         ? "ROLE_LEADER"
         : follower,
     );
@@ -270,6 +288,7 @@ export class Tabs {
           device_role,
           group_role,
           resumed,
+          slot: !!tab.open.slot,
         },
       });
     }
@@ -277,8 +296,8 @@ export class Tabs {
 
   #tellBaton(tab: RelayTab, level: Level): void {
     const { connection } = this;
-    const { group, device, pings, scheduler } = connection;
-    const { holder, epoch, idle, beginsAt } = group.election.baton(
+    const { device, pings, scheduler } = connection;
+    const { holder, epoch, idle, beginsAt, handed } = tab.election.baton(
       level,
       device,
     );
@@ -288,10 +307,8 @@ export class Tabs {
       connection.send({ revoke: { tab: tab.open.tab, level, epoch: granted } });
     }
     const waits =
-      Math.max(
-        beginsAt,
-        group.election.baton("LEVEL_DEVICE", device).beginsAt,
-      ) > scheduler.now;
+      Math.max(beginsAt, tab.election.baton("LEVEL_DEVICE", device).beginsAt) >
+      scheduler.now;
     if (holder == tab.session && granted != epoch && !waits) {
       tab.granted.set(level, epoch);
       connection.send({
@@ -300,6 +317,7 @@ export class Tabs {
           level,
           epoch,
           idle,
+          state: handed?.state,
           right_ms: pings.prolong(tab),
           echoes: pings.echoes,
         },

@@ -1,0 +1,180 @@
+/* A client's use of one role. It contends, answers and asks, and records that. */
+import type { Baton, RoleTarget, Room, Term } from "./api.js";
+import { Client } from "./client.js";
+import type { Call, TermRecord } from "./history.js";
+import type { LocalClient } from "./local-client.js";
+import { checkHandler } from "./rules/requests.js";
+import { stillLeads } from "./rules/rights.js";
+import { checkRoleBegins, checkRoleEnds } from "./rules/roles.js";
+import type { Election } from "./server/election.js";
+
+export const DEVICE_ROLE = "database";
+/** "user" is among them only without a URL. With one, Client leads it. */
+export const ROLES = ["sync", DEVICE_ROLE, "user"];
+/* An answer takes a while, so that terms end meanwhile. */
+const ANSWER_MS = 20;
+
+export interface RoleTerm extends TermRecord {
+  role: Role;
+  at: number;
+  /** When its signal aborted; else Infinity. */
+  endedAt: number;
+  /** The app or an event of the page ended it, rather than a pause. */
+  orderly: boolean;
+  /** The state that it began with, and the one that it set. */
+  got?: string;
+  state: string;
+}
+
+export interface RoleRequest {
+  role: Role;
+  to: RoleTarget;
+  value: string;
+  call: Call;
+  handledBy?: RoleTerm;
+}
+
+export class Role {
+  /** Equal for all that take part in one election. */
+  readonly scope: string;
+  /** Undefined if the browser's tabs elect the holder. */
+  readonly election?: Election;
+  /** Infinity while it doesn't contend. */
+  contendsSince = Infinity;
+  resignedAt = -Infinity;
+  /** Of its last `leader` event. */
+  shownEpoch = 0;
+  #stop?: () => void;
+
+  constructor(
+    readonly client: Client | LocalClient,
+    readonly handle: Baton | Room,
+    readonly name: string,
+  ) {
+    if (client instanceof Client && name != DEVICE_ROLE) {
+      this.election = client.group.slot(`${name}/0`);
+      this.scope = `${name} of ${client.group.name}`;
+    } else {
+      this.scope = `${name} of ${client.page.localScope}`;
+    }
+    client.page.world.history.roles.push(this);
+    handle.on("leader", ({ scope, epoch }) => {
+      if (scope == name) {
+        this.shownEpoch = epoch;
+      }
+    });
+  }
+
+  get #now(): number {
+    return this.client.page.world.scheduler.now;
+  }
+
+  get contends(): boolean {
+    return this.client.open && this.contendsSince < Infinity;
+  }
+
+  contend(): void {
+    this.client.page.log(`contends for ${this.scope}`);
+    this.contendsSince = this.#now;
+    this.#stop = this.handle.lead(
+      this.name,
+      (term) => this.#lead(term),
+      this.name == DEVICE_ROLE ? { per: "device" } : {},
+    );
+  }
+
+  stop(): void {
+    this.client.page.log(`no longer contends for ${this.scope}`);
+    this.contendsSince = Infinity;
+    this.resignedAt = this.#now;
+    this.#stop!();
+  }
+
+  resign(): void {
+    this.resignedAt = this.#now;
+    this.client.page.call("resign", this.scope, () =>
+      this.handle.resign(this.name),
+    );
+  }
+
+  /** Returns the role's addresses: here, and on the user's other devices. */
+  targets(): RoleTarget[] {
+    const { client, name, handle } = this;
+    const devices =
+      client instanceof Client && name == DEVICE_ROLE ? client.devices : [];
+    return [
+      { role: name == "user" ? "leader" : name },
+      ...devices
+        .filter(({ device }) => device != handle.device)
+        .map(({ device }) => ({ role: name, device })),
+    ];
+  }
+
+  /** True if a request of this client to `to` is meant for that term. */
+  addresses({ device }: RoleTarget, { role, client }: RoleTerm): boolean {
+    return device
+      ? role.name == this.name &&
+          role.handle.device == device &&
+          client instanceof Client &&
+          client.page.settings.user == this.client.page.settings.user
+      : role.scope == this.scope;
+  }
+
+  holderAt(to: RoleTarget = { role: this.name }): RoleTerm | undefined {
+    return this.client.page.world.history.roleTerms.findLast(
+      (record) =>
+        record.client.live &&
+        this.addresses(to, record) &&
+        stillLeads(record, this.#now),
+    );
+  }
+
+  ask(to: RoleTarget): void {
+    const { page } = this.client;
+    const { history } = page.world;
+    const value = `<${++history.operations}>`;
+    // The handler may run during the call.
+    const request = { role: this as Role, to, value } as RoleRequest;
+    history.roleRequests.push(request);
+    const target = to.device ? `${to.role} of ${to.device}` : this.scope;
+    request.call = page.call("request", `${target}, ${value}`, () =>
+      this.handle.request(to, value),
+    );
+  }
+
+  #lead(term: Term): void {
+    const { client, scope } = this;
+    const { page } = client;
+    const { world, tab } = page;
+    const record: RoleTerm = {
+      role: this,
+      client,
+      scope,
+      term,
+      at: this.#now,
+      endedAt: Infinity,
+      rightUntil: this.#now + term.right(),
+      orderly: false,
+      got: term.state,
+      state: `<${++world.history.operations}>`,
+    };
+    page.log(
+      `leads ${scope} under epoch ${term.epoch}, from state ${record.got} to ${record.state}`,
+    );
+    term.state = record.state;
+    term.respond((value) => {
+      page.log(`handles ${value}`);
+      checkHandler(page, value, record);
+      return new Promise((resolve) =>
+        tab.setTimer(() => resolve(record.state + value), ANSWER_MS),
+      );
+    });
+    term.signal.addEventListener("abort", () => {
+      page.log(`stops leading ${scope}`);
+      record.endedAt = this.#now;
+      checkRoleEnds(world, record);
+    });
+    checkRoleBegins(world, record);
+    world.history.roleTerms.push(record);
+  }
+}

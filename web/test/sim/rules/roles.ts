@@ -1,0 +1,156 @@
+/* The terms of named and local roles (guarantees 103 to 106, and 108). */
+import type { Tab } from "../browser/tab.js";
+import { seconds } from "../history.js";
+import type { Role, RoleTerm } from "../role.js";
+import type { World } from "../world.js";
+import { stillLeads } from "./rights.js";
+import type { Violations } from "./rule.js";
+
+/* Guarantee 105. It also bounds how long an event in a tab has effects. */
+const VACANT_MS = 3000;
+const POLL_MS = 100;
+/* Tabs that run have heard of each other by then. */
+const NEWS_MS = 100;
+
+/** When the tab last opened, paused, resumed or ended. */
+const changedAt = ({ leftAt, resumedAt, endedAt }: Tab): number =>
+  Math.max(leftAt, resumedAt, endedAt < Infinity ? endedAt : 0);
+
+const rivalsOf = ({ client, scope }: Role): Role[] =>
+  client.page.world.history.roles.filter((other) => other.scope == scope);
+
+/** The clock was set, and a killed browser may have lost the last epoch. */
+function mayForgetEpoch({ client, at }: RoleTerm): boolean {
+  const { killedAt, clockSetAt } = client.page.tab.browser;
+  return clockSetAt.length > 0 && killedAt.some((time) => time >= at);
+}
+
+function owesState(
+  former: RoleTerm,
+  { role, term, client }: RoleTerm,
+): boolean {
+  if (role.election) {
+    return (
+      former.orderly &&
+      role.election.epochs.get(term.epoch) == former.term.epoch
+    );
+  }
+  const { tab } = client.page;
+  return (
+    former.orderly &&
+    Math.max(role.contendsSince, changedAt(tab)) + NEWS_MS < former.endedAt
+  );
+}
+
+export function checkRoleBegins({ history }: World, next: RoleTerm): void {
+  const { role, term, scope, at, got } = next;
+  const earlier = history.roleTerms.filter((one) => one.scope == scope);
+  const fail = (kind: string) =>
+    history.fail(
+      `roles: ${kind}`,
+      `${next.client.name} leads ${scope} at ${seconds(at)}`,
+    );
+  if (role.election && (term.local || !role.election.epochs.has(term.epoch))) {
+    fail("a client with a URL grants one by itself");
+  }
+  if (!role.election && !(term.local && term.epoch > 0 && term.epoch < 1)) {
+    fail("a local term looks like the cluster's");
+  }
+  for (const former of earlier) {
+    const rises =
+      former.role == role
+        ? term.epoch >= former.term.epoch
+        : term.epoch > former.term.epoch;
+    if (stillLeads(former, at)) {
+      fail("two rights overlap");
+    } else if (!rises && (role.election || !mayForgetEpoch(former))) {
+      fail("an epoch doesn't rise");
+    }
+  }
+  const last = earlier.at(-1);
+  if (got && !earlier.some(({ state }) => state == got)) {
+    fail("a state comes from another role");
+  } else if (last && got != last.state && owesState(last, next)) {
+    fail("the state is lost after an orderly end");
+  }
+}
+
+/** A local term ends only for a reason inside its browser. */
+export function checkRoleEnds({ history }: World, record: RoleTerm): void {
+  const { role, client, endedAt, at } = record;
+  const { tab } = client.page;
+  const isRecent = (time: number) => time > endedAt - VACANT_MS;
+  const mayLapse =
+    (tab.resumedAt > Math.max(at - NEWS_MS, client.page.openedAt) &&
+      isRecent(tab.resumedAt)) ||
+    tab.browser.clockSetAt.some(isRecent);
+  const isWanted =
+    tab.leaving || !client.open || role.resignedAt > endedAt - NEWS_MS;
+  const mayYield =
+    (tab.document.hidden || isRecent(tab.visibilityAt)) &&
+    rivalsOf(role).some(
+      ({ client: { page } }) =>
+        page.tab != tab &&
+        isRecent(page.tab.endedAt) &&
+        (!page.tab.document.hidden || isRecent(page.tab.visibilityAt)),
+    );
+  const signsOut = client.page.signOuts().length > 0;
+  record.orderly = !mayLapse && !signsOut && (isWanted || !role.election);
+  if (!role.election && !mayLapse && !isWanted && !mayYield && !signsOut) {
+    history.fail(
+      "roles: a local term is interrupted",
+      `${client.name} loses ${role.scope} at ${seconds(endedAt)}`,
+    );
+  }
+}
+
+/** Checks during all faults that each local role gets a holder in time. */
+export function watchVacancies({ history, scheduler }: World): void {
+  const heldAt = new Map<string, number>();
+  const poll = () => {
+    for (const role of history.roles) {
+      const { client, scope, contendsSince } = role;
+      if (role.election || !role.contends || !client.live) {
+        continue;
+      }
+      if (heldAt.get(scope) == scheduler.now || role.holderAt()) {
+        heldAt.set(scope, scheduler.now);
+        continue;
+      }
+      const since = Math.max(
+        heldAt.get(scope) ?? 0,
+        contendsSince,
+        ...rivalsOf(role).map((rival) => changedAt(rival.client.page.tab)),
+      );
+      if (scheduler.now > since + VACANT_MS) {
+        history.fail(
+          "roles: a local one stays vacant",
+          `${client.name} has waited for ${scope} since ${seconds(since)}`,
+        );
+      }
+    }
+    scheduler.after(POLL_MS, poll);
+  };
+  poll();
+}
+
+/** Without faults, each role has a holder, and all tabs know that. */
+export function* checkHolders({ history }: World): Violations {
+  for (const role of history.roles.filter(({ client }) => client.live)) {
+    const holder = role.holderAt();
+    const details = `${role.client.name}, for ${role.scope}`;
+    if (role.contends && !holder) {
+      yield ["roles: no tab leads", details];
+    } else if (role.shownEpoch != (holder?.term.epoch ?? 0)) {
+      yield ["roles: a tab shows a wrong holder", details];
+    } else if (
+      role.contends &&
+      !role.election &&
+      role.resignedAt < 0 &&
+      !role.client.page.tab.document.hidden &&
+      holder!.client.page.tab.document.hidden
+    ) {
+      yield ["roles: a hidden tab leads beside a visible one", details];
+    }
+  }
+}
