@@ -6,7 +6,7 @@ import { createRequire } from "node:module";
 import { succession } from "./succession.mjs";
 
 const GIVE_UP_MS = 10000;
-const library = createRequire(import.meta.url)
+export const BROADCAST_CHANNEL = createRequire(import.meta.url)
   .resolve("broadcast-channel")
   .replace(/dist\/.*/, "dist/lib/browser.min.js");
 
@@ -18,7 +18,7 @@ const LEAD = `demo.leadUser({
 })`;
 
 const ELECTIONS = {
-  "broadcast-channel": (name) => `${readFileSync(library, "utf8")};
+  "broadcast-channel": (name) => `${readFileSync(BROADCAST_CHANNEL, "utf8")};
     const channel = new BroadcastChannel2("${name}");
     void createLeaderElection(channel).awaitLeadership().then(() => ${LEAD});`,
   "Web Locks": (name) =>
