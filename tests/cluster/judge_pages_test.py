@@ -238,6 +238,51 @@ def released_tabs_break_nothing(_lab: Lab) -> None:
     story.breaks()
 
 
+def hold(story: Story, page: str, from_ms: int, epoch: float,
+         among: str = 'group') -> None:
+    story.note('right', page, among=among, term=1, epoch=epoch, local=epoch < 1,
+               from_ms=from_ms, until_ms=from_ms + 100)
+
+
+def role_has_one_holder(_lab: Lab) -> None:
+    for ends_ms, next_ms, epoch, broken in (
+            (40, 50, 8, []), (900, 110, 8, []), (None, 50, 8, []),
+            (900, 50, 8, ['one right at a time']), (40, 50, 7, ['epochs rise'])):
+        story = Story()
+        hold(story, A, 0, 7)
+        hold(story, B, next_ms, epoch)
+        if ends_ms:
+            story.note('right_ends', A, term=1, until_ms=ends_ms)
+        story.breaks(*broken)
+    story = Story()
+    hold(story, A, 0, 0.2, 'device')
+    hold(story, B, 50, 0.1, 'device')
+    story.breaks()
+    story.replace_b()
+    hold(story, NEXT, 500, 0.3)
+    story.breaks('only the cluster grants its roles')
+
+
+def holder_handles_a_request_once(_lab: Lab) -> None:
+    for pages, holds, good in (([A], True, True), ([A, A], True, False),
+                               ([A], False, False), ([B], True, False)):
+        story = Story()
+        n = story.call(A, 'request', among='device')
+        for page in pages:
+            story.note('handles', page, among='device', id='%s:%d' % (A, n),
+                       holds=holds)
+        story.breaks(*[] if good else ['one holder handles a request'])
+
+
+def device_role_answers_offline(_lab: Lab) -> None:
+    for among, broken in (('group', []), ('device', ['roles answer'])):
+        story = Story()
+        story.note('contends', B, among=among)
+        story.note('offline', device='p1')
+        story.states[B] = 'offline'
+        story.breaks(*broken, stuck=B)
+
+
 def too_little_is_no_pass(lab: Lab) -> None:
     def exit_code() -> int:
         story.check()
@@ -262,4 +307,6 @@ if __name__ == '__main__':
          only_confirmed_messages_are_owed, device_without_tabs_is_owed_messages,
          ended_tab_may_have_heard_unless_offline, ended_tab_skips_no_message,
          next_tab_hears_nothing_again, calls_end_unless_the_tab_is_frozen,
-         status_is_true, released_tabs_break_nothing, too_little_is_no_pass])
+         status_is_true, released_tabs_break_nothing, role_has_one_holder,
+         holder_handles_a_request_once, device_role_answers_offline,
+         too_little_is_no_pass])

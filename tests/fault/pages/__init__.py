@@ -4,5 +4,5 @@
     kinds.py     the faults
     rounds.py    plays faults, then waits until the pages have caught up
     records.py   the records, indexed for the rules
-    calls.py, writes.py, messages.py    the rules
+    calls.py, writes.py, messages.py, roles.py    the rules
     rules.py     all rules together, and the verdict"""

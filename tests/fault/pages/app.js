@@ -2,8 +2,11 @@
 // and records all that it sees. records.py lists the records.
 //
 // Browsers slow the timers of hidden tabs, so device.mjs sets the pace.
+import { Role } from "./roles.js";
+
 const { name, library, relays, user, room, token } = globalThis.settings;
 const { connect } = await import(library);
+const hasRoles = library.startsWith("/current/");
 
 /* Far below the library's limits, so that it has no reason to refuse a call. */
 const WAITING_MAX = 100;
@@ -53,6 +56,8 @@ const describe = (error) => ({
 class Page {
   client;
   status = { state: "opening" };
+  /** @type {Role[]} */
+  roles = [];
   #state;
   #calls = 0;
   #waiting = 0;
@@ -94,6 +99,24 @@ class Page {
     // Leaders keep locks and say goodbyes that other tabs don't.
     const scope = this.names.group == room ? [] : ["user"];
     client.lead(...scope, ({ epoch }) => this.#note("leads", { epoch }));
+    if (hasRoles) {
+      this.contend(client, "sync", "group");
+      if (this.names.group != room) {
+        this.contend(client, "database", "device");
+      }
+    }
+  }
+
+  /** See Role. */
+  contend(client, role, among) {
+    this.roles.push(new Role(client, role, among, this.#note.bind(this)));
+  }
+
+  /** @param {Role} role */
+  #ask(role) {
+    return this.#call("request", { among: role.among }, (n) =>
+      role.ask(`${this.names.page}:${n}`),
+    );
   }
 
   /** Records a call and its end. Resolves with true if it succeeded. */
@@ -139,6 +162,7 @@ class Page {
       this.send(user);
     }
     this.send();
+    this.roles.forEach((role) => this.#ask(role));
     return this.#call("saved", {}, () => this.#state.saved());
   }
 
@@ -152,11 +176,15 @@ class Page {
 
   /** Repeats each kind of call until it has succeeded once in this round. */
   probe(round) {
-    for (const call of ["set", "send"]) {
+    const calls = this.roles.map((role) => [role.among, () => this.#ask(role)]);
+    if (this.works) {
+      calls.push(["set", () => this.set()], ["send", () => this.send()]);
+    }
+    for (const [call, make] of calls) {
       const probe = `${call} ${round}`;
       if (!this.#probes.has(probe)) {
         this.#probes.add(probe);
-        this[call]().then((done) => done || this.#probes.delete(probe));
+        make().then((done) => done || this.#probes.delete(probe));
       }
     }
   }
@@ -194,6 +222,8 @@ const orders = {
     work();
   },
   save: work,
+  resign: () =>
+    pages().forEach(({ roles }) => roles.forEach((role) => role.resign())),
   /** As confirm() does. The app goes on before any news can arrive. */
   block(ms) {
     work();
@@ -215,7 +245,7 @@ const orders = {
   },
   probe(round) {
     join();
-    working().forEach((page) => page.probe(round));
+    pages().forEach((page) => page.probe(round));
     return pages().map(({ names, status }) => ({ ...names, ...status }));
   },
   snapshot() {
@@ -235,6 +265,9 @@ for (const level of ["warn", "error"]) {
 // Apps save their work at this event.
 document.addEventListener("freeze", work);
 link();
+if (hasRoles) {
+  connect().then((client) => home.contend(client, "sync", "local"));
+}
 const opened = home
   .open("connect", () => connect(relays, { token: token ?? fetchToken }))
   .then(join);

@@ -57,6 +57,12 @@ def show_tab(stage: Stage, dice: random.Random, _owner: int) -> Steps:
     yield
 
 
+@of_pages('tabs', 'resign-roles', 'the tabs of a device resign their named roles')
+def resign_roles(stage: Stage, dice: random.Random, _owner: int) -> Steps:
+    dice.choice(stage.devices).order('tabs', 'ask', 'resign')
+    yield
+
+
 @of_pages('tabs', 'block-tab', 'a tab blocks its thread for 2 to 11 s')
 def block_tab(stage: Stage, dice: random.Random, _owner: int) -> Steps:
     any_tab(stage, dice)('block', dice.choice((2000, 6000, 8000, 11000)))

@@ -9,6 +9,10 @@ same name, and each membership of the room, such as p0.7.hall1. The tabs of one
     asks, done, failed    its call number `n`, and the call's end
     heard                 it got the message of call `n` of the page `writer`
     gap, status, error    its events
+    contends              for a role, `among` its group, its device, or the
+                          device's clients without a URL
+    right, right_ends     of its `term` of that role, by the wall clock
+    handles               that term got the request `id`
     uncaught              an exception that no code of the app could catch
     gone                  the tab has certainly ended
 

@@ -6,7 +6,7 @@ import time
 
 import verdict
 from judge import Broken
-from pages import calls, messages, writes
+from pages import calls, messages, roles, writes
 from pages.records import Run
 from users.records import Record
 
@@ -17,7 +17,8 @@ ENOUGH = {'saved writes': 5, 'messages': 10}
 def overdue(run: Run, check: Record) -> list[Broken]:
     """Applies the rules that more time can still satisfy."""
     return [broken for rule in (calls.unended, calls.not_working, writes.lost,
-                                messages.lost_by_page, messages.lost_by_device)
+                                messages.lost_by_page, messages.lost_by_device,
+                                roles.unanswered)
             for broken in rule(run, check)]
 
 
@@ -25,7 +26,8 @@ def check(run: Run) -> list[Broken]:
     found = [broken for one in run['check'] for broken in overdue(run, one)]
     for rule in (calls.inner_errors, writes.rejected_but_applied,
                  messages.skipped, messages.out_of_order,
-                 messages.repeated_by_device):
+                 messages.repeated_by_device, roles.overlaps,
+                 roles.wrong_grants, roles.wrong_handlers):
         found += rule(run)
     return sorted({one.text: one for one in found}.values(),
                   key=lambda one: one.at_us)
@@ -42,6 +44,8 @@ def tally(run: Run) -> dict[str, int]:
         'rejected writes': sum(one['call'] == 'set' for page in pages
                                for one in page['failed']),
         'messages': sum(len(page['heard']) for page in pages),
+        'terms of roles': sum(map(len, roles.terms(run).values())),
+        'requests to roles': len(run['handles']),
         'gaps': sum(len(page['gap']) for page in pages),
         'messages in released tabs': sum(
             len(page['heard']) for page in run.pages.values()

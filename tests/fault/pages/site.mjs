@@ -15,7 +15,8 @@ const { WebSocketServer } = createRequire(
 
 /* Offline, the app has only these in its cache. Released libraries need their
  * other files, too. */
-const CACHED = /^\/(tab|wait|app\.js|current\/client\.js|released\/.*)$/;
+const CACHED =
+  /^\/(tab|wait|(app|roles)\.js|current\/client\.js|released\/.*)$/;
 
 /** One run of app.js, from its load to its end. */
 export class App {
@@ -111,8 +112,11 @@ export class Site {
       send("text/plain", this.#how.token);
     } else if (pathname == "/wait") {
       setTimeout(send, Number(searchParams.get("ms")), "text/plain");
-    } else if (pathname == "/app.js") {
-      send("text/javascript", readFileSync(new URL("app.js", import.meta.url)));
+    } else if (["/app.js", "/roles.js"].includes(pathname)) {
+      send(
+        "text/javascript",
+        readFileSync(new URL(`.${pathname}`, import.meta.url)),
+      );
     } else if (folder && existsSync(path.join(folder, name))) {
       send("text/javascript", readFileSync(path.join(folder, name)));
     } else {
