@@ -176,7 +176,7 @@ export const ROLE_ACTIONS: typeof ACTIONS = {
     12,
     withRole((role, random) => role.ask(random.pick(role.targets()))),
   ],
-  "resign-role": [6, withRole((role) => role.resign())],
+  "resign-role": [3, withRole((role) => role.resign())],
   "toggle-role": [
     4,
     withRole((role) => (role.contends ? role.stop() : role.contend())),

@@ -13,6 +13,8 @@ export const DEVICE_ROLE = "database";
 export const ROLES = ["sync", DEVICE_ROLE, "user"];
 /* An answer takes a while, so that terms end meanwhile. */
 const ANSWER_MS = 20;
+/* After resign(), a tab is no candidate for so long. */
+const COOLDOWN_MS = 30_000;
 
 export interface RoleTerm extends TermRecord {
   role: Role;
@@ -41,7 +43,9 @@ export class Role {
   readonly election?: Election;
   /** Infinity while it doesn't contend. */
   contendsSince = Infinity;
+  /** Of its last resign() or stop. */
   resignedAt = -Infinity;
+  cooldownEnd = 0;
   /** Of its last `leader` event. */
   shownEpoch = 0;
   #stop?: () => void;
@@ -91,6 +95,9 @@ export class Role {
   }
 
   resign(): void {
+    if (this.holderAt()?.role == this) {
+      this.cooldownEnd = this.#now + COOLDOWN_MS;
+    }
     this.resignedAt = this.#now;
     this.client.page.call("resign", this.scope, () =>
       this.handle.resign(this.name),

@@ -46,15 +46,12 @@ export function checkRoleBegins({ history }: World, next: RoleTerm): void {
   const { role, term, scope, at, got } = next;
   const earlier = history.roleTerms.filter((one) => one.scope == scope);
   const fail = (kind: string) =>
-    history.fail(
-      `roles: ${kind}`,
-      `${next.client.name} leads ${scope} at ${seconds(at)}`,
-    );
+    history.fail(kind, `${next.client.name} leads ${scope} at ${seconds(at)}`);
   if (role.election && (term.local || !role.election.epochs.has(term.epoch))) {
-    fail("a client with a URL grants one by itself");
+    fail("grants: a client with a URL takes a role by itself");
   }
   if (!role.election && !(term.local && term.epoch > 0 && term.epoch < 1)) {
-    fail("a local term looks like the cluster's");
+    fail("grants: a local term looks like the cluster's");
   }
   for (const former of earlier) {
     const rises =
@@ -62,16 +59,16 @@ export function checkRoleBegins({ history }: World, next: RoleTerm): void {
         ? term.epoch >= former.term.epoch
         : term.epoch > former.term.epoch;
     if (stillLeads(former, at)) {
-      fail("two rights overlap");
+      fail("overlap: two tabs have a role");
     } else if (!rises && (role.election || !mayForgetEpoch(former))) {
-      fail("an epoch doesn't rise");
+      fail("epochs: a role's epoch doesn't rise");
     }
   }
   const last = earlier.at(-1);
   if (got && !earlier.some(({ state }) => state == got)) {
-    fail("a state comes from another role");
+    fail("hand-off: a state comes from another role");
   } else if (last && got != last.state && owesState(last, next)) {
-    fail("the state is lost after an orderly end");
+    fail("hand-off: the state is lost after an orderly end");
   }
 }
 
@@ -98,7 +95,7 @@ export function checkRoleEnds({ history }: World, record: RoleTerm): void {
   record.orderly = !mayLapse && !signsOut && (isWanted || !role.election);
   if (!role.election && !mayLapse && !isWanted && !mayYield && !signsOut) {
     history.fail(
-      "roles: a local term is interrupted",
+      "interrupted: a local term ends without a reason",
       `${client.name} loses ${role.scope} at ${seconds(endedAt)}`,
     );
   }
@@ -120,11 +117,12 @@ export function watchVacancies({ history, scheduler }: World): void {
       const since = Math.max(
         heldAt.get(scope) ?? 0,
         contendsSince,
+        role.cooldownEnd,
         ...rivalsOf(role).map((rival) => changedAt(rival.client.page.tab)),
       );
       if (scheduler.now > since + VACANT_MS) {
         history.fail(
-          "roles: a local one stays vacant",
+          "holders: a local role stays vacant",
           `${client.name} has waited for ${scope} since ${seconds(since)}`,
         );
       }
@@ -140,17 +138,16 @@ export function* checkHolders({ history }: World): Violations {
     const holder = role.holderAt();
     const details = `${role.client.name}, for ${role.scope}`;
     if (role.contends && !holder) {
-      yield ["roles: no tab leads", details];
+      yield ["holders: no tab leads", details];
     } else if (role.shownEpoch != (holder?.term.epoch ?? 0)) {
-      yield ["roles: a tab shows a wrong holder", details];
+      yield ["holders: a tab shows a wrong holder", details];
     } else if (
       role.contends &&
       !role.election &&
-      role.resignedAt < 0 &&
       !role.client.page.tab.document.hidden &&
       holder!.client.page.tab.document.hidden
     ) {
-      yield ["roles: a hidden tab leads beside a visible one", details];
+      yield ["holders: a hidden tab leads beside a visible one", details];
     }
   }
 }
