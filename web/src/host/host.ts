@@ -50,6 +50,14 @@ import type {
 const needsRoles = ({ slot }: HostTab, { send, put, resign }: Ask): boolean =>
   !!(send?.role || (send ?? put)?.term_slot || (slot && resign?.to_device));
 
+/** A new connection's relay can check a term only when its contender is back. */
+const awaitsContender = ({ contenders }: HostTab, { send }: Ask): boolean =>
+  !!send?.term_slot &&
+  Object.values(contenders).some(
+    ({ slot, open, isOpening, ended }) =>
+      slot == send.term_slot && (!open || (isOpening && !ended)),
+  );
+
 export class Host implements ConnectionOwner {
   /** In a room, the relay chooses it (rooms/memberships.ts). */
   device: string;
@@ -319,9 +327,10 @@ export class Host implements ConnectionOwner {
     // "local" message never goes to the relay.
     tab.maySend ||= route == "first";
     const isInOrder = !route || (route != "local" && tab.maySend);
+    const isOpen = tab.open && !tab.ended && !awaitsContender(tab, ask);
     if (send && this.shared && this.#local.deliver(tab, send)) {
       answer(tab, id, OK); // all its receivers are tabs of this host
-    } else if (isInOrder && state == "online" && tab.open && !tab.ended) {
+    } else if (isInOrder && state == "online" && isOpen) {
       if (needsRoles(tab, ask) && !this.#hasRoles) {
         answer(tab, id, UNSUPPORTED, "named roles need a newer relay");
         return;

@@ -134,7 +134,26 @@ export class Tab extends Session implements Core {
     });
     this.#children.add(child);
     child.closed.addEventListener("abort", () => this.#children.delete(child));
+    if (link.slot) {
+      child.events.add(
+        "host",
+        ({ frame }) => frame?.state && this.#retryFenced(),
+      );
+      child.events.add("leave", () =>
+        queueMicrotask(() => this.#retryFenced()),
+      );
+    }
     return child;
+  }
+
+  /** The host returns a term's messages until its contender is back, or gone. */
+  #retryFenced(): void {
+    if (this.isPresent) {
+      this.#messages.calls.resume();
+      if (this.#messages.queue.open) {
+        this.#messages.queue.resume();
+      }
+    }
   }
 
   /** With its rooms, and all their contenders. */

@@ -160,6 +160,24 @@ test("an older relay gets no address, fence or announcement", async () => {
   assert.deepEqual([isAnnounced(), local!.signal.aborted], [true, false]);
 });
 
+test("after a reconnect, a term's message waits for its contender", async () => {
+  await open();
+  const term = await hold("sync");
+  const { tab } = relay.line.last("open")!;
+  relay.on = (_, { hello, open }) => {
+    hello?.tabs.splice(1);
+    return !!open?.slot;
+  };
+  await moveTo(NEWER);
+  const sent = baton.send("all", 1, term);
+  await settle();
+  assert.deepEqual(sends(), []);
+  await say({
+    state: { tab, session: relay.sessions, resumed: true, slot: true },
+  });
+  await sent;
+});
+
 test("a request waits for a holder and a handler, but runs only once", async () => {
   await open();
   relay.on = (line, { id, send }) => {
