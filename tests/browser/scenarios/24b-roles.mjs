@@ -102,7 +102,8 @@ async function phoneRings({ node, same }) {
 
 /** A device's only page ends, while it holds a role of its user and of a room. */
 async function passesOn({ page, node, same, user }, how, end, state) {
-  const holder = await page({ device: how, encrypt: KEY });
+  const transports = [how == "reload" ? "tab" : "worker"];
+  const holder = await page({ device: how, encrypt: KEY, transports });
   const heir = await node(`after-${how}`, { encrypt: Uint8Array.from(KEY) });
   await holder.evaluate(join(user));
   const grants = [];

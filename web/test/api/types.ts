@@ -38,11 +38,18 @@ export async function typed(panel: BatonPanel): Promise<void> {
   baton.lead<Cursor>("user", (term) =>
     baton.send("all", { text: `${term.state?.line}` }, term),
   );
+  baton.lead<Cursor>("sync", (term) => term.state?.line, { per: "device" });
+  baton.on("leader", ({ scope, role }) => {
+    expect<"device" | "user">(scope);
+    expect(role == "sync");
+  });
   await baton.send("all", new Blob());
   await baton.update({ activity: null });
   // @ts-expect-error: it's no Chat
   await baton.send("all", { line: 1 });
   const room = await baton.join<Cursor, Chat>("board");
+  room.lead("host", (term) => room.send({ role: "scribe" }, { line: 1 }, term));
+  room.lead<Cursor>("host", (term) => term.state?.line, { priority: 5 });
   room.on("message", ({ data }) => expect<Cursor>(data));
   // @ts-expect-error: it's no Chat
   await room.update({ activity: { line: 1 } });

@@ -242,6 +242,13 @@ test("a request for a device without a leader tab goes to another tab", async ()
   assert.equal(await asked, "done");
 });
 
+test("a request reaches a tab of the device without a relay", async () => {
+  relay.up = false;
+  const [first, second] = [await openTab(), await openTab()];
+  first.respond<number>((n) => 2 * n);
+  assert.equal(await second.request(first, 21), 42);
+});
+
 test("an older relay gets no request and no slot, and the errors say so", async () => {
   relay.features = 3;
   const tab = await openTab();
