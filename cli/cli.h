@@ -8,6 +8,7 @@
 #include "client/baton.h"
 #include "host/options.h"
 #include "proto/codec.h"
+#include "proto/contender.h"
 #include "proto/text/json.h"
 
 /* Lets scanners for leaked secrets recognize a new token. */
@@ -28,6 +29,14 @@ enum cli_exit {
 #define CLI_NO_CONTEXT   "none"
 #define CLI_ALL_VERBATIM (-1)
 
+/* The option --role: see cli_roles.h. */
+struct cli_named_role {
+    const char *name; /* NULL: none */
+    uint8_t form[NAME_BYTES_MAX + 1];
+    bool per_device;
+    struct contender_text text;
+};
+
 struct cli {
     /* Until cli_settle(), the connection's settings are only those of flags. */
     const char *context; /* a name, a path, or CLI_NO_CONTEXT */
@@ -36,6 +45,7 @@ struct cli {
     const char *cluster_map;
     const char *cluster_of; /* the namespace in --cluster-of */
     const char *room;       /* of --room; NULL: none */
+    struct cli_named_role role;
     /* the namespace in the verb's arguments; empty: none */
     char namespace_name[NAME_BYTES_MAX + 1];
     const char *tls_ca;
@@ -178,8 +188,8 @@ MUST_USE int cli_check_room(const struct cli *c);
 /* Reads NS/G, or NS alone, without a device. */
 MUST_USE int cli_parse_group(struct cli *c, const char *path, int parts_min,
                              struct cli_scope *out);
-/* Reads all arguments of a verb: NS/G [D], and EPOCH if `with_epoch`. Returns
- * like cli_parse(). */
+/* Reads all arguments of a verb: NS/G [D], and EPOCH if `with_epoch`. With
+ * --role, the scope is that role's. Returns like cli_parse(). */
 MUST_USE int cli_take_scope(struct cli *c, const struct option_row *options,
                             bool with_epoch, struct cli_target *out);
 /* Reads the arguments [NS[/G]] in the same way. */

@@ -5,6 +5,7 @@
 #include <strings.h>
 
 #include "cli/cli.h"
+#include "cli/cli_roles.h"
 #include "client/calls/calls.h"
 #include "client/logic/logic_route.h"
 #include "client/names/names.h"
@@ -219,6 +220,7 @@ int cli_parse(struct cli *c, const struct option_row *options, int most,
             out[(*out_n)++] = r.word;
         }
     }
+    rc = rc == CLI_DONE ? cli_roles_check(c) : rc;
     return rc == CLI_DONE && *out_n > most ? cli_surplus(c, out[most]) : rc;
 }
 
@@ -390,6 +392,9 @@ int cli_take_scope(struct cli *c, const struct option_row *options,
     }
     rc = cli_parse_scope(c, args[0], n - extra == 2 ? args[1] : NULL, 2,
                          &out->scope);
+    if (rc == CLI_DONE) {
+        cli_roles_resolve(c, &out->scope);
+    }
     out->epoch = 0;
     if (rc == CLI_DONE && with_epoch &&
         (!decimal_read(args[n - 1], UINT64_MAX, &out->epoch) ||

@@ -106,13 +106,17 @@ const struct verb cli_verbs[] = {
      "  baton session open --group acme/alice --device laptop --tab tab-1 "
      "--cap battery=80,charging=1\n",
      cli_session},
-    {"sessions", "[NS[/G]] [--stale]", "lists sessions",
+    {"sessions", "[NS[/G]] [--contenders] [--role NAME] [--stale]",
+     "lists sessions",
+     "  --contenders  those that contend for the group's roles and slots\n"
+     "  --role    only those that contend for a role of this name\n"
      "  --stale   the state of any node, also without a majority; its age is "
      "on stderr\n"
      "\n"
      "  baton sessions acme/alice\n",
      cli_sessions},
-    {"leader", "NS/G [D] [--stale]", "shows the leader of a group or device",
+    {"leader", "NS/G [D] [--role NAME] [--stale]",
+     "shows the leader of a group or device",
      "A majority confirms the answer after your request. Exit code 2: nobody "
      "leads.\n"
      "\n"
@@ -120,9 +124,11 @@ const struct verb cli_verbs[] = {
      "on stderr\n"
      "\n"
      "  baton leader acme/alice\n"
+     "  baton leader acme/alice --role sync\n"
      "  baton leader acme/alice laptop --stale\n",
      cli_leader},
-    {"explain", "NS/G [D] [--stale]", "shows each candidate's score in parts",
+    {"explain", "NS/G [D] [--role NAME] [--stale]",
+     "shows each candidate's score in parts",
      "Each part is a capability's value, times its weight in the policy "
      "(baton\n"
      "policy get). ? marks a capability that a session doesn't report: it "
@@ -131,7 +137,7 @@ const struct verb cli_verbs[] = {
      "\n"
      "  baton explain acme/alice laptop\n",
      cli_explain},
-    {"verify", "NS/G [D] EPOCH [--stale]",
+    {"verify", "NS/G [D] [--role NAME] EPOCH [--stale]",
      "checks whether an epoch is the current one",
      "Exit code 0: it is; 4: it isn't. Prints the current epoch in both cases, "
      "0 if\n"
@@ -141,7 +147,8 @@ const struct verb cli_verbs[] = {
      "\n"
      "  baton verify acme/alice 1042 || stop_writing\n",
      cli_verify},
-    {"watch", "[NS[/G]] [--from REVISION]", "prints the state, then each event",
+    {"watch", "[NS[/G]] [--role NAME] [--from REVISION]",
+     "prints the state, then each event",
      "Prints events in the order of revisions until Ctrl-C. If a node fails, "
      "it\n"
      "continues at another one without a gap or a duplicate.\n"
@@ -151,7 +158,7 @@ const struct verb cli_verbs[] = {
      "  baton watch acme/alice\n"
      "  baton --json watch acme --from 1042\n",
      cli_watch},
-    {"events", "[NS[/G]] --from R [--to R]", "prints past events",
+    {"events", "[NS[/G]] [--role NAME] --from R [--to R]", "prints past events",
      "Prints the same lines as watch, from the history of one node. stderr "
      "says when\n"
      "that node last heard from a leader. Exit code 4: the cluster no longer "
@@ -160,7 +167,8 @@ const struct verb cli_verbs[] = {
      "\n"
      "  baton events acme/alice --from 1 --to 2000\n",
      cli_events},
-    {"handoff", "NS/G [D] --to SESSION", "passes the baton to a session",
+    {"handoff", "NS/G [D] [--role NAME] --to SESSION",
+     "passes the baton to a session",
      "The successor accepts, the holder stops and hands over, and the "
      "successor leads.\n"
      "Waits for the end and prints it. Exit code 4: the successor declined or "
@@ -169,12 +177,14 @@ const struct verb cli_verbs[] = {
      "\n"
      "  baton handoff acme/alice laptop --to 1057\n",
      cli_handoff},
-    {"resign", "NS/G [D] EPOCH", "gives up the baton of that epoch",
+    {"resign", "NS/G [D] [--role NAME] EPOCH",
+     "gives up the baton of that epoch",
      "Refused if the epoch isn't the current one.\n"
      "\n"
      "  baton resign acme/alice laptop 1042\n",
      cli_resign},
-    {"demote", "NS/G [D] --reason TEXT", "takes the baton from its holder",
+    {"demote", "NS/G [D] [--role NAME] --reason TEXT",
+     "takes the baton from its holder",
      "The backup leads at once. Refused if no other session can lead.\n"
      "\n"
      "  baton demote acme/alice laptop --reason 'does not answer'\n",
@@ -229,6 +239,7 @@ const struct verb cli_verbs[] = {
      "absent\n"
      "  --epoch E        writes only while the group is led under this epoch\n"
      "  --fence SCOPE    the scope of --epoch instead, such as $BATON_SCOPE\n"
+     "  --role NAME      --epoch is that of the group's named role\n"
      "  --leader-only    from now on, the key takes only writes with --epoch\n"
      "  --ttl 30d        the key expires after this time; ms, s, m, h or d\n"
      "  --writer NAME    shown with the version; default: baton\n"
@@ -286,7 +297,8 @@ const struct verb cli_verbs[] = {
      "  baton revoke acme/alice --lift\n",
      cli_revoke},
     {"elect",
-     "NS/G [--wait D] [--stop-timeout D] [--slots N [--pool NAME]] "
+     "NS/G [--wait D] [--stop-timeout D] [--role NAME] [--slots N [--pool "
+     "NAME]] "
      "[--partitions N [--weight N] [--retry] [--repartition]] [--feature "
      "NAME]... [--tab NAME] [--ttl 10s] -- COMMAND...",
      "runs COMMAND only while it leads",
@@ -301,6 +313,7 @@ const struct verb cli_verbs[] = {
      "             another session holds the baton. 3: the cluster is away\n"
      "  --stop-timeout  COMMAND's time from SIGTERM to SIGKILL at a hand-off,\n"
      "             if it needs more than the policy's yield_ms\n"
+     "  --role     waits for the group's named role, beside its pages\n"
      "  --slots    up to N workers run at once, 1 to 256; give all the same N. "
      "Each\n"
      "             waits for a slot instead of the group's baton. COMMAND also "
@@ -694,6 +707,7 @@ static void help_all(void)
         "control; default: BATON_TOKEN_FILE\n"
         "  --room NAME  a room in place of NS/G's group: baton leader acme "
         "--room board-7\n"
+        "  --role NAME  after the verb: a named role of NS/G, or of its D\n"
         "  --json       one object a line; ids are strings, times end in _ms\n"
         "  --timeout    longest time for a request, 5s\n\n"
         "NS/G is a group in a namespace, such as acme/alice. D is one of its "

@@ -243,7 +243,9 @@ const char *cli_enum(const ProtobufCEnumDescriptor *type, int value)
     const char *name = v != NULL ? v->name : "unknown";
     static const char *const prefixes[] = {"GRANT_", "CAUSE_", "EVENT_",
                                            "ROLE_",  "KIND_",  "NETWORK_"};
-    for (size_t i = 0; i < countof(prefixes); i++) {
+    /* In ROLE_CHANGED, the first word is no prefix. */
+    const bool whole = type == &pb__event_kind__descriptor && value != 0;
+    for (size_t i = 0; !whole && i < countof(prefixes); i++) {
         size_t n = strlen(prefixes[i]);
         if (strncmp(name, prefixes[i], n) == 0) {
             name += n;

@@ -3,6 +3,7 @@
 
 #include "node/node_metrics.h"
 #include "node/node_state.h"
+#include "proto/contender.h"
 #include "proto/older_texts.h"
 #include "session/shared/read.h"
 
@@ -130,14 +131,39 @@ static bool add_baton(const struct scope_view *scope, uint64_t time_ms,
     return true;
 }
 
-/* Adds the first few held scopes, for the table that people read. */
-static void fill_batons(struct node *n, struct arena *a, Pb__StatusResult *out)
+/* Shows a named role and its holder by their names. False: it is none. */
+static bool name_role(const struct node *n, uint64_t holder, struct arena *a,
+                      Pb__HeldBaton *out)
+{
+    struct session_view s;
+    if (registry_session(n->registry, holder, &s) != BATON_OK ||
+        !s.contender.is_role || s.device_epoch == 0) {
+        return false;
+    }
+    const Pb__Contender *names = answer_contender(&s.contender, a);
+    struct contender_text *text = arena_alloc(a, sizeof *text);
+    if (names == NULL || text == NULL) {
+        return false;
+    }
+    *text = contender_text(answer_text(s.namespace_name), answer_text(s.parent),
+                           names);
+    out->scope = text->scope;
+    out->holder = text->holder;
+    out->epoch = s.device_epoch;
+    return true;
+}
+
+/* Adds the first few held scopes, for the table that people read. Returns how
+ * many it covers: a role's row stands for its group's and its device's. */
+static uint64_t fill_batons(struct node *n, struct arena *a,
+                            Pb__StatusResult *out)
 {
     Pb__HeldBaton *all = arena_alloc(a, BATONS_MAX * sizeof *all);
     out->batons = arena_alloc(a, BATONS_MAX * sizeof(void *));
     uint32_t end = registry_group_slots(n->registry);
     uint64_t time_ms = node_cluster_ms(n);
     uint32_t devices_n = 0;
+    uint32_t roles_n = 0;
     ASSERT(all != NULL && out->batons != NULL);
     end = end > 4096 ? 4096 : end;
     for (uint32_t g = 1; g <= end && out->n_batons < BATONS_MAX; g++) {
@@ -152,6 +178,10 @@ static void fill_batons(struct node *n, struct arena *a, Pb__StatusResult *out)
             add_baton(&scope, time_ms, a, &all[out->n_batons])) {
             out->batons[out->n_batons] = &all[out->n_batons];
             out->n_batons++;
+            if (name_role(n, scope.session, a, &all[out->n_batons - 1])) {
+                roles_n++;
+                continue;
+            }
         }
         while (out->n_batons < BATONS_MAX && devices_n++ < DEVICES_MAX &&
                registry_group_device(n->registry, g, &cursor, &scope)) {
@@ -163,6 +193,7 @@ static void fill_batons(struct node *n, struct arena *a, Pb__StatusResult *out)
             }
         }
     }
+    return out->n_batons + roles_n;
 }
 
 static void fill_lowered(const struct registry *r, struct arena *a,
@@ -236,9 +267,9 @@ void status_fill(struct node *n, struct arena *a, Pb__StatusResult *out)
     fill_nodes(n, a, out);
     out->backup = node_backup_status(n, a);
     fill_limits(n, a, &counts, out);
-    fill_batons(n, a, out);
-    ASSERT(counts.batons >= out->n_batons);
-    out->batons_more = counts.batons - out->n_batons;
+    const uint64_t covered_n = fill_batons(n, a, out);
+    ASSERT(counts.batons >= covered_n);
+    out->batons_more = counts.batons - covered_n;
     out->alarms = arena_alloc(a, (ALARMS_MAX + 1) * sizeof(char *));
     out->alarm_kinds = arena_alloc(a, ALARMS_MAX * sizeof *out->alarm_kinds);
     ASSERT(out->alarms != NULL);
@@ -260,7 +291,7 @@ static void answer_log_level(struct node *n, const Pb__SetLogLevel *set,
     if (set != NULL) {
         n->options.log_level = (int)set->level;
         n->log_level_set = true;
-        reply->message = (char *)(uintptr_t)"log level set";
+        reply->message = (char *)(uintptr_t) "log level set";
         node_log(n, 1, "log_level_set level=%s before=%s", names[set->level],
                  before);
     }
@@ -288,7 +319,7 @@ void status_admin(struct node *n, uint64_t conn, struct bytes body)
     }
     if (request->version != PROTOCOL_VERSION) {
         reply.status = PB__STATUS__UNSUPPORTED;
-        reply.message = (char *)(uintptr_t)"unknown protocol version";
+        reply.message = (char *)(uintptr_t) "unknown protocol version";
     } else if (request->op_case == PB__ADMIN_REQUEST__OP_STATUS) {
         status_fill(n, &n->answer, &status);
         reply.status_result = &status;
@@ -310,7 +341,7 @@ void status_admin(struct node *n, uint64_t conn, struct bytes body)
     } else {
         reply.status = PB__STATUS__UNSUPPORTED;
         reply.message =
-            (char *)(uintptr_t)"unknown admin request, or a level above 3";
+            (char *)(uintptr_t) "unknown admin request, or a level above 3";
     }
     size_t len = codec_encode(&reply.base, n->frame, FRAME_SCRATCH_BYTES);
     turn_charge(n, WORK_BYTE, len);

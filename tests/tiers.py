@@ -24,6 +24,7 @@ QUICK = '''
 CLUSTER = '''
     admin_test format_test http_rules_test relay_edge_test relay_shared_test
     slots_test
+    named_roles_test
 '''.split()
 
 # These compute for ten seconds or more, and have no deadline. So they run on

@@ -2,6 +2,7 @@
 #include <string.h>
 
 #include "cli/cli.h"
+#include "cli/cli_roles.h"
 #include "client/events.h"
 #include "client/names/names.h"
 #include "client/system.h"
@@ -14,6 +15,14 @@ int cli_connect_acting(struct cli *c)
 {
     struct baton_options options = {.label = "baton command line"};
     return cli_connect(c, &options);
+}
+
+static int connect_moving(struct cli *c)
+{
+    return c->role.per_device
+               ? cli_usage(c, "the cluster can't move a device's role: that "
+                              "device's tabs elect by themselves")
+               : cli_connect_acting(c);
 }
 
 static int finish(struct cli *c, enum baton_status status,
@@ -48,7 +57,8 @@ static void handoff_done(const struct cli *c, const struct cli_scope *s,
         return;
     }
     (void)printf("%s passed from session %llu to %llu, epoch %llu\n",
-                 cli_scope_text(s), (unsigned long long)e->previous_session,
+                 cli_roles_shown(c, cli_scope_text(s)),
+                 (unsigned long long)e->previous_session,
                  (unsigned long long)e->session, (unsigned long long)e->epoch);
 }
 
@@ -131,6 +141,7 @@ int cli_handoff(struct cli *c)
 {
     uint64_t to = 0;
     const struct option_row options[] = {{"--to", CLI_ID, &to},
+                                         {"--role", OPTION_TEXT, &c->role.name},
                                          {NULL, OPTION_FLAG, NULL}};
     struct cli_target target;
     int rc = cli_take_scope(c, options, false, &target);
@@ -141,7 +152,7 @@ int cli_handoff(struct cli *c)
         return cli_usage(c, "--to SESSION is missing (baton sessions lists "
                             "them)");
     }
-    rc = cli_connect_acting(c);
+    rc = connect_moving(c);
     if (rc != CLI_DONE) {
         return rc;
     }
@@ -167,10 +178,11 @@ static int moved(struct cli *c, const struct cli_scope *s,
         cli_json_end();
     } else if (status == BATON_OK && r->id != 0) {
         (void)printf("%s is led by session %llu now, epoch %llu\n",
-                     cli_scope_text(s), (unsigned long long)r->id,
-                     (unsigned long long)r->epoch);
+                     cli_roles_shown(c, cli_scope_text(s)),
+                     (unsigned long long)r->id, (unsigned long long)r->epoch);
     } else if (status == BATON_OK) {
-        (void)printf("%s is vacant now\n", cli_scope_text(s));
+        (void)printf("%s is vacant now\n",
+                     cli_roles_shown(c, cli_scope_text(s)));
     }
     return finish(c, status, r);
 }
@@ -178,11 +190,13 @@ static int moved(struct cli *c, const struct cli_scope *s,
 int cli_resign(struct cli *c)
 {
     struct cli_target target;
-    int rc = cli_take_scope(c, NULL, true, &target);
+    const struct option_row options[] = {{"--role", OPTION_TEXT, &c->role.name},
+                                         {NULL, OPTION_FLAG, NULL}};
+    int rc = cli_take_scope(c, options, true, &target);
     if (rc != CLI_DONE) {
         return rc;
     }
-    rc = cli_connect_acting(c);
+    rc = connect_moving(c);
     if (rc != CLI_DONE) {
         return rc;
     }
@@ -197,6 +211,7 @@ int cli_demote(struct cli *c)
 {
     const char *reason = NULL;
     const struct option_row options[] = {{"--reason", OPTION_TEXT, &reason},
+                                         {"--role", OPTION_TEXT, &c->role.name},
                                          {NULL, OPTION_FLAG, NULL}};
     struct cli_target target;
     int rc = cli_take_scope(c, options, false, &target);
@@ -214,7 +229,7 @@ int cli_demote(struct cli *c)
                          "control characters, not \"%.300s\"",
                          REASON_BYTES_MAX, reason);
     }
-    rc = cli_connect_acting(c);
+    rc = connect_moving(c);
     if (rc != CLI_DONE) {
         return rc;
     }

@@ -499,6 +499,14 @@ static int take_args(struct election *e, const struct option_row *options,
     rc = cli_parse_group(c, args[0], 2, &e->scope);
     e->pool.namespace_name = e->scope.namespace_name;
     e->pool.group = e->scope.group;
+    if (rc == CLI_DONE && c->role.name != NULL) {
+        if (e->slots_n != 0 || e->pool.name != NULL || e->partitions_n != 0) {
+            return cli_usage(c,
+                             "--role takes no --slots, --pool or --partitions");
+        }
+        e->pool.name = c->role.name;
+        e->slots_n = 1;
+    }
     if (rc == CLI_DONE && (e->slots_n != 0 || e->pool.name != NULL)) {
         rc = cli_check_pool(c, &e->pool, e->slots_n);
     }
@@ -519,6 +527,9 @@ static int open_slots(struct election *e)
         baton_slots_open(e->c->b, &o, &e->c->slots, error, sizeof error);
     if (status != BATON_OK) {
         return cli_fail(e->c, status, error);
+    }
+    if (e->c->role.name != NULL) {
+        slots_set_role(e->c->slots);
     }
     slots_set_secret(e->c->slots, candidacy_secret(e->candidacy));
     slots_set_stop_ms(e->c->slots, guard_session_stop_ms(e->stop_ms));
@@ -622,6 +633,7 @@ int cli_elect(struct cli *c)
         {"--feature", CLI_LIST, &e.features},
         {"--slots", CLI_ID, &e.slots_n},
         {"--pool", OPTION_TEXT, &e.pool.name},
+        {"--role", OPTION_TEXT, &c->role.name},
         {"--partitions", CLI_ID, &e.partitions_n},
         {"--weight", CLI_ID, &e.weight},
         {"--retry", OPTION_FLAG, &e.retry},

@@ -2,6 +2,7 @@
 #include <string.h>
 
 #include "cli/cli.h"
+#include "cli/cli_roles.h"
 #include "client/calls/calls.h"
 #include "client/events.h"
 #include "client/names/slot_names.h"
@@ -22,6 +23,7 @@ static int take_question(struct cli *c, bool with_epoch, struct question *out)
 {
     bool stale = false;
     const struct option_row options[] = {{"--stale", OPTION_FLAG, &stale},
+                                         {"--role", OPTION_TEXT, &c->role.name},
                                          {NULL, OPTION_FLAG, NULL}};
     int rc = cli_take_scope(c, options, with_epoch, &out->target);
     if (rc != CLI_DONE) {
@@ -33,19 +35,23 @@ static int take_question(struct cli *c, bool with_epoch, struct question *out)
     return cli_connect(c, NULL);
 }
 
-/* --- leader --------------------------------------------------------------- */
+/* The names behind the hashes of a slot and its contender; empty: unknown. */
+struct real_names {
+    char parent[NAME_BYTES_MAX + 1];
+    char device[NAME_BYTES_MAX + 1];
+    char tab[NAME_BYTES_MAX + 1];
+};
 
-/* A slot's name is a hash, so only its holder's session shows the parent. */
-static enum baton_status find_value(const struct cli *c,
-                                    const struct question *q, uint64_t holder,
-                                    struct published_place *out)
+static enum baton_status read_names(const struct cli *c,
+                                    const struct question *q, uint64_t session,
+                                    struct real_names *out)
 {
-    *out = published_place_of(q->path.group, "");
-    if (holder == 0 || !slot_names_is_group(q->path.group)) {
+    *out = (struct real_names){.parent = ""};
+    if (session == 0 || !slot_names_is_group(q->path.group)) {
         return BATON_OK;
     }
     Pb__GetSessions op = PB__GET_SESSIONS__INIT;
-    op.session = holder;
+    op.session = session;
     op.consistency = q->consistency;
     Pb__ClientRequest request = request_of(&op.base);
     struct ask ask = ask_of(&request);
@@ -55,33 +61,38 @@ static enum baton_status find_value(const struct cli *c,
     const Pb__ClientMessage *m = answer_decode(&answer, &memory);
     if (status == BATON_OK && m != NULL &&
         m->result_case == PB__CLIENT_MESSAGE__RESULT_SESSIONS &&
-        m->sessions->n_sessions == 1 &&
-        strlen(m->sessions->sessions[0]->parent) <= NAME_BYTES_MAX) {
-        *out =
-            published_place_of(q->path.group, m->sessions->sessions[0]->parent);
+        m->sessions->n_sessions == 1) {
+        const Pb__SessionInfo *s = m->sessions->sessions[0];
+        (void)snprintf(out->parent, sizeof out->parent, "%s", s->parent);
+        if (s->contender != NULL) {
+            (void)snprintf(out->device, sizeof out->device, "%s",
+                           s->contender->device);
+            (void)snprintf(out->tab, sizeof out->tab, "%s", s->contender->tab);
+        }
     }
     answer_free(&answer);
     free(memory);
     return status;
 }
 
+/* --- leader --------------------------------------------------------------- */
+
 /* Gets the JSON that the holder has published, on one line; empty: none. Nodes
  * without shared data have none. */
-static void read_value(const struct cli *c, const struct question *q,
-                       const Pb__LeaderResult *l,
-                       char out[PUBLISHED_BYTES_MAX + 1])
+static enum baton_status read_value(const struct cli *c,
+                                    const struct question *q,
+                                    const Pb__LeaderResult *l,
+                                    const char *parent,
+                                    char out[PUBLISHED_BYTES_MAX + 1])
 {
-    struct published_place place;
-    const enum baton_status found = find_value(c, q, l->session, &place);
+    const struct published_place place =
+        published_place_of(q->path.group, parent);
     const struct baton_read read = {
         .scope = {q->path.namespace_, place.group, NULL},
         .consistency = (enum baton_consistency)q->consistency,
         .key = place.key};
     struct baton_reply r = {0};
-    if (status_is_temporary(found) ||
-        status_is_temporary(baton_key_get(c->b, NULL, &read, &r))) {
-        cli_say(c, "the holder's value can't be read at the moment");
-    }
+    const enum baton_status status = baton_key_get(c->b, NULL, &read, &r);
     const struct published value =
         published_decode((struct bytes){r.state, r.state_n});
     const size_t n =
@@ -91,13 +102,17 @@ static void read_value(const struct cli *c, const struct question *q,
     }
     out[n] = '\0';
     baton_reply_free(&r);
+    return status;
 }
 
-static void leader_json(const Pb__LeaderResult *l, uint64_t revision,
-                        const char *value)
+static void leader_json(const struct cli *c, const Pb__LeaderResult *l,
+                        uint64_t revision, const char *value)
 {
     struct json_writer *w = cli_json_begin();
     json_put_text(w, "scope", cli_path(l->scope));
+    if (c->role.name != NULL) {
+        json_put_text(w, "role", c->role.name);
+    }
     json_put_id(w, "session", l->session);
     json_put_text(w, "device", l->device);
     cli_json_member(w, l->scope->group, l->device);
@@ -121,11 +136,12 @@ static void leader_json(const Pb__LeaderResult *l, uint64_t revision,
     cli_json_end();
 }
 
-static void leader_text(const Pb__LeaderResult *l, uint64_t revision,
-                        const char *value)
+static void leader_text(const struct cli *c, const Pb__LeaderResult *l,
+                        uint64_t revision, const char *value)
 {
-    (void)printf("scope     %s\n", cli_path(l->scope));
-    (void)printf("holder    %s/%s  session %llu\n", l->device, l->tab,
+    (void)printf("scope     %s\n", cli_roles_shown(c, cli_path(l->scope)));
+    (void)printf("holder    %s%s%s  session %llu\n", l->device,
+                 l->device[0] != '\0' ? "/" : "", l->tab,
                  (unsigned long long)l->session);
     const struct bytes user = room_member_in(l->scope->group, l->device);
     if (user.n > 0) {
@@ -165,12 +181,21 @@ int cli_leader(struct cli *c)
     if (m == NULL) {
         return rc;
     }
-    char value[PUBLISHED_BYTES_MAX + 1];
-    read_value(c, &q, m->leader_result, value);
+    char value[PUBLISHED_BYTES_MAX + 1] = "";
+    Pb__LeaderResult *l = m->leader_result;
+    struct real_names names;
+    if (status_is_temporary(read_names(c, &q, l->session, &names)) ||
+        status_is_temporary(read_value(c, &q, l, names.parent, value))) {
+        cli_say(c, "the holder's value can't be read at the moment");
+    }
+    if (c->role.name != NULL && names.tab[0] != '\0') {
+        l->device = names.device;
+        l->tab = names.tab;
+    }
     if (c->json) {
-        leader_json(m->leader_result, m->revision, value);
+        leader_json(c, l, m->revision, value);
     } else {
-        leader_text(m->leader_result, m->revision, value);
+        leader_text(c, l, m->revision, value);
     }
     free(memory);
     return rc;
@@ -231,6 +256,10 @@ static void session_json(const Pb__SessionInfo *s, uint64_t revision,
     json_put_text(w, "device", s->device);
     cli_json_member(w, s->group, s->device);
     json_put_text(w, "tab", s->tab);
+    if (s->contender != NULL) {
+        json_put_text(w, "parent", s->parent);
+        cli_roles_json(w, s->contender);
+    }
     json_put_text(w, "role", cli_role((int)s->role));
     json_put_flag(w, "group_leader", s->group_leader);
     json_put_flag(w, "group_backup", s->group_backup);
@@ -278,13 +307,22 @@ static bool has_features(const Pb__SessionsResult *page)
 static void session_row(struct cli_table *t, const Pb__SessionInfo *s)
 {
     cli_table_add(t, "%llu", (unsigned long long)s->session);
-    cli_table_add(t, "%s/%s", s->namespace_, s->group);
-    cli_table_add(t, "%s", s->device);
-    cli_table_add(t, "%s", s->tab);
-    cli_table_add(t, "%s%s", cli_role((int)s->role),
-                  s->group_leader   ? ", group leader"
-                  : s->group_backup ? ", group backup"
-                                    : "");
+    const Pb__Contender *real = s->contender;
+    if (real != NULL) {
+        cli_table_add(t, "%s",
+                      contender_text(s->namespace_, s->parent, real).scope);
+        cli_table_add(t, "%s", real->device[0] != '\0' ? real->device : "-");
+        cli_table_add(t, "%s", real->tab);
+        cli_table_add(t, "%s", cli_role((int)s->role));
+    } else {
+        cli_table_add(t, "%s/%s", s->namespace_, s->group);
+        cli_table_add(t, "%s", s->device);
+        cli_table_add(t, "%s", s->tab);
+        cli_table_add(t, "%s%s", cli_role((int)s->role),
+                      s->group_leader   ? ", group leader"
+                      : s->group_backup ? ", group backup"
+                                        : "");
+    }
     cli_table_add(t, "%d", s->score);
     cli_table_add(t, "%llu", (unsigned long long)s->lease);
     cli_table_add(t, "%s", s->detached ? "detached" : "attached");
@@ -314,6 +352,12 @@ static int list_pages(struct cli *c, Pb__GetSessions *op)
         struct cli_table *t =
             cli_table_make(heads, (int)countof(heads) - (features ? 0 : 1));
         for (size_t i = 0; i < s->n_sessions; i++) {
+            /* An older node ignores `contenders`, and lists the group's own
+             * sessions. */
+            if (!cli_roles_wants(c, s->sessions[i]->contender) ||
+                (op->contenders && s->sessions[i]->parent[0] == '\0')) {
+                continue;
+            }
             if (c->json) {
                 session_json(s->sessions[i], m->revision, age);
                 continue;
@@ -336,10 +380,17 @@ static int list_pages(struct cli *c, Pb__GetSessions *op)
 int cli_sessions(struct cli *c)
 {
     bool stale = false;
-    const struct option_row options[] = {{"--stale", OPTION_FLAG, &stale},
-                                         {NULL, OPTION_FLAG, NULL}};
+    bool contenders = false;
+    const struct option_row options[] = {
+        {"--contenders", OPTION_FLAG, &contenders},
+        {"--role", OPTION_TEXT, &c->role.name},
+        {"--stale", OPTION_FLAG, &stale},
+        {NULL, OPTION_FLAG, NULL}};
     struct cli_scope scope;
     int rc = cli_take_filter(c, options, &scope);
+    if (rc == CLI_DONE && contenders && scope.group[0] == '\0') {
+        return cli_usage(c, "--contenders needs NAMESPACE/GROUP");
+    }
     if (rc == CLI_DONE) {
         rc = cli_connect(c, NULL);
     }
@@ -349,6 +400,8 @@ int cli_sessions(struct cli *c)
     Pb__GetSessions op = PB__GET_SESSIONS__INIT;
     op.namespace_ = scope.namespace_name;
     op.group = scope.group;
+    op.contenders =
+        contenders || (c->role.name != NULL && scope.group[0] != '\0');
     op.consistency = cli_consistency(stale);
     return list_pages(c, &op);
 }
@@ -416,9 +469,9 @@ static void explain_part(struct cli_table *t, const Pb__ScorePart *p)
     }
 }
 
-static void explain_text(const Pb__ExplainResult *x)
+static void explain_text(const struct cli *c, const Pb__ExplainResult *x)
 {
-    (void)printf("%s  epoch %llu  %s\n", cli_path(x->scope),
+    (void)printf("%s  epoch %llu  %s\n", cli_roles_shown(c, cli_path(x->scope)),
                  (unsigned long long)x->epoch, cli_shown(x->why));
     if (x->n_candidates == 0) {
         (void)printf("no candidates\n");
@@ -437,7 +490,8 @@ static void explain_text(const Pb__ExplainResult *x)
     for (size_t i = 0; i < x->n_candidates; i++) {
         const Pb__Candidate *k = x->candidates[i];
         cli_table_add(t, "%llu", (unsigned long long)k->session);
-        cli_table_add(t, "%s%s%s", k->device, k->tab[0] != '\0' ? "/" : "",
+        cli_table_add(t, "%s%s%s", k->device,
+                      k->device[0] != '\0' && k->tab[0] != '\0' ? "/" : "",
                       k->tab);
         cli_table_add(t, "%s", cli_role((int)k->role));
         cli_table_add(t, "%d", k->score);
@@ -458,6 +512,27 @@ static void explain_text(const Pb__ExplainResult *x)
     }
 }
 
+/* Replaces the candidates' hashes. The caller frees the returned names. */
+static struct real_names *name_candidates(const struct cli *c,
+                                          const struct question *q,
+                                          Pb__ExplainResult *x)
+{
+    struct real_names *names = calloc(x->n_candidates + 1, sizeof *names);
+    ASSERT(names != NULL);
+    for (size_t i = 0; i < x->n_candidates; i++) {
+        Pb__Candidate *k = x->candidates[i];
+        if (status_is_temporary(read_names(c, q, k->session, &names[i]))) {
+            cli_say(c, "the candidates' names can't be read at the moment");
+            break;
+        }
+        if (names[i].tab[0] != '\0') {
+            k->device = names[i].device;
+            k->tab = names[i].tab;
+        }
+    }
+    return names;
+}
+
 int cli_explain(struct cli *c)
 {
     struct question q;
@@ -474,12 +549,15 @@ int cli_explain(struct cli *c)
     if (m == NULL) {
         return rc;
     }
+    struct real_names *names =
+        c->role.name != NULL ? name_candidates(c, &q, m->explain) : NULL;
     if (c->json) {
         explain_json(m->explain, m->revision,
                      q.consistency == PB__CONSISTENCY__STALE);
     } else {
-        explain_text(m->explain);
+        explain_text(c, m->explain);
     }
+    free(names);
     free(memory);
     return rc;
 }

@@ -68,6 +68,9 @@ int cli_wait_check(const struct cli *c, const struct cli_wait *w)
             (void)snprintf(text, sizeof text,
                            "%s/%s holds the baton, under epoch %llu", r.device,
                            r.tab, (unsigned long long)r.epoch);
+        } else if (c->role.name != NULL) {
+            (void)snprintf(text, sizeof text,
+                           "another session holds the role %s", c->role.name);
         }
         (void)cli_fail(c, BATON_CONFLICT, text);
         rc = CLI_HELD;

@@ -4,6 +4,7 @@
 #include <unistd.h>
 
 #include "cli/cli.h"
+#include "cli/cli_roles.h"
 #include "cli/cli_signals.h"
 #include "client/events.h"
 #include "proto/partition.h"
@@ -125,6 +126,7 @@ static void event_json(const Pb__Event *e, uint64_t revision)
         json_put_text(w, "actor", e->actor);
     }
     author_json(w, e);
+    cli_roles_json(w, e->contender);
     if (e->policy != NULL) {
         json_key(w, "policy");
         policy_object(w, e->policy);
@@ -167,14 +169,26 @@ static void author_text(const Pb__Event *e)
     }
 }
 
-static void event_text(const Pb__Event *e, uint64_t revision)
+static void subject_text(const Pb__Event *e)
 {
-    (void)printf("%-10llu %-16s %s%s", (unsigned long long)revision,
-                 cli_enum(&pb__event_kind__descriptor, (int)e->kind),
-                 event_scope(e), is_forgotten(e) ? "/(forgotten)" : "");
+    if (e->contender != NULL) {
+        const struct contender_text text =
+            contender_text(e->namespace_, e->group, e->contender);
+        (void)printf("%s  %s", cli_shown(text.scope),
+                     e->session != 0 ? text.holder : "vacant");
+        return;
+    }
+    (void)printf("%s%s", event_scope(e), is_forgotten(e) ? "/(forgotten)" : "");
     if (e->tab[0] != '\0') {
         (void)printf("  %s/%s", e->device, e->tab);
     }
+}
+
+static void event_text(const Pb__Event *e, uint64_t revision)
+{
+    (void)printf("%-10llu %-16s ", (unsigned long long)revision,
+                 cli_enum(&pb__event_kind__descriptor, (int)e->kind));
+    subject_text(e);
     id_text("session", e->session);
     id_text("epoch", e->epoch);
     id_text("from", e->previous_session);
@@ -215,6 +229,9 @@ static void event_text(const Pb__Event *e, uint64_t revision)
 static void print_event(const struct cli *c, const Pb__Event *e,
                         uint64_t revision)
 {
+    if (!cli_roles_wants(c, e->contender)) {
+        return;
+    }
     if (c->json) {
         event_json(e, revision);
     } else {
@@ -242,6 +259,10 @@ static void print_session(const struct cli *c, const Pb__SessionInfo *s,
     json_put_text(w, "device", s->device);
     cli_json_member(w, s->group, s->device);
     json_put_text(w, "tab", s->tab);
+    if (s->contender != NULL) {
+        json_put_text(w, "parent", s->parent);
+        cli_roles_json(w, s->contender);
+    }
     json_put_text(w, "role", cli_role((int)s->role));
     json_put_id(w, "lease", s->lease);
     json_put_text(w, "state", s->detached ? "detached" : "attached");
@@ -269,6 +290,35 @@ static void print_scope(const struct cli *c, const Pb__LeaderResult *l,
     json_put_text(w, "device", l->device);
     cli_json_member(w, l->scope->group, l->device);
     json_put_text(w, "tab", l->tab);
+    cli_json_end();
+}
+
+static void print_role(const struct cli *c, const Pb__RoleHolder *role,
+                       const struct baton_event *e)
+{
+    if (!cli_roles_wants(c, role->contender)) {
+        return;
+    }
+    if (!c->json) {
+        const struct contender_text text =
+            contender_text(role->namespace_, role->group, role->contender);
+        (void)printf("%-10s %-16s %s  %s", "state", "role",
+                     cli_shown(text.scope), text.holder);
+        id_text("session", role->session);
+        id_text("epoch", role->epoch);
+        (void)printf("\n");
+        return;
+    }
+    struct json_writer *w = cli_json_begin();
+    json_put_id(w, "revision", e->revision);
+    json_put_text(w, "event", "role");
+    json_put_text(w, "scope", e->scope);
+    json_put_id(w, "session", role->session);
+    json_put_id(w, "epoch", role->epoch);
+    json_put_text(w, "device", e->device);
+    cli_json_member(w, role->group, e->device);
+    json_put_text(w, "tab", e->tab);
+    cli_roles_json(w, role->contender);
     cli_json_end();
 }
 
@@ -317,6 +367,10 @@ static void print_mark(const struct cli *c, const char *what, uint64_t revision)
 static bool take(struct cli *c, const struct baton_event *e, int *out_code)
 {
     const ProtobufCMessage *raw = client_polled(c->b);
+    if (c->role.name != NULL &&
+        (e->type == BATON_WATCH_SESSION || e->type == BATON_WATCH_SCOPE)) {
+        return true;
+    }
     switch (e->type) {
     case BATON_WATCH_EVENT:
         print_event(c, (const Pb__Event *)raw, e->revision);
@@ -327,6 +381,9 @@ static bool take(struct cli *c, const struct baton_event *e, int *out_code)
         break;
     case BATON_WATCH_SCOPE:
         print_scope(c, (const Pb__LeaderResult *)raw, e);
+        break;
+    case BATON_WATCH_ROLE:
+        print_role(c, (const Pb__RoleHolder *)raw, e);
         break;
     case BATON_WATCH_SYNCED:
         print_mark(c, "synced", e->revision);
@@ -390,6 +447,7 @@ int cli_watch(struct cli *c)
 {
     uint64_t from = 0;
     const struct option_row options[] = {{"--from", CLI_U64, &from},
+                                         {"--role", OPTION_TEXT, &c->role.name},
                                          {NULL, OPTION_FLAG, NULL}};
     struct cli_scope scope;
     int rc = cli_take_filter(c, options, &scope);
@@ -443,6 +501,7 @@ int cli_events(struct cli *c)
     uint64_t from = 0;
     uint64_t to = 0;
     const struct option_row options[] = {{"--from", CLI_ID, &from},
+                                         {"--role", OPTION_TEXT, &c->role.name},
                                          {"--to", CLI_ID, &to},
                                          {NULL, OPTION_FLAG, NULL}};
     struct cli_scope scope;

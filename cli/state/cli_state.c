@@ -3,6 +3,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "cli/cli_roles.h"
 #include "cli/state/cli_keys.h"
 #include "client/calls/calls.h"
 #include "client/names/names.h"
@@ -29,8 +30,8 @@ static int take_ttl(const struct cli *c, const char *text, uint64_t *out_ms)
                            text);
 }
 
-/* Reads --fence into args->fence. The group's own scope is left out, because
- * only then does the epoch count for the leader's keys. */
+/* Reads --fence or --role into args->fence. The group's own scope is left out,
+ * because only then does the epoch count for the leader's keys. */
 static int take_fence(struct cli *c, const char *text, uint64_t epoch,
                       struct cli_key_arguments *args)
 {
@@ -38,6 +39,13 @@ static int take_fence(struct cli *c, const char *text, uint64_t epoch,
     struct cli parsing = *c;
     parsing.room = NULL;
     args->fence = (struct cli_scope){.group = ""};
+    if (c->role.name != NULL) {
+        args->fence = args->scope;
+        cli_roles_resolve(c, &args->fence);
+        return text == NULL && epoch != 0
+                   ? CLI_DONE
+                   : cli_usage(c, "--role needs --epoch, and takes no --fence");
+    }
     if (text == NULL) {
         return CLI_DONE;
     }
@@ -69,6 +77,7 @@ static int take_write(struct cli *c, const char *last,
         {"--if-revision", CLI_U64, &out->expected},
         {"--epoch", CLI_ID, &out->epoch},
         {"--fence", CLI_SCOPE, &fence},
+        {"--role", OPTION_TEXT, &c->role.name},
         {"--writer", OPTION_TEXT, &out->writer},
         {last != NULL ? "--ttl" : NULL, OPTION_TEXT, &ttl},
         {"--leader-only", OPTION_FLAG, &out->leader_only},

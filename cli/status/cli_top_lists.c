@@ -182,6 +182,13 @@ static void put_subject(struct screen *s, const Pb__Event *e)
     const bool of_scope = e->kind == PB__EVENT_KIND__GRANTED ||
                           e->kind == PB__EVENT_KIND__VACATED ||
                           e->kind == PB__EVENT_KIND__CLAIM_REJECTED;
+    if (e->contender != NULL) {
+        const struct contender_text text =
+            contender_text(e->namespace_, e->group, e->contender);
+        screen_put(s, STYLE_PLAIN, "%s %s", text.scope,
+                   e->session != 0 ? text.holder : "vacant");
+        return;
+    }
     if (e->group[0] == 0) {
         screen_put(s, STYLE_PLAIN, "%s",
                    e->namespace_[0] != 0 ? e->namespace_ : e->text);

@@ -436,6 +436,12 @@ int baton_slots_held(const struct baton_slots *s, struct baton_handover *out)
     return s->chosen;
 }
 
+void slots_set_role(struct baton_slots *s)
+{
+    ASSERT(s->slots_n == 1);
+    s->is_role = true;
+}
+
 void slots_set_stop_ms(struct baton_slots *s, uint32_t stop_ms)
 {
     s->stop_ms = stop_ms;

@@ -190,6 +190,8 @@ enum baton_status ops_post(struct baton *b, struct ops_ordered how,
 void slots_set_stop_ms(struct baton_slots *s, uint32_t stop_ms);
 /* Likewise their secret, which must outlast `s`. */
 void slots_set_secret(struct baton_slots *s, const uint8_t *secret);
+/* Marks those as contenders for a named role. The pool has one slot. */
+void slots_set_role(struct baton_slots *s);
 /* Returns the session that contends for the slot; 0: none is known. */
 uint64_t slots_contender(const struct baton_slots *s, int slot);
 

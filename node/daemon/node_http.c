@@ -12,7 +12,8 @@
  *   /metrics   /healthz   /readyz   /status
  *   /overview                        ?samples=N; the data of the page at /
  *   /v1/leader/NAMESPACE/GROUP[/DEVICE]      ?consistency=stale | lease
- *   /v1/sessions/NAMESPACE[/GROUP]   ?consistency=stale, ?cursor=N, ?limit=N
+ *   /v1/sessions/NAMESPACE[/GROUP]   ?consistency=stale, ?cursor=N, ?limit=N,
+ *                                    ?contenders=1
  *   /v1/state/NAMESPACE/GROUP[/KEY]  ?consistency=stale, ?cursor=N, ?since=N,
  *                                    ?prefix=1, ?versions=1
  *   /v1/usage/NAMESPACE              ?consistency=stale, ?cursor=N, ?place=N
@@ -288,6 +289,12 @@ static bool set_versions(struct bytes text, struct read *read)
     return read->versions || same(text, "0");
 }
 
+static bool set_contenders(struct bytes text, struct read *read)
+{
+    read->contenders = same(text, "1");
+    return read->contenders || same(text, "0");
+}
+
 static const struct parameter {
     const char *name;
     bool (*set)(struct bytes text, struct read *read);
@@ -302,6 +309,7 @@ static const struct parameter {
      1u << READ_USAGE},
     {"limit", set_limit, "a whole number up to 4294967295",
      1u << READ_SESSIONS},
+    {"contenders", set_contenders, "0 or 1", 1u << READ_SESSIONS},
     {"since", set_since, "a revision", 1u << READ_SHARED},
     {"prefix", set_prefix, "0 or 1", 1u << READ_SHARED},
     {"versions", set_versions, "0 or 1", 1u << READ_SHARED},
@@ -315,7 +323,7 @@ static const struct http_route {
 } routes[] = {
     [READ_LEADER] = {"leader/NAMESPACE/GROUP[/DEVICE]", 2, 3, "consistency"},
     [READ_SESSIONS] = {"sessions/NAMESPACE[/GROUP]", 1, 2,
-                       "consistency, cursor or limit"},
+                       "consistency, cursor, limit or contenders"},
     [READ_SHARED] = {"state/NAMESPACE/GROUP[/KEY]", 2, 2,
                      "consistency, cursor, since, prefix or versions"},
     [READ_USAGE] = {"usage/NAMESPACE", 1, 1, "consistency, cursor or place"},

@@ -88,6 +88,12 @@ static void put_session(struct json_writer *w, const Pb__SessionInfo *s)
     json_i64(w, s->score);
     json_put_id(w, "lease", s->lease);
     json_put_text(w, "state", s->detached ? "detached" : "attached");
+    if (s->contender != NULL) {
+        json_put_text(w, "parent", s->parent);
+        json_put_id(w, "device_epoch", s->device_epoch);
+        json_key(w, "contender");
+        json_message(w, &s->contender->base, 0);
+    }
     json_object_end(w);
 }
 

@@ -268,6 +268,7 @@ async function lookUp(group) {
     ...(await Promise.all([
       read("leader", parts),
       read("sessions", parts, "&limit=50"),
+      read("sessions", parts, "&limit=500&contenders=1"),
     ])),
   );
 }

@@ -227,8 +227,27 @@ export function batons({ status, names }) {
   ];
 }
 
+const slotOf = (c) => (c.is_role ? c.pool : `${c.pool}/${c.slot}`);
+
+/** The holders among a group's contenders. */
+function roles({ sessions = [], next = "0" }) {
+  const rows = sessions
+    .filter((s) => s.contender && s.role === "leader")
+    .map(({ contender: c, device_epoch }) => [
+      [name(slotOf(c)), c.per_device && h("span.dim", " · of its device")],
+      name(c.device, c.tab),
+      device_epoch,
+    ]);
+  return [
+    rows.length > 0 &&
+      h("div.scroll", table(["Role or slot", "Holder", ">Epoch"], rows)),
+    next !== "0" &&
+      empty(prose("`baton sessions --contenders` lists further roles.")),
+  ];
+}
+
 /** Shows the answers of /v1/leader and /v1/sessions about one group. */
-export function found(group, leader, list) {
+export function found(group, leader, list, contenders) {
   if (list.error) {
     return h("div.found", h("p", list.message));
   }
@@ -256,6 +275,7 @@ export function found(group, leader, list) {
     ),
     rows.length > 0 &&
       h("div.scroll", table(["Session", "Role", ">Id", ">Score"], rows)),
+    roles(contenders),
     h("p.dim", `As of ${clock(Date.now())}.`),
     list.next !== "0" && empty(prose("`baton sessions` lists the others.")),
   );
@@ -296,6 +316,16 @@ const KINDS = {
     (e) => [scopeOf(e), " → ", e.group_scope ? whoOf(e) : name(e.tab)],
   ],
   VACATED: ["warn", "vacant", scopeOf],
+  ROLE_CHANGED: [
+    "gold",
+    "role",
+    (e) => [
+      name(slotOf(e.contender)),
+      " of ",
+      scopeOf(e),
+      e.session === "0" ? " is vacant" : [" → ", whoOf(e)],
+    ],
+  ],
   SESSION_OPENED: ["good", "opened", inGroup],
   SESSION_ATTACHED: ["good", "returned", inGroup],
   SESSION_DETACHED: ["warn", "detached", inGroup],
@@ -316,7 +346,8 @@ const KINDS = {
 function event(e, nowMs) {
   const [level, word, subject] = KINDS[e.kind];
   const notes = [
-    e.kind === "GRANTED" && `epoch ${e.epoch}`,
+    (e.kind === "GRANTED" || (e.contender && e.session !== "0")) &&
+      `epoch ${e.epoch}`,
     CAUSES[e.cause] ?? CAUSES[e.reason],
     e.actor && ["by ", name(e.actor)],
   ].filter(Boolean);
@@ -335,8 +366,18 @@ function event(e, nowMs) {
   );
 }
 
+/** A slot's own events have only hashes. Its contenders come and go with their
+ * tabs, and a ROLE_CHANGED tells its grant by name. */
+const isSlotDetail = (e, all) =>
+  e.group.startsWith("#slot-") &&
+  (e.kind.startsWith("SESSION_") ||
+    (["GRANTED", "VACATED"].includes(e.kind) &&
+      all.some((other) => other.contender && other.revision === e.revision)));
+
 export function events({ status: { overview }, names }) {
-  const known = overview.events.filter((e) => e.kind in KINDS);
+  const known = overview.events.filter(
+    (e) => e.kind in KINDS && !isSlotDetail(e, overview.events),
+  );
   if (!names) {
     return hidden();
   }

@@ -328,6 +328,7 @@ static void list_at_leader(struct node *n, struct named_read *named)
     get.group = names + named->names.n[ASKED_NAMESPACE] + 1;
     get.cursor = named->read.cursor;
     get.limit = named->read.limit;
+    get.contenders = named->read.contenders;
     if (!node_pass_on_list(n, &named->read, &get)) {
         refuse(n, &named->read, BATON_NOT_LEADER, REASON_NONE, 0);
     }

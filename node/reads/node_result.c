@@ -82,10 +82,12 @@ static enum baton_status build_sessions(struct node *n, const struct read *read,
         struct session_page page = {.out = out, .limit = limit};
         if (!read->contenders) {
             node_sessions_page(n, read->cursor, &b->asked, &page);
-        } else if (b->asked.keys[ASKED_GROUP].n > 0) {
+        } else if (b->asked.keys[ASKED_NAMESPACE].n > 0 &&
+                   b->asked.keys[ASKED_GROUP].n > 0) {
             node_sessions_contenders(n, read->cursor, &b->asked, &page);
         } else {
-            b->reason = REASON_GROUP;
+            b->reason = b->asked.keys[ASKED_GROUP].n > 0 ? REASON_NAMESPACE
+                                                         : REASON_GROUP;
             return BATON_INVALID;
         }
         return BATON_OK;

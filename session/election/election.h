@@ -91,6 +91,8 @@ void election_record_claim(struct apply *a, const Pb__Command *command);
  * 5 %; rtt, memory and cores to powers of two. */
 void score_quantise(struct capabilities *caps);
 int32_t score_of(const struct policy *policy, const struct capabilities *caps);
+/* Returns the further points that its priority gives for a named role. */
+int32_t score_role_bonus(const struct registry *r, slot session);
 /* Returns the sum of the points for its capabilities and its features. */
 int32_t score_of_session(const struct registry *r, slot session);
 /* Returns the points for one capability; 0 if it is unknown (see score.c for

@@ -11,6 +11,9 @@
 #define RTT_FLOOR_MS 16
 #define BATTERY_STEP 5
 #define PART_MAX     100
+/* So that a role's priority of 50 outweighs what a visible desktop has over a
+ * phone in a pocket. */
+#define ROLE_PRIORITY_TIMES 10
 
 /* Returns the largest power of two <= v; 0 for 0. */
 static uint32_t power_below(uint32_t v)
@@ -163,11 +166,25 @@ int32_t score_of(const struct policy *policy, const struct capabilities *caps)
     return score;
 }
 
+int32_t score_role_bonus(const struct registry *r, slot session)
+{
+    const struct session *s = session_at(r, session);
+    if (!slot_contender_names(r, session).is_role) {
+        return 0;
+    }
+    return (ROLE_PRIORITY_TIMES - 1) *
+           score_part(&session_namespace(r, session)->policy, &s->caps,
+                      CAP_PRIORITY);
+}
+
 int32_t score_of_session(const struct registry *r, slot session)
 {
     const struct session *s = session_at(r, session);
     const struct policy *policy = &session_namespace(r, session)->policy;
     int32_t score = score_of(policy, &s->caps);
+    if (s->extra != 0) {
+        score += score_role_bonus(r, session);
+    }
     for (size_t i = 0, n = policy_features_n(policy); i < n; i++) {
         if (features_have(features_of(r, s), policy->features[i].name)) {
             score += policy->features[i].weight;

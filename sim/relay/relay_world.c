@@ -87,6 +87,7 @@ void relay_world_free(struct relay_world *r)
     worker_oracle_free(r->workers);
     handover_oracle_free(r->handovers);
     lock_oracle_free(r->lock);
+    named_role_oracle_fini(&r->named_roles);
     once_oracle_free(r->once);
     feed_oracle_free(r->feeds);
     map_fini(&r->leases);
@@ -176,6 +177,7 @@ void relay_world_take_events(struct relay_world *r, Pb__EventBatch *batch)
     size_t n = 0;
     if (r != NULL) {
         lock_oracle_committed(r->lock, batch);
+        named_role_oracle_committed(&r->named_roles, r->world, batch);
     }
     for (size_t i = 0; i < batch->n_events; i++) {
         if (r == NULL || !is_ours(r, batch->events[i])) {

@@ -17,6 +17,7 @@
 #define SIM_RELAY_RELAY_WORLD_H
 
 #include "sim/relay/process.h"
+#include "sim/rules/named_role_oracle.h"
 
 #define RELAY_NAMESPACE "app"
 /* begins the label of each lease of this part */
@@ -39,6 +40,7 @@ struct relay_world {
     struct worker_oracle *workers;
     struct handover_oracle *handovers;
     struct lock_oracle *lock;
+    struct named_role_oracle named_roles;
     struct once_oracle *once;
     struct feed_oracle *feeds;
     struct map leases; /* of these processes */

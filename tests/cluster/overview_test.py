@@ -83,7 +83,12 @@ def the_page(lab):
     page.wait('#claims', '987654')
     lab.baton(cluster, 'quota', 'set', 'acme', 'watches=4321')
     page.wait('#namespaces', '0 of 4,321')
+    lab.background(cluster, 'elect', 'acme/alice', '--role', 'sync', '--',
+                   'sleep', 600)
+    page.wait('#batons', 'acme/alice (role sync)')
+    page.wait('#events', 'sync of acme/alice')
     page.enter('#scope', 'acme/alice')
+    page.wait('#found', 'sync')
     for part in ('#batons', '#events', '#claims', '#found'):
         page.wait(part, 'laptop/' + MARKUP)
     equal('elements from names', page.run(

@@ -11,6 +11,7 @@
  *   open lease=1 path=ns/g/d/t secret=7 priority=5 battery=80 observer=1
  *        [parent=g [parent_namespace=ns]] [version=5]
  *        [stop=MS] [in_order=1] [if_vacant=1] [process=N]
+ *        [pool=NAME [slot=N] [device=d] [tab=t] [role=1] [per_device=1]]
  *   open lease=1 path=ns/g//worker partitions=8 weight=1 [replace=1]
  *   update lease=1 session=2 attachment=1 battery=20 observer=0 weight=2
  *   close lease=1 session=2 attachment=1 state=TEXT [detach=1] [unseen=3]
@@ -264,6 +265,14 @@ static void run_open(struct world *w, struct build *b, FILE *f)
     m.process = (uint32_t)num(b, "process");
     m.parent = text(b, "parent");
     m.parent_namespace = text(b, "parent_namespace");
+    Pb__Contender names = PB__CONTENDER__INIT;
+    names.pool = text(b, "pool");
+    names.slot = (uint32_t)num(b, "slot");
+    names.device = text(b, "device");
+    names.tab = text(b, "tab");
+    names.is_role = num(b, "role") != 0;
+    names.per_device = num(b, "per_device") != 0;
+    m.contender = names.pool[0] != '\0' ? &names : NULL;
     m.replace = num(b, "replace") != 0;
     m.partitions = (uint32_t)num(b, "partitions");
     m.weight = (uint32_t)num(b, "weight");

@@ -130,8 +130,9 @@ static void test_parameters(void **state)
         {"leader/ns/g?consistency", "got \\\"\\\""},
         {"leader/ns/g?consistency=stale&consistency=stale",
          "consistency is given twice: expected it once"},
-        {"sessions/ns?stale=1", "there is no parameter \\\"stale\\\" here: "
-                                "expected consistency, cursor or limit"},
+        {"sessions/ns?stale=1",
+         "there is no parameter \\\"stale\\\" here: "
+         "expected consistency, cursor, limit or contenders"},
         {"sessions/ns?consistency=1", "consistency: expected "},
         {"sessions/ns?cursor", "cursor: expected a whole number, `next` of "
                                "the page before, got \\\"\\\""},

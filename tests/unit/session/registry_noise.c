@@ -47,6 +47,11 @@ static void pick_path(struct noise *noise, Pb__Path *out, bool device)
     if (device) {
         out->device = pick_text(noise, devices, countof(devices));
     }
+    if (noise->roles && !noise_one_in(noise, 3)) {
+        out->group = NOISE_ROLE_GROUP;
+        out->device =
+            device && !noise_one_in(noise, 9) ? SLOT_DEVICE : out->device;
+    }
 }
 
 /* Mostly returns an existing session. */
@@ -151,6 +156,21 @@ static void set_op(struct message *m, Pb__Command__OpCase op, void *body)
     m->command.open_lease = body;
 }
 
+/* Some are from older clients, and some have another parent. */
+static void make_contender(struct noise *noise, struct message *m)
+{
+    static const char *const devices[] = {"alice@0123456789abcdef",
+                                          "bob@0123456789abcdef", "server"};
+    pb__contender__init(&m->contender);
+    m->contender.pool = "host";
+    m->contender.device = pick_text(noise, devices, countof(devices));
+    m->contender.is_role = noise_one_in(noise, 2);
+    m->open_session.contender = noise_one_in(noise, 2) ? &m->contender : NULL;
+    if (!noise_one_in(noise, 9)) {
+        m->open_session.parent = NOISE_ROOM;
+    }
+}
+
 static void make_session_op(struct noise *noise, struct message *m)
 {
     uint64_t id = pick_session(noise);
@@ -174,6 +194,9 @@ static void make_session_op(struct noise *noise, struct message *m)
         m->open_session.stop_ms = id % 4 == 0 ? 9000 : 0;
         m->open_session.in_order = id % 5 < 2;
         m->open_session.if_vacant = id % 11 == 0;
+        if (noise->roles) {
+            make_contender(noise, m);
+        }
         set_op(m, PB__COMMAND__OP_OPEN_SESSION, &m->open_session);
         return;
     }

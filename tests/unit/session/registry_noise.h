@@ -6,13 +6,18 @@
 
 #include "session/registry.h"
 
+/* That room, and the group of its role "host". */
+#define NOISE_ROOM       "baton-room:b"
+#define NOISE_ROLE_GROUP "#slot-7670569c85e3e4e8a7df7fa41d78c163"
+
 #define NOISE_LEASES 8
 
 struct noise {
     uint64_t seed;
     const struct registry *r;
     uint64_t term;
-    uint64_t leases[NOISE_LEASES];    /* ids; 0: none */
+    bool roles;                    /* most sessions contend for a room's role */
+    uint64_t leases[NOISE_LEASES]; /* ids; 0: none */
     uint64_t sequences[NOISE_LEASES]; /* last ones used */
 };
 
@@ -37,6 +42,7 @@ struct message {
     Pb__TermStart term_start;
     Pb__NodeSeen node_seen;
     Pb__OpenSession open_session;
+    Pb__Contender contender;
     Pb__UpdateSession update_session;
     Pb__CloseSession close_session;
     Pb__AttachSession attach_session;

@@ -40,6 +40,8 @@ struct run {
     uint32_t duplicates;
     uint32_t restores;
     uint32_t events_most;
+    uint32_t role_events;
+    struct event role; /* the last of those; its names are invalid */
 };
 
 static bool lease_exists(const struct run *run, uint64_t id)
@@ -68,6 +70,31 @@ static void note_acknowledged(struct run *run, const Pb__Command *c)
     }
 }
 
+/* The state of the role in "acme" is what its last event said. */
+static void check_role(struct run *run)
+{
+    for (uint32_t i = 0; i < run->a.out->events_n; i++) {
+        const struct event *e = &run->a.out->events[i];
+        if (e->kind == EVENT_ROLE_CHANGED &&
+            bytes_same(e->namespace_name, codec_text("acme"))) {
+            run->role = *e;
+            run->role_events++;
+        }
+    }
+    struct kit_path room;
+    struct contender_walk walk = {0};
+    struct session_view view;
+    uint64_t holder = 0;
+    kit_path(&room, "acme/" NOISE_ROOM);
+    while (registry_contender(run->b.r, &room.path, &walk, &view)) {
+        if (session_view_holds_role(&view)) {
+            assert_int_equal(view.device_epoch, run->role.epoch);
+            holder = view.id;
+        }
+    }
+    assert_int_equal(holder, run->role.session);
+}
+
 /* --- steps ---------------------------------------------------------------- */
 static void apply_both(struct run *run, const Pb__Command *c)
 {
@@ -77,6 +104,9 @@ static void apply_both(struct run *run, const Pb__Command *c)
     (void)kit_apply(&run->b, c);
     assert_true(kit_same_out(run->a.out, run->b.out));
     note_acknowledged(run, c);
+    if (run->noise.roles) {
+        check_role(run);
+    }
     const struct registry_out *out = run->a.out;
     if (out->events_n > run->events_most) {
         run->events_most = out->events_n;
@@ -237,7 +267,7 @@ static void step(struct run *run)
 static void random_run(uint64_t seed)
 {
     static struct run run;
-    run = (struct run){.noise = {.seed = seed}};
+    run = (struct run){.noise = {.seed = seed, .roles = seed % 4 == 0}};
     kit_init(&run.a);
     run.noise.r = run.a.r;
     (void)kit_apply(&run.a, NULL);
@@ -287,6 +317,7 @@ static void random_run(uint64_t seed)
     }
     assert_true(run.duplicates > 100);
     assert_true(run.restores > 50);
+    assert_true(!run.noise.roles || run.role_events > 50);
 }
 
 static void test_random(void **state)
@@ -299,7 +330,7 @@ static void test_random(void **state)
     }
     /* Seed 127: a demoted holder keeps its device for one entry, and a hand-off
      * starts before that ends. */
-    static const uint64_t seeds[] = {1, 2, 3, 127};
+    static const uint64_t seeds[] = {1, 2, 3, 4, 127};
     for (size_t i = 0; i < countof(seeds); i++) {
         random_run(seeds[i]);
     }
