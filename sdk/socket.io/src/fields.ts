@@ -22,6 +22,7 @@ export const OPEN = {
   device: 9,
   user: 10,
   slot: 12,
+  perDevice: 14,
 };
 export const UPDATE = {
   setObserver: 5,

@@ -4,10 +4,9 @@ import { isIP } from "node:net";
 
 import type { Socket } from "socket.io";
 
-import { SCOPES } from "./rights.js";
 import { CLOSE, EVENT, type ToPage, type ToServer } from "./talk.js";
 import { Refusal, type Relay, Tunnel } from "./tunnel.js";
-import type { Scope, Term } from "./types.js";
+import type { Address, Role, Scope, Term } from "./types.js";
 
 /* A client has two while it moves to another relay. */
 const TUNNELS_MAX = 4;
@@ -39,8 +38,10 @@ export interface Setup {
   failed(error: unknown): void;
 }
 
-export const roomOf = (user: string, device?: string): string =>
-  `baton:leader:${JSON.stringify([user, device])}`;
+export function roomOf(user: string, { device, role }: Address): string {
+  const names = role == undefined ? [] : [role.normalize()];
+  return `baton:leader:${JSON.stringify([user, device, ...names])}`;
+}
 
 export class Page {
   readonly #socket: Socket;
@@ -72,7 +73,7 @@ export class Page {
     });
   }
 
-  term(scope: Scope): Term | undefined {
+  term(scope: Scope | Role): Term | undefined {
     return [...this.#tunnels.values()]
       .map(({ tunnel }) => tunnel.rights.term(scope))
       .find(Boolean);
@@ -206,12 +207,9 @@ export class Page {
     const rooms: string[] = [];
     let ms = Infinity;
     for (const { tunnel, user } of this.#tunnels.values()) {
-      for (const scope of SCOPES) {
-        const term = tunnel.rights.term(scope);
-        if (term) {
-          rooms.push(roomOf(user, scope == "device" ? term.device : undefined));
-          ms = Math.min(ms, term.right);
-        }
+      for (const { term, ...address } of tunnel.rights.held()) {
+        rooms.push(roomOf(user, address));
+        ms = Math.min(ms, term.right);
       }
     }
     const before = this.#rooms;

@@ -10,71 +10,92 @@
  * not get such a frame past us: pings would prolong the belief for ever. */
 import * as F from "./fields.js";
 import type { Message } from "./message.js";
-import type { Scope, Term } from "./types.js";
+import { SCOPES, TabRights } from "./tab-rights.js";
+import type { Address, Role, Scope, Term } from "./types.js";
 
-/** By enum Level, less one. */
-export const SCOPES: Scope[] = ["device", "user"];
 /* The page's own tab. Higher numbers contend for slots, or say goodbye for an
  * earlier page. */
 const TAB = 1;
-/* For a late timer; the page stops as much earlier. */
-const LEEWAY_MS = 100;
-/* An echo that is forgotten only shortens a right. */
-const ECHOES_MAX = 64;
+/* A role is this slot of the pool with its name. */
+const ROLE_SLOT = "/0";
+/* A relay takes so many on one connection. */
+const CONTENDERS_MAX = 256;
+/* A page opens its tabs nearly in the order of their numbers. */
+const USED_MAX = 2 * CONTENDERS_MAX;
 
-class Right {
-  epoch = 0;
-  until = 0;
-  /** Pings prolong it. */
-  renews = false;
-  /** The page has no work for this scope, so the baton may move at any time. */
-  idle = false;
-  /** Until `id` is answered, grants of that epoch, or all, are outdated. */
-  given?: { id: number; epoch?: number };
-
-  end(): void {
-    this.epoch = this.until = 0;
-    this.renews = false;
-  }
+interface Contender {
+  rights: TabRights;
+  role: string;
+  /** It only announces the holder of a device's role. */
+  perDevice: boolean;
+  slot: string;
+  secret: string;
 }
 
 export class Rights {
   readonly #clock: () => number;
-  readonly #of = { device: new Right(), user: new Right() };
+  readonly #connected: number;
+  readonly #own: TabRights;
+  /** Only those for roles, by their tabs' numbers. */
+  readonly #contenders = new Map<number, Contender>();
+  /** Tabs' numbers. All up to `#usedUpTo` count as used, too. */
+  readonly #used = new Set<number>();
+  #usedUpTo = TAB;
   #device = "";
-  #observer = false;
-  #session = 0;
   #secret?: string;
-  /** For good: a page that returns opens another tunnel. */
-  #left = false;
-  /** Rights start here: the relay has heard the tab no earlier. */
-  #heard: number;
-  /** When the tab first asked for its next session. */
-  #opened?: number;
   /** The highest id of the page's frames. */
   #lastId = 0;
   #echoes = 0;
-  #uncounted: { n: number; at: number }[] = [];
 
   constructor(clock: () => number) {
     this.#clock = clock;
-    this.#heard = clock();
+    this.#connected = clock();
+    this.#own = new TabRights(clock, this.#connected);
   }
 
-  term(scope: Scope): Term | undefined {
-    const { epoch, until } = this.#of[scope];
-    const right = until - LEEWAY_MS - this.#clock();
-    return epoch && right > 0
-      ? { epoch, device: this.#device, right }
-      : undefined;
+  term(scope: Scope | Role): Term | undefined {
+    if (typeof scope == "string") {
+      return this.#own.term(scope, this.#device);
+    }
+    const name = scope.role.normalize();
+    return this.held().find(
+      ({ role, device }) => role == name && device == undefined,
+    )?.term;
   }
 
-  #each(act: (right: Right, scope: Scope) => void): void {
-    SCOPES.forEach((scope) => act(this.#of[scope], scope));
+  /** All present terms, each with the address of its holder. */
+  held(): (Address & { term: Term })[] {
+    const device = this.#device;
+    const all = [
+      ...SCOPES.map((scope) => ({
+        device: scope == "device" ? device : undefined,
+        term: this.#own.term(scope, device),
+      })),
+      ...[...this.#contenders.values()].map(({ rights, role, perDevice }) => ({
+        role,
+        device: perDevice ? device : undefined,
+        term: rights.term("device", device), // the level of all slots
+      })),
+    ];
+    return all.flatMap(({ term, ...to }) => (term ? { ...to, term } : []));
   }
 
-  #rightIn(message: Message): Right | undefined {
-    return this.#of[SCOPES[message.number(F.ABOUT.level) - 1]];
+  #tab(number: number): TabRights | undefined {
+    return number == TAB ? this.#own : this.#contenders.get(number)?.rights;
+  }
+
+  /** Calls `act` if the frame has that field, and it's about a followed tab. */
+  #about(
+    frame: Message,
+    field: number,
+    act: (tab: TabRights, message: Message) => void,
+  ): void {
+    for (const message of frame.messages(field)) {
+      const tab = this.#tab(message.number(F.ABOUT.tab));
+      if (tab) {
+        act(tab, message);
+      }
+    }
   }
 
   // --- from the page ---
@@ -90,19 +111,24 @@ export class Rights {
     const id = this.#newId(frame);
     hello?.messages(F.HELLO.tabs).forEach((open) => this.#open(open));
     if (echo) {
-      this.#echo(echo);
+      this.#echoes++;
+      for (const number of new Set(echo.numbers(F.ECHO.tabs))) {
+        this.#tab(number)?.echo(this.#echoes);
+      }
     }
     frame.messages(F.TAB_FRAME.open).forEach((open) => this.#open(open));
-    own(frame, F.TAB_FRAME.update, (update) => this.#update(update));
-    own(frame, F.TAB_FRAME.yielded, (yielded) => this.#give(yielded, id));
-    own(frame, F.TAB_FRAME.resign, (resign) => {
+    this.#about(frame, F.TAB_FRAME.update, (tab, said) => tab.update(said));
+    this.#about(frame, F.TAB_FRAME.yielded, (tab, said) => tab.give(said, id));
+    this.#about(frame, F.TAB_FRAME.resign, (tab, resign) => {
       // With a named successor, the tab leads until the relay asks it to yield.
       if (!resign.text(F.RESIGN.toDevice)) {
-        this.#give(resign, id);
+        tab.give(resign, id);
       }
     });
-    own(frame, F.TAB_FRAME.leave, () => (this.#left = true));
-    this.#each((right) => this.#rests(right) && right.end());
+    this.#about(frame, F.TAB_FRAME.leave, (tab, leave) => {
+      tab.leave();
+      this.#contenders.delete(leave.number(F.ABOUT.tab));
+    });
   }
 
   /** 0: an answer with the frame's id could belong to an earlier frame. */
@@ -111,65 +137,58 @@ export class Rights {
     return id > this.#lastId ? (this.#lastId = id) : 0;
   }
 
-  #rests(right: Right): boolean {
-    return right.idle || this.#observer || this.#left;
-  }
-
-  #echo(echo: Message): void {
-    this.#echoes++;
-    if (echo.numbers(F.ECHO.tabs).includes(TAB)) {
-      this.#uncounted.push({ n: this.#echoes, at: this.#clock() });
-      this.#uncounted = this.#uncounted.slice(-ECHOES_MAX);
-    }
-  }
-
   #open(open: Message): void {
+    const number = open.number(F.ABOUT.tab);
     const secret = open.text(F.OPEN.secret);
     const slot = open.text(F.OPEN.slot);
-    if (!isOwn(open)) {
+    if (number != TAB) {
       // With its secret, the tab would move to that number, and resign unseen.
       if (!slot && secret === this.#secret) {
         throw new RangeError("a page's own tab can't change its number");
       }
-      return;
-    }
-    if (slot) {
+      const perDevice = !!open.number(F.OPEN.perDevice);
+      this.#follow(number, { slot, secret, perDevice });
+    } else if (slot) {
       throw new RangeError("a page's own tab can't contend for a slot");
-    }
-    if (secret !== (this.#secret ??= secret)) {
+    } else if (secret !== (this.#secret ??= secret)) {
       throw new RangeError("a page's own tab can't change its secret");
     }
-    this.#session ||= open.long(F.OPEN.session);
-    this.#opened ??= this.#clock();
-    this.#observer = !!(
-      open.number(F.OPEN.observer) || open.number(F.OPEN.idle)
-    );
-    this.#each((right, scope) => {
-      right.renews = false;
-      right.idle = !!open.number(F.OPEN[scope]);
-    });
+    this.#tab(number)?.open(open);
   }
 
-  #update(update: Message): void {
-    if (update.number(F.UPDATE.setObserver)) {
-      this.#observer = !!update.number(F.UPDATE.observer);
+  /**
+   * A grant names only a tab's number. So we believe a contender only while it
+   * keeps a number that no other tab has had.
+   */
+  #follow(number: number, opened: Omit<Contender, "rights" | "role">): void {
+    const { slot, secret, perDevice } = opened;
+    for (const [known, one] of this.#contenders) {
+      const isSame =
+        one.secret == secret && one.slot == slot && one.perDevice == perDevice;
+      if (known == number ? !isSame : one.secret == secret) {
+        this.#contenders.delete(known);
+      }
     }
-    if (update.number(F.UPDATE.setIdle)) {
-      this.#each((one, scope) => (one.idle = !!update.number(F.UPDATE[scope])));
+    if (
+      this.#use(number) &&
+      slot.endsWith(ROLE_SLOT) &&
+      this.#contenders.size < CONTENDERS_MAX
+    ) {
+      const role = slot.slice(0, -ROLE_SLOT.length).normalize();
+      const rights = new TabRights(this.#clock, this.#connected);
+      this.#contenders.set(number, { ...opened, role, rights });
     }
   }
 
-  #give(message: Message, id: number): void {
-    const right = this.#rightIn(message);
-    if (right) {
-      right.end();
-      const epoch = right.given ? undefined : message.long(F.ABOUT.epoch);
-      right.given = { id, epoch };
+  /** True at the number's first use. */
+  #use(number: number): boolean {
+    const isNew = number > this.#usedUpTo && !this.#used.has(number);
+    if (isNew && this.#used.add(number).size > USED_MAX) {
+      const [oldest] = this.#used;
+      this.#used.delete(oldest);
+      this.#usedUpTo = Math.max(this.#usedUpTo, oldest);
     }
-    if (right == this.#of.device) {
-      this.#of.user.end();
-      this.#of.user.given = { id };
-    }
+    return isNew;
   }
 
   // --- from the relay ---
@@ -179,75 +198,17 @@ export class Rights {
     const ping = frame.message(F.RELAY_FRAME.ping);
     this.#device ||=
       frame.message(F.RELAY_FRAME.welcome)?.text(F.WELCOME.device) ?? "";
-    this.#each((right) => {
-      if (re && re == right.given?.id) {
-        right.given = undefined;
+    for (const number of [TAB, ...this.#contenders.keys()]) {
+      const tab = this.#tab(number)!;
+      if (re) {
+        tab.answered(re);
       }
-    });
-    if (ping) {
-      const until = this.#count(ping, F.PING);
-      this.#each((right) => {
-        if (right.renews) {
-          right.until = Math.max(right.until, until);
-        }
-      });
+      if (ping) {
+        tab.ping(ping);
+      }
     }
-    own(frame, F.RELAY_FRAME.state, (state) => this.#state(state));
-    own(frame, F.RELAY_FRAME.grant, (grant) => this.#grant(grant));
-    own(frame, F.RELAY_FRAME.revoke, (revoke) => this.#revoke(revoke));
+    this.#about(frame, F.RELAY_FRAME.state, (tab, said) => tab.state(said));
+    this.#about(frame, F.RELAY_FRAME.grant, (tab, said) => tab.grant(said));
+    this.#about(frame, F.RELAY_FRAME.revoke, (tab, said) => tab.revoke(said));
   }
-
-  /** Returns the end of the right in a ping or grant. */
-  #count(message: Message, fields: typeof F.PING): number {
-    const counted = message.number(fields.echoes);
-    while (this.#uncounted.length && this.#uncounted[0].n <= counted) {
-      this.#heard = Math.max(this.#heard, this.#uncounted.shift()!.at);
-    }
-    return this.#heard + message.number(fields.right);
-  }
-
-  #state(state: Message): void {
-    const session = state.long(F.STATE.session);
-    const same = session == this.#session;
-    if (!same) {
-      this.#session = session;
-      this.#heard = Math.max(this.#heard, this.#opened ?? 0);
-      this.#opened = undefined;
-    }
-    if (!same || !session) {
-      this.#each((right) => right.end());
-    }
-  }
-
-  #grant(grant: Message): void {
-    const right = this.#rightIn(grant);
-    const epoch = grant.long(F.ABOUT.epoch);
-    const until = this.#count(grant, F.GRANT);
-    if (!right || (right.given && (right.given.epoch ?? epoch) == epoch)) {
-      return;
-    }
-    if (this.#rests(right) || grant.number(F.GRANT.idle)) {
-      right.end();
-    } else {
-      right.until = Math.max(until, epoch == right.epoch ? right.until : 0);
-      right.epoch = epoch;
-      right.renews = true;
-    }
-  }
-
-  #revoke(revoke: Message): void {
-    const right = this.#rightIn(revoke);
-    if (right?.epoch == revoke.long(F.ABOUT.epoch)) {
-      const deadline = this.#clock() + revoke.number(F.REVOKE.deadline);
-      right.until = Math.min(right.until, deadline);
-      right.renews = false;
-    }
-  }
-}
-
-const isOwn = (message: Message): boolean => message.number(F.ABOUT.tab) == TAB;
-
-/** Calls `act` if the frame has that field, and it's about the page's tab. */
-function own(frame: Message, field: number, act: (message: Message) => void) {
-  frame.messages(field).filter(isOwn).forEach(act);
 }

@@ -5,9 +5,9 @@ import { Resolver } from "../../../web/src/resolver.js";
 import { signingSecret } from "../../node/src/secret.js";
 import { signToken } from "../../node/src/sign.js";
 import { Page, roomOf, type Setup } from "./page.js";
-import { SCOPES } from "./rights.js";
+import { SCOPES } from "./tab-rights.js";
 import { EVENT } from "./talk.js";
-import type { Baton, Io, Options, Scope } from "./types.js";
+import type { Address, Baton, Io, Options, Role, Scope } from "./types.js";
 
 export type * from "./types.js";
 
@@ -61,11 +61,26 @@ function nameOf(user: unknown): string {
   return String(user);
 }
 
-function checked(scope: Scope): Scope {
-  if (!SCOPES.includes(scope)) {
-    throw new TypeError(`a scope is "user" or "device", not "${scope}"`);
+function checked(scope: Scope | Role): Scope | Role {
+  if (
+    typeof scope == "string" ? !SCOPES.includes(scope) : !isRole(scope?.role)
+  ) {
+    throw new TypeError(
+      `a scope is "user", "device" or { role: NAME }, not ${JSON.stringify(scope)}`,
+    );
   }
   return scope;
+}
+
+const isRole = (name: unknown): boolean =>
+  typeof name == "string" && !/^(|user|device|room|leader|backup)$/.test(name);
+
+function addressOf(of?: string | Address): Address {
+  const address: Address = of && typeof of == "object" ? of : { device: of };
+  if (address.role !== undefined) {
+    checked({ role: address.role });
+  }
+  return address;
 }
 
 /** Lets the sockets of a server, or of one namespace, take part in elections. */
@@ -97,21 +112,23 @@ export function attach<S extends object, To>(
   namespace.sockets.forEach(adopt);
   namespace.prependListener("connect", adopt);
 
-  const leads = (socket: S, scope: Scope = "user") =>
+  const leads = (socket: S, scope: Scope | Role = "user") =>
     pages.get(socket)?.term(checked(scope));
   return {
     leads,
-    toLeader: (user, device) => io.to(roomOf(nameOf(user), device)),
+    toLeader: (user, of) => io.to(roomOf(nameOf(user), addressOf(of))),
     fence(socket, events, scope = "user") {
       const fenced = new Set([events].flat());
       checked(scope);
+      const holder =
+        typeof scope == "string" ? `${scope}'s leader` : `role ${scope.role}`;
       return ([event, epoch, ...rest], next) => {
         const term = leads(socket, scope);
         if (!fenced.has(String(event)) || (term && term.epoch === epoch)) {
           next();
           return;
         }
-        const message = `${event} needs the current epoch of the ${scope}'s leader as its first argument`;
+        const message = `${event} needs the current epoch of the ${holder} as its first argument`;
         const ack = [epoch, ...rest].at(-1);
         if (typeof ack == "function") {
           ack({ error: STALE, message });

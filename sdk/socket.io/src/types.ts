@@ -4,6 +4,16 @@
 /** As in a page's lead(). */
 export type Scope = "device" | "user";
 
+/** A named role of the user. */
+export interface Role {
+  role: string;
+}
+
+/** The holder of the user's baton or role, or with `device` of that device's. */
+export interface Address extends Partial<Role> {
+  device?: string;
+}
+
 type User = string | number | null | undefined;
 
 /** A Socket.IO server, or one of its namespaces. */
@@ -41,9 +51,9 @@ export interface Term {
 
 export interface Baton<S, To> {
   /** The term of one of this instance's sockets, if it leads now. */
-  leads(socket: S, scope?: Scope): Term | undefined;
-  /** Like io.to(): the user's leader, or a device's, at any instance. */
-  toLeader(user: string | number, device?: string): To;
+  leads(socket: S, scope?: Scope | Role): Term | undefined;
+  /** Like io.to(): the user's leader, or a device's or role's, at any instance. */
+  toLeader(user: string | number, of?: string | Address): To;
   /**
    * For socket.use(). Passes these events only if their first argument is the
    * epoch under which the socket leads now.
@@ -51,6 +61,6 @@ export interface Baton<S, To> {
   fence(
     socket: S,
     events: string | string[],
-    scope?: Scope,
+    scope?: Scope | Role,
   ): (event: unknown[], next: (error?: Error) => void) => void;
 }

@@ -323,6 +323,45 @@ describe("with a cluster", { concurrency: true }, () => {
     assert.match(app.errors[0].message, /^relay ws:.*secret/);
   });
 
+  it("the server knows, addresses and fences a role's holder", async (t) => {
+    const app = await serve(t, usual);
+    const ring = { role: "ring" };
+    app.io.on("connection", (socket) => {
+      socket.use(app.baton.fence(socket, "save", ring));
+      socket.on("save", (epoch, ack) => ack("saved"));
+    });
+    const laptop = await open(t, app, "roles", { device: "laptop" });
+    const ofUser = await laptop.leads();
+    const phone = await open(t, app, "roles", { device: "phone" });
+    const reaches = (address, page, word) =>
+      eventually(`${word} arrives`, () => {
+        app.baton.toLeader("roles", address).emit("ring", word);
+        return page.heard.includes(word);
+      });
+    let term, overlap, local;
+    const stop = phone.client.lead("ring", (given) => void (term = given));
+    await reaches(ring, phone, "first");
+    await eventually(
+      "its event passes",
+      async () => (await save(phone, term?.epoch)) == "saved",
+    );
+    assert.equal(await save(laptop, ofUser.epoch), "STALE_EPOCH");
+    laptop.client.lead("ring", () => {
+      overlap ??= app.baton.leads(phone.far(), ring);
+    });
+    stop();
+    await reaches(ring, laptop, "second");
+    assert.equal(overlap, undefined);
+    assert.ok(!laptop.heard.includes("first"));
+    assert.equal(await save(phone, term.epoch), "STALE_EPOCH");
+
+    phone.client.lead("ring", (given) => void (local = given), {
+      per: "device",
+    });
+    await reaches({ ...ring, device: "phone" }, phone, "third");
+    assert.equal(await save(phone, local.epoch), "STALE_EPOCH");
+  });
+
   it("messages, shared state and slots pass, too", async (t) => {
     const app = await fencing(t);
     const [one, two] = [await open(t, app, "more"), await open(t, app, "more")];

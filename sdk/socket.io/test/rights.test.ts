@@ -5,11 +5,12 @@ import { test } from "node:test";
 import { encode } from "../../../web/src/wire/codec.js";
 import { LEVEL_DEVICE, LEVEL_GROUP } from "../../../web/src/wire/wire.js";
 import { Message } from "../src/message.js";
-import { Rights, SCOPES } from "../src/rights.js";
+import { Rights } from "../src/rights.js";
+import { SCOPES } from "../src/tab-rights.js";
 
 /**
  * A frame of the page or the relay, a new time, or the expected ends of the
- * device's and the user's right: 0 if the page doesn't lead.
+ * device's and the user's right, or of two roles: 0 if the page doesn't lead.
  */
 type Step = { page: object } | { relay: object } | number | [number, number];
 
@@ -95,10 +96,49 @@ const scripts: Record<string, Step[]> = {
   ],
 };
 
+const ROLES = [{ role: "sync" }, { role: "ring" }];
+const contend = (tab: number, slot: string, more = {}) =>
+  page({ open: { tab, slot, secret: Buffer.from(`${tab}`), ...more } });
+const wins = (tab: number) => grant(LEVEL_DEVICE, { tab });
+const leave = (tab: number) => page({ leave: { tab } });
+const syncing = [hello(), contend(2, "sync/0"), wins(2)];
+const manyTerms = Array.from({ length: 600 }, (_, n) => [
+  contend(n + 3, "ring/0"),
+  leave(n + 3),
+]).flat();
+
+// prettier-ignore
+const roleScripts: Record<string, Step[]> = {
+  "each role has its own right": [
+    ...syncing, [3000, 0], contend(3, "ring/0"), wins(3), 1000, echo(1, 3), ping(1),
+    [3000, 4000], give("resign", LEVEL_DEVICE, { tab: 3 }), [3000, 0], leave(2), [0, 0],
+  ],
+  "a later contender counts the tunnel's echoes": [
+    hello(), echo(1), echo(1), 5000, contend(2, "sync/0"),
+    relay({ state: { tab: 2, session: 9 } }), wins(2), 6000, echo(1, 2), ping(2),
+    [8000, 0], ping(3), [9000, 0],
+  ],
+  "another slot and a device's role aren't the user's role": [
+    hello(), contend(2, "sync/1"), wins(2), contend(3, "ring/0", { per_device: true }),
+    wins(3), [0, 0],
+  ],
+  "a contender can't change its role": [
+    ...syncing, contend(2, "sync/0"), [3000, 0], contend(2, "ring/0"), wins(2), [0, 0],
+  ],
+  "a contender's right ends when it moves to another number": [
+    ...syncing, contend(3, "sync/0", { secret: Buffer.from("2") }), [0, 0],
+  ],
+  "a late grant doesn't count for the next tab with that number": [
+    ...syncing, leave(2), contend(2, "ring/0"), wins(2), [0, 0], ...manyTerms,
+    contend(2, "ring/0"), wins(2), [0, 0], contend(700, "ring/0"), wins(700), [0, 3000],
+  ],
+};
+
 const message = (type: string, frame: object) =>
   new Message(Buffer.from(encode(type, frame)));
 
-for (const [title, steps] of Object.entries(scripts)) {
+for (const [title, steps] of Object.entries({ ...scripts, ...roleScripts })) {
+  const scopes = title in scripts ? SCOPES : ROLES;
   test(title, () => {
     let now = 0;
     const rights = new Rights(() => now);
@@ -106,7 +146,7 @@ for (const [title, steps] of Object.entries(scripts)) {
       if (typeof step == "number") {
         now = step;
       } else if (Array.isArray(step)) {
-        const terms = SCOPES.map((scope) => rights.term(scope));
+        const terms = scopes.map((scope) => rights.term(scope));
         const ends = terms.map((term) => (term ? now + term.right : 0));
         assert.deepEqual(ends, step, `step ${at} gives ${ends}`);
       } else if ("page" in step) {

@@ -24,5 +24,7 @@ attach(io.of("/chat"), { ...options, user: (socket) => socket.data.name });
 const socket: Socket<Down, Up> = dial();
 const client = await connect(socket);
 client.lead("user", (term) => socket.emit("rang", term.epoch));
+client.lead("ring", (term) => socket.emit("rang", term.epoch));
+baton.toLeader("alice", { role: "ring" }).emit("ring", 1);
 // @ts-expect-error: there is no such scope
-client.lead("tab", () => {});
+io.on("connection", (socket) => baton.leads(socket, "tab"));
