@@ -202,7 +202,7 @@ static inline struct baton_scope job_group(const struct backend_job *job)
 {
     return (struct baton_scope){job->namespace_name, job->request.user, NULL};
 }
-/* That group, or the device, partition or slot that the request names. */
+/* That group, or the device, partition, slot or role in the request. */
 static inline struct baton_scope job_scope(const struct backend_job *job)
 {
     const struct api_request *r = &job->request;

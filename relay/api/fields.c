@@ -198,6 +198,11 @@ bool fields_check(const struct request_fields *in, enum request_op op)
                                  api_fields[f].name);
         }
     }
+    const double epoch = json_real_value(in->values[F_EPOCH]);
+    if (epoch > 0 && epoch < 1) {
+        return fields_refuse(in, "epoch: expected a whole number; a local "
+                                 "epoch counts only in its browser");
+    }
     /* A tab's name is unique only on its device. The operation `open` of
      * /v1/sessions has a default device. */
     return !field_given(in, F_TAB) || field_given(in, F_DEVICE) ||

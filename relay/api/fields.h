@@ -79,9 +79,11 @@ bool fields_read_data(const struct request_fields *in, enum field plain,
 
 /* --- request_scope.c ------------------------------------------------------ */
 
-/* Reads the optional `partition`, or `slot` and `pool`, into r->device and
- * r->slot_group. */
+/* Reads the optional `partition`, `role`, or `slot` and `pool`, into r->device
+ * and r->slot_group. */
 bool fields_read_scope(const struct request_fields *in, struct api_request *r);
+/* Reads only the name of the optional `role`, in its canonical form. */
+bool fields_read_role(const struct request_fields *in, struct api_request *r);
 /* Reads the optional `pool` into an empty text. */
 bool fields_read_pool(const struct request_fields *in,
                       char out[NAME_BYTES_MAX + 1]);

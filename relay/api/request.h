@@ -32,6 +32,12 @@ struct api_request {
      * has a group of its own. */
     char device[NAME_BYTES_MAX + 1];
     char slot_group[BATON_SLOT_GROUP_BYTES];
+    /* A named role is a slot, which the two names above address. `device` here
+     * is empty unless the role is that device's. */
+    struct {
+        char name[NAME_BYTES_MAX + 1];
+        char device[NAME_BYTES_MAX + 1];
+    } role;
     char tab[NAME_BYTES_MAX + 1];
     uint64_t ttl_ms;
     uint64_t wait_ms;
@@ -53,7 +59,7 @@ struct api_request {
     /* /v1/send */
     char kind[HUB_KIND_BYTES_MAX + 1];
     Pb__Urgency urgency;
-    Pb__Target role; /* the field `to`: the leader, the backup, or none */
+    Pb__Target to; /* the leader, the backup, or none */
 
     /* /v1/state */
     char key[BATON_KEY_BYTES_MAX + 1]; /* OP_LIST: the prefix */

@@ -1,17 +1,17 @@
-/* Resolves the fields by which a request names a partition or a slot. All
+/* Resolves the fields by which a request names a partition, slot or role. All
  * routes that take such a scope come here, and then use job_scope(). No I/O;
  * safe for any bytes. */
 #include <stdio.h>
+#include <string.h>
 
+#include "client/names/slot_names.h"
+#include "proto/text/canon.h"
 #include "relay/api/fields.h"
-
-/* The limit for a pool's name in client/baton_slots.h. */
-#define POOL_BYTES_MAX 124
 
 bool fields_read_pool(const struct request_fields *in,
                       char out[NAME_BYTES_MAX + 1])
 {
-    return field_text(in, F_POOL, out, POOL_BYTES_MAX + 1) &&
+    return field_text(in, F_POOL, out, SLOT_POOL_BYTES_MAX + 1) &&
            (out[0] != 0 || !field_given(in, F_POOL) ||
             fields_refuse(in, "pool: expected a name that isn't empty"));
 }
@@ -45,6 +45,52 @@ static bool read_partition(const struct request_fields *in,
     return true;
 }
 
+/* The hub makes the name of a page's slot canonical, so this must, too. */
+bool fields_read_role(const struct request_fields *in, struct api_request *r)
+{
+    if (!field_given(in, F_ROLE)) {
+        return true;
+    }
+    struct canon_fault fault;
+    struct bytes name = value_string(in->values[F_ROLE]);
+    if (name.data != NULL) {
+        const struct canon_room space = {(uint8_t *)r->role.name,
+                                         SLOT_POOL_BYTES_MAX + 1};
+        name = canon_text(name, space, &fault);
+    }
+    if (name.n > 0) {
+        memmove(r->role.name, name.data, name.n);
+        r->role.name[name.n] = 0;
+    }
+    return (name.n > 0 && slot_names_role_fault(r->role.name) == NULL) ||
+           fields_refuse(in,
+                         "role: expected a name of 1 to %d bytes other than "
+                         "user, device, room, leader and backup",
+                         SLOT_POOL_BYTES_MAX);
+}
+
+static bool read_role_scope(const struct request_fields *in,
+                            struct api_request *r)
+{
+    if (!fields_read_role(in, r)) {
+        return false;
+    }
+    /* The cluster has only the announcement of such a role's holder. */
+    if (r->device[0] != 0 && r->op != OP_LEADER) {
+        return fields_refuse(in,
+                             "%s takes no role of a device: only its browser "
+                             "elects the holder and knows the epoch",
+                             in->operation->name);
+    }
+    memcpy(r->role.device, r->device, sizeof r->device);
+    (void)snprintf(r->device, sizeof r->device, "%s", SLOT_DEVICE);
+    slot_names_of_role((struct slot_role){.group = r->user,
+                                          .name = r->role.name,
+                                          .device = r->role.device},
+                       r->slot_group);
+    return true;
+}
+
 bool fields_read_scope(const struct request_fields *in, struct api_request *r)
 {
     const bool of_slot = field_given(in, F_SLOT);
@@ -53,7 +99,11 @@ bool fields_read_scope(const struct request_fields *in, struct api_request *r)
         return fields_refuse(in, "pool needs slot");
     }
     if (!of_slot && !of_partition) {
-        return true;
+        return !field_given(in, F_ROLE) || read_role_scope(in, r);
+    }
+    if (field_given(in, F_ROLE)) {
+        return fields_refuse(in,
+                             "expected only one of role, partition and slot");
     }
     if ((of_slot && of_partition) || field_given(in, F_DEVICE)) {
         return fields_refuse(in,

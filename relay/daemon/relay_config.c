@@ -84,7 +84,7 @@ static const struct setting table[] = {
     {"webhook-url", SET_TEXT(webhook_url), "", "Gets a POST for each device that is away when a message is kept for it. Empty: none."},
     {"webhook-secret-file", SET_PATH(webhook_secret_file), "", "File with the secret that signs these POSTs, at least 32 bytes."},
     {"webhook-ca", SET_PATH(webhook_ca), "", "PEM file of the authority for webhook-url and backend-url. Empty: the system's authorities."},
-    {"webhook-events", SET_LIST(webhook_events), "", "Also POST these events to webhook-url: leader, presence, state, false_claim, message. Empty: none."},
+    {"webhook-events", SET_LIST(webhook_events), "", "Also POST these events to webhook-url: leader, presence, state, false_claim, message, role. Empty: none."},
     {"webhook-namespaces", SET_LIST(webhook_namespaces), "", "The namespaces of webhook-events, up to 64. Empty: that of the setting namespace."},
     {"webhook-queue", SET_NUMBER(webhook_queue, 1, 1000000), "10000", "POSTs that may wait for webhook-url. Further namespaces have a reserve above it."},
     {"webhook-recheck-ms", SET_NUMBER(webhook_recheck_ms, 0, 600000), "25000", "A device that is gone this long after a message is named, too. 0: off."},

@@ -13,9 +13,9 @@
 #include "relay/api/backend_inner.h"
 #include "relay/hub/messages/hub_upcall.h"
 
-/* Space for a body's four names and its kind. A JSON escape takes up to 6 bytes
+/* Space for a body's five names and its kind. A JSON escape takes up to 6 bytes
  * for a byte. */
-#define NAMES_BYTES (6 * (4 * NAME_BYTES_MAX + HUB_KIND_BYTES_MAX))
+#define NAMES_BYTES (6 * (5 * NAME_BYTES_MAX + HUB_KIND_BYTES_MAX))
 
 /* A backend call whose POST is under way. */
 struct upcall_post {
@@ -53,6 +53,18 @@ bool upcalls_open(struct backend *b, char *error, size_t error_bytes)
                      &event) == 0;
 }
 
+/* The hub has checked the term's epoch. A role is slot 0 of its pool. */
+static void put_role(struct json_writer *w, const Pb__Delivery *d)
+{
+    const char *number = strrchr(d->term_slot, '/');
+    if (d->epoch != 0 && number != NULL && strcmp(number, "/0") == 0) {
+        json_key(w, "role");
+        json_text(w, (struct bytes){(const uint8_t *)d->term_slot,
+                                    (size_t)(number - d->term_slot)});
+        json_put_number(w, "role_epoch", d->epoch);
+    }
+}
+
 /* Returns the JSON that the backend receives. The caller frees the text. */
 static char *body_of(const struct hub_upcall *up)
 {
@@ -67,6 +79,7 @@ static char *body_of(const struct hub_upcall *up)
     json_put_number(&w, "session", d->session);
     json_put_number(&w, "epoch", up->group_epoch);
     json_put_number(&w, "device_epoch", up->device_epoch);
+    put_role(&w, d);
     json_put_text(&w, "kind", d->kind);
     json_put_id(&w, "id", d->id);
     json_put_text(&w, "correlation", backend_correlation(d).hex);

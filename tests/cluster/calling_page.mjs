@@ -1,5 +1,5 @@
-// A page without a browser that calls send() and request(). It takes each call
-// as a line of JSON from a file, and prints the outcome as another.
+// A page without a browser that calls send(), request() and lead(). It takes
+// each call as a line of JSON from a file, and prints the outcome as another.
 //
 //   node calling_page.mjs RELAY TOKEN DEVICE FILE
 import { readFileSync } from "node:fs";
@@ -13,8 +13,26 @@ const say = (line) => console.log(JSON.stringify(line));
 const baton = await connect(relay, { token, device, tab: "one" });
 let term;
 
+/** Resolves with the epoch of the role's first term. */
+async function lead(role, { room, per }) {
+  const group = room ? await baton.join(room) : baton;
+  return new Promise((resolve) => {
+    const run = (given) => {
+      term = given;
+      say({ inherited: term.state });
+      term.state = { from: "page" };
+      term.respond((data) => [role, data]);
+      resolve(term.epoch);
+    };
+    group.lead(role, run, per && { per });
+  });
+}
+
 async function call({ number, verb, to, data, bytes, as_leader, ...options }) {
   try {
+    if (verb == "lead") {
+      return say({ number, answer: await lead(to, options) });
+    }
     const answer = await baton[verb](
       to,
       bytes ? Uint8Array.from(bytes) : data,

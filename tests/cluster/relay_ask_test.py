@@ -127,7 +127,7 @@ def pages(lab):
     near, far = (DescribedGateway(lab, cluster, name, backplane='mesh').start()
                  for name in ('near', 'far'))
     equal('nobody', far.ok('/v1/presence', user='alice'),
-          {'devices': [], 'stale': False})
+          {'devices': [], 'roles': [], 'stale': False})
     equal('no leader', refusal(far, '/v1/send', user='alice', to='leader',
                                id='once', data=0), (404, 'NOT_FOUND'))
     laptop, phone = (Page(lab, near, device) for device in ('laptop', 'phone'))

@@ -23,7 +23,7 @@ static void check(const struct api_request *r)
         ASSERT(utf8_is_name(codec_text(r->users[i]), NAME_BYTES_MAX));
     }
     ASSERT(utf8_is_text(codec_text(r->reason), REQUEST_REASON_BYTES_MAX));
-    ASSERT(r->role == PB__TARGET__TARGET_NONE || r->tab[0] == 0);
+    ASSERT(r->to == PB__TARGET__TARGET_NONE || r->tab[0] == 0);
     ASSERT(by_handle ? r->sessions.named[0].key.id != 0
            : r->users != NULL
                ? r->user[0] == 0

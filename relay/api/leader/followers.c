@@ -17,6 +17,7 @@ struct followed_scope {
     struct backend_client *client;
     struct scope_names names;
     char parent[NAME_BYTES_MAX + 1]; /* see job_parent() */
+    bool of_role;                    /* as in struct leader_read */
     struct published_place value_place;
     /* A slot's holder and its value are in different groups. */
     struct group_listener holder_listener, value_listener;
@@ -117,8 +118,9 @@ static struct followed_scope *need_scope(const struct backend_job *job)
     struct map *scopes = &job->backend->followers.scopes;
     const struct scope_names names = scope_names_of(job_scope(job));
     const uint64_t key = hash_of(&names);
+    const bool of_role = job->request.role.name[0] != 0;
     struct followed_scope *s = map_get(scopes, key);
-    while (s != NULL && (s->client != job->client ||
+    while (s != NULL && (s->client != job->client || s->of_role != of_role ||
                          strcmp(s->parent, job_parent(job)) != 0 ||
                          memcmp(&s->names, &names, sizeof names) != 0)) {
         s = map_next(scopes, key, s);
@@ -128,6 +130,7 @@ static struct followed_scope *need_scope(const struct backend_job *job)
         ASSERT(s != NULL);
         s->client = job->client;
         s->names = names;
+        s->of_role = of_role;
         (void)snprintf(s->parent, sizeof s->parent, "%s", job_parent(job));
         s->value_place = published_place_of(names.group, s->parent);
         s->holder_listener.changed = on_holder_event;
@@ -265,6 +268,7 @@ static void begin_read(struct followed_scope *s)
                                    .parent = s->parent,
                                    .consistency = BATON_LINEARIZABLE,
                                    .with_value = true,
+                                   .of_role = s->of_role,
                                    .done = on_read};
     leader_read_start(&s->read);
 }

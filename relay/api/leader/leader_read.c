@@ -8,11 +8,15 @@
 
 #include <xxhash.h>
 
+#include "client/events.h"
 #include "relay/api/leader/leader_value.h"
 
-/* A result has up to seven names, and JSON's escape for a byte takes up to 6
+/* A result has up to eight names, and JSON's escape for a byte takes up to 6
  * bytes. */
-#define NAMES_BYTES (7 * 6 * NAME_BYTES_MAX)
+#define NAMES_BYTES (8 * 6 * NAME_BYTES_MAX)
+/* A role's holder may close before its names are read. After so many such
+ * holders in a row, the result goes without the device. */
+#define REREADS_MAX 3
 
 /* --- calls ---------------------------------------------------------------- */
 
@@ -43,15 +47,70 @@ static void set_session(struct named_session *s, uint64_t session,
     (void)snprintf(s->tab, sizeof s->tab, "%s", tab);
 }
 
+static void read_names(struct leader_read *read, uint64_t session,
+                       void (*done)(struct waiter *w,
+                                    const struct baton_reply *reply))
+{
+    const struct baton_query q = {.scope = read->scope,
+                                  .consistency = read->consistency,
+                                  .session = session};
+    const struct baton_call call = waiter_call(&read->waiter, done);
+    waiter_submitted(&read->waiter,
+                     baton_sessions(read->client->baton, &call, &q, NULL));
+}
+
+/* Takes the reply to read_names(). False: it has no session. */
+static bool take_names(const struct leader_read *read,
+                       const struct baton_reply *reply,
+                       struct named_session *out)
+{
+    if (reply->status != BATON_OK || reply->sessions_n != 1) {
+        return false;
+    }
+    const Pb__ClientMessage *m =
+        (const Pb__ClientMessage *)client_polled(read->client->baton);
+    const Pb__SessionInfo *s = m->sessions->sessions[0];
+    if (read->of_role && s->contender != NULL) {
+        set_session(out, s->session, s->contender->device, s->contender->tab);
+    } else {
+        /* An older relay doesn't say on which device its contender is. */
+        set_session(out, s->session, read->of_role ? "" : s->device, s->tab);
+    }
+    return true;
+}
+
 /* A backup that has closed since the holder's read counts as none. */
 static void on_backup(struct waiter *w, const struct baton_reply *reply)
 {
     struct leader_read *read = LIST_OWNER(w, struct leader_read, waiter);
-    if (reply->status == BATON_OK && reply->sessions_n == 1) {
-        const struct baton_session *s = reply->sessions;
-        set_session(&read->backup, s->session, s->device, s->tab);
-    }
+    (void)take_names(read, reply, &read->backup);
     end_read(read, reply);
+}
+
+static void read_backup(struct leader_read *read,
+                        const struct baton_reply *last)
+{
+    if (read->backup_session == 0) {
+        end_read(read, last);
+    } else {
+        read_names(read, read->backup_session, on_backup);
+    }
+}
+
+static void read_holder(struct leader_read *read);
+
+static void on_holder_names(struct waiter *w, const struct baton_reply *reply)
+{
+    struct leader_read *read = LIST_OWNER(w, struct leader_read, waiter);
+    if (reply->status != BATON_OK && reply->status != BATON_NOT_FOUND) {
+        end_read(read, reply);
+    } else if (take_names(read, reply, &read->holder) ||
+               read->rereads_n == REREADS_MAX) {
+        read_backup(read, reply);
+    } else {
+        read->rereads_n++;
+        read_holder(read);
+    }
 }
 
 static void on_holder(struct waiter *w, const struct baton_reply *reply)
@@ -60,23 +119,20 @@ static void on_holder(struct waiter *w, const struct baton_reply *reply)
     const bool has_holder = reply->status == BATON_OK && reply->session != 0;
     read->age_ms = max_u64(read->age_ms, reply->age_ms);
     read->age_unknown |= reply->age_unknown;
-    if (has_holder) {
-        set_session(&read->holder, reply->session, reply->device, reply->tab);
-        read->epoch = reply->epoch;
-        read->since_ms = reply->since_ms;
-        read->handing_over = reply->handing_over;
-    }
-    if (!has_holder || reply->backup == 0) {
+    read->epoch = has_holder ? reply->epoch : 0;
+    read->since_ms = has_holder ? reply->since_ms : 0;
+    read->handing_over = has_holder && reply->handing_over;
+    read->backup_session = reply->backup;
+    if (!has_holder) {
+        read->holder.session = 0;
         end_read(read, reply);
-        return;
+    } else if (read->of_role) {
+        set_session(&read->holder, reply->session, "", reply->tab);
+        read_names(read, reply->session, on_holder_names);
+    } else {
+        set_session(&read->holder, reply->session, reply->device, reply->tab);
+        read_backup(read, reply);
     }
-    /* The reply has only the backup's session id, so read its device and
-     * tab. */
-    const struct baton_query q = {.scope = read->scope,
-                                  .consistency = read->consistency,
-                                  .session = reply->backup};
-    const struct baton_call call = waiter_call(w, on_backup);
-    waiter_submitted(w, baton_sessions(read->client->baton, &call, &q, NULL));
 }
 
 static void read_holder(struct leader_read *read)
@@ -157,6 +213,9 @@ char *leader_read_json(const struct leader_read *read,
     const char *room = room_of_group(group);
     json_put_text(&w, room != NULL ? "room" : "user",
                   room != NULL ? room : group);
+    if (read->of_role) {
+        json_put_text(&w, "role", job->request.role.name);
+    }
     put_session(job, &w, "holder", &read->holder);
     json_put_number(&w, "epoch", read->epoch);
     put_session(job, &w, "backup", &read->backup);

@@ -1,7 +1,9 @@
 /* leader_read.h - reads the holder of one scope for /v1/leader, and writes the
- * result as JSON. It makes up to three calls to the cluster, one at a time:
+ * result as JSON. It makes these calls to the cluster, one at a time:
  *
  *   the published value --> the holder --> the backup's names --> done()
+ *
+ * A role takes one more call, for the names of its holder's real tab.
  *
  * The value comes first, so that the result is true for one moment. If the
  * holder has the value's epoch, it already led when we read the value.
@@ -25,6 +27,9 @@ struct leader_read {
     const char *parent; /* a slot's pool is in this group; otherwise empty */
     enum baton_consistency consistency;
     bool with_value;
+    /* The slot is a named role, so the result has the names of the tabs behind
+     * its contenders. */
+    bool of_role;
     /* Runs once, perhaps within leader_read_start(). `failure` is NULL after a
      * success, also for a scope without a holder. */
     void (*done)(struct leader_read *read, const struct baton_reply *failure);
@@ -32,6 +37,8 @@ struct leader_read {
     struct waiter waiter;
     struct named_session holder;
     struct named_session backup;
+    uint64_t backup_session; /* before its names are known */
+    uint32_t rereads_n;
     uint64_t epoch;
     uint64_t since_ms;
     uint64_t age_ms;

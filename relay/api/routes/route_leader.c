@@ -7,6 +7,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "client/names/slot_names.h"
 #include "relay/api/leader/leader_read.h"
 #include "relay/api/routes/routes.h"
 
@@ -18,6 +19,7 @@ struct user_reader {
     struct leader_read read;
     struct leader_lookup *lookup;
     uint32_t user_index; /* the index in request.users and in `rows` */
+    char role_group[BATON_SLOT_GROUP_BYTES]; /* with `users` and `role` */
 };
 
 /* The state of one request. */
@@ -160,10 +162,17 @@ static void take_next_user(struct user_reader *reader,
                  .consistency =
                      job->request.stale ? BATON_STALE : BATON_LINEARIZABLE,
                  .with_value = job->request.with_value,
+                 .of_role = job->request.role.name[0] != 0,
                  .done = end_user},
         .lookup = lookup,
         .user_index = lookup->begun_n++};
-    if (job->request.users != NULL) {
+    if (job->request.users != NULL && reader->read.of_role) {
+        slot_names_of_role((struct slot_role){.group = user_of(reader),
+                                              .name = job->request.role.name},
+                           reader->role_group);
+        reader->read.scope.group = reader->role_group;
+        reader->read.parent = user_of(reader);
+    } else if (job->request.users != NULL) {
         reader->read.scope.group = user_of(reader);
     }
     leader_read_start(&reader->read);

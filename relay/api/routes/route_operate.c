@@ -55,7 +55,7 @@ static bool read_epoch(const struct request_fields *in, struct api_request *r)
 
 bool route_handoff_read(const struct request_fields *in, struct api_request *r)
 {
-    return read_epoch(in, r) &&
+    return read_epoch(in, r) && fields_read_scope(in, r) &&
            read_nonzero(in, F_TO, "the number of a session", &r->successor);
 }
 
@@ -147,8 +147,9 @@ static bool poll_handoff(struct backend_job *job, uint64_t now_ms)
     if (now_ms < job->wait.due_ms) {
         return false;
     }
-    const struct baton_query q = {.scope = job_group(job),
-                                  .from = job->poll.revision};
+    const struct baton_query q = {
+        .scope = {job->namespace_name, job_scope(job).group, NULL},
+        .from = job->poll.revision};
     const struct baton_call call = job_call(job, on_events);
     waiter_submitted(&job->waiter,
                      baton_events(job->client->baton, &call, &q, NULL));

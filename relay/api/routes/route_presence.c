@@ -1,5 +1,5 @@
-/* POST /v1/presence: lists a group's devices as a page at this relay would see
- * them (routes.h explains a route's functions).
+/* POST /v1/presence: lists a group's devices and roles as a page at this relay
+ * would see them (routes.h explains a route's functions).
  *
  * The job subscribes to the group at the hub, the part of the relay that serves
  * pages. Activities and frozen devices aren't in the cluster's log, so the hub
@@ -67,6 +67,36 @@ static void put_device(struct json_writer *w, const struct backend_job *job,
     json_object_end(w);
 }
 
+static void put_role(struct json_writer *w, const struct backend_job *job,
+                     const Pb__RoleView *role)
+{
+    json_object_begin(w);
+    json_put_text(w, "role", role->name);
+    json_put_text(w, "scope", role->per_device ? "device" : "group");
+    json_put_text(w, "device", role->device);
+    job_put_member(job, w, role->device);
+    json_put_text(w, "tab", role->tab);
+    json_put_number(w, "epoch", role->epoch);
+    json_object_end(w);
+}
+
+static void put_roles(struct json_writer *w, const struct backend_job *job)
+{
+    struct view_cursor cursor = {0};
+    const Pb__View *view = NULL;
+    json_key(w, "roles");
+    json_array_begin(w);
+    while (hub_subscription_view(wait_hub(job), job->wait.subscription, &cursor,
+                                 &view)) {
+        for (size_t i = 0; i < view->n_roles; i++) {
+            if (view->roles[i]->epoch != 0) {
+                put_role(w, job, view->roles[i]);
+            }
+        }
+    }
+    json_array_end(w);
+}
+
 /* Returns the answer's JSON, which the caller frees. NULL: it needs more
  * bytes. */
 static char *presence_text(const struct backend_job *job, size_t bytes)
@@ -83,6 +113,7 @@ static char *presence_text(const struct backend_job *job, size_t bytes)
         }
     }
     json_array_end(&w);
+    put_roles(&w, job);
     json_put_flag(&w, "stale", hub_is_stale(hub));
     json_object_end(&w);
     if (json_finish(&w) == 0) {

@@ -4,9 +4,9 @@
  * A *kept* message goes into the cluster's log. The relays of its receivers
  * read it from there, so a device that reconnects in time gets it, too.
  *
- * A *direct* message has the field `to` or `wait_ms`. This relay's hub sends it
- * to one tab that is connected now. With `wait_ms` it's a *request*, and the
- * job waits for the page's answer.
+ * A *direct* message has the field `to`, `role` or `wait_ms`. This relay's hub
+ * sends it to one tab that is connected now. With `wait_ms` it's a *request*,
+ * and the job waits for the page's answer.
  *
  *   find_tab() --> record_id() --> send_now() --> await_page()
  *
@@ -45,18 +45,33 @@ static bool read_message(const struct request_fields *in, struct api_request *r)
            field_text(in, F_KIND, r->kind, sizeof r->kind);
 }
 
+/* The hub finds a role's holder by the name, so this route needs no scope. */
+static bool read_role(const struct request_fields *in, struct api_request *r)
+{
+    if (r->to == PB__TARGET__TARGET_BACKUP || r->tab[0] != 0 ||
+        r->member[0] != 0 || r->writer != 0) {
+        return fields_refuse(in, "role means its holder: it goes with none of "
+                                 "backup, tab, writer and a room's user");
+    }
+    r->to = PB__TARGET__TARGET_LEADER;
+    return fields_read_role(in, r);
+}
+
 /* Reads the fields that make a message direct. */
 static bool read_receiver(const struct request_fields *in,
                           struct api_request *r)
 {
     if (value_is_word(in->values[F_TO], "leader")) {
-        r->role = PB__TARGET__TARGET_LEADER;
+        r->to = PB__TARGET__TARGET_LEADER;
     } else if (value_is_word(in->values[F_TO], "backup")) {
-        r->role = PB__TARGET__TARGET_BACKUP;
+        r->to = PB__TARGET__TARGET_BACKUP;
     }
     if (!field_in_enum(in, F_TO) ||
         !field_in_range(in, F_WAIT_MS, &r->wait_ms)) {
         return false;
+    }
+    if (field_given(in, F_ROLE)) {
+        return read_role(in, r);
     }
     const bool waits = field_given(in, F_WAIT_MS);
     if (field_given(in, F_TO) && field_given(in, F_TAB)) {
@@ -242,7 +257,8 @@ static Pb__KeptMessage direct_message(struct backend_job *job, Pb__Delivery *d)
     /* Without `to`, the message is a request to one tab. If it names only a
      * device, the hub chooses the tab. */
     m.target =
-        r->role != PB__TARGET__TARGET_NONE ? r->role : PB__TARGET__TARGET_TAB;
+        r->to != PB__TARGET__TARGET_NONE ? r->to : PB__TARGET__TARGET_TAB;
+    d->role = job->request.role.name;
     /* The data came as data_base64, so the page must not parse it as JSON. */
     if (is_request(job) && r->decoded != NULL && r->kind[0] == 0) {
         d->kind = (char *)BYTES_KIND;
@@ -437,7 +453,7 @@ void route_send_start(struct backend_job *job)
     if (!prepare_message(job)) {
         return;
     }
-    if (job->request.role != PB__TARGET__TARGET_NONE || is_request(job)) {
+    if (job->request.to != PB__TARGET__TARGET_NONE || is_request(job)) {
         wait_subscribe(job, find_tab);
     } else {
         order_run(job, &kept);

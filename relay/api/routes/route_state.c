@@ -52,7 +52,9 @@ static bool read_key_and_conditions(const struct request_fields *in,
     }
     if (r->device[0] != 0 && (r->epoch == 0 || r->leader_only)) {
         return fields_refuse(
-            in, "partition and slot need epoch, and take no leader_only");
+            in, r->role.name[0] != 0
+                    ? "role needs epoch, and takes no leader_only"
+                    : "partition and slot need epoch, and take no leader_only");
     }
     return !r->leader_only || r->epoch != 0 ||
            fields_refuse(in, "leader_only needs epoch");

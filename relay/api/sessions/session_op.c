@@ -30,6 +30,7 @@
 
 #include "client/calls/calls.h"
 #include "client/events.h"
+#include "client/names/slot_names.h"
 #include "client/system.h"
 #include "relay/api/sessions/session_secret.h"
 
@@ -295,6 +296,7 @@ static void open_session(struct session_op *op)
     char tab[NAME_BYTES_MAX + 1];
     char group[BATON_SLOT_GROUP_BYTES];
     uint8_t secret[SECRET_HASH_BYTES];
+    Pb__Contender contender = PB__CONTENDER__INIT;
     /* With `replace`, a detached session (one that has lost its lease) gives up
      * its tab's name, so a restarted caller can use the name at once. */
     struct ops_opening more = {.replace = !key_is_plain(&op->key),
@@ -322,6 +324,14 @@ static void open_session(struct session_op *op)
                  "pool: expected a name that pools can have");
             return;
         }
+        contender.pool =
+            (char *)(uintptr_t)(pool.name != NULL ? pool.name
+                                                  : SLOT_POOL_DEFAULT);
+        contender.slot = slot;
+        contender.device = (char *)(uintptr_t)r->device;
+        contender.tab = tab;
+        contender.is_role = r->role.name[0] != 0;
+        more.contender = &contender;
         more.parent = r->user;
     } else if (key_is_worker(&op->key)) {
         o.scope.device = NULL;

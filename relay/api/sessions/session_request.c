@@ -293,6 +293,32 @@ static bool read_slots(const struct request_fields *in, struct api_request *r)
     return fields_read_pool(in, s->pool);
 }
 
+/* With `role`, the request opens one session, for slot 0 of the pool with that
+ * name. `device` then only names the server. */
+static bool read_role(const struct request_fields *in, struct api_request *r)
+{
+    struct session_request *s = &r->sessions;
+    if (!field_given(in, F_ROLE)) {
+        return !field_given(in, F_ROOM) ||
+               fields_refuse(in, "open takes no room without role");
+    }
+    if (s->slots != 0 || s->partitions != 0 ||
+        (s->traits & TRAIT_DEVICE_BATON) != 0) {
+        return fields_refuse(in,
+                             "role takes no slots, partitions or device_baton");
+    }
+    if (strlen(r->tab) > NAME_BYTES_MAX - TAB_SUFFIX_BYTES) {
+        return fields_refuse(in, "tab: expected at most %d bytes with role",
+                             NAME_BYTES_MAX - TAB_SUFFIX_BYTES);
+    }
+    if (!fields_read_role(in, r)) {
+        return false;
+    }
+    s->traits |= TRAIT_SLOT;
+    memcpy(s->pool, r->role.name, sizeof s->pool);
+    return true;
+}
+
 /* With `partitions`, the request opens a worker, which gets a share of the
  * group's partitions instead of its baton. */
 static bool read_partitions(const struct request_fields *in,
@@ -360,7 +386,7 @@ static bool read_open(const struct request_fields *in, struct api_request *r)
         s->capabilities[s->capabilities_n++] =
             (struct baton_capability){BATON_PRIORITY, 0};
     }
-    return read_slots(in, r) && read_partitions(in, s) &&
+    return read_slots(in, r) && read_partitions(in, s) && read_role(in, r) &&
            read_succession(in, s);
 }
 

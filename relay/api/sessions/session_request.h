@@ -35,7 +35,7 @@ enum session_trait {
     TRAIT_SEALED = 1,
     TRAIT_LONG_RIGHT = 2,   /* opened with `long_right` */
     TRAIT_DEVICE_BATON = 4, /* opened with `device_baton` */
-    TRAIT_SLOT = 8,         /* opened with `slots` */
+    TRAIT_SLOT = 8,         /* opened with `slots` or `role` */
     TRAIT_WORKER = 16,      /* opened with `partitions` */
     TRAITS_ALL = 31,
 };

@@ -138,29 +138,49 @@ static void put_tab(struct draft *d, struct change_subject who)
     put_name(d, "tab", who.tab);
 }
 
-/* Begins an event about a baton. A group has one leader, whichever device that
- * is on, so the device belongs to the key only for a device's baton. */
-static void begin_scope(struct draft *d, enum change_type type,
-                        struct change_subject who)
+/* Names an event's baton and its tab. A group has one leader, whichever device
+ * that is on, so the device belongs to the key only for a device's baton. */
+static void put_scope(struct draft *d, struct change_subject who)
 {
-    begin(d, type, who.user);
     json_put_text(&d->w, "scope", who.group_scope ? "group" : "device");
     const size_t scope_n = d->w.n;
     put_name(d, "device", who.device);
-    if (type == CHANGE_LEADER) {
+    if (d->type != CHANGE_FALSE_CLAIM) {
         d->key_n = who.group_scope ? scope_n : d->w.n;
     }
     put_tab(d, who);
 }
 
 /* With `epoch` 0, the scope is vacant, and the change removes its row. */
-static void draft_leader(struct draft *d, struct change_subject who,
-                         uint64_t epoch)
+static void put_holder(struct draft *d, struct change_subject who,
+                       uint64_t epoch)
 {
-    begin_scope(d, CHANGE_LEADER, who);
+    put_scope(d, who);
     json_put_number(&d->w, "session", who.session);
     json_put_number(&d->w, "epoch", epoch);
     d->is_row = epoch != 0;
+}
+
+static void draft_leader(struct draft *d, struct change_subject who,
+                         uint64_t epoch)
+{
+    begin(d, CHANGE_LEADER, who.user);
+    put_holder(d, who, epoch);
+}
+
+/* With session 0, the role is vacant. The history may have erased the names. */
+static void draft_role(struct draft *d, const Pb__RoleHolder *role)
+{
+    static const Pb__Contender erased = PB__CONTENDER__INIT;
+    const Pb__Contender *c =
+        role->contender != NULL ? role->contender : &erased;
+    const bool is_held = role->session != 0;
+    const struct change_subject who = {
+        role->group, is_held || c->per_device ? c->device : "",
+        is_held ? c->tab : "", role->session, !c->per_device};
+    begin(d, CHANGE_ROLE, role->group);
+    json_put_text(&d->w, "role", c->pool);
+    put_holder(d, who, is_held ? role->epoch : 0);
 }
 
 /* who.device holds the partition's name, unless the history has erased it. */
@@ -227,7 +247,8 @@ static void draft_message(struct draft *d, const Pb__Event *e)
 static void draft_claim(struct draft *d, struct change_subject who,
                         const Pb__Event *e)
 {
-    begin_scope(d, CHANGE_FALSE_CLAIM, who);
+    begin(d, CHANGE_FALSE_CLAIM, who.user);
+    put_scope(d, who);
     json_put_number(&d->w, "epoch", e->previous_epoch);
     json_put_number(&d->w, "current_epoch",
                     e->previous_session != 0 ? e->epoch : 0);
@@ -253,6 +274,12 @@ static bool draft_event(struct draft *d, const Pb__Event *e)
          * and the leader stays the same. */
         draft_partition(d, who, 0);
         return e->session == 0;
+    case PB__EVENT_KIND__ROLE_CHANGED:
+        draft_role(d, &(Pb__RoleHolder){.group = e->group,
+                                        .contender = e->contender,
+                                        .session = e->session,
+                                        .epoch = e->epoch});
+        return true;
     case PB__EVENT_KIND__SESSION_OPENED:
     case PB__EVENT_KIND__SESSION_ATTACHED:
         draft_presence(d, who, "online");
@@ -331,6 +358,16 @@ struct stream_change *change_of_scope(const Pb__LeaderResult *row)
         row->tab, row->session, group_scope};
     draft_leader(&d, who, row->session != 0 ? row->epoch : 0);
     /* An epoch is the revision of its grant. */
+    return finish(&d, (struct event_cursor){.revision = row->epoch});
+}
+
+struct stream_change *change_of_role(const Pb__RoleHolder *row)
+{
+    struct draft d;
+    if (!is_user(row->group)) {
+        return NULL;
+    }
+    draft_role(&d, row);
     return finish(&d, (struct event_cursor){.revision = row->epoch});
 }
 

@@ -55,10 +55,11 @@ struct stream_change {
 /* Converts an event of a watch or of the history. */
 struct stream_change *change_of_event(const Pb__Event *e,
                                       struct event_cursor cursor);
-/* These three convert the rows of a watch's initial state. */
+/* These four convert the rows of a watch's initial state. */
 struct stream_change *change_of_session(const Pb__SessionInfo *row,
                                         uint64_t revision);
 struct stream_change *change_of_scope(const Pb__LeaderResult *row);
+struct stream_change *change_of_role(const Pb__RoleHolder *row);
 struct stream_change *change_of_partition(const Pb__SessionInfo *worker,
                                           const Pb__HeldPartition *held);
 /* A worker's end is one event of the cluster, but readers get a vacancy for

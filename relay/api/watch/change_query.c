@@ -24,6 +24,7 @@ const char *change_type_name(enum change_type type)
         [CHANGE_STATE] = "state",         [CHANGE_FALSE_CLAIM] = "false_claim",
         [CHANGE_FORGOTTEN] = "forgotten", [CHANGE_RESET] = "reset",
         [CHANGE_SYNCED] = "synced",       [CHANGE_MESSAGE] = "message",
+        [CHANGE_ROLE] = "role",
     };
     ASSERT((size_t)type < countof(names));
     return names[type];
@@ -230,7 +231,7 @@ bool change_query_read(const char *target, struct change_query *out,
             return false;
         }
     }
-    /* By default, a reader gets all types but `message`. */
+    /* By default, a reader gets all types but `message` and `role`. */
     q.types = q.types != 0 ? q.types : (1u << CHANGE_MESSAGE) - 1;
     qsort(q.users, q.users_n, sizeof *q.users, compare_users);
     *out = q;

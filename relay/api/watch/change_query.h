@@ -20,6 +20,7 @@ enum change_type {
     CHANGE_STATE,
     CHANGE_FALSE_CLAIM,
     CHANGE_MESSAGE, /* only for readers that name it */
+    CHANGE_ROLE,    /* likewise */
     /* Every reader gets the remaining types, so a query can't name them. */
     CHANGE_FORGOTTEN,
     CHANGE_RESET,
@@ -29,7 +30,8 @@ const char *change_type_name(enum change_type type);
 /* Parses a list of types with commas into a bit for each enum change_type.
  * Returns false if a name is unknown. */
 MUST_USE bool change_types_read(const char *list, uint32_t *out);
-#define CHANGE_TYPES_TEXT "leader, presence, state, false_claim or message"
+#define CHANGE_TYPES_TEXT                                                      \
+    "leader, presence, state, false_claim, message or role"
 
 /* The position just after an event, which is the same at every relay. A reader
  * with a zeroed cursor needs the initial state. */

@@ -389,6 +389,9 @@ static void take_event(struct change_stream *s, const struct baton_event *e)
     case BATON_WATCH_SCOPE:
         load(s, change_of_scope(m));
         break;
+    case BATON_WATCH_ROLE:
+        load(s, change_of_role(m));
+        break;
     case BATON_WATCH_EVENT:
         take_change(s, e, m);
         break;

@@ -160,7 +160,7 @@ static void test_batons(void **state)
     assert_int_equal(r.epoch, 9);
     assert_true(
         take(PATH_SEND, "{'user':'a','to':'backup','wait_ms':60000,'data':1}"));
-    assert_int_equal(r.role, PB__TARGET__TARGET_BACKUP);
+    assert_int_equal(r.to, PB__TARGET__TARGET_BACKUP);
     assert_int_equal(r.wait_ms, 60000);
 }
 
@@ -267,6 +267,30 @@ static const struct {
     {PATH_STATE,
      "{'op':'set','user':'a','key':'k','value':1,'leader_only':true}",
      "leader_only needs epoch"},
+    {PATH_LEADER, "{'user':'a','role':''}", "role: expected a name"},
+    {PATH_LEADER, "{'user':'a','role':7}", "role: expected a name"},
+    {PATH_LEADER, "{'user':'a','role':'backup'}", "role: expected a name"},
+    {PATH_LEADER, "{'user':'a','role':'a\\u0000'}", "role: expected a name"},
+    {PATH_LEADER, "{'user':'a','role':'r','slot':0}",
+     "expected only one of role"},
+    {PATH_VERIFY, "{'user':'a','role':'r','device':'d','epoch':5}",
+     "verify takes no role of a device"},
+    {PATH_HANDOFF, "{'user':'a','role':'r','device':'d'}",
+     "handoff takes no role of a device"},
+    {PATH_VERIFY, "{'user':'a','epoch':0.17}", "a local epoch"},
+    {PATH_HANDOFF, "{'user':'a','epoch':0.17}", "a local epoch"},
+    {PATH_STATE, "{'user':'a','op':'delete','key':'k','epoch':0.17}",
+     "a local epoch"},
+    {PATH_STATE, "{'user':'a','op':'delete','key':'k','epoch':'0.17'}",
+     "epoch: expected a whole"},
+    {PATH_STATE, "{'user':'a','op':'delete','key':'k','role':'r'}",
+     "role needs epoch"},
+    {PATH_SEND, "{'user':'a','data':1,'role':'r','to':'backup'}",
+     "role means its holder"},
+    {PATH_SESSIONS, "{'user':'a','op':'open','role':'r','slots':1}",
+     "role takes no slots"},
+    {PATH_SESSIONS, "{'op':'open','room':'a'}",
+     "open takes no room without role"},
     {PATH_SESSIONS, "{'op':'open','user':'a','ttl_ms':30}",
      "ttl_ms: expected 1000 to 600000"},
     {PATH_SESSIONS, "{'op':'open','user':'a','priority':101}",
