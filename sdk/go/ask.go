@@ -15,7 +15,7 @@ const operatorWait = 30 * time.Second
 type Scope struct{ User, Device, Room string }
 
 // Apps write a Scope without field names, so it can't get more fields. Instead,
-// Device holds a kind, a number and a pool, parted by a byte that no name has.
+// Device holds a kind and its two parameters, parted by a byte that no name has.
 const scopeMark = "\x00"
 
 // PartitionScope names a partition for Leader, Verify and Demote. Its Device is opaque.
@@ -28,9 +28,20 @@ func SlotScope(group, pool string, slot int) Scope {
 	return Scope{User: group, Device: fmt.Sprint("slot", scopeMark, slot, scopeMark, pool)}
 }
 
+// RoleScope names a role of a user, room or device, also for Handoff.
+func RoleScope(of Scope, role string) Scope {
+	of.Device = "role" + scopeMark + of.Device + scopeMark + role
+	return of
+}
+
 func (s Scope) fields() fields {
 	body := fields{}.with(fields{"user": s.User, "room": s.Room})
-	if p := strings.SplitN(s.Device, scopeMark, 3); len(p) == 3 && (p[0] == "partition" || p[0] == "slot") {
+	p := strings.SplitN(s.Device, scopeMark, 3)
+	if len(p) == 3 && p[0] == "role" {
+		body["role"] = p[2] // also an empty name, which must not mean the group's baton
+		return body.with(fields{"device": p[1]})
+	}
+	if len(p) == 3 && (p[0] == "partition" || p[0] == "slot") {
 		return body.with(fields{p[0]: json.Number(p[1]), "pool": p[2]})
 	}
 	return body.with(fields{"device": s.Device})
@@ -100,10 +111,21 @@ type Device struct {
 	Features     []string       `json:"features"`
 }
 
+// HeldRole is a named role with its holder.
+type HeldRole struct {
+	Role   string `json:"role"`
+	Scope  string `json:"scope"` // group or device
+	User   string `json:"user"`  // only in a room
+	Device string `json:"device"`
+	Tab    string `json:"tab"`
+	Epoch  uint64 `json:"epoch"`
+}
+
 // Presence is Stale while no majority answers.
 type Presence struct {
-	Devices []Device `json:"devices"`
-	Stale   bool     `json:"stale"`
+	Devices []Device   `json:"devices"`
+	Stale   bool       `json:"stale"`
+	Roles   []HeldRole `json:"roles"`
 }
 
 // Presence returns who is online.
@@ -122,6 +144,8 @@ type Message struct {
 	Room string
 	// To is "leader" or "backup". The cluster doesn't keep such a message.
 	To string
+	// Role addresses the holder of the group's role, or of Device's, likewise.
+	Role string
 	// Data is sent as JSON, or a []byte as it is.
 	Data          any
 	Kind, Urgency string
@@ -145,7 +169,7 @@ func (o Order) stamp(body fields) fields {
 
 func (m Message) fields() fields {
 	body := m.stamp(Scope{User: m.User, Device: m.Device, Room: m.Room}.fields()).carrying("data", m.Data)
-	return body.with(fields{"tab": m.Tab, "to": m.To, "kind": m.Kind, "urgency": m.Urgency})
+	return body.with(fields{"tab": m.Tab, "to": m.To, "role": m.Role, "kind": m.Kind, "urgency": m.Urgency})
 }
 
 // Sent confirms a message. Correlation is its id in pages.
@@ -282,11 +306,11 @@ func (c *Client) versions(ctx context.Context, body fields) ([]Version, error) {
 type WriteOptions struct {
 	// IfRevision must be the key's revision, or 0 for an absent key.
 	IfRevision *uint64
-	// Epoch must be that of the user's leader, or of the holder of Partition or Slot.
+	// Epoch must be that of the user's leader, or of the holder of Role, Partition or Slot.
 	Epoch           uint64
 	Partition, Slot *int
-	Pool            string
-	// Term replaces these four by those of a term in the same group.
+	Pool, Role      string
+	// Term replaces these five by those of a term in the same group.
 	Term *Term
 	// TTL lets the key expire.
 	TTL time.Duration
@@ -298,13 +322,13 @@ type WriteOptions struct {
 func (c *Client) write(ctx context.Context, body fields, o WriteOptions) (uint64, error) {
 	if o.Term != nil {
 		s := o.Term.scope()
-		if body["user"] != s.User {
-			return 0, fmt.Errorf("baton: a term of %q fences only the state of that group", s.User)
+		if own := s.fields(); body["user"] != own["user"] || body["room"] != own["room"] {
+			return 0, fmt.Errorf("baton: a term of %q fences only the state of that group", o.Term.session.group)
 		}
-		o.Epoch, o.Partition, o.Slot, o.Pool = o.Term.Epoch, nil, nil, ""
+		o.Epoch, o.Partition, o.Slot, o.Pool, o.Role = o.Term.Epoch, nil, nil, "", ""
 		body.with(s.fields())
 	}
-	body.with(fields{"partition": o.Partition, "slot": o.Slot, "pool": o.Pool})
+	body.with(fields{"partition": o.Partition, "slot": o.Slot, "pool": o.Pool, "role": o.Role})
 	body.with(fields{"if_revision": o.IfRevision, "epoch": o.Epoch, "leader_only": o.LeaderOnly})
 	body.with(fields{"ttl_ms": o.TTL.Milliseconds()})
 	answer, err := ask[Version](ctx, c, statePath, o.stamp(body), 0)

@@ -27,6 +27,8 @@ type LeadOptions struct {
 	// Priority, from -100 to 100, and Features count towards its score.
 	Priority int
 	Features []string
+	// Role contends for that role instead of the group's baton, also with pages.
+	Role string
 	// Slots lets this many workers lead at once, each in a slot of Pool.
 	Slots int
 	Pool  string
@@ -36,6 +38,8 @@ type LeadOptions struct {
 	// StopTimeout is how long a hand-off waits for the work to return: up to a
 	// day. Default: 5 min.
 	StopTimeout time.Duration
+
+	inRoom bool // the group is a room
 }
 
 // Lead waits until this worker leads the group, and calls work for one term.
@@ -78,12 +82,16 @@ type candidate struct {
 func (c *Client) newCandidate(group string, o LeadOptions, waiting *waitLimit) (*candidate, error) {
 	s, err := c.newSession(group, o.TTL, o.StopTimeout, fields{
 		"device": o.Device, "priority": o.Priority, "features": o.Features,
-		"slots": o.Slots, "pool": o.Pool,
+		"slots": o.Slots, "pool": o.Pool, "role": o.Role,
 	})
 	if err != nil {
 		return nil, err
 	}
-	s.slots, s.pool = o.Slots, o.Pool
+	s.slots, s.pool, s.roleName, s.inRoom = o.Slots, o.Pool, o.Role, o.inRoom
+	if o.inRoom {
+		delete(s.opening, "user")
+		s.opening["room"] = group
+	}
 	s.defaults["try"] = waiting.tries // without it, an open that doesn't lead tells as much
 	if o.Device == "" && o.Slots == 0 {
 		s.opening["device"], s.defaults["in_order"] = processName(), true

@@ -30,7 +30,12 @@ func (c *Client) LeaderValue(ctx context.Context, group string) (Observation, er
 // changed. Of several quick changes, it may report only the last. Observe returns
 // when ctx ends, handle returns an error, or a relay refuses the request.
 func (c *Client) Observe(ctx context.Context, group string, handle func(Observation) error) error {
-	body := fields{"user": group, "value": true}
+	return c.ObserveScope(ctx, Scope{User: group}, handle)
+}
+
+// ObserveScope is Observe for any scope, such as a role.
+func (c *Client) ObserveScope(ctx context.Context, s Scope, handle func(Observation) error) error {
+	body := s.fields().with(fields{"value": true})
 	a := attempt{least: patience, deadline: never, expects: `"seen"`}
 	for r := c.newRoute(); ; {
 		var answer leaderWithValue

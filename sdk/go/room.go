@@ -44,6 +44,18 @@ func (r Room) Presence(ctx context.Context) (Presence, error) {
 	return r.client.presence(ctx, fields{"room": r.name})
 }
 
+// Lead is like Client.Lead, and needs a Role.
+func (r Room) Lead(ctx context.Context, o LeadOptions, work Work) error {
+	o.inRoom = true
+	return r.client.Lead(ctx, r.name, o, work)
+}
+
+// Elector is like Client.Elector, and needs a Role.
+func (r Room) Elector(o ElectorOptions) *Elector {
+	o.inRoom = true
+	return r.client.Elector(r.name, o)
+}
+
 // Forget erases the room.
 func (r Room) Forget(ctx context.Context) error {
 	_, err := ask[struct{}](ctx, r.client, "/v1/forget", fields{"room": r.name}, operatorWait)

@@ -35,6 +35,8 @@ func (r *role) state() Payload { return payloadOf(r.State, r.StateBase64) }
 type session struct {
 	*route
 	group, pool   string
+	roleName      string
+	inRoom        bool
 	slots         int
 	hasPartitions bool
 	// The fields of an open. The session also works without the defaults.

@@ -134,6 +134,10 @@ func (t *Term) scope() Scope {
 	switch s := t.session; {
 	case s.hasPartitions:
 		return PartitionScope(s.group, t.Partition)
+	case s.inRoom:
+		return RoleScope(Scope{Room: s.group}, s.roleName)
+	case s.roleName != "":
+		return RoleScope(Scope{User: s.group}, s.roleName)
 	case s.slots > 0:
 		return SlotScope(s.group, s.pool, t.Slot)
 	default:

@@ -13,7 +13,7 @@ import (
 // patience on top covers.
 const streamSilence = 5 * time.Second
 
-// Event is a change. Its Type tells which fields it has: leader, presence,
+// Event is a change. Its Type tells which fields it has: leader, role, presence,
 // state, false_claim, message, forgotten, reset or synced. Ignore other types.
 type Event struct {
 	Type         string `json:"type"`
@@ -21,6 +21,7 @@ type Event struct {
 	User         string `json:"user"`
 	Room         string `json:"room"`   // instead of User
 	Member       string `json:"member"` // in a room: the user of Device
+	Role         string `json:"role"`
 	Scope        string `json:"scope"`
 	Device       string `json:"device"`
 	Tab          string `json:"tab"`

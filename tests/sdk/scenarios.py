@@ -10,6 +10,7 @@ import electors
 import jobs_once
 import locks
 import partitions
+import roles
 import slow_work
 import values
 from crew import EXPIRY_S, SHORT_MS, let_pass, part, token, until
@@ -445,7 +446,8 @@ BUSY = (a_hundred_scopes, succession, slots, questions, state, signatures,
         slow_work.a_failing_partition, slow_work.another_count,
         values.values_of_others, values.states_at_their_size,
         values.deep_values, values.saved_secrets, jobs_once.once_with_progress,
-        jobs_once.once_in_local_time, slow_work.states_without_a_waiter)
+        jobs_once.once_in_local_time, slow_work.states_without_a_waiter,
+        roles.roles_of_a_user, roles.roles_of_a_room)
 WAITING = (a_short_pause, a_long_pause, a_killed_worker,
            partitions.lost_workers, partitions.restarts,
            partitions.a_pause_within_the_grace, partitions.epochs_that_return)
@@ -458,6 +460,6 @@ SLOW = (locks.a_silent_relay, slow_work.a_slow_worker, slow_work.a_slow_holder,
         electors.an_elector_that_is_cut_off, locks.limited_waits,
         locks.an_older_relay, slow_work.a_state_after_a_loss)
 ALL_SLOW = (electors.node_rules, jobs_once.once_in_all_languages,
-            slow_work.small_groups)
+            slow_work.small_groups, roles.roles_of_a_page)
 # An erasure resets each watch that resumes across it, so these come last.
 ERASING = (operators, rooms, partitions.an_erasure)

@@ -28,6 +28,7 @@ type order struct {
 	HoldMs                              int64 `json:"hold_ms"`
 	StopMs                              int64 `json:"stop_ms"`
 	CancelMs                            int64 `json:"cancel_ms"`
+	inRoom                              bool  // Group is a room
 	Returns, Fails                      bool
 	Args                                []any
 	Options                             struct {
@@ -40,7 +41,7 @@ type order struct {
 		Partition, Slot                             *int
 		Value                                       any
 		Keep, Skip, Retry, Repartition              bool
-		Name, Member, Key, Pool                     string
+		Name, Member, Key, Pool, Role               string
 		Slots, Priority, Weight, Attempts           int
 		Epoch, Sequence                             uint64
 		Device, To, Kind, ID, Writer, Prefix, After string
@@ -153,7 +154,7 @@ func (o order) leadOptions() baton.LeadOptions {
 	p := o.Options
 	options := baton.LeadOptions{
 		TTL: ms(p.TTLMs), StopTimeout: ms(p.StopTimeoutMs), Slots: p.Slots, Pool: p.Pool,
-		Priority: p.Priority, Device: p.Device, Features: p.Features,
+		Priority: p.Priority, Device: p.Device, Features: p.Features, Role: p.Role,
 	}
 	if p.WaitMs != nil {
 		options.Wait = ms(*p.WaitMs)
@@ -167,6 +168,9 @@ func (o order) lead(ctx context.Context) error {
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
 	ends.Store(o.N, func(any) { cancel() })
+	if o.inRoom {
+		return client.Room(o.Group).Lead(ctx, o.leadOptions(), o.work)
+	}
 	lead := client.Lead
 	if o.tries() {
 		lead = client.TryLead
@@ -212,10 +216,14 @@ func (o order) once(ctx context.Context) (any, error) {
 func (o order) elect(ctx context.Context) error {
 	ended := make(chan any, 1)
 	ends.Store(o.N, func(state any) { ended <- state })
-	elector := client.Elector(o.Group, baton.ElectorOptions{
+	options := baton.ElectorOptions{
 		LeadOptions: o.leadOptions(), Value: o.Options.Value, OnElected: o.work,
 		OnLost: func(reason error) { o.note("lost", record{"reason": described(reason)["status"]}) },
-	})
+	}
+	elector := client.Elector(o.Group, options)
+	if o.inRoom {
+		elector = client.Room(o.Group).Elector(options)
+	}
 	electors.Store(o.N, elector)
 	if err := elector.Start(ctx); err != nil {
 		return err
@@ -241,6 +249,9 @@ func (o order) useTerm(ctx context.Context) (any, error) {
 	case "verify":
 		return term.Verify(ctx)
 	case "set_state":
+		if o.inRoom {
+			return client.Room(o.Group).SetState(ctx, o.Key, taken(o.Value), baton.WriteOptions{Term: term})
+		}
 		return client.SetState(ctx, o.Group, o.Key, taken(o.Value), baton.WriteOptions{Term: term})
 	}
 	return nil, errors.New("no such method")
@@ -345,11 +356,14 @@ func (o order) call(ctx context.Context) (any, error) {
 		scope = baton.PartitionScope(user, *p.Partition)
 	} else if p.Slot != nil {
 		scope = baton.SlotScope(user, p.Pool, *p.Slot)
+	} else if p.Role != "" {
+		scope = baton.RoleScope(scope, p.Role)
 	}
 	once := baton.Order{ID: p.ID, Writer: p.Writer, Sequence: p.Sequence}
 	message := baton.Message{User: user, Device: p.Device, To: p.To, Kind: p.Kind, Data: taken(args[1]), Order: once}
 	write := baton.WriteOptions{IfRevision: p.IfRevision, Epoch: p.Epoch, TTL: ms(p.TTLMs), LeaderOnly: p.LeaderOnly, Order: once}
 	write.Partition, write.Slot, write.Pool = p.Partition, p.Slot, p.Pool
+	message.Role, write.Role = p.Role, p.Role
 	switch o.Name {
 	case "jobs":
 		return client.Jobs(ctx, user)
@@ -438,10 +452,14 @@ func (o order) obey(ctx context.Context) (any, error) {
 		elector, started := electors.Load(o.Of)
 		return started && elector.(*baton.Elector).IsLeader(), nil
 	case "observe":
-		return nil, client.Observe(ctx, o.Group, func(leader baton.Observation) error {
+		handle := func(leader baton.Observation) error {
 			o.note("observed", shownLeader(leader))
 			return nil
-		})
+		}
+		if o.Options.Role != "" {
+			return nil, client.ObserveScope(ctx, baton.RoleScope(baton.Scope{User: o.Group}, o.Options.Role), handle)
+		}
+		return nil, client.Observe(ctx, o.Group, handle)
 	case "term":
 		return o.useTerm(ctx)
 	case "rules":
@@ -519,9 +537,17 @@ func main() {
 		log.Fatal(err)
 	}
 	for orders := json.NewDecoder(os.Stdin); ; {
-		var o order
-		if err := orders.Decode(&o); err != nil {
+		var said struct {
+			order
+			Group any
+		}
+		if err := orders.Decode(&said); err != nil {
 			log.Fatal(err)
+		}
+		o := said.order
+		o.Group, _ = said.Group.(string)
+		if room, ok := said.Group.(record); ok {
+			o.Group, o.inRoom = room["room"].(string), true
 		}
 		go func() {
 			if value, err := o.obey(context.Background()); err != nil {

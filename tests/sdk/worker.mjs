@@ -155,8 +155,8 @@ const orders = {
       : term[name](value);
   },
   leading: ({ of }) => electors.get(of).elector.isLeader,
-  async observe({ n, group }) {
-    for await (const { epoch, value } of baton.observe(group)) {
+  async observe({ n, group, options }) {
+    for await (const { epoch, value } of baton.observe(group, options)) {
       note("observed", n, { epoch, value });
     }
   },

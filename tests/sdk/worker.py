@@ -288,7 +288,7 @@ def obey(client, order):
         elif order['do'] == 'term':
             found['value'] = use_term(client, order)
         elif order['do'] == 'observe':
-            for leader in client.observe(order['group']):
+            for leader in client.observe(order['group'], **order['options']):
                 observed(order, leader)
         elif order['do'] == 'copy':
             old = client.get_state(order['group'], order['key'])
@@ -354,7 +354,8 @@ async def obey_async(client, order):
         elif order['do'] == 'term':
             found['value'] = await use_term(client, order)
         elif order['do'] == 'observe':
-            async for leader in client.observe(order['group']):
+            async for leader in client.observe(order['group'],
+                                               **order['options']):
                 observed(order, leader)
         elif order['do'] == 'copy':
             old = await client.get_state(order['group'], order['key'])

@@ -45,6 +45,7 @@ ms.
     stop_timeout_ms                 lead, once, elect, share
     key, every_ms, attempts, skip   once
     value                           elect: to publish. `leader`: true reads it
+    role                            lead, elect, observe, and calls
     retry, repartition              share
     partition, slot, pool           verify, leader, demote, set_state and
                                     delete_state

@@ -2,6 +2,7 @@ import { randomUUID } from "node:crypto";
 
 import { BackgroundElector } from "./elector.js";
 import { BatonError, TermEnded } from "./errors.js";
+import { fieldOf, type Group, type Room } from "./group.js";
 import { lead } from "./lead.js";
 import { observe } from "./observe.js";
 import { Once } from "./once.js";
@@ -22,14 +23,6 @@ const WAIT_MS: Record<string, number | undefined> = {
   forget: 30_000,
 };
 
-/** Stands for a room where a method takes a user's name. */
-export class Room {
-  constructor(readonly name: string) {}
-}
-
-/** A user's name, or a room. */
-export type Group = string | Room;
-
 /**
  * Talks to the relays of one namespace. It repeats a failed request at the next
  * relay, and gives each write an id, so that the write takes effect once. An
@@ -48,11 +41,11 @@ export class Baton {
    * Returns or throws what `work` does. After `waitMs`, it throws a `HeldError`.
    */
   async lead<T, State = unknown>(
-    group: string,
+    group: Group,
     work: t.Work<State, T | Promise<T>>,
     options: t.LeadOptions = {},
   ): Promise<T> {
-    const job = { ...options, user: group, work: work as t.Work };
+    const job = { ...options, ...fieldOf(group), work: work as t.Work };
     return (await lead(this.#relays, job)) as T;
   }
 
@@ -77,7 +70,7 @@ export class Baton {
 
   /** Returns an elector, which contends in the background once you start it. */
   elector<State = unknown>(
-    group: string,
+    group: Group,
     options: t.ElectorOptions<State> = {},
   ) {
     const untyped = options as t.ElectorOptions;
@@ -132,7 +125,7 @@ export class Baton {
   }
 
   /** Takes up to 1,000 users, and keeps their order. */
-  leaders(users: readonly string[], options?: t.ReadOptions) {
+  leaders(users: readonly string[], options?: t.ReadOptions & t.RoleOptions) {
     return this.#ask<t.Leader[]>("leader", { ...options, users }, "leaders");
   }
 
@@ -275,8 +268,8 @@ export class Baton {
     group: Group,
     options: t.MoveOptions & t.PartOptions & Fields,
   ) {
-    const { device, partition, slot, pool, signal } = options;
-    const scope = { device, partition, slot, pool, signal };
+    const { device, partition, slot, pool, role, signal } = options;
+    const scope = { device, partition, slot, pool, role, signal };
     const epoch = options.epoch ?? (await this.leader(group, scope)).epoch;
     if (!epoch) {
       throw new BatonError("NOT_FOUND", "this scope has no holder", 404);
@@ -299,9 +292,6 @@ export class Baton {
 
 type Call = Fields & t.Abortable & { waitMs?: number };
 
-const fieldOf = (group: Group) =>
-  group instanceof Room ? { room: group.name } : { user: group };
-
 /** Replaces the option `term` by its scope and epoch. */
 function fenced(group: Group, options?: t.DeleteOptions): t.Order {
   const { term, ...others } = options ?? {};
@@ -313,7 +303,8 @@ function fenced(group: Group, options?: t.DeleteOptions): t.Order {
     throw new BatonError("STALE_EPOCH", "the option term has no term", 409);
   }
   const { fence } = term as HeldTerm;
-  if (fence?.user !== group) {
+  const { user, room } = fieldOf(group);
+  if (!fence || fence.user !== user || fence.room !== room) {
     throw new TypeError("expected a term of the group that has the key");
   }
   return { ...others, ...fence };

@@ -1,5 +1,6 @@
 import { Backoff } from "./backoff.js";
 import { TermEnded } from "./errors.js";
+import { describeScope, fieldOf, type Group } from "./group.js";
 import { lead } from "./lead.js";
 import type { Relays } from "./relays.js";
 import { checkTimes } from "./session.js";
@@ -9,7 +10,7 @@ import type { Elector, ElectorOptions, Term } from "./types.js";
 /** Calls `lead` again and again, from `start` to `stop`. */
 export class BackgroundElector implements Elector {
   readonly #relays: Relays;
-  readonly #group: string;
+  readonly #group: Group;
   readonly #options: ElectorOptions;
   /** Only from `start` to `stop`. */
   #stopping?: AbortController;
@@ -17,7 +18,7 @@ export class BackgroundElector implements Elector {
   #term?: Term;
   readonly #onAbort = () => void this.stop();
 
-  constructor(relays: Relays, group: string, options: ElectorOptions) {
+  constructor(relays: Relays, group: Group, options: ElectorOptions) {
     checkTimes(options);
     this.#relays = relays;
     this.#group = group;
@@ -57,14 +58,17 @@ export class BackgroundElector implements Elector {
       }
       await this.#serve(term, { onElected, onLost });
     };
-    const job = { ...options, user: this.#group, work, signal };
+    const job = { ...options, ...fieldOf(this.#group), work, signal };
     const backoff = new Backoff();
     while (!signal.aborted) {
       try {
         await lead(this.#relays, job);
       } catch (error) {
         if (error !== signal.reason) {
-          this.#relays.reportFailure(`the elector of ${this.#group}`, error);
+          this.#relays.reportFailure(
+            `the elector of ${describeScope(job)}`,
+            error,
+          );
           backoff.failed();
           await backoff.pause(signal);
         }

@@ -1,5 +1,6 @@
-export { Baton, type Group, Room } from "./client.js";
+export { Baton } from "./client.js";
 export { BatonError, HeldError, TermEnded } from "./errors.js";
+export { type Group, Room } from "./group.js";
 export {
   checkWebhook,
   type Claims,

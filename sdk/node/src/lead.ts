@@ -1,6 +1,7 @@
 // A candidate is a session with one part, which ends with its first term.
 import { now } from "./clock.js";
 import { HeldError, TermEnded } from "./errors.js";
+import { describeScope } from "./group.js";
 import { WaitLimit } from "./limit.js";
 import type { Relays } from "./relays.js";
 import { type Job, processName, type Role, Session } from "./session.js";
@@ -49,8 +50,8 @@ class Candidate extends Session {
   }
 
   scopeOf({ slot }: Term): Fields {
-    const { user, slots, pool } = this.opening;
-    return slots ? { user, slot, pool } : { user };
+    const { user, room, role, slots, pool } = this.opening;
+    return slots ? { user, slot, pool } : { user, room, role };
   }
 
   override get isWorking(): boolean {
@@ -97,7 +98,9 @@ class Candidate extends Session {
       return;
     }
     if (!doubt) {
-      throw new HeldError(`another worker holds ${this.opening.user}`);
+      throw new HeldError(
+        `another worker holds ${describeScope(this.opening)}`,
+      );
     }
     this.#limit.failed(doubt);
   }

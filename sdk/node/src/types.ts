@@ -43,6 +43,8 @@ export interface LeadOptions extends WorkOptions {
   /** -100 to 100. Like `features`, it counts towards the worker's score. */
   priority?: number;
   features?: readonly string[];
+  /** Contends for this role, also with pages. A room needs one. */
+  role?: string;
   /** Lets this many workers lead at once, each in a slot of `pool`. */
   slots?: number;
   pool?: string;
@@ -164,8 +166,13 @@ export interface ScopeOptions extends Abortable {
   device?: string;
 }
 
-/** Chooses a partition, or a slot of a pool, instead of the group's baton. */
-export interface PartOptions {
+/** Chooses a named role of the user or room, or with `device` of that device. */
+export interface RoleOptions {
+  role?: string;
+}
+
+/** Chooses a role, a partition, or a slot of a pool, instead of the group's baton. */
+export interface PartOptions extends RoleOptions {
   partition?: number;
   slot?: number;
   pool?: string;
@@ -198,6 +205,7 @@ export interface Leader<Value = unknown> {
   /** One of these two names the group. */
   user?: string;
   room?: string;
+  role?: string;
   holder: (Tab & Member) | null;
   backup: (Tab & Member) | null;
   /** 0 without a holder. */
@@ -224,8 +232,18 @@ export interface Device extends Member {
   features: string[];
 }
 
+export interface HeldRole extends Member {
+  role: string;
+  scope: "group" | "device";
+  device: string;
+  tab: string;
+  epoch: number;
+}
+
 export interface Presence {
   devices: Device[];
+  /** Older relays don't list them. */
+  roles?: HeldRole[];
   /** True while no majority answers. */
   stale: boolean;
 }
@@ -238,7 +256,7 @@ export interface Order extends Abortable {
   sequence?: number;
 }
 
-export interface SendOptions extends Order {
+export interface SendOptions extends Order, RoleOptions {
   /** In a room: only this user's devices. */
   user?: string;
   device?: string;
@@ -268,9 +286,9 @@ export interface Sent {
 export interface DeleteOptions extends Order, PartOptions {
   /** Must be the key's revision, or 0 for an absent key. */
   ifRevision?: number;
-  /** Must be that of the user's leader, or of the partition or slot. */
+  /** Must be that of the user's leader, or of the role, partition or slot. */
   epoch?: number;
-  /** Stands for its epoch, partition and slot. With `undefined`, the write fails. */
+  /** Stands for its epoch and scope. With `undefined`, the write fails. */
   term?: Term;
 }
 
@@ -298,7 +316,7 @@ export interface MemberOptions extends Order {
   ttlMs?: number;
 }
 
-export interface MoveOptions extends ScopeOptions {
+export interface MoveOptions extends ScopeOptions, RoleOptions {
   /** Names the holder that loses its baton. Default: the current one. */
   epoch?: number;
 }
@@ -307,7 +325,7 @@ export interface WatchOptions extends Abortable {
   users?: readonly string[];
   rooms?: readonly string[];
   types?: readonly (
-    "leader" | "presence" | "state" | "false_claim" | "message"
+    "leader" | "presence" | "state" | "false_claim" | "message" | "role"
   )[];
   /** The `id` of the last event of a watch with the same options. */
   after?: string;
@@ -341,6 +359,7 @@ interface KeptBy {
 /** Later relays may send further types. */
 export type Change =
   | (OfScope & { type: "leader"; session: number; partition?: number })
+  | (OfScope & { type: "role"; role: string; session: number })
   | (OfScope & { type: "false_claim"; currentEpoch: number })
   | (OfGroup &
       Tab & {

@@ -22,7 +22,7 @@ from ._term import AsyncTerm
 from ._time import milliseconds, now, within
 from ._tokens import Token
 from ._types import (BatonError, Consistency, Event, Fields, Group, Job, Leader,
-                     Presence, Reason, Right, Room, Sent, Version)
+                     Presence, Reason, Right, Room, Sent, Version, named)
 
 # How long a relay may work on these calls before it answers.
 PRESENCE = 5.0
@@ -39,17 +39,14 @@ def _new_id() -> str:
     return secrets.token_hex(16)
 
 
-def _named(group: Group) -> Fields:
-    return {'room': group.name} if isinstance(group, Room) else {'user': group}
-
-
 def _fenced(group: Group, term: AsyncTerm | None, **fence: Any) -> Fields:
     """Names the group, and the scope whose epoch a write depends on."""
     if term is None:
-        return dict(fence, **_named(group))
+        return dict(fence, **named(group))
     if any(one is not None for one in fence.values()):
-        raise ValueError('term takes the place of epoch, partition and slot')
-    if term._link.scope['user'] != group:
+        raise ValueError(
+            'term takes the place of epoch, role, partition and slot')
+    if not named(group).items() <= term._link.scope.items():
         raise ValueError('a term fences only the keys of its own group')
     return dict(term._link.scope, epoch=term.epoch)
 
@@ -87,11 +84,12 @@ class AsyncClient:
         """Closes the idle connections."""
         self._relays.close_idle()
 
-    def lead(self, group: str, *, ttl: float = 8, device: str | None = None,
+    def lead(self, group: Group, *, ttl: float = 8, device: str | None = None,
              priority: int | None = None, features: Sequence[str] | None = None,
              slots: int | None = None, pool: str | None = None,
              timeout: float | None = None,
-             stop_timeout: float | None = None) -> Candidate:
+             stop_timeout: float | None = None,
+             role: str | None = None) -> Candidate:
         """A context manager that waits until this worker leads, and runs its
         block for one term. When the block ends, the successor leads at once,
         and gets term.state. With asyncio, the term's end cancels the block,
@@ -103,12 +101,15 @@ class AsyncClient:
         that many workers of `pool` lead at once. A hand-off waits up to
         `stop_timeout` for the block's end: by default, five minutes.
 
+        With `role`, it contends for that role instead of the group's baton,
+        also with pages. A room needs one.
+
         `timeout` limits only the wait, and 0 tries. Then it raises HeldError if
         another has the baton, or else a BatonError with the status UNAVAILABLE.
         Both are TimeoutErrors."""
         return Candidate(self._relays, group, ttl, timeout, device=device,
                          priority=priority, features=features, slots=slots,
-                         pool=pool, stop_timeout=stop_timeout)
+                         pool=pool, role=role, stop_timeout=stop_timeout)
 
     def once(self, job: str, *, key: Key | None = None,
              every: float | datetime.timedelta | None = None,
@@ -135,20 +136,21 @@ class AsyncClient:
         """Returns all jobs or one, each with its last runs, newest first."""
         return list((await self._ask('jobs', op='list', job=job))['jobs'])
 
-    def elector(self, group: str, *, value: Any = None,
+    def elector(self, group: Group, *, value: Any = None,
                 on_elected: Callable[[AsyncTerm], object] | None = None,
                 on_lost: Callable[[Reason], object] | None = None,
                 ttl: float = 8, device: str | None = None,
                 priority: int | None = None,
                 features: Sequence[str] | None = None,
                 slots: int | None = None, pool: str | None = None,
-                stop_timeout: float | None = None) -> AsyncElector:
+                stop_timeout: float | None = None,
+                role: str | None = None) -> AsyncElector:
         """Returns an elector that contends in a task. The callbacks may be
         `async`, and the term's end cancels `on_elected`. Client.elector()
         explains the rest."""
         return AsyncElector(lambda: self.lead(
             group, ttl=ttl, device=device, priority=priority, features=features,
-            slots=slots, pool=pool, stop_timeout=stop_timeout),
+            slots=slots, pool=pool, role=role, stop_timeout=stop_timeout),
             value, on_elected, on_lost)
 
     async def lead_partitions(
@@ -196,7 +198,8 @@ class AsyncClient:
             except BatonError as error:
                 await route.retry(error)
 
-    async def observe(self, user: Group) -> AsyncGenerator[Leader, None]:
+    async def observe(self, user: Group, *,
+                      role: str | None = None) -> AsyncGenerator[Leader, None]:
         """Yields the leader with its `value`: at once, and whenever the holder,
         the epoch or the value has changed. A slow reader gets the newest."""
         route, seen = Route(self._relays), None
@@ -204,7 +207,7 @@ class AsyncClient:
             wait, sent = OBSERVE if seen else 0, now()
             try:
                 answer = await route.post('/v1/leader', dict(
-                    _named(user), value=True, seen=seen,
+                    named(user), role=role, value=True, seen=seen,
                     wait_ms=milliseconds(wait) or None),
                     wait=wait, deadline=math.inf, expects=b'"seen"')
             except BatonError as error:
@@ -220,73 +223,79 @@ class AsyncClient:
                      consistency: Consistency | None = None,
                      value: bool = False, partition: int | None = None,
                      slot: int | None = None,
-                     pool: str | None = None) -> Leader:
+                     pool: str | None = None,
+                     role: str | None = None) -> Leader:
         """Without a holder, the epoch is 0. With `value`, the answer has the
         value that the holder has published, if any."""
         asked: Fields = {'value': True} if value else {}
         return cast(Leader, await self._ask(
-            'leader', **_named(user), **asked, device=device,
+            'leader', **named(user), **asked, device=device, role=role,
             consistency=consistency, partition=partition, slot=slot, pool=pool))
 
     async def leaders(self, users: Sequence[str], *,
-                      consistency: Consistency | None = None) -> list[Leader]:
+                      consistency: Consistency | None = None,
+                      role: str | None = None) -> list[Leader]:
         """Takes up to 1,000 users, and keeps their order."""
-        answer = await self._ask('leader', users=users, consistency=consistency)
+        answer = await self._ask('leader', users=users, role=role,
+                                 consistency=consistency)
         return list(answer['leaders'])
 
     async def verify(self, user: Group, epoch: int, *,
                      device: str | None = None, partition: int | None = None,
-                     slot: int | None = None, pool: str | None = None) -> bool:
+                     slot: int | None = None, pool: str | None = None,
+                     role: str | None = None) -> bool:
         """True if the scope is led under this epoch now."""
-        answer = await self._ask('verify', **_named(user), epoch=epoch,
+        answer = await self._ask('verify', **named(user), epoch=epoch,
                                  device=device, partition=partition, slot=slot,
-                                 pool=pool)
+                                 pool=pool, role=role)
         return bool(answer['valid'])
 
     async def presence(self, user: Group) -> Presence:
-        """Returns the devices that are online."""
+        """Returns the devices that are online, and the held roles."""
         return cast(Presence, await self._ask('presence', PRESENCE,
-                                              **_named(user)))
+                                              **named(user)))
 
     async def send(self, user: Group, data: Any, *, device: str | None = None,
                    tab: str | None = None, member: str | None = None,
                    to: Literal['leader', 'backup'] | None = None,
                    kind: str | None = None, urgency: str | None = None,
                    id: str | None = None, writer: str | None = None,
-                   sequence: int | None = None) -> Sent:
+                   sequence: int | None = None,
+                   role: str | None = None) -> Sent:
         """Sends JSON or bytes: by default, to all of the group's devices.
         In a room, `member` chooses those of one user."""
-        whom: Fields = {'user': member, **_named(user)}
+        whom: Fields = {'user': member, **named(user)}
         return cast(Sent, await self._ask(
             'send', **whom, data=data, device=device, tab=tab, to=to, kind=kind,
-            urgency=urgency, id=id or _new_id(), writer=writer,
+            role=role, urgency=urgency, id=id or _new_id(), writer=writer,
             sequence=sequence))
 
     async def request(self, user: Group, data: Any, *, wait: float = 10,
                       device: str | None = None, tab: str | None = None,
                       to: Literal['leader', 'backup'] | None = None,
-                      kind: str | None = None, id: str | None = None) -> Any:
+                      kind: str | None = None, id: str | None = None,
+                      role: str | None = None) -> Any:
         """Returns a page's answer: by default, the leader's."""
         answer = await self._ask(
-            'send', wait, **_named(user), data=data, device=device, tab=tab,
-            to=to or (None if device else 'leader'), kind=kind,
+            'send', wait, **named(user), data=data, device=device, tab=tab,
+            to=to or (None if device else 'leader'), role=role, kind=kind,
             id=id or _new_id(), wait_ms=milliseconds(wait))
         return answer.get('data')
 
     async def get_state(self, user: Group, key: str) -> Version | None:
         """Returns None for an absent key."""
-        answer = await self._ask('state', op='get', **_named(user), key=key)
+        answer = await self._ask('state', op='get', **named(user), key=key)
         return cast(Version, answer) if answer['revision'] else None
 
     async def list_state(self, user: Group, prefix: str = '') -> list[Version]:
         """Returns the group's keys, newest first."""
-        answer = await self._ask('state', op='list', **_named(user),
+        answer = await self._ask('state', op='list', **named(user),
                                  prefix=prefix or None)
         return list(answer['keys'])
 
     async def state_versions(self, user: Group, key: str) -> list[Version]:
         """Returns the kept versions of a key, newest first."""
-        answer = await self._ask('state', op='versions', **_named(user),
+        answer = await self._ask('state', op='versions', **named(user),
                                  key=key)
         return list(answer['versions'])
 
@@ -299,11 +308,12 @@ class AsyncClient:
                         term: AsyncTerm | None = None,
                         partition: int | None = None,
                         slot: int | None = None,
-                        pool: str | None = None) -> int:
+                        pool: str | None = None,
+                        role: str | None = None) -> int:
         """Writes JSON or bytes, and returns the revision. With `term`, it
         writes only while that term's epoch leads."""
         fence = _fenced(user, term, epoch=epoch, partition=partition, slot=slot,
-                        pool=pool)
+                        pool=pool, role=role)
         answer = await self._ask(
             'state', op='set', **fence, key=key, value=value,
             if_revision=if_revision, ttl_ms=milliseconds(ttl),
@@ -319,33 +329,37 @@ class AsyncClient:
                            term: AsyncTerm | None = None,
                            partition: int | None = None,
                            slot: int | None = None,
-                           pool: str | None = None) -> int:
+                           pool: str | None = None,
+                           role: str | None = None) -> int:
         """Returns the revision of the deletion, or 0 if the key was absent."""
         fence = _fenced(user, term, epoch=epoch, partition=partition, slot=slot,
-                        pool=pool)
+                        pool=pool, role=role)
         answer = await self._ask(
             'state', op='delete', **fence, key=key, if_revision=if_revision,
             id=id or _new_id(), writer=writer, sequence=sequence)
         return int(answer['revision'])
 
     async def handoff(self, user: Group, *, device: str | None = None,
-                      epoch: int | None = None, to: int | None = None) -> int:
+                      epoch: int | None = None, to: int | None = None,
+                      role: str | None = None) -> int:
         """Asks the holder to hand over, to a session or the backup. Returns
         the new epoch."""
-        return await self._move('handoff', user, {'device': device}, epoch,
-                                to=to)
+        scope = dict(device=device, role=role)
+        return await self._move('handoff', user, scope, epoch, to=to)
 
     async def demote(self, user: Group, reason: str, *,
                      device: str | None = None,
                      epoch: int | None = None, partition: int | None = None,
-                     slot: int | None = None, pool: str | None = None) -> int:
+                     slot: int | None = None, pool: str | None = None,
+                     role: str | None = None) -> int:
         """Takes the baton away without asking. Returns the new epoch."""
-        scope = dict(device=device, partition=partition, slot=slot, pool=pool)
+        scope = dict(device=device, partition=partition, slot=slot, pool=pool,
+                     role=role)
         return await self._move('demote', user, scope, epoch, reason=reason)
 
     async def forget(self, user: Group) -> None:
         """Erases a user or a room."""
-        await self._ask('forget', OPERATOR, **_named(user))
+        await self._ask('forget', OPERATOR, **named(user))
 
     async def admit(self, room: Room, user: str, rights: Sequence[Right], *,
                     ttl: float | None = None, id: str | None = None,
@@ -379,7 +393,7 @@ class AsyncClient:
             epoch = (await self.leader(user, **scope))['epoch']
         if not epoch:
             raise BatonError('NOT_FOUND', 'this scope has no holder', 404)
-        answer = await self._ask(verb, OPERATOR, **_named(user), **scope,
+        answer = await self._ask(verb, OPERATOR, **named(user), **scope,
                                  epoch=epoch, **more)
         return int(answer['epoch'])
 

@@ -14,7 +14,7 @@ from ._session import EXPECTED, Part, Session, process_name
 from ._term import PATH, AsyncTerm
 from ._time import milliseconds, now, start
 from ._turn import Turn
-from ._types import BatonError, Fields, HeldError, Unreachable
+from ._types import BatonError, Fields, Group, HeldError, Unreachable
 
 T = TypeVar('T', bound=AsyncTerm)
 
@@ -33,7 +33,7 @@ class Candidate(Session, Turn[AsyncTerm]):
     exit_wait = _exit.BRIEF
     _moved = False  # another may have led, so the term's state is outdated
 
-    def __init__(self, relays: Relays, group: str, ttl: float,
+    def __init__(self, relays: Relays, group: Group, ttl: float,
                  timeout: float | None, **more: Any) -> None:
         super().__init__(relays, group, ttl, **more)
         if more.get('device') is None and not more.get('slots'):
@@ -61,7 +61,8 @@ class Candidate(Session, Turn[AsyncTerm]):
         term = kind(self._last['epoch'], self._last.get('state'), self._until(),
                     slot=slot)
         term._linked = (self._link(slot=slot, pool=self._opening['pool'])
-                        if self._opening.get('slots') else self._link())
+                        if self._opening.get('slots')
+                        else self._link(role=self._opening.get('role')))
         self._term: AsyncTerm = term
         self.part = self._parts[0] = Part(slot, term.epoch, term=term)
         self._start_keeping(self.part)

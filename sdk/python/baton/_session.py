@@ -16,7 +16,7 @@ from ._relays import Relays
 from ._route import Route, code_of, passes
 from ._term import PATH, AsyncTerm, Link, is_empty
 from ._time import Backoff, milliseconds, now
-from ._types import BatonError, Fields, Reason
+from ._types import BatonError, Fields, Group, Reason, Room, named
 
 T = TypeVar('T')
 
@@ -72,14 +72,16 @@ class Part:
 
 
 class Session:
-    def __init__(self, relays: Relays, group: str, ttl: float,
+    def __init__(self, relays: Relays, group: Group, ttl: float,
                  stop_timeout: float | None, **more: Any) -> None:
         if not 1 <= ttl <= 240:
             raise ValueError(f'expected a ttl of 1 to 240 seconds, not {ttl}')
         if stop_timeout is not None and not 0 <= stop_timeout <= 86400:
             raise ValueError('expected a stop_timeout of 0 to 86,400 seconds, '
                              f'not {stop_timeout}')
-        self.group, self.stop_timeout = group, stop_timeout
+        self.group = group.name if isinstance(group, Room) else group
+        self.stop_timeout = stop_timeout
+        self._named = named(group)
         # The session's TTL is a quarter longer than the caller's, and a renewal
         # waits for a tenth of it. So the right never falls below the caller's.
         self._ttl = ttl * 1.25
@@ -87,7 +89,7 @@ class Session:
         self._pause = min(self._wait, 1)
         self._patience = min(self._wait + 0.5, PATIENCE)
         self._opening = dict(
-            more, op='open', user=group, id=secrets.token_hex(16),
+            more, op='open', **self._named, id=secrets.token_hex(16),
             ttl_ms=milliseconds(self._ttl), long_right=True,
             stop_ms=milliseconds(stop_timeout) or None)
         # Further fields of the opening, which the session can do without.
@@ -116,7 +118,7 @@ class Session:
 
     def _link(self, **scope: Any) -> Link:
         return Link(self._route, self._last['session'],
-                    dict(scope, user=self.group), self._sequence)
+                    dict(scope, **self._named), self._sequence)
 
     def _save(self, part: Part) -> Fields:
         """Without a state, it erases. Older relays and clusters refuse it."""

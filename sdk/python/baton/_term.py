@@ -24,7 +24,7 @@ class Link(NamedTuple):
     """A term's way to its session."""
     route: Route
     session: str
-    scope: Fields  # names the group, and the partition or slot
+    scope: Fields  # names the group, and the role, partition or slot
     sequence: Iterator[int]  # so that a late repeat undoes no later write
 
     async def call(self, path: str, **fields: Any) -> Any:

@@ -17,7 +17,7 @@ from ._lead import Candidate
 from ._once import Once
 from ._partitions import Worker
 from ._term import Run, Term
-from ._types import Reason
+from ._types import Group, Reason
 
 if TYPE_CHECKING:
     from typing_extensions import Concatenate, ParamSpec
@@ -89,14 +89,15 @@ class Client:
             future.cancel()
         self._close_idle()
 
-    def elector(self, group: str, *, value: Any = None,
+    def elector(self, group: Group, *, value: Any = None,
                 on_elected: Callable[[Term], object] | None = None,
                 on_lost: Callable[[Reason], object] | None = None,
                 ttl: float = 8, device: str | None = None,
                 priority: int | None = None,
                 features: Sequence[str] | None = None,
                 slots: int | None = None, pool: str | None = None,
-                stop_timeout: float | None = None) -> Elector:
+                stop_timeout: float | None = None,
+                role: str | None = None) -> Elector:
         """Returns an elector, which contends in a thread from its start() to
         its stop() or the process's exit. Each term begins by publishing
         `value`.
@@ -109,7 +110,7 @@ class Client:
             raise TypeError('an async callback needs AsyncClient.elector()')
         return Elector(lambda: self._client.lead(
             group, ttl=ttl, device=device, priority=priority, features=features,
-            slots=slots, pool=pool, stop_timeout=stop_timeout),
+            slots=slots, pool=pool, role=role, stop_timeout=stop_timeout),
             value, on_elected, on_lost)
 
     def lead_partitions(self, group: str, count: int,

@@ -20,6 +20,10 @@ class Room:
 Group = Union[str, Room]
 
 
+def named(group: Group) -> Fields:
+    return {'room': group.name} if isinstance(group, Room) else {'user': group}
+
+
 @dataclasses.dataclass(eq=False)
 class BatonError(Exception):
     """A relay's refusal, or the lack of an answer.
@@ -83,6 +87,7 @@ class Tab(_Member):
 class _Optional(TypedDict, total=False):
     user: str  # one of these two names the group
     room: str
+    role: str
     age_ms: int  # only stale answers have these two
     age_unknown: bool
     value: Any  # if it was asked for, and the holder has published one
@@ -108,7 +113,19 @@ class Device(_Member):
     features: list[str]
 
 
-class Presence(TypedDict):
+class HeldRole(_Member):
+    role: str
+    scope: Literal['group', 'device']
+    device: str
+    tab: str
+    epoch: int
+
+
+class _Roles(TypedDict, total=False):
+    roles: list[HeldRole]  # older relays don't list them
+
+
+class Presence(_Roles):
     devices: list[Device]
     stale: bool
 
@@ -158,6 +175,7 @@ class Event(TypedDict, total=False):
     user: str
     room: str
     member: str
+    role: str
     scope: Literal['group', 'device']
     device: Optional[str]
     tab: Optional[str]
