@@ -5,6 +5,7 @@
 //   node pack.mjs after     restores the folder's own README
 //   node pack.mjs prepare   in the root: `before`, if npm is about to pack
 //   node pack.mjs root      prints the root's package.json, made from ours
+//   node pack.mjs quick     for tests: builds dist/ without types and terser
 import { execFileSync } from "node:child_process";
 import * as fs from "node:fs";
 import { dirname, join, relative, resolve } from "node:path";
@@ -15,7 +16,8 @@ const root = resolve(here, "..");
 const folder = process.cwd();
 const dist = join(folder, "dist");
 const original = join(dist, "README.original");
-const read = (file) => fs.readFileSync(file, "utf8");
+const file = (name) => join(dist, name);
+const read = (path) => fs.readFileSync(path, "utf8");
 
 /** A clean clone has no tools yet. The flags undo those of the calling npm. */
 function installTools() {
@@ -29,14 +31,14 @@ function installTools() {
   }
 }
 
-async function buildCode() {
-  const { bundle, declare, library, NO_URL, READABLE } =
+async function buildCode(quick = false) {
+  const { bundle, library, NO_URL, READABLE } =
     await import("./bundle.mjs");
-  const file = (name) => join(dist, name);
-  await library(dist);
+  await library(dist, { quick });
   await (await import("./released/parts.mjs")).releasedParts(dist);
   const core = (name) => name == "client" && "./core.js";
-  const peers = (name) => ({ react: "react", index: "@baton/client" })[name];
+  const peers = (name) =>
+    ({ react: "react", vue: "vue", index: "@baton/client" })[name];
   await bundle("client", file("core.js"), NO_URL);
   await bundle("index", file("index.js"), { external: core, minify: false });
   // A bundler copies it under another name, so it has no imports and no map.
@@ -48,17 +50,23 @@ async function buildCode() {
   });
   const hooks = { external: peers, minify: false };
   const common = { ...NO_URL, format: "cjs" };
-  await bundle("react", file("react.js"), hooks);
-  await bundle("react", file("react.cjs"), { ...hooks, ...common });
+  for (const name of ["react", "vue"]) {
+    await bundle(name, file(`${name}.js`), hooks);
+    await bundle(name, file(`${name}.cjs`), { ...hooks, ...common });
+  }
   await bundle("node", file("node.cjs"), { ...READABLE, ...common });
   await bundle("local-client", file("local-client.cjs"), {
     ...READABLE,
     ...common,
   });
   await bundle("panel", file("panel.cjs"), common);
+}
+
+async function buildTypes() {
+  const { declare } = await import("./bundle.mjs");
   for (const name of declare(
     dist,
-    ["client", "local-client", "panel", "react"],
+    ["client", "local-client", "panel", "react", "vue"],
     ["--noCheck"],
   )) {
     const types = read(file(`${name}.d.ts`));
@@ -102,6 +110,7 @@ async function build() {
   fs.rmSync(dist, { recursive: true, force: true });
   installTools();
   await buildCode();
+  await buildTypes();
 }
 
 /** npm takes README and LICENSE only from the package's own folder. */
@@ -142,5 +151,6 @@ function printRoot() {
   console.log(JSON.stringify(made, null, 2));
 }
 
-const commands = { before, after, prepare, root: printRoot };
+const quick = () => buildCode(true);
+const commands = { before, after, prepare, quick, root: printRoot };
 await commands[process.argv[2]]();

@@ -6,13 +6,14 @@
  *
  * The attribute `corner` keeps it in the window's corner; `open` unfolds it. */
 import css from "./panel.css";
-import type { Baton, Device, Leader, Snapshot } from "./types.js";
+import type { Baton, Device, Leader, Snapshot, Status } from "./types.js";
 
 const SHOW_MS = 500;
 const PING_MS = 2_000;
 const LOG_LINES = 30;
 /* length of a full bar; rights are rarely longer */
 const RIGHT_MS = 5_000;
+const LOCAL_RIGHT_MS = 2_000;
 
 type Child = Node | string;
 
@@ -34,30 +35,57 @@ function dot(state: string): HTMLElement {
 const ms = (value: number): string =>
   value ? `${value < 10 ? value.toFixed(1) : Math.round(value)} ms` : "–";
 
-function role(leader: Leader, own: string, right: number): Node {
-  const { scope, holder, epoch, isMe } = leader;
+/** Only a client without a URL is online without a user. */
+const hasNoRelay = ({ state, user, relay }: Status): boolean =>
+  state == "online" && !user && !relay;
+
+function titleOf({ scope, role, per }: Leader): string {
+  if (role) {
+    return per == "device" ? `${role} · per device` : role;
+  }
+  return scope == "user" ? "User's leader" : "Device's leader";
+}
+
+/** The named roles come first, and displace the built-in ones that are vacant. */
+function rolesToShow(leaders: Leader[]): Leader[] {
+  const named = leaders.filter(({ role }) => role);
+  const builtIn = leaders.filter(
+    ({ role, holder }) => !role && (holder || !named.length),
+  );
+  named.sort((a, b) => a.scope.localeCompare(b.scope));
+  return [...named, ...builtIn.reverse()];
+}
+
+function role(leader: Leader, own = "observer", right = 0): Node {
+  const { holder, epoch, isMe } = leader;
+  const isLocal = epoch < 1;
+  // A local epoch has 13 digits, and only the last ones differ between terms.
+  const term = isLocal
+    ? `local epoch …${epoch.toFixed(13).slice(-6)}`
+    : `epoch ${epoch}`;
   const bar = document.createElement("progress");
-  bar.max = RIGHT_MS;
+  bar.max = isLocal ? LOCAL_RIGHT_MS : RIGHT_MS;
   bar.value = Math.max(0, right);
   bar.title = bar.ariaLabel =
-    "time until this tab must stop leading, unless the relay extends it";
+    "time until this tab must stop leading, unless its right is renewed";
   return make(
     "div",
     isMe ? "role mine" : "role",
-    make("h3", "", scope == "user" ? "User's leader" : "Device's leader"),
+    make("h3", "", titleOf(leader)),
     make("b", "", isMe ? "♛ this tab" : holder || "nobody"),
-    make("span", "soft", epoch ? `epoch ${epoch}` : own),
+    make("span", "soft", epoch > 0 ? term : own),
     ...(isMe ? [bar] : []),
   );
 }
 
 function device(view: Device, leading: boolean, mine: boolean): Node {
-  const { presence, tabs, activity, capabilities } = view;
+  const { presence, tabs, activity, capabilities, roles = [] } = view;
   const { battery, charging, network } = capabilities;
   const facts = [
     typeof activity == "string" ? activity : JSON.stringify(activity),
     battery != undefined ? `${battery} %${charging ? " ⚡" : ""}` : "",
     network ?? "",
+    roles.join(", "),
     tabs ? `${tabs} ${tabs == 1 ? "tab" : "tabs"}` : "",
   ];
   return make(
@@ -148,6 +176,7 @@ export class BatonPanel extends Base {
     }
     if (
       all.status.state == "online" &&
+      !hasNoRelay(all.status) &&
       performance.now() - this.#pinged > PING_MS
     ) {
       this.#pinged = performance.now();
@@ -160,30 +189,25 @@ export class BatonPanel extends Base {
 
   #showHead({ device, tab, status, roles }: Snapshot): void {
     const { state, stale } = status;
-    const leads = roles.user == "leader" || roles.device == "leader";
+    const leads = Object.values(roles).includes("leader");
+    const text = hasNoRelay(status) ? "this browser only" : state;
     this.#head.replaceChildren(
       dot(stale ? "stale" : state),
       make("span", "name", `${leads ? "♛ " : ""}${device} / ${tab}`),
-      make("span", "soft", stale ? "cluster away" : state),
+      make("span", "soft", stale ? "cluster away" : text),
     );
   }
 
   #showBody(all: Snapshot): void {
-    const { leaders, devices, roles, right, rtt, queue, status } = all;
+    const { leaders, devices, roles, right, status } = all;
     const user = leaders.find(({ scope }) => scope == "user");
-    const { transport, relay, reason } = status;
-    const by = {
-      worker: "one connection for all tabs",
-      tab: "one connection for all tabs, in one of them",
-      own: "a connection of its own",
-    };
     this.#top.replaceChildren(
       make(
         "div",
         "roles",
-        ...[...leaders]
-          .reverse()
-          .map((each) => role(each, roles[each.scope], right[each.scope])),
+        ...rolesToShow(leaders).map((each) =>
+          role(each, roles[each.scope], right[each.scope]),
+        ),
       ),
       make(
         "section",
@@ -193,6 +217,20 @@ export class BatonPanel extends Base {
           device(each, each.device == user?.device, each.device == all.device),
         ),
       ),
+    );
+    if (!hasNoRelay(status)) {
+      this.#showConnection(all);
+    }
+  }
+
+  #showConnection({ rtt, queue, status }: Snapshot): void {
+    const { transport, relay, reason } = status;
+    const by = {
+      worker: "one connection for all tabs",
+      tab: "one connection for all tabs, in one of them",
+      own: "a connection of its own",
+    };
+    this.#top.append(
       make(
         "div",
         "facts",

@@ -12,8 +12,9 @@ import {
 
 import { identityOf } from "./crypt/identity.js";
 import { BatonError } from "./index.js";
+import { contend, justLead, wishOf } from "./lead/hook.js";
 import { claimsOf } from "./storage/claims.js";
-import { beginWait, share, type Mount } from "./react/clients.js";
+import { beginWait, NO_RELAY, share, type Mount } from "./react/clients.js";
 import {
   beginRoomWait,
   keysOf,
@@ -23,9 +24,12 @@ import {
 import type {
   Baton,
   Device,
+  LeadOptions,
   Member,
   Message,
   Options,
+  RoleOptions,
+  RoleTerm,
   Room,
   RoomOptions,
   RoomMessage,
@@ -67,25 +71,33 @@ function useLatest<T>(value: T): { current: T } {
   return latest;
 }
 
+type Url = string | string[] | null | undefined;
+
+/** A client for this browser only, like connect() without a URL. */
+export function useBaton<Data = unknown, Activity = string>(
+  ...options: [] | [Options]
+): Connection<Data, Activity>;
 /**
- * Connects while the component is mounted; not without a URL, nor while a given
+ * Connects while the component is mounted; not with an empty URL, nor while a given
  * `encrypt` is undefined. Components with the same URL, `scope`, `device`,
  * `tab`, `encrypt` and user share a client, and a change of these makes a new
  * one. The newest `token` is used, also after a refused one; other options
  * count once.
  */
 export function useBaton<Data = unknown, Activity = string>(
-  url: string | string[] | null | undefined,
+  url: Url,
   options?: Options,
 ): Connection<Data, Activity>;
-export function useBaton(
-  url: string | string[] | null | undefined,
-  options?: Options,
-): Connection;
-export function useBaton(
-  url: string | string[] | null | undefined,
-  options: Options = {},
-): Connection {
+export function useBaton(url: Url, options?: Options): Connection;
+export function useBaton(...given: [(Url | Options)?, Options?]): Connection {
+  // An undefined URL is one that the app doesn't know yet.
+  const first = given.length ? given[0] : {};
+  return Object.prototype.toString.call(first) == "[object Object]"
+    ? useClient(NO_RELAY, first as Options)
+    : useClient(first as Url, given[1] ?? {});
+}
+
+function useClient(url: Url | typeof NO_RELAY, options: Options): Connection {
   const { scope, device, tab, token } = options;
   const key =
     url && !lacksKey(options)
@@ -168,40 +180,53 @@ export function useRoom(
 }
 
 type Run<State = unknown> = (term: Term<State>) => unknown;
+type RoleRun<State> = (term: RoleTerm<State>) => unknown;
 
 /**
  * Makes this tab a candidate while the component is mounted, and returns true
- * while it leads. Each term calls the newest `run`.
+ * while it leads. Each term calls the newest `run`. Other values in `options`
+ * end the term.
  */
 export function useLeader<State = unknown>(
   baton: Pick<Baton, "lead"> | undefined,
   scope: Scope,
   run?: Run<State>,
+  options?: LeadOptions,
+): boolean;
+export function useLeader<State = unknown>(
+  source: Pick<Baton, "lead"> | Pick<Room, "lead"> | undefined,
+  name: string,
+  run?: RoleRun<State>,
+  options?: RoleOptions,
+): boolean;
+/** With the client of useBaton(): this browser's tabs elect by themselves. */
+export function useLeader<State = unknown>(
+  name: string,
+  run?: RoleRun<State>,
+  options?: RoleOptions,
 ): boolean;
 export function useLeader<State = unknown>(
   room: Pick<Room, "lead" | "leave"> | undefined,
   run?: Run<State>,
+  options?: Pick<LeadOptions, "warm">,
 ): boolean;
-export function useLeader(
-  source: Pick<Baton, "lead"> | Pick<Room, "lead" | "leave"> | undefined,
-  second?: Scope | Run,
-  third?: Run,
-): boolean {
-  const scope = typeof second == "string" ? second : undefined;
-  const latest = useLatest(typeof second == "function" ? second : third);
-  const [current, setCurrent] = useState<Term>();
-  useEffect(() => {
-    const run: Run = (term) => {
-      setCurrent(term);
-      term.signal.addEventListener("abort", () =>
-        setCurrent((known) => (known == term ? undefined : known)),
-      );
-      return latest.current?.(term);
-    };
-    return source && "leave" in source
-      ? source.lead(run)
-      : source?.lead(scope!, run);
-  }, [source, scope, latest]);
+export function useLeader(...given: unknown[]): boolean {
+  const isLocal = typeof given[0] == "string";
+  const { baton } = useClient(isLocal ? NO_RELAY : null, {});
+  const source = isLocal ? baton : (given[0] as Source | undefined);
+  const { name, run, options } = wishOf(isLocal ? given : given.slice(1));
+  const latest = useLatest(run ?? justLead);
+  const [current, setCurrent] = useState<RoleTerm>();
+  useEffect(
+    () =>
+      source &&
+      contend(
+        source,
+        { name, run: (term) => latest.current(term), options },
+        setCurrent,
+      ),
+    [source, name, JSON.stringify(options), latest],
+  );
   return !!current && !current.signal.aborted;
 }
 

@@ -62,9 +62,9 @@ function storeOf<T>(
 function leaderOf(leaders: Leader[], scope: string): Leader {
   const named = leaders.filter((leader) => leader.scope == scope);
   return (
-    named.find((one) => "per" in one && one.per == "device" && one.holder) ??
+    named.find(({ per, holder }) => per == "device" && holder) ??
     named.find(({ holder }) => holder) ??
-    named[0] ?? { scope, per: "user", ...VACANT }
+    named[0] ?? { scope, ...VACANT }
   );
 }
 

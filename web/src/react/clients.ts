@@ -15,6 +15,8 @@ import type {
 /* StrictMode, a hot reload and a new route unmount and then mount again. The
  * client stays that long, and with it the tab's session. */
 export const LINGER_MS = 500;
+/** In a key, in place of the URL: a client for this browser only. */
+export const NO_RELAY = true;
 /* enum CloseCode */
 const CLOSE_TOKEN = 4101;
 const FORBIDDEN = 4201;
@@ -76,7 +78,32 @@ export class Client {
 
   /** `spare`: the token for the first attempt. */
   #connect(spare?: string): Promise<Baton> {
-    const [url] = JSON.parse(this.#key) as [string | string[]];
+    const [url] = JSON.parse(this.#key) as [
+      string | string[] | typeof NO_RELAY,
+    ];
+    const connected =
+      url === NO_RELAY
+        ? connect(this.#first.options)
+        : this.#connectTo(url, spare);
+    connected.then(
+      (baton) => {
+        this.baton = baton;
+        baton.on("status", (status) => this.#follow(status));
+      },
+      ({ code, status }: BatonError) => {
+        // Another token may have the permissions, or be short enough.
+        const forToken =
+          code == CLOSE_TOKEN ||
+          code == TOO_LARGE ||
+          (!code && status == "NOT_ALLOWED") ||
+          (code == FORBIDDEN && !this.#changed);
+        return forToken ? this.#awaitToken() : this.#end(code);
+      },
+    );
+    return connected;
+  }
+
+  #connectTo(url: string | string[], spare?: string): Promise<Baton> {
     let asked: ((end?: unknown) => void) | undefined;
     if (this.#first.options.deviceKey) {
       this.asking = new Promise((resolve) => (asked = resolve));
@@ -93,21 +120,6 @@ export class Client {
       },
     });
     connected.catch(() => asked?.());
-    connected.then(
-      (baton) => {
-        this.baton = baton;
-        baton.on("status", (status) => this.#follow(status));
-      },
-      ({ code, status }: BatonError) => {
-        // Another token may have the permissions, or be short enough.
-        const forToken =
-          code == CLOSE_TOKEN ||
-          code == TOO_LARGE ||
-          (!code && status == "NOT_ALLOWED") ||
-          (code == FORBIDDEN && !this.#changed);
-        return forToken ? this.#awaitToken() : this.#end(code);
-      },
-    );
     return connected;
   }
 

@@ -97,7 +97,7 @@ test("the files for workers import nothing", () => {
 
 /* size.test.ts checks the files that relays serve. */
 test("no entry loads code later", () => {
-  for (const name of ["index", "core", "react", "panel"]) {
+  for (const name of ["index", "core", "react", "vue", "panel"]) {
     assert.doesNotMatch(read(installed, `dist/${name}.js`), /\bimport\(/, name);
   }
 });
@@ -232,6 +232,7 @@ declare global {
   const token: () => Promise<string>;
   const loadCache: () => Promise<object>;
   const sync: (...given: (object | Term)[]) => Promise<void>;
+  const search: (text: string) => string[];
   const notify: () => void;
   const connect: typeof import("@baton/client").connect;
   const boardKey: CryptoKey;

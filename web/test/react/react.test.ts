@@ -9,6 +9,7 @@ import { createRoot } from "react-dom/client";
 import { FIRST_MS } from "../../src/host/limits.js";
 import {
   useBaton,
+  useLeader,
   useMessages,
   usePresence,
   useSharedState,
@@ -19,6 +20,7 @@ import type {
   Device,
   DeviceKey,
   Options,
+  RoleTerm,
 } from "../../src/types.js";
 import { pass, settle, tokenOf, until } from "../kit.js";
 import { relay, useRelay } from "../page.js";
@@ -351,4 +353,71 @@ test("with a device key, hooks that mount together keep their users", async () =
   root.render(createElement(StrictMode, {}, ...parts));
   await until(() => users().join() == "acme/alice,acme/bob");
   assert.match(relay.line.last("hello")!.token, /^DPoP /);
+});
+
+function Hooks({ use }: { use: () => void }) {
+  use();
+  return null;
+}
+
+async function renderHooks(use: () => void): Promise<void> {
+  root.render(createElement(StrictMode, {}, createElement(Hooks, { use })));
+  await settle();
+  await pass(100, 10);
+}
+
+test("no arguments give a local client, and an undefined URL gives none", async () => {
+  let clients: unknown[] = [];
+  await renderHooks(() => {
+    const all = [useBaton(), useBaton({}), useBaton(undefined)];
+    clients = all.map(({ baton }) => baton);
+  });
+  assert.ok(clients[0]);
+  assert.equal(clients[1], clients[0]);
+  assert.equal(clients[2], undefined);
+});
+
+test("a device's role outlasts the login, and ends with another name", async () => {
+  const terms: RoleTerm[] = [];
+  let leads = false;
+  const show = (name: string, token?: string) =>
+    renderHooks(() => {
+      useBaton(token && url, { token, webSocket: relay.socket });
+      leads = useLeader(name, (term) => terms.push(term), { per: "device" });
+    });
+  const running = () => terms.map((term) => !term.signal.aborted && term.scope);
+  await show("database");
+  assert.ok(leads);
+  await show("database", tokenOf("alice"));
+  assert.deepEqual(running(), ["database"]);
+  await show("other");
+  assert.deepEqual([leads, ...running()], [true, false, "other"]);
+});
+
+test("with wait: false, a device's role doesn't wait for the token", async () => {
+  const token = () => new Promise<string>(() => {});
+  let leads = false;
+  await renderHooks(() => {
+    const { baton } = useBaton(url, {
+      token,
+      wait: false,
+      webSocket: relay.socket,
+    });
+    leads = useLeader(baton, "database", undefined, { per: "device" });
+  });
+  assert.ok(leads);
+});
+
+test("warm code doesn't count as leading", async () => {
+  let leads = false;
+  await renderHooks(() => {
+    const { baton } = useBaton(url, { token: "t", webSocket: relay.socket });
+    leads = useLeader(baton, "user", undefined, { warm: true });
+  });
+  relay.line.say({ offer: { tab: 1, level: 2, offer: 5, deadline_ms: 2000 } });
+  await settle();
+  assert.deepEqual([relay.line.last("ready")?.offer, leads], [5, false]);
+  relay.grant(2, 9);
+  await settle();
+  assert.ok(leads);
 });

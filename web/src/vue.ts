@@ -1,0 +1,96 @@
+/* @baton/client/vue. Each composable ends with its component or effect scope. */
+import {
+  shallowRef,
+  toRaw,
+  toValue,
+  unref,
+  watch,
+  watchPostEffect,
+  type MaybeRef,
+  type MaybeRefOrGetter,
+  type Ref,
+} from "vue";
+
+import { connect } from "./index.js";
+import { contend, wishOf } from "./lead/hook.js";
+import type {
+  Baton,
+  LeadOptions,
+  RoleOptions,
+  RoleTerm,
+  Room,
+  Store,
+  Term,
+} from "./types.js";
+
+/** For the composables that get no client. It lasts as long as the page. */
+let localClient: Promise<Baton> | undefined;
+
+/**
+ * Makes this tab a candidate, and is true while it leads. Without a client or
+ * room, this browser's tabs elect by themselves. On a server, it stays false.
+ */
+export function useLeader<State = unknown>(
+  name: MaybeRef<string>,
+  run?: (term: RoleTerm<State>) => unknown,
+  options?: MaybeRef<RoleOptions>,
+): Readonly<Ref<boolean>>;
+export function useLeader<State = unknown>(
+  source: MaybeRef<Pick<Baton, "lead"> | Pick<Room, "lead"> | undefined>,
+  name: MaybeRef<string>,
+  run?: (term: RoleTerm<State>) => unknown,
+  options?: MaybeRef<RoleOptions & LeadOptions>,
+): Readonly<Ref<boolean>>;
+export function useLeader<State = unknown>(
+  room: MaybeRef<Pick<Room, "lead" | "leave"> | undefined>,
+  run?: (term: Term<State>) => unknown,
+  options?: MaybeRef<Pick<LeadOptions, "warm">>,
+): Readonly<Ref<boolean>>;
+export function useLeader(...given: unknown[]): Readonly<Ref<boolean>> {
+  const leads = shallowRef(false);
+  // A server skips this kind of effect.
+  watchPostEffect(async (onCleanup) => {
+    const values = given.map(unref);
+    const pending =
+      typeof values[0] == "string"
+        ? (localClient ??= connect())
+        : toRaw(values.shift() as Baton | Room | undefined);
+    const wish = wishOf(values);
+    wish.options = { ...wish.options }; // the effect follows each field
+    let wanted = true;
+    let end: (() => void) | undefined;
+    onCleanup(() => {
+      wanted = false;
+      end?.();
+    });
+    // Vue tracks nothing after this, so refs that `run` reads restart no term.
+    const source = await pending;
+    if (source && wanted) {
+      end = contend(source, wish, (term) => (leads.value = !!term));
+    }
+  });
+  return leads;
+}
+
+/** The value of one of `baton.stores`; undefined while there's no store. */
+export function useStore<T>(
+  store: MaybeRefOrGetter<Store<T>>,
+): Readonly<Ref<T>>;
+export function useStore<T>(
+  store: MaybeRefOrGetter<Store<T> | undefined>,
+): Readonly<Ref<T | undefined>>;
+export function useStore<T>(store: MaybeRefOrGetter<Store<T> | undefined>) {
+  const shown = shallowRef<T>();
+  watch(
+    () => toValue(store),
+    (current, _, onCleanup) => {
+      if (current) {
+        onCleanup(current.subscribe((value) => (shown.value = value)));
+      } else {
+        shown.value = undefined;
+      }
+    },
+    { immediate: true },
+  );
+  return shown;
+}
