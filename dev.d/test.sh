@@ -48,6 +48,7 @@ run_tests() {
         need_packages "${DEPLOY_PACKAGES[@]}"
     ! grep -q '/websocket_rules_test$' <<<"$chosen" || need_modules tests/bench
     ! grep -q '/deploy_test$' <<<"$chosen" || need_modules tests/deploy
+    ! grep -q '/recipes$' <<<"$chosen" || need_modules tests/apps
     ! grep -q '/packages_test$' <<<"$chosen" || library_is_new || build_web
     # They use the library, or run baton dev, which needs it.
     ! grep -Eq '/(dev|dev_command|tour|heal|faults_run|sdk(_testing|_names)?)_test$' \

@@ -11,8 +11,16 @@
 
 /** The snippets that need more than a page, and the files that run them. */
 export const ELSEWHERE = {
-  "docs/build/web.md: Your first leading tab":
-    "tests/browser/scenarios/17-readme.mjs",
+  "docs/build/web.md: Your first leading tab": "tests/apps/frameworks.mjs",
+  "docs/build/frameworks.md: Vue": "tests/apps/frameworks.mjs",
+  "docs/build/frameworks.md: Vue (2)": "tests/apps/frameworks.mjs",
+  "docs/build/frameworks.md: Svelte": "tests/apps/frameworks.mjs",
+  "docs/build/token-refresh.md: Refresh the token in one tab":
+    "tests/apps/token-refresh.mjs",
+  "docs/build/rxdb.md: Replicate RxDB in one tab": "tests/apps/rxdb.mjs",
+  "docs/build/sqlite.md: Own SQLite in one tab": "tests/apps/sqlite.mjs",
+  "docs/build/sqlite.md: Own SQLite in one tab (2)": "tests/apps/sqlite.mjs",
+  "docs/build/web.md: Across devices": "tests/browser/scenarios/17-readme.mjs",
   "docs/build/rooms.md: Rooms": "tests/browser/scenarios/27c-rooms-manual.mjs",
   "docs/build/socket-io.md: A chat with one ringing tab":
     "examples/chat/test.mjs",
@@ -21,15 +29,21 @@ export const ELSEWHERE = {
 };
 
 const BOB_JOINS = `globalThis.bob = await listen(await (await device("bob", "bob")).join("board-7"));`;
+const SECOND_TAB = `globalThis.second = await connect();
+  second.on("message", ({ data }) => (globalThis.heard = data));`;
 const PHONE_TYPES = `phone.devices.some(({ activity }) => activity == "typing")`;
 
 /** @type {Record<string, Case>} */
 export const CASES = {
   "README.md: Lead from a page": {
-    holds: `calls.sync[0].fence > 0 && phone.heard[0].open == 42 &&
-      phone.state("prefs").get("theme") == "dark"`,
+    before: SECOND_TAB,
+    holds: `calls.sync[0].fence > 0 && heard.open == 42 &&
+      second.state("prefs").get("theme") == "dark"`,
   },
   "web/README.md: @baton/client": {
+    holds: `calls.sync[0].right() > 0`,
+  },
+  "web/README.md: @baton/client (2)": {
     before: `const { fetch } = globalThis;
       globalThis.fetch = (...all) => all[0] == "/sync" ? sync(all[1]) : fetch(...all);`,
     holds: `calls.sync[0].headers["X-Fence"] > 0`,
@@ -58,6 +72,10 @@ export const CASES = {
       await phone.late(() => theirs.set("theme", "light"), () => prefs.set("theme", "dark"));`,
     holds: `/theme to light. Keep dark/.test(calls.confirm) && theirs.get("theme") == "dark"`,
   },
+  "docs/build/web.md: Leading": {
+    before: `globalThis.search = (text) => [text];`,
+    holds: `calls.sync[0].epoch >= 1 && rows[0] == "unread"`,
+  },
   "docs/build/web.md: Messages": {
     after: `await phone.send("all", "hi");`,
     holds: `calls.notify && calls.log.includes("phone says hi") &&
@@ -77,11 +95,12 @@ export const CASES = {
   "docs/build/web.md: Signing out": {
     holds: `dropped === false && baton.debug.snapshot().status.state == "closed"`,
   },
-  "docs/build/web.md: React": {
+  "docs/build/frameworks.md: React": {
+    before: SECOND_TAB,
     render: "<App />",
     after: `await until(() => text() == "light (leading)");
       document.querySelector("button").click();`,
-    holds: `calls.sync && text() == "dark (leading)" && phone.state("prefs").get("theme") == "dark"`,
+    holds: `calls.sync && text() == "dark (leading)" && second.state("prefs").get("theme") == "dark"`,
   },
   "docs/operate/relays.md: Start a relay": {
     holds: `/this tab leads, under epoch [1-9]/.test(calls.log)`,
@@ -143,7 +162,9 @@ export const CASES = {
     holds: `calls.toast[0] == "phone: hi"`,
   },
   "docs/reference/web-api.md: Looking inside": {
-    after: `panel.shadowRoot.querySelector("summary").click();`,
-    holds: `panel.shadowRoot.textContent.includes("phone")`,
+    after: `phone.lead("ring", () => {});
+      baton.lead("database", () => {}, { per: "device" });
+      panel.shadowRoot.querySelector("summary").click();`,
+    holds: `/database · per device♛ this tablocal epoch.*ringphone.*Devices.*phone/.test(panel.shadowRoot.textContent)`,
   },
 };

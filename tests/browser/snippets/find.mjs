@@ -1,7 +1,7 @@
 // Finds the manual's snippets for pages.
 import { readdirSync, readFileSync } from "node:fs";
 
-const LANGUAGES = /^(html|m?[jt]sx?|javascript|typescript)$/;
+const LANGUAGES = /^(html|vue|svelte|m?[jt]sx?|javascript|typescript)$/;
 const FOR_SERVERS = /["'](node:|@baton\/server)|\bexpress\b/;
 const HEADING_OR_BLOCK = /^#+ ([^\n]*)|^ *```(\w*)[^\n]*\n(.*?)^ *```/gms;
 

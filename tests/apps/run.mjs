@@ -1,0 +1,9 @@
+// Runs the manual's apps and recipes with Vite, Chromium and the packages from
+// npm: ./dev recipes [NAME...]
+//
+// BATON_TARBALL names a packed library. By default, web/ is packed first.
+const NAMES = ["frameworks", "token-refresh", "rxdb", "sqlite"];
+
+for (const name of process.argv.length > 2 ? process.argv.slice(2) : NAMES) {
+  await import(`./${name}.mjs`);
+}
