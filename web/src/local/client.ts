@@ -367,6 +367,10 @@ export class LocalClient implements Baton {
   }
 
   #showPresence(): void {
+    if (!this.#events.listens("presence")) {
+      this.#shownDevices = "";
+      return;
+    }
     const { devices } = this.#presence;
     const shown = JSON.stringify(devices);
     if (shown != this.#shownDevices) {

@@ -80,6 +80,9 @@ export class Register<T> {
   }
 
   async #newest(): Promise<Numbered<T> | undefined> {
+    if (this.#database.isStalled) {
+      throw NO_ANSWER; // more reads would only pile up
+    }
     const [all] = await this.#database.transact<[Numbered<T>[]]>((table) => [
       table.getAll(this.#range(0)),
     ]);

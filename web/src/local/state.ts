@@ -12,6 +12,8 @@ import { NOT_ALLOWED, STALE_EPOCH } from "../wire/wire.js";
 import type { Numbered, Register } from "./register.js";
 import { currentOf, withVersion, type StoredVersion } from "./versions.js";
 
+const RETRY_MS = 1_000;
+
 export type StoredMap = Numbered<StoredVersion[]>;
 
 interface Owner {
@@ -61,6 +63,8 @@ export class LocalState implements Source {
   );
   #commits = false;
   #isErased = false;
+  /** Set from a failure of storage until a read succeeds. */
+  #retry?: ReturnType<typeof setTimeout>;
 
   constructor(owner: Owner, register: Register<StoredVersion[]>) {
     this.#owner = owner;
@@ -81,8 +85,26 @@ export class LocalState implements Source {
   // --- reading ---
 
   async refresh(): Promise<void> {
-    await this.#register.read().catch((error) => this.#owner.failed(error));
+    try {
+      await this.#register.read();
+      if (this.#retry) {
+        clearTimeout(this.#retry);
+        this.#retry = undefined;
+        // A stalled write may have committed since.
+        this.#owner.announce(this.#register.known!);
+      }
+    } catch (error) {
+      if (!this.#retry) {
+        this.#owner.failed(error);
+      }
+      this.#readLater();
+    }
     this.#show();
+  }
+
+  #readLater(): void {
+    clearTimeout(this.#retry);
+    this.#retry = setTimeout(() => this.refusal ?? this.refresh(), RETRY_MS);
   }
 
   learn(map: StoredMap): void {
@@ -170,6 +192,7 @@ export class LocalState implements Source {
       this.#owner.announce(this.#register.known!);
     } catch (error) {
       replica.writes.forEach((one) => ends.set(one, () => one.reject(error)));
+      this.#readLater();
     }
     replica.writes = replica.writes.filter((call) => !ends.has(call));
     this.#commits = false;

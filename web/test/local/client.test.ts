@@ -215,6 +215,29 @@ test("a stall ends each call with an error", async (t) => {
   await ends(tab.claim("mail"), "UNAVAILABLE");
 });
 
+test("after a stall, all tabs show what storage has", async (t) => {
+  const storage = useStorage(t);
+  const [writer, reader, late] = [await open(), await open(), await open()];
+  await Promise.all([doc(writer).ready, doc(reader).ready]);
+  const steps: (() => void)[] = [];
+  const stall = t.mock.method(storage, "schedule", steps.push.bind(steps));
+  const errors: unknown[] = [];
+  late.on("error", (error) => errors.push(error));
+  doc(late);
+  await Promise.all([
+    assert.rejects(doc(writer).set("n", 1)),
+    pass(9_000, 100),
+  ]);
+  stall.mock.restore();
+  steps.forEach((step) => step());
+  await pass(2_000, 100);
+  assert.deepEqual(
+    tabs.map((tab) => doc(tab).get("n")),
+    [1, 1, 1],
+  );
+  assert.equal(errors.length, 1);
+});
+
 test("neither data nor a term passes to a user", async (t) => {
   useStorage(t);
   const before = await open({ device: "phone" });
