@@ -68,6 +68,7 @@ function buildTypes() {
     "types",
     "room-types",
     "state-types",
+    "stores",
   ]) {
     const file = `${name}.d.ts`;
     fs.cpSync(join(library, file), join(dist, "library", file));
