@@ -132,6 +132,10 @@ def watches(lab):
     equal('only for readers that ask', len(usual.until('state')), 1)
     until('the webhook', lambda: any(
         one.get('role') == 'ring' for one in reports.events()))
+    equal('erased', status_of(relay, 'forget', user='alice'), 200)
+    stream.until('forgotten')
+    later = Stream(relay.address, '?user=alice&types=role').until('synced')
+    equal('the picture after that', later[1:-1], [])
 
 
 def check_hand_offs(relay, page, **scope):
