@@ -27,7 +27,10 @@ export class Epochs {
     this.learn(readHint<number[]>(HINT)?.[0]);
     const time = Math.round(performance.now() + this.#offset) + 1;
     this.highest = time / SCALE;
-    writeHint(HINT, [this.highest]);
     return this.highest;
+  }
+
+  store(): void {
+    writeHint(HINT, [this.highest]);
   }
 }

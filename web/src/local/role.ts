@@ -327,6 +327,9 @@ export class Role implements Owner {
     this.#state = "holding";
     this.#challenge = this.#left = undefined;
     // Before the app's code, which may block or crash the tab.
+    if (!isFallback) {
+      epochs.store();
+    }
     lastTerms.store({ key: this.#key, epoch });
     this.#owner.announce({ key: this.#key, epoch });
     const state = toUtf8(last.state);
