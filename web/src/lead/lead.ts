@@ -106,6 +106,8 @@ export class Lead {
   /** From term.respond(). */
   readonly handlers = new Set<{ handler: Handler }>();
   readonly scope: Scope;
+  /** For the log and the signal's reason. A contender has its role's name here. */
+  name: string;
   readonly owner: Owner;
   readonly #level: number;
   readonly #above?: Lead;
@@ -131,7 +133,7 @@ export class Lead {
    * gives up both.
    */
   constructor(scope: Scope, level: number, owner: Owner, above?: Lead) {
-    this.scope = scope;
+    this.name = this.scope = scope;
     this.#level = level;
     this.owner = owner;
     this.#above = above;
@@ -253,7 +255,7 @@ export class Lead {
     };
     this.leads = true;
     this.epoch = epoch;
-    this.owner.changed(`leads ${this.scope}, epoch ${epoch}`);
+    this.owner.changed(`leads ${this.name}, epoch ${epoch}`);
     this.#jobs.forEach((job) => this.leads && !job.rests && job.start());
   }
 
@@ -277,7 +279,7 @@ export class Lead {
   end(why: string): void {
     if (this.leads) {
       this.leads = false;
-      const text = `doesn't lead ${this.scope} any more: ${why}`;
+      const text = `doesn't lead ${this.name} any more: ${why}`;
       const reason = new DOMException(`this tab ${text}`, "AbortError");
       this.#jobs.forEach((job) => job.stop(reason));
       this.owner.changed(text);

@@ -182,6 +182,7 @@ export class Pool {
         connect: (_, receive) => through(page, receive, () => this.#refuse()),
       },
     );
+    tab.leads[0].name = this.name;
     let isStarted = false;
     tab.events.add("error", (error) => this.#failed(error));
     tab.events.add("status", ({ state, code, reason }) => {

@@ -277,10 +277,10 @@ export class Tab extends Session implements Core {
   // --- leading ---
 
   changed(why: string): void {
-    const { page, per, slot } = this.linkOptions;
+    const { page, per } = this.linkOptions;
     this.#note(why);
     if (per == "user") {
-      page!.changed(`${slot}: ${why}`);
+      page!.changed(why);
     }
     queueMicrotask(() => this.#showLeaders());
   }
