@@ -178,6 +178,11 @@ Pb__ClientMessage *cli_ask(struct cli *c, ProtobufCMessage *op,
     Pb__ClientMessage *m = answer_decode(&answer, out_memory);
     bool one_view = m != NULL && is_one_view(&request, &ask, m);
     *out_exit = CLI_DONE;
+    if (status == BATON_NOT_FOUND && c->role.name != NULL) {
+        /* The node would speak of the slot's group. */
+        (void)snprintf(answer.message, sizeof answer.message,
+                       "no session holds the role %s", c->role.name);
+    }
     if (status == BATON_NOT_FOUND && one_view) {
         *out_exit = cli_fail_one_view(c, status, answer.message, age_of(m));
     } else if (status != BATON_OK) {

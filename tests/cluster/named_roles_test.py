@@ -24,7 +24,7 @@ def contend(relay: Relay, parent: str, role: str, device: str,
 def verbs_take_a_role(lab: Lab) -> None:
     cluster = lab.cluster(1)
     relay = Relay(cluster)
-    lab.baton(cluster, 'leader', *SYNC, code=2)
+    assert 'role sync' in lab.plain(cluster, 'leader', *SYNC, code=2)[1]
     lab.background(cluster, 'elect', *SYNC, '--', 'sleep', 600)
     first, = until('a holder', lambda: lab.sessions(cluster, *SYNC))
     lab.baton(cluster, 'elect', *SYNC, '--wait', 0, '--', 'true', code=75)
