@@ -72,7 +72,7 @@ export interface Mail {
 
 /** A message on the channel. */
 export interface Post {
-  /** The sender's row has this version now. */
+  /** The sender has begun to write this version of its row. */
   version?: number;
   /** The table has changed by more than a renewal. */
   changed?: boolean;

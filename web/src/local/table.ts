@@ -243,6 +243,10 @@ export class Table {
       ),
     );
     holds.forEach((hold) => this.#holds.add(hold));
+    // At once: if the tab stops now, the others must count from this time.
+    if (hasClaim(entry)) {
+      this.post({ version });
+    }
     return { version, text: JSON.stringify(entry), highest, at, holds };
   }
 
@@ -270,11 +274,8 @@ export class Table {
     const own = find(next);
     const wasEvicted = !own || !find(last);
     this.#keepOnly(own && next);
-    if (own && next != last) {
-      this.post({
-        version: own.version,
-        changed: wasEvicted || next!.text != last!.text,
-      });
+    if (own && next != last && (wasEvicted || next!.text != last!.text)) {
+      this.post({ changed: true });
     }
     this.#take(contents);
     owner.decide({ own, until: own ? next!.at + RIGHT_MS : 0, wasEvicted });

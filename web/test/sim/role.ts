@@ -179,7 +179,8 @@ export class Role {
     term.signal.addEventListener("abort", () => {
       page.log(`stops leading ${scope}`);
       record.endedAt = this.#now;
-      checkRoleEnds(world, record);
+      // The history gets the call that ends the term only when that returns.
+      world.scheduler.atEndOfTask(() => checkRoleEnds(world, record));
     });
     checkRoleBegins(world, record);
     world.history.roleTerms.push(record);

@@ -61,6 +61,10 @@ const PAUSE_SEEDS: Record<string, number> = {
   "calls hang after the late refusal of an earlier open": 537,
   "a write to a new key counts as outdated": 103,
 };
+const ROLE_SEEDS: Record<string, number> = {
+  "local state stays empty after storage has stalled": 25,
+  "a holder that blocks while it renews is replaced late": 192,
+};
 
 function simulate(...words: (string | number)[]) {
   // The optimizing compiler costs more than it saves in so short a run.
@@ -91,6 +95,12 @@ test("the kept seeds of failing disks break no rule", () =>
 
 test("the kept seeds of paused tabs break no rule", () =>
   assertPasses("--only", PAUSE_FAULTS, ...Object.values(PAUSE_SEEDS)));
+
+test("the kept seeds of roles break no rule", () =>
+  assertPasses("--roles", ...Object.values(ROLE_SEEDS)));
+
+test("roles break no rule while tabs block and the network goes", () =>
+  assertPasses("--roles", "--only", "block,offline", 9, 10, 11, 13));
 
 test("a hosting tab doesn't take a former host's status", () =>
   assertPasses("--only", "clock,block,freeze,reload,kill,offline", 399));

@@ -20,6 +20,8 @@ export class Tab extends Realm {
   leaving = false;
   /** When it last began a block, a freeze or its close. */
   leftAt = -Infinity;
+  /** The times at which it blocked or crashed, which fires no event. */
+  readonly haltedAt: number[] = [];
   visibilityAt = -Infinity;
 
   constructor(readonly browser: Browser) {
@@ -38,6 +40,7 @@ export class Tab extends Realm {
 
   /** As in a dialog: the page stops without an event. `then` is its next statement. */
   block(ms: number, then: Task): void {
+    this.haltedAt.push(this.scheduler.now);
     this.#leave([], () => {
       this.pause();
       this.#resumeAfter(ms, then);
@@ -77,6 +80,7 @@ export class Tab extends Realm {
   }
 
   crash(): void {
+    this.haltedAt.push(this.scheduler.now);
     this.end();
     this.browser.workers
       .filter(({ tabs }) => tabs[0] == this)

@@ -14,6 +14,12 @@ const peersOf = ({ page }: LocalClient): LocalClient[] =>
 
 const isResolved = ({ outcome }: Call): boolean => outcome == "resolved";
 
+/** At the earliest. A winner's second call doesn't extend its claim. */
+const wonAt = ({ page, at }: Call): number =>
+  page.local!.claims.find(
+    ({ result, endedAt }) => result !== false && endedAt + CLAIM_MS >= at,
+  )!.at;
+
 export function* checkClaims({ history }: World): Violations {
   for (const client of history.localClients) {
     // A claim's time is that of the wall clock.
@@ -24,9 +30,10 @@ export function* checkClaims({ history }: World): Violations {
       .flatMap((other) => (other == client ? [] : other.claims))
       .filter(({ result }) => result !== false);
     for (const call of client.claims.filter(isResolved)) {
-      const excludes = ({ result, at, endedAt }: Call) =>
-        result &&
-        Math.max(endedAt, call.endedAt) + 1 < Math.min(at, call.at) + CLAIM_MS;
+      const excludes = (rival: Call) =>
+        rival.result &&
+        Math.max(rival.endedAt, call.endedAt) + 1 <
+          Math.min(wonAt(rival), wonAt(call)) + CLAIM_MS;
       const mayExclude = ({ at, endedAt }: Call) =>
         at <= call.endedAt && call.at <= endedAt + CLAIM_MS;
       if (call.result && rivals.some(excludes)) {

@@ -36,8 +36,12 @@ function owesState(
     );
   }
   const { tab } = client.page;
+  const isCutShort = former.client.page.tab.haltedAt.some(
+    (at) => at >= former.endedAt && at < former.endedAt + NEWS_MS,
+  );
   return (
     former.orderly &&
+    !isCutShort &&
     Math.max(role.contendsSince, changedAt(tab)) + NEWS_MS < former.endedAt
   );
 }
