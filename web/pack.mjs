@@ -32,8 +32,7 @@ function installTools() {
 }
 
 async function buildCode(quick = false) {
-  const { bundle, library, NO_URL, READABLE } =
-    await import("./bundle.mjs");
+  const { bundle, library, NO_URL, READABLE } = await import("./bundle.mjs");
   await library(dist, { quick });
   await (await import("./released/parts.mjs")).releasedParts(dist);
   const core = (name) => name == "client" && "./core.js";

@@ -213,7 +213,7 @@ void set((old) => old + n);
 test("a correct TypeScript program type-checks, and a wrong one doesn't", () => {
   const programs = { "program.ts": PROGRAM, "common.cts": COMMON };
   assert.equal(check("node16", programs), "");
-  const wrong = PROGRAM.replace('"user"', '"planet"');
+  const wrong = PROGRAM.replace('"leader"', '"planet"');
   assert.match(check("nodenext", { "wrong.ts": wrong }), /"planet"/);
 });
 
