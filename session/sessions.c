@@ -558,6 +558,7 @@ void session_close(struct apply *a, const Pb__Command *command)
     const struct bytes state = election_session_closes(a, s, c);
     if (c->detach && session_is_worker(session_at(a->r, s)) &&
         lease_part_with(a, s)) {
+        election_worker_detached(a, s, c);
         return;
     }
     a->gave_up_device = c->session;
@@ -566,6 +567,7 @@ void session_close(struct apply *a, const Pb__Command *command)
     former_closes(a, s);
     mark_deleted(a->r, s);
     partitions_leave(a, &s, 1);
+    election_count_lost(a, s);
     close_one(a, s, CAUSE_CLOSED, state);
 }
 

@@ -5,6 +5,7 @@
 #include <sys/mman.h>
 #include <unistd.h>
 
+#include "cli/sessions/cli_term_state.h"
 #include "client/calls/calls.h"
 #include "client/system.h"
 
@@ -70,18 +71,31 @@ static bool connect_guard(const struct candidacy *y)
     return cli_connect(y->c, &options) == CLI_DONE;
 }
 
-/* Only a session's own lease may close it. True: the session is gone. */
+/* True: the session is gone. */
 static bool close_unseen(const struct candidacy *y, uint64_t session)
 {
     Pb__CloseSession op = PB__CLOSE_SESSION__INIT;
     op.session = session;
     op.unseen_from = 1;
-    enum baton_status status =
-        baton_session_attach(y->c->b, NULL, session, y->secret, NULL);
-    if (status == BATON_OK) {
-        status = ops_command(y->c->b, NULL, &op.base, NULL);
+    return term_state_pass_on(y->c, &op);
+}
+
+void candidacy_close(const struct candidacy *y)
+{
+    bool closed = true;
+    for (size_t i = 0; closed && i < countof(y->sessions); i++) {
+        const uint64_t session = atomic_load(&y->sessions[i]);
+        closed = session == 0 || close_unseen(y, session);
     }
-    return status == BATON_OK || status == BATON_NOT_FOUND;
+}
+
+/* Only a session's own lease may close it. */
+static bool attach_and_close(const struct candidacy *y, uint64_t session)
+{
+    const enum baton_status status =
+        baton_session_attach(y->c->b, NULL, session, y->secret, NULL);
+    return status == BATON_OK ? close_unseen(y, session)
+                              : status == BATON_NOT_FOUND;
 }
 
 void candidacy_withdraw(const struct candidacy *y)
@@ -91,7 +105,7 @@ void candidacy_withdraw(const struct candidacy *y)
         const uint64_t session = atomic_load(&y->sessions[i]);
         if (session != 0) {
             closed = (y->c->b != NULL || connect_guard(y)) &&
-                     close_unseen(y, session);
+                     attach_and_close(y, session);
         }
     }
     if (!closed) {

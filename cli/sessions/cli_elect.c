@@ -74,6 +74,7 @@ struct election {
     uint64_t session;           /* 0: none */
     bool campaigned;            /* has campaigned before */
     struct baton_handover held; /* the grant that started COMMAND */
+    bool began;                 /* COMMAND has started */
     bool running;               /* COMMAND is running */
     bool yielding;              /* a successor waits */
     /* COMMAND runs without the baton. The next event is fetched after its end,
@@ -150,7 +151,7 @@ static void start(struct election *e, const struct baton_event *grant)
         (e->job != NULL && !begin_job(e, grant->epoch))) {
         return;
     }
-    e->running = true;
+    e->began = e->running = true;
     atomic_store(&running, e->guard.pid);
     guard_start(&e->guard, grant->epoch, right_until(e));
 }
@@ -455,6 +456,9 @@ static int run(struct election *e)
         }
     }
     term_state_leave(&e->state, e->c, &e->held);
+    if (!e->began && baton_right_ms(e->c->b) > 0) {
+        candidacy_close(e->candidacy);
+    }
     return e->code;
 }
 

@@ -12,6 +12,8 @@
 
 #define FILE_NAME "state"
 #define RETRY_MS  100
+/* Without a majority, a close must not delay the exit for long. */
+#define CLOSE_MS 2000
 
 void term_state_open(struct term_state *s)
 {
@@ -167,6 +169,29 @@ static bool is_over(const struct cli *c, const struct baton_handover *held)
     return over;
 }
 
+static void say_unkept(const struct cli *c, const struct baton_reply *closed)
+{
+    char text[160];
+    if (closed->status == BATON_OK && closed->detail > 0) {
+        (void)snprintf(text, sizeof text,
+                       "states lost without a successor: %lld; raise the "
+                       "policy's keys_max, shared_bytes_max or value_bytes_max",
+                       (long long)closed->detail);
+        cli_say(c, text);
+    }
+}
+
+bool term_state_pass_on(const struct cli *c, Pb__CloseSession *op)
+{
+    const struct baton_call call = {
+        .timeout_ms = (uint32_t)min_u64(c->timeout_ms, CLOSE_MS)};
+    struct baton_reply r = {0};
+    const enum baton_status status = ops_command(c->b, &call, &op->base, &r);
+    say_unkept(c, &r);
+    baton_reply_free(&r);
+    return status == BATON_OK || status == BATON_NOT_FOUND;
+}
+
 void term_state_leave(struct term_state *s, const struct cli *c,
                       const struct baton_handover *held)
 {
@@ -189,5 +214,6 @@ void term_state_leave(struct term_state *s, const struct cli *c,
     if (ops_command(c->b, NULL, &op.base, &r) != BATON_OK) {
         say_lost(c, r.message);
     }
+    say_unkept(c, &r);
     baton_reply_free(&r);
 }

@@ -7,6 +7,7 @@
 
 #include "cli/cli.h"
 #include "cli/sessions/cli_state_files.h"
+#include "proto/codec.h"
 
 struct term_state {
     bool open; /* false: COMMAND gets no file from us */
@@ -45,6 +46,9 @@ enum baton_status term_state_save(struct baton *b,
                                   const struct baton_call *call,
                                   const struct baton_handover *h,
                                   struct baton_reply *out);
+/* Sends a close that has no state of its own, just before our exit, and reports
+ * the states that it loses. True: the session is gone, or detached. */
+bool term_state_pass_on(const struct cli *c, Pb__CloseSession *op);
 /* True if a limit has refused the state of a call. */
 bool term_state_exceeds(const struct baton_reply *r);
 

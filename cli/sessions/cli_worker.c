@@ -600,6 +600,26 @@ static void leave_states(struct working *w)
     }
 }
 
+/* The lease's close would drop the states that we haven't fetched, and wouldn't
+ * tell of those that the cluster can't keep. */
+static void close_session(const struct working *w)
+{
+    uint8_t unseen[PARTITION_SET_BYTES] = {0};
+    Pb__CloseSession op = PB__CLOSE_SESSION__INIT;
+    op.session = w->session;
+    op.detach = w->o->named;
+    for (uint32_t i = 0; i < w->o->partitions_n; i++) {
+        const struct partition *p = &w->all[i];
+        op.unseen_from = max_u64(op.unseen_from, p->filed + 1);
+        if (p->filed == 0 || p->filed < p->granted) {
+            unseen[i / 8] |= (uint8_t)(1u << i % 8);
+            op.unseen_partitions =
+                codec_binary((struct bytes){unseen, i / 8 + 1});
+        }
+    }
+    (void)term_state_pass_on(w->c, &op);
+}
+
 static int run(struct working *w)
 {
     const struct baton_options options = {
@@ -623,6 +643,9 @@ static int run(struct working *w)
         hand_over(w);
     }
     leave_states(w);
+    if (w->joined && w->o->stop_ms != 0) {
+        close_session(w);
+    }
     if (w->o->named) {
         (void)baton_close(w->c->b, BATON_LEAVE_DETACH, LEAVE_MS);
         w->c->b = NULL;

@@ -104,11 +104,17 @@ func (s *session) rightUntil(sent time.Duration, r *role) time.Duration {
 // pauseTime spaces the requests that a relay doesn't let wait.
 func (s *session) pauseTime() time.Duration { return shorter(s.wait, time.Second) }
 
-// close reports and returns only a refusal. Without an answer, the sessions expire.
+// close returns only a refusal, which it also reports. Without an answer, the sessions expire.
 func (s *session) close(body fields) error {
 	c := s.client
 	body["op"] = "close"
-	err := s.fork().call(context.Background(), sessionsPath, body, 0, shorter(s.ttl, c.options.Timeout), &struct{}{})
+	var answer struct {
+		StatesLost int `json:"states_lost"`
+	}
+	err := s.fork().call(context.Background(), sessionsPath, body, 0, shorter(s.ttl, c.options.Timeout), &answer)
+	if answer.StatesLost > 0 {
+		c.report(fmt.Errorf("baton: states of %q lost without a successor: %d; raise the policy's keys_max, shared_bytes_max or value_bytes_max", s.group, answer.StatesLost))
+	}
 	if err == nil || asError(err).passes() {
 		return nil
 	}

@@ -529,26 +529,86 @@ struct bytes election_session_closes(struct apply *a, slot session,
     return state;
 }
 
+void election_worker_detached(struct apply *a, slot worker,
+                              const Pb__CloseSession *c)
+{
+    const struct registry *r = a->r;
+    const slot group = device_at(r, session_at(r, worker)->device)->group;
+    for (slot p = partitions_first(r, group); p != 0;
+         p = device_at(r, p)->next) {
+        const struct scope_ref ref = {group, p};
+        const struct scope *scope = scope_at(r, ref);
+        if (scope->holder == worker && !is_unseen(r, ref, c) &&
+            !is_listed(r, ref, c)) {
+            progress_use_up(a, ref, scope->epoch);
+        }
+    }
+}
+
+/* True if election_worker_detached() has dealt with the term's left state. Only
+ * then is the worker on a lease whose nonce is its secret. */
+static bool has_detached(const struct registry *r, struct scope_ref ref)
+{
+    if (!scope_is_partition(r, ref)) {
+        return false;
+    }
+    const struct session *s = session_at(r, scope_at(r, ref)->holder);
+    return (s->object.flags & FLAG_DETACHED) != 0 &&
+           find_nonce(r, s->secret) == s->lease;
+}
+
+static struct bytes kept_state(const struct registry *r, struct scope_ref ref)
+{
+    const struct scope_extra *e = scope_extra(r, scope_at(r, ref));
+    if (e == NULL || e->state == 0) {
+        return (struct bytes){NULL, 0};
+    }
+    const struct state_blob *blob = pool_at(&r->states, e->state);
+    return (struct bytes){blob->data, blob->n};
+}
+
+void election_count_lost(struct apply *a, slot session)
+{
+    const struct registry *r = a->r;
+    const struct session *s = session_at(r, session);
+    const struct device *d = device_at(r, s->device);
+    if (!session_is_worker(s) || d->sessions_n > 1) {
+        return;
+    }
+    for (slot p = partitions_first(r, d->group); p != 0;
+         p = device_at(r, p)->next) {
+        const struct scope_ref ref = {d->group, p};
+        a->out->reply.detail +=
+            progress_lacks(r, ref, session, kept_state(r, ref));
+    }
+}
+
 void handoff_end_term(struct apply *a, struct scope_ref ref,
                       const struct grant *g)
 {
     const struct registry *r = a->r;
     const struct scope *scope = scope_at(r, ref);
-    const struct scope_extra *e = scope_extra(r, scope);
+    const bool is_partition = scope_is_partition(r, ref);
     const bool unseen = a->close != NULL && is_unseen(r, ref, a->close);
     struct bytes state = g->state;
     if (state.n != 0) {
         /* A slot's two scopes share a key, which this entry may have set. */
         progress_use_up(a, ref, a->index - 1);
-    } else if (!unseen && !scope->idle) {
+    } else if (!unseen && !scope->idle && !has_detached(r, ref)) {
         progress_use_up(a, ref, scope->epoch);
-    } else if (unseen && !scope_is_partition(r, ref) && e != NULL &&
-               e->state != 0) {
-        const struct state_blob *blob = pool_at(&r->states, e->state);
-        state = (struct bytes){blob->data, blob->n};
+    } else if (unseen && !is_partition) {
+        state = kept_state(r, ref);
     }
-    if (state.n != 0 && (g->to == 0 || contender_is_idle(r, ref, g->to))) {
+    /* A partition's successor may close as the last worker without having
+     * begun, and that one entry couldn't write a key for each state. */
+    if (state.n != 0 &&
+        (is_partition || g->to == 0 || contender_is_idle(r, ref, g->to))) {
         progress_leave(a, ref, state);
+        if (a->close != NULL &&
+            progress_lacks(r, ref, find_session(r, scope->holder_session),
+                           state)) {
+            a->out->reply.detail = 1; /* also for a slot's two scopes */
+        }
     }
 }
 

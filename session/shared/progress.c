@@ -28,12 +28,10 @@ struct origin {
     bool same_numbering;
 };
 
-/* Returns false for a vacant scope, and for an ordinary device. */
-static bool key_of(const struct registry *r, struct scope_ref ref,
-                   struct progress_key *out)
+/* Returns false without a holder, and for an ordinary device. */
+static bool key_for(const struct registry *r, struct scope_ref ref, slot holder,
+                    struct progress_key *out)
 {
-    /* By its id: at a term's end, the device has its next delegate already. */
-    const slot holder = find_session(r, scope_at(r, ref)->holder_session);
     if (holder == 0) {
         return false;
     }
@@ -56,6 +54,14 @@ static bool key_of(const struct registry *r, struct scope_ref ref,
     memcpy(out->key, KEY_PREFIX, sizeof KEY_PREFIX - 1);
     memcpy(out->key + sizeof KEY_PREFIX - 1, suffix.data, suffix.n + 1);
     return true;
+}
+
+static bool key_of(const struct registry *r, struct scope_ref ref,
+                   struct progress_key *out)
+{
+    /* By its id: at a term's end, the device has its next delegate already. */
+    return key_for(r, ref, find_session(r, scope_at(r, ref)->holder_session),
+                   out);
 }
 
 static struct origin origin_of(const struct registry *r, slot version,
@@ -83,19 +89,21 @@ static bool may_have_keys(const struct registry *r)
     return r->shared.keys_n > 0 && r->commands >= COMMAND_VERSION_WORK;
 }
 
+static slot version_at(const struct registry *r, const struct progress_key *k)
+{
+    const slot data = group_data_named(r, k->namespace_name, k->group);
+    const slot s = data == 0 ? 0 : item_find_key(r, data, codec_text(k->key));
+    if (s == 0 || item_at(r, s)->deleted) {
+        return 0;
+    }
+    return origin_of(r, s, k->numbering).same_numbering ? s : 0;
+}
+
 /* Returns the version with the scope's progress or left state; 0: none. */
 static slot find_version(const struct registry *r, struct scope_ref ref)
 {
     struct progress_key k;
-    if (!may_have_keys(r) || !key_of(r, ref, &k)) {
-        return 0;
-    }
-    const slot data = group_data_named(r, k.namespace_name, k.group);
-    const slot s = data == 0 ? 0 : item_find_key(r, data, codec_text(k.key));
-    if (s == 0 || item_at(r, s)->deleted) {
-        return 0;
-    }
-    return origin_of(r, s, k.numbering).same_numbering ? s : 0;
+    return may_have_keys(r) && key_of(r, ref, &k) ? version_at(r, &k) : 0;
 }
 
 static bool is_left(const struct registry *r, slot version)
@@ -221,6 +229,18 @@ void progress_leave(struct apply *a, struct scope_ref ref, struct bytes state)
     c.state = codec_binary(state);
     put_key(a, &k, writer, &c);
     a->out->reply = reply;
+}
+
+bool progress_lacks(const struct registry *r, struct scope_ref ref,
+                    slot session, struct bytes state)
+{
+    struct progress_key k;
+    if (state.n == 0 || !key_for(r, ref, session, &k) || !k.may_leave) {
+        return false;
+    }
+    /* Older progress stays if the state was too large to replace it. */
+    const slot s = version_at(r, &k);
+    return s == 0 || value_bytes(item_at(r, s)) != state.n;
 }
 
 void progress_use_up(struct apply *a, struct scope_ref ref, uint64_t revision)

@@ -14,8 +14,9 @@
  * progress of another numbering doesn't count.
  *
  * Without saved progress, the key may have a left state: the last state of a
- * holder with stop_ms that had no successor. Its writer begins with "left:". It
- * lasts for one term of work, so it doesn't return after a crash. */
+ * holder with stop_ms that had no successor, or that held a partition. Its
+ * writer begins with "left:". It lasts for one term of work, so it doesn't
+ * return after a crash. */
 #ifndef SESSION_SHARED_PROGRESS_H
 #define SESSION_SHARED_PROGRESS_H
 
@@ -42,6 +43,10 @@ void progress_replace(struct apply *a, struct scope_ref ref,
  * has no stop_ms, if the key is in use, or if a limit refuses it. An entry can
  * store only one, because revisions identify a group's versions. */
 void progress_leave(struct apply *a, struct scope_ref ref, struct bytes state);
+/* True if the closing session has stop_ms, and the scope's key doesn't have
+ * this last state. The scope may be vacant. */
+bool progress_lacks(const struct registry *r, struct scope_ref ref,
+                    slot session, struct bytes state);
 /* Removes the left state of a held scope, unless it was left after that
  * revision. */
 void progress_use_up(struct apply *a, struct scope_ref ref, uint64_t revision);

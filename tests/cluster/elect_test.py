@@ -264,18 +264,38 @@ def a_killed_waiter_passes_the_state_on(lab: Lab) -> None:
         scope = until('it leads', lambda: sh.notes()[i:])[0]
         group = '/'.join(scope.split('/')[:2])
         waiters = []
-        for n in (2, 3, 4):
+        for n in (2, 3, 4, 5):
             waiters.append(sh.start(lock, EXIT_WITH_STATE))
             sh.await_sessions(group, n)
-        waiting, granted, last = waiters
+        waiting, terminated, granted, last = waiters
         waiting.kill()
-        sh.await_sessions(group, 3)
+        sh.await_sessions(group, 4)
+        terminated.signal(signal.SIGSTOP)
         granted.signal(signal.SIGSTOP)
         sh.allow(f'end{i}')
         holder.ended()
+        terminated.signal(signal.SIGTERM)
+        terminated.signal(signal.SIGCONT)
+        terminated.ended()
         granted.kill()
         equal(lock, last.ended(), 7)
         sh.await_sessions(f'jobs/{i}', 0)
+
+
+def a_last_state_without_space_is_reported(lab: Lab) -> None:
+    cluster = lab.cluster(1)
+    sh = Commands(lab, cluster)
+    lab.baton(cluster, 'policy', 'set', 'jobs', '-',
+              stdin='{"value_bytes_max": 100}')
+    for i, more in enumerate(('', '--slots 1', '--partitions 1')):
+        holder = sh.start(f'elect jobs/{i} {more} --stop-timeout 1m',
+                          'seq 100 > "$BATON_STATE_FILE"')
+        equal(more, holder.ended(), 0)
+        assert 'without a successor: 1;' in holder.said(), holder.said()
+    # A named worker's state waits for its restart.
+    named = 'elect jobs/named --partitions 1 --tab a --stop-timeout 1m'
+    sh.start(named, 'printf %0200d 7 > "$BATON_STATE_FILE"').ended()
+    equal('its restart', sh.start(named, EXIT_WITH_STATE).ended(), 7)
 
 
 if __name__ == '__main__':
@@ -289,4 +309,5 @@ if __name__ == '__main__':
          an_emptied_file_erases_the_progress, a_former_holder_leaves_no_state,
          a_kill_at_a_hand_off_is_explained,
          a_lock_in_a_partition_saves_nothing,
+         a_last_state_without_space_is_reported,
          a_killed_waiter_passes_the_state_on])

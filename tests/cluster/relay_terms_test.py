@@ -293,6 +293,63 @@ def workers_that_leave_no_states(lab: Lab) -> None:
                              session=third.handle, begun=wrong)[0], 400)
 
 
+def leave_states(worker: Session, n: int) -> Json:
+    for number, epoch in worker.epochs(n).items():
+        worker.do('save', partition=number, epoch=epoch, state=[number],
+                  stopped=True)
+    answer: Json = worker.relay.ok(SESSIONS, op='close', session=worker.handle)
+    return answer
+
+
+def the_last_worker_fetches_nothing(lab: Lab) -> None:
+    relay = Site(lab).one
+    first = Session(relay, 'mail', partitions=1)
+    epoch = first.epochs(1)[0]
+    last = Session(relay, 'mail', partitions=1)
+    first.do('update', weight=0)
+    first.renew_until(lambda role: 'yield_ms' in role['partitions'][0])
+    first.do('yield', partition=0, epoch=epoch, state=7)
+    first.do('close')
+    equal('lost', relay.ok(SESSIONS, op='close', session=last.handle), {})
+    for state in (7, None):  # a term uses it up
+        later = Session(relay, 'mail', partitions=1)
+        later.epochs(1)
+        equal('the state', later.fetch(0), state)
+        later.do('close')
+
+
+def a_worker_detaches_before_a_fetch(lab: Lab) -> None:
+    relay = Site(lab).one
+    leave_states(Session(relay, 'mail', partitions=2), 2)
+    worker = Session(relay, 'mail', partitions=2, tab='a')
+    worker.epochs(2)
+    equal('fetched', worker.fetch(0), [0])
+    worker.do('close', detach=True)
+    worker = Session(relay, 'mail', partitions=2, tab='a')
+    worker.epochs(2)
+    equal('the states', [worker.fetch(0), worker.fetch(1)], [None, [1]])
+
+
+def lost_states_are_reported(lab: Lab) -> None:
+    site = Site(lab)
+    relay = site.one
+    lab.baton(site.cluster, 'policy', 'set', 'acme', '-',
+              stdin='{"keys_max": 2, "value_bytes_max": 100}')
+    first = Session(relay, 'mail', partitions=3)
+    last = Session(relay, 'mail', partitions=3, weight=0)
+    equal('a worker remains', leave_states(first, 3), {})
+    equal('the last one', last.do('close'), {'states_lost': 2})
+    until('the log', lambda: relay.said(f'session={last.id} states=2 '))
+    for user, options in (('baton', {}), ('slot', {'slots': 1}), ('saves', {})):
+        for holder, answer in [(Session(relay, user, **options), answer)
+                               for answer in ({}, {'states_lost': 1})]:
+            epoch = holder.lead()['epoch']
+            if user == 'saves':
+                holder.do('save', epoch=epoch, state=1)
+            equal(user, relay.ok(SESSIONS, op='close', session=holder.handle,
+                                 state='x' * 200), answer)
+
+
 def other_scopes(site: Site) -> None:
     for options, scope in (({'partitions': 1}, {'partition': 0}),
                            ({'slots': 1, 'pool': 'p'},
@@ -509,4 +566,6 @@ def a_released_relay(lab: Lab) -> None:
 if __name__ == '__main__':
     run([requests, followers_in_trouble, a_refused_watch, a_slow_stop,
          a_try_behind_a_dead_relay, a_silent_worker_returns,
+         the_last_worker_fetches_nothing, a_worker_detaches_before_a_fetch,
+         lost_states_are_reported,
          workers_that_leave_no_states, a_released_relay])

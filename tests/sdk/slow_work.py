@@ -189,6 +189,18 @@ def a_close_names_the_work(crew: Crew, language: str, group: str) -> None:
          begun={str(number): term['epoch'] for number, term in held.items()})
 
 
+def states_without_space(crew: Crew, language: str, group: str) -> None:
+    crew.lab.baton(crew.cluster, 'policy', 'set', 'tight', '-',
+                   stdin='{"keys_max": 2}')
+    worker = crew.hire(language, bearer=token(ns='tight'), REPORTS='1')
+    share = worker.share(group, 3)
+    settle([share], [3])
+    share.stop()
+    until('it reports the loss', lambda: any(
+        'without a successor: 2;' in report['message']
+        for report in worker.records('report')))
+
+
 def a_failing_partition(crew: Crew, language: str, group: str) -> None:
     worker = crew.hire(language, REPORTS='1')
     share = worker.share(group, 2, retry=True, failures=2)

@@ -19,6 +19,7 @@
 #include "client/calls/calls.h"
 #include "client/events.h"
 #include "client/system.h"
+#include "host/log/log.h"
 #include "relay/api/leader/leader_value.h"
 
 /* A scan for expired sessions visits every record, so scans are at least this
@@ -438,12 +439,27 @@ static void prolong_offer(struct http_session *s, uint64_t now_ms)
                      baton_leader(s->client->baton, &call, &q, NULL));
 }
 
+uint32_t http_session_report_lost(const struct baton_reply *closed)
+{
+    if (closed->status != BATON_OK || closed->detail <= 0) {
+        return 0;
+    }
+    log_write(LOG_WARN,
+              "states_lost session=%llu states=%lld why=\"no successor waited, "
+              "and the group's shared data had no space\" action=\"raise the "
+              "policy's keys_max, shared_bytes_max or value_bytes_max, or the "
+              "namespace's quota\"",
+              (unsigned long long)closed->id, (long long)closed->detail);
+    return (uint32_t)closed->detail;
+}
+
 /* Takes the answer to our own close. The three refusals below mean that the
  * session is gone or not on our lease, so it needs no further close. */
 static void on_expired(struct waiter *w, const struct baton_reply *reply)
 {
     struct http_session *s = LIST_OWNER(w, struct http_session, waiter);
     s->client->backend->counts.sessions_expired += reply->status == BATON_OK;
+    (void)http_session_report_lost(reply);
     if (reply->status == BATON_OK || reply->status == BATON_NOT_FOUND ||
         reply->status == BATON_NOT_ALLOWED || reply->status == BATON_EXPIRED) {
         s->close = CLOSE_NONE;
@@ -470,9 +486,11 @@ static void expire(struct http_session *s)
     Pb__CloseSession op = PB__CLOSE_SESSION__INIT;
     op.session = s->key.id;
     op.detach = key_is_worker(&s->key) && s->hung_up_ms == 0;
-    /* A detached worker may return, and then needs its states itself. */
-    if (!op.detach) {
-        http_session_put_unseen(s, NULL, unseen, &op);
+    http_session_put_unseen(s, NULL, unseen, &op);
+    /* A detached worker may return, and then needs its states itself. The set
+     * alone passes none on, but keeps those that wait in keys. */
+    if (op.detach) {
+        op.unseen_from = 0;
     }
     waiter_submitted(&s->waiter,
                      ops_command(s->client->baton, &call, &op.base, NULL));

@@ -238,6 +238,8 @@ void http_session_put_unseen(const struct http_session *s,
                              const uint64_t *begun,
                              uint8_t set[PARTITION_SET_BYTES],
                              Pb__CloseSession *out);
+/* Logs and returns the number of states that a close has lost. */
+uint32_t http_session_report_lost(const struct baton_reply *closed);
 
 /* --- transitions ---------------------------------------------------------- */
 

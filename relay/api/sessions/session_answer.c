@@ -394,6 +394,9 @@ void sessions_answer(struct session_job *request)
     } else if (job->request.op != OP_CLOSE) {
         put_session(&w, &request->ops[0]);
     }
+    if (request->states_lost > 0) {
+        json_put_number(&w, "states_lost", request->states_lost);
+    }
     if (request->crowded) {
         json_put_flag(&w, "crowded", true);
     }

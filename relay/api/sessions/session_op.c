@@ -596,6 +596,7 @@ static void on_acted(struct waiter *w, const struct baton_reply *reply)
     struct session_op *op = end_call(w);
     const bool yields = is_yield(op->action);
     if (op->action == ACT_CLOSE) {
+        op->request->states_lost += http_session_report_lost(reply);
         if (reply->reason == REASON_OTHER_LEASE) {
             /* A late renewal has moved the session to another relay. */
             op->stage = STAGE_READ;

@@ -151,6 +151,7 @@ struct session_job {
     bool waited;
     /* The size of all predecessors' states that were fetched for the answer. */
     size_t state_bytes;
+    uint32_t states_lost; /* by its closes */
     uint32_t ops_n;
     struct session_op ops[];
 };

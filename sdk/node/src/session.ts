@@ -5,7 +5,7 @@ import { randomUUID } from "node:crypto";
 import { hostname } from "node:os";
 
 import { now, sleep } from "./clock.js";
-import { hasCode, passes, TermEnded } from "./errors.js";
+import { BatonError, hasCode, passes, TermEnded } from "./errors.js";
 import { closeAtExit, type Exiting, type LastRequests } from "./exit.js";
 import { PATIENCE_MS, type Relays } from "./relays.js";
 import { Route } from "./route.js";
@@ -331,7 +331,17 @@ export abstract class Session implements Holder, Exiting {
   ): Promise<unknown> {
     const route = this.route.fork();
     try {
-      await route.call(PATH, { op: "close", ...fields }, 0, mostMs);
+      const { statesLost } = await route.call<{ statesLost?: number }>(
+        PATH,
+        { op: "close", ...fields },
+        0,
+        mostMs,
+      );
+      if (statesLost) {
+        const message = `states of ${this.opening.user} lost without a successor: ${statesLost}; raise the policy's keys_max, shared_bytes_max or value_bytes_max`;
+        const error = new BatonError("LIMIT", message);
+        route.relays.reportFailure("keeping the last state", error);
+      }
     } catch (error) {
       if (passes(error)) {
         return;

@@ -12,7 +12,7 @@ import socket
 from typing import Any, Awaitable, Callable, TypeVar
 
 from ._http import PATIENCE
-from ._relays import Relays
+from ._relays import LOG, Relays
 from ._route import Route, code_of, passes
 from ._term import PATH, AsyncTerm, Link, is_empty
 from ._time import Backoff, milliseconds, now
@@ -167,9 +167,13 @@ class Session:
         """Returns a refusal. Without an answer, the sessions expire."""
         relays = self._route.relays
         try:
-            await self._route.fork().call(
+            answer = await self._route.fork().call(
                 PATH, dict(fields, op='close'), 0,
                 min(self._ttl, relays.timeout))
+            if lost := answer.get('states_lost'):
+                LOG.warning('baton: states of %s lost without a successor: %d; '
+                            "raise the policy's keys_max, shared_bytes_max or "
+                            'value_bytes_max', self.group, lost)
         except Exception as error:
             if 'begun' in fields and code_of(error) == 400:
                 del fields['begun']  # relays of 0.4.0 refuse it
