@@ -28,6 +28,7 @@ import type {
   Member,
   Message,
   Options,
+  Responder,
   RoleOptions,
   RoleTerm,
   Room,
@@ -179,7 +180,7 @@ export function useRoom(
   return known?.[0] == wish ? known[1] : {};
 }
 
-type Run<State = unknown> = (term: Term<State>) => unknown;
+type Run<State = unknown> = (term: Term<State> & Responder) => unknown;
 type RoleRun<State> = (term: RoleTerm<State>) => unknown;
 
 /**

@@ -1,5 +1,6 @@
 /* baton.stores and room.stores. They keep no data: each event makes a store read
  * its value again, through the client's public API. */
+import { onAbort } from "./messages/calls.js";
 import type { Baton, Device, Leader, Status } from "./types.js";
 
 /** A value that changes. Svelte takes it as a readable store. */
@@ -70,10 +71,13 @@ function leaderOf(leaders: Leader[], scope: string): Leader {
 
 /** Doesn't use `client` before the first subscription. */
 export function storesOf<Holder = Leader, Present = Device>(
-  client: Pick<Baton, "on" | "state" | "debug">,
+  client: Pick<Baton, "on" | "state" | "debug"> & { closed: AbortSignal },
   convert: Converters<Holder, Present> = UNCHANGED,
 ): Stores<Holder, Present> {
   const now = () => client.debug.snapshot();
+  // With a relay, the app's own close() is no `status` event.
+  const status = (): Status =>
+    client.closed.aborted ? { ...now().status, state: "closed" } : now().status;
   return {
     leader: (name = "user") =>
       storeOf(
@@ -90,8 +94,14 @@ export function storesOf<Holder = Leader, Present = Device>(
       (changed) => client.on("presence", changed),
     ),
     status: storeOf(
-      () => convert.status(now().status),
-      (changed) => client.on("status", changed),
+      () => convert.status(status()),
+      (changed) => {
+        const ends = [
+          client.on("status", changed),
+          onAbort(client.closed, changed),
+        ];
+        return () => ends.forEach((end) => end());
+      },
     ),
   };
 }

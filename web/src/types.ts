@@ -48,6 +48,10 @@ export interface Term<State = unknown> {
    * holder may stop.
    */
   ready(): Promise<void>;
+}
+
+/** Each term that lead() passes has this, too. */
+export interface Responder {
   /**
    * Answers the requests to this role until the term ends, in place of the
    * tab's respond(). Returns a function that ends this.
@@ -80,21 +84,24 @@ export interface RoleOptions extends Pick<LeadOptions, "warm"> {
   priority?: number;
 }
 
-/** The term of a named role. Any other term fits this type, too. */
-export interface RoleTerm<State = unknown> extends Omit<Term<State>, "scope"> {
+/** The term of a scope, a named role or a slot. */
+export interface AnyTerm<State = unknown> extends Omit<Term<State>, "scope"> {
   /** The name given to lead(). */
   readonly scope: string;
 }
 
+/** The term of a named role. */
+export interface RoleTerm<State = unknown> extends AnyTerm<State>, Responder {}
+
 /** The term of one of at most `slots` workers. */
-export interface SlotTerm<State = unknown> extends RoleTerm<State> {
+export interface SlotTerm<State = unknown> extends AnyTerm<State> {
   /** From 0 to `slots` - 1. Each slot has its own epochs and state. */
   readonly slot: number;
 }
 
 export interface SendOptions {
   /** Sends as the leader; the message is refused if the term is over. */
-  term?: RoleTerm;
+  term?: AnyTerm;
   /**
    * The cluster keeps the message for devices that are away. Default: true for
    * "all" and for a named device. Never for a role or "backend".
@@ -477,7 +484,7 @@ export interface Baton<Data = unknown, Activity = string> {
    */
   lead<State = unknown>(
     scope: Scope,
-    run: (term: Term<State>) => unknown,
+    run: (term: Term<State> & Responder) => unknown,
     options?: LeadOptions,
   ): () => void;
   /** The same for the role with this name, which has its own election. */
@@ -489,7 +496,7 @@ export interface Baton<Data = unknown, Activity = string> {
   /** Runs `run` in at most `slots` of the user's tabs that use this name. */
   lead<State = unknown>(
     name: string,
-    run: (term: SlotTerm<State>) => unknown,
+    run: (term: SlotTerm<State> & Responder) => unknown,
     options: { slots: number },
   ): () => void;
   /**
@@ -513,7 +520,7 @@ export interface Baton<Data = unknown, Activity = string> {
   send(
     to: Target,
     data: Data | Bytes,
-    options?: RoleTerm | SendOptions,
+    options?: AnyTerm | SendOptions,
   ): Promise<void>;
   /**
    * Asks one tab, and resolves with the answer of its handler. For a device,

@@ -16,6 +16,7 @@ import { contend, wishOf } from "./lead/hook.js";
 import type {
   Baton,
   LeadOptions,
+  Responder,
   RoleOptions,
   RoleTerm,
   Room,
@@ -43,7 +44,7 @@ export function useLeader<State = unknown>(
 ): Readonly<Ref<boolean>>;
 export function useLeader<State = unknown>(
   room: MaybeRef<Pick<Room, "lead" | "leave"> | undefined>,
-  run?: (term: Term<State>) => unknown,
+  run?: (term: Term<State> & Responder) => unknown,
   options?: MaybeRef<Pick<LeadOptions, "warm">>,
 ): Readonly<Ref<boolean>>;
 export function useLeader(...given: unknown[]): Readonly<Ref<boolean>> {

@@ -3,9 +3,9 @@
  * failure in a row, it rests during the pause, so that another tab can lead. */
 import { isListener, toJson } from "../arguments.js";
 import type { Lead } from "./lead.js";
-import type { Handler, Term } from "../types.js";
+import type { Handler, Responder, Term } from "../types.js";
 
-export type Run = (term: Term) => unknown;
+export type Run = (term: Term & Responder) => unknown;
 
 const FIRST_MS = 250;
 /* The longest pause. A function that ran for so long starts counting anew. */
@@ -24,7 +24,7 @@ function checkState({ owner }: Lead, state: unknown): void {
 export class Job {
   readonly warm?: boolean;
   /** While the function runs or has returned, until its signal aborts. */
-  term?: Term;
+  term?: Term & Responder;
   /** Warm code hasn't called ready() yet. */
   prepares?: boolean;
   /** It doesn't count as work. */
@@ -71,7 +71,7 @@ export class Job {
     this.stop();
   }
 
-  #begin(): Term {
+  #begin(): Term & Responder {
     const lead = this.#lead;
     const { signal } = (this.#abort = new AbortController());
     let shared: Lead["shared"] = {};

@@ -1,7 +1,7 @@
 /* The names of roles, and their slots on the wire. */
 import { toUtf8 } from "../bytes.js";
 import { failure, oneOf } from "../errors.js";
-import type { RoleOptions, RoleTerm, SlotTerm } from "../types.js";
+import type { RoleOptions, AnyTerm, SlotTerm } from "../types.js";
 import { INVALID } from "../wire/wire.js";
 
 const RESERVED = ["user", "device", "room", "leader", "backup"];
@@ -45,7 +45,7 @@ export function checkSlots(name: string, slots: number): void {
 }
 
 /** The term's slot, for `term_slot`; undefined for "user" and "device". */
-export function slotOf(term: RoleTerm): string | undefined {
+export function slotOf(term: AnyTerm): string | undefined {
   const { scope, slot } = term as Partial<SlotTerm>;
   const isNamed = slot != undefined || isRoleName(scope);
   return isNamed ? `${scope}/${slot ?? 0}` : undefined;
@@ -57,3 +57,25 @@ export const poolOf = (slot: string): string => slot.replace(/\/\d+$/, "");
 /** A relay reports a name in its canonical spelling (docs/reference/names.md). */
 export const isSameName = (a: string, b: string): boolean =>
   a == b || a.normalize().trim() == b.normalize().trim();
+
+/** A tab has one session in a slot, so it can't contend as a role and as a pool. */
+export class NamesInUse {
+  readonly #uses = new Set<{ name: string; kind: string }>();
+
+  /** Calls `lead`, and returns a function that ends both that and the use. */
+  add(name: string, kind: "role" | "pool", lead: () => () => void): () => void {
+    const use = { name: `${name}`, kind };
+    for (const other of this.#uses) {
+      if (other.kind != kind && isSameName(other.name, use.name)) {
+        const text = `this tab calls lead("${name}") with and without \`slots\`: choose one`;
+        throw failure(INVALID, text);
+      }
+    }
+    const off = lead();
+    this.#uses.add(use);
+    return () => {
+      this.#uses.delete(use);
+      off();
+    };
+  }
+}

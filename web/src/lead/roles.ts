@@ -12,7 +12,7 @@ import type { Handler, Leader, RoleOptions, Scope, Target } from "../types.js";
 import { TARGET_LEADER } from "../wire/wire.js";
 import type { Run } from "./job.js";
 import type { Lead } from "./lead.js";
-import { checkRole, checkRoleName, isSameName } from "./names.js";
+import { checkRole, checkRoleName, isSameName, NamesInUse } from "./names.js";
 import { Pool } from "./slots.js";
 
 type Holder = Pick<Leader, "device" | "tab" | "epoch">;
@@ -44,6 +44,7 @@ export class Roles {
   readonly local?: LocalTabs;
   readonly #tab: Tab;
   readonly #pools = new Set<Pool>();
+  readonly #inUse = new NamesInUse();
   /** Ends each announcement, by the role's name. */
   readonly #announced = new Map<string, () => void>();
 
@@ -82,14 +83,20 @@ export class Roles {
     if (options.per == "device") {
       return this.local!.lead(name, run, options);
     }
-    const pool =
-      this.#named(name).find(({ per }) => per) ?? this.#add(name, 1, "user");
-    return pool.add(run, options);
+    return this.#inUse.add(name, "role", () => {
+      const pool =
+        this.#named(name).find(({ per }) => per) ?? this.#add(name, 1, "user");
+      return pool.add(run, options);
+    });
   }
 
   /** Each call contends for itself, also with the same name. */
   leadSlot(name: string, run: Run, slots: number): () => void {
-    return this.#add(name, slots).add(run, {});
+    return this.#inUse.add(name, "pool", () => {
+      // A role's contender outlasts its last function for a moment.
+      this.#named(`${name}`).forEach((pool) => pool.per && pool.leave());
+      return this.#add(name, slots).add(run, {});
+    });
   }
 
   #announce({ scope: name, isMe }: Leader): void {
@@ -189,6 +196,12 @@ export class Roles {
       (device || this.#tab.device) == this.#tab.device &&
       this.local.hasDeviceRole(name)
     );
+  }
+
+  /** Of the target's role, in the relay's view; 0: it's vacant. */
+  shownEpochOf(to: Target): number {
+    const { device } = to as { device?: string };
+    return findRole(this.#tab.group.roles, roleOf(to)!, device)?.epoch ?? 0;
   }
 
   /** Set if isLocal() may be outdated: another tab may just have begun to contend. */

@@ -8,7 +8,7 @@ import type { Link, Receive } from "../tab/link.js";
 import type { Core } from "../tab/core.js";
 import type { Tab } from "../tab/tab.js";
 import { failure } from "../errors.js";
-import type { RoleOptions, Scope, Term } from "../types.js";
+import type { Responder, RoleOptions, Scope, Term } from "../types.js";
 import {
   FEATURE_ROLES,
   FEATURE_SLOTS,
@@ -222,7 +222,12 @@ export class Pool {
     });
   }
 
-  async #lead(contender: Contender, slot: number, { run }: Work, term: Term) {
+  async #lead(
+    contender: Contender,
+    slot: number,
+    { run }: Work,
+    term: Term & Responder,
+  ) {
     if (this.per) {
       return run(Object.assign(term, { scope: this.name }));
     }

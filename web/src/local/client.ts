@@ -9,13 +9,14 @@ import {
 import { randomId, randomName } from "../bytes.js";
 import { errorFrom, failure, type Refusal } from "../errors.js";
 import type { Run } from "../lead/job.js";
-import { checkRole, checkRoleName } from "../lead/names.js";
+import { checkRole, checkRoleName, NamesInUse } from "../lead/names.js";
 import { openView } from "../state/view.js";
 import { readHint, writeHint } from "../storage/local.js";
 import { storesOf, type Stores } from "../stores.js";
 import { checkChanges } from "../tab/capabilities.js";
 import { Emitter } from "../tab/events.js";
 import type {
+  AnyTerm,
   Baton,
   Changes,
   Events,
@@ -26,7 +27,6 @@ import type {
   Options,
   RequestOptions,
   RoleOptions,
-  RoleTerm,
   SendOptions,
   SignedOut,
   Snapshot,
@@ -78,6 +78,7 @@ export class LocalClient implements Baton {
 
   readonly #id = randomId();
   readonly #tabs: LocalTabs;
+  readonly #inUse = new NamesInUse();
   readonly #presence: Presence;
   readonly #map: Register<StoredVersion[]>;
   readonly #claims: Register<Claim[]>;
@@ -144,9 +145,15 @@ export class LocalClient implements Baton {
       return this.#tabs.lead(name, run as Run, { warm });
     }
     checkRole(name, options);
-    return slots == undefined
-      ? this.#tabs.lead(name, run as Run, options)
-      : leadSlots(this.#tabs, name, run as Run, slots);
+    if (slots != undefined) {
+      return this.#inUse.add(name, "pool", () =>
+        leadSlots(this.#tabs, name, run as Run, slots),
+      );
+    }
+    const lead = () => this.#tabs.lead(name, run as Run, options);
+    return options.per == "device"
+      ? lead()
+      : this.#inUse.add(name, "role", lead);
   }
 
   async resign(
@@ -172,7 +179,7 @@ export class LocalClient implements Baton {
   async send(
     to: Target,
     data: unknown,
-    how?: RoleTerm | SendOptions,
+    how?: AnyTerm | SendOptions,
   ): Promise<void> {
     try {
       this.#checkReachable(to);

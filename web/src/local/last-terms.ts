@@ -5,6 +5,8 @@ import type { RoleKey, TermNote } from "./protocol.js";
 
 /* Roles may be named after the app's ids, so their number has no end. */
 const ROLES_MAX = 1000;
+/** So many vacant roles keep their state, since the app needs localStorage, too. */
+export const STATES_MAX = 32;
 
 export class LastTerms {
   readonly #notes = new Map<RoleKey, TermNote>();
@@ -52,21 +54,40 @@ export class LastTerms {
   }
 
   store(note: TermNote): void {
-    if (this.learn(note)) {
-      writeHint(
-        this.#prefix + note.key,
-        note.state && this.#mayStore ? note : [],
-      );
+    if (!this.learn(note)) {
+      return;
+    }
+    const isStored = note.state && this.#mayStore;
+    writeHint(this.#prefix + note.key, isStored ? note : []);
+    const hints = isStored ? this.#hints : [];
+    if (hints.length > STATES_MAX) {
+      // The app's newest state stays, although its term may have begun first.
+      const [oldest] = hints
+        .filter((hint) => hint != this.#prefix + note.key)
+        .map((hint) => ({ hint, epoch: readHint<TermNote>(hint)?.epoch ?? 0 }))
+        .sort((a, b) => a.epoch - b.epoch);
+      writeHint(oldest.hint, []);
+    }
+  }
+
+  /** Drops the known states of the terms up to that epoch. */
+  erase(last: number): void {
+    for (const { key, epoch } of this.#notes.values()) {
+      if (epoch <= last) {
+        this.#notes.set(key, { key, epoch });
+      }
     }
   }
 
   forget(): void {
     this.#isForgotten = true;
-    this.#notes.clear();
-    withLocal((local) =>
-      Array.from({ length: local.length }, (_, at) => local.key(at)!)
-        .filter((key) => key.startsWith(this.#prefix))
-        .forEach((key) => local.removeItem(key)),
+    this.#hints.forEach((hint) => writeHint(hint, []));
+  }
+
+  get #hints(): string[] {
+    const keys = withLocal((local) =>
+      Array.from({ length: local.length }, (_, at) => local.key(at)!),
     );
+    return keys?.filter((key) => key?.startsWith(this.#prefix)) ?? [];
   }
 }

@@ -17,9 +17,9 @@ import {
 } from "../messages/calls.js";
 import { checkTarget, payloadOf } from "../messages/envelope.js";
 import type {
+  AnyTerm,
   Message,
   RequestOptions,
-  RoleTerm,
   Scope,
   SendOptions,
   Target,
@@ -47,7 +47,7 @@ const RETRY_LONGEST_MS = 250;
 interface Call {
   to: Target;
   mail: Mail;
-  term?: RoleTerm;
+  term?: AnyTerm;
   /** "reading": its Blob. "refused": it pauses after a holder had no handler. */
   state: "reading" | "waiting" | "sent" | "refused";
   /** The table was read after the call, so a missing tab is really absent. */
@@ -172,7 +172,7 @@ export class Mailbox {
   #messageOf(
     name: "data" | "answer",
     data: unknown,
-    term?: RoleTerm,
+    term?: AnyTerm,
   ): Mail["message"] {
     const { owner } = this.#tabs;
     return {

@@ -26,6 +26,8 @@ export interface Candidacy {
   readyFor?: number;
   /** It has posted the state of its ended term with this epoch. */
   left?: number;
+  /** No function of the tab wants the role any more. */
+  hasEnded?: boolean;
 }
 
 export interface Presence {
@@ -77,6 +79,8 @@ export interface Post {
   /** The table has changed by more than a renewal. */
   changed?: boolean;
   terms?: TermNote[];
+  /** A sign-out erases the states that terms up to this epoch have left. */
+  erases?: number;
   /** The sender's last post, with the requests that it has taken and not answered. */
   goodbye?: string[];
   mail?: Mail;

@@ -112,6 +112,7 @@ export class Role implements Owner {
         epoch: this.#epoch,
         readyFor: challenge?.state == "ready" ? challenge.epoch : undefined,
         left: this.#left?.epoch,
+        hasEnded: (!this.#works.size && !claims) || undefined,
       };
     }
     return undefined;
@@ -184,6 +185,13 @@ export class Role implements Owner {
       this.#keep(epoch, pack({ [this.lead.scope]: this.lead.state }, this));
     }
     return this.#left;
+  }
+
+  /** Drops the state for a successor, if a term up to that epoch has left it. */
+  erase(epoch: number): void {
+    if (this.#left && this.#left.epoch <= epoch) {
+      this.#left = undefined;
+    }
   }
 
   /** Ends the pauses of failed functions, too. */

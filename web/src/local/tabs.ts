@@ -10,6 +10,7 @@ import { isRoleName } from "../lead/names.js";
 import { clock } from "../tab/clock.js";
 import { follow, hidden } from "../tab/lifecycle.js";
 import type {
+  AnyTerm,
   Capabilities,
   Handler,
   Leader,
@@ -17,14 +18,13 @@ import type {
   Options,
   RequestOptions,
   RoleOptions,
-  RoleTerm,
   Scope,
   SendOptions,
   Target,
 } from "../types.js";
 import { UNSUPPORTED } from "../wire/wire.js";
 import { Epochs } from "./epochs.js";
-import { LastTerms } from "./last-terms.js";
+import { LastTerms, STATES_MAX } from "./last-terms.js";
 import { Mailbox } from "./mailbox.js";
 import { platform } from "./platform.js";
 import {
@@ -185,9 +185,11 @@ export class LocalTabs implements TableOwner, RoleOwner {
     await this.table?.sync();
   }
 
-  /** True if any tab has called lead() for it. */
+  /** True if any tab contends for it. */
   hasDeviceRole(name: string): boolean {
-    return candidatesOf(this.rows, `device/${name}`).length > 0;
+    return candidatesOf(this.rows, `device/${name}`).some(
+      ({ hasEnded }) => !hasEnded,
+    );
   }
 
   leaders(): Leader[] {
@@ -228,7 +230,7 @@ export class LocalTabs implements TableOwner, RoleOwner {
   send(
     to: Target,
     data: unknown,
-    how: RoleTerm | SendOptions = {},
+    how: AnyTerm | SendOptions = {},
   ): Promise<string> {
     return this.#mailbox.send(to, data, "epoch" in how ? { term: how } : how);
   }
@@ -243,12 +245,16 @@ export class LocalTabs implements TableOwner, RoleOwner {
 
   /** Passes a cloneable value to the other clients without a URL. */
   broadcast(broadcast: object): void {
+    this.#post({ broadcast });
+  }
+
+  #post(post: Post): void {
     if (this.table) {
-      this.table.post({ broadcast });
+      this.table.post(post);
     } else if (!this.#refusal) {
-      // A commit may end after close().
+      // A commit or a sign-out may come after close().
       const channel = platform().channel(this.#name);
-      channel.postMessage(["", { broadcast }]);
+      channel.postMessage(["", post]);
       channel.close();
     }
   }
@@ -261,6 +267,14 @@ export class LocalTabs implements TableOwner, RoleOwner {
   /** Erases the states that terms have left, and leaves no more. */
   forget(): void {
     this.lastTerms.forget();
+    this.#erase(Infinity);
+    this.#post({ erases: this.epochs.next() });
+  }
+
+  #erase(epoch: number): void {
+    this.lastTerms.erase(epoch);
+    this.#roles.forEach((role) => role.erase(epoch));
+    void this.refresh();
   }
 
   // --- for the mailbox ---
@@ -351,12 +365,22 @@ export class LocalTabs implements TableOwner, RoleOwner {
         this.#roles.delete(key);
       }
     }
+    [...this.#roles]
+      .filter(([, role]) => role.candidacy?.hasEnded)
+      .slice(0, -STATES_MAX)
+      .forEach(([key]) => this.#roles.delete(key));
     this.#setTimer(due - performance.now());
     this.#show();
     this.#mailbox.retry();
   }
 
-  receive({ terms, goodbye, mail, broadcast }: Post, from: string): void {
+  receive(
+    { terms, erases, goodbye, mail, broadcast }: Post,
+    from: string,
+  ): void {
+    if (erases) {
+      this.#erase(erases);
+    }
     for (const note of terms ?? []) {
       this.epochs.learn(note.epoch);
       if (this.lastTerms.learn(note)) {

@@ -41,7 +41,8 @@ import {
 
 export const TIMEOUT_MS = 10_000;
 export const REASON_MAX = 1000;
-/* The pauses of a request that waits for the holder of a named role. */
+/* The pauses of a request to a named role. A new holder ends them, but no view
+ * shows a new handler, and a token may lack the permission for views. */
 const FIRST_PAUSE_MS = 10;
 const LONGEST_PAUSE_MS = 500;
 const UNDELIVERED =
@@ -62,15 +63,25 @@ function mayRepeat(error: RequestError): RequestError {
 const isForOwnTab = (core: Core, { name, device }: Envelope): boolean =>
   !!name && (device || core.device) == core.device;
 
-/** Any of the signals ends it early. */
-function pause(ms: number, signals: (AbortSignal | undefined)[]) {
+/** Ends early if `isOver` holds after news of the leaders, or at an abort. */
+function pause(
+  core: Core,
+  ms: number,
+  isOver: () => boolean,
+  signal?: AbortSignal,
+) {
   let ends: (() => void)[];
   return new Promise<void>((done) => {
     const timer = setTimeout(done, ms);
+    const look = () => isOver() && done();
     ends = [
       () => clearTimeout(timer),
-      ...signals.map((one) => onAbort(one, done)),
+      core.events.add("host", ({ group }) => group && look()),
+      core.events.add("leader", look),
+      onAbort(core.closed, done),
+      onAbort(signal, done),
     ];
+    look();
   }).then(() => ends.forEach((end) => end()));
 }
 
@@ -241,7 +252,7 @@ export class Calls {
 
   /** Waits for a holder with a handler, in this browser or elsewhere. */
   async #askRole(to: Target, given: unknown, options: RequestOptions) {
-    const { named, closed } = this.#core;
+    const { named } = this.#core;
     const { signal, timeout: whole = TIMEOUT_MS } = options;
     const end = performance.now() + whole;
     const left = () => Math.ceil(end - performance.now());
@@ -259,6 +270,9 @@ export class Calls {
         return named.local!.request(to, data, rest);
       }
       const before = left();
+      const epoch = named.shownEpochOf(to);
+      const hasMoved = () =>
+        named.isLocal(to) || named.shownEpochOf(to) > epoch;
       try {
         return await this.#ask(to, data, rest);
       } catch (error) {
@@ -267,7 +281,8 @@ export class Calls {
         }
         // An attempt that the timeout cuts short would leave the caller in doubt.
         const needed = 2 * (before - left()) + FIRST_PAUSE_MS;
-        await pause(Math.min(ms, left()), [signal, closed]);
+        await pause(this.#core, Math.min(ms, left()), hasMoved, signal);
+        ms = hasMoved() ? FIRST_PAUSE_MS : ms;
         if (left() < needed) {
           throw error;
         }

@@ -4,13 +4,7 @@ import { hex, parseJson, randomBytes, toUtf8 } from "../bytes.js";
 import type { Envelope } from "../host/protocol.js";
 import { failure, oneOf } from "../errors.js";
 import { checkRoleName, isRoleName, poolOf, slotOf } from "../lead/names.js";
-import type {
-  Message,
-  RoleTerm,
-  Scope,
-  SendOptions,
-  Target,
-} from "../types.js";
+import type { Message, AnyTerm, Scope, SendOptions, Target } from "../types.js";
 import { copyBytes, isBinary, isBlob } from "../values.js";
 import {
   LEVEL_DEVICE,
@@ -122,7 +116,7 @@ export function payloadOf(
 }
 
 /** The fields by which a relay checks the term. */
-function fenceOf(term?: RoleTerm): Partial<Envelope> {
+function fenceOf(term?: AnyTerm): Partial<Envelope> {
   // With the option `local`, the same function also runs in the cluster's terms.
   if (!term || (term.local && term.epoch < 0)) {
     return {};

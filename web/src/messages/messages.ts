@@ -19,7 +19,7 @@ import { checkOptions } from "../arguments.js";
 import { hex, parseJson } from "../bytes.js";
 import type { ToTab } from "../host/protocol.js";
 import type { Core } from "../tab/core.js";
-import type { RoleTerm, SendOptions, Target } from "../types.js";
+import type { AnyTerm, SendOptions, Target } from "../types.js";
 import { isBlob, readBlob } from "../values.js";
 import { Calls } from "./calls.js";
 import {
@@ -56,7 +56,7 @@ export class Messages {
   async send(
     to: Target,
     data: unknown,
-    how: RoleTerm | SendOptions = {},
+    how: AnyTerm | SendOptions = {},
   ): Promise<void> {
     const { linkOptions, counts, named } = this.#core;
     const options = "epoch" in how ? { term: how } : how;

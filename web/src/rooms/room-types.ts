@@ -1,5 +1,6 @@
 /* The API of baton.join(). docs/build/rooms.md explains it. */
 import type {
+  AnyTerm,
   Baton,
   Bytes,
   Device,
@@ -9,6 +10,7 @@ import type {
   Message,
   Options,
   RequestOptions,
+  Responder,
   RoleOptions,
   RoleTerm,
   SendOptions,
@@ -77,12 +79,12 @@ export interface Room<Data = unknown, Activity = string> extends Pick<
    * Calls `run` whenever this tab leads the room: one tab of one member does.
    * Returns a function that ends this.
    */
-  lead<State = unknown>(
-    run: (term: Term<State>) => unknown,
+  lead<State = unknown, More extends Responder = Responder>(
+    run: (term: Term<State> & More) => unknown,
     options?: Pick<LeadOptions, "warm">,
   ): () => void;
-  // With `Name` and `Run` as type parameters, an app's stand-in for a Room needs only
-  // the signatures without a name.
+  // With `More`, `Name` and `Run` as type parameters, an app's stand-in for a Room
+  // needs only the last signature.
   /** The same for the room's role with this name. */
   lead<
     State = unknown,
@@ -117,7 +119,7 @@ export interface Room<Data = unknown, Activity = string> extends Pick<
   send(
     to: RoomTarget,
     data: Data | Bytes,
-    options?: RoleTerm | SendOptions,
+    options?: AnyTerm | SendOptions,
   ): Promise<void>;
   /** Like baton.request(). */
   request<T = unknown>(

@@ -1,7 +1,7 @@
 /* The data behind a View: a cluster's map (sync.ts), or one that only this
  * browser has (local/state.ts). */
 import type { Refusal } from "../errors.js";
-import type { RoleTerm, Status } from "../types.js";
+import type { AnyTerm, Status } from "../types.js";
 import type { Entry, Text } from "./map.js";
 import type { Redo } from "./sender.js";
 import type { View } from "./view.js";
@@ -20,7 +20,7 @@ export interface PastEntry extends Shown {
 export type NewWrite = Pick<
   Write,
   "key" | "text" | "kind" | "expires" | "leaderOnly"
-> & { redo?: Redo; term?: RoleTerm };
+> & { redo?: Redo; term?: AnyTerm };
 
 export interface Source {
   readonly views: Map<string, View>;

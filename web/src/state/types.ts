@@ -1,5 +1,5 @@
 /* The API of baton.state(). docs/build/state.md explains it. */
-import type { RoleTerm } from "../types.js";
+import type { AnyTerm } from "../types.js";
 
 export type StateKey<T> = keyof T & string;
 
@@ -21,7 +21,7 @@ export interface WriteOptions {
   /** The key expires so many ms after this call. Default: never. */
   ttl?: number;
   /** Writes as the holder of a role or slot; refused if the term is over. */
-  term?: RoleTerm;
+  term?: AnyTerm;
   /** With the term of "user": from now on, the key takes only such writes. */
   leaderOnly?: boolean;
 }

@@ -36,6 +36,7 @@ import type { Core, CoreEvents, Unsent } from "./core.js";
 import type { LinkOptions } from "./link.js";
 import { Session } from "./session.js";
 import type {
+  AnyTerm,
   Baton,
   Options,
   Changes,
@@ -45,7 +46,6 @@ import type {
   Quality,
   RequestOptions,
   RoleOptions,
-  RoleTerm,
   Room,
   RoomOptions,
   Scope,
@@ -347,7 +347,7 @@ export class Tab extends Session implements Core {
     this.post({ broadcast });
   }
 
-  send(to: Target, data: unknown, how?: RoleTerm | SendOptions): Promise<void> {
+  send(to: Target, data: unknown, how?: AnyTerm | SendOptions): Promise<void> {
     return this.#messages.send(to, data, how);
   }
 

@@ -8,7 +8,7 @@ import type { Baton, RoleTerm, Store } from "../../src/types.js";
 import { useLeader, useStore } from "../../src/vue.js";
 import { CLOSE_FORBIDDEN } from "../../src/wire/wire.js";
 import { pass, settle } from "../kit.js";
-import { baton, open, relay, useRelay } from "../page.js";
+import { baton, collect, open, relay, useRelay } from "../page.js";
 import { Rooms } from "../rooms/kit.js";
 
 useRelay();
@@ -82,4 +82,20 @@ test("without a client, Vue's useLeader elects in this browser", async () => {
   await pass(100, 10);
   assert.ok(leads.value);
   scope.stop();
+});
+
+test("close() shows in the status store, but isn't an event", async () => {
+  new Rooms(relay);
+  await open();
+  const room = await baton.join("board");
+  const events = collect("status");
+  const stores = [baton.stores.status, room.stores.status];
+  const early = stores.map(valuesOf);
+  await settle();
+  await baton.close();
+  await settle();
+  for (const values of [...early, ...stores.map(valuesOf)]) {
+    assert.equal(values.at(-1)!.state, "closed");
+  }
+  assert.equal(events.map(({ state }) => state).join(), "online");
 });

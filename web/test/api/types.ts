@@ -5,6 +5,7 @@ import {
   type BatonError,
   type Changes,
   type Room,
+  type SlotTerm,
   type Term,
 } from "../../src/index.js";
 import type { BatonPanel } from "../../src/panel.js";
@@ -85,4 +86,23 @@ export async function untyped(
   expect<Partial<Room>>({ lead: (run: (term: Term) => unknown) => () => run });
   baton.lead("user", (term) => (term.state = 1));
   await baton.update({ activity: { line: 1 } });
+}
+
+export function handWritten(
+  baton: Baton,
+  room: Room,
+  signal: AbortSignal,
+): void {
+  const rest = { epoch: 1, signal, state: 1, right: () => 1, async ready() {} };
+  const term: Term = { ...rest, scope: "user" };
+  const slot: SlotTerm = { ...rest, scope: "upload", slot: 0 };
+  void baton.send("all", 1, term);
+  void baton.state("doc").set("a", 1, { term: slot });
+  baton.lead("user", (given: Term<Cursor>) => given.state?.line);
+  room.lead((given: Term<Cursor>) => given.state?.line);
+  baton.lead("user", (given) => given.respond(() => expect<Term>(given)));
+  baton.lead("a", (given) => given.respond(() => given.slot), { slots: 1 });
+  room.lead((given) => given.respond(() => 1));
+  room.lead<Cursor>((given) => given.respond(() => given.state?.line));
+  useLeader(room, (given) => given.respond(() => 1));
 }

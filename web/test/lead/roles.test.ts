@@ -4,6 +4,7 @@ import { beforeEach, test } from "node:test";
 
 import { fromUtf8, toUtf8 } from "../../src/bytes.js";
 import { Echoes } from "../../src/host/echoes.js";
+import { platform } from "../../src/local/platform.js";
 import type { RoleOptions, RoleTerm } from "../../src/types.js";
 import {
   FAILURE_ERROR,
@@ -273,4 +274,51 @@ test("a slow page's contenders share its frame, too", async () => {
     await pass(50);
   }
   assert.deepEqual(frames, [[2, 3, 1]]);
+});
+
+test("a waiting request leaves as soon as a view names a holder", async () => {
+  await open();
+  relay.on = (line, { id }) => (line.say({ re: id, status: NOT_FOUND }), true);
+  baton.request({ role: "sync" }, 1).catch(ignore);
+  await pass(2000);
+  const before = sends().length;
+  const held = { device: "tv", tab: "a", epoch: 3 };
+  await say({ view: { roles: [{ ...held, name: "other" }] } });
+  assert.equal(sends().length, before);
+  await say({ view: { roles: [{ ...held, name: "sync" }] } });
+  assert.equal(sends().length, before + 1);
+});
+
+test("a device's role that has ended doesn't hide the user's", async () => {
+  await open();
+  const off = baton.lead("ended", (term) => (term.state = 1), {
+    per: "device",
+  });
+  await pass(200);
+  off();
+  await pass(200);
+  await baton.send({ role: "ended" }, 1);
+  assert.equal(sends()[0].role, "ended");
+});
+
+test("a client takes no lock for local roles before it leads one", async () => {
+  await open({ scope: "plain" });
+  baton.lead("user", ignore);
+  await hold("sync");
+  assert.deepEqual(await platform().locks.query(), { held: [] });
+});
+
+test("a tab uses a name as a role or with `slots`, not both", async () => {
+  await open();
+  const errors = collect("error");
+  const endRole = baton.lead("sync", ignore);
+  baton.lead("sync", ignore, { slots: 1 });
+  await settle();
+  assert.match(errors.join(), /with and without `slots`/);
+  const { tab } = relay.line.last("open")!;
+  endRole();
+  baton.lead("sync", ignore, { slots: 1 });
+  assert.throws(() => baton.lead("sync", ignore), { status: "INVALID" });
+  await settle();
+  assert.deepEqual([errors.length, relay.line.last("leave")?.tab], [1, tab]);
 });

@@ -248,3 +248,18 @@ test("neither data nor a term passes to a user", async (t) => {
   await assert.rejects(doc(user).set("n", 2, { term }), { status: "INVALID" });
   assert.deepEqual(doc(user).all(), {});
 });
+
+test("two calls in one tab never share a slot", async () => {
+  const tab = await open();
+  const terms: SlotTerm[] = [];
+  const held = () => terms.flatMap((term) => (term.right() ? term.slot : []));
+  const [off] = [1, 2, 3].map(() =>
+    tab.lead("upload", (term) => terms.push(term), { slots: 2 }),
+  );
+  await pass(500);
+  assert.deepEqual(held(), [0, 1]);
+  off();
+  await pass(500);
+  assert.deepEqual(held(), [1, 0]);
+  assert.throws(() => tab.lead("upload", () => {}), { status: "INVALID" });
+});

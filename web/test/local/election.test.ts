@@ -2,7 +2,8 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 
-import type { BatonError, Term } from "../../src/types.js";
+import { STATES_MAX } from "../../src/local/last-terms.js";
+import type { BatonError, RoleTerm } from "../../src/types.js";
 import { elector } from "./elector.js";
 import { staged, type Page } from "./stage.js";
 
@@ -148,7 +149,7 @@ staged(
       term.state = "clean";
     });
     await stage.pass(100);
-    let warm!: Term;
+    let warm!: RoleTerm;
     stage.open().tabs.lead("sync", (term) => (warm = term), { warm: true });
     await stage.pass(10_000);
     assert.ok(warm.epoch == 0 && stage.last.term.right());
@@ -328,7 +329,7 @@ test("the clients of a Node.js process elect, and leave no timer", async (t) => 
   const clients = [elector("a"), elector("b", {}, "connected")];
   t.after(() => clients.forEach(({ close }) => close()));
   const lead = (at: number) =>
-    new Promise<Term>((run) =>
+    new Promise<RoleTerm>((run) =>
       clients[at].tabs.lead("sync", run, { per: "device" }),
     );
   const first = await lead(0);
@@ -341,3 +342,51 @@ test("the clients of a Node.js process elect, and leave no timer", async (t) => 
   clients[1].close();
   assert.deepEqual(timers(), before);
 });
+
+staged(
+  "forget() also erases the states that other tabs know",
+  async (stage) => {
+    const [first, second] = [stage.open(), stage.open()];
+    const off = stage.lead(
+      first,
+      "sync",
+      {},
+      (term) => (term.state = "secret"),
+    );
+    await stage.pass(100);
+    off();
+    await stage.pass(100);
+    first.tabs.forget();
+    first.close();
+    await stage.pass(100);
+    stage.lead(second);
+    await stage.pass(100);
+    assert.deepEqual(
+      [stage.last.page == second, stage.last.state],
+      [true, undefined],
+    );
+  },
+);
+
+staged(
+  "ended roles fill neither a row nor storage",
+  async (stage) => {
+    const page = stage.open();
+    for (let n = 0; n <= STATES_MAX; n++) {
+      const off = stage.lead(page, `doc ${n}`, {}, (term) => (term.state = n));
+      await stage.pass(50);
+      off();
+    }
+    await stage.pass(100);
+    assert.equal(Object.keys(page.tabs.entry()!.roles).length, STATES_MAX);
+    page.close();
+    await stage.pass(100);
+    const next = stage.open();
+    for (const [n, state] of [undefined, 1].entries()) {
+      stage.lead(next, `doc ${n}`);
+      await stage.pass(100);
+      assert.equal(stage.last.state, state);
+    }
+  },
+  1,
+);

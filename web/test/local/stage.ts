@@ -7,7 +7,7 @@ import { resolve } from "node:path";
 import { compileFunction } from "node:vm";
 
 import type { Run } from "../../src/lead/job.js";
-import type { Options, RoleOptions, Term } from "../../src/types.js";
+import type { Options, RoleOptions, RoleTerm } from "../../src/types.js";
 import { Browser } from "../sim/browser/browser.js";
 import { globalsOf } from "../sim/browser/globals.js";
 import { Tab } from "../sim/browser/tab.js";
@@ -37,7 +37,8 @@ interface Setting extends Options {
 
 export class Stage {
   readonly browser: Browser;
-  readonly terms: { page: Page; term: Term; at: number; state: unknown }[] = [];
+  readonly terms: { page: Page; term: RoleTerm; at: number; state: unknown }[] =
+    [];
   readonly violations: string[] = [];
   /** The channel's messages take up to so long. */
   channelMs = 0;
