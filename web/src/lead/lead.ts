@@ -162,6 +162,13 @@ export class Lead {
     return this.leads ? [...this.handlers].at(-1)?.handler : undefined;
   }
 
+  /** A holder whose functions have ended or failed answers nothing for its role. */
+  handlerOr(ofTab?: Handler): Handler | undefined {
+    const { handler } = this;
+    const works = this.leads && [...this.#jobs].some((job) => job.term);
+    return works ? (handler ?? ofTab) : undefined;
+  }
+
   handle(run: Run, { warm }: LeadOptions = {}): () => void {
     const job = new Job(this, run, warm);
     this.#jobs.add(job);

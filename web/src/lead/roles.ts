@@ -229,9 +229,8 @@ export class Roles {
       const name = Object.keys(rights).find(
         (one) => rights[one] > 0 && isSameName(one, role),
       );
-      return name ? (this.local!.handlerOf(name) ?? ofTab) : undefined;
+      return name ? this.local!.handlerOf(name, ofTab) : undefined;
     }
-    const lead = this.contenderOf(role)?.leads[0];
-    return lead?.handler ?? (lead?.leads ? ofTab : undefined);
+    return this.contenderOf(role)?.leads[0].handlerOr(ofTab);
   }
 }

@@ -391,10 +391,8 @@ export class Mailbox {
 
   async #answer(request: Mail, from: string): Promise<void> {
     const { key, message } = request;
-    const lead = key && this.#tabs.roleOf(key)?.lead;
-    const handler =
-      lead?.handler ??
-      (!key || lead?.leads ? this.#tabs.owner.handler?.() : undefined);
+    const ofTab = this.#tabs.owner.handler?.();
+    const handler = key ? this.#tabs.roleOf(key)?.lead.handlerOr(ofTab) : ofTab;
     const reply = async (data: unknown, failed?: number) => {
       const answer = this.#messageOf("answer", data);
       if (isBlob(data)) {

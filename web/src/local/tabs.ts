@@ -259,9 +259,9 @@ export class LocalTabs implements TableOwner, RoleOwner {
     }
   }
 
-  /** From term.respond(), while this tab holds that role of the device. */
-  handlerOf(name: string): Handler | undefined {
-    return this.roleOf(`device/${name}`)?.lead.handler;
+  /** From term.respond() or else `ofTab`, while this tab holds that role of the device. */
+  handlerOf(name: string, ofTab?: Handler): Handler | undefined {
+    return this.roleOf(`device/${name}`)?.lead.handlerOr(ofTab);
   }
 
   /** Erases the states that terms have left, and leaves no more. */

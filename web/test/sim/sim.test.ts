@@ -102,6 +102,14 @@ test("the kept seeds of roles break no rule", () =>
 test("roles break no rule while tabs block and the network goes", () =>
   assertPasses("--roles", "--only", "block,offline", 9, 10, 11, 13));
 
+test("a tab takes no request to a role after the end of its lead()", () =>
+  assertPasses(
+    "--roles",
+    "--only",
+    "block,freeze,hide,crash,reload,clock,kill,silence,freeze-for-good",
+    1022,
+  ));
+
 test("a hosting tab doesn't take a former host's status", () =>
   assertPasses("--only", "clock,block,freeze,reload,kill,offline", 399));
 

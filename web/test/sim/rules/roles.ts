@@ -30,8 +30,18 @@ function owesState(
   { role, term, client }: RoleTerm,
 ): boolean {
   if (role.election) {
+    // The goodbye may end with the tab that hosts the connection.
+    const from = former.client.page.tab;
+    const mayLoseHost = from.browser.tabs.some(
+      (other) =>
+        other != from &&
+        [other.leftAt, other.endedAt].some(
+          (at) => Math.abs(at - former.endedAt) < NEWS_MS,
+        ),
+    );
     return (
       former.orderly &&
+      !mayLoseHost &&
       role.election.epochs.get(term.epoch) == former.term.epoch
     );
   }
