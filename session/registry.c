@@ -4,6 +4,7 @@
 
 #include "session/access/records.h"
 #include "session/access/revoked.h"
+#include "session/partition/partitions.h"
 #include "session/shared/layout.h"
 #include "session/table/extras.h"
 #include "session/table/state.h"
@@ -211,9 +212,33 @@ const char *registry_outgrown(const struct registry *r)
                                                             : NULL;
 }
 
+/* Each class holds the most names that open objects can have of its size. Names
+ * of deleted objects use the rest, and then force a checkpoint. More would cost
+ * sessions at a node with a limited address space. */
+static void carve_names(struct carve *c, struct registry *r)
+{
+    /* A slot's contender has the most: five of any size, a short device, and a
+     * hash as its group. No device or group outlasts its sessions. */
+    static const struct {
+        uint32_t bytes, per_session_n;
+    } classes[] = {{16, 6}, {32, 5}, {64, 6}, {136, 5}};
+    const struct registry_limits *l = &r->room;
+    for (size_t i = 0; i < countof(classes); i++) {
+        const uint32_t partitions_n =
+            i != 0 ? 0
+                   : (uint32_t)min_u64(l->devices_n, PARTITIONS_CLUSTER_MAX);
+        /* An entry adds fewer names than it may have events, or partitions. */
+        r->names.spare_n[i] =
+            EVENTS_MAX + (uint32_t)min_u64(partitions_n, PARTITIONS_MAX);
+        carve_pool(c, &r->names.classes[i], classes[i].bytes,
+                   l->namespaces_n + l->leases_n + partitions_n +
+                       classes[i].per_session_n * (l->sessions_n / 2) +
+                       r->names.spare_n[i]);
+    }
+}
+
 static void carve_all(struct carve *c, struct registry *r)
 {
-    static const uint32_t name_bytes[] = {16, 32, 64, 136};
     const struct registry_limits *l = &r->room;
     struct pool *pools = r->pools;
     if (r->limits.shared_bytes == 0) {
@@ -242,14 +267,7 @@ static void carve_all(struct carve *c, struct registry *r)
     carve_pool(c, &r->contenders.pool, sizeof(struct slot_contender),
                l->session_extras_n);
     carve_pool(c, &r->states, sizeof(struct state_blob), l->states_n);
-    /* One name each, and four more for a slot's contender while it is open, as
-     * at most half of the sessions are. All may have the same size. Unused
-     * address space costs nothing. */
-    uint32_t names_n = l->namespaces_n + l->groups_n + l->devices_n +
-                       l->sessions_n + l->leases_n + 4 * (l->sessions_n / 2);
-    for (size_t i = 0; i < countof(name_bytes); i++) {
-        carve_pool(c, &r->names.classes[i], name_bytes[i], names_n);
-    }
+    carve_names(c, r);
     carve_tables(c, r);
     carve_indexes(c, r);
     carve_shared(c, r);
@@ -345,7 +363,8 @@ bool registry_needs_checkpoint(const struct registry *r)
             return true;
         }
     }
-    return r->shared.deleted_bytes > deleted_bytes_max(r->room.shared_bytes);
+    return !name_pools_have_spare(&r->names) ||
+           r->shared.deleted_bytes > deleted_bytes_max(r->room.shared_bytes);
 }
 
 bool registry_wants_checkpoint(const struct registry *r)
@@ -367,6 +386,7 @@ bool registry_is_nearly_full(const struct registry *r)
             return true;
         }
     }
-    return r->shared.deleted_bytes >
-           deleted_bytes_max(r->room.shared_bytes) / 2;
+    return !name_pools_have_spare(&r->names) ||
+           r->shared.deleted_bytes >
+               deleted_bytes_max(r->room.shared_bytes) / 2;
 }

@@ -22,7 +22,8 @@
 
 static bool has_slot(const struct registry *r, enum object_kind kind)
 {
-    return r->pools[kind].live < r->pools[kind].capacity;
+    return r->pools[kind].live < r->pools[kind].capacity &&
+           name_pools_have_spare(&r->names);
 }
 
 /* Takes the first object off its dirty list, if it has its row. */

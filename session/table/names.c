@@ -14,6 +14,16 @@ static uint32_t class_for(const struct name_pools *n, size_t name_bytes)
     return c;
 }
 
+bool name_pools_have_spare(const struct name_pools *n)
+{
+    for (size_t c = 0; c < countof(n->classes); c++) {
+        if (n->classes[c].live + n->spare_n[c] > n->classes[c].capacity) {
+            return false;
+        }
+    }
+    return true;
+}
+
 name_ref name_put(struct name_pools *n, struct bytes name)
 {
     ASSERT(name.n <= NAME_BYTES_MAX);

@@ -20,7 +20,11 @@ typedef uint32_t name_ref; /* refers to struct name_pools; 0: empty */
  * closed. */
 struct name_pools {
     struct pool classes[4];
+    uint32_t spare_n[4]; /* the most names that one entry or row adds */
 };
+
+/* False: the next entry or row may not fit, until a checkpoint frees names. */
+bool name_pools_have_spare(const struct name_pools *n);
 
 /* `name` has at most NAME_BYTES_MAX. */
 name_ref name_put(struct name_pools *n, struct bytes name);

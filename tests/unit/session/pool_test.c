@@ -10,6 +10,10 @@
 #include "tests/unit/assert_stub.h"
 #include "tests/unit/session/registry_kit.h"
 
+/* With more than 0.4.0 took, a node under ulimit would lose sessions by an
+ * upgrade, and might not open its directory. */
+#define RELEASED_BYTES 12978377152ull
+
 struct item {
     uint32_t words[6];
 };
@@ -67,6 +71,25 @@ static void test_names_keep_every_length(void **state)
     kit_fini(&k);
 }
 
+static void test_names_force_a_checkpoint_before_they_run_out(void **state)
+{
+    (void)state;
+    static const uint8_t text[NAME_BYTES_MAX];
+    const struct bytes name = {text, sizeof text};
+    struct kit k;
+    kit_init(&k);
+    uint32_t n = 0;
+    for (; !registry_needs_checkpoint(k.r); n++) {
+        (void)name_put(&k.r->names, name);
+    }
+    assert_true(n > 5 * k.r->limits.sessions_n / 2);
+    assert_true(registry_is_nearly_full(k.r));
+    for (n = 0; n < 4 * SWEEP_MAX; n++) {
+        (void)name_put(&k.r->names, name);
+    }
+    kit_fini(&k);
+}
+
 /* Memory for a million sessions is mostly names, so short ones take little. */
 static void test_names_take_little_more_than_their_length(void **state)
 {
@@ -98,7 +121,7 @@ static void test_memory_matches_its_estimate(void **state)
     assert_int_equal(registry_bytes(&small) % 64, 0);
     /* This is address space, not memory, but a small machine must be able to
      * reserve it. */
-    assert_true(registry_bytes(&big) < 16ull << 30);
+    assert_true(registry_bytes(&big) <= RELEASED_BYTES);
     struct kit k;
     kit_init(&k); /* aborts if the used size differs from registry_bytes() */
     registry_check(k.r);
@@ -109,6 +132,7 @@ int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(test_takes_zeroed_items_in_order),
+        cmocka_unit_test(test_names_force_a_checkpoint_before_they_run_out),
         cmocka_unit_test(test_names_keep_every_length),
         cmocka_unit_test(test_names_take_little_more_than_their_length),
         cmocka_unit_test(test_memory_matches_its_estimate),
