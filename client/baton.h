@@ -546,9 +546,9 @@ enum baton_status baton_transfer(struct baton *b, const struct baton_call *call,
 /* Reports the state and then all events, in order of their revisions, without
  * gaps or duplicates. If a node fails, the watch continues at another one.
  * Events carry w->tag. With `from` 0, the state comes first
- * (BATON_WATCH_SESSION, BATON_WATCH_SCOPE, BATON_WATCH_ROLE), then
- * BATON_WATCH_SYNCED; otherwise all events from that revision on. Returns at
- * once. BATON_LIMIT: more than 1,023 watches. */
+ * (BATON_WATCH_SESSION, BATON_WATCH_SCOPE), then BATON_WATCH_SYNCED; otherwise
+ * all events from that revision on. Returns at once. BATON_LIMIT: more than
+ * 1,023 watches. */
 struct baton_watch {
     uint64_t tag;               /* not 0 and not in use */
     const char *namespace_name; /* NULL or "": all namespaces */
@@ -600,8 +600,8 @@ enum baton_event_type {
     BATON_WATCH_EVENT, /* an event: kind, and json with all fields */
     /* the watch was refused and has ended: status, message */
     BATON_WATCH_FAILED,
-    /* part of the state: the holder of a named role of `scope`; message is the
-     * role's name. The event "ROLE_CHANGED" reports its changes */
+    /* a named role's holder, for Baton's own programs; baton_watch() never
+     * reports it */
     BATON_WATCH_ROLE,
 };
 

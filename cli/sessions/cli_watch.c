@@ -6,6 +6,7 @@
 #include "cli/cli.h"
 #include "cli/cli_roles.h"
 #include "cli/cli_signals.h"
+#include "client/calls/calls.h"
 #include "client/events.h"
 #include "proto/partition.h"
 
@@ -244,6 +245,14 @@ static void print_event(const struct cli *c, const Pb__Event *e,
 static void print_session(const struct cli *c, const Pb__SessionInfo *s,
                           const struct baton_event *e)
 {
+    if (!c->json && s->contender != NULL) {
+        const struct contender_text text =
+            contender_text(s->namespace_, s->parent, s->contender);
+        (void)printf("%-10s %-16s %s  %s  session %llu  %s\n", "state",
+                     "session", cli_shown(text.scope), text.holder,
+                     (unsigned long long)s->session, cli_role((int)s->role));
+        return;
+    }
     if (!c->json) {
         (void)printf("%-10s %-16s %s  %s/%s  session %llu  %s\n", "state",
                      "session", e->scope, s->device, s->tab,
@@ -466,7 +475,7 @@ int cli_watch(struct cli *c)
                             .namespace_name = scope.namespace_name,
                             .group = scope.group,
                             .from = from};
-    enum baton_status status = baton_watch(c->b, &w);
+    enum baton_status status = ops_watch(c->b, &w, NULL);
     return status == BATON_OK ? follow(c) : cli_fail(c, status, NULL);
 }
 

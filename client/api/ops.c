@@ -481,8 +481,10 @@ enum baton_status baton_transfer(struct baton *b, const struct baton_call *call,
     return ops_query(b, call, &op.base, out);
 }
 
-enum baton_status ops_watch(struct baton *b, const struct baton_watch *w,
-                            const struct watch_groups *groups)
+static enum baton_status start_watch(struct baton *b,
+                                     const struct baton_watch *w,
+                                     const struct watch_groups *groups,
+                                     bool with_roles)
 {
     if (w->tag == 0 || client_is_inherited(b) ||
         is_elsewhere(b, w->namespace_name)) {
@@ -490,6 +492,9 @@ enum baton_status ops_watch(struct baton *b, const struct baton_watch *w,
     }
     (void)pthread_mutex_lock(&b->lock);
     enum baton_status status = watch_add(b, w, false);
+    if (status == BATON_OK) {
+        watch_of_tag(b, w->tag)->with_roles = with_roles;
+    }
     if (status == BATON_OK && groups != NULL) {
         watch_narrow(b, watch_of_tag(b, w->tag), *groups);
     }
@@ -498,9 +503,15 @@ enum baton_status ops_watch(struct baton *b, const struct baton_watch *w,
     return status;
 }
 
+enum baton_status ops_watch(struct baton *b, const struct baton_watch *w,
+                            const struct watch_groups *groups)
+{
+    return start_watch(b, w, groups, true);
+}
+
 enum baton_status baton_watch(struct baton *b, const struct baton_watch *w)
 {
-    return ops_watch(b, w, NULL);
+    return start_watch(b, w, NULL, false);
 }
 
 void ops_watch_group(struct baton *b, uint64_t tag, const char *group,

@@ -150,7 +150,8 @@ struct ops_opening {
 enum baton_status ops_open(struct baton *b, const struct baton_call *call,
                            const struct baton_session_options *o,
                            struct ops_opening more, struct baton_reply *out);
-/* baton_watch() for some groups of a namespace (watches.h). */
+/* baton_watch() for some groups of a namespace (watches.h), or with NULL for
+ * all that `w` names. Its state has BATON_WATCH_ROLE, too. */
 struct watch_groups;
 enum baton_status ops_watch(struct baton *b, const struct baton_watch *w,
                             const struct watch_groups *groups);

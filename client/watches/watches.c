@@ -428,7 +428,9 @@ static void deliver_rows(struct baton *b, struct watcher *w,
         return;
     }
     if (!w->of_lease) {
-        watch_rows_push(b, w->tag, part);
+        Pb__WatchPart shown = *part;
+        shown.n_roles = w->with_roles ? part->n_roles : 0;
+        watch_rows_push(b, w->tag, &shown);
         return;
     }
     /* The sessions' rows say which one leads. */

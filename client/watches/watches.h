@@ -20,8 +20,9 @@ struct watcher {
     struct watcher *after;
     uint64_t id; /* of the request on the stream; 0: no stream */
     uint64_t tag;
-    bool of_lease; /* the client's own, for roles */
-    bool removed;  /* removed by the application: ends at the next step */
+    bool of_lease;   /* the client's own, for roles */
+    bool with_roles; /* its state has BATON_WATCH_ROLE, as a set's always has */
+    bool removed;    /* removed by the application: ends at the next step */
     uint32_t endpoint;
     uint64_t not_before_ms;
     uint32_t failures;

@@ -283,6 +283,29 @@ static void a_refused_watch_ends(void **state)
     assert_int_equal(baton_unwatch(client, 5), BATON_NOT_FOUND);
 }
 
+/* Released programs know no such type of event. */
+static void a_programs_watch_has_no_rows_of_roles(void **state)
+{
+    (void)state;
+    struct baton_watch w = {.tag = 5, .namespace_name = "acme"};
+    assert_int_equal(baton_watch(client, &w), BATON_OK);
+    AWAIT(fakes[0].watch_id != 0);
+    Pb__Contender contender = PB__CONTENDER__INIT;
+    Pb__RoleHolder role = PB__ROLE_HOLDER__INIT;
+    Pb__WatchPart part = PB__WATCH_PART__INIT;
+    role.contender = &contender;
+    part.roles = (Pb__RoleHolder *[]){&role};
+    part.n_roles = 1;
+    part.revision = 100;
+    part.synced = true;
+    fake_tell(&fakes[0], &part);
+    struct baton_event e = {0};
+    while (e.type != BATON_WATCH_SYNCED) {
+        AWAIT(baton_poll(client, 0, &e));
+        assert_int_not_equal(e.type, BATON_WATCH_ROLE);
+    }
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -293,6 +316,7 @@ int main(void)
         WITH_NODES(a_compacted_watch_starts_over),
         WITH_NODES(a_slow_program_gets_all_of_the_state),
         WITH_NODES(a_state_is_read_in_steps),
+        WITH_NODES(a_programs_watch_has_no_rows_of_roles),
         WITH_NODES(a_refused_watch_ends),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
