@@ -51,6 +51,17 @@ const char *cli_roles_shown(const struct cli *c, const char *scope)
     return c->role.name != NULL ? c->role.text.scope : scope;
 }
 
+const char *cli_roles_baton(const Pb__HeldBaton *baton)
+{
+    static struct contender_text text;
+    if (baton->role[0] == '\0') {
+        return baton->scope;
+    }
+    (void)snprintf(text.scope, sizeof text.scope, "%s (role %s)",
+                   baton->role_of, baton->role);
+    return text.scope;
+}
+
 bool cli_roles_wants(const struct cli *c, const Pb__Contender *contender)
 {
     return c->role.name == NULL || (contender != NULL && contender->slot == 0 &&

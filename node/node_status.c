@@ -7,6 +7,7 @@
 #include "proto/older_texts.h"
 #include "session/shared/read.h"
 
+#define PATH_BYTES (3 * NAME_BYTES_MAX + 3)
 #define BATONS_MAX 20u
 /* The search for them ends here, however many devices have no holder. */
 #define DEVICES_MAX 4096u
@@ -109,15 +110,15 @@ static void fill_nodes(struct node *n, struct arena *a, Pb__StatusResult *out)
 static bool add_baton(const struct scope_view *scope, uint64_t time_ms,
                       struct arena *a, Pb__HeldBaton *out)
 {
-    char *name = arena_alloc(a, 3 * NAME_BYTES_MAX + 3);
+    char *name = arena_alloc(a, PATH_BYTES);
     char *holder = arena_alloc(a, 2 * NAME_BYTES_MAX + 3);
     if (name == NULL || holder == NULL) {
         return false;
     }
     (void)snprintf(
-        name, 3 * NAME_BYTES_MAX + 3, "%.*s/%.*s%s%.*s",
-        (int)scope->namespace_name.n, scope->namespace_name.data,
-        (int)scope->group.n, scope->group.data, scope->group_scope ? "" : "/",
+        name, PATH_BYTES, "%.*s/%.*s%s%.*s", (int)scope->namespace_name.n,
+        scope->namespace_name.data, (int)scope->group.n, scope->group.data,
+        scope->group_scope ? "" : "/",
         scope->group_scope ? 0 : (int)scope->device.n, scope->device.data);
     (void)snprintf(holder, 2 * NAME_BYTES_MAX + 3, "%.*s/%.*s",
                    (int)scope->holder_device.n, scope->holder_device.data,
@@ -131,7 +132,7 @@ static bool add_baton(const struct scope_view *scope, uint64_t time_ms,
     return true;
 }
 
-/* Shows a named role and its holder by their names. False: it is none. */
+/* Turns the row of a role's group into the role's. False: it is no role. */
 static bool name_role(const struct node *n, uint64_t holder, struct arena *a,
                       Pb__HeldBaton *out)
 {
@@ -142,12 +143,21 @@ static bool name_role(const struct node *n, uint64_t holder, struct arena *a,
     }
     const Pb__Contender *names = answer_contender(&s.contender, a);
     struct contender_text *text = arena_alloc(a, sizeof *text);
-    if (names == NULL || text == NULL) {
+    char *scope = arena_alloc(a, PATH_BYTES);
+    char *role_of = arena_alloc(a, PATH_BYTES);
+    if (names == NULL || text == NULL || scope == NULL || role_of == NULL) {
         return false;
     }
     *text = contender_text(answer_text(s.namespace_name), answer_text(s.parent),
                            names);
-    out->scope = text->scope;
+    (void)snprintf(scope, PATH_BYTES, "%s/" SLOT_DEVICE, out->scope);
+    (void)snprintf(role_of, PATH_BYTES, "%s/%s%s%s",
+                   answer_text(s.namespace_name), answer_text(s.parent),
+                   names->per_device ? "/" : "",
+                   names->per_device ? names->device : "");
+    out->scope = scope;
+    out->role = names->pool;
+    out->role_of = role_of;
     out->holder = text->holder;
     out->epoch = s.device_epoch;
     return true;

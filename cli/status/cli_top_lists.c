@@ -1,5 +1,6 @@
 #include <string.h>
 
+#include "cli/cli_roles.h"
 #include "cli/status/cli_top.h"
 
 #define LABEL_COLUMNS 11
@@ -152,7 +153,7 @@ static void draw_batons(struct screen *s, const Pb__StatusResult *status,
     for (size_t i = 0; i < count; i++) {
         const Pb__HeldBaton *b = status->batons[i];
         (void)snprintf(text, sizeof text, "%llu", (unsigned long long)b->epoch);
-        screen_cell(s, STYLE_PLAIN, each, b->scope);
+        screen_cell(s, STYLE_PLAIN, each, cli_roles_baton(b));
         screen_cell(s, STYLE_PLAIN, each, b->holder);
         screen_cell(s, STYLE_PLAIN, -epoch, text);
         screen_put(s, STYLE_PLAIN, "%8s", cli_span(b->since_ms));

@@ -1,6 +1,7 @@
 /* A cluster status as the table and the JSON of `baton status`. */
 #include <string.h>
 
+#include "cli/cli_roles.h"
 #include "cli/status/cli_health.h"
 #include "cli/status/cluster_status.h"
 
@@ -78,7 +79,7 @@ static void print_batons(const Pb__StatusResult *s, FILE *to)
     struct cli_table *t = cli_table_make(heads, (int)countof(heads));
     for (size_t i = 0; i < s->n_batons; i++) {
         const Pb__HeldBaton *h = s->batons[i];
-        cli_table_add(t, "%s", h->scope);
+        cli_table_add(t, "%s", cli_roles_baton(h));
         cli_table_add(t, "%s", h->holder);
         cli_table_add(t, "%llu", (unsigned long long)h->epoch);
         cli_table_add(t, "%s", cli_span(h->since_ms));
@@ -271,6 +272,10 @@ static void json_summary(struct json_writer *w, const Pb__StatusResult *s)
     for (size_t i = 0; i < s->n_batons; i++) {
         json_object_begin(w);
         json_put_text(w, "scope", s->batons[i]->scope);
+        if (s->batons[i]->role[0] != '\0') {
+            json_put_text(w, "role", s->batons[i]->role);
+            json_put_text(w, "role_of", s->batons[i]->role_of);
+        }
         json_put_text(w, "holder", s->batons[i]->holder);
         json_put_id(w, "epoch", s->batons[i]->epoch);
         json_put_number(w, "since_ms", s->batons[i]->since_ms);

@@ -216,7 +216,7 @@ export function batons({ status, names }) {
     table(
       ["Scope", "Holder", ">Epoch", ">Held for"],
       status.batons.map((b) => [
-        name(b.scope),
+        name(b.role ? `${b.role_of} (role ${b.role})` : b.scope),
         name(b.holder),
         b.epoch,
         span(b.since_ms),

@@ -49,6 +49,9 @@ def verbs_take_a_role(lab: Lab) -> None:
         text, _ = lab.plain(cluster, *verb)
         assert 'acme/alice (role sync)' in text and 'inbox' in text, text
         assert '#slot-' not in text, text
+    row, = lab.baton(cluster, 'status')['batons']
+    equal('the role', (row['role_of'], row['role']), ('acme/alice', 'sync'))
+    lab.baton(cluster, 'verify', row['scope'], row['epoch'])
 
     contend(relay, 'alice', 'sync', 'laptop', per_device=True)
     equal('the holders', [lab.baton(cluster, 'leader', *SYNC, *more)['device']
