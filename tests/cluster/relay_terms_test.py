@@ -281,7 +281,8 @@ def workers_that_leave_no_states(lab: Lab) -> None:
                          for _ in 'ab')
         first.do('close')
         second.do('update', weight=1)
-        begun = {'begun': {'1': second.epochs(3)[1]}} if tells else {}
+        epochs = second.epochs(3)
+        begun = {'begun': {'1': epochs[1]}} if tells else {}
         equal('fetched', [second.fetch(1), second.fetch(2)], [[1], [2]])
         relay.ok(SESSIONS, op='close', session=second.handle, **begun)
         third.do('update', weight=1)

@@ -319,8 +319,19 @@ describe("with a cluster", { concurrency: true }, () => {
 
   it("the server learns that its secret is wrong", async (t) => {
     const app = await fencing(t, { secret: secret.toUpperCase() + "x" });
-    await assert.rejects(open(t, app, "refused"), /secret/);
-    assert.match(app.errors[0].message, /^relay ws:.*secret/);
+    // If an attempt is slow or lost, connect() resolves, and the refusal
+    // follows in the status. The server then has other errors, too.
+    const reason = await open(t, app, "refused").then(
+      ({ client }) =>
+        eventually("the refusal", () => {
+          const { state, reason } = client.status;
+          return state == "closed" && reason;
+        }),
+      (error) => error.message,
+    );
+    assert.match(reason, /secret/);
+    const errors = app.errors.map(({ message }) => message);
+    assert.match(errors.join("\n"), /^relay ws:.*secret/m);
   });
 
   it("the server knows, addresses and fences a role's holder", async (t) => {
