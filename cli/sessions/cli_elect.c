@@ -652,6 +652,10 @@ int cli_elect(struct cli *c)
     /* Those of a once around us would make `baton save` store a run's state. */
     (void)unsetenv("BATON_JOB_KEY");
     (void)unsetenv("BATON_JOB_ATTEMPT");
+    /* Not BATON_ROLE, which programs may have set for their own purposes. */
+    e.state.of_role = c->role.name != NULL;
+    (void)(e.state.of_role ? setenv("BATON_NAMED_ROLE", c->role.name, 1)
+                           : unsetenv("BATON_NAMED_ROLE"));
     return e.partitions_n != 0 || e.weight != 0 || e.retry || e.repartition
                ? elect_partitions(&e, command)
                : elect_guarded(&e, command);

@@ -4,7 +4,6 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "cli/jobs/cli_run_state.h"
 #include "cli/sessions/cli_term_state.h"
 #include "cli/state/cli_keys.h"
 #include "client/names/slot_names.h"
@@ -76,7 +75,7 @@ int cli_save_progress(struct cli *c)
         return cli_usage(c, "a lock inside a partition's command has no state: "
                             "call baton save outside the inner baton elect");
     }
-    state = run_state_wrap(key, state);
+    state = term_state_stored(key, getenv("BATON_NAMED_ROLE") != NULL, state);
     const struct baton_handover h = {.scope = cli_scope_view(&term.scope),
                                      .epoch = term.epoch,
                                      .state = state.data,

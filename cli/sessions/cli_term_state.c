@@ -9,6 +9,7 @@
 #include "client/system.h"
 #include "host/system_clock.h"
 #include "proto/backoff.h"
+#include "proto/role_state.h"
 
 #define FILE_NAME "state"
 #define RETRY_MS  100
@@ -41,6 +42,25 @@ static void say_lost(const struct cli *c, const char *why)
     cli_say(c, text);
 }
 
+struct bytes term_state_stored(const char *key, bool of_role,
+                               struct bytes content)
+{
+    static uint8_t
+        stored[BATON_STATE_BYTES_MAX + 1 + ROLE_STATE_ENVELOPE_BYTES];
+    ASSERT(content.n <= BATON_STATE_BYTES_MAX + 1);
+    return key == NULL && of_role && cli_is_json(content)
+               ? role_state_wrap(content, stored)
+               : run_state_wrap(key, content);
+}
+
+static struct bytes content_of(const struct term_state *s,
+                               const struct baton_reply *r)
+{
+    const struct bytes stored = {r->state, r->state_n};
+    const struct bytes content = role_state_content(stored);
+    return s->of_role && cli_is_json(content) ? content : stored;
+}
+
 bool term_state_fetch(struct term_state *s, const struct cli *c,
                       const struct baton_handover *held, uint32_t state_bytes)
 {
@@ -60,8 +80,7 @@ bool term_state_fetch(struct term_state *s, const struct cli *c,
     const char *why = r.status != BATON_OK ? r.message : NULL;
     if (!s->open) {
         why = "this command has no file for it";
-    } else if (state_files_write(&s->files, FILE_NAME,
-                                 (struct bytes){r.state, r.state_n})) {
+    } else if (state_files_write(&s->files, FILE_NAME, content_of(s, &r))) {
         s->filed = true;
     } else {
         why = strerror(errno);
@@ -81,7 +100,7 @@ static struct bytes read_content(struct term_state *s)
     const size_t n =
         !s->filed ? 0
                   : state_files_read(&s->files, FILE_NAME, state, sizeof state);
-    return run_state_wrap(s->key, (struct bytes){state, n});
+    return term_state_stored(s->key, s->of_role, (struct bytes){state, n});
 }
 
 void term_state_select(struct term_state *s, const struct cli *c,

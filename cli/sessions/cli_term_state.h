@@ -14,6 +14,7 @@ struct term_state {
     struct state_files files;
     const char *key;  /* of the job's run whose state the file has; or NULL */
     uint64_t offered; /* the last epoch that came with a state */
+    bool of_role;     /* see proto/role_state.h */
     bool filed;       /* the file has a state that we must hand on */
 };
 
@@ -40,6 +41,10 @@ void term_state_yield(struct term_state *s, const struct cli *c,
 void term_state_leave(struct term_state *s, const struct cli *c,
                       const struct baton_handover *held);
 
+/* Returns the stored form of a file's content; static. `key` is that of a job's
+ * run, or NULL. */
+struct bytes term_state_stored(const char *key, bool of_role,
+                               struct bytes content);
 /* Saves `h->state` as the term's progress; an empty one erases it. `call` and
  * `out` are as in the library's calls. */
 enum baton_status term_state_save(struct baton *b,

@@ -3,7 +3,7 @@ relay's description."""
 import concurrent.futures
 
 from backend_calls import App, Page
-from lab import equal, run, until
+from lab import BIN, equal, run, until
 from openapi import DescribedGateway
 from relay_ask_test import OPERATOR
 from reports import Reports
@@ -138,18 +138,55 @@ def watches(lab):
     equal('the picture after that', later[1:-1], [])
 
 
+def states(lab):
+    """Servers and commands see a role's state as it was left, and slots see
+    its stored form."""
+    cluster = lab.cluster(size=1)
+    relay = DescribedGateway(lab, cluster).start()
+
+    def leave(op, **state):
+        held = contend(relay, 'one', **SYNC, stop_ms=60000)
+        if op == 'save':
+            relay.ok('/v1/sessions', op=op, session=held['session'],
+                     epoch=held['epoch'], **state)
+        relay.ok('/v1/sessions', op='close', session=held['session'],
+                 **(state if op == 'close' else {}))
+
+    def inherit(**scope):
+        answer = relay.ok('/v1/sessions', op='open', ttl_ms=600000, **scope)
+        held, = answer.get('sessions', [answer])
+        relay.ok('/v1/sessions', op='close', session=held['session'])
+        return held
+
+    for op in ('close', 'save'):
+        for state in ({'state': {'device': 1}}, {'state_base64': '/wA='},
+                      {'state': [7]}):
+            leave(op, **state)
+            has(inherit(**SYNC), **state)
+    save = f'"$0/baton" --endpoints {cluster.endpoints()} save'
+    for n, end in ((7, save + '; rm "$BATON_STATE_FILE"'), (8, 'true')):
+        lab.plain(cluster, 'elect', 'acme/alice', '--role', 'sync', '--',
+                  'sh', '-ec', f'test "$(cat "$BATON_STATE_FILE")" = "[{n}]"; '
+                  f'echo -n "[{n + 1}]" > "$BATON_STATE_FILE"; {end}', BIN)
+        has(inherit(user='alice', pool='sync', slots=1),
+            state={'device': [n + 1]})
+    equal('too long', relay.post('/v1/sessions', {
+        'op': 'close', 'session': contend(relay, 'one', **SYNC)['session'],
+        'state': 'x' * 65524})[0], 413)
+
+
 def check_hand_offs(relay, page, **scope):
     """The state goes from the page to a server, and back."""
     server = contend(relay, 'server', **scope)
     equal('to the server', status_of(relay, 'handoff', **scope), 200)
     renew_until(relay, server, 'leads')
-    has(server, state={'device': {'from': 'page'}})
+    has(server, state={'from': 'page'})
     until('the page waits', lambda: relay.ok('/v1/leader', **scope)['backup'])
     with concurrent.futures.ThreadPoolExecutor() as pool:
         back = pool.submit(status_of, relay, 'handoff', **scope)
         renew_until(relay, server, 'yield_ms')
         relay.ok('/v1/sessions', op='yield', session=server['session'],
-                 epoch=server['epoch'], state={'device': [7]})
+                 epoch=server['epoch'], state=[7])
         equal('to the page', back.result(), 200)
     equal('its state', page.first('inherited'), [7])
 
@@ -208,4 +245,4 @@ def rooms(lab):
 
 
 if __name__ == '__main__':
-    run([names_and_epochs, watches, pages, devices, rooms])
+    run([names_and_epochs, watches, states, pages, devices, rooms])

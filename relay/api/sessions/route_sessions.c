@@ -13,8 +13,10 @@
 #include <openssl/sha.h>
 
 #include "client/system.h"
+#include "proto/role_state.h"
 #include "relay/api/sessions/session_op.h"
 #include "relay/api/sessions/session_term.h"
+#include "relay/common/json_scan.h"
 
 /* Beyond this number of HTTP sessions, a relay refuses opens by the owners'
  * shares (relay/common/resource.h). */
@@ -152,12 +154,29 @@ static void start_ops(struct backend_job *job)
     sessions_wake(job->backend, &request->woken);
 }
 
+/* Gives a role's state its stored form. False: that is too long. */
+static bool wrap_role_state(struct api_request *r)
+{
+    if (r->data.n == 0 || (r->sessions.named[0].key.traits & TRAIT_ROLE) == 0 ||
+        !json_scan_is_value(r->data)) {
+        return true;
+    }
+    uint8_t *stored = malloc(r->data.n + ROLE_STATE_ENVELOPE_BYTES);
+    ASSERT(stored != NULL);
+    r->data = role_state_wrap(r->data, stored);
+    free(r->decoded);
+    r->decoded = stored;
+    return r->data.n <= BATON_STATE_BYTES_MAX;
+}
+
 void route_sessions_start(struct backend_job *job)
 {
     if (job->request.op == OP_PUBLISH) {
         session_publish_start(job);
     } else if (job->request.data.n > BATON_STATE_BYTES_MAX) {
         job_too_long(job, "a state has at most 65536 bytes");
+    } else if (!wrap_role_state(&job->request)) {
+        job_too_long(job, "a role's state has at most 65525 bytes of JSON");
     } else if (job->request.op == OP_SAVE) {
         session_save_start(job);
     } else {

@@ -15,6 +15,7 @@
 #include <xxhash.h>
 
 #include "client/system.h"
+#include "proto/role_state.h"
 #include "relay/api/sessions/session_op.h"
 #include "relay/common/json_scan.h"
 
@@ -216,7 +217,10 @@ static void put_role(struct json_writer *w, const struct session_op *op,
         put_yield(w, yield_until_ms(op->watch.session, baton));
     }
     if (state->n > 0 && state->epoch == epoch) {
-        put_state(w, (struct bytes){state->data, state->n});
+        const struct bytes stored = {state->data, state->n};
+        const struct bytes content = role_state_content(stored);
+        const bool is_role = (op->key.traits & TRAIT_ROLE) != 0;
+        put_state(w, is_role && json_scan_is_value(content) ? content : stored);
     }
 }
 

@@ -314,7 +314,7 @@ static bool read_role(const struct request_fields *in, struct api_request *r)
     if (!fields_read_role(in, r)) {
         return false;
     }
-    s->traits |= TRAIT_SLOT;
+    s->traits |= TRAIT_SLOT | TRAIT_ROLE;
     memcpy(s->pool, r->role.name, sizeof s->pool);
     return true;
 }

@@ -37,7 +37,8 @@ enum session_trait {
     TRAIT_DEVICE_BATON = 4, /* opened with `device_baton` */
     TRAIT_SLOT = 8,         /* opened with `slots` or `role` */
     TRAIT_WORKER = 16,      /* opened with `partitions` */
-    TRAITS_ALL = 31,
+    TRAIT_ROLE = 32,        /* opened with `role`: see proto/role_state.h */
+    TRAITS_ALL = 63,
 };
 
 /* A parsed handle. */
