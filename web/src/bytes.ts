@@ -25,7 +25,10 @@ export function concat(parts: ArrayLike<number>[]): Uint8Array<ArrayBuffer> {
 /** Returns undefined if the data isn't JSON. */
 export function parseJson(data: Uint8Array | string): unknown {
   try {
-    return JSON.parse(typeof data == "string" ? data : fromUtf8(data));
+    // Empty data is common, and an exception is slow.
+    return data.length
+      ? JSON.parse(typeof data == "string" ? data : fromUtf8(data))
+      : undefined;
   } catch {
     return undefined;
   }

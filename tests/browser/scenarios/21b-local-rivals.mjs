@@ -1,5 +1,9 @@
 // Baton without a URL, a bare Web Lock and broadcast-channel take turns, so that
 // the machine's load affects all alike. Each sample has two new tabs.
+//
+// A succession counts from the command to close the tab. broadcast-channel resigns
+// at `beforeunload`, although the page may yet stay. Baton resigns at `pagehide`,
+// and a bare lock passes on when the browser has destroyed the page.
 import { readFileSync } from "node:fs";
 
 import { pause, quantile } from "../lab.mjs";
@@ -7,49 +11,65 @@ import { BROADCAST_CHANNEL } from "../rivals.mjs";
 
 const BATON = "Baton without a URL";
 /* A leader stays blocked or frozen for so long. */
-const STUCK_MS = 5000;
+const STUCK_MS = 3500;
+const GIVE_UP_MS = 20000;
+/* With --full, no further round of closes begins after this time. */
+const ROUNDS_MS = 40000;
 /* When figures count, page loads and polls must not compete for the cores. */
 const REST_MS = 300;
 
-/** Each defines elect(name, lead). The time to load a library doesn't count. */
+/** Each `elect` takes a name and a function. The time to load a library doesn't count. */
 const ELECTIONS = {
-  [BATON]: `import { connect } from "/baton/client.js";
-    const elect = async (name, lead) => (await connect()).lead(name, lead);`,
-  "a bare Web Lock": `const elect = (name, lead) => navigator.locks.request(name, lead);`,
-  "broadcast-channel": `import "/broadcast-channel.js";
-    const elect = (name, lead) =>
-      createLeaderElection(new BroadcastChannel2(name)).awaitLeadership().then(lead);`,
+  [BATON]: {
+    load: `import { connect } from "/baton/client.js";`,
+    elect: `async (name, lead) => (await connect()).lead(name, lead)`,
+  },
+  "a bare Web Lock": {
+    elect: `(name, lead) => navigator.locks.request(name, lead)`,
+  },
+  "broadcast-channel": {
+    load: `import "/broadcast-channel.js";`,
+    elect: `(name, lead) =>
+      createLeaderElection(new BroadcastChannel2(name)).awaitLeadership().then(lead)`,
+  },
 };
 
-const pageOf = (query) => `<!doctype html><script type="module">
-  ${ELECTIONS[query.get("election")]}
+const pageOf = (elections) => `<!doctype html><script type="module">
+  ${elections.map((one) => ELECTIONS[one].load).join("")}
+  const elects = [${elections.map((one) => ELECTIONS[one].elect)}];
   for (const type of ["freeze", "visibilitychange"]) {
     addEventListener(type, (event) => globalThis.deaf && event.stopImmediatePropagation(), true);
   }
-  globalThis.contend = (name) => new Promise((resolve) => {
+  const terms = [];
+  globalThis.ledAt = elects.map(() => 0);
+  globalThis.hasRight = () => terms.some((term) => term?.right?.());
+  globalThis.contend = (name) => Promise.all(elects.map((elect, i) => new Promise((resolve) => {
     const began = performance.now();
     elect(name, (term) => {
       resolve(performance.now() - began);
-      globalThis.first ??= { at: Date.now(), term };
+      ledAt[i] ||= Date.now();
+      terms[i] ??= term;
       return new Promise(() => {});
     });
-  });
+  })));
 </script>`;
 
 /** Each returns when it began, and when the leader ran again. */
 const EVENTS = {
-  async closed(leader, next, rest) {
+  async closed(leader, next) {
     const from = Date.now();
     await leader.close();
-    await rest();
-    await next.until("globalThis.first");
+    await next.evaluate(`new Promise((resolve, reject) => {
+      leads.then(resolve);
+      setTimeout(reject, ${GIVE_UP_MS}, new Error("no tab led after a close"));
+    })`);
     return { from, until: Infinity };
   },
   blocked: (leader) =>
     leader.evaluate(`(() => {
       const from = Date.now();
       while (Date.now() < from + ${STUCK_MS});
-      return { from, until: Date.now(), right: first.term?.right?.() };
+      return { from, until: Date.now(), right: hasRight() };
     })()`),
   async "frozen without an event"(leader) {
     await leader.evaluate("globalThis.deaf = true");
@@ -61,18 +81,18 @@ const EVENTS = {
     return {
       from,
       until,
-      right: await leader.evaluate("first.term?.right?.()"),
+      right: await leader.evaluate("hasRight()"),
     };
   },
 };
 
 let names = 0;
 
-/** Returns the ms to the first lead, and to the next one if that came. */
-async function sample(stage, site, election, event) {
+/** Returns for each election the ms to the first lead, and to the next one if that came. */
+async function sample(stage, site, elections, event) {
   const rest = () => pause(stage.lab.measures ? REST_MS : 0);
   const open = async () => {
-    const query = new URLSearchParams({ election });
+    const query = new URLSearchParams({ elections });
     const page = await stage.browser.open(`${site.origin}/elect.html?${query}`);
     await page.until("globalThis.contend");
     return page;
@@ -83,23 +103,27 @@ async function sample(stage, site, election, event) {
   const leader = await open();
   await rest();
   const firstMs = await leader.evaluate(contend);
-  await next.evaluate(`${contend}, 0`);
+  await next.evaluate(`globalThis.leads = ${contend}, 0`);
   await rest();
-  const { from, until, right } = await EVENTS[event](leader, next, rest);
-  const at = await next.evaluate("globalThis.first?.at ?? 0");
-  const replaced = at > 0 && at < until;
-  stage.expect(
-    election !== BATON || !replaced || (at >= from && !right),
-    `two tabs led while one was ${event}`,
-  );
+  const { from, until, right } = await EVENTS[event](leader, next);
+  const ledAt = await next.evaluate("ledAt");
   await next.close();
   if (event !== "closed") {
     await leader.close();
   }
-  return {
-    firstMs: Math.round(firstMs),
-    nextMs: replaced ? at - from : undefined,
-  };
+  return elections.map((election, i) => {
+    const at = ledAt[i];
+    const replaced = at > 0 && at < until;
+    stage.expect(
+      election !== BATON || !replaced || (at >= from && !right),
+      `two tabs led while one was ${event}`,
+    );
+    return {
+      election,
+      firstMs: Math.round(firstMs[i]),
+      nextMs: replaced ? at - from : undefined,
+    };
+  });
 }
 
 export default {
@@ -107,7 +131,7 @@ export default {
   async run(stage, { full }) {
     const site = await stage.site({
       files: {
-        "/elect.html": pageOf,
+        "/elect.html": (query) => pageOf(query.get("elections").split(",")),
         "/broadcast-channel.js": readFileSync(BROADCAST_CHANNEL),
       },
     });
@@ -122,22 +146,30 @@ export default {
       }
     };
     const all = Object.keys(ELECTIONS);
-    // The others never replace a stuck leader, which one sample shows.
-    const stuck = full ? [...all, BATON, BATON] : [BATON];
-    const turns = {
-      closed: Array(full ? 15 : 1)
-        .fill(all)
-        .flat(),
-      blocked: stuck,
-      "frozen without an event": stage.lacks("freeze") ? [] : stuck,
+    const measure = async (elections, event) => {
+      for (const one of await sample(stage, site, elections, event)) {
+        const title = `in one browser, ${one.election}`;
+        if (elections.length === 1) {
+          add(`${title}: the first lead`, one.firstMs);
+        }
+        add(`${title}: the leader is ${event}`, one.nextMs);
+      }
     };
-    for (const [event, elections] of Object.entries(turns)) {
-      for (const election of elections) {
-        const { firstMs, nextMs } = await sample(stage, site, election, event);
-        add(`in one browser, ${election}: the first lead`, firstMs);
-        add(`in one browser, ${election}: the leader is ${event}`, nextMs);
+    // These take seconds, so the elections share their tabs. They come first, so
+    // that no election pays for the browser's start.
+    for (let i = 0; i < (full ? 2 : 1); i++) {
+      await measure(all, "blocked");
+      if (!stage.lacks("freeze")) {
+        await measure(all, "frozen without an event");
       }
     }
+    const end = Date.now() + ROUNDS_MS;
+    do {
+      for (const election of all) {
+        await measure([election], "closed");
+      }
+      all.reverse(); // a sample may pay for the end of the one before
+    } while (full && Date.now() < end);
     for (const { title, samples, note } of rows.values()) {
       const times =
         samples.length &&

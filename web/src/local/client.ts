@@ -39,7 +39,7 @@ import { Presence } from "./presence.js";
 import { Register } from "./register.js";
 import { isOfPool, leadSlots } from "./slots.js";
 import { LocalState, type StoredMap } from "./state.js";
-import { LocalTabs, partitionOf } from "./tabs.js";
+import { LocalTabs } from "./tabs.js";
 import type { StoredVersion } from "./versions.js";
 
 /* The stored name of the device would have to wait for IndexedDB. */
@@ -80,8 +80,10 @@ export class LocalClient implements Baton {
   readonly #tabs: LocalTabs;
   readonly #inUse = new NamesInUse();
   readonly #presence: Presence;
-  readonly #map: Register<StoredVersion[]>;
-  readonly #claims: Register<Claim[]>;
+  readonly #registers: {
+    state?: Register<StoredVersion[]>;
+    claims?: Register<Claim[]>;
+  } = {};
   /** The name of a hint that each sign-out changes, and its value at the start. */
   readonly #outHint: string;
   readonly #outStamp?: number;
@@ -105,14 +107,9 @@ export class LocalClient implements Baton {
 
   constructor(options: Options) {
     const { device, signal } = options;
-    const name = partitionOf(options);
     this.options = options;
     this.device = device ?? DEVICE;
     this.tab = options.tab ?? randomName();
-    this.#map = new Register(`${name}/state`, () => this.#quit());
-    this.#claims = new Register(`${name}/claims`, () => this.#quit());
-    this.#outHint = `baton-out-${name}`;
-    this.#outStamp = readHint<number[]>(this.#outHint)?.[0];
     const untilClosed = { signal: this.closed };
     const catchUp = () => this.#catchUp();
     // Before the election's listeners, so that a signed-out tab doesn't lead again.
@@ -120,6 +117,9 @@ export class LocalClient implements Baton {
     globalThis.addEventListener?.("pageshow", catchUp, untilClosed);
     signal?.addEventListener("abort", () => this.close(), untilClosed);
     this.#tabs = new LocalTabs(this, "alone");
+    // The first use of localStorage blocks, so it overlaps the first reading.
+    this.#outHint = `baton-out-${this.#tabs.partition}`;
+    this.#outStamp = readHint<number[]>(this.#outHint)?.[0];
     this.#presence = new Presence(this, this.#tabs);
     this.ready = this.#tabs.ready;
   }
@@ -243,6 +243,18 @@ export class LocalClient implements Baton {
 
   // --- stored data ---
 
+  get #map(): Register<StoredVersion[]> {
+    return (this.#registers.state ??= this.#newRegister("state"));
+  }
+
+  get #claims(): Register<Claim[]> {
+    return (this.#registers.claims ??= this.#newRegister("claims"));
+  }
+
+  #newRegister<T>(name: string): Register<T> {
+    return new Register(`${this.#tabs.partition}/${name}`, () => this.#quit());
+  }
+
   readonly state: Baton["state"] = (name, options) => {
     if (!this.#state) {
       this.#state = new LocalState(this, this.#map);
@@ -328,9 +340,13 @@ export class LocalClient implements Baton {
       return () => {};
     }
     queueMicrotask(() => {
+      const { devices } = this.#presence;
+      if (name == "presence") {
+        this.#shownDevices ||= JSON.stringify(devices);
+      }
       const known: { [K in keyof Events]?: Events[K][] } = {
         leader: this.#leaders.filter(({ epoch }) => epoch),
-        presence: [{ devices: this.#presence.devices }],
+        presence: [{ devices }],
         status: [this.#status],
       };
       if (this.#events.has(name, listener)) {

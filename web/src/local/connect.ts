@@ -16,7 +16,7 @@ const IDLE_OPTIONS = [
   "webSocket",
 ] as const;
 
-export async function connectLocally(options: Options = {}): Promise<Baton> {
+function checkLocalOptions(options: Options): void {
   // An app with these expects a user, so its URL is missing by mistake.
   if ("token" in options || "url" in options || options.deviceKey) {
     throw failure(INVALID, `${NEEDS_URL}, as its first argument`);
@@ -29,6 +29,13 @@ export async function connectLocally(options: Options = {}): Promise<Baton> {
   checkConnectOptions(options);
   for (const name of IDLE_OPTIONS.filter((one) => options[one])) {
     warn(options, `the option \`${name}\` has no effect without a relay's URL`);
+  }
+}
+
+export async function connectLocally(given?: Options): Promise<Baton> {
+  const options = given ?? {};
+  if (given) {
+    checkLocalOptions(given);
   }
   if (!platform().isShared) {
     warn(

@@ -261,9 +261,16 @@ export class Role implements Owner {
     if (defers && now < this.#claimAt) {
       return this.#claimAt;
     }
-    this.#state = "claiming";
-    this.#claimAt = this.#stateDue = undefined;
+    this.startClaim();
     return now + RENEW_MS;
+  }
+
+  /** Safe at any time, because only a later reading begins a term. */
+  startClaim(): void {
+    if (this.#state == "following" && this.#score != undefined) {
+      this.#state = "claiming";
+      this.#claimAt = this.#stateDue = undefined;
+    }
   }
 
   /** Returns the time of the first eviction, past or future. */

@@ -19,11 +19,17 @@ import {
   STATE_WAIT_MS,
   type Entry,
   type Post,
+  type RoleKey,
   type Row,
 } from "./protocol.js";
 
 /* WebKit refuses names of over 1,024 UTF-16 units. */
-const PARTS = /.{1,450}/gsu;
+const PART_MAX = 450;
+
+const partsOf = (text: string): string[] =>
+  text.length > PART_MAX
+    ? text.match(RegExp(`.{1,${PART_MAX}}`, "gsu"))!
+    : [text];
 
 /** This tab's row, as found at the same instant as `Table.others`. */
 export interface Reading {
@@ -111,7 +117,7 @@ export class Table {
   readonly #departed = new Set<string>();
   /** Ended tabs whose goodbye is on its way, with the end of the wait. */
   readonly #awaited = new Map<string, number>();
-  #lastSync = Promise.resolve();
+  #lastSync?: Promise<void>;
   #isQueued = false;
   #isClosed = false;
 
@@ -126,6 +132,11 @@ export class Table {
   /** Until this time of performance.now(), a goodbye may still bring a state. */
   get goodbyesDue(): number {
     return Math.max(0, ...this.#awaited.values());
+  }
+
+  /** True if the last reading shows no other tab with a part in that role. */
+  isUncontested(key: RoleKey): boolean {
+    return !!this.#contents && !this.others.some(({ roles }) => roles[key]);
   }
 
   /** Also true for an evicted tab. */
@@ -143,14 +154,18 @@ export class Table {
   sync(): Promise<void> {
     if (!this.#isQueued) {
       this.#isQueued = true;
-      this.#lastSync = this.#lastSync
-        .then(() => {
-          this.#isQueued = false;
-          return this.#isClosed ? undefined : this.#step();
-        })
-        .catch((error) => void (this.#isClosed || this.#owner.broken(error)));
+      const step = async () => {
+        this.#isQueued = false;
+        if (!this.#isClosed) {
+          await this.#step();
+        }
+      };
+      // The first step starts at once, because the lock manager's first answer is slow.
+      this.#lastSync = (this.#lastSync?.then(step) ?? step()).catch(
+        (error) => void (this.#isClosed || this.#owner.broken(error)),
+      );
     }
-    return this.#lastSync;
+    return this.#lastSync!;
   }
 
   /** The time of performance.now() at which the row's right is certainly over. */
@@ -234,7 +249,7 @@ export class Table {
     const { highest } = this.#owner.epochs;
     const at = clock();
     const version = ++this.#version;
-    const parts = JSON.stringify({ ...entry, highest }).match(PARTS)!;
+    const parts = partsOf(JSON.stringify({ ...entry, highest }));
     this.#life ??= this.#hold(`life ${this.id}`, "exclusive");
     const holds = parts.map((part, i) =>
       this.#hold(

@@ -82,7 +82,7 @@ export interface LocalChanges extends Pick<
 }
 
 /** Clients with the same result share their elections and their data. */
-export function partitionOf({ scope = "", device = "" }: Options): string {
+function partitionOf({ scope = "", device = "" }: Options): string {
   const names =
     typeof scope == "string" ? scope : Object.entries(scope ?? {}).sort();
   return digest(JSON.stringify([names, device]));
@@ -92,6 +92,7 @@ export class LocalTabs implements TableOwner, RoleOwner {
   /** Resolves after the first reading of the table. */
   readonly ready: Promise<void>;
   readonly owner: LocalOwner;
+  readonly partition: string;
   readonly isAlone: boolean;
   readonly isFallback: boolean;
   readonly epochs = new Epochs();
@@ -111,6 +112,7 @@ export class LocalTabs implements TableOwner, RoleOwner {
   #timerDue = Infinity;
   readonly #shownLeaders = new Map<RoleKey, string>();
   #shownTabs = "";
+  #hasRead = false;
 
   constructor(owner: LocalOwner, kind: LocalKind) {
     const { options, closed } = owner;
@@ -118,9 +120,11 @@ export class LocalTabs implements TableOwner, RoleOwner {
     this.owner = owner;
     this.#hasRow = this.isAlone = kind == "alone";
     this.isFallback = kind == "fallback";
-    this.#name = `baton-local/${partitionOf(options)}`;
+    this.partition = partitionOf(options);
+    this.#name = `baton-local/${this.partition}`;
     this.lastTerms = new LastTerms(this.#name, !options.encrypt);
     this.#settings = { ...capabilities, features };
+    this.ready = this.#join();
     const life = {
       leave: (frozen: boolean) =>
         this.#leave(frozen ? "the page freezes" : "the page closes"),
@@ -137,7 +141,6 @@ export class LocalTabs implements TableOwner, RoleOwner {
       );
       this.#roles.forEach((role) => role.close());
     });
-    this.ready = this.#join();
   }
 
   // --- for the client ---
@@ -151,7 +154,12 @@ export class LocalTabs implements TableOwner, RoleOwner {
     const role = this.#roles.get(key) ?? new Role(key, this);
     this.#roles.set(key, role);
     this.#hasRow = true;
-    return role.add(run, options);
+    const off = role.add(run, options);
+    // The next row has the claim already, which saves one reading.
+    if (this.table?.isUncontested(key)) {
+      role.startClaim();
+    }
+    return off;
   }
 
   async resign(
@@ -355,6 +363,11 @@ export class LocalTabs implements TableOwner, RoleOwner {
 
   decide(reading?: Reading): void {
     const table = this.table!;
+    const isFirst = !this.#hasRead;
+    this.#hasRead = true;
+    if (isFirst && !this.#roles.size && !table.others.length) {
+      return; // nothing to decide or to show, and connect() is waiting
+    }
     let due = Infinity;
     for (const [key, role] of this.#roles) {
       due = Math.min(due, role.decide(table, reading));
