@@ -51,9 +51,17 @@ export const errorFrom = ({ status = 0, message = "" }: Partial<Refusal>) =>
   failure(status, message);
 
 /** Throws if the value isn't in the list, with the allowed ones. */
-export function oneOf(known: string[], what: string, value: unknown): void {
+export function oneOf(
+  known: string[],
+  what: string,
+  value: unknown,
+  hint = "",
+): void {
   if (!value || !known.includes(value as string)) {
     const names = known.filter(Boolean).join(", ");
-    throw failure(INVALID, `"${String(value)}" isn't a ${what}: ${names}`);
+    throw failure(
+      INVALID,
+      `"${String(value)}" isn't a ${what}: ${names}${hint}`,
+    );
   }
 }

@@ -17,6 +17,7 @@ import { Prober, type Fetch } from "./prober.js";
 import {
   CONNECTING,
   NO_TOKEN_SOURCE,
+  OTHER_USER,
   type Credentials,
   type ToHost,
   type ToTab,
@@ -307,7 +308,7 @@ export class Connection {
       const user = `${welcome.namespace}/${welcome.group}`;
       if (user != (this.#user || user)) {
         // An older relay ignores the hello's user.
-        this.#lost(CLOSE_FORBIDDEN, "the token is for another user");
+        this.#lost(CLOSE_FORBIDDEN, `the ${OTHER_USER}`);
         return;
       }
       this.welcome = welcome;

@@ -4,11 +4,19 @@
  * browser's tabs elect that of a device's role (local/tabs.ts). That holder
  * announces itself by a contender, whose fate never touches its term. */
 import { findRole } from "../host/group.js";
-import type { Received } from "../host/protocol.js";
+import { OTHER_USER, type Received } from "../host/protocol.js";
 import { LocalTabs } from "../local/tabs.js";
-import { roleOf } from "../messages/envelope.js";
+import { isWithin, roleOf } from "../messages/envelope.js";
+import { canonicalSubjectOf } from "../storage/claims.js";
 import type { Tab } from "../tab/tab.js";
-import type { Handler, Leader, RoleOptions, Scope, Target } from "../types.js";
+import type {
+  AnyTerm,
+  Handler,
+  Leader,
+  RoleOptions,
+  Scope,
+  Target,
+} from "../types.js";
 import { TARGET_LEADER } from "../wire/wire.js";
 import type { Run } from "./job.js";
 import type { Lead } from "./lead.js";
@@ -43,6 +51,7 @@ export class Roles {
   /** Rooms and contenders have no device's roles. */
   readonly local?: LocalTabs;
   readonly #tab: Tab;
+  readonly #localEnd = new AbortController();
   readonly #pools = new Set<Pool>();
   readonly #inUse = new NamesInUse();
   /** Ends each announcement, by the role's name. */
@@ -52,6 +61,7 @@ export class Roles {
   constructor(tab: Tab, handler: () => Handler | undefined) {
     this.#tab = tab;
     if (!tab.linkOptions.page) {
+      tab.closed.addEventListener("abort", () => this.#localEnd.abort());
       this.local = new LocalTabs(
         {
           options: tab.options,
@@ -59,7 +69,7 @@ export class Roles {
           get tab() {
             return tab.tab;
           },
-          closed: tab.closed,
+          closed: this.#localEnd.signal,
           failed: (error) => tab.failed(error),
           changed: (why) => tab.changed(why),
           showLeader: (leader) => {
@@ -143,6 +153,15 @@ export class Roles {
     ]);
   }
 
+  /** The tab has its first token, or a new status. */
+  followUser(): void {
+    const { claims, user, status } = this.#tab;
+    this.local?.logIn(canonicalSubjectOf(claims) || user);
+    if (status.state == "closed" && status.reason.includes(OTHER_USER)) {
+      this.#localEnd.abort();
+    }
+  }
+
   /** The tab has a new session. */
   fill(): void {
     this.#pools.forEach((pool) => pool.fill());
@@ -180,17 +199,23 @@ export class Roles {
   leaderOf(role: string): Leader {
     const view = findRole(this.#tab.group.roles, role);
     const lead = this.contenderOf(role)?.leads[0];
-    return { ...leaderOf(this.#tab, role, lead, view), role, per: "user" };
+    // Offline, the relay's last view outlasts this tab's term.
+    const isOwn = view?.device == this.#tab.device && view.tab == this.#tab.tab;
+    const seen = isOwn ? undefined : view;
+    return { ...leaderOf(this.#tab, role, lead, seen), role, per: "user" };
   }
 
   // --- messages ---
 
-  /** True if the target is a role that this browser's tabs elect. */
-  isLocal(to: Target): boolean {
+  /** True if this browser's tabs elect the target, or are the target and elect the term. */
+  isLocal(to: Target, term?: AnyTerm): boolean {
     const name = roleOf(to);
     const { device } = to as { device?: string };
-    if (!name || !this.local) {
+    if (!this.local) {
       return false;
+    }
+    if (!name) {
+      return !!term?.local && term.epoch >= 0 && isWithin(to, this.#tab.device);
     }
     return (
       (device || this.#tab.device) == this.#tab.device &&

@@ -35,7 +35,12 @@ import {
   UNKNOWN,
   UNSUPPORTED,
 } from "../wire/wire.js";
-import { STATE_WAIT_MS, type Mail, type RoleKey } from "./protocol.js";
+import {
+  areStrangers,
+  STATE_WAIT_MS,
+  type Mail,
+  type RoleKey,
+} from "./protocol.js";
 import { candidatesOf } from "./role.js";
 import type { LocalTabs } from "./tabs.js";
 
@@ -59,7 +64,7 @@ interface Call {
 }
 
 /** "pending": an election will name the receiver. */
-type Address = Pick<Mail, "to" | "key"> | "pending" | "absent";
+type Address = Pick<Mail, "to" | "key" | "connected"> | "pending" | "absent";
 
 const withData = (message: Mail["message"]): Message => ({
   ...message,
@@ -121,15 +126,23 @@ export class Mailbox {
   /** The table has been read. */
   retry(): void {
     for (const call of this.#calls.values()) {
-      if (call.state == "sent" && !this.#tabs.table?.isAlive(call.mail.to!)) {
+      const why = call.state == "sent" && this.#whyLost(call.mail);
+      if (why) {
         // Its answer or goodbye may be slower than the end of its lock.
-        call.timer ??= setTimeout(
-          () => this.#giveUp(call, "its receiver has ended"),
-          STATE_WAIT_MS,
-        );
+        call.timer ??= setTimeout(() => this.#giveUp(call, why), STATE_WAIT_MS);
       }
     }
     this.#flush();
+  }
+
+  #whyLost({ to, key }: Mail): string | undefined {
+    const { table } = this.#tabs;
+    if (!table?.isAlive(to!)) {
+      return "its receiver has ended";
+    }
+    const isEvicted =
+      key && ![table, ...table.others].some(({ id }) => id == to);
+    return isEvicted ? "its receiver hangs, and has lost the role" : undefined;
   }
 
   /** A tab's answers precede its goodbye, so it never got the other requests. */
@@ -156,17 +169,24 @@ export class Mailbox {
   }
 
   receive(mail: Mail, from: string): void {
-    const { table, isAlone, owner } = this.#tabs;
-    if (mail.to ? mail.to != table?.id : !isAlone) {
+    if (!this.#isReceiver(mail)) {
       return;
     }
     if (mail.answers) {
       this.#takeAnswer(mail);
     } else if (mail.isRequest) {
       void this.#answer(mail, from);
-    } else {
-      owner.deliver?.(withData(mail.message));
+    } else if (!areStrangers(mail, this.#tabs)) {
+      this.#tabs.owner.deliver?.(withData(mail.message));
     }
+  }
+
+  #isReceiver({ to, connected }: Mail): boolean {
+    const { table, isAlone, owner } = this.#tabs;
+    if (connected) {
+      return !isAlone && (connected.tab || owner.tab) == owner.tab;
+    }
+    return to ? to == table?.id : isAlone;
   }
 
   #messageOf(
@@ -331,6 +351,11 @@ export class Mailbox {
     if (device && device != tabs.owner.device) {
       return "absent";
     }
+    if (!tabs.isAlone && (tab || !role)) {
+      return tab == tabs.owner.tab
+        ? at(tabs.table?.id)
+        : { connected: { tab } };
+    }
     // A Message or Leader names its tab, whatever its role.
     if (tab && !(role && !isRoleName(role))) {
       return at(tabs.rows.filter((row) => row.tab == tab).at(-1)?.id);
@@ -362,7 +387,9 @@ export class Mailbox {
   }
 
   #post(mail: Mail): void {
-    const { table } = this.#tabs;
+    const { table, user } = this.#tabs;
+    // The receiver checks it, because either tab may just have logged in.
+    mail.user = user;
     if (table && mail.to == table.id) {
       queueMicrotask(() => this.receive(mail, table.id));
     } else {
@@ -382,6 +409,8 @@ export class Mailbox {
         this.#putBack(call, "waiting");
         void this.#tabs.refresh();
       }, ms);
+    } else if (call && areStrangers(answer, this.#tabs)) {
+      this.#giveUp(call, "its receiver belongs to another user");
     } else if (answer.failed) {
       call?.reject(errorOf(asReceived(answer)));
     } else {
@@ -403,7 +432,7 @@ export class Mailbox {
     };
     this.#taken.add(message.id);
     try {
-      await (handler
+      await (handler && !areStrangers(request, this.#tabs)
         ? reply(await handler(valueOf(asReceived(request)), withData(message)))
         : reply("", FAILURE_NO_HANDLER));
     } catch (error) {

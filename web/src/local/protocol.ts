@@ -14,6 +14,15 @@ export const STATE_WAIT_MS = 1000;
 /** Roles of the device and of the user may have the same name. */
 export type RoleKey = `${Scope}/${string}`;
 
+export interface OfUser {
+  /** A digest. Absent: the tab has no user yet. Once set, it never changes. */
+  user?: string;
+}
+
+/** Tabs of two users are no rivals, and exchange nothing. */
+export const areStrangers = (a: OfUser, b: OfUser): boolean =>
+  !!a.user && !!b.user && a.user != b.user;
+
 /** A tab's part in the election for one role. */
 export interface Candidacy {
   /** The higher one is preferred. Absent: the tab can't lead now. */
@@ -38,7 +47,7 @@ export interface Presence {
 }
 
 /** A tab's content in the table. */
-export interface Entry extends Presence {
+export interface Entry extends Presence, OfUser {
   /** Its client has no URL. */
   isAlone: boolean;
   roles: Partial<Record<RoleKey, Candidacy>>;
@@ -53,15 +62,19 @@ export interface Row extends Entry {
 }
 
 /** A term has begun or, with `state` as JSON, has ended. */
-export interface TermNote {
+export interface TermNote extends OfUser {
   key: RoleKey;
   epoch: number;
   state?: string;
+  /** The state is only for tabs with `encrypt`. */
+  isSecret?: boolean;
 }
 
-export interface Mail {
-  /** A row's id. Absent: all other clients without a URL. */
+export interface Mail extends OfUser {
+  /** A row's id. Absent: all other clients without a URL, or those of `connected`. */
   to?: string;
+  /** It's for the clients with a URL, which may have no row; with `tab`, for one. */
+  connected?: { tab?: string };
   message: Omit<Message, "data">;
   /** It's for the holder of this role. */
   key?: RoleKey;
@@ -80,7 +93,7 @@ export interface Post {
   changed?: boolean;
   terms?: TermNote[];
   /** A sign-out erases the states that terms up to this epoch have left. */
-  erases?: number;
+  erases?: OfUser & { epoch: number };
   /** The sender's last post, with the requests that it has taken and not answered. */
   goodbye?: string[];
   mail?: Mail;

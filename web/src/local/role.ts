@@ -16,9 +16,11 @@ import { LEVEL_DEVICE } from "../wire/wire.js";
 import type { Epochs } from "./epochs.js";
 import type { LastTerms } from "./last-terms.js";
 import {
+  areStrangers,
   RENEW_MS,
   STATE_WAIT_MS,
   type Candidacy,
+  type OfUser,
   type RoleKey,
   type Row,
   type TermNote,
@@ -159,7 +161,7 @@ export class Role implements Owner {
 
   /** Acts on the table. Returns the time of its next decision. */
   decide(table: Table, reading?: Reading): number {
-    const rivals = candidatesOf(table.others, this.#key);
+    const rivals = candidatesOf(table.rivals, this.#key);
     this.#followTerms(rivals);
     if (performance.now() >= this.#cooldownEnd) {
       this.#cooldownEnd = 0;
@@ -188,8 +190,12 @@ export class Role implements Owner {
   }
 
   /** Drops the state for a successor, if a term up to that epoch has left it. */
-  erase(epoch: number): void {
-    if (this.#left && this.#left.epoch <= epoch) {
+  erase(epoch: number, tab: OfUser): void {
+    if (
+      this.#left &&
+      this.#left.epoch <= epoch &&
+      !areStrangers(this.#left, tab)
+    ) {
       this.#left = undefined;
     }
   }
@@ -208,15 +214,17 @@ export class Role implements Owner {
   #keep(epoch: number, state?: Uint8Array): void {
     const { isFallback, lastTerms } = this.#owner;
     if (state?.length && !isFallback && !lastTerms.isForgotten) {
-      this.#left = { key: this.#key, epoch, state: fromUtf8(state) };
-      lastTerms.store(this.#left);
+      this.#left = lastTerms.record(this.#key, epoch, fromUtf8(state));
     }
   }
 
   #followTerms(rivals: Candidate[]): void {
     const { lastTerms } = this.#owner;
     const key = this.#key;
-    rivals.forEach(({ epoch }) => epoch && lastTerms.learn({ key, epoch }));
+    rivals.forEach(
+      ({ epoch, row: { user } }) =>
+        epoch && lastTerms.learn({ key, epoch, user }),
+    );
     if (this.#left && lastTerms.get(key).epoch > this.#left.epoch) {
       this.#left = undefined;
     }
@@ -254,7 +262,7 @@ export class Role implements Owner {
       const holder = claimants.find(({ epoch }) => epoch);
       return Math.min(
         due <= now ? now + RENEW_MS : due,
-        holder ? this.#contest(holder, score) : Infinity,
+        holder ? this.#contest(holder, claimants, score) : Infinity,
       );
     }
     this.#claimAt ??= now + DEFER_MS;
@@ -287,10 +295,13 @@ export class Role implements Owner {
   }
 
   /** Prepares a hand-off if this tab is better. Returns the time of the next step. */
-  #contest(holder: Candidate, score: number): number {
+  #contest(holder: Candidate, claimants: Candidate[], score: number): number {
     const now = performance.now();
     const epoch = holder.epoch!;
-    const isAhead = score > (holder.score ?? -Infinity);
+    // If one user's holder yielded, another's would still be in the way.
+    const isAhead =
+      score > (holder.score ?? -Infinity) &&
+      !claimants.some(({ row }) => areStrangers(row, holder.row));
     const last = this.#challenge;
     if (
       last &&
@@ -345,9 +356,8 @@ export class Role implements Owner {
     if (!isFallback) {
       epochs.store();
     }
-    lastTerms.store({ key: this.#key, epoch });
-    this.#owner.announce({ key: this.#key, epoch });
-    const state = toUtf8(last.state);
+    this.#owner.announce(lastTerms.record(this.#key, epoch));
+    const state = toUtf8(lastTerms.stateOf(last));
     this.lead.grant(
       { epoch: isFallback ? FALLBACK_EPOCH : epoch, state, idle: false },
       until,

@@ -13,11 +13,13 @@ import { clock } from "../tab/clock.js";
 import type { Epochs } from "./epochs.js";
 import { breakLock, Hold, platform, type Channel } from "./platform.js";
 import {
+  areStrangers,
   EVICT_MS,
   RENEW_MS,
   RIGHT_MS,
   STATE_WAIT_MS,
   type Entry,
+  type OfUser,
   type Post,
   type RoleKey,
   type Row,
@@ -40,7 +42,7 @@ export interface Reading {
   wasEvicted: boolean;
 }
 
-export interface TableOwner {
+export interface TableOwner extends OfUser {
   readonly epochs: Epochs;
   /** undefined: the tab only reads, and holds no lock. */
   entry(): Entry | undefined;
@@ -127,6 +129,11 @@ export class Table {
     this.#channel = platform().channel(name);
     this.#channel.onmessage = ({ data }: { data: [string, Post] }) =>
       this.#receive(...data);
+  }
+
+  /** The other tabs, without those of another user. */
+  get rivals(): Row[] {
+    return this.others.filter((row) => !areStrangers(row, this.#owner));
   }
 
   /** Until this time of performance.now(), a goodbye may still bring a state. */

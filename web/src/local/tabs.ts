@@ -30,6 +30,7 @@ import { platform } from "./platform.js";
 import {
   RENEW_MS,
   type Entry,
+  type OfUser,
   type Post,
   type Presence,
   type RoleKey,
@@ -99,6 +100,7 @@ export class LocalTabs implements TableOwner, RoleOwner {
   readonly lastTerms: LastTerms;
   /** Absent while the page is frozen, and after close. */
   table?: Table;
+  user?: string;
   readonly #name: string;
   readonly #roles = new Map<RoleKey, Role>();
   readonly #mailbox = new Mailbox(this);
@@ -122,7 +124,7 @@ export class LocalTabs implements TableOwner, RoleOwner {
     this.isFallback = kind == "fallback";
     this.partition = partitionOf(options);
     this.#name = `baton-local/${this.partition}`;
-    this.lastTerms = new LastTerms(this.#name, !options.encrypt);
+    this.lastTerms = new LastTerms(this.#name, this, !!options.encrypt);
     this.#settings = { ...capabilities, features };
     this.ready = this.#join();
     const life = {
@@ -176,6 +178,14 @@ export class LocalTabs implements TableOwner, RoleOwner {
       );
     }
     await lead?.resign(reason);
+  }
+
+  /** Only the first user counts. The tab loses rivals by it, so its terms go on. */
+  logIn(user: string): void {
+    if (user && !this.user) {
+      this.user = digest(user);
+      void this.refresh();
+    }
   }
 
   /** A field that is undefined stays as it is. */
@@ -272,27 +282,27 @@ export class LocalTabs implements TableOwner, RoleOwner {
     return this.roleOf(`device/${name}`)?.lead.handlerOr(ofTab);
   }
 
-  /** Erases the states that terms have left, and leaves no more. */
+  /** Erases the states that terms have left, except other users', and leaves no more. */
   forget(): void {
     this.lastTerms.forget();
-    this.#erase(Infinity);
-    this.#post({ erases: this.epochs.next() });
+    this.#erase(Infinity, this);
+    this.#post({ erases: { epoch: this.epochs.next(), user: this.user } });
   }
 
-  #erase(epoch: number): void {
-    this.lastTerms.erase(epoch);
-    this.#roles.forEach((role) => role.erase(epoch));
+  #erase(epoch: number, tab: OfUser): void {
+    this.lastTerms.erase(epoch, tab);
+    this.#roles.forEach((role) => role.erase(epoch, tab));
     void this.refresh();
   }
 
   // --- for the mailbox ---
 
-  /** Of all tabs, the oldest first. This tab's own may not be written yet. */
+  /** Of this tab and its rivals, the oldest first. Its own may not be written yet. */
   get rows(): Row[] {
-    const { id = "", others = [] } = this.table ?? {};
+    const { id = "", rivals = [] } = this.table ?? {};
     const entry = this.entry();
     const own = entry ? [{ ...entry, id, version: 0, highest: 0 }] : [];
-    return [...others, ...own].sort((a, b) => (a.id < b.id ? -1 : 1));
+    return [...rivals, ...own].sort((a, b) => (a.id < b.id ? -1 : 1));
   }
 
   roleOf(key: RoleKey): Role | undefined {
@@ -302,9 +312,10 @@ export class LocalTabs implements TableOwner, RoleOwner {
   holderOf(key: RoleKey, rows = this.rows): Candidate | undefined {
     const leads = this.roleOf(key)?.lead.leads;
     // An evicted tab writes its old term once more before it knows.
-    const newest = this.lastTerms.get(key).epoch;
+    const newest = (row: Row) =>
+      this.lastTerms.get(key, row.user ? row : this).epoch;
     return candidatesOf(rows, key).find(({ epoch = -1, row }) =>
-      row.id == this.table?.id ? leads : epoch >= newest,
+      row.id == this.table?.id ? leads : epoch >= newest(row),
     );
   }
 
@@ -357,6 +368,7 @@ export class LocalTabs implements TableOwner, RoleOwner {
       features,
       info,
       isAlone: this.isAlone,
+      user: this.user,
       roles,
     };
   }
@@ -392,7 +404,7 @@ export class LocalTabs implements TableOwner, RoleOwner {
     from: string,
   ): void {
     if (erases) {
-      this.#erase(erases);
+      this.#erase(erases.epoch, erases);
     }
     for (const note of terms ?? []) {
       this.epochs.learn(note.epoch);
@@ -483,7 +495,7 @@ export class LocalTabs implements TableOwner, RoleOwner {
     // After a pause, a term without a rival may wait for the next reading.
     const wasPaused = clock() > this.#timerDue + RENEW_MS;
     for (const [key, { lead }] of this.#roles) {
-      if (!wasPaused || candidatesOf(table?.others ?? [], key).length) {
+      if (!wasPaused || candidatesOf(table?.rivals ?? [], key).length) {
         lead.check();
       }
     }

@@ -39,7 +39,8 @@ export const roleOf = (to: Target): string | undefined =>
 /** Throws for a target that would reach other tabs than its caller means. */
 export function checkTarget(to: Target): void {
   if (!to || typeof to != "object") {
-    oneOf(["leader", "backup", "all", "device", "backend"], "target", to);
+    const hint = isRoleName(to) ? `, or { role: "${to}" }` : "";
+    oneOf(["leader", "backup", "all", "device", "backend"], "target", to, hint);
     return;
   }
   const { device, tab, role } = to;
@@ -82,6 +83,12 @@ function addressOf(to: Target | UserTarget) {
     return { target: tab ? "tab" : "leader", device, tab, role: roleOf(to) };
   }
   return { target: role ?? (tab ? "tab" : "device"), device, tab };
+}
+
+/** True if the target is the sender's own device, or one of its tabs by name. */
+export function isWithin(to: Target, own: string): boolean {
+  const { target, device } = addressOf(to);
+  return (target == "device" || target == "tab") && (device || own) == own;
 }
 
 /** A message's content. `bytes` is empty for a Blob, which its sender must read. */

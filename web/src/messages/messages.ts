@@ -72,8 +72,9 @@ export class Messages {
       counts.last = hex(envelope.correlation_id);
       return envelope;
     };
-    // A message to a role of this browser needs no envelope.
-    const envelope = lookUp || named.isLocal(to) ? undefined : wrap();
+    // A message to or from a role of this browser needs no envelope.
+    const envelope =
+      lookUp || named.isLocal(to, options.term) ? undefined : wrap();
     // A term ends with its page, and the backend's verdict needs its caller.
     const mayBeStored = !options.term && to != "backend";
     try {
@@ -86,7 +87,7 @@ export class Messages {
         }
       }
       const { bytes, kind } = payload;
-      if (!envelope && named.isLocal(to)) {
+      if (!envelope && named.isLocal(to, options.term)) {
         // The app may have changed `data` since the call.
         const copy = kind ? bytes : parseJson(bytes);
         counts.last = await named.local!.send(to, copy, options);

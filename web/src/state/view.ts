@@ -468,7 +468,7 @@ export class View {
       INVALID,
       isLocal
         ? "a client without a URL takes only local terms"
-        : "the cluster can't check a term of this device's own election: write without it",
+        : "the cluster can't check a term of this device's own election: use a role of the user, or write without it",
     );
     this.#check(
       term.epoch && !term.signal.aborted,

@@ -27,6 +27,12 @@ export const expiryOf = (token?: string): number =>
 export const subjectOf = (claims: string): string =>
   /"sub":/.test(claims) ? `${claims.match(/"(sub|ns)": ?.[^"]*/g)}` : claims;
 
+/** The same for any order and spacing of the claims; "": they have no `sub`. */
+export const canonicalSubjectOf = (claims: string): string =>
+  /"sub":/.test(claims)
+    ? `${subjectOf(claims).replace(/": /g, '":').split(",").sort()}`
+    : "";
+
 function hasValue(claims: string, name: string): boolean {
   const bytes = Uint8Array.from(claims, (one) => one.charCodeAt(0));
   const text = fromUtf8(bytes).replace(/\\u(\w{4})/g, (_, digits: string) =>

@@ -154,6 +154,7 @@ export abstract class Session implements Owner {
   abstract setStatus(status: HostStatus): void;
   /** Reads the stored data for the tab's token. */
   protected abstract load(): Promise<void>;
+  protected abstract claimsChanged(): void;
   /** A host needs these, so that the tab misses nothing. */
   protected abstract get resumption(): Pick<ToHost, "cursor" | "activity">;
   /** The tab has a session on a new connection, or a new session. */
@@ -187,6 +188,10 @@ export abstract class Session implements Owner {
       this.#chooseHost("");
     } else {
       void this.#tokens.start();
+      if (this.#trustsScope) {
+        // A token that is at hand comes first.
+        setTimeout(() => void this.#identifyByScope(), 0);
+      }
     }
     const { startup } = this;
     const started = startup
@@ -197,6 +202,22 @@ export abstract class Session implements Owner {
       })
       .finally(() => startup.identified());
     await Promise.race([started, startup.cutShort]);
+  }
+
+  get #trustsScope(): boolean {
+    const { scope, wait } = this.options;
+    return !!scope && wait === false && this.store.isDurable;
+  }
+
+  /** Without claims, a scope names the user, unless several have used it. */
+  async #identifyByScope(): Promise<void> {
+    if (!this.claims && !this.closed.aborted) {
+      await (this.#link ? this.#loading : this.load());
+      const users = new Set(this.store.loginsFor("").map(({ user }) => user));
+      if (!this.claims && users.size == 1) {
+        this.startup.identified();
+      }
+    }
   }
 
   closeNow(): void {
@@ -231,6 +252,7 @@ export abstract class Session implements Owner {
     this.depart(false);
     this.claims = claims;
     this.subject = subjectOf(claims);
+    this.claimsChanged();
     this.linkOptions.name = JSON.stringify([
       PROTOCOL,
       device,

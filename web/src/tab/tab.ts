@@ -194,6 +194,10 @@ export class Tab extends Session implements Core {
     inbox.confirmUser(this.user); // a connected host names the user at once
   }
 
+  protected claimsChanged(): void {
+    this.named.followUser();
+  }
+
   protected get resumption() {
     return { cursor: this.#messages.inbox.cursor, activity: this.#activity };
   }
@@ -271,6 +275,7 @@ export class Tab extends Session implements Core {
       this.dropData({ status: NOT_ALLOWED, message: reason });
       eraseForgotten(store, user).catch((error) => this.failed(error));
     }
+    this.named.followUser();
     this.emit("status", () => this.#fullStatus());
   }
 

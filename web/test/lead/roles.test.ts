@@ -322,3 +322,24 @@ test("a tab uses a name as a role or with `slots`, not both", async () => {
   await settle();
   assert.deepEqual([errors.length, relay.line.last("leave")?.tab], [1, tab]);
 });
+
+test("a tab whose right has lapsed doesn't show itself as the holder", async () => {
+  await open();
+  baton.lead("sync", ignore);
+  await until(() => relay.line.last("open"));
+  relay.grant(1, 7, 3000);
+  const { device, tab } = baton;
+  await say({ view: { roles: [{ name: "sync", device, tab, epoch: 7 }] } });
+  const shown: unknown[] = [];
+  baton.stores.leader("sync").subscribe((one) => shown.push(one.tab, one.isMe));
+  relay.silent = true;
+  relay.line.end(1006, "");
+  await pass(5000);
+  assert.deepEqual(shown, [tab, true, "", false]);
+  assert.match(JSON.stringify(baton.debug.snapshot().log), /"leads sync, /);
+});
+
+test("a role's name as a target shows the right form", async () => {
+  await open();
+  await assert.rejects(baton.request("sync" as never, 1), /{ role: "sync" }/);
+});

@@ -390,3 +390,47 @@ staged(
   },
   1,
 );
+
+staged("a request ends soon after its holder's eviction", async (stage) => {
+  const [holder] = await stage.candidates({}, {});
+  const { tabs } = stage.open();
+  holder.tab.block(20_000, () => undefined);
+  await stage.pass(100);
+  await assert.rejects(tabs.request({ role: "sync" }, 0, { timeout: 4000 }), {
+    message: /lost the role/,
+    maybeDone: true,
+  });
+});
+
+staged("a state passes to `encrypt`, but not back", async (stage) => {
+  const encrypt = "key" as never;
+  const pages = await stage.candidates({}, { encrypt }, { encrypt }, {});
+  for (const [n, page] of pages.entries()) {
+    stage.last.term.state = n;
+    page.close();
+    await stage.pass(500);
+  }
+  assert.deepEqual(
+    stage.terms.map(({ state }) => state),
+    [undefined, 0, 1, undefined],
+  );
+});
+
+staged("a stored state waits for its user's next term", async (stage) => {
+  const users = ["alice", "bob", "alice", "bob", "", "alice"];
+  for (const [n, user] of users.entries()) {
+    const page = stage.open();
+    page.tabs.logIn(user);
+    stage.lead(page, "database", { per: "device" }, (term) => (term.state = n));
+    await stage.pass(200);
+    if (n == 2) {
+      page.tabs.forget();
+    }
+    page.close();
+    await stage.pass(200);
+  }
+  assert.deepEqual(
+    stage.terms.map(({ state }) => state ?? "none"),
+    ["none", "none", 0, 1, "none", "none"],
+  );
+});

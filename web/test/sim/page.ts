@@ -40,6 +40,8 @@ export class Page {
   /** For the user's group, and for each time that it has joined the room. */
   readonly clients: Client[] = [];
   baton?: Baton;
+  /** The library has got a token, which names the user. */
+  hasToken = false;
   local?: LocalClient;
   #room?: { handle: Room; client: Client };
   #joining = false;
@@ -265,13 +267,17 @@ export class Page {
       this.world.scheduler.now,
       this.profile.tokenMs,
     );
-    if (!this.profile.fetchesToken) {
+    const give = () => {
+      this.hasToken = true;
       return token;
+    };
+    if (!this.profile.fetchesToken) {
+      return give();
     }
     return new Promise((resolve, reject) =>
       this.tab.taskSource(2 * network.latencyMs)(() =>
         network.state == "online"
-          ? resolve(token)
+          ? resolve(give())
           : reject(new Error("the login is unreachable")),
       ),
     );

@@ -23,6 +23,9 @@ export interface RoleTerm extends TermRecord {
   endedAt: number;
   /** The app or an event of the page ended it, rather than a pause. */
   orderly: boolean;
+  /** Its role's user when it began, and when it ended. */
+  firstUser?: string;
+  lastUser?: string;
   /** The state that it began with, and the one that it set. */
   got?: string;
   state: string;
@@ -31,13 +34,19 @@ export interface RoleTerm extends TermRecord {
 export interface RoleRequest {
   role: Role;
   to: RoleTarget;
+  /** Its role's user at the call. */
+  user?: string;
   value: string;
   call: Call;
   handledBy?: RoleTerm;
 }
 
+/** A client without a user is everybody's rival. */
+export const areRivals = (a?: string, b?: string): boolean =>
+  !a || !b || a == b;
+
 export class Role {
-  /** Equal for all that take part in one election. */
+  /** Equal for all that take part in one election, if their users are rivals. */
   readonly scope: string;
   /** Undefined if the browser's tabs elect the holder. */
   readonly election?: Election;
@@ -71,6 +80,14 @@ export class Role {
 
   get #now(): number {
     return this.client.page.world.scheduler.now;
+  }
+
+  /** Only for a device's role, and only after the client's first token. */
+  get user(): string | undefined {
+    const { client, election } = this;
+    const isKnown =
+      !election && client instanceof Client && client.page.hasToken;
+    return isKnown ? client.page.settings.user : undefined;
   }
 
   get contends(): boolean {
@@ -118,20 +135,28 @@ export class Role {
   }
 
   /** True if a request of this client to `to` is meant for that term. */
-  addresses({ device }: RoleTarget, { role, client }: RoleTerm): boolean {
+  addresses(
+    { to: { device }, user }: Pick<RoleRequest, "to" | "user">,
+    { role, client }: RoleTerm,
+  ): boolean {
     return device
       ? role.name == this.name &&
           role.handle.device == device &&
           client instanceof Client &&
           client.page.settings.user == this.client.page.settings.user
-      : role.scope == this.scope;
+      : role.scope == this.scope && areRivals(user, role.user);
   }
 
-  holderAt(to: RoleTarget = { role: this.name }): RoleTerm | undefined {
-    return this.client.page.world.history.roleTerms.findLast(
+  holderAt(to?: RoleTarget): RoleTerm | undefined {
+    return this.holdersAt(to).at(-1);
+  }
+
+  /** A client without a user sees the holder of each user. */
+  holdersAt(to: RoleTarget = { role: this.name }): RoleTerm[] {
+    return this.client.page.world.history.roleTerms.filter(
       (record) =>
         record.client.live &&
-        this.addresses(to, record) &&
+        this.addresses({ to, user: this.user }, record) &&
         stillLeads(record, this.#now),
     );
   }
@@ -141,7 +166,12 @@ export class Role {
     const { history } = page.world;
     const value = `<${++history.operations}>`;
     // The handler may run during the call.
-    const request = { role: this as Role, to, value } as RoleRequest;
+    const request = {
+      role: this as Role,
+      to,
+      value,
+      user: this.user,
+    } as RoleRequest;
     history.roleRequests.push(request);
     const target = to.device ? `${to.role} of ${to.device}` : this.scope;
     request.call = page.call("request", `${target}, ${value}`, () =>
@@ -162,6 +192,7 @@ export class Role {
       endedAt: Infinity,
       rightUntil: this.#now + term.right(),
       orderly: false,
+      firstUser: this.user,
       got: term.state,
       state: `<${++world.history.operations}>`,
     };
@@ -179,6 +210,7 @@ export class Role {
     term.signal.addEventListener("abort", () => {
       page.log(`stops leading ${scope}`);
       record.endedAt = this.#now;
+      record.lastUser = this.user;
       // The history gets the call that ends the term only when that returns.
       world.scheduler.atEndOfTask(() => checkRoleEnds(world, record));
     });

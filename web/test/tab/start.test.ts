@@ -134,3 +134,20 @@ test("a sign-out before the first token erases that token's user", async () => {
   await Promise.all([tab.signOut(), pass(2_000)]);
   assert.equal(await shown(await openTab({ token, wait: false })), undefined);
 });
+
+test("with `scope` and wait: false, stored state needs no token", async () => {
+  relay.silent = false;
+  const first = await openTab({ token, scope: "alice" });
+  await doc(first).set("title", "scoped");
+  await pass(1_000);
+  await first.close();
+  await pass(1_000);
+  relay.silent = true;
+  for (const token of [() => new Promise<string>(() => {}), "opaque"]) {
+    for (const scope of ["alice", "bob", undefined]) {
+      const tab = await openTab({ token, scope, wait: false });
+      await pass(50);
+      assert.equal(await shown(tab), scope == "alice" ? "scoped" : undefined);
+    }
+  }
+});

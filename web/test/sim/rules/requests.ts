@@ -20,7 +20,7 @@ export function checkHandler(
   if (request.handledBy) {
     history.fail("requests: one is handled twice", details);
   }
-  if (!record?.term.right() || !request.role.addresses(request.to, record)) {
+  if (!record?.term.right() || !request.role.addresses(request, record)) {
     history.fail("requests: a tab without the role handles one", details);
   }
   request.handledBy = record;

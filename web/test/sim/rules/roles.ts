@@ -1,7 +1,7 @@
 /* The terms of named and local roles (guarantees 103 to 106, and 108). */
 import type { Tab } from "../browser/tab.js";
 import { seconds } from "../history.js";
-import type { Role, RoleTerm } from "../role.js";
+import { areRivals, type Role, type RoleTerm } from "../role.js";
 import type { World } from "../world.js";
 import { stillLeads } from "./rights.js";
 import type { Violations } from "./rule.js";
@@ -67,7 +67,8 @@ export function checkRoleBegins({ history }: World, next: RoleTerm): void {
   if (!role.election && !(term.local && term.epoch > 0 && term.epoch < 1)) {
     fail("grants: a local term looks like the cluster's");
   }
-  for (const former of earlier) {
+  const ofRivals = earlier.filter((one) => areRivals(one.role.user, role.user));
+  for (const former of ofRivals) {
     const rises =
       former.role == role
         ? term.epoch >= former.term.epoch
@@ -78,10 +79,20 @@ export function checkRoleBegins({ history }: World, next: RoleTerm): void {
       fail("epochs: a role's epoch doesn't rise");
     }
   }
-  const last = earlier.at(-1);
-  if (got && !earlier.some(({ state }) => state == got)) {
+  const last = earlier.findLast((one) => areRivals(one.firstUser, role.user));
+  const source = earlier.find(({ state }) => state == got);
+  // A login may come between a term's end and its hand-off.
+  const usersOf = (one: RoleTerm) => [one.lastUser, one.role.user];
+  if (got && !source) {
     fail("hand-off: a state comes from another role");
-  } else if (last && got != last.state && owesState(last, next)) {
+  } else if (source && !usersOf(source).includes(role.user)) {
+    fail("hand-off: a state comes from another user");
+  } else if (
+    last &&
+    got != last.state &&
+    usersOf(last).every((user) => user == role.user) &&
+    owesState(last, next)
+  ) {
     fail("hand-off: the state is lost after an orderly end");
   }
 }
@@ -117,19 +128,19 @@ export function checkRoleEnds({ history }: World, record: RoleTerm): void {
 
 /** Checks during all faults that each local role gets a holder in time. */
 export function watchVacancies({ history, scheduler }: World): void {
-  const heldAt = new Map<string, number>();
+  const heldAt = new Map<Role, number>();
   const poll = () => {
     for (const role of history.roles) {
       const { client, scope, contendsSince } = role;
       if (role.election || !role.contends || !client.live) {
         continue;
       }
-      if (heldAt.get(scope) == scheduler.now || role.holderAt()) {
-        heldAt.set(scope, scheduler.now);
+      if (role.holderAt()) {
+        heldAt.set(role, scheduler.now);
         continue;
       }
       const since = Math.max(
-        heldAt.get(scope) ?? 0,
+        heldAt.get(role) ?? 0,
         contendsSince,
         role.cooldownEnd,
         ...rivalsOf(role).map((rival) => changedAt(rival.client.page.tab)),
@@ -149,7 +160,10 @@ export function watchVacancies({ history, scheduler }: World): void {
 /** Without faults, each role has a holder, and all tabs know that. */
 export function* checkHolders({ history }: World): Violations {
   for (const role of history.roles.filter(({ client }) => client.live)) {
-    const holder = role.holderAt();
+    const holders = role.holdersAt();
+    const holder =
+      holders.find(({ term }) => term.epoch == role.shownEpoch) ??
+      holders.at(-1);
     const details = `${role.client.name}, for ${role.scope}`;
     if (role.contends && !holder) {
       yield ["holders: no tab leads", details];
@@ -157,6 +171,7 @@ export function* checkHolders({ history }: World): Violations {
       yield ["holders: a tab shows a wrong holder", details];
     } else if (
       role.contends &&
+      holders.length == 1 &&
       !role.election &&
       !role.client.page.tab.document.hidden &&
       holder!.client.page.tab.document.hidden
