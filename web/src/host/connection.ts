@@ -17,7 +17,6 @@ import { Prober, type Fetch } from "./prober.js";
 import {
   CONNECTING,
   NO_TOKEN_SOURCE,
-  OTHER_USER,
   type Credentials,
   type ToHost,
   type ToTab,
@@ -308,7 +307,7 @@ export class Connection {
       const user = `${welcome.namespace}/${welcome.group}`;
       if (user != (this.#user || user)) {
         // An older relay ignores the hello's user.
-        this.#lost(CLOSE_FORBIDDEN, `the ${OTHER_USER}`);
+        this.#lost(CLOSE_FORBIDDEN, "the token is for another user");
         return;
       }
       this.welcome = welcome;

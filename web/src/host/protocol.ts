@@ -66,8 +66,6 @@ export const CONNECTING: HostStatus = {
 /* Reasons in a status: the app's function has failed, or no tab has answered. */
 export const NO_TOKEN = "no token";
 export const NO_TOKEN_SOURCE = "no tab gave a token";
-/* A relay's reasons for that case contain these words, too. */
-export const OTHER_USER = "token is for another user";
 
 /**
  * A tab's last will, by which another host says its goodbye. The other tabs keep

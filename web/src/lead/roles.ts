@@ -4,7 +4,7 @@
  * browser's tabs elect that of a device's role (local/tabs.ts). That holder
  * announces itself by a contender, whose fate never touches its term. */
 import { findRole } from "../host/group.js";
-import { OTHER_USER, type Received } from "../host/protocol.js";
+import type { Received } from "../host/protocol.js";
 import { LocalTabs } from "../local/tabs.js";
 import { isWithin, roleOf } from "../messages/envelope.js";
 import { canonicalSubjectOf } from "../storage/claims.js";
@@ -17,7 +17,7 @@ import type {
   Scope,
   Target,
 } from "../types.js";
-import { TARGET_LEADER } from "../wire/wire.js";
+import { CLOSE_FORBIDDEN, TARGET_LEADER } from "../wire/wire.js";
 import type { Run } from "./job.js";
 import type { Lead } from "./lead.js";
 import { checkRole, checkRoleName, isSameName, NamesInUse } from "./names.js";
@@ -157,7 +157,8 @@ export class Roles {
   followUser(): void {
     const { claims, user, status } = this.#tab;
     this.local?.logIn(canonicalSubjectOf(claims) || user);
-    if (status.state == "closed" && status.reason.includes(OTHER_USER)) {
+    // After a welcome, this code means a token for another user or device.
+    if (user && status.state == "closed" && status.code == CLOSE_FORBIDDEN) {
       this.#localEnd.abort();
     }
   }

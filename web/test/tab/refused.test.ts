@@ -83,7 +83,7 @@ test("errors have a status and list the valid values", async () => {
   await open();
   const refused = (message: RegExp) => ({ status: "INVALID", message });
   const targets =
-    /"boss" isn't a target: leader, backup, all, device, backend$/;
+    /"boss" isn't a target: leader, backup, all, device, backend, or \{ role: "boss" \}$/;
   await assert.rejects(baton.send("boss" as "all", 1), refused(targets));
   await assert.rejects(
     baton.update({ foo: 1 } as object),
