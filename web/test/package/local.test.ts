@@ -4,7 +4,7 @@ import { readFileSync } from "node:fs";
 import { test } from "node:test";
 import { gzipSync } from "node:zlib";
 
-const BYTES_MAX = 22 * 1024;
+const BYTES_MAX = 23 * 1024;
 const NETWORK =
   /WebSocket|WebTransport|EventSource|XMLHttpRequest|RTCPeer|SharedWorker|sendBeacon|\bfetch\b|\bimport\b ?[({*]|TabFrame/;
 

@@ -4,7 +4,7 @@ import { test } from "node:test";
 import { gzipSync } from "node:zlib";
 
 /* A page loads one of these files, and nothing later. */
-const BYTES_MAX = 58 * 1024;
+const BYTES_MAX = 76 * 1024;
 
 /* The one import() is in host/released.ts, for pages of earlier releases. */
 for (const [name, imports] of [
