@@ -413,6 +413,9 @@ def all_tests():
             # A follower drops entries with later stamps than its new leader's.
             swarm('sim', 'stamps', 'build/bin/baton-sim', 'bin', 98760432507,
                   98760432507),
+            # A recovery ends a term that began with a left state.
+            swarm('sim', 'left', 'build/bin/baton-sim', 'bin', 98816372153,
+                  98816372153),
             swarm('sim', 'debug-few', debug, debug, 201, 204),
             swarm('sim', 'debug', debug, debug, 205, 220),
             swarm('lmdb', 'release', lmdb % 'release', lmdb % 'release', 1, 50),

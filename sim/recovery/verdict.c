@@ -2,6 +2,7 @@
  * changes of a recovery are taken from docs/reference/generations.md, not from
  * session/recovery.c. */
 #include <stdlib.h>
+#include <string.h>
 
 #include "node/events/erasures.h"
 #include "session/table/rows.h"
@@ -192,6 +193,44 @@ static const char *lease_fault(struct comparing *c, const struct sim_item *got)
     return !is->ended ? "a lease that hasn't ended" : NULL;
 }
 
+/* True if the recovery has removed a left state from that group's data. `key`
+ * NULL: any. */
+static bool used_up(struct comparing *c, uint64_t shelf, const char *key)
+{
+    for (uint32_t i = 0; i < c->due->rows.n; i++) {
+        const struct sim_item *row = &c->due->rows.at[i];
+        if (row->key.data[0] != ROW_SHARED || row->key.n < ROW_KEY_MAX ||
+            row_of(c->got, row->key) != NULL) {
+            continue;
+        }
+        const Pb__ItemRow *item = decoded(c, &pb__item_row__descriptor, row);
+        if (item->shelf == shelf &&
+            strncmp(item->writer, "left:", strlen("left:")) == 0 &&
+            (key == NULL || strcmp(item->key, key) == 0)) {
+            return true;
+        }
+    }
+    return false;
+}
+
+/* A recovery ends each term like a crash, which uses up the left state that the
+ * term began with. True if only that has changed this row of shared data. */
+static bool follows_left_state(struct comparing *c, const struct sim_item *got,
+                               const struct sim_item *due)
+{
+    if (due->key.n == ROW_KEY_MAX) {
+        const Pb__ItemRow *item = decoded(c, &pb__item_row__descriptor, due);
+        return got == NULL && used_up(c, item->shelf, item->key);
+    }
+    if (got == NULL) {
+        return false;
+    }
+    const Pb__ShelfRow *is = decoded(c, &pb__shelf_row__descriptor, got);
+    Pb__ShelfRow *was = decoded(c, &pb__shelf_row__descriptor, due);
+    was->purged = max_u64(was->purged, is->purged);
+    return is_same(c, &is->base, &was->base) && used_up(c, was->born, NULL);
+}
+
 /* Returns what is wrong with the row that `due` became; NULL: nothing. */
 static const char *row_fault(struct comparing *c, const struct sim_item *due)
 {
@@ -218,9 +257,11 @@ static const char *row_fault(struct comparing *c, const struct sim_item *due)
     if (c->closes && of_sessions) {
         return NULL;
     }
-    return got == NULL                           ? "lost a row"
-           : !bytes_same(got->value, due->value) ? "a changed row"
-                                                 : NULL;
+    if ((got != NULL && bytes_same(got->value, due->value)) ||
+        (kind == ROW_SHARED && follows_left_state(c, got, due))) {
+        return NULL;
+    }
+    return got == NULL ? "lost a row" : "a changed row";
 }
 
 void verdict_recovered(struct sim_world *w, const char *what,
