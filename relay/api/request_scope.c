@@ -59,6 +59,7 @@ bool fields_read_role(const struct request_fields *in, struct api_request *r)
         name = canon_text(name, space, &fault);
     }
     if (name.n > 0) {
+        ASSERT(name.data != NULL);
         memmove(r->role.name, name.data, name.n);
         r->role.name[name.n] = 0;
     }

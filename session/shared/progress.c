@@ -41,6 +41,7 @@ static bool key_for(const struct registry *r, struct scope_ref ref, slot holder,
     out->numbering[0] = '\0';
     out->may_leave = e != NULL && e->stop_ms != 0;
     if (scope_is_partition(r, ref)) {
+        ASSERT(e != NULL); /* each worker has one */
         suffix = name_get(&r->names, device_at(r, ref.device)->name);
         (void)partition_name(e->worker.partitions_n - 1u, out->numbering);
     } else if (e != NULL && e->parent_name != 0) {

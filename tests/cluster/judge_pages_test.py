@@ -247,7 +247,8 @@ def hold(story: Story, page: str, from_ms: int, epoch: float,
 def role_has_one_holder(_lab: Lab) -> None:
     for ends_ms, next_ms, epoch, broken in (
             (40, 50, 8, []), (900, 110, 8, []), (None, 50, 8, []),
-            (900, 50, 8, ['one right at a time']), (40, 50, 7, ['epochs rise'])):
+            (900, 50, 8, ['one right at a time']),
+            (40, 50, 7, ['epochs rise'])):
         story = Story()
         hold(story, A, 0, 7)
         hold(story, B, next_ms, epoch)

@@ -57,7 +57,8 @@ def show_tab(stage: Stage, dice: random.Random, _owner: int) -> Steps:
     yield
 
 
-@of_pages('tabs', 'resign-roles', 'the tabs of a device resign their named roles')
+@of_pages('tabs', 'resign-roles',
+          'the tabs of a device resign their named roles')
 def resign_roles(stage: Stage, dice: random.Random, _owner: int) -> Steps:
     dice.choice(stage.devices).order('tabs', 'ask', 'resign')
     yield

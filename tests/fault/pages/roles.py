@@ -66,7 +66,8 @@ def wrong_handlers(run: Run) -> Iterator[Broken]:
              for one in run['asks'] if one['call'] == 'request'}
     for name, each in grouped(run['handles'], 'id').items():
         last, scope = each[-1], scope_of(run, each[-1])
-        if len(each) > 1 or not last['holds'] or asked.get(name, scope) != scope:
+        if (len(each) > 1 or not last['holds']
+                or asked.get(name, scope) != scope):
             yield Broken('one holder handles a request', last['at_us'],
                          '%s handled %s' % (
                              ' and '.join(one['page'] for one in each), name))

@@ -155,10 +155,10 @@ export class Roles {
 
   /** The tab has its first token, or a new status. */
   followUser(): void {
-    const { claims, user, status } = this.#tab;
+    const { claims, user, status, subject, lastSubject } = this.#tab;
     this.local?.logIn(canonicalSubjectOf(claims) || user);
-    // After a welcome, this code means a token for another user or device.
-    if (user && status.state == "closed" && status.code == CLOSE_FORBIDDEN) {
+    // The relay has refused the token of another user, who has logged in since.
+    if (status.code == CLOSE_FORBIDDEN && lastSubject != subject) {
       this.#localEnd.abort();
     }
   }

@@ -86,6 +86,8 @@ export abstract class Session implements Owner {
   cipher?: Cipher;
   claims = "";
   subject = "";
+  /** Of its newest token, which may be another user's. */
+  lastSubject = "";
   user = "";
   session = 0;
   features = 0;

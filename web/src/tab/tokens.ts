@@ -101,6 +101,7 @@ export class Tokens {
     const tab = this.#tab;
     const given = this.#spare ?? (await this.#ask());
     const claims = claimsOf(given.token);
+    tab.lastSubject = subjectOf(claims);
     this.#expires = expiryOf(given.token);
     this.#spare = undefined;
     if (this.#awaitsFirst || (claims && !tab.claims)) {
@@ -109,7 +110,7 @@ export class Tokens {
       this.#chooseHost(claims);
     } else {
       // Before the first welcome, only the claims show a change of the user.
-      const user = tab.user || (subjectOf(claims) == tab.subject ? "" : NOBODY);
+      const user = tab.user || (tab.lastSubject == tab.subject ? "" : NOBODY);
       tab.post({ ...given, user });
     }
   }

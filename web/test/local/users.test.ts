@@ -51,7 +51,7 @@ test("each user has a holder, without the network", async () => {
 
 test("a login keeps a term, and a change of the user ends it", async () => {
   let logIn!: (token: string) => void;
-  const token = new Promise<string>((resolve) => (logIn = resolve));
+  let token = new Promise<string>((resolve) => (logIn = resolve));
   const bob = await open("bob");
   const alice = await open("alice", { token: () => token });
   const [hers, his] = [await lead(alice), await lead(bob)];
@@ -63,6 +63,9 @@ test("a login keeps a term, and a change of the user ends it", async () => {
   await late;
   await pass(500);
   assert.ok(hers[0].right() && his[0].right());
+  token = Promise.resolve(tokenOf("carol"));
+  relay.line.end(1006, "");
+  await pass(2000);
   relay.line.end(CLOSE_FORBIDDEN, "the token is for another user");
   await pass(500);
   assert.deepEqual(

@@ -41,13 +41,14 @@ after(async () => {
   rmSync(temporary, { recursive: true, force: true });
 });
 
-test("the package has no dependencies at run time, and React is optional", () => {
+test("the package has no dependencies at run time, and frameworks are optional", () => {
   const about = JSON.parse(read(installed, "package.json")) as Record<
     string,
     unknown
   >;
   assert.equal(about.dependencies, undefined);
-  assert.deepEqual(about.peerDependencies, { react: ">=18" });
+  assert.deepEqual(about.peerDependencies, { react: ">=18", vue: "*" });
+  assert.ok(!existsSync(join(app, "node_modules/vue")));
   assert.ok(!existsSync(join(app, "node_modules/react")));
   addPackages("react", "react-dom", "@types/react", "vite", "webpack");
 });
