@@ -128,7 +128,7 @@ class Talk:
                                      test)
         body = got if kind == 'answer' else getattr(got, kind)
         plain = body.plain()
-        equal('%s receives %s' % (who, kind),
+        equal('%s receives %s (%s)' % (who, kind, got.message),
               {name: plain[name] for name in fields}, fields)
         self.last[who, kind] = body
         self.said.append((who, kind, shape(got)))
@@ -175,9 +175,11 @@ def same_conversation(lab):
     cluster = lab.cluster(size=1)
     relay = Gateway(lab, cluster, 'words', drain_ms=500,
                     **App(lab).settings).start()
-    talks = [Talk(relay, protocol)
-             for protocol in ('baton.v1', 'baton.v1.json')]
-    for talk in talks:
+    talks = []
+    for protocol in ('baton.v1', 'baton.v1.json'):
+        # A device echoes only while it's read, so an idle one loses its tab.
+        talk = Talk(relay, protocol)
+        talks.append(talk)
         talk.go_through()
         talk.try_options(relay)
     for node in cluster:
