@@ -301,7 +301,7 @@ static void answer_log_level(struct node *n, const Pb__SetLogLevel *set,
     if (set != NULL) {
         n->options.log_level = (int)set->level;
         n->log_level_set = true;
-        reply->message = (char *)(uintptr_t) "log level set";
+        reply->message = (char *)(uintptr_t)"log level set";
         node_log(n, 1, "log_level_set level=%s before=%s", names[set->level],
                  before);
     }
@@ -329,7 +329,7 @@ void status_admin(struct node *n, uint64_t conn, struct bytes body)
     }
     if (request->version != PROTOCOL_VERSION) {
         reply.status = PB__STATUS__UNSUPPORTED;
-        reply.message = (char *)(uintptr_t) "unknown protocol version";
+        reply.message = (char *)(uintptr_t)"unknown protocol version";
     } else if (request->op_case == PB__ADMIN_REQUEST__OP_STATUS) {
         status_fill(n, &n->answer, &status);
         reply.status_result = &status;
@@ -351,7 +351,7 @@ void status_admin(struct node *n, uint64_t conn, struct bytes body)
     } else {
         reply.status = PB__STATUS__UNSUPPORTED;
         reply.message =
-            (char *)(uintptr_t) "unknown admin request, or a level above 3";
+            (char *)(uintptr_t)"unknown admin request, or a level above 3";
     }
     size_t len = codec_encode(&reply.base, n->frame, FRAME_SCRATCH_BYTES);
     turn_charge(n, WORK_BYTE, len);

@@ -61,10 +61,15 @@ struct registry_limits {
 };
 #define REGISTRY_LIMITS_DEFAULT                                                \
     {                                                                          \
-        .namespaces_n = 1u << 16, .groups_n = 1u << 22, .devices_n = 1u << 22, \
-        .sessions_n = 1u << 22, .leases_n = 1u << 20,                          \
-        .window_blocks_n = 1u << 21, .scope_extras_n = 1u << 22,               \
-        .session_extras_n = 1u << 22, .states_n = 1u << 12,                    \
+        .namespaces_n = 1u << 16,                                              \
+        .groups_n = 1u << 22,                                                  \
+        .devices_n = 1u << 22,                                                 \
+        .sessions_n = 1u << 22,                                                \
+        .leases_n = 1u << 20,                                                  \
+        .window_blocks_n = 1u << 21,                                           \
+        .scope_extras_n = 1u << 22,                                            \
+        .session_extras_n = 1u << 22,                                          \
+        .states_n = 1u << 12,                                                  \
         .shared_bytes = 1u << 31,                                              \
     }
 

@@ -24,7 +24,7 @@ struct shown {
 static char *text_of(struct arena *arena, struct bytes b)
 {
     struct bytes copy = arena_copy(arena, b);
-    return copy.data == NULL ? (char *)(uintptr_t) "" : (char *)copy.data;
+    return copy.data == NULL ? (char *)(uintptr_t)"" : (char *)copy.data;
 }
 
 __attribute__((format(printf, 2, 3))) static char *
@@ -187,7 +187,7 @@ static char *note_of(const struct registry *r, const struct session *s,
         return format(arena, "slow for %llu ms",
                       (unsigned long long)(r->time_ms - e->slow_since_ms));
     }
-    return (char *)(uintptr_t) "";
+    return (char *)(uintptr_t)"";
 }
 
 static enum role role_in(const struct registry *r, struct scope_ref ref,
