@@ -54,6 +54,7 @@ export const FIELDS: Record<string, Record<string, Field>> = {
     slot: [12, "string"],
     is_role: [13, "bool"],
     per_device: [14, "bool"],
+    failover_ms: [15, "uint"],
   },
   TabUpdate: {
     tab: [1, "uint"],
@@ -204,6 +205,7 @@ export const FIELDS: Record<string, Record<string, Field>> = {
     group_role: [4, "uint"],
     resumed: [5, "bool"],
     slot: [6, "bool"],
+    has_failover: [7, "bool"],
   },
   Offer: {
     tab: [1, "uint"],

@@ -189,6 +189,7 @@ export interface TabOpen {
   slot?: string;
   is_role?: boolean;
   per_device?: boolean;
+  failover_ms?: number;
 }
 
 export interface TabUpdate {
@@ -383,6 +384,7 @@ export interface TabState {
   group_role: number;
   resumed: boolean;
   slot: boolean;
+  has_failover: boolean;
 }
 
 export interface Offer {
