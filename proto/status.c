@@ -520,6 +520,9 @@ static const struct status_message by_reason[] = {
      "wait for it."},
     {BATON_INVALID, REASON_STOP_TIME,
      "The time to stop is too long: give at most {} ms."},
+    {BATON_NOT_ALLOWED, REASON_LONG_RIGHT,
+     "The session may lead for {} ms beyond its lease: name that time to "
+     "attach it, or open a new session."},
     {BATON_INVALID, REASON_CONTENDER,
      "The contender's names are malformed, or belong to another slot: give the "
      "parent, pool and number from which the scope was made."},

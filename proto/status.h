@@ -214,6 +214,7 @@ enum baton_reason {
     REASON_STOP_TIME,          /* INVALID; detail: the highest value */
     REASON_SAVED_SCOPE,        /* INVALID */
     REASON_CONTENDER,          /* INVALID */
+    REASON_LONG_RIGHT,         /* NOT_ALLOWED; detail: the session's */
     REASON_END,
 };
 

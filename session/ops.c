@@ -2,6 +2,7 @@
 
 #include <string.h>
 
+#include "proto/long_right.h"
 #include "proto/partition.h"
 #include "proto/text/utf8.h"
 #include "session/access/author.h"
@@ -283,6 +284,11 @@ static enum baton_status check_open_session(const Pb__Command *command,
     }
     if (command->version >= COMMAND_VERSION_WORK && c->stop_ms > STOP_MAX_MS) {
         *out_detail = STOP_MAX_MS;
+        return invalid(REASON_STOP_TIME, out_reason);
+    }
+    if (command->version >= COMMAND_VERSION_WORK &&
+        c->long_right_ms > LONG_RIGHT_MAX_MS) {
+        *out_detail = LONG_RIGHT_MAX_MS;
         return invalid(REASON_STOP_TIME, out_reason);
     }
     if (c->contender != NULL && command->version >= COMMAND_VERSION_WORK &&

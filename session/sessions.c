@@ -1,5 +1,6 @@
 #include <string.h>
 
+#include "proto/long_right.h"
 #include "proto/share.h"
 #include "session/apply.h"
 #include "session/check.h"
@@ -269,6 +270,9 @@ static void set_work(struct registry *r, slot session, const Pb__OpenSession *c)
     if (c->stop_ms != 0) {
         session_extra_need(r, s)->stop_ms = c->stop_ms;
     }
+    if (c->long_right_ms != 0 && c->partitions == 0) {
+        session_extra_need(r, s)->long_right_ms = c->long_right_ms;
+    }
     if (c->partitions != 0) {
         session_extra_need(r, s)->process = c->process;
         session_extra_need(r, s)->rotation = rotation_of(r, session);
@@ -345,6 +349,8 @@ void session_open(struct apply *a, const Pb__Command *command)
     set_capabilities(r, s, caps);
     a->out->reply.id = session->id;
     a->out->reply.detail = session->attachment;
+    a->out->reply.epoch =
+        former_long_right_ms(r, session) != 0 ? SESSION_HAS_LONG_RIGHT : 0;
     (void)emit_session(a, EVENT_SESSION_OPENED, s);
     election_session_changed(a, s);
     if (c->contender != NULL) {
@@ -597,6 +603,12 @@ void session_attach(struct apply *a, const Pb__Command *command)
         apply_refuse(a, BATON_NOT_ALLOWED, REASON_WRONG_SECRET, 0);
         return;
     }
+    /* An unaware client would close the session before its right has ended. */
+    const uint32_t long_ms = c->to_close ? 0 : former_long_right_ms(r, session);
+    if (long_ms != 0 && c->long_right_ms != long_ms) {
+        apply_refuse(a, BATON_NOT_ALLOWED, REASON_LONG_RIGHT, long_ms);
+        return;
+    }
     if (attach_is_late(session, command)) {
         apply_refuse(a, BATON_CONFLICT, REASON_ATTACHMENT, session->attachment);
         return;
@@ -620,7 +632,10 @@ void session_attach(struct apply *a, const Pb__Command *command)
     }
     a->out->reply.id = session->id;
     a->out->reply.detail = session->attachment;
-    a->out->reply.epoch = (session->object.flags & FLAG_REOPENED) != 0;
+    a->out->reply.epoch =
+        ((session->object.flags & FLAG_REOPENED) != 0 ? SESSION_IS_REOPENED
+                                                      : 0) |
+        (long_ms != 0 ? SESSION_HAS_LONG_RIGHT : 0);
     /* The previous lease receives the event, too, so that its relay stops
      * serving the session. */
     emit_session(a, EVENT_SESSION_ATTACHED, s)->previous_lease = old_id;

@@ -144,6 +144,7 @@ enum baton_status ops_open(struct baton *b, const struct baton_call *call,
     op.partitions = more.partitions;
     op.weight = more.weight;
     op.stop_ms = more.stop_ms;
+    op.long_right_ms = more.long_right_ms;
     op.in_order = more.in_order;
     op.if_vacant = more.if_vacant;
     op.contender = (Pb__Contender *)more.contender;

@@ -142,6 +142,7 @@ struct ops_opening {
     uint32_t weight;
     const char *device_key; /* NULL: none */
     uint32_t stop_ms;
+    uint32_t long_right_ms;
     bool in_order;
     bool if_vacant;
     const char

@@ -22,12 +22,13 @@ static void forget(struct registry *r, struct scope_ref ref)
     scope_extra_trim(r, scope_at(r, ref));
 }
 
-/* Returns when the rights under an ended lease are over. */
-static uint64_t rights_end_ms(const struct lease *l)
+/* Returns when the rights of a session with an ended lease are over. */
+static uint64_t rights_end_ms(const struct registry *r, const struct session *s)
 {
+    const struct lease *l = lease_at(r, s->lease);
     ASSERT((l->object.flags & FLAG_ENDED) != 0);
     const bool running = (l->object.flags & FLAG_RUNNING) != 0;
-    return l->ended_ms + (running ? l->ttl_ms : 0);
+    return l->ended_ms + (running ? l->ttl_ms : 0) + former_long_right_ms(r, s);
 }
 
 /* A client stops its work before it says that a session has none. */
@@ -51,11 +52,11 @@ static struct former holders_right(const struct apply *a, struct scope_ref ref)
         return f;
     }
     if ((l->object.flags & FLAG_ENDED) != 0) {
-        f.until_ms = rights_end_ms(l);
+        f.until_ms = rights_end_ms(a->r, s);
     } else {
+        f.ttl_ms = (uint64_t)l->ttl_ms + former_long_right_ms(a->r, s);
         /* Until this entry is applied, no later sign of life is logged. */
-        f.until_ms = a->time_ms + DEADLINES_UNLOGGED_MS + l->ttl_ms;
-        f.ttl_ms = l->ttl_ms;
+        f.until_ms = a->time_ms + DEADLINES_UNLOGGED_MS + f.ttl_ms;
     }
     return f;
 }
@@ -144,7 +145,8 @@ void former_shorten(struct apply *a, struct scope_ref ref)
     const bool closes = known->session == a->gave_up_device;
     if (closes ||
         (known->lease == l->id && (l->object.flags & FLAG_ENDED) != 0)) {
-        const uint64_t end_ms = closes ? a->time_ms : rights_end_ms(l);
+        const uint64_t end_ms =
+            closes ? a->time_ms : rights_end_ms(r, session_at(r, s));
         struct former *f = former_of(r, ref);
         f->until_ms = max_u64(min_u64(f->until_ms, end_ms), 1);
         f->ttl_ms = 0;

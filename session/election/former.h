@@ -12,6 +12,9 @@
  * acknowledges heartbeats until it has applied that entry. A ScopeDue that
  * names the wait was stamped after that.
  *
+ * A session's long right (proto/long_right.h) adds to the TTL, and also runs on
+ * after the lease's end.
+ *
  * A scope has at most one former holder: a holder that waits has no right to
  * lose. The wait of a scope that is removed stays in remnants.h. */
 #ifndef SESSION_ELECTION_FORMER_H
@@ -25,6 +28,12 @@ static inline bool former_runs(const struct registry *r,
                                const struct scope *scope)
 {
     return scope->extra != 0 && scope_extra(r, scope)->former.until_ms != 0;
+}
+
+static inline uint32_t former_long_right_ms(const struct registry *r,
+                                            const struct session *s)
+{
+    return s->extra == 0 ? 0 : session_extra(r, s)->long_right_ms;
 }
 
 /* Call it before the baton passes to the session with id `to`; 0: to none. */

@@ -46,7 +46,8 @@ void session_extra_trim(struct registry *r, struct session *s)
     const struct session_extra *e = session_extra(r, s);
     if (e != NULL && e->detached_ms == 0 && e->cooldown_until_ms == 0 &&
         e->demoted_until_ms == 0 && e->slow_since_ms == 0 && e->features == 0 &&
-        e->parent.head == 0 && e->worker.partitions_n == 0 && e->stop_ms == 0) {
+        e->parent.head == 0 && e->worker.partitions_n == 0 && e->stop_ms == 0 &&
+        e->long_right_ms == 0) {
         session_extra_drop(r, s);
     }
 }

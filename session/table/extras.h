@@ -68,7 +68,8 @@ struct session_extra {
     uint32_t share_at; /* in struct shares, within one entry */
     uint32_t process;  /* these two spread a worker's group: see shares.h */
     uint32_t rotation;
-    uint32_t stop_ms; /* as in OpenSession */
+    uint32_t stop_ms; /* these two as in OpenSession */
+    uint32_t long_right_ms;
     /* Only a contender for a slot has it, to find its saved progress. */
     name_ref parent_name;
     slot contender; /* see slot_contenders.h; 0: none */

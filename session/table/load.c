@@ -256,13 +256,15 @@ static void load_session_fields(struct registry *r, slot s,
     session->object.flags |= row->reopened ? FLAG_REOPENED : 0;
     session->object.flags |= row->in_order ? FLAG_IN_ORDER : 0;
     if ((row->detached_ms | row->cooldown_until_ms | row->demoted_until_ms |
-         row->slow_since_ms | row->stop_ms | row->partitions) != 0) {
+         row->slow_since_ms | row->stop_ms | row->long_right_ms |
+         row->partitions) != 0) {
         *session_extra_need(r, session) = (struct session_extra){
             .detached_ms = row->detached_ms,
             .cooldown_until_ms = row->cooldown_until_ms,
             .demoted_until_ms = row->demoted_until_ms,
             .slow_since_ms = row->slow_since_ms,
             .stop_ms = row->stop_ms,
+            .long_right_ms = row->long_right_ms,
             .process = row->process,
             .rotation = row->rotation,
         };

@@ -296,6 +296,7 @@ static struct bytes encode_session(const struct registry *r, slot s,
         row.partitions = extra->worker.partitions_n;
         row.weight = extra->worker.weight;
         row.stop_ms = extra->stop_ms;
+        row.long_right_ms = extra->long_right_ms;
         row.process = extra->process;
         row.rotation = extra->rotation;
         row.parent_name = text_of(r, extra->parent_name);

@@ -260,6 +260,7 @@ static void run_open(struct world *w, struct build *b, FILE *f)
     m.capabilities = b->cap_list;
     m.observer = num(b, "observer") != 0;
     m.stop_ms = (uint32_t)num(b, "stop");
+    m.long_right_ms = (uint32_t)num(b, "long_right");
     m.in_order = num(b, "in_order") != 0;
     m.if_vacant = num(b, "if_vacant") != 0;
     m.process = (uint32_t)num(b, "process");
@@ -318,6 +319,7 @@ static void run_attach(struct world *w, struct build *b, FILE *f)
     m.attachment = (uint32_t)num(b, "attachment");
     m.reopens = num(b, "reopens") != 0;
     m.to_close = num(b, "to_close") != 0;
+    m.long_right_ms = (uint32_t)num(b, "long_right");
     b->command.op_case = PB__COMMAND__OP_ATTACH_SESSION;
     b->command.attach_session = &m;
     from_client(w, b, f);

@@ -130,6 +130,7 @@ static const char *const reasons[REASON_END] = {
     NAME(NAMESPACE_IN_USE),
     NAME(HELD),
     NAME(STOP_TIME),
+    NAME(LONG_RIGHT),
     NAME(SAVED_SCOPE),
     [REASON_CONTENDER] = "CONTENDER",
 };
