@@ -15,8 +15,13 @@ build_load() {
             go build -o "$PEERS/$1" "${sources[@]}"
 }
 
+# Debian's newest etcd is in its unstable release. If that one doesn't run with
+# this machine's libc, the machine's own release provides it.
 need_etcd() {
-    [[ -x $PEERS/usr/bin/etcd ]] || unpack_package etcd-server "$PEERS"
+    mkdir -p "$PEERS"
+    [[ -d $PEERS/etcd ]] || unpack_from sid etcd-server "$PEERS/etcd" || true
+    "$PEERS/etcd/usr/bin/etcd" --version >/dev/null 2>&1 ||
+        unpack_package etcd-server "$PEERS/etcd"
     build_load etcd_load golang-etcd-server-dev servers.go etcd_servers.go
 }
 
@@ -28,13 +33,16 @@ need_nats() {
     build_load nats_load golang-github-nats-io-go-nats-dev
 }
 
+# from_conda_forge NAME PROGRAM[=VERSION]: installs it into build/NAME/bin.
+from_conda_forge() {
+    [[ ! -x build/$1/bin/${2%=*} ]] || return 0
+    command -v micromamba >/dev/null &&
+        micromamba create -q -y -p "$PWD/build/$1" -c conda-forge "$2"
+}
+
 # The goal for reads is Valkey 9, and Debian 13 has version 8.
 need_newest_valkey() {
-    if [[ ! -x build/valkey/bin/valkey-server ]] &&
-        command -v micromamba >/dev/null; then
-        micromamba create -q -y -p "$PWD/build/valkey" -c conda-forge \
-            valkey-server=9 || true
-    fi
+    from_conda_forge valkey valkey-server=9 || true
     need_valkey
 }
 
@@ -48,6 +56,16 @@ need_zookeeper() {
 need_servers() {
     need_packages openssl golang-go
     (need_etcd) || say "dev: without etcd"
+}
+
+need_apps() {
+    need_packages openssl
+    need_browser chromium
+    need_modules tests/bench
+    need_modules web
+    node web/build.mjs
+    from_conda_forge bun bun || command -v bun >/dev/null ||
+        say "dev: without Bun"
 }
 
 # Where one can't be had, the comparison leaves it out and says so.

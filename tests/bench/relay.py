@@ -11,9 +11,11 @@ The figures go to build/bench/relay.json. The load generators are written in C
 peers/edges.py uses the same servers and clients with TLS."""
 import json
 import os
+import shutil
 import signal
 import subprocess
 import sys
+import time
 
 sys.path.insert(0, os.path.join(os.path.dirname(os.path.abspath(__file__)),
                                 '..', 'cluster'))
@@ -23,6 +25,9 @@ from lab import Lab, clean_environment, until  # noqa: E402
 
 PROGRAMS = os.path.join(wire.ROOT, 'build/release/tests/bench')
 RIVALS = os.path.join(wire.ROOT, 'tests/bench/rivals.mjs')
+RIVAL_BUN = os.path.join(wire.ROOT, 'tests/bench/rival_bun.mjs')
+BUN = (shutil.which('bun', path=os.path.join(wire.ROOT, 'build/bun/bin'))
+       or shutil.which('bun'))
 RESULTS = os.path.join(wire.ROOT, 'build/bench/relay.json')
 PAGE = os.path.join(wire.ROOT, 'tests/bench/README.md')
 BEGIN = '<!-- tests/bench/run.sh relay --table makes this table -->\n'
@@ -43,16 +48,10 @@ BUSY_GROUPS = 50
 WINDOW_MS = 5000
 
 
-TICKS = os.sysconf('SC_CLK_TCK')
-
-
 def cpu_seconds(pids):
-    total = 0
-    for pid in pids:
-        with open('/proc/%d/stat' % pid, encoding='ascii') as file:
-            fields = file.read().rsplit(')', 1)[1].split()
-        total += int(fields[11]) + int(fields[12])
-    return total / TICKS
+    """Reads each process's clock, as clock_getcpuclockid() names it on Linux.
+    The ticks in /proc are too coarse for an idle server."""
+    return sum(time.clock_gettime(~pid << 3 | 2) for pid in pids)
 
 
 def counted(n):
@@ -152,14 +151,15 @@ class Relays:
 
 
 class Rival:
-    """A server of rivals.mjs."""
+    """A server of rivals.mjs, or with the kind `bun` that of rival_bun.mjs."""
 
     def __init__(self, lab, kind, certificate=None, redis=''):
+        command = ([BUN, RIVAL_BUN] if kind == 'bun'
+                   else ['node', '--expose-gc', RIVALS, kind])
         self.process = subprocess.Popen(
-            ['node', '--expose-gc', RIVALS, kind]
-            + ([certificate] if certificate else []),
+            command + ([certificate] if certificate else []),
             stdin=subprocess.PIPE, stdout=subprocess.PIPE,
-            env=clean_environment({'REDIS_URL': redis}))
+            env=clean_environment({'REDIS_URL': redis, 'DO_NOT_TRACK': '1'}))
         lab.undo.append(self.process.kill)
         self.pids = [self.process.pid]
         self.address = '127.0.0.1:%d' % readline(self.process)

@@ -10,6 +10,7 @@
 # `run.sh tenants` measures a tenant beside another at its quotas (quotas.py).
 # `run.sh rooms` compares a room of 1,000 users with Socket.IO's (rooms.py).
 # `run.sh regions` measures nodes that are far apart (regions.py).
+# `run.sh apps` measures the library's calls by default (apps/apps.py).
 # TMPDIR sets the disk for the nodes' data.
 set -euo pipefail
 cd "$(dirname "$0")/../.."
@@ -27,6 +28,10 @@ fi
 if [[ ${1:-} == servers ]]; then
     shift
     exec python3 tests/bench/peers/servers.py "$@"
+fi
+if [[ ${1:-} == apps ]]; then
+    shift
+    exec python3 tests/bench/apps/apps.py "$@"
 fi
 if [[ ${1:-} == growth ]]; then
     shift

@@ -5,8 +5,9 @@ import os
 import sys
 from concurrent.futures import ThreadPoolExecutor
 
-sys.path.insert(0, os.path.join(os.path.dirname(os.path.abspath(__file__)),
-                                '..', 'bench', 'peers'))
+sys.path[:0] = [os.path.join(os.path.dirname(os.path.abspath(__file__)),
+                             '..', 'bench', name) for name in ('apps', 'peers')]
+import apps
 import compare
 import pages
 import servers
@@ -175,6 +176,38 @@ def replaces_only_measured_works(_lab: Lab) -> None:
            '| one (without TLS) | 3.00 ms | 5.00 ms |  |'])
 
 
+def figures_keep_their_versions(_lab: Lab) -> None:
+    """A run beside a newer etcd relabels no figure, and drops no other peer."""
+    def table(version: str, figures: dict[str, dict[str, float]]) -> str:
+        return compare.table([dict(one, version=version)
+                              for one in compare.compare([figures])])
+    old = table('3.4', {'Baton': {'open': 1, 'one': 2},
+                        'etcd': {'open': 3, 'one': 4}, 'NATS': {'open': 5}})
+    new = table('3.5', {'Baton': {'open': 6}, 'etcd': {'open': 7}})
+    both = pages.updated(old, new, ['open', 'one'])
+    equal('lines', [pages.cells_of(line)[1:4] for line in both.splitlines()[2:]],
+          [['6/s', 'etcd 3.5', '7/s'], ['1/s', 'NATS 3.4', '5/s'],
+           ['2.00 ms', 'etcd 3.4', '4.00 ms']])
+    equal('again', pages.updated(both, new, ['open', 'one']), both)
+    equal('quote', pages.quote(both, {'open': 'many', 'one': 'one'},
+                               compare.titles()).splitlines(),
+          ['| work | Baton | etcd 3.5 |', '| --- | --- | --- |',
+           '| many | 6/s | 7/s |', '| one | 2.00 ms | 4.00 ms (etcd 3.4) |'])
+
+
+def judges_an_apps_calls(_lab: Lab) -> None:
+    """A goal for a ratio is neither met nor missed without the peer."""
+    row = apps.Row('room', 'rate', 'ours', '/s', least=1, theirs='theirs',
+                   peer='Bun {bun}')
+    rounds = [{'ours': ours, 'theirs': theirs, 'bun': '1.3'}
+              for ours, theirs in ((1, 2), (8, 4), (9, 10))]
+    equal('ratio', apps.cells(row, rounds), [
+        'rate', '8/s', 'Bun 1.3', '4/s', '0.9 (0.5 to 2)', 'at least 1', 'no'])
+    equal('no peer', apps.cells(row, [{'ours': 5}])[-2:], ['', ''])
+    equal('limit', apps.cells(apps.Row('encrypt', 'lost', 'ours', '', 0),
+                              [{'ours': 0}])[-2:], ['at most 0', 'yes'])
+
+
 def quotes_are_current(_lab: Lab) -> None:
     table = pages.parts(pages.PAGE)[1]
     for path, words in pages.QUOTES.items():
@@ -187,4 +220,5 @@ if __name__ == '__main__':
          servers_face_etcds_faster_way, counts_rounds,
          more_can_be_better, judges_limits,
          leaves_out_unusable_figures, fewer_sessions_meet_no_limit,
-         keeps_other_results, replaces_only_measured_works, quotes_are_current])
+         keeps_other_results, replaces_only_measured_works,
+         figures_keep_their_versions, judges_an_apps_calls, quotes_are_current])

@@ -236,7 +236,8 @@ def compare(rounds: list[dict[str, Figures]],
 def peer_cells(result: Result) -> list[str]:
     if result['peer'] is None:
         return ['', '', '']
-    return [result['peer'], shown(ROWS[result['row']], result['other']),
+    peer = '%s %s' % (result['peer'], result.get('version', ''))
+    return [peer.strip(), shown(ROWS[result['row']], result['other']),
             '%.3g (%.3g to %.3g)' % (result['ratio'], result['least'],
                                      result['most'])]
 
@@ -378,6 +379,7 @@ def main(options):
     sizes = Sizes.quick(share) if quick else Sizes.of(share)
     works = options.only or (NETWORK if options.kind == 'network' else WORKS)
     present = present_for(works, options)
+    versions = {one.name: one.version() for one in present}
     rounds = []
     failed = []
     for number in range(1 if quick else ROUNDS):
@@ -385,7 +387,8 @@ def main(options):
         rounds.append(measure_round(present, works, sizes, failed))
         # Storing the sessions takes about as long as all other works.
         works = [work for work in works if work not in contestants.STORING]
-    results = compare(rounds, sizes)
+    results = [dict(one, version=versions.get(one['peer'], ''))
+               for one in compare(rounds, sizes)]
     save(options.out, merged(load(options.out), results))
     print(table(results))
     if failed:

@@ -19,6 +19,7 @@ import contextlib
 import glob
 import json
 import os
+import re
 import shutil
 import signal
 import statistics
@@ -122,6 +123,15 @@ def result_of(command):
     return json.loads(output_of(command).strip().splitlines()[-1])
 
 
+def version_by(*command: str) -> str:
+    """Returns the first version number that a command prints."""
+    said = subprocess.run(command, check=True, text=True, timeout=60,
+                          stdout=subprocess.PIPE, stderr=subprocess.STDOUT).stdout
+    found = re.search(r'\d+(\.\d+)+', said)
+    assert found, '%s names no version: %s' % (command[0], said)
+    return found[0]
+
+
 def proc_number(process: Process, file_name: str, field: str) -> int:
     with open('/proc/%d/%s' % (process.pid, file_name),
               encoding='utf-8') as file:
@@ -157,6 +167,11 @@ class Entrant:
     def lacks(cls) -> str | None:
         """Returns a program that it needs and this machine doesn't have."""
         return None
+
+    @classmethod
+    def version(cls) -> str:
+        """Returns the version of a peer's server."""
+        return ''
 
     def background(self, name: str, command: list[str]) -> Process:
         return self.lab.spawn(name, command, os.path.join(

@@ -15,7 +15,8 @@ from typing import Any
 
 import relay
 import wire
-from contestants import Entrant, Figures, result_of, system_program
+from contestants import (Entrant, Figures, result_of, system_program,
+                         version_by)
 from gateway import backend_token
 from lab import BIN, free_port, until
 from secured import NAMESPACE, Secured, write_file
@@ -131,6 +132,10 @@ class Nginx(Http):
     def lacks(cls) -> str | None:
         return super().lacks() if cls.program else 'nginx'
 
+    @classmethod
+    def version(cls) -> str:
+        return version_by(cls.program, '-v')
+
     def http(self) -> Figures:
         port = free_port()
         settings = write_file(self.lab, 'nginx.conf', '''
@@ -162,6 +167,12 @@ class Ws(Sockets):
         if not os.path.exists(os.path.join(wire.ROOT, folder)):
             return folder
         return None if shutil.which('node') else 'node'
+
+    @classmethod
+    def version(cls) -> str:
+        with open(os.path.join(wire.ROOT, 'tests/bench/node_modules', cls.kind,
+                               'package.json'), encoding='utf-8') as file:
+            return json.load(file)['version']
 
     def serve(self, tls: bool) -> relay.Rival:
         return relay.Rival(self.lab, self.kind,

@@ -11,9 +11,8 @@ BEGIN = '<!-- ./dev bench peers --table makes this table -->\n'
 END = '<!-- end -->'
 # In the last cell of lines from a run without TLS and access control.
 PLAIN = 'without TLS'
-COLUMNS = {'Baton': 'Baton', 'etcd': 'etcd', 'ZooKeeper': 'ZooKeeper',
-           'NATS': 'NATS', 'Redis': 'Redis, one node',
-           'Valkey': 'Valkey, one node'}
+COLUMNS = ('Baton', 'etcd', 'ZooKeeper', 'NATS', 'Redis', 'Valkey')
+ONE_NODE = ('Redis', 'Valkey')
 # The rows that each page quotes, with its words for them.
 QUOTES = {
     'README.md': {
@@ -53,51 +52,91 @@ def by_work(table: str) -> dict[str, list[str]]:
     return works
 
 
+def peer_of(cell: str) -> tuple[str, str]:
+    """Returns a peer's name, and its version if the cell has one."""
+    named = re.fullmatch(r'(.*) (\d[\d.]*)', cell)
+    return (named[1], named[2]) if named else (cell, '')
+
+
+def unfolded(lines: list[str]) -> list[list[str]]:
+    """Returns each line's cells, with the work, Baton's figure and the command
+    that it shares with the line above."""
+    rows: list[list[str]] = []
+    for cells in map(cells_of, lines):
+        rows.append(cells if cells[0] else
+                    rows[-1][:2] + cells[2:-1] + rows[-1][-1:])
+    return rows
+
+
+def with_other_peers(old: list[str], new: list[str]) -> list[str]:
+    """Returns a work's new lines. A peer that didn't run keeps its line, under
+    Baton's figure of its own run, unless that run had no TLS."""
+    rows = unfolded(new)
+    titles = [row[0] for row in rows]
+    measured = {(row[0], peer_of(row[2])[0]) for row in rows}
+    rows += [row for row in unfolded(old)
+             if row[0] in titles and row[2] and PLAIN not in row[-1]
+             and (row[0], peer_of(row[2])[0]) not in measured]
+    rows.sort(key=lambda row: titles.index(row[0]))
+    return [line_of(['', '', *row[2:-1], ''] if row[:2] == above[:2] else row)
+            for above, row in zip([['']] + rows, rows)]
+
+
 def updated(old: str, new: str, order: list[str]) -> str:
     """Returns the old table with the works of the new one."""
-    works = by_work(old) | by_work(new)
+    works = by_work(old)
+    for work, lines in by_work(new).items():
+        works[work] = with_other_peers(works.get(work, []), lines)
     return '\n'.join(new.splitlines()[:2] + [
         line for work in order for line in works.get(work, [])])
+
+
+def column(name: str, figures: list[tuple[str, str]]) -> list[str]:
+    """Returns a service's column for its figures and their versions. The head
+    has the first version, and a figure of another one names its own."""
+    first = next(version for figure, version in figures if figure)
+    head = ('%s %s' % (name, first)).strip()
+    return [head + (', one node' if name in ONE_NODE else ''), '---'] + [
+        '%s (%s %s)' % (figure, name, version) if figure and version != first
+        else figure for figure, version in figures]
 
 
 def quote(table: str, words: dict[str, str], titles: dict[str, str]) -> str:
     """Returns the rows of `words` with a column for each service. `titles` has
     their first cells in `table`. Of several runs of a work, only the first
     counts: the others had another figure for Baton."""
-    figures: dict[str, dict[str, str]] = {}
+    figures: dict[str, dict[str, tuple[str, str]]] = {}
     plain = set()
     for line in table.splitlines()[2:]:
         title, ours, peer, theirs, *_, command = cells_of(line)
         if title:
-            row = {'Baton': ours}
+            row = {'Baton': (ours, '')}
             figures.setdefault(title, row)
         if PLAIN in command:
             plain.add(title)
-        row[peer] = theirs
+        name, version = peer_of(peer)
+        row[name] = (theirs, version)
     rows = {text + (' (%s)' % PLAIN if titles[key] in plain else ''):
             figures[titles[key]]
             for key, text in words.items() if titles[key] in figures}
-    names = [name for name in COLUMNS
-             if any(name in row for row in rows.values())]
-    return '\n'.join(map(line_of, [
-        ['work'] + [COLUMNS[name] for name in names],
-        ['---'] * (1 + len(names)),
-        *([text] + [row.get(name, '') for name in names]
-          for text, row in rows.items())]))
+    columns = [['work', '---', *rows]] + [
+        column(name, [row.get(name, ('', '')) for row in rows.values()])
+        for name in COLUMNS if any(name in row for row in rows.values())]
+    return '\n'.join(line_of(list(cells)) for cells in zip(*columns))
 
 
-def parts(path: str) -> tuple[str, str, str]:
+def parts(path: str, begin: str = BEGIN) -> tuple[str, str, str]:
     """Returns a page's text before its table, the table, and the rest."""
     with open(os.path.join(wire.ROOT, path), encoding='utf-8') as file:
-        before, rest = file.read().split(BEGIN)
+        before, rest = file.read().split(begin)
     table, after = rest.split(END, 1)
     return before, table.strip(), after
 
 
-def write(path: str, table: str) -> None:
-    before, _, after = parts(path)
+def write(path: str, table: str, begin: str = BEGIN) -> None:
+    before, _, after = parts(path, begin)
     with open(os.path.join(wire.ROOT, path), 'w', encoding='utf-8') as file:
-        file.write('%s%s\n%s\n\n%s%s' % (before, BEGIN, table, END, after))
+        file.write('%s%s\n%s\n\n%s%s' % (before, begin, table, END, after))
 
 
 def write_all(new: str, order: list[str], titles: dict[str, str]) -> None:

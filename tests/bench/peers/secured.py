@@ -8,6 +8,7 @@ from typing import Any
 
 import wire
 from lab import BIN, Lab, Node, Relay
+from net import Net
 from relay import DEFAULTS
 
 NAMESPACE = 'load'  # of the devices in load_device.c
@@ -71,10 +72,12 @@ def write_file(lab: Lab, name: str, text: str) -> str:
 
 class Secured:
     """Three running nodes of the folder `programs`. The clients' certificate
-    stands for an admin, unless a client has the token of an identity."""
+    stands for an admin, unless a client has the token of an identity.
+    `delay_s`: of each direction between clients and nodes."""
 
     def __init__(self, lab: Lab, certificates: Certificates,
-                 programs: str = BIN, **settings: Any) -> None:
+                 programs: str = BIN, delay_s: float = 0,
+                 **settings: Any) -> None:
         self.certificates = certificates
         self.context = certificates.context()
         self.cluster = lab.cluster(
@@ -84,6 +87,9 @@ class Secured:
             **{**DEFAULTS, **settings})
         for node in self.cluster:
             node.programs = programs
+        if delay_s:
+            Net(self.cluster, 'client',
+                dict.fromkeys(self.cluster.nodes, delay_s))
         self.cluster.start()
         self.tokens: dict[str, str] = {}  # the file of each identity
         with Admin(self) as nobody:

@@ -232,12 +232,15 @@ def main(options: argparse.Namespace) -> None:
         elif not options.alone:
             sides['etcd'] = EtcdSide(theirs)
         found = measure(sides, options)
+    versions = {'etcd': Etcd.version()} if 'etcd' in sides else {}
     os.makedirs(os.path.dirname(os.path.abspath(options.out)), exist_ok=True)
     with open(options.out, 'w', encoding='utf-8') as file:
         json.dump([{'work': run.work, 'side': run.side, 'how': run.how,
-                    'rounds': rounds} for run, rounds in found.items()],
-                  file, indent=2)
+                    'version': versions.get(run.side, ''), 'rounds': rounds}
+                   for run, rounds in found.items()], file, indent=2)
     print('\n' + summary(found), end='')
+    for name, version in versions.items():
+        print('\nThese figures are of %s %s.' % (name, version))
 
 
 if __name__ == '__main__':

@@ -11,7 +11,7 @@ import urllib.request
 from contestants import (AUDIENCE, GROUPS, LIVE, PATIENCE_S, PROGRAMS, QUIET_S,
                          SCOPES, STORING, Contestant, Figures, Overloaded,
                          Replicated, await_line, output_of, result_of,
-                         system_program)
+                         system_program, version_by)
 from lab import free_port, until
 from secured import Certificates, write_file
 
@@ -44,13 +44,18 @@ class Etcd(Replicated):
     works = ('open', 'one', 'leader', 'succession', 'watchers', 'alive', 'kill',
              'relay', 'memory', 'restart')
     program = os.path.join(PROGRAMS, 'etcd_load')
+    server = os.path.join(PROGRAMS, 'etcd/usr/bin/etcd')
     many = 100000
     leases = LIVE // 10   # more would need more than two cores
     batch = 25            # keys in a transaction of etcd_load's `fill`
 
     @classmethod
     def lacks(cls) -> str | None:
-        return first_missing(cls.program)
+        return first_missing(cls.server, cls.program)
+
+    @classmethod
+    def version(cls) -> str:
+        return version_by(cls.server, '--version')
 
     def start(self) -> None:
         # A snapshot follows 100,000 entries. With batches, it has to follow as
@@ -66,7 +71,7 @@ class Etcd(Replicated):
             'trusted-ca-file=' + files.ca, 'client-cert-auth')]
         for at, (peer, client) in enumerate(zip(peers, self.clients)):
             self.spawn('e%d' % at, [
-                os.path.join(PROGRAMS, 'usr/bin/etcd'), '--name', 'e%d' % at,
+                self.server, '--name', 'e%d' % at,
                 '--data-dir', os.path.join(self.lab.folder, 'e%d' % at),
                 '--listen-peer-urls', peer,
                 '--initial-advertise-peer-urls', peer,
@@ -161,6 +166,10 @@ class ZooKeeper(Replicated):
     @classmethod
     def lacks(cls) -> str | None:
         return first_missing(cls.program) if cls.tunnel else 'haproxy'
+
+    @classmethod
+    def version(cls) -> str:
+        return version_by('dpkg-query', '--show', 'libzookeeper-java')
 
     def start(self) -> None:
         files = self.certificates
@@ -283,6 +292,10 @@ class Nats(Contestant):
     def lacks(cls) -> str | None:
         return first_missing(cls.server, cls.program)
 
+    @classmethod
+    def version(cls) -> str:
+        return version_by(cls.server, '--version')
+
     def start(self) -> None:
         files = self.certificates
         tls = {'cert_file': files.server, 'key_file': files.server,
@@ -331,6 +344,10 @@ class Redis(Contestant):
     @classmethod
     def lacks(cls) -> str | None:
         return None if cls.program('server') else cls.name.lower() + '-server'
+
+    @classmethod
+    def version(cls) -> str:
+        return version_by(cls.program('server'), '--version')
 
     def start(self) -> None:
         self.port = str(free_port())
