@@ -113,6 +113,8 @@ static inline bool bytes_same(struct bytes a, struct bytes b)
 /* The work of servers: slow stops, waiters in order, saved progress, writes
  * that another scope fences, and the records of jobs. */
 #define COMMAND_VERSION_WORK 11
+/* The pipeline of a write or message. */
+#define COMMAND_VERSION_PIPELINES 11
 /* An upgraded node in the simulator: a new version number with the same
  * commands. */
 #define COMMAND_VERSION_NEXT (COMMAND_VERSION + 1)

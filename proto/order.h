@@ -3,6 +3,7 @@
 #define PROTO_ORDER_H
 
 #include "proto/base.h"
+#include "proto/status.h"
 
 /* Longer than a retry takes, and shorter than a writer waits before it gives up
  * and writes elsewhere. */
@@ -35,6 +36,14 @@ static inline void order_note_late(struct order_lateness *l, int64_t detail)
             ? 0
             : (uint64_t)detail + (uint64_t)l->late_n * ORDER_CONTEND_MS;
     l->late_n++;
+}
+
+/* True if the next write of a pipeline may follow a write with this answer.
+ * After any other answer, the write may be sent again and succeed. */
+static inline bool order_advances(enum baton_status status, uint32_t reason)
+{
+    return status == BATON_OK || reason == REASON_KEY_REVISION ||
+           reason == REASON_SUPERSEDED;
 }
 
 #endif

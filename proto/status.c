@@ -554,6 +554,9 @@ static const struct status_message by_reason[] = {
     {BATON_CONFLICT, REASON_WRITE_LATE,
      "The write may be older than another one of its writer, so it had no "
      "effect: send it again if it is still wanted."},
+    {BATON_CONFLICT, REASON_OUT_OF_ORDER,
+     "The previous write of the pipeline is missing or has failed, so this "
+     "write had no effect: send it again after that write's answer."},
     {BATON_CONFLICT, REASON_SUPERSEDED,
      "The writer has reached sequence {}, so this older write had no effect: "
      "give each new write a higher sequence."},

@@ -215,6 +215,7 @@ enum baton_reason {
     REASON_SAVED_SCOPE,        /* INVALID */
     REASON_CONTENDER,          /* INVALID */
     REASON_LONG_RIGHT,         /* NOT_ALLOWED; detail: the session's */
+    REASON_OUT_OF_ORDER,       /* CONFLICT */
     REASON_END,
 };
 

@@ -1,5 +1,6 @@
 #include "session/shared/order.h"
 
+#include "proto/order.h"
 #include "session/table/hash.h"
 
 /* --- names ---------------------------------------------------------------- */
@@ -142,33 +143,65 @@ static const struct shared_record *find_first(const struct registry *r,
     return valid_dedup(r, find(r, DEDUP_ID, own_name, w->rest), forgotten);
 }
 
+/* Returns false if the write doesn't follow its predecessor. A lost dedup
+ * record only makes the sender try again. */
+static bool admit_to_pipeline(struct apply *a, struct ordered_write *w,
+                              uint64_t head, uint64_t forgotten)
+{
+    if (a->version < COMMAND_VERSION_PIPELINES || w->order->pipeline == 0) {
+        return true;
+    }
+    w->pipeline_name = name_of(head, w->order->pipeline);
+    if (w->order->previous == 0) {
+        return true;
+    }
+    const struct shared_record *last = valid_dedup(
+        a->r, find(a->r, DEDUP_PIPELINE, w->pipeline_name, w->rest), forgotten);
+    if (last == NULL || last->dedup.sequence != w->order->previous) {
+        apply_refuse(a, BATON_CONFLICT, REASON_OUT_OF_ORDER, 0);
+        return false;
+    }
+    return true;
+}
+
+/* Returns false if the write repeats a kept version or message. */
+static bool admit_unless_kept(struct apply *a, const struct ordered_write *w)
+{
+    if (w->kept != 0) {
+        order_repeat(a, w->kept);
+    }
+    return w->kept == 0;
+}
+
 bool order_admit(struct apply *a, struct ordered_write *w)
 {
     if (a->version < COMMAND_VERSION_FINGERPRINT || w->write_id == 0) {
         w->fingerprint = 0;
-    }
-    /* With a fingerprint, a dedup record may tell which use of the id is
-     * repeated. */
-    if (w->kept != 0 && (w->fingerprint == 0 || a->r->shared.dedups.n == 0)) {
-        order_repeat(a, w->kept);
-        return false;
     }
     const struct registry *r = a->r;
     const bool ordered = w->order != NULL && w->order->writer != 0;
     /* A write without an order may repeat one that had one. */
     if (a->version < COMMAND_VERSION_WRITERS ||
         (!ordered && (w->write_id == 0 || r->shared.dedups.n == 0))) {
-        return true;
+        return admit_unless_kept(a, w);
     }
     const struct short_digest group =
         digest_of(a, w->place->namespace_name, w->place->group_name);
     const uint64_t forgotten =
         max_u64(forgotten_at(r, group),
                 namespace_forgotten_at(a, w->place->namespace_name));
+    w->rest = group.rest;
+    if (ordered && !admit_to_pipeline(a, w, group.head, forgotten)) {
+        return false;
+    }
+    /* With a fingerprint, a dedup record may tell which use of the id is
+     * repeated. */
+    if (w->fingerprint == 0 && !admit_unless_kept(a, w)) {
+        return false;
+    }
     /* Otherwise a user could use up the id or the writer of a removal. */
     const uint64_t head = w->admits ? name_of(group.head, 0) : group.head;
     uint64_t id_name = w->write_id == 0 ? 0 : name_of(head, id_number(w));
-    w->rest = group.rest;
     const struct shared_record *first = find_first(r, w, forgotten, &id_name);
     if (first != NULL || w->kept != 0) {
         order_repeat(a, first != NULL ? first->dedup.result : w->kept);
@@ -227,6 +260,18 @@ void order_note(struct apply *a, const struct ordered_write *w)
                                         .sequence = w->order->sequence,
                                         .result = reply->id,
                                         .applied = applied});
+    }
+}
+
+void order_advance(struct apply *a, const struct ordered_write *w)
+{
+    struct reply *reply = &a->out->reply;
+    if (w->pipeline_name != 0 && order_advances(reply->status, reply->reason)) {
+        leave(a, &(struct dedup_record){.kind = DEDUP_PIPELINE,
+                                        .name = w->pipeline_name,
+                                        .rest = w->rest,
+                                        .sequence = w->order->position});
+        reply->epoch = w->order->position;
     }
 }
 

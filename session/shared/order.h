@@ -2,8 +2,9 @@
  * command.proto has the rules, and records.h the dedup records. For the files
  * of session/ alone.
  *
- *   order_admit() --true--> the write is judged --> order_note()
- *        '--false: answered as a repeat, late or superseded
+ *   order_admit() --true--> the write is judged --> order_note() --.
+ *        '--false: a repeat, late, superseded or out of order -----+
+ *                                                 order_advance() <'
  */
 #ifndef SESSION_SHARED_ORDER_H
 #define SESSION_SHARED_ORDER_H
@@ -25,6 +26,7 @@ struct ordered_write {
      * record */
     uint64_t id_name;
     uint64_t writer_name;
+    uint64_t pipeline_name;
     uint64_t rest; /* as in those dedup records */
 };
 
@@ -32,6 +34,8 @@ struct ordered_write {
 bool order_admit(struct apply *a, struct ordered_write *w);
 /* Leaves the dedup records of an admitted write, whose reply is final. */
 void order_note(struct apply *a, const struct ordered_write *w);
+/* Lets the next write of the pipeline follow, if the reply allows that. */
+void order_advance(struct apply *a, const struct ordered_write *w);
 /* Voids the group's dedup records. Writes from before this entry are late. */
 void order_forget(struct apply *a, const struct shared_place *p);
 /* The same for all groups of a namespace, by one dedup record. */

@@ -106,9 +106,10 @@ struct shared_item {
 
 /* The dedup records of one entry are made in this order. */
 enum dedup_kind {
-    DEDUP_ID = 1,     /* a write id was applied */
-    DEDUP_WRITER = 2, /* a writer's last write that was judged */
-    DEDUP_FORGET = 3, /* the group's older dedup records are void */
+    DEDUP_ID = 1,       /* a write id was applied */
+    DEDUP_WRITER = 2,   /* a writer's last write that was judged */
+    DEDUP_FORGET = 3,   /* the group's older dedup records are void */
+    DEDUP_PIPELINE = 4, /* a pipeline's position, as `sequence` */
 };
 
 struct dedup_record {

@@ -201,7 +201,7 @@ static slot load_item(struct registry *r, const Pb__ItemRow *row)
 static slot load_dedup(struct registry *r, const Pb__MarkRow *row)
 {
     if (row == NULL || row->revision == 0 || row->name == 0 ||
-        row->kind < DEDUP_ID || row->kind > DEDUP_FORGET ||
+        row->kind < DEDUP_ID || row->kind > DEDUP_PIPELINE ||
         r->shared.dedups.n == dedups_max(r->limits.shared_bytes)) {
         return 0;
     }

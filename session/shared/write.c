@@ -359,6 +359,7 @@ void shared_put(struct apply *a, const Pb__Command *command)
         put(a, &p, c, newest);
         order_note(a, &w);
     }
+    order_advance(a, &w);
 }
 
 /* --- messages ------------------------------------------------------------- */
@@ -448,6 +449,7 @@ void shared_post(struct apply *a, const Pb__Command *command)
         post(a, &p, command);
         order_note(a, &w);
     }
+    order_advance(a, &w);
 }
 
 /* --- a forecast ----------------------------------------------------------- */

@@ -114,6 +114,7 @@ static const char *const reasons[REASON_END] = {
     NAME(LEADERS_KEY),
     NAME(WRITE_LATE),
     NAME(SUPERSEDED),
+    NAME(OUT_OF_ORDER),
     NAME(EXPIRING),
     NAME(PARTITIONS),
     NAME(WEIGHT),
