@@ -1,8 +1,11 @@
 /* Decrypts the content of a host's messages, and gives them to the tab in their
- * order. Content that doesn't decrypt is removed. */
+ * order. Content that doesn't decrypt is removed.
+ *
+ * All decryptions run at once. The tab relies on a task for each message, as from
+ * a port. So each ready message asks for its task at once, and a busy app delays
+ * a backlog only once. A ping keeps the tab's rights, so it passes waiting data. */
 import type { Decrypted, Received, ToTab } from "../host/protocol.js";
 import type { Receive } from "../tab/link.js";
-import { nextTask } from "../tab/task.js";
 import {
   REFUSAL_BYTES,
   FAILURE_ERROR,
@@ -44,11 +47,37 @@ function explain(answer: RelayFrame): void {
   }
 }
 
+/** Unwraps a message for a room's tab or a contender. */
+const innermost = (message: ToTab): ToTab =>
+  message.inner ? innermost(message.inner) : message;
+
+/**
+ * A ping must not renew a right that an earlier message ends. Its echo also tells
+ * the relay that the tab has read the earlier refusals of messages.
+ */
+function precedesPings(message: ToTab): boolean {
+  const { rollCall, status, wills, frame = {} } = innermost(message);
+  const { ping, state, grant, revoke } = frame;
+  const isRefusal = frame.status && !frame.written;
+  return !!(
+    rollCall ||
+    status ||
+    wills ||
+    ping ||
+    state ||
+    grant ||
+    revoke ||
+    isRefusal
+  );
+}
+
 export class Incoming {
   readonly #cipher: Cipher;
   readonly #deliver: Receive;
-  /** The first one stays here until the tab has handled it. */
-  readonly #waiting: (ToTab | Promise<ToTab>)[] = [];
+  readonly #waiting: { message: ToTab; isReady: boolean }[] = [];
+  /** So many of the first ones have asked for their tasks. */
+  #due = 0;
+  #tasks?: MessageChannel;
   /** The tab's own knowledge may still wait in the queue. */
   #user: string;
   #closed = false;
@@ -61,39 +90,61 @@ export class Incoming {
 
   close(): void {
     this.#closed = true;
+    this.#waiting.length = 0;
+    this.#tasks?.port1.close();
   }
 
   receive(message: ToTab): void {
+    if (this.#closed) {
+      return;
+    }
     this.#user ||= message.status?.user ?? "";
+    const waiting = this.#waiting;
     const opened = this.#open(message);
-    if (opened instanceof Promise || this.#waiting.length) {
-      if (this.#waiting.push(opened) == 1) {
-        void this.#work();
-      }
-    } else if (!this.#closed) {
+    const at = innermost(message).frame?.ping
+      ? waiting.findLastIndex((one) => precedesPings(one.message)) + 1
+      : waiting.length;
+    if (opened instanceof Promise) {
+      const entry = { message, isReady: false };
+      waiting.push(entry);
+      void opened
+        .catch((error) => {
+          entry.message = {};
+          this.#cipher.tab.failed(error);
+        })
+        .then(() => {
+          entry.isReady = true;
+          this.#askForTasks();
+        });
+    } else if (at) {
+      waiting.splice(at, 0, { message: opened, isReady: true });
+      this.#askForTasks();
+    } else {
       this.#deliver(opened);
     }
   }
 
-  async #work(): Promise<void> {
-    while (this.#waiting.length && !this.#closed) {
-      try {
-        const message = await this.#waiting[0];
-        if (!this.#closed) {
-          this.#deliver(message);
-        }
-      } catch (error) {
-        this.#cipher.tab.failed(error);
-      }
-      // The tab relies on a task for each message, as from a port.
-      if (this.#waiting.length > 1) {
-        await nextTask();
-      }
-      void this.#waiting.shift();
+  #askForTasks(): void {
+    for (; this.#waiting[this.#due]?.isReady; this.#due++) {
+      const { port1, port2 } = (this.#tasks ??= new MessageChannel());
+      port1.onmessage ??= () => this.#deliverFirst();
+      port2.postMessage(0);
     }
   }
 
-  #open(message: ToTab): ToTab | Promise<ToTab> {
+  #deliverFirst(): void {
+    this.#due--;
+    try {
+      if (!this.#closed) {
+        this.#deliver(this.#waiting.shift()!.message);
+      }
+    } catch (error) {
+      this.#cipher.tab.failed(error);
+    }
+  }
+
+  /** A promise resolves when the message itself has its plaintext. */
+  #open(message: ToTab): ToTab | Promise<unknown> {
     const { frame, delivery } = message;
     const { grant, shared, versions } = frame ?? {};
     const tagged = message.broadcast as Tagged | undefined;
@@ -117,7 +168,7 @@ export class Incoming {
         ...(versions?.versions ?? []),
       ]),
     ].filter((job) => job instanceof Promise);
-    return jobs.length ? Promise.all(jobs).then(() => message) : message;
+    return jobs.length ? Promise.all(jobs) : message;
   }
 
   get #group(): string {

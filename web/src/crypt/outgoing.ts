@@ -72,6 +72,7 @@ export class Outgoing {
     const tagged =
       broadcast && ({ key_id: keyring.id, broadcast } satisfies Tagged);
     const post = () => link.post(tagged ? { broadcast: tagged } : message);
+    // Echoes, tokens and proofs keep the tab's rights, so they wait for no data.
     // Other tabs must not hear of a write before storage does. Rooms have their
     // own order. A contender's term must end after its page's last messages.
     const isInOrder = message.contender && !(inner!.echo ?? inner!.deposit);
@@ -79,6 +80,8 @@ export class Outgoing {
       away ||
       echo ||
       deposit ||
+      message.token ||
+      message.proof ||
       (inner && !isInOrder) ||
       (sequencer.isEmpty && !broadcast)
     ) {
