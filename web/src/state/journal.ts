@@ -36,14 +36,12 @@ function takeAll<T>(set: Set<T>): T[] {
   return all;
 }
 
-const wasClaimed = (write: Write, removed: Found): boolean =>
-  !!removed
-    .get(write.id)
-    ?.some(
-      (other) =>
-        other.state == "confirmed" ||
-        (other.state == "sent" && !followsAttempt(write, other)),
-    );
+const wasClaimed = (write: Write, others: Write[] = []): boolean =>
+  others.some(
+    (other) =>
+      other.state == "confirmed" ||
+      (other.state == "sent" && !followsAttempt(write, other)),
+  );
 
 export class Journal {
   readonly expiry = new Expiry();
@@ -73,6 +71,8 @@ export class Journal {
   readonly #leftovers = new Set<Write>();
   /** Keys with a replaced write that another tab has or may have applied. */
   readonly #keysInDoubt = new Set<string>();
+  /** The other tabs' records that an exchange has removed; undefined: they are unknown. */
+  readonly #exchanged = new WeakMap<Write, Write[] | undefined>();
   #hasFailed = false;
 
   constructor(core: Core, store: StateStore, owner: JournalOwner) {
@@ -88,7 +88,7 @@ export class Journal {
       this.#unannounced.add(replaced);
       this.#new.delete(replaced);
       this.#changed.delete(replaced);
-      if (this.#mayBeStored(replaced) || this.#held.has(replaced)) {
+      if (this.mayBeStored(replaced) || this.#held.has(replaced)) {
         this.#replaced.add(replaced);
         this.#held.set(write, undefined);
       }
@@ -103,7 +103,7 @@ export class Journal {
   /** Only a write's own page removes it, because it needs the outcome. */
   remove(write: Write): void {
     this.#end(write);
-    if (this.#mayBeStored(write)) {
+    if (this.mayBeStored(write)) {
       this.#removed.add(write);
     }
   }
@@ -114,11 +114,57 @@ export class Journal {
    */
   refuse(write: Write, report: Report): void {
     this.#end(write);
-    if (this.#mayBeStored(write)) {
+    if (this.mayBeStored(write)) {
       this.#changed.add(write);
       this.#refused.set(write, report);
     } else {
       report(this.#held.has(write)); // its call is also the replaced write's
+    }
+  }
+
+  /**
+   * Stores `next` instead of `old`, which are all stored or all not. Holds both back
+   * until it calls `decide`. `isProven`: no other tab has sent or will send an old
+   * write. If `decide` returns false, storage gets the old ones back.
+   */
+  async exchange(
+    replica: Replica,
+    old: Write[],
+    next: Write[],
+    decide: (isProven: boolean) => boolean,
+  ): Promise<void> {
+    if (!this.mayBeStored(old[0])) {
+      next.forEach((write) => this.add(write));
+      decide(true);
+      return;
+    }
+    const store = (added: Write[], removed: Write[]) =>
+      this.#store.add(added.map(this.expiry.pack), removed).catch(this.fail);
+    const both = [...old, ...next];
+    const storing = store(next, old);
+    both.forEach((write) => this.#held.set(write, storing));
+    const found = await storing;
+    old.forEach((write) => this.#exchanged.set(write, found?.get(write.id)));
+    let isProven = await this.sync();
+    for (const write of old) {
+      const others = found?.get(write.id);
+      isProven &&= !!others?.every(({ state }) => state == "unsent");
+      others?.forEach(
+        ({ state, outcome }) =>
+          outcome && replica.learn({ ...write, state, outcome }),
+      );
+    }
+    both.forEach((write) => this.#held.delete(write));
+    if (decide(isProven)) {
+      for (const write of next) {
+        this.#storage.set(write, "stored");
+        this.#unannounced.add(write);
+      }
+    } else {
+      void store(
+        old.filter(({ id }) => replica.endedAt(id) == undefined),
+        next,
+      );
     }
   }
 
@@ -197,7 +243,7 @@ export class Journal {
     );
   }
 
-  #mayBeStored(write: Write): boolean {
+  mayBeStored(write: Write): boolean {
     return (this.#storage.get(write) ?? "failed") != "failed";
   }
 
@@ -237,7 +283,7 @@ export class Journal {
         for (const write of replaced) {
           const others = found.get(write.id);
           const isApplied = others?.some(({ state }) => state == "confirmed");
-          if (!isApplied && wasClaimed(write, found)) {
+          if (!isApplied && wasClaimed(write, others)) {
             this.#owner.revive(write);
           } else if (isApplied || (this.isStored(write) && !others)) {
             this.#keysInDoubt.add(write.key);
@@ -286,14 +332,19 @@ export class Journal {
       .catch(this.fail)
       .then((found) =>
         refused.forEach((report, write) => {
-          report(
-            found?.has(write.id) && !this.#keysInDoubt.has(write.key)
-              ? wasClaimed(write, found)
-              : this.#mayBeStored(write),
-          );
+          report(this.#mayBeApplied(write, found));
           this.discard(write);
         }),
       );
+  }
+
+  #mayBeApplied(refused: Write, found?: Found): boolean {
+    const others = found?.get(refused.id);
+    const earlier = this.#exchanged.get(refused);
+    const isKnown = this.#exchanged.has(refused) ? found && earlier : others;
+    return isKnown && !this.#keysInDoubt.has(refused.key)
+      ? wasClaimed(refused, others) || wasClaimed(refused, earlier)
+      : this.mayBeStored(refused);
   }
 
   /** Reports the first failure of storage; later calls try it again. */

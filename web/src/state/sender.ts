@@ -14,6 +14,7 @@ import {
   type KeyState,
   type RelayFrame,
 } from "../wire/wire.js";
+import type { Batches } from "./batches.js";
 import type { Journal } from "./journal.js";
 import { entryOf, textAt, type Entry, type Text } from "./map.js";
 import { wasNotApplied, type Replica } from "./replica.js";
@@ -26,8 +27,11 @@ import {
   type Write,
 } from "./write.js";
 
-/* Writes under way; more would only wait at the relay, ahead of messages. */
-const WINDOW = 32;
+/* Writes under way: a whole map of the default size. A large one counts several
+ * times, because it would only wait at the relay, ahead of messages. */
+const WINDOW = 256;
+const LARGE_LENGTH = 1_024;
+const LARGE_WEIGHT = 8;
 export const RETRY_MS = 500;
 /* Silence of a page after which another sends its writes. A random part lets
  * one tab start first, and the others then hear from it. */
@@ -44,6 +48,7 @@ export interface SenderOwner {
   readonly page: number;
   readonly replica: Replica;
   readonly journal: Journal;
+  readonly batches: Batches;
   /** For another page's write. False: the owner reads storage first, and wakes. */
   mayTakeOver(write: Write): boolean;
   /** See StateStore.claim(). */
@@ -96,7 +101,7 @@ export class Sender {
 
   /** Sends what is due. The map must be live. `leaves`: the page does. */
   send(now: number, leaves = false): void {
-    const { replica, page, journal } = this.#owner;
+    const { replica, page, journal, batches } = this.#owner;
     for (const write of replica.heads) {
       const attempt = this.#attempts.get(write) ?? {};
       this.#attempts.set(write, attempt);
@@ -105,7 +110,8 @@ export class Sender {
         !write.outcome &&
         this.#isDue(replica, write, attempt, now) &&
         (write.page == page
-          ? journal.mayLeave(write, leaves)
+          ? (leaves || !batches.combine(write, now)) &&
+            journal.mayLeave(write, leaves)
           : !leaves &&
             this.#isAbandoned(write, now) &&
             this.#owner.mayTakeOver(write)) &&
@@ -183,7 +189,9 @@ export class Sender {
       try {
         text = redo(before);
       } catch (error) {
-        this.#owner.giveUp(write, entry, error);
+        if (!this.#owner.batches.split(write)) {
+          this.#owner.giveUp(write, entry, error);
+        }
         return false;
       }
     }
@@ -197,9 +205,10 @@ export class Sender {
     // An earlier attempt may have taken effect.
     let repeats = write.state == "sent";
     let isWanted = true;
+    const weight = (write.text ?? "").length > LARGE_LENGTH ? LARGE_WEIGHT : 1;
     attempt.busy = true;
     attempt.awaits = undefined;
-    this.#busy++;
+    this.#busy += weight;
     markSent(write);
     if (write.page != owner.page || this.#mayBeTakenOver(write)) {
       const stored = await this.#claim(write);
@@ -228,7 +237,7 @@ export class Sender {
       answer = await this.#put(write, repeats);
     }
     attempt.busy = false;
-    this.#busy--;
+    this.#busy -= weight;
     if (answer && !write.outcome) {
       // With a later turn, another tab has made an attempt whose end is unknown.
       if (hadNoEffect(answer, repeats) && write.turn == turn) {
@@ -338,7 +347,7 @@ export class Sender {
       attempt.awaits = written?.revision ?? 0;
     } else if (isTemporary(status) && !final) {
       attempt.at = steady() + (retry_ms || RETRY_MS);
-    } else {
+    } else if (!this.#owner.batches.split(write)) {
       markRefused(write, { status, message });
     }
     if (write.state != "sent") {

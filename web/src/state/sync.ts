@@ -22,6 +22,7 @@ import {
   UNSUPPORTED,
   type RelayFrame,
 } from "../wire/wire.js";
+import { Batches } from "./batches.js";
 import { Conflicts } from "./conflicts.js";
 import { Journal, type Broadcast, type JournalOwner } from "./journal.js";
 import { Losses } from "./losses.js";
@@ -49,15 +50,20 @@ import {
 const LEAVE_MS = 500;
 
 /** A write of this page, and the caller that waits for it. */
-interface Call {
+export interface Call {
   write: Write;
-  done: Promise<Text>;
+  /** A batch has none. */
+  done?: Promise<Text>;
   resolve(text: Text): void;
   reject(error: unknown): void;
   redo?: Redo;
   signal?: AbortSignal;
   /** `redo` or merge() has thrown this. */
   error?: unknown;
+  /** The calls of a batch. */
+  parts?: Call[];
+  /** It keeps this write, which is neither combined nor split. */
+  isFinal?: boolean;
 }
 
 export class Sync implements Source, SenderOwner, JournalOwner {
@@ -65,6 +71,7 @@ export class Sync implements Source, SenderOwner, JournalOwner {
   readonly views = new Map<string, View>();
   readonly offline: Offline;
   readonly journal: Journal;
+  readonly batches: Batches;
   replica = new Replica("");
   /** The map follows the cluster. */
   live = false;
@@ -103,6 +110,7 @@ export class Sync implements Source, SenderOwner, JournalOwner {
     this.#store = core.cipher?.store(store) ?? store;
     this.offline = new Offline(core);
     this.journal = new Journal(core, this.#store, this);
+    this.batches = new Batches(this, this.#calls);
     this.#sender = new Sender(core, this);
     this.#conflicts = new Conflicts(core, this);
     this.#losses = new Losses(core, this);
@@ -519,7 +527,7 @@ export class Sync implements Source, SenderOwner, JournalOwner {
     replica.insert(write);
     this.journal.add(write, old?.write);
     this.wake();
-    return call.done;
+    return call.done!;
   }
 
   /** An unsent write of the same kind gives way, so that few are sent. */

@@ -63,8 +63,12 @@ export interface Write extends Expiring {
 /* A page's ids rise in random steps from a random start. So the cluster's map shows
  * that a page has made a later write, even if storage has lost that fact. */
 const ID_STEP = 2 ** 12;
+/* Each step leaves ids free for the writes that take this one's place (batches.ts). */
+export const BATCH_ID = 1;
+export const SPLIT_ID = 2;
 
-export const idAfter = (id: number): number => id + 1 + (randomId() % ID_STEP);
+export const idAfter = (id: number): number =>
+  id + SPLIT_ID + 1 + (randomId() % ID_STEP);
 
 export const isLaterId = (a: number, b: number): boolean =>
   a > b && a < b + ID_STEP ** 2;

@@ -51,11 +51,9 @@ test("values, updates and history are plain only in pages", async () => {
   assert.equal(decrypt(ONE, stored, ALICE, "value", "notes/a"), '"secret"');
 
   const add = (n: unknown) => Number(n ?? 0) + 1;
-  await Promise.all(
-    [pc, phone, pc, phone, pc, phone].map(({ notes }) =>
-      notes.update("n", add),
-    ),
-  );
+  for (let round = 0; round < 3; round++) {
+    await Promise.all([pc, phone].map(({ notes }) => notes.update("n", add)));
+  }
   const versions = await phone.notes.history("n");
   assert.deepEqual(
     versions.map(({ value }) => value),

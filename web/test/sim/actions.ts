@@ -146,6 +146,44 @@ export const ACTIONS: Record<string, [number, Action]> = {
   ],
 };
 
+function writeMany(client: Client, random: Random): void {
+  for (let left = random.pick([40, 40, 150]); left > 0; left--) {
+    client.write(random.chance(0.1) ? "update" : "set", `cell-${left}.`);
+  }
+  client.saved();
+}
+
+/** Some calls share a task, and the others find the earlier ones in storage. */
+function keepAppending(client: Client, random: Random, left: number): void {
+  if (!client.open || !left) {
+    return;
+  }
+  for (let n = random.pick([1, 1, 3]); n > 0; n--) {
+    client.append(random.chance(0.05));
+  }
+  if (random.chance(0.3)) {
+    client.saved();
+  }
+  client.page.tab.setTimer(
+    () => keepAppending(client, random, left - 1),
+    random.scaled(1, 100),
+  );
+}
+
+const contend: Action = ({ world, random }) => {
+  for (const client of world.liveClients()) {
+    if (random.chance(0.7)) {
+      client.page.tab.post(() => keepAppending(client, random, 3));
+    }
+  }
+};
+
+/** A run with bursts draws these, too. */
+export const BURST_ACTIONS: typeof ACTIONS = {
+  "write-many": [2, withClient(writeMany)],
+  contend: [8, contend],
+};
+
 const withRole =
   (use: (role: Role, random: Random) => void): Action =>
   ({ world, page, random }) =>

@@ -20,6 +20,7 @@ import type { Group } from "./server/cluster.js";
 const RESTORE_MS = 500;
 
 export const STATE_NAME = "notes";
+export const LIST_KEY = "list";
 /* A new device needs a moment to get its first cursor and to store it. */
 const SUBSCRIBE_MS = 2000;
 
@@ -128,8 +129,30 @@ export class Client {
     this.#history.writes.push({ ...operation, key, savedAt: Infinity });
   }
 
+  /** `throws`: its function fails when it's called again. */
+  append(throws: boolean): void {
+    const state = this.state();
+    let calls = 0;
+    const operation = this.#operate("update", LIST_KEY, (value) =>
+      state.update(LIST_KEY, (list = "list:") => {
+        if (throws && calls++) {
+          throw Object.assign(new Error("no"), { status: `THROWN${value}` });
+        }
+        return String(list) + value;
+      }),
+    );
+    this.#history.appends.push({
+      ...operation,
+      key: LIST_KEY,
+      savedAt: Infinity,
+    });
+  }
+
   saved(): void {
-    const covered = this.#history.writes.filter(({ client }) => client == this);
+    const { writes, appends } = this.#history;
+    const covered = [...writes, ...appends].filter(
+      ({ client }) => client == this,
+    );
     this.#call(
       "saved",
       "",

@@ -61,6 +61,8 @@ export class History {
   readonly clients: Client[] = [];
   readonly calls: Call[] = [];
   readonly writes: Write[] = [];
+  /** Calls of update() that add their value to the end of one key. */
+  readonly appends: Write[] = [];
   readonly sends: Send[] = [];
   readonly activities: Operation[] = [];
   readonly terms: TermRecord[] = [];

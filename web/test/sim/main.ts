@@ -17,6 +17,7 @@ Runs the seeds, and groups their failures. A single seed prints its log.
   --library FILE   the library under test; default: web/src/client.ts
   --beside FILE    a released library, which tabs load until their browser's upgrade
   --roles          adds named roles, and clients without a URL
+  --bursts         adds many writes at once, and contended updates of one key
   --webkit         the browsers name WebKit, where a paused tab holds up storage;
                    add --without freeze-for-good
   --without A,B    skips these faults; a seed's other steps stay
@@ -51,6 +52,7 @@ function readArguments() {
         shrink: flag,
         webkit: flag,
         roles: flag,
+        bursts: flag,
         isolated: flag,
       },
     });
@@ -77,6 +79,7 @@ function countsOf({
   pages,
   calls,
   writes,
+  appends,
   clients,
   terms,
   roleTerms,
@@ -89,6 +92,11 @@ function countsOf({
     deliveries: clients.flatMap(({ heard }) => heard).length,
     gaps: clients.flatMap(({ gaps }) => gaps).length,
     terms: terms.length,
+    ...(options.bursts && {
+      "confirmed appends": appends.filter(
+        ({ call }) => call.outcome == "resolved",
+      ).length,
+    }),
     ...(options.roles && {
       "terms of roles": roleTerms.length,
       "passed states": roleTerms.filter(({ got }) => got).length,
@@ -121,7 +129,7 @@ const counted = ({ failures }: History) =>
   failures.filter(({ kind }) => kind.includes(options.kind ?? ""));
 
 async function runSeed(seed: number): Promise<History> {
-  const plan = planOf(seed, drawn, options.roles).filter(
+  const plan = planOf(seed, drawn, options.roles, options.bursts).filter(
     ({ name }) => !skipped.includes(name),
   );
   let run: Run = {

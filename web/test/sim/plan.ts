@@ -1,6 +1,12 @@
 /* Draws the steps of a run. Each step has its own random numbers, so a plan stays
  * much the same with another library, or without some of its steps. */
-import { ACTIONS, open, ROLE_ACTIONS, type Action } from "./actions.js";
+import {
+  ACTIONS,
+  BURST_ACTIONS,
+  open,
+  ROLE_ACTIONS,
+  type Action,
+} from "./actions.js";
 import { FAULTS } from "./faults.js";
 import { Random } from "./random.js";
 
@@ -28,8 +34,13 @@ export function planOf(
   seed: number,
   faults: string[],
   hasRoles = false,
+  hasBursts = false,
 ): Step[] {
-  const actions = { ...ACTIONS, ...(hasRoles && ROLE_ACTIONS) };
+  const actions = {
+    ...ACTIONS,
+    ...(hasRoles && ROLE_ACTIONS),
+    ...(hasBursts && BURST_ACTIONS),
+  };
   const weighted = Object.entries(actions).flatMap(([name, [weight]]) =>
     Array<string>(weight).fill(name),
   );

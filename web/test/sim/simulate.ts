@@ -16,7 +16,9 @@ import { checkLeaders } from "./rules/rights.js";
 import { checkHolders, watchVacancies } from "./rules/roles.js";
 import type { Rule } from "./rules/rule.js";
 import {
+  checkAppends,
   checkConvergence,
+  checkSavedAppends,
   checkSavedWrites,
   checkWriteEffects,
 } from "./rules/writes.js";
@@ -145,7 +147,12 @@ async function script(
 
   announce("each user returns to each browser");
   revisit(world, random);
-  await eventually(world, [checkCallsEnded, checkSavedWrites, checkArrivals]);
+  await eventually(world, [
+    checkCallsEnded,
+    checkSavedWrites,
+    checkSavedAppends,
+    checkArrivals,
+  ]);
 
   announce("each client sends and writes");
   const probedAt = scheduler.now;
@@ -161,6 +168,7 @@ async function script(
   judge(world, [
     checkDeliveries,
     checkWriteEffects,
+    checkAppends,
     checkRejections,
     checkClaims,
     () => checkAnswers(world, probedAt),

@@ -27,6 +27,7 @@ export class Cluster {
   /** Versions that a key keeps. */
   kept = 10;
   keys_max = 256;
+  value_bytes = Infinity;
   epoch = 0;
   readonly slotEpochs: Record<string, number> = {};
   /** Deletions up to this revision are no longer known. */
@@ -82,6 +83,9 @@ export class Cluster {
     }
     if (!current && present.length >= this.keys_max) {
       return { status: LIMIT, message: `keys_max is ${this.keys_max}` };
+    }
+    if (put.value?.length > this.value_bytes) {
+      return { status: LIMIT, message: `value_bytes is ${this.value_bytes}` };
     }
     this.log.push({
       ...put,

@@ -95,6 +95,27 @@ export class World {
     }
   }
 
+  /** Runs until the promise has settled, and counts the round trips to the relay. */
+  async roundTrips(promise: Promise<unknown>): Promise<number> {
+    const ups = this.devices.map(({ up }) => up);
+    let open = true;
+    void promise.catch(() => undefined).then(() => (open = false));
+    for (let trips = 0; trips < 100; trips++) {
+      await turn();
+      for (
+        let queue;
+        (queue = this.queues.find((one) => !ups.includes(one)));
+      ) {
+        await this.deliver(queue);
+      }
+      if (!open) {
+        return trips;
+      }
+      ups.flatMap((up) => up.splice(0)).forEach((serve) => serve());
+    }
+    throw new Error("the promise didn't settle");
+  }
+
   /** Runs until the promise has settled. */
   async until<T>(promise: Promise<T>): Promise<T> {
     let open = true;
@@ -260,6 +281,8 @@ export class Page {
   readonly inbox: Queue = [];
   readonly outbox: Queue = [];
   alive = true;
+  /** As a tab with another host does. */
+  missesBroadcasts = false;
   /** It has read the stored logins. */
   isLoaded = false;
   readonly #loading: Promise<unknown>;
@@ -339,6 +362,9 @@ export class Page {
 
   post(message: ToTab): void {
     this.inbox.push(() => {
+      if (message.broadcast && this.missesBroadcasts) {
+        return;
+      }
       const stream = message.frame?.shared?.stream;
       if (stream && this.#core.store.learnCluster(stream)) {
         this.#events.emit("cluster", () => undefined);

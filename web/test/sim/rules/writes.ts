@@ -2,7 +2,7 @@
  * unless it says UNKNOWN (guarantees 51, 53, 64 to 66). */
 import { isDeepStrictEqual } from "node:util";
 
-import { STATE_NAME } from "../client.js";
+import { LIST_KEY, STATE_NAME } from "../client.js";
 import { describe, type History, type Write } from "../history.js";
 import type { Group } from "../server/cluster.js";
 import { REFUSED_KEY, VERSIONS_KEPT } from "../server/shared-data.js";
@@ -158,6 +158,58 @@ export function* checkWriteEffects(world: World): Violations {
         ];
       }
     }
+  }
+}
+
+/** The newest value has every append that was ever applied. */
+const listOf = ({ data }: Group): string =>
+  data
+    .history(`${STATE_NAME}/${LIST_KEY}`)
+    .map(({ value }) => valueOf(value))[0] ?? "";
+
+export function* checkSavedAppends({ history }: World): Violations {
+  for (const append of history.appends) {
+    const { client, call, value, savedAt } = append;
+    const isKnown = () =>
+      isReported(history, { ...append, key: `/${LIST_KEY}` }) ||
+      history.clients.some(({ reports }) =>
+        reports.some(({ text }) => text.includes(value)),
+      );
+    if (
+      savedAt < Infinity &&
+      client.page.judged &&
+      !listOf(client.group).includes(value) &&
+      !isErased(append) &&
+      !isKnown()
+    ) {
+      yield ["saved: an update is lost", describe(call)];
+    }
+  }
+}
+
+/** Each update() counts once, in its page's order, and has its own result or error. */
+export function* checkAppends({ history }: World): Violations {
+  const positions = new Map<unknown, number>();
+  for (const { client, call, value } of history.appends.filter(
+    ({ client }) => client.page.judged,
+  )) {
+    const list = listOf(client.group);
+    const at = list.indexOf(value);
+    const { outcome, result, status = "" } = call;
+    const broken = {
+      "is applied twice": at != list.lastIndexOf(value),
+      "passes an earlier one": at >= 0 && at < positions.get(client)!,
+      "is confirmed, but not applied": outcome == "resolved" && at < 0,
+      "has a wrong result":
+        outcome == "resolved" && result != list.slice(0, at) + value,
+      "is rejected, yet applied":
+        outcome == "rejected" && status != "UNKNOWN" && at >= 0,
+      "has another's error": /^THROWN/.test(status) && !status.endsWith(value),
+    };
+    for (const [how] of Object.entries(broken).filter(([, is]) => is)) {
+      yield [`updates: an update ${how}`, describe(call)];
+    }
+    positions.set(client, Math.max(at, positions.get(client) ?? 0));
   }
 }
 

@@ -1,6 +1,6 @@
 /* A connection's writes, kept messages and questions for a key's history. They
- * go to the cluster one at a time, also after the connection has ended. After
- * relay/hub/state/hub_writes.c. */
+ * go to the cluster in order, many at a time, also after the connection has ended.
+ * After relay/hub/state/hub_writes.c. */
 import { Pipe } from "../scheduler.js";
 import { COMMIT_MS } from "./cluster.js";
 import type { Connection } from "./connection.js";
@@ -8,6 +8,7 @@ import type { RelayFrame, TabPut } from "./frames.js";
 import type { Message } from "./messages.js";
 
 const RETRY_MS = 1000;
+const IN_FLIGHT_MAX = 128;
 
 interface Job {
   re: number;
@@ -32,28 +33,36 @@ export class WriteQueue {
 
   #next(): void {
     if (this.#jobs.length) {
-      this.#pipe.send(() => this.#call(this.#jobs[0]));
+      this.#pipe.send(() => this.#call());
     }
   }
 
-  #call(job: Job): void {
+  #call(): void {
     const { connection } = this;
     const { relay, scheduler } = connection;
     if (!relay.remembers(connection)) {
       return;
     }
     if (!relay.hasCluster) {
-      return scheduler.after(RETRY_MS, () => this.#failed("UNAVAILABLE"));
+      return scheduler.after(RETRY_MS, () => this.#failed(0));
     }
-    if (!this.#admit(job)) {
+    const answers: RelayFrame[] = [];
+    for (const job of this.#jobs.slice(0, IN_FLIGHT_MAX)) {
+      if (!this.#admit(job)) {
+        break;
+      }
+      answers.push(this.#apply(job));
+    }
+    if (!answers.length) {
       return connection.pings.afterEcho(() => this.#next());
     }
-    const answer = this.#apply(job);
     this.#pipe.send(() => {
       if (!relay.hasCluster) {
-        return scheduler.after(RETRY_MS, () => this.#failed("UNKNOWN"));
+        return scheduler.after(RETRY_MS, () => this.#failed(answers.length));
       }
-      connection.answer(this.#jobs.shift()!.re, answer);
+      for (const answer of answers) {
+        connection.answer(this.#jobs.shift()!.re, answer);
+      }
       this.#next();
     });
   }
@@ -86,13 +95,13 @@ export class WriteQueue {
   }
 
   /** The cluster is away. Messages wait for it, and the client repeats the rest. */
-  #failed(firstStatus: string): void {
+  #failed(inFlight: number): void {
     if (this.connection.closed) {
       return;
     }
     this.#jobs.forEach(({ re, message }, i) => {
       if (!message) {
-        const status = i ? "UNAVAILABLE" : firstStatus;
+        const status = i < inFlight ? "UNKNOWN" : "UNAVAILABLE";
         this.connection.answer(re, {
           status,
           message: "no majority of the cluster answers: try again later",
