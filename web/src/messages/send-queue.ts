@@ -280,7 +280,9 @@ export class SendQueue {
     if (answer.status && !caller && isClosed) {
       return; // it stays in storage for the next client, or for signOut() to count
     }
-    void storing?.then((stored) => stored?.remove());
+    void storing?.then((stored) =>
+      stored ? stored.remove() : this.#storage!.remove(envelope),
+    );
     if (!answer.status) {
       caller?.resolve();
     } else if (!caller) {

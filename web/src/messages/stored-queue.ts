@@ -44,12 +44,20 @@ export class StoredQueue {
     core.events.add("leave", () => this.unlock());
   }
 
-  /** undefined: the browser refuses to store the message. */
+  remove({ id }: Envelope): void {
+    this.#core.store.transact({ remove: [["message", id!]] }).catch(ignore);
+  }
+
+  /**
+   * undefined: the browser refuses to store the message, or stalls and may still
+   * commit. The record stays until the message ends, or another tab would send the
+   * later ones first.
+   */
   async put(envelope: Envelope): Promise<StoredMessage | undefined> {
     const { store, cipher, user, linkOptions } = this.#core;
     const order = (this.#order = nextOrder(this.#order));
     const key = ["message", envelope.id!];
-    const remove = () => void store.transact({ remove: [key] }).catch(ignore);
+    const remove = () => this.remove(envelope);
     try {
       const send = cipher ? await cipher.sealed(envelope) : envelope;
       const record: MessageRecord = {
@@ -59,7 +67,6 @@ export class StoredQueue {
       };
       await store.transact({ user, put: [[key, record]], strict: true });
     } catch {
-      remove(); // a stalled transaction may still commit
       return undefined;
     }
     return store.isDurable
