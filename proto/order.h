@@ -46,4 +46,18 @@ static inline bool order_advances(enum baton_status status, uint32_t reason)
            reason == REASON_SUPERSEDED;
 }
 
+/* In a burst, a message counts as at least this many bytes. So one number
+ * covers both limits of kept messages. */
+#define ORDER_MESSAGE_BYTES_MIN 1024u
+
+/* Returns the bytes of a group's messages that a sender should have in flight
+ * at most; never 0. Receivers read up to two round trips later, so a larger
+ * burst could evict messages that they still lack. */
+static inline uint64_t order_burst_bytes(uint64_t messages_kept,
+                                         uint64_t message_bytes_kept)
+{
+    const uint64_t by_count = messages_kept * ORDER_MESSAGE_BYTES_MIN;
+    return max_u64(min_u64(by_count, message_bytes_kept) / 4, 1);
+}
+
 #endif

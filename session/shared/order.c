@@ -271,7 +271,8 @@ void order_advance(struct apply *a, const struct ordered_write *w)
                                         .name = w->pipeline_name,
                                         .rest = w->rest,
                                         .sequence = w->order->position});
-        reply->epoch = w->order->position;
+        reply->epoch = order_burst_bytes(w->place->policy.messages_kept,
+                                         w->place->policy.message_bytes_kept);
     }
 }
 
