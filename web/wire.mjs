@@ -15,13 +15,23 @@ const SCALARS = {
   string: ["string", "string"],
   bytes: ["Uint8Array", "bytes"],
   opaque: ["Uint8Array", "opaque"],
+  view: ["Uint8Array", "view"],
 };
 /** These fields use all 64 bits, or hold a frame that another host reads. */
 const READ_AS = {
   stream: "opaque",
   request: "opaque",
   answers: "opaque",
-  frame: "bytes",
+  frame: "view",
+};
+/** Each message of an app makes these. Engines build literals fastest. */
+const FREQUENT = ["RelayFrame", "RoomFrame", "Delivery", "Kept"];
+const ZEROS = {
+  uint: 0,
+  bool: false,
+  string: '""',
+  bytes: "NONE",
+  view: "NONE",
 };
 /** Their values lie in fields that are plain numbers. */
 const MORE_ENUMS = ["CloseCode", "Feature"];
@@ -93,6 +103,14 @@ function tableOf(message) {
   return `${message}: {${fields}}`;
 }
 
+function blankOf(message) {
+  const fields = fieldsOf(message).flatMap(({ name, type, repeated }) => {
+    const zero = repeated ? "[]" : ZEROS[formsOf(type)[1]];
+    return zero == undefined ? [] : `${name}: ${zero}`;
+  });
+  return `${message}: () => ({${fields}})`;
+}
+
 const usedMessages = used.filter((name) => messages.has(name));
 const statuses = enums.get("Status").match(/\w+(?= =)/g);
 const files = {
@@ -104,6 +122,8 @@ const files = {
   "fields.ts": [
     "type Field = [number: number, kind: string, repeated?: boolean];",
     `export const FIELDS: Record<string, Record<string, Field>> = {${usedMessages.map(tableOf)}};`,
+    "export const NONE = new Uint8Array();",
+    `export const BLANKS: Record<string, () => Record<string, unknown>> = {${FREQUENT.map(blankOf)}};`,
   ],
 };
 for (const [name, parts] of Object.entries(files)) {

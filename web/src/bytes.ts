@@ -9,8 +9,17 @@ export const toUtf8 = (text?: string): Uint8Array<ArrayBuffer> =>
 export const fromUtf8 = (bytes: Uint8Array): string =>
   (decoder ??= new TextDecoder()).decode(bytes);
 
-export const hex = (bytes: ArrayLike<number> = []): string =>
-  Array.from(bytes, (byte) => byte.toString(16).padStart(2, "0")).join("");
+const HEX = Array.from({ length: 256 }, (_, byte) =>
+  byte.toString(16).padStart(2, "0"),
+);
+
+export function hex(bytes: ArrayLike<number> = []): string {
+  let text = "";
+  for (let at = 0; at < bytes.length; at++) {
+    text += HEX[bytes[at]];
+  }
+  return text;
+}
 
 export function concat(parts: ArrayLike<number>[]): Uint8Array<ArrayBuffer> {
   const all = new Uint8Array(parts.reduce((n, { length }) => n + length, 0));

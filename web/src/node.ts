@@ -5,10 +5,12 @@ import { request as plain } from "node:http";
 import { request as secure } from "node:https";
 import type { Socket } from "node:net";
 
+import { fromUtf8 } from "./bytes.js";
 import { connect as connectAnywhere } from "./client.js";
 import { fetchHead, resolverOf } from "./node-names.js";
 import { acceptKey, frame, Op, reader } from "./wire/frames.js";
 import { lacksUrl } from "./tab/options.js";
+import { inMicrotask } from "./tab/task.js";
 import type { Baton, Options, WebSocketClass, WebSocketLike } from "./types.js";
 
 export { BatonError } from "./client.js";
@@ -33,6 +35,9 @@ export class NodeWebSocket implements WebSocketLike {
   #closed = false;
   #code = ABNORMAL;
   #reason = "";
+  /** The frames of a chunk, and the number of those that were taken. */
+  #frames: { op: Op; data: Uint8Array }[] = [];
+  #taken = 0;
 
   constructor(url: string, protocols: string[]) {
     const target = new URL(url);
@@ -87,15 +92,18 @@ export class NodeWebSocket implements WebSocketLike {
     }
     this.#socket = socket;
     socket.setNoDelay(true);
-    const read = reader((op, data) => this.#take(op, data), {
+    const read = reader((op, data) => this.#frames.push({ op, data }), {
       bytes: MESSAGE_BYTES,
     });
     const take = (chunk: Buffer) => {
       try {
         read(chunk);
       } catch (error) {
-        this.#end(String(error));
-        socket.destroy();
+        setImmediate(() => this.#fail(error)); // after the frames before it
+        socket.pause();
+      }
+      if (!this.#taken && this.#frames.length) {
+        this.#takeNext();
       }
     };
     socket.on("data", take);
@@ -107,17 +115,45 @@ export class NodeWebSocket implements WebSocketLike {
     }
   }
 
-  #take(op: Op, data: Buffer): void {
+  #fail(error: unknown): void {
+    this.#end(String(error));
+    this.#socket!.destroy();
+  }
+
+  /** As in a browser, all promises settle between two messages. */
+  #takeNext = (): void => {
+    const { op, data } = this.#frames[this.#taken++];
+    if (this.#taken < this.#frames.length) {
+      inMicrotask(this.#takeAfterPromises);
+    } else {
+      this.#frames = [];
+      this.#taken = 0;
+    }
+    try {
+      this.#take(op, data);
+    } catch (error) {
+      this.#fail(error);
+    }
+  };
+
+  #takeAfterPromises = (): void => process.nextTick(this.#takeNext);
+
+  #take(op: Op, data: Uint8Array): void {
     if (op == Op.Ping) {
       this.#socket!.write(frame(Op.Pong, data, true));
     } else if (op == Op.Close) {
-      this.#code = data.length > 1 ? data.readUInt16BE(0) : 1005;
-      this.#reason = data.subarray(2).toString();
+      this.#code = data.length > 1 ? data[0] * 256 + data[1] : 1005;
+      this.#reason = fromUtf8(data.subarray(2));
       this.#socket!.end(frame(Op.Close, data.subarray(0, 2), true));
       this.#end(this.#reason);
     } else if (op != Op.Pong) {
-      this.#emit(this.onmessage, { data });
+      this.#emit(this.onmessage, { data: this.payloadOf(data) });
     }
+  }
+
+  /** @internal */
+  protected payloadOf(data: Uint8Array): Uint8Array {
+    return Buffer.from(data);
   }
 
   #end(reason: string): void {
@@ -151,14 +187,20 @@ export class NodeWebSocket implements WebSocketLike {
   }
 }
 
+class OwnSocket extends NodeWebSocket {
+  /** For host/prober.ts. */
+  static readonly fetch = fetchHead;
+
+  /** The library needs no Buffer, and copies what it keeps. */
+  protected override payloadOf(data: Uint8Array): Uint8Array {
+    return data;
+  }
+}
+
 /** Node.js' own WebSocket, if it has one and the relay's name isn't slow. */
 function defaultClass(): WebSocketClass {
   const own = globalThis.WebSocket as unknown as WebSocketClass | undefined;
-  class Socket extends NodeWebSocket {
-    /** For host/prober.ts. */
-    static readonly fetch = fetchHead;
-  }
-  return new Proxy(Socket, {
+  return new Proxy(OwnSocket, {
     construct: (ours, [url, protocols]: [string, string[]]) =>
       new (own && !resolverOf(url).slow ? own : ours)(url, protocols),
   });

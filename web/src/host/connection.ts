@@ -45,6 +45,8 @@ export interface ConnectionOwner {
   /** The socket is open: send the hello. */
   sendHello(token: string, user: string): void;
   receive(frame: RelayFrame): void;
+  /** Takes a message, a cursor or a room's frame. */
+  receiveData(frame: RelayFrame): void;
   /** Nothing that was sent gets an answer any more. */
   disconnected(): void;
 }
@@ -262,7 +264,7 @@ export class Connection {
     socket.onopen = () => this.#handshake(token);
     socket.onmessage = ({ data }: { data: ArrayBuffer }) => {
       try {
-        this.#receive(fromBytes(new Uint8Array(data)));
+        this.#receive(fromBytes(data));
       } catch (error) {
         this.#lost(0, String(error));
       }
@@ -302,6 +304,11 @@ export class Connection {
   }
 
   #receive(frame: RelayFrame): void {
+    if (frame.room ?? frame.delivery ?? frame.kept) {
+      this.#expect(this.#quiet_ms);
+      this.#host.receiveData(frame);
+      return;
+    }
     const { re, welcome, ping, mark, cluster } = frame;
     if (welcome) {
       const user = `${welcome.namespace}/${welcome.group}`;
@@ -347,11 +354,21 @@ export class Connection {
 
   // --- losing it ---
 
-  /** Asks the relay after so many ms of silence. */
+  /** Asks the relay after so many ms of silence. A later time needs no new timer. */
   #expect(ms: number): void {
+    const before = this.#due;
+    const due = (this.#due = performance.now() + ms);
+    if (!before || due < before) {
+      this.#watchUntil(due);
+    }
+  }
+
+  #watchUntil(due: number): void {
     clearTimeout(this.#watch);
-    this.#due = performance.now() + ms;
-    this.#watch = setTimeout(() => this.#probe(), ms);
+    this.#watch = setTimeout(
+      () => (this.#due > due ? this.#watchUntil(this.#due) : this.#probe()),
+      Math.max(due - performance.now(), 0),
+    );
   }
 
   #probe(): void {
@@ -385,7 +402,7 @@ export class Connection {
     }
     this.socket = this.#next = this.takeToken = undefined;
     this.#state = "idle";
-    this.#paid = 0;
+    this.#paid = this.#due = 0;
     this.#host.disconnected();
   }
 

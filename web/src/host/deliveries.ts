@@ -62,9 +62,12 @@ export class Deliveries {
     const { revision, to_tab, tabs } = delivery;
     if (revision) {
       this.pass(revision);
-      this.#position = { ...this.#position, revision };
+      this.#position = { stream: this.#position?.stream, revision };
     }
-    for (const { number, open, port } of this.#host.pages) {
+    for (const { number, open, port, slot, will } of this.#host.tabs.values()) {
+      if (slot || will) {
+        continue;
+      }
       const moves = open && revision;
       if (
         tabs.includes(number) ||

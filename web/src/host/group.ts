@@ -17,6 +17,8 @@ export interface Group {
   leader?: GroupLeader;
   /** The roles that have a holder. */
   roles?: RoleView[];
+  /** The last view has shown these as offline, so the next one removes them. */
+  offline?: string[];
 }
 
 const PRESENCE = " active away frozen offline".split(" ");
@@ -53,14 +55,11 @@ function rolesOf({ roles = [] }: Group, device: string): Pick<Device, "roles"> {
   return own.length ? { roles: own.map(({ name }) => name).sort() } : {};
 }
 
-export function merge(group: Group, view: View): Group {
+/** Takes time only for the devices in the view, and replaces their objects. */
+export function merge(group: Group, view: View): void {
   const { whole, devices: views, leader } = view;
-  const devices = whole ? {} : { ...group.devices };
-  for (const device in devices) {
-    if (devices[device].presence == PRESENCE_OFFLINE) {
-      delete devices[device]; // its end was reported before
-    }
-  }
+  const devices = whole ? {} : group.devices;
+  group.offline?.forEach((device) => delete devices[device]);
   for (const { device, mask, ...fields } of views) {
     const known = { ...devices[device], device, mask };
     devices[device] = known;
@@ -72,11 +71,12 @@ export function merge(group: Group, view: View): Group {
       }
     });
   }
-  return {
-    devices,
-    leader: leader ?? (whole ? undefined : group.leader),
-    roles: mergeRoles(group.roles, view),
-  };
+  group.devices = devices;
+  group.leader = leader ?? (whole ? undefined : group.leader);
+  group.roles = mergeRoles(group.roles, view);
+  group.offline = views
+    .map(({ device }) => device)
+    .filter((device) => devices[device].presence == PRESENCE_OFFLINE);
 }
 
 /**
@@ -94,6 +94,16 @@ export const leaderSession = (
       ? leader.session
       : 0;
 
+const activities = new WeakMap<DeviceView, unknown>();
+
+/** A room has many activities, and a view changes few. */
+function activityOf(view: DeviceView): unknown {
+  if (!activities.has(view)) {
+    activities.set(view, decodeActivity(view.activity));
+  }
+  return activities.get(view);
+}
+
 export const devicesOf = (group: Group): Device[] =>
   Object.values(group.devices).map((view) => ({
     device: view.device,
@@ -102,7 +112,7 @@ export const devicesOf = (group: Group): Device[] =>
     tab: view.tab || "",
     epoch: view.epoch || 0,
     tabs: view.tabs || 0,
-    activity: decodeActivity(view.activity) as string, // or the app's own type
+    activity: activityOf(view) as string, // or the app's own type
     features: view.features ?? [],
     capabilities: describe(view.capabilities ?? []),
     ...rolesOf(group, view.device),

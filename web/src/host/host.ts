@@ -65,7 +65,7 @@ export class Host implements ConnectionOwner {
   readonly shared: boolean;
   readonly connection: Connection;
   readonly tabs = new Map<number, HostTab>();
-  group: Group = { devices: {} };
+  readonly group: Group = { devices: {} };
   /** It gives the tokens, for as long as it has a session. */
   tokenSource?: HostTab;
 
@@ -232,7 +232,13 @@ export class Host implements ConnectionOwner {
         this.#greet(tab); // it may have listened to another host meanwhile
       }
     }
-    Object.assign(tab, { name, slot, ended: false, isOpening: true });
+    Object.assign(tab, {
+      name,
+      slot,
+      ended: false,
+      isOpening: true,
+      hasGroup: false,
+    });
     tab.open = { ...open, tab: tab.number };
     if (this.connection.isOpen) {
       this.sendOpen(tab.open);
@@ -291,13 +297,17 @@ export class Host implements ConnectionOwner {
     return unsent;
   }
 
+  get #alone(): ToTab["alone"] {
+    return !this.pages[1] && this.connection.credentials;
+  }
+
   postToAll(message: ToTab): void {
     const { rollCall, status } = message;
     this.#rooms.follow(message);
     if (status?.state == "closed" && status.code == CLOSE_FORGOTTEN) {
       this.#deliveries.forget();
     }
-    const alone = !this.pages[1] && this.connection.credentials;
+    const alone = this.#alone;
     const tabs = [...this.tabs.values()];
     if (message.frame?.ping) {
       // A page answers after its contenders (echoes.ts).
@@ -418,9 +428,19 @@ export class Host implements ConnectionOwner {
     });
   }
 
+  receiveData({ room, delivery, kept }: RelayFrame): void {
+    if (room) {
+      this.#rooms.receive(room);
+    } else if (delivery) {
+      this.#deliveries.deliver(delivery);
+    } else {
+      this.#deliveries.move(kept!);
+    }
+  }
+
   receive(frame: RelayFrame): void {
     const { re, welcome, ping, state, offer, grant, revoke } = frame;
-    const { view, delivery, kept, shared, room, challenge } = frame;
+    const { view, shared, challenge } = frame;
     const { connection } = this;
     const tab = this.tabs.get((state ?? offer ?? grant ?? revoke)?.tab ?? 0);
     this.#count((ping ?? grant)?.echoes ?? 0);
@@ -449,20 +469,11 @@ export class Host implements ConnectionOwner {
     if (challenge) {
       this.askToken({ frame, credentials: connection.credentials });
     }
-    if (delivery) {
-      this.#deliveries.deliver(delivery);
-    }
-    if (kept) {
-      this.#deliveries.move(kept);
-    }
     if (view) {
       this.#onView(view);
     }
     if (shared) {
       this.pages.forEach(({ port }) => port.postMessage({ frame }));
-    }
-    if (room) {
-      this.#rooms.receive(room);
     }
     const request = this.#outbox.settle(frame);
     if (request) {
@@ -498,8 +509,17 @@ export class Host implements ConnectionOwner {
   #onView(view: View): void {
     const { whole, recovered, revision, stream } = view;
     const gap = whole && !recovered && this.#view.revision > 0;
-    this.group = merge(this.group, view);
-    this.postToAll({ group: this.group, gap });
+    const { group } = this;
+    const alone = this.#alone;
+    merge(group, view);
+    this.tabs.forEach((tab) => {
+      tab.port.postMessage({
+        ...(tab.hasGroup ? { view } : { group }),
+        gap,
+        alone,
+      });
+      tab.hasGroup = true;
+    });
     if (revision) {
       this.#view = { stream, revision };
       this.#activity.onView();

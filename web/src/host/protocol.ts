@@ -13,6 +13,7 @@ import type {
   TabFrame,
   TabLeave,
   TabOpen,
+  View,
 } from "../wire/wire.js";
 
 export const PROTOCOL = "baton-7";
@@ -157,7 +158,9 @@ export interface ToTab {
    * answer; 0: none.
    */
   counted?: number;
+  /** The first after the tab's open is whole. Then it gets only the changes. */
   group?: Group;
+  view?: View;
   /** With a frame: the relay's features (enum Feature). */
   features?: number;
   delivery?: Received;
@@ -202,6 +205,15 @@ export interface ToTab {
   broadcast?: object;
 }
 
+/**
+ * True for a message from the relay, or a step of the cursor, perhaps in a room.
+ * These are frequent, and concern no session, so each layer passes them first.
+ */
+export function isData(message: ToTab): boolean {
+  const { delivery, cursor } = message.inner ?? message;
+  return delivery ? !delivery.local : !!cursor;
+}
+
 /** The used part of a MessagePort. */
 export interface Port<Out, In> {
   postMessage(message: Out): void;
@@ -218,6 +230,8 @@ export interface HostTab {
   /** Set while the tab has answered the last roll call. */
   open?: TabOpen;
   cursor?: Cursor;
+  /** It has got the whole group since it last opened. */
+  hasGroup?: boolean;
   session: number;
   counted: number;
   lock?: string;

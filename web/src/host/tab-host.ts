@@ -126,9 +126,8 @@ export class TabHost implements Way {
         return;
       }
     }
-    const { wills, frame, status, delivery, cursor, gap, group } = data.member
-      ? data.inner!
-      : data;
+    const { wills, frame, status, delivery, cursor, gap, group, view } =
+      data.member ? data.inner! : data;
     const isFromHost = !this.#host && (!this.#hostId || from == this.#hostId);
     if (asks) {
       if (this.#host) {
@@ -155,7 +154,10 @@ export class TabHost implements Way {
       this.#receive(data);
     } else if (
       to == this.#id &&
-      (delivery?.keep || delivery?.revision || cursor || (gap && !group))
+      (delivery?.keep ||
+        delivery?.revision ||
+        cursor ||
+        (gap && !group && !view))
     ) {
       // That host may still be the true one, and repeats no kept message.
       this.#receive(data);

@@ -76,7 +76,7 @@ function pause(
     const look = () => isOver() && done();
     ends = [
       () => clearTimeout(timer),
-      core.events.add("host", ({ group }) => group && look()),
+      core.events.add("host", ({ group, view }) => (group ?? view) && look()),
       core.events.add("leader", look),
       onAbort(core.closed, done),
       onAbort(signal, done),

@@ -44,6 +44,8 @@ export function idOf(delivery: Received, own?: string): MessageId {
 
 export class Duplicates {
   readonly #ids = new Set<MessageId>();
+  /** A new iterator would first have to pass all deleted ids. */
+  readonly #oldestIds = this.#ids.values();
   readonly #early = new Set<MessageId>();
   readonly #writers = new Map<number, number>();
   /** The same for the host's copies, which may overtake those of the relay. */
@@ -66,7 +68,9 @@ export class Duplicates {
   }
 
   addId(id: MessageId): void {
-    trim(this.#ids.add(id), IDS_MAX);
+    if (this.#ids.add(id).size > IDS_MAX) {
+      this.#ids.delete(this.#oldestIds.next().value!);
+    }
   }
 
   /** True if the message must be dropped. */

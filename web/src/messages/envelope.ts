@@ -171,22 +171,31 @@ export function envelopeOf(
 export const senderOf = ({ device, tab }: Delivery): string =>
   device ? `${device}/${tab}` : "the backend";
 
+/** One getter for all messages: a literal's own would make each a slow object. */
+const DATA = {
+  enumerable: true,
+  configurable: true,
+  get(this: Message) {
+    return parseJson(this.bytes);
+  },
+};
+
 export function messageOf(delivery: Delivery): Message {
   const { kind = "", recovered = false, device, tab, epoch } = delivery;
   const { correlation_id, level, term_slot, data: bytes } = delivery;
   const role = term_slot && poolOf(term_slot);
-  return {
+  const message = {
     id: hex(correlation_id),
     kind,
     recovered,
     device,
     tab,
-    scope: SCOPES[level - 1],
-    ...(role && { scope: role as Scope, role }),
+    scope: level ? SCOPES[level - 1] : undefined,
     epoch,
     bytes,
-    get data() {
-      return parseJson(bytes);
-    },
-  };
+  } as Message;
+  if (role) {
+    message.scope = message.role = role as Scope;
+  }
+  return Object.defineProperty(message, "data", DATA);
 }

@@ -21,10 +21,13 @@ import {
 import { Checkpoints } from "./checkpoints.js";
 import { Duplicates, idOf, type MessageId } from "./duplicates.js";
 import { messageOf, senderOf } from "./envelope.js";
+import { ListenerBudget } from "./listener-budget.js";
 
 /* Kept messages that wait for a listener. */
 const WAITING_MAX = 256;
 const IN_DOUBT_MAX = 1000;
+/* Beyond this, slow listeners get no pause. */
+const BACKLOG_MAX = 10_000;
 /* In less time, no other tab connects for the first time and leaves again. */
 const FRESH_MS = 1000;
 
@@ -47,6 +50,10 @@ export class Inbox {
   readonly #core: Core;
   readonly #checkpoints: Checkpoints;
   readonly #duplicates = new Duplicates();
+  readonly #budget = new ListenerBudget(
+    () => this.#queue.length,
+    () => this.drain(),
+  );
   #queue: Item[] = [];
   /** The position of the last item that has left the queue. */
   #handled?: Cursor;
@@ -158,7 +165,11 @@ export class Inbox {
     if (revision && !this.#advance({ revision })) {
       return;
     }
-    if (!isKept(delivery) && (urgency == URGENCY_URGENT || !this.#listens)) {
+    const isFirst = !this.#queue.length && !this.#isPaused;
+    const mayPass = isKept(delivery)
+      ? isFirst && this.#listens && !this.#core.store.isDurable
+      : isFirst || urgency == URGENCY_URGENT || !this.#listens;
+    if (mayPass) {
       this.#deliver(id, delivery);
     } else {
       this.#push({ delivery, id });
@@ -213,7 +224,8 @@ export class Inbox {
     if (last && !item.delivery && !item.gap) {
       last.cursor = this.cursor;
     } else {
-      this.#queue.push({ ...item, cursor: this.cursor });
+      item.cursor = this.cursor;
+      this.#queue.push(item);
     }
     this.drain();
   }
@@ -222,6 +234,12 @@ export class Inbox {
 
   get #listens(): boolean {
     return this.#core.listens("message");
+  }
+
+  get #isPaused(): boolean {
+    return (
+      this.#isAway || (this.#budget.isSpent && this.#queue.length < BACKLOG_MAX)
+    );
   }
 
   /** True for a kept message that a listener should get. */
@@ -234,7 +252,10 @@ export class Inbox {
   /** Passes on all that needn't wait. Call it when there is a new listener. */
   drain(): void {
     this.#gapWaits &&= !this.#core.emit("gap", () => undefined);
-    while (this.#queue.length && !this.#isAway && !this.#mustWait()) {
+    if (this.#isPaused) {
+      return;
+    }
+    while (this.#queue.length && !this.#isPaused && !this.#mustWait()) {
       const item = this.#queue.shift()!;
       const { delivery, id, gap, cursor } = item;
       const isDue = this.#isDue(item);
@@ -247,7 +268,7 @@ export class Inbox {
         this.#deliver(id!, delivery);
       }
     }
-    if (!this.#saving && !this.#isAway) {
+    if (!this.#saving && !this.#isAway && this.#core.store.isDurable) {
       this.#save(this.#listens ? this.#queue.filter(this.#isDue) : []);
     }
   }
@@ -284,11 +305,13 @@ export class Inbox {
       this.#reportGap();
     }
     if (!delivery.unreadable) {
+      const beganAt = performance.now();
       core.emit("message", () => {
         core.counts.delivered++;
         core.counts.recovered += Number(!!delivery.recovered);
         return messageOf(delivery);
       });
+      this.#budget.charge(beganAt);
     }
   }
 

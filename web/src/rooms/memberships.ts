@@ -2,12 +2,13 @@
  * Its socket ends with the device's connection, so it reconnects as any host
  * does. It leaves the room with its last tab. */
 import { Host } from "../host/host.js";
-import type {
-  HostPort,
-  HostTab,
-  Member,
-  ToHost,
-  ToTab,
+import {
+  isData,
+  type HostPort,
+  type HostTab,
+  type Member,
+  type ToHost,
+  type ToTab,
 } from "../host/protocol.js";
 import {
   CLOSE_FINAL,
@@ -100,7 +101,7 @@ class Membership {
             port.onmessage!({ data: { token: "" } });
           } else {
             const { device } = this.#host;
-            const inner = this.#translate(message);
+            const inner = isData(message) ? message : this.#translate(message);
             page.port.postMessage({ member, device, inner });
           }
         },
@@ -181,7 +182,7 @@ class Membership {
   }
 
   /** The user may have got the right since the last token, so it asks for one. */
-  async receive(frame: RoomFrame): Promise<void> {
+  receive(frame: RoomFrame): void {
     const socket = this.socket!;
     const asker =
       frame.closed == CLOSE_FORBIDDEN &&
@@ -190,16 +191,19 @@ class Membership {
     if (asker) {
       this.#members.forEach((one) => (one.canRefresh = false));
       this.#outer.tokenSource = asker.page;
-      const isNew = await this.#outer.connection.renewal.refresh();
-      if (socket.isOver) {
-        return;
-      }
-      if (isNew) {
-        socket.retry(++sockets);
-        return;
-      }
+      void this.#outer.connection.renewal.refresh().then((isNew) => {
+        if (socket.isOver) {
+          return;
+        }
+        if (isNew) {
+          socket.retry(++sockets);
+        } else {
+          socket.take(frame);
+        }
+      });
+    } else {
+      socket.take(frame);
     }
-    socket.take(frame);
   }
 
   /** The device's connection has ended. */
@@ -273,7 +277,7 @@ export class Memberships {
     // After a leave, frames for its number may still be under way.
     for (const one of this.#all.values()) {
       if (one.socket?.number == frame.number) {
-        void one.receive(frame);
+        one.receive(frame);
       }
     }
   }

@@ -2,12 +2,12 @@
 import type { Options } from "../types.js";
 
 const DIGITS = 16;
-const DEVICE = /^(.*)@[0-9a-f]{16}$/;
+const DEVICE = /@[0-9a-f]{16}$/;
 const MEMBER = "baton-member";
 
 /** The user of a member's device. Empty for a backend or another program. */
 export const userOf = (device: string): string =>
-  DEVICE.exec(device)?.[1] ?? "";
+  DEVICE.test(device) ? device.slice(0, -DIGITS - 1) : "";
 
 /** Removes the namespace from "namespace/user". */
 export const bareUser = (user: string): string =>

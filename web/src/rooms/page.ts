@@ -41,7 +41,7 @@ export class Rooms implements Page {
   constructor(core: Core) {
     const { sessions } = this;
     this.core = core;
-    core.events.add("host", (message) => this.#fromHost(message));
+    core.events.add("host", (message) => this.receive(message));
     core.on("status", () => this.#follow());
     core.events.add("out", (unsent) =>
       sessions.forEach((session) => session.signOut(unsent)),
@@ -85,7 +85,7 @@ export class Rooms implements Page {
     };
   }
 
-  #fromHost(message: ToTab): void {
+  receive(message: ToTab): void {
     const { member, rollCall, counted } = message;
     if (member) {
       this.#links.get(member)?.(message);

@@ -110,7 +110,11 @@ export class RoomSession {
     const { status } = inner!;
     this.#answered ||= !!member;
     // A new host hasn't learned the name yet.
-    if (device && device != unnamedDevice(this.user)) {
+    if (
+      device &&
+      device != this.tab.device &&
+      device != unnamedDevice(this.user)
+    ) {
       this.tab.device = device;
     }
     if (status?.state == "closed" && status.code != CLOSE_TOKEN) {

@@ -44,14 +44,15 @@ function membersOf(devices: Device[]): Member[] {
 }
 
 /** Each member leads its own device, so only the room's terms count. */
-const withUser = (message: Message): RoomMessage =>
-  Object.assign(
-    message,
-    { user: userOf(message.device) },
-    message.scope == "user" || message.role
-      ? {}
-      : { scope: undefined, epoch: 0 },
-  );
+function withUser(given: Message): RoomMessage {
+  const message = given as Message & RoomMessage;
+  message.user = userOf(given.device);
+  if (given.scope != "user" && !given.role) {
+    message.scope = undefined;
+    message.epoch = 0;
+  }
+  return message;
+}
 
 /** The room's own objects that name a tab or a user are targets, too. */
 function targetOf(to: RoomTarget): Target {
@@ -142,8 +143,8 @@ export function roomOf(session: RoomSession): Room {
       if (!isListener(tab, "on()", listener)) {
         return () => {};
       }
+      const convert = converters[name];
       return tab.on(name, (event) => {
-        const convert = converters[name];
         const converted = convert ? convert(event as never) : event;
         if (converted || !convert) {
           listener(converted as never);

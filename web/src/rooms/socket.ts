@@ -21,7 +21,7 @@ type Handler<T> = ((event: T) => void) | null;
 export class RoomSocket implements WebSocketLike {
   binaryType = "arraybuffer";
   onopen: Handler<unknown> = null;
-  onmessage: Handler<{ data: ArrayBufferLike }> = null;
+  onmessage: Handler<{ data: Uint8Array }> = null;
   onclose: Handler<{ code: number; reason: string }> = null;
   /** 0: it isn't open. */
   number = 0;
@@ -82,7 +82,7 @@ export class RoomSocket implements WebSocketLike {
   take({ frame, closed, reason }: RoomFrame): void {
     if (frame.length) {
       this.#unanswered = undefined;
-      this.onmessage?.({ data: frame.buffer });
+      this.onmessage?.({ data: frame });
     }
     // The user's rights have changed. No token was refused, so join again soon.
     const changed = closed >= CLOSE_TOKENS && closed < CLOSE_FINAL;

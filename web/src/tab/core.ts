@@ -19,7 +19,7 @@ export interface Unsent {
 
 /** The API's events, and those for the library itself. */
 export interface CoreEvents extends Events {
-  /** Each message from the host. */
+  /** Each message from the host, except for data (isData in protocol.ts). */
   host: ToTab;
   /** The tab has learned its cluster, so more stored data may be its own. */
   cluster: undefined;

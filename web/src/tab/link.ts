@@ -8,11 +8,17 @@
  *
  * After each change of the host, the tab gets a roll call and introduces itself. */
 import { Host } from "../host/host.js";
-import type { HostPort, ToHost, ToTab } from "../host/protocol.js";
+import {
+  isData,
+  type HostPort,
+  type ToHost,
+  type ToTab,
+} from "../host/protocol.js";
 import { TabHost } from "../host/tab-host.js";
 import type { Records } from "../storage/records.js";
 import type { Prover } from "../trust/trust.js";
 import type { Core } from "./core.js";
+import { inMicrotask } from "./task.js";
 import type { Scope, Transport, WebSocketClass } from "../types.js";
 
 /* a busy machine may take this long to start a worker */
@@ -65,15 +71,36 @@ export interface Hosting extends Way {
 /**
  * Messages to the host are delivered immediately, because a freezing page
  * can't wait. Messages from it arrive one by one, as from a worker, so that each
- * is fully handled before the next.
+ * is fully handled before the next. The relay's data needs no copy, and if nothing
+ * waits before it, the task of its socket will do.
  */
 function hostHere(o: LinkOptions, receive: Receive, shared: boolean): Hosting {
   const host = new Host(o.urls, o.device, o.webSocket, shared, o.at);
   const { port1, port2 } = new MessageChannel();
-  port2.onmessage = ({ data }: { data: ToTab }) => receive(data);
+  const uncopied: ToTab[] = [];
+  let waiting = 0;
+  const take = (copy?: ToTab | null) => {
+    waiting--;
+    if (port2.onmessage) {
+      receive(copy ?? uncopied.shift()!);
+    }
+  };
+  port2.onmessage = ({ data }: { data: ToTab | null }) => take(data);
   const port: HostPort = {
     onmessage: null,
-    postMessage: (message) => port1.postMessage(message),
+    postMessage: (message) => {
+      if (!isData(message)) {
+        port1.postMessage(message);
+      } else {
+        uncopied.push(message);
+        if (waiting) {
+          port1.postMessage(null);
+        } else {
+          inMicrotask(take);
+        }
+      }
+      waiting++;
+    },
   };
   host.add(port);
   return {

@@ -239,7 +239,8 @@ export abstract class Session implements Owner {
   }
 
   get #hasHost(): boolean {
-    return ["detached", "deferred", "opening", "open"].includes(this.#state);
+    const state = this.#state;
+    return state != "starting" && state != "leaving" && state != "away";
   }
 
   post(message: ToHost): boolean | void {
@@ -402,6 +403,12 @@ export abstract class Session implements Owner {
   }
 
   // --- messages from the host ---
+
+  /** No listener may see a term whose time is over. False: the tab has left. */
+  protected admitData(): boolean {
+    this.leads.forEach((lead) => lead.leads && lead.check());
+    return this.#hasHost;
+  }
 
   /** Returns false if the tab has left. */
   protected receive(message: ToTab): boolean {

@@ -7,8 +7,8 @@ import {
 } from "../arguments.js";
 import { cipherFor } from "../crypt/crypt.js";
 import type { Refusal } from "../errors.js";
-import { devicesOf, type Group } from "../host/group.js";
-import type { HostStatus, ToTab } from "../host/protocol.js";
+import { devicesOf, merge, type Group } from "../host/group.js";
+import { isData, type HostStatus, type ToTab } from "../host/protocol.js";
 import { passOnIfIdle } from "../lead/idle.js";
 import type { Run } from "../lead/job.js";
 import type { Lead } from "../lead/lead.js";
@@ -229,9 +229,28 @@ export class Tab extends Session implements Core {
     );
   }
 
+  #receiveData(message: ToTab): boolean {
+    const stream = message.cursor?.stream;
+    if (!this.admitData()) {
+      return false;
+    }
+    if (stream && this.store.learnCluster(stream)) {
+      this.emit("cluster", () => undefined);
+    }
+    if (message.member) {
+      this.#rooms?.receive(message);
+    } else {
+      this.#messages.receive(message);
+    }
+    return true;
+  }
+
   protected override receive(message: ToTab): boolean {
-    const { group, frame, cursor, quality, activity } = message;
-    const stream = message.stream ?? (cursor ?? frame?.shared)?.stream;
+    if (isData(message)) {
+      return this.#receiveData(message);
+    }
+    const { group, view, frame, quality, activity } = message;
+    const stream = message.stream ?? frame?.shared?.stream;
     const isNewCluster = stream && this.store.learnCluster(stream);
     if (!super.receive(message)) {
       return false;
@@ -239,9 +258,12 @@ export class Tab extends Session implements Core {
     if (isNewCluster) {
       this.emit("cluster", () => undefined);
     }
-    if (group) {
-      this.group = group;
-      this.emit("presence", () => ({ devices: devicesOf(group) }));
+    if (view) {
+      merge(this.group, view);
+    }
+    if (group ?? view) {
+      this.group = group ?? this.group;
+      this.emit("presence", () => ({ devices: devicesOf(this.group) }));
       this.#showLeaders();
       passOnIfIdle(this);
     }

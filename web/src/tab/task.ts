@@ -1,3 +1,8 @@
+const settled = Promise.resolve();
+
+/** Like queueMicrotask(), which is several times slower. */
+export const inMicrotask = (act: () => void): void => void settled.then(act);
+
 /** Resolves after all pending promises. A hidden page's timers are too slow. */
 export const nextTask = (): Promise<void> =>
   new Promise((resolve) => {

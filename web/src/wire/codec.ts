@@ -1,7 +1,8 @@
 /* Protocol Buffers, by the tables of fields.ts. An "opaque" field is a
- * varint that stays as its bytes, because a number holds only 53 bits. */
+ * varint that stays as its bytes, because a number holds only 53 bits. A
+ * "view" has bytes that the decoder doesn't copy. */
 import { concat, fromUtf8, toUtf8 } from "../bytes.js";
-import { FIELDS } from "./fields.js";
+import { BLANKS, FIELDS, NONE } from "./fields.js";
 
 export type Message = Record<string, unknown>;
 
@@ -16,7 +17,8 @@ const ZERO: Message = {
   sint: 0,
   bool: false,
   string: "",
-  bytes: new Uint8Array(),
+  bytes: NONE,
+  view: NONE,
 };
 
 function varint(value: number): number[] {
@@ -55,9 +57,11 @@ function encodeField(
 /** Leaves out fields that are 0, empty or missing, like proto3. */
 export function encode(type: string, message: object): Uint8Array<ArrayBuffer> {
   const parts = [];
-  for (const [name, [number, kind, repeated]] of Object.entries(FIELDS[type])) {
+  const fields = FIELDS[type];
+  for (const name in fields) {
     const value = (message as Message)[name];
     if (value) {
+      const [number, kind, repeated] = fields[name];
       for (const one of repeated ? (value as unknown[]) : [value]) {
         parts.push(...encodeField(number, kind, one));
       }
@@ -66,37 +70,77 @@ export function encode(type: string, message: object): Uint8Array<ArrayBuffer> {
   return concat(parts);
 }
 
-class Reader {
-  at = 0;
+// --- decoding ---
 
-  constructor(readonly data: Uint8Array) {}
+interface Field {
+  name: string;
+  kind: string;
+  repeated?: boolean;
+  /** For a message. */
+  layout?: Layout;
+}
 
-  /** Returns the position before the step. */
-  #advance(bytes: number): number {
-    this.at += bytes;
-    if (this.at > this.data.length) {
-      throw new RangeError("the frame is cut off");
-    }
-    return this.at - bytes;
+interface Layout {
+  /** By their numbers. */
+  fields: (Field | undefined)[];
+  blank(): Message;
+}
+
+const layouts: Record<string, Layout> = {};
+
+function layoutOf(type: string): Layout {
+  const fields: Field[] = [];
+  for (const [name, [number, kind, repeated]] of Object.entries(FIELDS[type])) {
+    fields[number] = {
+      name,
+      kind,
+      repeated,
+      layout: FIELDS[kind] && layoutOf(kind),
+    };
   }
-
-  varint(): number {
-    let value = 0;
-    for (let scale = 1; ; scale *= 128) {
-      const byte = this.data[this.#advance(1)];
-      value += (byte & 127) * scale;
-      if (byte < 128) {
-        return value;
+  const blank = () => {
+    const message: Message = {};
+    fields.forEach(({ name, kind, repeated }) => {
+      if (repeated || kind in ZERO) {
+        message[name] = repeated ? [] : ZERO[kind];
       }
-    }
+    });
+    return message;
+  };
+  return { fields, blank: BLANKS[type] ?? blank };
+}
+
+/* Frames repeat the names of their senders, and a TextDecoder takes longer than
+ * a comparison. So recent short texts are kept, by a hash of their bytes. */
+const NAME_BYTES = 64;
+const NAMES_MAX = 4096;
+const names = Array<string | undefined>(NAMES_MAX);
+
+class Reader {
+  #at = 0;
+  readonly #data: Uint8Array;
+
+  constructor(data: Uint8Array) {
+    this.#data = data;
   }
 
-  number(kind: string): unknown {
-    const start = this.at;
-    const n = this.varint();
+  /** It may pass the end of its message, which message() then refuses. */
+  #varint(): number {
+    let byte = this.#data[this.#at++];
+    let value = byte & 127;
+    for (let scale = 128; byte > 127; scale *= 128) {
+      byte = this.#data[this.#at++];
+      value += (byte & 127) * scale;
+    }
+    return value;
+  }
+
+  #number(kind?: string): unknown {
+    const start = this.#at;
+    const n = this.#varint();
     switch (kind) {
       case "opaque":
-        return this.data.slice(start, this.at);
+        return this.#data.slice(start, this.#at);
       case "bool":
         return !!n;
       case "sint":
@@ -106,17 +150,74 @@ class Reader {
     }
   }
 
-  value(kind: string, wireType: number): unknown {
-    if (wireType == VARINT) {
-      return this.number(kind);
+  #text(start: number, end: number): string {
+    const data = this.#data;
+    if (end - start > NAME_BYTES) {
+      return fromUtf8(data.subarray(start, end));
     }
-    const fixed = wireType == FIXED_64 ? 8 : 4;
-    const start = this.#advance(wireType == DELIMITED ? this.varint() : fixed);
-    const bytes = this.data.subarray(start, this.at);
+    let hash = 0;
+    for (let at = start; at < end; at++) {
+      hash = (hash * 31 + data[at]) & (NAMES_MAX - 1);
+    }
+    const name = names[hash] ?? "";
+    let isSame = name.length == end - start;
+    for (let at = start; isSame && at < end; at++) {
+      isSame = data[at] < 128 && data[at] == name.charCodeAt(at - start);
+    }
+    return isSame ? name : (names[hash] = fromUtf8(data.subarray(start, end)));
+  }
+
+  #delimited({ kind, layout }: Field, end: number): unknown {
+    if (layout) {
+      return this.message(layout, end);
+    }
     if (kind == "string") {
-      return fromUtf8(bytes);
+      return this.#text(this.#at, end);
     }
-    return FIELDS[kind] ? decode(kind, bytes) : bytes.slice();
+    return kind == "view"
+      ? this.#data.subarray(this.#at, end)
+      : this.#data.slice(this.#at, end);
+  }
+
+  message(layout: Layout, end: number): Message {
+    const result = layout.blank();
+    while (this.#at < end) {
+      const key = this.#varint();
+      const wireType = key & 7;
+      const field = layout.fields[key >>> 3];
+      let value;
+      if (wireType == VARINT) {
+        value = this.#number(field?.kind);
+      } else {
+        const fixed = wireType == FIXED_64 ? 8 : 4;
+        const next =
+          (wireType == DELIMITED ? this.#varint() : fixed) + this.#at;
+        checkEnd(next, end);
+        if (field?.repeated && NUMBERS.includes(field.kind)) {
+          // Packed numbers have no keys.
+          while (this.#at < next) {
+            (result[field.name] as unknown[]).push(this.#number(field.kind));
+          }
+          continue;
+        }
+        value = field && this.#delimited(field, next);
+        this.#at = next;
+      }
+      if (field?.repeated) {
+        (result[field.name] as unknown[]).push(value);
+      } else if (field) {
+        result[field.name] = value;
+      }
+    }
+    checkEnd(this.#at, end);
+    return result;
+  }
+}
+
+function checkEnd(at: number, end: number): void {
+  // An endless varint gives NaN.
+  if (!(at <= end)) {
+    throw new RangeError("the frame is cut off");
   }
 }
 
@@ -124,36 +225,5 @@ class Reader {
  * Throws a RangeError for malformed bytes, and skips unknown fields. Missing
  * fields are 0 or empty, but missing messages and opaque numbers are absent.
  */
-export function decode(type: string, data: Uint8Array): Message {
-  const fields = FIELDS[type];
-  const reader = new Reader(data);
-  const result: Message = {};
-  const names: string[] = [];
-  for (const name in fields) {
-    const [number, kind, repeated] = fields[name];
-    names[number] = name;
-    if (repeated || kind in ZERO) {
-      result[name] = repeated ? [] : ZERO[kind];
-    }
-  }
-  while (reader.at < data.length) {
-    const key = reader.varint();
-    const wireType = key & 7;
-    const name = names[key >>> 3];
-    const [, kind = "", repeated] = fields[name] ?? [];
-    const list = result[name] as unknown[];
-    if (!name) {
-      reader.value(kind, wireType);
-    } else if (!repeated) {
-      result[name] = reader.value(kind, wireType);
-    } else if (wireType == DELIMITED && NUMBERS.includes(kind)) {
-      // Packed numbers have no keys.
-      for (const end = reader.varint() + reader.at; reader.at < end;) {
-        list.push(reader.number(kind));
-      }
-    } else {
-      list.push(reader.value(kind, wireType));
-    }
-  }
-  return result;
-}
+export const decode = (type: string, data: Uint8Array): Message =>
+  new Reader(data).message((layouts[type] ??= layoutOf(type)), data.length);

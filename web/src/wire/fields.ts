@@ -143,7 +143,7 @@ export const FIELDS: Record<string, Record<string, Field>> = {
   TabRoom: {
     number: [1, "uint"],
     join: [2, "string"],
-    frame: [3, "bytes"],
+    frame: [3, "view"],
     leave: [4, "bool"],
   },
   TabProof: { key: [1, "bytes"], signature: [2, "bytes"] },
@@ -296,7 +296,7 @@ export const FIELDS: Record<string, Record<string, Field>> = {
   },
   RoomFrame: {
     number: [1, "uint"],
-    frame: [2, "bytes"],
+    frame: [2, "view"],
     closed: [3, "uint"],
     reason: [4, "string"],
   },
@@ -341,4 +341,43 @@ export const FIELDS: Record<string, Record<string, Field>> = {
     wall_ms: [10, "uint"],
     expired: [11, "bool"],
   },
+};
+
+export const NONE = new Uint8Array();
+
+export const BLANKS: Record<string, () => Record<string, unknown>> = {
+  RelayFrame: () => ({
+    re: 0,
+    status: 0,
+    message: "",
+    retry_ms: 0,
+    refusal: 0,
+  }),
+  RoomFrame: () => ({ number: 0, frame: NONE, closed: 0, reason: "" }),
+  Delivery: () => ({
+    tabs: [],
+    device: "",
+    tab: "",
+    session: 0,
+    data: NONE,
+    level: 0,
+    epoch: 0,
+    revision: 0,
+    id: 0,
+    urgency: 0,
+    kind: "",
+    recovered: false,
+    correlation_id: NONE,
+    failed: 0,
+    to_tab: "",
+    target: 0,
+    backend: false,
+    keep: false,
+    writer: 0,
+    sequence: 0,
+    role: "",
+    per_device: false,
+    term_slot: "",
+  }),
+  Kept: () => ({ revision: 0, gap: false, current: false }),
 };

@@ -1,6 +1,6 @@
 /* RFC 6455 frames for both sides of a connection, for versions of Node.js
  * without a WebSocket. Text is handled as bytes. */
-import { createHash, randomBytes } from "node:crypto";
+import { createHash, randomInt } from "node:crypto";
 
 export const enum Op {
   More = 0,
@@ -35,7 +35,8 @@ export function frame(op: Op, data: Uint8Array, mask: boolean): Buffer {
     return Buffer.concat([head, data]);
   }
   head[1] |= 0x80;
-  const key = randomBytes(4);
+  const key = Buffer.alloc(4);
+  key.writeUInt32BE(randomInt(2 ** 32)); // unlike randomBytes(), it draws in bulk
   return Buffer.concat([head, key, data.map((byte, at) => byte ^ key[at % 4])]);
 }
 
@@ -45,59 +46,58 @@ export interface Limits {
 
 /**
  * Reads a stream of bytes. Calls `on` for each message, and for each control
- * frame in between. Throws if a frame is malformed or too large.
+ * frame in between. Throws if a frame is malformed or too large. `data` may be
+ * a part of the chunk.
  */
 export function reader(
-  on: (op: Op, data: Buffer) => void,
+  on: (op: Op, data: Uint8Array) => void,
   { bytes: most }: Limits,
 ): (chunk: Buffer) => void {
-  let waiting: Buffer = Buffer.alloc(0);
-  let parts: Buffer[] = [];
+  let rest: Buffer | undefined;
+  const parts: Uint8Array[] = [];
   let kind = Op.Binary;
-  const one = (): boolean => {
-    if (waiting.length < 2) {
-      return false;
-    }
-    const [first, second] = waiting;
-    const short = second & 127;
-    const wide = short == 126 ? 2 : short == 127 ? 8 : 0;
-    const key = 2 + wide;
-    const start = key + (second & 128 ? 4 : 0);
-    if (waiting.length < start) {
-      return false;
-    }
-    const n = wide
-      ? waiting.readUIntBE(wide == 2 ? 2 : 4, wide == 2 ? 2 : 6)
-      : short;
-    if (n > most || first & 0x70) {
-      throw new RangeError("not a frame that was agreed on, or too large");
-    }
-    if (waiting.length < start + n) {
-      return false;
-    }
-    const data = Buffer.from(waiting.subarray(start, start + n));
-    if (second & 128) {
-      for (let at = 0; at < n; at++) {
-        data[at] ^= waiting[key + (at % 4)];
-      }
-    }
-    waiting = waiting.subarray(start + n);
+  const take = (first: number, data: Uint8Array) => {
     const op = (first & 15) as Op;
     if (op >= Op.Close) {
       on(op, data);
-      return true;
+      return;
     }
     kind = op == Op.More ? kind : op;
-    parts.push(data);
     if (first & 128) {
-      const whole = Buffer.concat(parts);
-      parts = [];
-      on(kind, whole);
+      on(kind, parts.length ? Buffer.concat([...parts.splice(0), data]) : data);
+    } else {
+      parts.push(data);
     }
-    return true;
   };
   return (chunk) => {
-    waiting = Buffer.concat([waiting, chunk]);
-    while (one());
+    const all = rest ? Buffer.concat([rest, chunk]) : chunk;
+    const { buffer, byteOffset, length } = all;
+    let at = 0;
+    while (at + 2 <= length) {
+      const first = all[at];
+      const isMasked = all[at + 1] & 128;
+      const short = all[at + 1] & 127;
+      const wide = short == 126 ? 2 : short == 127 ? 8 : 0;
+      const key = at + 2 + wide;
+      const start = key + (isMasked ? 4 : 0);
+      if (length < start) {
+        break;
+      }
+      const digits = Math.min(wide, 6);
+      const n = wide ? all.readUIntBE(key - digits, digits) : short;
+      if (n > most || first & 0x70) {
+        throw new RangeError("not a frame that was agreed on, or too large");
+      }
+      if (length < start + n) {
+        break;
+      }
+      const data = new Uint8Array(buffer, byteOffset + start, n);
+      at = start + n;
+      take(
+        first,
+        isMasked ? data.map((byte, i) => byte ^ all[key + (i % 4)]) : data,
+      );
+    }
+    rest = at < length ? all.subarray(at) : undefined;
   };
 }

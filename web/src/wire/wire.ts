@@ -39,9 +39,15 @@ export const isTemporary = (status = 0): boolean =>
   [NO_QUORUM, UNKNOWN, BUSY, UNAVAILABLE].includes(status);
 
 export const isSameStream = (a?: Uint8Array, b?: Uint8Array): boolean =>
-  String(a) == String(b);
+  a == b || (a?.length == b?.length && a!.every((byte, at) => byte == b![at]));
 
 export const toBytes = (frame: TabFrame): Uint8Array<ArrayBuffer> =>
   encode("TabFrame", frame);
-export const fromBytes = (data: Uint8Array): RelayFrame =>
-  decode("RelayFrame", data);
+/** An app's own socket may give a Buffer, whose slice() doesn't copy. */
+export const fromBytes = (data: ArrayBuffer | Uint8Array): RelayFrame =>
+  decode(
+    "RelayFrame",
+    data.constructor == Uint8Array
+      ? (data as Uint8Array)
+      : new Uint8Array(data),
+  );

@@ -2,7 +2,7 @@
 import assert from "node:assert/strict";
 import { mock, test } from "node:test";
 
-import type { Baton } from "../../src/types.js";
+import type { Baton, Message } from "../../src/types.js";
 import {
   CLOSE_FORGOTTEN,
   NOT_FOUND,
@@ -10,7 +10,7 @@ import {
   type Delivery,
 } from "../../src/wire/wire.js";
 import { openTab, page, relay, say, storage, useDevice } from "../device.js";
-import { pass, settle, type Outgoing } from "../kit.js";
+import { pass, settle, until, type Outgoing } from "../kit.js";
 
 useDevice();
 
@@ -342,4 +342,30 @@ test("a host forgets its place when the user is erased", async () => {
   await openTab();
   assert.equal(relay.lines.length, 2);
   assert.equal(relay.line.last("hello")!.kept!.revision, 0);
+});
+
+test("a ping overtakes the messages that wait for a slow listener", async () => {
+  const tab = await openTab();
+  const heard = listen(tab);
+  const all = Array.from({ length: 100 }, (_, at) => at + 5);
+  let heardAtEcho = Infinity;
+  tab.on("message", () => mock.timers.tick(20));
+  relay.on = (_, { echo }) => {
+    heardAtEcho = echo ? heard.length : heardAtEcho;
+    return false;
+  };
+  await say(...all.map((id) => kept(id, { revision: 0, tabs: [1] })), {
+    ping: { seq: 1, next_ms: 10_000 },
+  });
+  await until(() => heard.length == all.length);
+  assert.deepEqual(heard, all);
+  assert.ok(heardAtEcho < 20, `${heardAtEcho} messages came first`);
+});
+
+test("a message is a plain object that owns its bytes", async () => {
+  const messages: Message[] = [];
+  (await openTab()).on("message", (message) => messages.push({ ...message }));
+  await say(kept(500));
+  assert.equal(messages[0].data, 500);
+  assert.deepEqual(new Uint8Array(messages[0].bytes.buffer), json(500));
 });

@@ -224,3 +224,10 @@ test("random bytes give a message or a RangeError", () => {
     }
   }
 });
+
+test("names with the same hash stay apart", () => {
+  for (const message of ["Aa", "BB", "Aa", "é", "Ã©", "é", "x".repeat(65)]) {
+    const data = encode("RelayFrame", { message });
+    assert.equal(decode("RelayFrame", data).message, message);
+  }
+});
