@@ -1,8 +1,7 @@
 // A board that several users share. Its notes are the room's state, and its
-// cursors are messages that nobody needs later.
+// cursors are messages of which only the newest counts.
 import { connect } from "/baton/client.js";
 
-const CURSOR_MS = 40;
 const HUES = [85, 265, 25, 155, 330, 215];
 
 const $ = (selector, parent = document) => parent.querySelector(selector);
@@ -91,7 +90,7 @@ room.lead(async (term) => {
 // --- members and their cursors ---
 
 const cursors = new Map();
-let [members, leader, pointer] = [[], "", undefined];
+let [members, leader] = [[], ""];
 
 function drawMembers() {
   const kindOf = ({ user, presence }) => (user == leader ? "leads" : presence);
@@ -113,15 +112,9 @@ room.on("message", ({ user, device, data }) => {
 
 board.onpointermove = board.onpointerdown = ({ clientX, clientY }) => {
   const { left, top, width, height } = board.getBoundingClientRect();
-  pointer = { x: (clientX - left) / width, y: (clientY - top) / height };
+  const at = { x: (clientX - left) / width, y: (clientY - top) / height };
+  room.send("all", at, { latest: true }).catch(() => {});
 };
-async function point() {
-  const at = pointer;
-  pointer = undefined;
-  if (at) await room.send("all", at, { keep: false }).catch(() => {});
-  setTimeout(point, CURSOR_MS);
-}
-point();
 
 room.on("status", ({ state, reason }) => {
   const texts = { online: `You are ${room.user}.`, closed: reason };

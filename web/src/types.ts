@@ -114,6 +114,12 @@ export interface SendOptions {
   urgency?: "urgent" | "normal" | "bulk";
   /** Your word for it, up to 64 bytes; receivers and the webhook get it. */
   kind?: string;
+  /**
+   * Only the newest counts, as for a cursor. The message replaces this tab's
+   * waiting one with `latest` and the same target, `kind` and `urgency`, whose
+   * send() then resolves. It isn't kept.
+   */
+  latest?: boolean;
 }
 
 export interface RequestOptions extends Pick<SendOptions, "term" | "urgency"> {

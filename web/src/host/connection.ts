@@ -142,6 +142,16 @@ export class Connection {
     }
   }
 
+  /** A frame uses so much of the relay's rate limit. */
+  get frame_ms(): number {
+    return 1000 / (this.welcome?.messages_per_second || 100);
+  }
+
+  /** The unused part of the burst that the rate limit allows. */
+  get credit_ms(): number {
+    return limits.BURST_MS - Math.max(this.#paid - performance.now(), 0);
+  }
+
   /**
    * The relay's rate limit or a slow network makes requests wait. So does a
    * connection that may have ended while the page was blocked: there, nobody
@@ -153,7 +163,7 @@ export class Connection {
     }
     return (
       !this.#due ||
-      this.#paid > performance.now() + limits.BURST_MS ||
+      this.credit_ms < 0 ||
       this.socket!.bufferedAmount > limits.BUFFER_BYTES
     );
   }
@@ -166,9 +176,7 @@ export class Connection {
     const socket = this.socket!;
     const can = this.isOpen && (socket.readyState ?? 1) == 1;
     if (can) {
-      this.#paid =
-        Math.max(this.#paid, performance.now()) +
-        1000 / (this.welcome?.messages_per_second || 100);
+      this.#paid = Math.max(this.#paid, performance.now()) + this.frame_ms;
       this.pace.sent(frame, bytes.length);
       this.#failover.sent(frame);
       this.fallback?.sent(frame);

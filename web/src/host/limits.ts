@@ -25,7 +25,10 @@ export const BUFFER_BYTES = 262_144;
  * delivers them together. */
 export const BURST_MS = 5_000;
 export const PACE_MS = 20;
-/* Waiting requests of one tab. */
+/* The priority of most requests in the outbox. Lower ones don't wait for a slow
+ * link. */
+export const NORMAL = 2;
+/* Waiting requests of one tab, in one lane of the outbox. */
 export const HELD_MAX = 1_000;
 /* Tabs in a hello. More might not fit into one frame. */
 export const HELLO_TABS = 200;

@@ -6,7 +6,7 @@
  * rest waits in the outbox. Its size follows relay/edge/window.h. */
 import type { ConnectionOwner, Connection } from "./connection.js";
 import { HttpSocket } from "./http.js";
-import { HELD_MAX } from "./limits.js";
+import { HELD_MAX, NORMAL } from "./limits.js";
 import type { Request } from "./outbox.js";
 import type { Quality } from "../types.js";
 import {
@@ -24,8 +24,9 @@ const DELAY_MS = 100;
 const PAUSE_MS = 10_000;
 /* With so few bytes under way, an answer measures the link's own round trip. */
 const EMPTY_BYTES = 1_024;
-/* The first priority in the outbox that waits for the window. */
-const NORMAL = 2;
+/* Further requests go into the network's buffers, where they delay echoes. At the
+ * relay's default rate, the outbox refuses a tab's messages before that. */
+const OUTBOX_MAX = 4 * HELD_MAX;
 /* Between two reports. A smaller change of the round trip isn't one. */
 const REPORT_MS = 250;
 const RTT_SHARE = 0.25;
@@ -70,10 +71,14 @@ export class Pace {
     return 2 * this.#base + DELAY_MS;
   }
 
+  get isFull(): boolean {
+    return this.#sent - this.#confirmed >= this.#window;
+  }
+
   /** True: the first of the outbox's requests must wait. */
   holds(held: Request[]): boolean {
     const connection = this.#connection;
-    const full = this.#sent - this.#confirmed >= this.#window;
+    const full = this.isFull;
     this.#held = held;
     this.#report();
     // The cluster and the backend may answer late.
@@ -85,9 +90,8 @@ export class Pace {
       this.#probe = ++connection.ids;
       connection.send({ id: this.#probe, update: { tab: 1 } });
     }
-    // A full outbox would refuse messages that the network's buffers can take.
     return (
-      held.length < HELD_MAX &&
+      held.length < OUTBOX_MAX &&
       (!!this.drained || (full && held[0].priority >= NORMAL))
     );
   }

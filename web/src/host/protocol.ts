@@ -32,6 +32,8 @@ export interface Envelope extends TabSend {
   route?: Route;
   /** Even the host's own tabs get it through the relay. */
   viaRelay?: boolean;
+  /** It replaces the tab's waiting message that has the same text here. */
+  latest?: string;
   /** `data` is encrypted already. */
   sealed?: boolean;
 }
@@ -176,6 +178,8 @@ export interface ToTab {
   /** The socket is open, so a welcome or a refusal follows. */
   answers?: boolean;
   quality?: Quality;
+  /** The tab sends messages faster than they leave. */
+  backlog?: boolean;
   /** A Web Lock that the host holds while it lives. */
   lock?: string;
   /** The host doesn't watch the tab's lock any more. */
@@ -247,6 +251,8 @@ export interface HostTab {
   deposit?: TabLeave;
   /** None of its messages waits for a repeat (messages/send-queue.ts). */
   maySend?: boolean;
+  /** It has got `backlog`. */
+  hadBacklog?: boolean;
   /** The relay hasn't answered its last open. */
   isOpening?: boolean;
   /** The relay has ended its session, and it hasn't opened again. */

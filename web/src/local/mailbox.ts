@@ -15,7 +15,12 @@ import {
   TIMEOUT_MS,
   valueOf,
 } from "../messages/calls.js";
-import { checkTarget, payloadOf } from "../messages/envelope.js";
+import {
+  checkTarget,
+  latestOf,
+  payloadOf,
+  SEND_OPTIONS,
+} from "../messages/envelope.js";
 import type {
   AnyTerm,
   Message,
@@ -53,6 +58,8 @@ interface Call {
   to: Target;
   mail: Mail;
   term?: AnyTerm;
+  /** See latestOf(). */
+  latest?: string;
   /** "reading": its Blob. "refused": it pauses after a holder had no handler. */
   state: "reading" | "waiting" | "sent" | "refused";
   /** The table was read after the call, so a missing tab is really absent. */
@@ -90,10 +97,17 @@ export class Mailbox {
   }
 
   async send(to: Target, data: unknown, options: SendOptions): Promise<string> {
-    checkOptions(this.#tabs.owner, "send()", options, "term keep urgency kind");
+    checkOptions(this.#tabs.owner, "send()", options, SEND_OPTIONS);
     const { term, kind = "" } = options;
     const message = { ...this.#messageOf("data", data, term), kind };
-    await this.#call(to, { message }, data, { term });
+    checkTarget(to);
+    const latest = latestOf(to, options);
+    for (const older of latest ? this.#outbox : []) {
+      if (older.latest == latest && older.state == "waiting") {
+        older.resolve(undefined);
+      }
+    }
+    await this.#call({ to, mail: { message }, latest }, data, { term });
     return message.id;
   }
 
@@ -113,7 +127,9 @@ export class Mailbox {
         throw failure(INVALID, 'a request has one receiver, not "all"');
       }
       const message = this.#messageOf("data", data, options.term);
-      return await this.#call(to, { message, isRequest: true }, data, options);
+      checkTarget(to);
+      const mail = { message, isRequest: true };
+      return await this.#call({ to, mail }, data, options);
     } catch (error) {
       throw Object.assign(
         error as Error,
@@ -208,13 +224,11 @@ export class Mailbox {
   }
 
   #call(
-    to: Target,
-    mail: Mail,
+    { to, mail, latest }: Pick<Call, "to" | "mail" | "latest">,
     data: unknown,
     options: RequestOptions,
   ): Promise<unknown> {
     const { term, signal, timeout = TIMEOUT_MS } = options;
-    checkTarget(to);
     if (to == "backend") {
       throw failure(
         UNSUPPORTED,
@@ -234,6 +248,7 @@ export class Mailbox {
         to,
         mail,
         term,
+        latest,
         state,
         refusals: 0,
         resolve: ending(resolve),

@@ -150,7 +150,8 @@ function envelopesOf(
         };
   const payload = payloadOf(core, "data", data);
   const kind = to == "backend" ? options.kind : payload.kind;
-  const plain = envelopeOf(one, payload, { ...options, keep: false, kind });
+  const { term, urgency } = options;
+  const plain = envelopeOf(one, payload, { term, urgency, keep: false, kind });
   const send = { ...plain, request: newNumber() };
   return typeof named == "string" || named.tab || named.role
     ? { send }

@@ -142,11 +142,27 @@ function fenceOf(term?: AnyTerm): Partial<Envelope> {
     : { epoch, level: scope == "device" ? LEVEL_DEVICE : LEVEL_GROUP };
 }
 
+export const SEND_OPTIONS = "term keep urgency kind latest";
+
+/** Messages with the same result replace each other, unless it's undefined. */
+export function latestOf(
+  to: Target | UserTarget,
+  { latest, keep, kind = "", urgency = "normal" }: SendOptions,
+): string | undefined {
+  if (latest && keep) {
+    const text = "a message with `latest` can't be kept: use state() for that";
+    throw failure(INVALID, text);
+  }
+  return latest ? JSON.stringify([addressOf(to), kind, urgency]) : undefined;
+}
+
 export function envelopeOf(
   to: Target | UserTarget,
   payload: Payload,
-  { term, keep, urgency = "normal", kind }: SendOptions,
+  options: SendOptions,
 ): Envelope {
+  const { term, keep, urgency = "normal", kind } = options;
+  const latest = latestOf(to, options);
   const { target, device, tab, role } = addressOf(to);
   oneOf(URGENCIES, "level of urgency", urgency);
   const correlation_id = randomBytes(16);
@@ -157,7 +173,9 @@ export function envelopeOf(
     data: payload.bytes,
     role,
     ...fenceOf(term),
+    latest,
     keep:
+      !latest &&
       !/leader|backup|backend/.test(target) &&
       (keep ?? (to == "all" || !!device)),
     id: correlation_id.reduce((id, byte) => (id % 2 ** 45) * 256 + byte, 0),

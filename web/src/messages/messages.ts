@@ -15,7 +15,7 @@
  * The cluster stores a *kept* message for devices that are away. That's the default
  * for "all" and for a device. Other messages are *direct*. Connected tabs may get an
  * *early copy* of a kept message, before the cluster has it. */
-import { checkOptions } from "../arguments.js";
+import { checkOptions, warn } from "../arguments.js";
 import { hex, parseJson } from "../bytes.js";
 import type { ToTab } from "../host/protocol.js";
 import type { Core } from "../tab/core.js";
@@ -27,10 +27,14 @@ import {
   envelopeOf,
   isUserTarget,
   payloadOf,
+  SEND_OPTIONS,
   type Payload,
 } from "./envelope.js";
 import { Inbox } from "./inbox.js";
 import { SendQueue } from "./send-queue.js";
+
+const BACKLOG =
+  "messages wait for seconds, because the link or the relay's messages-per-second can't carry them: await send(), or give it `latest: true` if only the newest counts";
 
 export class Messages {
   readonly inbox: Inbox;
@@ -63,7 +67,7 @@ export class Messages {
     if (!(linkOptions.room && isUserTarget(to))) {
       checkTarget(to);
     }
-    checkOptions(this.#core, "send()", options, "term keep urgency kind");
+    checkOptions(this.#core, "send()", options, SEND_OPTIONS);
     const payload = payloadOf(this.#core, "data", data);
     const lookUp = named.lookUp(to);
     const wrap = () => {
@@ -76,7 +80,8 @@ export class Messages {
     const envelope =
       lookUp || named.isLocal(to, options.term) ? undefined : wrap();
     // A term ends with its page, and the backend's verdict needs its caller.
-    const mayBeStored = !options.term && to != "backend";
+    // Another page could send a stored message after the one that replaced it.
+    const mayBeStored = !options.term && !options.latest && to != "backend";
     try {
       if (isBlob(data) || lookUp || this.#delayed) {
         this.#delayed++;
@@ -119,7 +124,10 @@ export class Messages {
     return turn;
   }
 
-  receive({ delivery, cursor, gap }: ToTab): void {
+  receive({ delivery, cursor, gap, backlog }: ToTab): void {
+    if (backlog) {
+      warn(this.#core, BACKLOG);
+    }
     if (cursor) {
       this.inbox.move(cursor, gap);
     } else if (gap) {

@@ -10,6 +10,9 @@
  * back, too, and then sends 1 as "first" and 2 as "next". Meanwhile, new
  * messages reach the host's own tabs by the route "local".
  *
+ * A message with `latest` replaces an older one wherever that waits: here for a
+ * connection, or in the host's outbox for the relay.
+ *
  * With `queue: "indexeddb"`, a waiting message is also stored, and the messages
  * that other pages have left join this queue. */
 import { randomId } from "../bytes.js";
@@ -46,6 +49,8 @@ interface Outgoing {
   attempt?: Envelope;
   /** An attempt's answer was lost. */
   lost?: boolean;
+  /** By a newer one with `latest`, so it gets no further attempt. */
+  isReplaced?: boolean;
   /** Absent once send() has resolved, because the message is stored. */
   caller?: { resolve(): void; reject(error: unknown): void };
   mayBeStored?: boolean;
@@ -118,12 +123,24 @@ export class SendQueue {
       if (!this.#waiting.length) {
         this.#blockedRound = -1;
       }
+      if (envelope.latest) {
+        this.#replace(envelope.latest);
+      }
       this.#waiting.push(message);
       if (this.#isBlocked || this.#draining) {
         this.#post(message, "local");
       }
       this.#pump();
     });
+  }
+
+  #replace(latest: string): void {
+    const older = this.#all.findLast((one) => one.envelope.latest == latest);
+    if (older && this.#sent.has(older)) {
+      older.isReplaced = true;
+    } else if (older) {
+      this.#end(older, {});
+    }
   }
 
   #stamp(envelope: Envelope): Envelope {
@@ -200,6 +217,10 @@ export class SendQueue {
   #post(message: Outgoing, route: Route): void {
     const after = Math.max(message.envelope.after ?? 0, this.#revision);
     const send = (message.attempt = { ...message.envelope, route, after });
+    if (message.lost) {
+      // Receivers may know its sequence, and would drop a successor that took it.
+      send.latest = undefined;
+    }
     const round = this.#round;
     void this.#core.attempt({ send }).then((answer) => {
       if (message.attempt == send) {
@@ -215,7 +236,7 @@ export class SendQueue {
 
   #onAnswer(message: Outgoing, answer: RelayFrame): void {
     const { status = 0, sent, retry_ms } = answer;
-    const { keep, target, viaRelay } = message.envelope;
+    const { keep, latest, target, viaRelay } = message.envelope;
     const { closed, whyClosed } = this.#core;
     if (sent?.revision) {
       this.#revision = sent.revision;
@@ -223,12 +244,12 @@ export class SendQueue {
         ? sent.revision
         : this.#viaRelayRevision;
     }
-    // The cluster keeps a message once, however often it's sent, and the
+    // The cluster keeps a message once, however often it's sent. Tabs and the
     // backend can recognize its id.
     const isRepeatable =
       message.stored ||
       target == TARGET_BACKEND ||
-      (keep && this.#has(FEATURE_KEPT));
+      ((keep || latest) && this.#has(FEATURE_KEPT));
     message.lost ||= status == LOST;
     // CONFLICT: the cluster refused an earlier attempt, whose answer was lost,
     // and has gone on to later messages. An early copy may have arrived.
@@ -253,7 +274,12 @@ export class SendQueue {
       this.#draining = true;
       this.#enqueue(message);
     }
-    if (message.caller && this.#waiting.indexOf(message) >= WAITING_MAX) {
+    if (message.isReplaced) {
+      this.#end(message, {});
+    } else if (
+      message.caller &&
+      this.#waiting.indexOf(message) >= WAITING_MAX
+    ) {
       this.#end(message, TOO_MANY);
     }
   }

@@ -26,6 +26,21 @@ test("a relay gets a message in the documented format", async () => {
   assert.notDeepEqual(data.slice(5, 17), second.data.slice(5, 17));
 });
 
+test("an encrypted message with `latest` replaces one that waits", async () => {
+  const [pc, phone] = [await hub.open("pc"), await hub.open("phone")];
+  const take = hub.take.bind(hub);
+  const late: (() => void)[] = [];
+  hub.take = (line, frame) => void late.push(() => take(line, frame));
+  const sent = Array.from({ length: 20 }, (_, n) =>
+    pc.baton.send("all", `${n}`.padEnd(4000), { latest: true }),
+  );
+  await sent[18];
+  hub.take = take;
+  late.forEach((arrive) => arrive());
+  await until(() => Number(phone.heard.at(-1)) == 19);
+  assert.ok(phone.heard.length < 10, `${phone.heard.length}`);
+});
+
 test("bytes, a CryptoKey and a passphrase are keys", async () => {
   const key = await aes(["encrypt", "decrypt"]);
   const derived = pbkdf2Sync("schön", "alice", 600_000, 32, "sha256");

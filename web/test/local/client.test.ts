@@ -62,6 +62,19 @@ test("calls and options that need a relay say so", async () => {
   await assert.rejects(tab.request("backend", 1), { maybeDone: false });
 });
 
+test("with `latest`, a message replaces one that waits for its receiver", async () => {
+  const [a, b] = [await open(), await open()];
+  const heard: unknown[] = [];
+  b.on("message", ({ data }) => heard.push(data));
+  await Promise.all([
+    a.send("all", new Blob(["0"])),
+    ...[1, 2, 3].map((n) => a.send("all", n, { latest: true })),
+    a.send("all", 4, { latest: true, kind: "pen" }),
+  ]);
+  await settle();
+  assert.deepEqual([heard, warnings], [[0, 3, 4], []]);
+});
+
 test("tabs share presence, and a message waits for its listener", async () => {
   const [a, b] = [await open({ features: ["ring"] }), await open()];
   const heard: unknown[] = [];

@@ -10,6 +10,8 @@ import type { Profile, World } from "./world.js";
 
 const TABS_MAX = 4;
 const KEYSTROKE_MS = 300;
+const FRAME_MS = 7;
+const BACKLOG_MAX = 800;
 
 /** Where a step happens. */
 export interface Place {
@@ -178,10 +180,42 @@ const contend: Action = ({ world, random }) => {
   }
 };
 
+function moveCursors(client: Client, random: Random, left: number): void {
+  if (client.open && left) {
+    client.sendLatest("mouse");
+    client.sendLatest(random.pick(["pen", "finger"]));
+    client.page.tab.setTimer(
+      () => moveCursors(client, random, left - 1),
+      FRAME_MS,
+    );
+  }
+}
+
+/** Stays below the library's limit of waiting calls. */
+const sendMany = (count: number, kept: boolean) =>
+  withClient((client, random) => {
+    const { page } = client;
+    const waiting = page.world.history.calls.filter(
+      (call) => call.page == page && call.outcome == "pending",
+    );
+    for (let n = 0; n < count && waiting.length + n < BACKLOG_MAX; n++) {
+      client.send("all", kept);
+    }
+    moveCursors(client, random, random.below(4));
+  });
+
 /** A run with bursts draws these, too. */
 export const BURST_ACTIONS: typeof ACTIONS = {
   "write-many": [2, withClient(writeMany)],
   contend: [8, contend],
+  cursors: [
+    6,
+    withClient((client, random) =>
+      moveCursors(client, random, random.pick([2, 20, 150])),
+    ),
+  ],
+  "send-many": [1, sendMany(120, true)],
+  "send-many-unkept": [1, sendMany(600, false)],
 };
 
 const withRole =

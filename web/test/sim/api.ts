@@ -70,7 +70,11 @@ export interface Handle {
     name: K,
     listener: (event: Events[K]) => void,
   ): void;
-  send(to: Target, data: unknown, options?: { keep?: boolean }): Promise<void>;
+  send(
+    to: Target,
+    data: unknown,
+    options?: { keep?: boolean; latest?: boolean; kind?: string },
+  ): Promise<void>;
   request(to: Target, data: unknown): Promise<unknown>;
   respond(handler: (data: unknown) => unknown): void;
   update(changes: { activity: string }): Promise<void>;

@@ -175,6 +175,19 @@ export class Client {
     this.#history.sends.push({ ...operation, to, kept });
   }
 
+  sendLatest(kind: string): void {
+    const operation = this.#operate("send", `latest ${kind}`, (value) =>
+      // A released library knows only `keep`.
+      this.handle.send("all", value, { latest: true, keep: false, kind }),
+    );
+    this.#history.sends.push({
+      ...operation,
+      to: "all",
+      kept: false,
+      latest: kind,
+    });
+  }
+
   request(): void {
     this.#operate("request", "leader", (value) =>
       this.handle.request("leader", value),

@@ -40,6 +40,8 @@ export interface Write extends Operation {
 export interface Send extends Operation {
   to: Target;
   kept: boolean;
+  /** Its kind, if it has the option `latest`. */
+  latest?: string;
 }
 
 export interface TermRecord {

@@ -17,7 +17,7 @@ Runs the seeds, and groups their failures. A single seed prints its log.
   --library FILE   the library under test; default: web/src/client.ts
   --beside FILE    a released library, which tabs load until their browser's upgrade
   --roles          adds named roles, and clients without a URL
-  --bursts         adds many writes at once, and contended updates of one key
+  --bursts         adds many writes and messages at once, contended updates, and cursors
   --webkit         the browsers name WebKit, where a paused tab holds up storage;
                    add --without freeze-for-good
   --without A,B    skips these faults; a seed's other steps stay

@@ -99,7 +99,7 @@ test("the kept seeds of paused tabs break no rule", () =>
 test("the kept seeds of roles break no rule", () =>
   assertPasses("--roles", ...Object.values(ROLE_SEEDS)));
 
-test("many writes at once and contended updates break no rule", () =>
+test("bursts, contended updates and cursors break no rule", () =>
   assertPasses("--bursts", "--only", "block,reload,busy-disk,reset", "1-3"));
 
 test("roles break no rule while tabs block and the network goes", () =>

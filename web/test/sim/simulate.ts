@@ -10,7 +10,11 @@ import {
   checkStatuses,
 } from "./rules/calls.js";
 import { checkClaims, checkLocalState } from "./rules/local.js";
-import { checkArrivals, checkDeliveries } from "./rules/messages.js";
+import {
+  checkArrivals,
+  checkDeliveries,
+  checkLatest,
+} from "./rules/messages.js";
 import { checkAnswers } from "./rules/requests.js";
 import { checkLeaders } from "./rules/rights.js";
 import { checkHolders, watchVacancies } from "./rules/roles.js";
@@ -167,6 +171,7 @@ async function script(
   ]);
   judge(world, [
     checkDeliveries,
+    checkLatest,
     checkWriteEffects,
     checkAppends,
     checkRejections,

@@ -59,7 +59,7 @@ export function* checkStatuses({ history }: World): Violations {
 /** No fault is a reason to reject these calls: they wait. */
 export function* checkRejections({ history, cluster }: World): Violations {
   const operations = [
-    ...history.sends.filter(({ kept }) => kept),
+    ...history.sends.filter(({ kept, latest }) => kept || latest),
     // update() may lose against another writer while its page is paused.
     ...history.writes.filter(
       ({ key, call }) => key != REFUSED_KEY && call.name.endsWith("set"),

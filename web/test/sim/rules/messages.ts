@@ -165,3 +165,48 @@ export function* checkDeliveries({ history }: World): Violations {
     yield* checkDeliveriesTo(history, client);
   }
 }
+
+/** `sends`: one client's messages with `latest` of one kind. */
+function* checkKind({ history }: World, sends: Send[]): Violations {
+  const { client, call, value } = sends.at(-1)!;
+  const serials = new Map(sends.map((send) => [send.value, send.serial]));
+  const arrived = client.group.direct.filter(({ data }) =>
+    serials.has(valueOf(data)),
+  );
+  // Receivers drop a message unless its sequence is higher than the earlier ones.
+  const highest = (isLast: boolean) =>
+    Math.max(
+      0,
+      ...arrived
+        .filter(({ data }) => (valueOf(data) == value) == isLast)
+        .map(({ sequence }) => Number(sequence)),
+    );
+  if (call.outcome == "resolved" && highest(true) <= highest(false)) {
+    yield ["latest: the last one is lost", describe(call)];
+  }
+  for (const { heard, name } of history.clients.filter(
+    ({ page }) => page.judged,
+  )) {
+    const got = heard.flatMap(({ value }) => serials.get(String(value)) ?? []);
+    if (got.some((serial, at) => serial <= got[at - 1])) {
+      yield [
+        "latest: one comes after a newer one",
+        `at ${name}, up to ${describe(call)}`,
+      ];
+    }
+  }
+}
+
+/** Of the messages with `latest`, the last one leaves, and none follows a newer one. */
+export function* checkLatest(world: World): Violations {
+  const { clients, sends } = world.history;
+  for (const client of clients.filter(({ page }) => page.judged)) {
+    const own = sends.filter((send) => send.client == client && send.latest);
+    for (const kind of new Set(own.map(({ latest }) => latest))) {
+      yield* checkKind(
+        world,
+        own.filter(({ latest }) => latest == kind),
+      );
+    }
+  }
+}

@@ -2,6 +2,7 @@
 import { Pipe, type Scheduler } from "../scheduler.js";
 import type { Connection } from "./connection.js";
 import { Election } from "./election.js";
+import type { TabSend } from "./frames.js";
 import { Presence } from "./presence.js";
 import { SharedData } from "./shared-data.js";
 
@@ -17,6 +18,8 @@ export class Group {
   readonly slots = new Map<string, Election>();
   readonly presence = new Presence(this);
   readonly data = new SharedData(this);
+  /** The direct messages that have reached a relay, for the rules. */
+  readonly direct: TabSend[] = [];
   /** The users whom the backend has removed from this room. */
   readonly removed = new Set<string>();
 

@@ -83,6 +83,7 @@ export function sendDirect(
   { group }: Connection,
   message: Message,
 ): RelayFrame {
+  group.direct.push(message.send);
   let reached = message.send.target == "TARGET_ALL";
   for (const connection of group.connections) {
     const receivers = receiversAt(connection, message).filter(
