@@ -9,6 +9,8 @@
  * page ends meanwhile, another reports a conflict. That's why stored writes are
  * combined only after the key has changed, when they would end so anyway. */
 import { UNREADABLE } from "../crypt/unreadable.js";
+import { failure } from "../errors.js";
+import { CONFLICT } from "../wire/wire.js";
 import { textAt } from "./map.js";
 import type { Call, Sync } from "./sync.js";
 import { BATCH_ID, markReplaced, SPLIT_ID, type Write } from "./write.js";
@@ -31,12 +33,26 @@ const batchOf = (parts: Call[], before?: string): Call => ({
   parts,
   write: successorOf(parts.at(-1)!.write, BATCH_ID, before),
   redo: (theirs) =>
-    parts.reduce((text, { write, redo }) => (write.text = redo!(text)), theirs),
+    parts.reduce((text, part) => {
+      try {
+        return (part.write.text = part.redo!(text));
+      } catch (error) {
+        part.error = error;
+        throw error;
+      }
+    }, theirs),
   resolve(text) {
     parts.at(-1)!.write.text = text;
     parts.forEach(({ write, resolve }) => resolve(write.text));
   },
-  reject: (error) => parts.forEach(({ reject }) => reject(error)),
+  reject(error) {
+    // The batch couldn't be split. A function's error belongs to its own call.
+    const thrower = parts.find((part) => part.error === error);
+    const lost = failure(CONFLICT, "the value has changed");
+    parts.forEach((part) =>
+      part.reject(thrower && part != thrower ? lost : error),
+    );
+  },
 });
 
 export class Batches {
@@ -93,6 +109,7 @@ export class Batches {
       ...part,
       write: successorOf(part.write, SPLIT_ID, NO_VALUE),
       isFinal: true,
+      error: undefined,
     }));
     return (
       !!parts &&

@@ -85,7 +85,8 @@ export class Replica {
   constructor(public user: string) {}
 
   get writes(): Write[] {
-    return [...this.#queues.values()].flat();
+    // flat() is many times slower, and each write and step needs this list.
+    return ([] as Write[]).concat(...this.#queues.values());
   }
 
   /** The first write of each key, oldest first. */

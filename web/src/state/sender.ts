@@ -32,6 +32,8 @@ import {
 const WINDOW = 256;
 const LARGE_LENGTH = 1_024;
 const LARGE_WEIGHT = 8;
+/* A step looks at all writes and keys, so the confirmations of a burst share one. */
+const GATHER_MS = 10;
 export const RETRY_MS = 500;
 /* Silence of a page after which another sends its writes. A random part lets
  * one tab start first, and the others then hear from it. */
@@ -55,7 +57,7 @@ export interface SenderOwner {
   claim(write: Write): Promise<Write | undefined>;
   /** "closed": no page here has opened the key's state, so nothing is known. */
   redoOf(write: Write): Redo | "closed" | undefined;
-  /** The write's state has changed. */
+  /** The write's state has changed. The owner's next step passes that on. */
   changed(write: Write): void;
   /** The write can't be applied to `theirs`; `error`: why not. */
   giveUp(write: Write, theirs?: Entry, error?: unknown): void;
@@ -245,7 +247,8 @@ export class Sender {
       }
       this.#onAnswer(write, attempt, answer);
     }
-    owner.wake();
+    const gathers = this.#busy && write.state == "confirmed";
+    owner.wake(gathers ? steady() + GATHER_MS : undefined);
   }
 
   /** This page may have been blocked, while others sent the write and later ones. */
@@ -318,6 +321,7 @@ export class Sender {
     const { key, id, base, text, expires, epoch } = write;
     const deleted = text == undefined;
     owner.changed(write);
+    owner.wake();
     // First, so that the other tabs don't wait for the work of the request.
     owner.journal.announce(owner.replica);
     const answer = await this.#core.attempt({

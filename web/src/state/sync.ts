@@ -596,7 +596,6 @@ export class Sync implements Source, SenderOwner, JournalOwner {
     if (status && status != CONFLICT && !this.#calls.has(write.id)) {
       this.#losses.reportRefusal(write); // its page is gone, so no promise does
     }
-    this.wake();
   }
 
   redoOf(write: Write): Redo | "closed" | undefined {
@@ -614,6 +613,7 @@ export class Sync implements Source, SenderOwner, JournalOwner {
     markRefused(write, { status: CONFLICT, message });
     const report = () => {
       this.changed(write);
+      this.wake();
       if (call) {
         call.error = error;
       } else if (error) {

@@ -108,23 +108,58 @@ test("a function that throws at its second call fails only its own update", asyn
   assert.deepEqual(await outcomes(calls), ["-", "-a", "thrown", "-ab"]);
 });
 
-test("an update that another tab has sent unnoticed joins no batch", async () => {
-  const page = pageOf("pc");
-  const here = await open(page);
-  await open(page.device.page());
-  const there = await open(pageOf("phone"));
-  const calls = [append(here, "a"), here.saved(), append(here, "b")];
-  page.isLoaded = false; // its messages wait, in both directions
-  await world.run();
-  calls.push(append(here, "c"));
-  await turn();
-  page.outbox.splice(0).forEach((post) => post());
-  await world.run(2_000);
-  await world.until(append(there, "-"));
-  assert.equal(stored(), "abc-");
-  page.missesBroadcasts = page.isLoaded = true;
-  await world.until(Promise.all(calls));
-  assert.equal(stored(), "abc-");
+for (const fate of ["goes on", "ends before the answer"]) {
+  test(`an update joins no batch if it was sent by a tab that ${fate}`, async () => {
+    const page = pageOf("pc");
+    const { device } = page;
+    const sibling = device.page();
+    const [here] = [await open(page), await open(sibling)];
+    const there = await open(pageOf("phone"));
+    device.cut();
+    await world.run();
+    const calls = [..."abc"].map((word) => append(here, word));
+    await world.run();
+    // The page reads storage, and blocks before its map arrives.
+    device.connect();
+    while (page.inbox.length > 1) {
+      await world.deliver(page.inbox);
+    }
+    page.isLoaded = false;
+    await world.run();
+    mock.timers.tick(1_000);
+    await turn();
+    while (!device.puts) {
+      await world.deliver(world.queues[0]);
+    }
+    if (fate != "goes on") {
+      sibling.kill();
+    }
+    await world.run(3_000);
+    await world.until(append(there, "-"));
+    page.inbox.length = 1; // only its session: it has missed the other tab's news
+    page.isLoaded = true;
+    await world.until(Promise.all(calls));
+    assert.equal(stored(), fate == "goes on" ? "abc-" : "a-bc");
+  });
+}
+
+test("a batch that storage can't split gives no call another's error", async () => {
+  const page = pageOf("two");
+  const [here, there] = [await open(page), await open(pageOf("one"))];
+  world.devices.reverse(); // the other device wins
+  const calls = [
+    append(there, "-"),
+    append(here, "a"),
+    here.update("k", (text) => {
+      if (text == "a") {
+        return "a!";
+      }
+      page.device.failsFlush = true;
+      throw new Error("thrown");
+    }),
+  ];
+  assert.deepEqual(await outcomes(calls), ["-", "CONFLICT", "thrown"]);
+  assert.equal(stored(), "-");
 });
 
 for (const fault of ["its page ends", "storage fails"]) {

@@ -143,6 +143,7 @@ export class Device {
   readonly down: Queue = [];
   /** Makes each transaction fail. */
   broken?: Error;
+  failsFlush = false;
   readonly #records = new Table();
   readonly #disk: Queue = [];
   readonly #asked = new Map<number, (frame: RelayFrame) => void>();
@@ -281,8 +282,6 @@ export class Page {
   readonly inbox: Queue = [];
   readonly outbox: Queue = [];
   alive = true;
-  /** As a tab with another host does. */
-  missesBroadcasts = false;
   /** It has read the stored logins. */
   isLoaded = false;
   readonly #loading: Promise<unknown>;
@@ -362,9 +361,6 @@ export class Page {
 
   post(message: ToTab): void {
     this.inbox.push(() => {
-      if (message.broadcast && this.missesBroadcasts) {
-        return;
-      }
       const stream = message.frame?.shared?.stream;
       if (stream && this.#core.store.learnCluster(stream)) {
         this.#events.emit("cluster", () => undefined);
@@ -406,7 +402,10 @@ export class Page {
   get #records(): Records {
     return {
       available: true,
-      flush: () => this.#records.transact({}),
+      flush: () =>
+        this.device.failsFlush
+          ? Promise.reject(new Error("stalled"))
+          : this.#records.transact({}),
       keyOf: () => "",
       released: { read: async () => [], sweep: async () => undefined },
       transact: (batch: Batch) =>
