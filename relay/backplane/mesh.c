@@ -403,12 +403,12 @@ bool mesh_next(struct mesh *m, uint64_t now_ms, uint64_t *out_from,
 {
     /* NNG's threads queue completed I/O in the inbox. inbox_doze() prepares for
      * sleep, and fails if more has come meanwhile. */
-    inbox_rouse(&m->env.inbox);
     do {
         drain_inbox(m);
         stream_env_reap(&m->env, mesh_conn_ended);
         sweep(m, now_ms);
         if (next_ready(m, out_from, out)) {
+            inbox_rouse(&m->env.inbox); /* more mail may wait */
             return true;
         }
     } while (!inbox_doze(&m->env.inbox));

@@ -87,12 +87,12 @@ bool redis_next(struct redis *r, uint64_t now_ms, uint64_t *out_from,
     /* NNG's threads queue completed I/O in the inbox. inbox_doze() prepares for
      * sleep, and fails if more has come meanwhile. A reply may also have set
      * probe_all_due, which needs another sweep. */
-    inbox_rouse(&r->env.inbox);
     do {
         drain_inbox(r);
         stream_env_reap(&r->env, redis_conn_ended);
         sweep(r, now_ms);
         if (next_ready(r, out_from, out)) {
+            inbox_rouse(&r->env.inbox); /* more mail may wait */
             return true;
         }
         redis_flush(r);
