@@ -192,7 +192,8 @@ static enum baton_status open_session(struct baton *b,
                                      .contender = request->contender,
                                      .parent_namespace =
                                          request->parent_namespace,
-                                     .device_key = request->device_key};
+                                     .device_key = request->device_key,
+                                     .long_right_ms = request->long_right_ms};
     return ops_open(b, call, &o, more, NULL);
 }
 
@@ -205,6 +206,7 @@ static enum baton_status attach_session(struct baton *b,
     op.secret =
         codec_binary((struct bytes){request->secret, BATON_SECRET_BYTES});
     op.attachment = request->attachment;
+    op.long_right_ms = request->long_right_ms;
     op.reopens = request->reopens;
     op.to_close = request->to_close;
     if (request->device_key != NULL) {

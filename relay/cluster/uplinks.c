@@ -117,6 +117,7 @@ static bool open_hub(const struct uplink_opening *k)
         .queue_bytes = (uint32_t)c->queue_kb << 10,
         .ping_ms = c->fast ? 300 : 0,
         .idle_ping_ms = c->fast ? 2000 : 0,
+        .ping_step_ms = 100,
         .timeout_ms = c->fast ? 900 : 0,
         .hello_ms = (uint32_t)c->hello_ms,
         .drain_window_ms = (uint32_t)max_u64(c->drain_ms, 1),

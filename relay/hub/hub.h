@@ -75,6 +75,9 @@ struct hub_options {
     uint32_t ping_ms;
     /* The time between pings to any other device; 0: 10,000. */
     uint32_t idle_ping_ms;
+    /* A ping may leave up to this much early, to share a turn of the caller's
+     * loop with other pings. It should divide the periods. */
+    uint32_t ping_step_ms;
     /* A tab must answer a ping within this time, which the hub raises to at
      * least 1.5 * ping_ms; 0: 2,500. */
     uint32_t timeout_ms;

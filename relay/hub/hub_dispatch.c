@@ -105,6 +105,7 @@ static void fill_session_call(struct hub *h, struct pending_call *c,
     out->parent = t->device->parent;
     out->device_key = t->conn != NULL ? hub_device_key(h, t->conn->id) : NULL;
     out->secret = t->secret;
+    out->long_right_ms = t->liveness.long_right_ms;
     out->observer = t->capabilities.observer;
     switch (c->type) {
     case HUB_OPEN:

@@ -49,6 +49,7 @@ static void fill_open(struct browser *b, uint32_t i, struct tab_opening *out)
     out->open.tab = i + 1;
     out->open.name = out->name;
     out->open.session = t->session;
+    out->open.failover_ms = b->failover_ms;
     out->open.secret =
         codec_binary((struct bytes){out->secret, sizeof out->secret});
     out->open.capabilities = out->capabilities;

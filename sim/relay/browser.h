@@ -46,11 +46,12 @@ struct browser_tab {
 struct browser {
     /* The owner sets these. */
     char device[BROWSER_NAME];
-    uint32_t life;    /* part of the tabs' names and secrets */
-    int32_t priority; /* in each TabOpen; 0: none */
-    uint64_t now_ms;  /* before each call */
-    bool renews;      /* a tab's secret changes with each goodbye */
-    bool contends;    /* its last tab is a contender for BROWSER_ROLE */
+    uint32_t life;        /* part of the tabs' names and secrets */
+    int32_t priority;     /* in each TabOpen; 0: none */
+    uint32_t failover_ms; /* likewise */
+    uint64_t now_ms;      /* before each call */
+    bool renews;          /* a tab's secret changes with each goodbye */
+    bool contends;        /* its last tab is a contender for BROWSER_ROLE */
     struct sim_random random;
     void (*say)(void *arg, const Pb__TabFrame *frame);
     void *arg;

@@ -14,6 +14,8 @@
 #define RETRY_MS   500u
 /* as in web/src/host/path.ts */
 #define LATE_PINGS 5u
+/* the relay's default */
+#define LEADER_PING_MS 1500u
 /* the mean time between two steps of the load */
 #define ACT_MS 700u
 
@@ -166,6 +168,9 @@ static void begin(struct sim_page *p, uint32_t user)
     p->browser = (struct browser){
         .life = p->author.id,
         .priority = priority,
+        .failover_ms = p->old || process->number % 4 == 3
+                           ? 0
+                           : process->world->options.failover_s * 1000,
         .now_ms = process->now_ms,
         .renews = p->author.id % 2 == 0,
         .contends = process->world->options.roles_n > 0 && !p->old,
@@ -247,6 +252,8 @@ static void take_frame(struct sim_page *p, const Pb__RelayFrame *f)
         page_view_welcome(p);
     } else if (body == PB__RELAY_FRAME__BODY_PING) {
         p->quiet_ms = f->ping->next_ms + PROBE_MS;
+        coverage->page_long_rights +=
+            f->ping->right_ms != 0 && f->ping->next_ms > LEADER_PING_MS;
         p->failures = f->ping->echoes > 0 ? 0 : p->failures;
     } else if (body == PB__RELAY_FRAME__BODY_GO_AWAY) {
         p->move_ms = p->process.now_ms +

@@ -65,6 +65,10 @@ void relay_chaos_options(struct sim_options *o)
         o->jobs = sim_chance(&jobs, 700);
     }
     o->roles_n = o->seed > SIM_MUTANT_SEEDS && sim_chance(&r, 400);
+    if (o->seed > SIM_MUTANT_SEEDS && sim_chance(&r, 300)) {
+        /* A longer one wouldn't fit into the times of P6 and L12. */
+        o->failover_s = (uint32_t)sim_between(&r, 5, 24);
+    }
 }
 
 /* --- faults --------------------------------------------------------------- */

@@ -7,15 +7,22 @@ bool relay_words_line(struct sentence *p)
 {
     static const char *const words[] = {"pages",     "servers", "users",
                                         "rooms",     "workers", "partitions",
-                                        "libraries", "roles"};
-    static const uint32_t least[] = {1, 0, 1, 0, 0, 1, 0, 0};
-    static const uint32_t most[] = {
-        SIM_PAGES_MAX,   SIM_SERVERS_MAX,    SIM_USERS_MAX,     SIM_ROOMS_MAX,
-        SIM_WORKERS_MAX, SIM_PARTITIONS_MAX, SIM_LIBRARIES_MAX, 1};
+                                        "libraries", "roles",   "failover"};
+    static const uint32_t least[] = {1, 0, 1, 0, 0, 1, 0, 0, 5};
+    static const uint32_t most[] = {SIM_PAGES_MAX,
+                                    SIM_SERVERS_MAX,
+                                    SIM_USERS_MAX,
+                                    SIM_ROOMS_MAX,
+                                    SIM_WORKERS_MAX,
+                                    SIM_PARTITIONS_MAX,
+                                    SIM_LIBRARIES_MAX,
+                                    1,
+                                    120};
     struct sim_options *o = &p->s->options;
     uint32_t *const numbers[] = {
-        &o->pages_n,   &o->servers_n,    &o->users_n,     &o->rooms_n,
-        &o->workers_n, &o->partitions_n, &o->libraries_n, &o->roles_n};
+        &o->pages_n,     &o->servers_n, &o->users_n,
+        &o->rooms_n,     &o->workers_n, &o->partitions_n,
+        &o->libraries_n, &o->roles_n,   &o->failover_s};
     uint32_t which = 0;
     p->relays = words_place(p);
     o->pages_n = 4;
@@ -25,10 +32,11 @@ bool relay_words_line(struct sentence *p)
         return false;
     }
     while (p->at < p->n) {
-        if (!words_word(p,
-                        "pages, servers, users, rooms, roles, workers, "
-                        "partitions or libraries",
-                        words, countof(words), &which) ||
+        if (!words_word(
+                p,
+                "pages, servers, users, rooms, roles, failover, workers, "
+                "partitions or libraries",
+                words, countof(words), &which) ||
             !words_u32(p, least[which], most[which], numbers[which])) {
             return false;
         }

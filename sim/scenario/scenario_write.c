@@ -9,6 +9,11 @@ static void write_relays(const struct sim_options *o, char *out,
 {
     char workers[72] = "";
     char rooms[24] = "";
+    char failover[24] = "";
+    if (o->failover_s > 0) {
+        (void)snprintf(failover, sizeof failover, " failover %u",
+                       o->failover_s);
+    }
     if (o->rooms_n > 0) {
         (void)snprintf(rooms, sizeof rooms, " rooms %u", o->rooms_n);
     }
@@ -18,9 +23,9 @@ static void write_relays(const struct sim_options *o, char *out,
                        o->workers_n, o->partitions_n);
     }
     (void)snprintf(out, out_bytes,
-                   "relays %u pages %u servers %u users %u%s%s%s\n",
+                   "relays %u pages %u servers %u users %u%s%s%s%s\n",
                    o->relays_n, o->pages_n, o->servers_n, o->users_n, rooms,
-                   o->roles_n > 0 ? " roles 1" : "", workers);
+                   o->roles_n > 0 ? " roles 1" : "", failover, workers);
 }
 
 void scenario_write_options(const struct sim_options *o, char *out,

@@ -205,6 +205,7 @@
     X(page_messages_refused)                                                   \
     X(page_gaps)                                                               \
     X(page_activities)                                                         \
+    X(page_long_rights)                                                        \
     X(page_former_leaders)                                                     \
     X(page_users_forgotten)                                                    \
     X(progress_judged)                                                         \

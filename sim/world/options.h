@@ -66,7 +66,8 @@ struct sim_options {
     uint32_t libraries_n; /* clients of a library in each server */
     uint32_t users_n;
     uint32_t rooms_n;
-    uint32_t roles_n; /* named ones of each user and room: 0 or 1 */
+    uint32_t roles_n;    /* named ones of each user and room: 0 or 1 */
+    uint32_t failover_s; /* that half of the pages ask for; 0: none */
     uint32_t workers_n;
     uint32_t partitions_n; /* that they share */
     uint64_t chaos_us;     /* how long faults occur */

@@ -10,12 +10,13 @@
  *   touched leases=(1,4)
  *   open lease=1 path=ns/g/d/t secret=7 priority=5 battery=80 observer=1
  *        [parent=g [parent_namespace=ns]] [version=5]
- *        [stop=MS] [in_order=1] [if_vacant=1] [process=N]
+ *        [stop=MS] [in_order=1] [if_vacant=1] [process=N] [long_right=MS]
  *        [pool=NAME [slot=N] [device=d] [tab=t] [role=1] [per_device=1]]
  *   open lease=1 path=ns/g//worker partitions=8 weight=1 [replace=1]
  *   update lease=1 session=2 attachment=1 battery=20 observer=0 weight=2
  *   close lease=1 session=2 attachment=1 state=TEXT [detach=1] [unseen=3]
  *   attach lease=4 session=2 secret=7 attachment=1 [reopens=1] [to_close=1]
+ *        [long_right=MS]
  *   end-grace session=2 attachment=1
  *   handoff lease=1 scope=ns/g to=5 epoch=3
  *   answer lease=1 scope=ns/g session=5 offer=6 accept=1

@@ -211,6 +211,12 @@ export interface Options {
    */
   offlineFor?: number;
   /**
+   * Saves a phone's battery. If this tab falls silent, its successor waits up to
+   * so many ms (5,000 to 120,000). In return, the relay pings it only about twice
+   * in that time. A close or hand-off stays fast. Default: under 5 s.
+   */
+  failover?: number;
+  /**
    * Separates connections and storage. Users are separate without it, but a
    * page that gets no token offline needs it to find its own user's state.
    */

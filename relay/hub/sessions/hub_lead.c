@@ -404,6 +404,7 @@ static void asked_to_yield(struct hub *h, struct tab *t,
         return;
     }
     ask_to_yield(h, t, level);
+    hub_conn_schedule(h, t->conn); /* for hub_handoff_lapsed() */
 }
 
 /* Returns the reason for a Revoke. An event without a role means that the right

@@ -38,23 +38,19 @@ void hub_ping(struct hub *h, struct browser_conn *c)
      * (state/hub_order.h). */
     hub_order_ping(c);
     c->ping_sent_ms[c->pings % HUB_PINGS] = h->now_ms;
-    c->next_ping_ms = h->now_ms + hub_ping_period_ms(h, c);
-    /* The frame has one right for all tabs, so the shortest counts. */
-    uint32_t right_ms = UINT32_MAX;
+    const uint32_t period_ms = hub_ping_period_ms(h, c);
+    c->next_ping_ms = hub_next_ping_ms(h, c, period_ms);
     for (struct tab *t = c->tabs; t != NULL; t = t->conn_next) {
         if (t->liveness.unanswered_ms == 0) {
             t->liveness.unanswered_ms = h->now_ms;
-        }
-        if (hub_leads(t)) {
-            right_ms = (uint32_t)min_u64(right_ms, hub_right_extend(h, t));
         }
     }
     Pb__Ping ping = PB__PING__INIT;
     ping.seq = c->pings;
     ping.echoes = c->echoes;
     ping.rtt_ms = rtt_ms;
-    ping.right_ms = right_ms == UINT32_MAX ? 0 : right_ms;
-    ping.next_ms = (uint32_t)(c->next_ping_ms - h->now_ms);
+    ping.right_ms = hub_rights_extend(h, c);
+    ping.next_ms = period_ms;
     Pb__RelayFrame frame = PB__RELAY_FRAME__INIT;
     frame.body_case = PB__RELAY_FRAME__BODY_PING;
     frame.ping = &ping;
@@ -75,7 +71,11 @@ static void count_echo(struct hub *h, struct tab *t, uint64_t took_ms)
     }
     h->counts.echo_ms_le[bucket]++;
     h->counts.echo_ms += took_ms;
-    uint32_t rtt_ms = (uint32_t)min_u64(took_ms, 600000);
+    /* A long right forgives a pause, which few pings would average out
+     * slowly. */
+    const uint64_t most_ms =
+        t->liveness.long_right_ms != 0 ? hub_right_max_ms(h) : 600000;
+    uint32_t rtt_ms = (uint32_t)min_u64(took_ms, most_ms);
     t->liveness.rtt_ms = t->liveness.rtt_ms == 0
                              ? rtt_ms
                              : (t->liveness.rtt_ms * 7 + rtt_ms) / 8;
@@ -167,7 +167,6 @@ void hub_echo(struct hub *h, struct browser_conn *c, const Pb__TabEcho *echo)
      * decide whose activity text the device's presence shows. */
     hub_activity_echo(h, c, echo->seq);
     c->heard_ms = h->now_ms;
-    bool needs_ping = false;
     /* Contenders need an ordinary tab beside them (hub_slot.h). If the
      * connection has only contenders, the loop ignores their echoes, so they
      * end as silent. */
@@ -181,19 +180,32 @@ void hub_echo(struct hub *h, struct browser_conn *c, const Pb__TabEcho *echo)
              * device's. */
             hub_handoff_lapsed(h, t);
             hub_grant_group_alone(h, t);
-            needs_ping = needs_ping || hub_needs_ping(h, c, t);
         }
     }
-    if (needs_ping) {
+    if (hub_needs_ping(h, c)) {
         hub_ping(h, c);
     } else {
         hub_conn_schedule(h, c);
     }
 }
 
+/* A tab with a long right has its own deadline. When that tab leaves, the last
+ * echo may be old, so a ping must have gone unanswered, too. */
+static bool is_silent(const struct hub *h, const struct browser_conn *c)
+{
+    const uint64_t asked_ms = c->ping_sent_ms[c->pings % HUB_PINGS];
+    bool silent =
+        h->now_ms > c->heard_ms + (uint64_t)SILENT_PINGS * h->o.idle_ping_ms &&
+        asked_ms > c->heard_ms && h->now_ms >= asked_ms + h->o.ping_ms;
+    for (const struct tab *t = c->tabs; silent && t != NULL; t = t->conn_next) {
+        silent = t->liveness.long_right_ms == 0;
+    }
+    return silent;
+}
+
 void hub_check_silence(struct hub *h, struct browser_conn *c)
 {
-    if (h->now_ms > c->heard_ms + (uint64_t)SILENT_PINGS * h->o.idle_ping_ms) {
+    if (is_silent(h, c)) {
         hub_conn_close(h, c, PB__CLOSE_CODE__CLOSE_SILENT,
                        "no tab has answered for long");
         return;

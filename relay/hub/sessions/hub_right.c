@@ -15,6 +15,9 @@
  * network is. Another tab can lead only after the session is closed, the lease
  * has ended, or the hub has confirmed that this tab has stopped.
  *
+ * With a *long right* (proto/long_right.h), the timeout is half of the tab's
+ * failover, and the time between pings a little less.
+ *
  * A *parked* tab has lost its connection, and waits for a reconnect. */
 #include "relay/hub/hub_inner.h"
 
@@ -33,6 +36,10 @@
 /* A busy relay handles its timers late, so the time that it promises to clients
  * has this margin. */
 #define BUSY_MS 1000
+/* So many pings take about a millisecond. */
+#define STEP_PINGS 100
+/* A prime that spreads consecutive connections over any period. */
+#define PHASE_MS 7919
 
 /* --- rights --------------------------------------------------------------- */
 
@@ -86,22 +93,87 @@ uint32_t hub_silence_ms(const struct hub *h)
            BUSY_MS;
 }
 
-/* The right ends when the oldest unanswered ping times out, or with the relay's
- * lease (h->right_until_ms) if that is earlier. For example, with the last echo
- * at 10 s, a ping at 11 s and a timeout of 3 s, the right ends at 14 s. The
- * client counts from its echo, so it gets 4 s, less the drift. */
-uint32_t hub_right_extend(struct hub *h, struct tab *t)
+/* Returns the tab's long right if it applies now, else 0. Until the session is
+ * attached for this connection, a late ATTACH could move it to a relay that
+ * wouldn't wait for a right given here. */
+static uint32_t long_right_ms(const struct tab *t)
 {
-    uint64_t asked_ms =
+    return t->long_right_confirmed && t->attachment.since != 0
+               ? t->liveness.long_right_ms
+               : 0;
+}
+
+/* A long right outlasts the next ping by this time. The client counts it from
+ * the previous echo, so the drift applies to two periods. */
+static uint64_t long_reserve_ms(const struct hub *h, const struct tab *t)
+{
+    return hub_right_max_ms(h) +
+           2 * (uint64_t)long_right_ms(t) * DRIFT_PERMILLE / 1000;
+}
+
+/* When a ping that left at asked_ms times out. */
+static uint64_t answer_due_ms(const struct hub *h, const struct tab *t,
+                              uint64_t asked_ms)
+{
+    return asked_ms + max_u64(timeout_ms(h, t), long_right_ms(t));
+}
+
+/* Returns the right that the tab may get now, counted from its last echo. It
+ * ends when the oldest unanswered ping times out, or with the relay's lease
+ * (h->right_until_ms) if that is earlier. For example, with the last echo at 10
+ * s, a ping at 11 s and a timeout of 3 s, the right ends at 14 s, and is 4 s
+ * long. */
+static uint64_t possible_ms(const struct hub *h, const struct tab *t)
+{
+    const uint64_t asked_ms =
         t->liveness.unanswered_ms != 0 ? t->liveness.unanswered_ms : h->now_ms;
-    uint64_t until_ms = min_u64(h->right_until_ms, asked_ms + timeout_ms(h, t));
-    t->right.until_ms = max_u64(t->right.until_ms, until_ms);
-    if (until_ms <= t->liveness.heard_ms) {
-        return 0;
+    /* The end of a lease that has run out moves along with the clock. */
+    const uint64_t beyond_ms =
+        h->right_until_ms > h->now_ms ? long_right_ms(t) : 0;
+    const uint64_t until_ms =
+        min_u64(h->right_until_ms + beyond_ms, answer_due_ms(h, t, asked_ms));
+    return until_ms - min_u64(until_ms, t->liveness.heard_ms);
+}
+
+/* A Ping has one right for all tabs, so the shortest counts. */
+static uint64_t possible_for_all_ms(const struct hub *h,
+                                    const struct browser_conn *c)
+{
+    uint64_t ms = UINT64_MAX;
+    for (const struct tab *t = c->tabs; t != NULL; t = t->conn_next) {
+        ms = hub_leads(t) ? min_u64(ms, possible_ms(h, t)) : ms;
     }
-    uint64_t right_ms = until_ms - t->liveness.heard_ms;
+    return ms == UINT64_MAX ? 0 : ms;
+}
+
+static void record_right(struct tab *t, uint64_t right_ms)
+{
+    t->right.until_ms =
+        max_u64(t->right.until_ms, t->liveness.heard_ms + right_ms);
+}
+
+static uint32_t less_drift(uint64_t right_ms)
+{
     return (uint32_t)min_u64(right_ms - right_ms * DRIFT_PERMILLE / 1000,
                              UINT32_MAX);
+}
+
+uint32_t hub_right_extend(struct hub *h, struct tab *t)
+{
+    const uint64_t right_ms = possible_ms(h, t);
+    record_right(t, right_ms);
+    return less_drift(right_ms);
+}
+
+uint32_t hub_rights_extend(struct hub *h, const struct browser_conn *c)
+{
+    const uint64_t right_ms = possible_for_all_ms(h, c);
+    for (struct tab *t = c->tabs; t != NULL; t = t->conn_next) {
+        if (hub_leads(t)) {
+            record_right(t, right_ms);
+        }
+    }
+    return less_drift(right_ms);
 }
 
 uint64_t hub_rights_end_ms(const struct tab *t)
@@ -113,7 +185,9 @@ void hub_right_inherit(struct hub *h, struct tab *t, bool resumes)
 {
     /* The hub assumes that another relay grants no longer rights than this
      * one. */
-    const uint64_t foreign_ms = resumes ? h->now_ms + hub_right_max_ms(h) : 0;
+    const uint64_t longest_ms =
+        max_u64(hub_right_max_ms(h), t->liveness.long_right_ms);
+    const uint64_t foreign_ms = resumes ? h->now_ms + longest_ms : 0;
     t->right.inherited_until_ms = max_u64(hub_rights_end_ms(t), foreign_ms);
     /* An echo on this connection says nothing about an earlier Revoke. */
     for (int i = 0; i < HUB_LEVELS; i++) {
@@ -123,11 +197,21 @@ void hub_right_inherit(struct hub *h, struct tab *t, bool resumes)
 
 /* --- deadlines ------------------------------------------------------------ */
 
+/* A CLOSE lets the successor begin at once. Without a goodbye the client may
+ * still be working, so the CLOSE waits until its right has run out. */
+uint64_t hub_close_at(const struct hub *h, const struct tab *t)
+{
+    const bool may_lead = tab_may_be_attached(&t->state) &&
+                          !tab_said_goodbye(&t->state) &&
+                          hub_rights_end_ms(t) != 0;
+    return may_lead ? hub_rights_end_ms(t) + h->grace_ms : 0;
+}
+
 uint64_t hub_silent_at(const struct hub *h, const struct tab *t)
 {
     return t->liveness.unanswered_ms == 0
                ? UINT64_MAX
-               : max_u64(t->liveness.unanswered_ms + timeout_ms(h, t),
+               : max_u64(answer_due_ms(h, t, t->liveness.unanswered_ms),
                          hub_rights_end_ms(t)) +
                      h->grace_ms;
 }
@@ -139,35 +223,82 @@ static bool is_backup(const struct tab *t)
     return t->lead[for_role ? HUB_DEVICE : HUB_GROUP].role == BATON_ROLE_BACKUP;
 }
 
+/* Returns the time between pings that the tab's long right allows. 0: it has
+ * none, or the hub has work that only an echo continues. */
+static uint64_t long_period_ms(const struct hub *h, const struct tab *t)
+{
+    if (long_right_ms(t) == 0 || h->right_until_ms <= h->now_ms ||
+        t->call.throttled || t->lead[HUB_DEVICE].yield_ms != 0 ||
+        t->lead[HUB_GROUP].yield_ms != 0 || h->now_ms < t->settling_ms) {
+        return 0;
+    }
+    return long_right_ms(t) - min_u64(long_right_ms(t), long_reserve_ms(h, t));
+}
+
 uint32_t hub_ping_period_ms(const struct hub *h, const struct browser_conn *c)
 {
-    uint32_t ms = h->o.idle_ping_ms;
+    uint64_t idle_ms = h->o.idle_ping_ms;
     /* If the group has more tabs than this connection, others watch this
      * device. */
     const uint32_t own_n = conn_ordinary_tabs(c);
     if (own_n > 0 && group_tabs_n(c->group->cached) > own_n) {
-        ms = (uint32_t)min_u64(ms, WATCHED_PING_MS);
+        idle_ms = min_u64(idle_ms, WATCHED_PING_MS);
     }
+    uint64_t ms = c->tabs == NULL ? idle_ms : UINT32_MAX;
     for (const struct tab *t = c->tabs; t != NULL; t = t->conn_next) {
-        if (hub_leads(t) || is_backup(t)) {
-            ms = (uint32_t)min_u64(ms, ping_ms(h, t));
-        }
+        const uint64_t ordinary_ms = hub_leads(t) || is_backup(t)
+                                         ? min_u64(idle_ms, ping_ms(h, t))
+                                         : idle_ms;
+        ms = min_u64(ms, max_u64(ordinary_ms, long_period_ms(h, t)));
     }
-    return ms;
+    return (uint32_t)ms;
 }
 
-/* A full right outlasts the next regular ping by the timeout less the ping
- * period. An extra ping is due if less than half of that reserve is left, as
- * when the lease has cut the right short. The ping must also gain a quarter of
- * a period, or pings and echoes would chase each other for tiny gains. */
-bool hub_needs_ping(const struct hub *h, const struct browser_conn *c,
-                    const struct tab *t)
+/* Waking up costs more than a ping, at both ends. So pings leave on a grid.
+ *
+ * With long rights, the grid is the device's: its rooms share one burst, and
+ * its radio sleeps in between. Otherwise the grid is the relay's. It gets finer
+ * with more connections, so that a step's pings delay other frames little. */
+uint64_t hub_next_ping_ms(const struct hub *h, const struct browser_conn *c,
+                          uint32_t period_ms)
 {
-    uint64_t longest_ms = timeout_ms(h, t);
-    uint64_t extended_ms = min_u64(h->right_until_ms, h->now_ms + longest_ms);
-    uint64_t slack_ms = (longest_ms - min_u64(longest_ms, ping_ms(h, t))) / 2;
-    return hub_leads(t) && t->right.until_ms < c->next_ping_ms + slack_ms &&
-           extended_ms > t->right.until_ms + h->o.ping_ms / 4;
+    const uint64_t latest_ms = h->now_ms + period_ms;
+    if (c->tabs != NULL && long_period_ms(h, c->tabs) >= period_ms) {
+        const struct browser_conn *outer = c->is_member ? c->member->outer : c;
+        return latest_ms -
+               (latest_ms + (uint64_t)outer->serial * PHASE_MS) % period_ms;
+    }
+    const uint64_t conns_n = (uint64_t)h->conns_n + h->rooms.members_n;
+    const uint64_t step_ms = min_u64(
+        h->o.ping_step_ms, (uint64_t)h->o.ping_ms * STEP_PINGS / conns_n);
+    return step_ms == 0 ? latest_ms : latest_ms - latest_ms % step_ms;
+}
+
+/* The time by which a full right outlasts the next regular ping. */
+static uint64_t reserve_ms(const struct hub *h, const struct tab *t)
+{
+    if (long_right_ms(t) != 0 &&
+        t->conn->next_ping_ms > h->now_ms + h->o.ping_ms) {
+        return long_reserve_ms(h, t);
+    }
+    return timeout_ms(h, t) - min_u64(timeout_ms(h, t), ping_ms(h, t));
+}
+
+/* An extra ping is due if less than half of a leader's reserve is left. The
+ * lease may have cut the right short, or a tab that has opened since the last
+ * ping. The ping must also gain a quarter of a period, or pings and echoes
+ * would chase each other for tiny gains. */
+bool hub_needs_ping(const struct hub *h, const struct browser_conn *c)
+{
+    const uint64_t right_ms = possible_for_all_ms(h, c);
+    for (const struct tab *t = c->tabs; t != NULL; t = t->conn_next) {
+        if (hub_leads(t) && t->liveness.heard_ms == h->now_ms &&
+            t->right.until_ms < c->next_ping_ms + reserve_ms(h, t) / 2 &&
+            h->now_ms + right_ms > t->right.until_ms + h->o.ping_ms / 4) {
+            return true;
+        }
+    }
+    return false;
 }
 
 void hub_conn_schedule(struct hub *h, struct browser_conn *c)

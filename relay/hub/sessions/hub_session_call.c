@@ -77,13 +77,13 @@ static enum hub_call_type call_to_attach(const struct tab *t)
 }
 
 /* Chooses the next call towards closing the session of a tab that has left.
- * False: this relay has nothing to close. */
+ * False: this relay has nothing to close, or not yet. */
 static bool next_to_end(const struct hub *h, const struct tab *t,
                         enum hub_call_type *out)
 {
     if (tab_may_be_attached(&t->state)) {
         *out = HUB_CLOSE;
-        return true;
+        return h->now_ms >= hub_close_at(h, t);
     }
     /* A tab in doubt repeats its OPEN to learn the session's id. Any other
      * session isn't on this relay's lease, and only a goodbye justifies

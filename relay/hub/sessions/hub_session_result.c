@@ -14,6 +14,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "proto/long_right.h"
 #include "relay/hub/hub_inner.h"
 #include "relay/hub/sessions/hub_reserve.h"
 
@@ -238,6 +239,18 @@ static void check_done(struct hub *h, struct tab *t,
     }
 }
 
+/* A session has no long right if an older relay or cluster has opened it. The
+ * tab then keeps to the ordinary times, and its client learns that. */
+static void note_long_right(struct hub *h, struct tab *t,
+                            const struct baton_reply *r)
+{
+    t->long_right_confirmed = (r->epoch & SESSION_HAS_LONG_RIGHT) != 0;
+    if (!t->long_right_confirmed && t->liveness.long_right_ms != 0) {
+        t->liveness.long_right_ms = 0;
+        hub_tab_send_state(h, t);
+    }
+}
+
 /* Records the attachment that a successful OPEN or ATTACH has made. If the tab
  * has reconnected during the call, `since` stays 0, so that the new connection
  * gets an ATTACH of its own. */
@@ -252,10 +265,10 @@ static void note_attachment(struct hub *h, struct tab *t,
     }
     /* A tab *reopens* its session if it returns without the session's id. The
      * cluster then marks the session, to protect it from the previous page's
-     * goodbye. In the answer to an ATTACH, `epoch` isn't 0 if that mark is
-     * set. */
+     * goodbye. */
     tab_state_end_reopening(&t->state,
-                            call->type == HUB_ATTACH && r->epoch != 0);
+                            call->type == HUB_ATTACH &&
+                                (r->epoch & SESSION_IS_REOPENED) != 0);
     if (call->serial == t->attachment.conn_serial) {
         t->attachment.since = r->revision;
     }
@@ -360,6 +373,7 @@ void hub_session_done(struct hub *h, struct tab *t,
     }
     if (r->status == BATON_OK &&
         (call->type == HUB_OPEN || call->type == HUB_ATTACH)) {
+        note_long_right(h, t, r);
         note_attachment(h, t, call, r);
     }
     struct hub_refusal refusal = {.re = t->re, .status = BATON_OK};
@@ -441,6 +455,7 @@ static void session_ended(struct hub *h, struct tab *t,
                           const struct baton_event *e)
 {
     detach_session(h, t);
+    t->long_right_confirmed = false;
     if (!tab_is_open(&t->state)) {
         tab_state_resolve(&t->state);
         heap_drop(&h->timers, &t->timer);

@@ -28,7 +28,8 @@
  *
  * 4. Ping. Pings extend the right as long as the tab echoes them. No right
  * lasts beyond the relay's lease, or beyond the time when the hub would close
- * the session for silence.
+ * the session for silence. Only a *long right*, for a tab that has asked for a
+ * slow failover, outlasts the lease (proto/long_right.h).
  *
  * 5. Hand-off. The cluster offers the baton to a better tab, and then asks the
  * holder to yield with a state for that successor (hub_lead.h).
@@ -132,23 +133,30 @@ bool hub_leads_under(const struct tab *t, enum hub_level level, uint64_t epoch);
 /* Extends the tab's right to lead and returns its length in ms, which the
  * client counts from its own last echo. */
 uint32_t hub_right_extend(struct hub *h, struct tab *t);
-/* The longest right that a tab gets. */
+/* The same for all leaders of a connection; 0: it has none. */
+uint32_t hub_rights_extend(struct hub *h, const struct browser_conn *c);
+/* The longest ordinary right that a tab gets. */
 uint64_t hub_right_max_ms(const struct hub *h);
 /* Returns when all rights that the tab has got so far have run out. */
 uint64_t hub_rights_end_ms(const struct tab *t);
+/* The earliest time to close the session of a tab that has left. */
+uint64_t hub_close_at(const struct hub *h, const struct tab *t);
 /* When the tab's session is closed unless it answers; UINT64_MAX: no answer is
  * due. */
 uint64_t hub_silent_at(const struct hub *h, const struct tab *t);
-/* The longest time from any tab's last echo until its session is closed. */
+/* The longest time from a tab's last echo until its session is closed, unless
+ * it has a long right. */
 uint32_t hub_silence_ms(const struct hub *h);
 /* Returns the time between the connection's pings. It is shorter if a tab leads
  * or is a group's or role's backup, and if the group has tabs elsewhere, which
  * see this device's presence. */
 uint32_t hub_ping_period_ms(const struct hub *h, const struct browser_conn *c);
-/* True if a new ping could extend the tab's right, and the current right is too
+/* Returns when the ping after the present one is due: within period_ms. */
+uint64_t hub_next_ping_ms(const struct hub *h, const struct browser_conn *c,
+                          uint32_t period_ms);
+/* True if a new ping could extend a tab's right, and the current right is too
  * short to last until the next one. */
-bool hub_needs_ping(const struct hub *h, const struct browser_conn *c,
-                    const struct tab *t);
+bool hub_needs_ping(const struct hub *h, const struct browser_conn *c);
 /* Sets the connection's timer to its next deadline. */
 void hub_conn_schedule(struct hub *h, struct browser_conn *c);
 /* If a parked tab holds a baton, shortens the wait for its client to about the

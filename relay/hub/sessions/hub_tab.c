@@ -14,12 +14,15 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "proto/long_right.h"
 #include "relay/hub/hub_inner.h"
 
 /* A page sends its last will when it expects to close. If the page stays
  * connected for this long, it has gone on working and that state is
  * outdated. */
 #define LAST_WILL_MS 15000
+/* The relay's own times already give about this failover. */
+#define FAILOVER_MIN_MS 5000
 
 const char hub_name_in_use[] =
     "another tab of this device has that name: open it under another one";
@@ -56,6 +59,11 @@ void hub_tab_free_if_idle(struct hub *h, struct tab *t)
     enum hub_call_type type;
     if (tab_is_open(&t->state) || t->call.tag != 0 || t->call.queued ||
         t->timer != 0) {
+        return;
+    }
+    if (hub_close_at(h, t) > h->now_ms) {
+        heap_put(&h->timers, (struct heap_item){hub_close_at(h, t),
+                                                HUB_TIMER_TAB, &t->timer});
         return;
     }
     if (hub_session_next(h, t, &type)) {
@@ -100,16 +108,6 @@ static void leave(struct hub *h, struct tab *t, enum tab_intent intent,
     leave_conn(h, t);
     heap_drop(&h->timers, &t->timer);
     hub_lead_forget(t);
-    /* A CLOSE lets the successor begin at once. Without a goodbye the client
-     * may still be working, so the CLOSE waits until its right has run out. For
-     * a tab that never had a right, stopped_ms is just grace_ms, and nothing
-     * waits. */
-    const uint64_t stopped_ms = hub_rights_end_ms(t) + h->grace_ms;
-    if (tab_is_attached(&t->state) && intent == TAB_INTENT_DROPPED &&
-        stopped_ms > max_u64(h->now_ms, h->grace_ms)) {
-        heap_put(&h->timers,
-                 (struct heap_item){stopped_ms, HUB_TIMER_TAB, &t->timer});
-    }
     tab_state_leave(&t->state, intent);
     t->device->left_n++;
     set_last_will(t, state);
@@ -152,8 +150,12 @@ void hub_tab_park(struct hub *h, struct tab *t)
 {
     leave_conn(h, t);
     t->parked_ms = h->now_ms;
-    heap_put(&h->timers, (struct heap_item){h->now_ms + h->o.idle_ping_ms,
-                                            HUB_TIMER_TAB, &t->timer});
+    /* A long right keeps the session anyway, so the tab may return to it. */
+    const uint64_t until_ms =
+        max_u64(h->now_ms + h->o.idle_ping_ms,
+                t->liveness.long_right_ms != 0 ? hub_rights_end_ms(t) : 0);
+    heap_put(&h->timers,
+             (struct heap_item){until_ms, HUB_TIMER_TAB, &t->timer});
     hub_tab_shorten_parking(h, t);
 }
 
@@ -247,6 +249,7 @@ static struct tab *make_tab(const struct browser_conn *c, struct hub_device *d,
     tab_state_init(&t->state, t->restricted && !needs_check ? 0 : open->session,
                    needs_check);
     t->attachment.number = HUB_FIRST_ATTACHMENT;
+    t->liveness.long_right_ms = (uint16_t)(open->failover_ms / 2);
     t->capabilities.known = HUB_OBSERVER;
     return t;
 }
@@ -324,6 +327,10 @@ static const char *request_error(struct hub *h, const struct browser_conn *c,
     }
     if (open->secret.len != BATON_SECRET_BYTES) {
         return "a tab's secret has 16 bytes";
+    }
+    if (open->failover_ms != 0 && (open->failover_ms < FAILOVER_MIN_MS ||
+                                   open->failover_ms > 2 * LONG_RIGHT_MAX_MS)) {
+        return "a tab's failover must be from 5000 to 120000 ms";
     }
     error = hub_capabilities_error(h, open->capabilities, open->n_capabilities);
     if (error == NULL) {
@@ -521,6 +528,7 @@ void hub_tab_send_state(struct hub *h, struct tab *t)
     state.group_role = (Pb__Role)t->lead[HUB_GROUP].role;
     state.resumed = t->resumed;
     state.slot = tab_is_contender(t);
+    state.has_failover = t->liveness.long_right_ms != 0;
     Pb__RelayFrame frame = PB__RELAY_FRAME__INIT;
     frame.re = t->re;
     frame.body_case = PB__RELAY_FRAME__BODY_STATE;

@@ -71,7 +71,11 @@ struct tab_liveness {
     uint64_t doubt_ms;
     /* When the hub sent the oldest unanswered ping; 0: all are answered. */
     uint64_t unanswered_ms;
-    uint32_t rtt_ms;  /* the smoothed time from a ping to its echo */
+    uint32_t rtt_ms; /* the smoothed time from a ping to its echo */
+    /* The long right (proto/long_right.h) that the tab has asked for: half of
+     * TabOpen.failover_ms. 0: none, or the session has turned out to lack it.
+     */
+    uint16_t long_right_ms;
     bool late_timers; /* the browser delays the page's timers (TabOpen.late) */
     /* The tab has come from another connection, and hasn't echoed a ping here
      * yet. Its frames may be late ones from before a reload of the page, so a
@@ -156,6 +160,7 @@ struct tab {
      * brings or finds by name, because that session might hold a baton. */
     bool restricted;
     bool resumed; /* the tab or its session existed before the last TabOpen */
+    bool long_right_confirmed; /* by the cluster, for the present session */
     /* The tab gets the message that is being delivered (messages/). */
     bool is_receiver;
     char name[];

@@ -8,6 +8,7 @@ import { LocalClient } from "./client.js";
 import { platform } from "./platform.js";
 
 const IDLE_OPTIONS = [
+  "failover",
   "offlineFor",
   "plainBackend",
   "queue",

@@ -9,8 +9,11 @@ export const NEEDS_URL = "connect() needs a relay's URL, such as wss://HOST";
 export const NEEDS_TOKEN =
   "connect() needs the option `token`: text, or a function that returns it";
 
+const FAILOVER_MIN_MS = 5_000;
+const FAILOVER_MAX_MS = 120_000;
+
 const OPTIONS =
-  "token deviceKey offlineFor scope encrypt plainBackend capabilities features signal wait eligible lifecycle device tab queue transports worker webSocket";
+  "token deviceKey offlineFor scope encrypt plainBackend capabilities features signal wait eligible failover lifecycle device tab queue transports worker webSocket";
 
 /**
  * True for the arguments of connect() and connect(options). A URL that is
@@ -53,6 +56,13 @@ export function checkConnectOptions(options: Options): void {
     [value || []]
       .flat()
       .forEach((one) => checkName(options, `value of ${name}`, one, known));
+  const { failover = FAILOVER_MIN_MS } = options;
+  if (!(failover >= FAILOVER_MIN_MS && failover <= FAILOVER_MAX_MS)) {
+    throw failure(
+      INVALID,
+      `failover needs ${FAILOVER_MIN_MS} to ${FAILOVER_MAX_MS} ms`,
+    );
+  }
   checkOptions(options, "connect()", options, OPTIONS);
   checkOptions(options, "capabilities", capabilities, CAPABILITIES);
   checkOptions(options, "eligible", eligible, "tab device");

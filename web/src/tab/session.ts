@@ -8,6 +8,7 @@
  * "detached": the tab has a host, but has asked for no session. "deferred" is the
  * same, until storage is read or the page becomes visible. The session's
  * number stays while the tab reconnects, so that a relay can resume it. */
+import { warn } from "../arguments.js";
 import { randomBytes, randomName } from "../bytes.js";
 import type { Cipher } from "../crypt/crypt.js";
 import { failure, type Refusal } from "../errors.js";
@@ -385,6 +386,7 @@ export abstract class Session implements Owner {
       slot: this.linkOptions.slot,
       is_role: !!this.linkOptions.per,
       per_device: this.linkOptions.per == "device",
+      failover_ms: Math.floor(this.options.failover ?? 0),
     };
     const lock = this.#liveness.lock || undefined; // "" would give one back
     this.#link.post({ lock, open: this.#lastOpen, ...this.resumption });
@@ -450,7 +452,10 @@ export abstract class Session implements Owner {
     const { re, ping, state, offer, grant, revoke } = frame;
     const lead = this.leads[((offer ?? grant ?? revoke)?.level ?? 0) - 1];
     // The right starts when we sent the last answer that the relay has counted.
-    const from = this.#answered.get(counted) ?? this.#openedAt;
+    // A frame that has crossed our open counts from an answer that we forgot.
+    const hasCrossed = this.#state == "opening";
+    const from =
+      this.#answered.get(counted) ?? (hasCrossed ? -Infinity : this.#openedAt);
     if (ping) {
       this.pings++;
       this.#answered.set(ping.seq, clock());
@@ -469,6 +474,12 @@ export abstract class Session implements Owner {
         return;
       }
       if (state.session) {
+        if (this.options.failover && !state.has_failover) {
+          warn(
+            this.linkOptions.page ?? this,
+            "failover needs a newer relay and cluster, so it's ignored",
+          );
+        }
         this.#onSession(state);
       } else {
         this.#onRefusal(frame);

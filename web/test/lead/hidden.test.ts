@@ -157,7 +157,14 @@ async function leadByWorker(lifecycle?: Options["lifecycle"]): Promise<Term[]> {
   const roles = { device_role: 2, group_role: 2 };
   SharedHost.tell({
     frame: {
-      state: { tab: 1, session: 5, ...roles, resumed: false, slot: false },
+      state: {
+        tab: 1,
+        session: 5,
+        ...roles,
+        resumed: false,
+        slot: false,
+        has_failover: false,
+      },
     },
   });
   const baton = await connecting;

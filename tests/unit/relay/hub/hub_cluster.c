@@ -4,6 +4,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "proto/long_right.h"
 #include "tests/unit/relay/hub/hub_news.h"
 
 #define TIMEOUT_MS 5000
@@ -324,6 +325,11 @@ static void refuse(struct baton_reply *r, enum baton_status status)
                    status_name(status));
 }
 
+static uint64_t long_right_bit(const struct kit *k, const struct hub_call *c)
+{
+    return k->long_rights && c->long_right_ms != 0 ? SESSION_HAS_LONG_RIGHT : 0;
+}
+
 static void do_open(struct kit *k, const struct hub_call *c,
                     struct baton_reply *r)
 {
@@ -347,6 +353,7 @@ static void do_open(struct kit *k, const struct hub_call *c,
     }
     s->known = true;
     memcpy(s->secret, c->secret, sizeof s->secret);
+    r->epoch = long_right_bit(k, c);
     r->id = s->id;
     r->revision = k->revision;
     r->detail = s->attachment;
@@ -373,7 +380,7 @@ static void do_attach(struct kit *k, const struct hub_call *c,
         s->attachment++;
         s->known = true;
         s->reopened = s->reopened || c->reopens;
-        r->epoch = s->reopened;
+        r->epoch = s->reopened | long_right_bit(k, c);
         r->id = s->id;
         r->revision = k->revision;
         r->detail = s->attachment;

@@ -83,7 +83,8 @@ struct kit {
     uint32_t lost_permille;
     /* rate of attached sessions whose events precede the answer */
     uint32_t early_permille;
-    bool away; /* the hub can't reach the cluster */
+    bool long_rights; /* the cluster confirms them, but doesn't wait */
+    bool away;        /* the hub can't reach the cluster */
     struct kit_news *first;
     struct kit_news *last;
 
