@@ -431,10 +431,10 @@ export class Host implements ConnectionOwner {
   receiveData({ room, delivery, kept }: RelayFrame): void {
     if (room) {
       this.#rooms.receive(room);
-    } else if (delivery) {
-      this.#deliveries.deliver(delivery);
-    } else {
+    } else if (!delivery) {
       this.#deliveries.move(kept!);
+    } else if (!this.#local.isOutdated(delivery)) {
+      this.#deliveries.deliver(delivery);
     }
   }
 

@@ -27,6 +27,8 @@ export class LocalDelivery {
    * answered. A tab that opens later needs them before the next ones.
    */
   readonly #unanswered = new WeakMap<HostTab, Map<number, Received>>();
+  /** The ids of the last messages with `latest` that the tabs had a copy of. */
+  readonly #latest = new Set<number>();
 
   constructor(host: Host) {
     this.#host = host;
@@ -53,7 +55,15 @@ export class LocalDelivery {
     if (send.keep && !audience.isComplete && copies.size < HELD_MAX) {
       this.#unanswered.set(from, copies.set(send.id, delivery));
     }
+    if (send.latest && this.#latest.add(send.id!).size > HELD_MAX) {
+      this.#latest.delete(this.#latest.values().next().value!);
+    }
     return audience.isComplete;
+  }
+
+  /** A tab that has just opened would get this copy after newer messages. */
+  isOutdated({ device, id }: Received): boolean {
+    return device == this.#host.device && this.#latest.has(id);
   }
 
   /** The relay has answered. Returns true if the host's tabs had a copy. */

@@ -80,6 +80,18 @@ test("a page that doesn't listen keeps a limited number, and then has a gap", as
   assert.deepEqual([heard.length, heard[0], heard.at(-1)], [257, "gap", 300]);
 });
 
+test("a new tab gets no older message with `latest` through the relay", async () => {
+  const sender = await openTab();
+  await sender.send("all", 1, { latest: true });
+  const { id, data } = relay.line.last("send")!;
+  const heard = listen(await openTab());
+  await sender.send("all", 2, { latest: true });
+  const copy = { ...from, tabs: [2], id, data };
+  await say({ delivery: { ...copy, device: "phone" } });
+  await say({ delivery: { ...copy, data: json("another device's") } });
+  assert.deepEqual(heard, [2, "another device's"]);
+});
+
 test("a message for one tab moves the cursor of the others", async () => {
   const heard = [listen(await openTab()), listen(await openTab())];
   await say(

@@ -12,6 +12,8 @@ const TABS_MAX = 4;
 const KEYSTROKE_MS = 300;
 const FRAME_MS = 7;
 const BACKLOG_MAX = 800;
+/* Stored messages leave one at a time, so more would outlast a run's last phases. */
+const STORED_MAX = 40;
 
 /** Where a step happens. */
 export interface Place {
@@ -198,7 +200,8 @@ const sendMany = (count: number, kept: boolean) =>
     const waiting = page.world.history.calls.filter(
       (call) => call.page == page && call.outcome == "pending",
     );
-    for (let n = 0; n < count && waiting.length + n < BACKLOG_MAX; n++) {
+    const most = page.profile.queue == "indexeddb" ? STORED_MAX : BACKLOG_MAX;
+    for (let n = 0; n < count && waiting.length + n < most; n++) {
       client.send("all", kept);
     }
     moveCursors(client, random, random.below(4));
