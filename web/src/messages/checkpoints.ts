@@ -7,12 +7,14 @@ import type { Change } from "../storage/store.js";
 import type { Core } from "../tab/core.js";
 import { isSameStream, type Cursor } from "../wire/wire.js";
 import type { MessageId, Seen } from "./duplicates.js";
+import type { Reserved } from "./reservations.js";
 import { StallMarker } from "./stall-marker.js";
 
 /** The listeners of a tab have got all messages up to this cursor. */
 export interface Checkpoint extends Cursor, Seen {
   /** Later messages that they may have got, too. */
   inDoubt?: MessageId[];
+  reserved?: Reserved;
   /** Of the tab's token. */
   subject?: string;
 }
@@ -70,15 +72,32 @@ export class Checkpoints {
     this.user = best?.user || (login?.user ?? "");
     this.mayLag = this.#marker.find(databases, store.location, this.user);
     this.#loaded = fitting.filter(({ user }) => !user || user == this.user);
+    // A page's later checkpoint may have reached only the fallback.
+    const isOutdated = ({ key: [, page, number] }: StoredRecord) =>
+      fallback.some(
+        (one) =>
+          this.#loaded.includes(one) &&
+          one.value.stream &&
+          one.key[1] == page &&
+          one.key[2] > number,
+      );
     return this.#loaded
+      .filter((one) => !isOutdated(one))
       .map(({ value }) => value)
       .filter(
         ({ stream }) => !stream || isSameStream(stream, best.value.stream),
       );
   }
 
-  /** `strict`: listeners get messages next. */
-  async save(given: Checkpoint, strict: boolean): Promise<void> {
+  /**
+   * `strict`: listeners get messages next. `isLast`: the stored checkpoint lags,
+   * and the page may end before the commit.
+   */
+  async save(
+    given: Checkpoint,
+    strict: boolean,
+    isLast: boolean,
+  ): Promise<void> {
     const { store } = this.#core;
     const user = this.#core.user || (store.cluster ? this.user : "");
     // Without a user, the cursor is a guess. The ids of shown messages still count.
@@ -104,6 +123,9 @@ export class Checkpoints {
         [[...own, ++this.#saves], { ...checkpoint, subject: this.#subject }],
       ],
     };
+    if (isLast) {
+      store.writeFallback(change);
+    }
     try {
       await store.transact(change);
     } catch (error) {

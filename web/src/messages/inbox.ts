@@ -5,7 +5,9 @@
  * The browser may die between a listener and the next commit. So a kept message
  * is first stored as in doubt, and a page that gets it again reports a gap. Kept
  * messages also wait here for the page's first listener. The stored cursor stays
- * before them, so the next page gets them if no listener comes. */
+ * before them, so the next page gets them if no listener comes.
+ *
+ * A steady flow of messages shares its transactions (reservations.ts). */
 import { unreadable } from "../crypt/unreadable.js";
 import type { Envelope, Received } from "../host/protocol.js";
 import { userOf } from "../rooms/names.js";
@@ -22,6 +24,7 @@ import { Checkpoints } from "./checkpoints.js";
 import { Duplicates, idOf, type MessageId } from "./duplicates.js";
 import { messageOf, senderOf } from "./envelope.js";
 import { ListenerBudget } from "./listener-budget.js";
+import { Reservations } from "./reservations.js";
 
 /* Kept messages that wait for a listener. */
 const WAITING_MAX = 256;
@@ -54,6 +57,10 @@ export class Inbox {
     () => this.#queue.length,
     () => this.drain(),
   );
+  readonly #reservations = new Reservations(() => {
+    this.#isDirty = true;
+    this.drain();
+  });
   #queue: Item[] = [];
   /** The position of the last item that has left the queue. */
   #handled?: Cursor;
@@ -114,6 +121,7 @@ export class Inbox {
     this.#hasReportedDoubt = false;
     // The best one goes last, because the oldest writers give way.
     found.reverse().forEach((checkpoint) => this.#duplicates.merge(checkpoint));
+    this.#reservations.inherit(found.flatMap(({ reserved = [] }) => reserved));
   }
 
   /** A relay has named the user. One subject can be several users. */
@@ -259,7 +267,9 @@ export class Inbox {
       const item = this.#queue.shift()!;
       const { delivery, id, gap, cursor } = item;
       const isDue = this.#isDue(item);
-      this.#isDirty ||= isDue || cursor != this.#handled;
+      this.#isDirty ||=
+        gap ||
+        (!this.#reservations.isSteady && (isDue || cursor != this.#handled));
       this.#handled = cursor;
       if (gap || (isDue && !this.#listens)) {
         this.#reportGap();
@@ -279,15 +289,23 @@ export class Inbox {
       return false;
     }
     return this.#listens
-      ? !first.isRecorded && this.#core.store.isDurable
+      ? !first.isRecorded &&
+          this.#core.store.isDurable &&
+          !this.#reservations.covers(first.delivery!)
       : this.#queue.length <= WAITING_MAX;
   }
 
   #deliver(id: MessageId, delivery: Received): void {
     const core = this.#core;
     const isNew = !this.#duplicates.has(id, delivery);
+    const isReserved =
+      isNew &&
+      isKept(delivery) &&
+      core.store.isDurable &&
+      this.#reservations.use(delivery);
     const isInDoubt =
       this.#inDoubt.delete(id) ||
+      isReserved ||
       (!!delivery.recovered && delivery.revision <= this.#inDoubtUntil);
     const breaksOrder =
       (isInDoubt && !this.#hasReportedDoubt) ||
@@ -323,7 +341,7 @@ export class Inbox {
   // --- storage ---
 
   /** Stores the checkpoint, with `next` as the messages that are about to be shown. */
-  #save(next: Item[]): void {
+  #save(next: Item[], endsFlow = false): void {
     // A page without any listener leaves its gap to the next page.
     const keepsGap = this.#gapWaits && !this.#listens;
     if (
@@ -335,6 +353,7 @@ export class Inbox {
     }
     const batch = (this.#saving = next.slice(0, IN_DOUBT_MAX));
     this.#isDirty = this.#mustRetry = false;
+    const [reserved, onCommit] = this.#reservations.prepare();
     void this.#checkpoints
       .save(
         {
@@ -342,10 +361,12 @@ export class Inbox {
           ...this.#handled,
           ...this.#duplicates.seen,
           inDoubt: [...this.#inDoubt, ...batch.map(({ id }) => id!)],
+          reserved,
         },
-        batch.length > 0,
+        batch.length > 0 || this.#reservations.isSteady,
+        endsFlow,
       )
-      .catch((cause) => this.#fail(cause))
+      .then(onCommit, (cause) => this.#fail(cause))
       .then(() => {
         if (this.#saving == batch) {
           this.#saving = undefined;
@@ -358,13 +379,17 @@ export class Inbox {
   /** The page closes or freezes, so no waiting message stays in doubt. */
   #leave(): void {
     this.#isAway = true;
-    this.#isDirty ||= this.#queue.length > 0;
+    const { isSteady } = this.#reservations;
+    this.#reservations.end();
+    this.#isDirty ||= isSteady || this.#queue.length > 0;
     this.#queue.forEach((item) => (item.isRecorded = false));
-    this.#save([]);
+    this.#save([], isSteady);
   }
 
   #fail(cause: unknown): void {
     this.#mustRetry = true;
+    this.#isDirty ||= this.#reservations.isSteady;
+    this.#reservations.end();
     if (!this.#hasFailed && !this.#core.closed.aborted) {
       this.#hasFailed = true;
       const text = `the position in the messages can't be stored, so the next page may get some again: ${String(cause)}`;

@@ -26,21 +26,44 @@ const EVENTS = "leader presence message gap conflict status error";
 /* The most active first. */
 const PRESENCE = ["active", "away", "frozen"];
 
+/** Each device's user, in the order of the members. */
+type Order = { at: number; user: string }[];
+
+/* Sorting takes most of the time, and most changes leave the devices as they are. */
+let lastNames: string[] = [];
+let lastOrder: Order = [];
+
+function orderOf(devices: Device[]): Order {
+  if (
+    devices.length != lastNames.length ||
+    devices.some(({ device }, at) => device != lastNames[at])
+  ) {
+    lastNames = devices.map(({ device }) => device);
+    lastOrder = lastNames
+      .map((device, at) => ({ at, user: userOf(device) }))
+      .sort((a, b) => (a.user < b.user ? -1 : Number(a.user != b.user)));
+  }
+  return lastOrder;
+}
+
 function membersOf(devices: Device[]): Member[] {
-  const members = new Map<string, Member>();
-  const rank = (one: { presence: string }) => PRESENCE.indexOf(one.presence);
-  for (const { device, presence, tabs, activity } of devices) {
-    const user = userOf(device);
+  const members: Member[] = [];
+  for (const { at, user } of orderOf(devices)) {
+    const { device, presence, tabs, activity } = devices[at];
     if (user && presence != "offline") {
-      const member = members.get(user) ?? { user, presence, devices: [] };
-      if (rank({ presence }) < rank(member)) {
+      const shown = { device, presence, tabs, activity };
+      const member = members.at(-1);
+      if (member?.user != user) {
+        members.push({ user, presence, devices: [shown] });
+        continue;
+      }
+      if (PRESENCE.indexOf(presence) < PRESENCE.indexOf(member.presence)) {
         member.presence = presence;
       }
-      member.devices.push({ device, presence, tabs, activity });
-      members.set(user, member);
+      member.devices.push(shown);
     }
   }
-  return [...members.keys()].sort().map((user) => members.get(user)!);
+  return members;
 }
 
 /** Each member leads its own device, so only the room's terms count. */

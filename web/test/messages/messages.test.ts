@@ -374,6 +374,67 @@ test("a ping overtakes the messages that wait for a slow listener", async () => 
   assert.ok(heardAtEcho < 20, `${heardAtEcho} messages came first`);
 });
 
+const written = (revision: number): Outgoing =>
+  kept(revision, { writer: 7, sequence: revision });
+
+/** Fifty messages a second. */
+async function flow(first: number, last: number): Promise<void> {
+  for (let revision = first; revision <= last; revision++) {
+    await say(written(revision));
+    await pass(20);
+  }
+}
+
+async function openInFlow(): Promise<Baton> {
+  const tab = await openTab();
+  const heard = listen(tab);
+  await say({ kept: { stream, revision: 4 } });
+  await flow(5, 60);
+  const puts = mock.method(storage.records, "put").mock;
+  await flow(61, 110);
+  assert.equal(heard.length, 106);
+  assert.ok(puts.callCount() <= 5, `${puts.callCount()} saves`);
+  return tab;
+}
+
+/** The page's last transaction is lost. A killed browser also loses its hints. */
+async function endAbruptly(tab: Baton, isKilled: boolean): Promise<void> {
+  storage.dropsTransactions = true;
+  await tab.close();
+  await settle();
+  storage.dropsTransactions = false;
+  if (isKilled) {
+    localStorage.removeItem("baton-cursors");
+  }
+}
+
+for (const isKilled of [false, true]) {
+  const ending = isKilled ? "has ended before a crash" : "meets a reload";
+  test(`the next page resumes exactly if a steady flow ${ending}`, async () => {
+    const tab = await openInFlow();
+    await pass(isKilled ? 500 : 0);
+    await endAbruptly(tab, isKilled);
+    const heard = listen(await openTab());
+    assert.equal(relay.line.last("hello")!.kept!.revision, 110);
+    await say(written(111));
+    assert.deepEqual(heard, [111]);
+  });
+}
+
+test("after a crash in a steady flow, a gap precedes each page's repeats", async () => {
+  await endAbruptly(await openInFlow(), true);
+  for (let pages = 0; pages < 2; pages++) {
+    const tab = await openTab();
+    const heard = listen(tab);
+    const next = relay.line.last("hello")!.kept!.revision + 1;
+    assert.ok(next <= 110);
+    await say(written(next));
+    assert.deepEqual(heard, ["gap", next]);
+    await tab.close();
+    await settle();
+  }
+});
+
 test("a message is a plain object that owns its bytes", async () => {
   const messages: Message[] = [];
   (await openTab()).on("message", (message) => messages.push({ ...message }));

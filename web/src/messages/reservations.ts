@@ -1,0 +1,118 @@
+/* Lets a steady flow of kept messages pass without a transaction for each.
+ *
+ * Storage must know of a message before a listener gets it (inbox.ts). So during
+ * such a flow, a checkpoint reserves the next sequences of each active writer.
+ * They are in doubt for any page that loads it. The tab stores one checkpoint in
+ * each period, and an exact one when the flow or the page ends. */
+import type { Received } from "../host/protocol.js";
+
+/** Writers, each with its last reserved sequence. */
+export type Reserved = [number, number][];
+
+const PERIOD_MS = 250;
+/* A flow is steady after so many periods in a row, each with so many messages. */
+const STEADY_PERIODS = 4;
+const STEADY_MESSAGES = 5;
+/* A writer gets twice the sequences that it has used in this period, and these. */
+const SPARE = 4;
+const WRITERS_MAX = 64;
+const INHERITED_MAX = 4 * WRITERS_MAX;
+
+const has = (all: Map<number, number>, { writer, sequence }: Received) =>
+  sequence <= (all.get(writer) ?? -1);
+
+function raise(all: Map<number, number>, writer: number, to: number): void {
+  all.set(writer, Math.max(all.get(writer) ?? 0, to));
+}
+
+export class Reservations {
+  readonly #onChange: () => void;
+  /** Other pages' reservations that this tab hasn't passed. */
+  readonly #inherited = new Map<number, number>();
+  readonly #wanted = new Map<number, number>();
+  /** Both the stored checkpoint and a running save have these. */
+  #stored = new Map<number, number>();
+  /** Each writer's first sequence in this period. */
+  readonly #firsts = new Map<number, number>();
+  #messages = 0;
+  #periods = 0;
+  #timer?: ReturnType<typeof setTimeout>;
+
+  /** `onChange` asks for a save. */
+  constructor(onChange: () => void) {
+    this.#onChange = onChange;
+  }
+
+  get isSteady(): boolean {
+    return this.#periods >= STEADY_PERIODS;
+  }
+
+  inherit(reserved: Reserved): void {
+    this.#inherited.clear();
+    reserved
+      .slice(-INHERITED_MAX)
+      .forEach((pair) => raise(this.#inherited, ...pair));
+  }
+
+  /** True if listeners may get the message now. */
+  covers(delivery: Received): boolean {
+    return !delivery.local && has(this.#stored, delivery);
+  }
+
+  /** Listeners get this message. True: another page's may have got it, too. */
+  use(delivery: Received): boolean {
+    const { writer, sequence, local } = delivery;
+    const isInDoubt = has(this.#inherited, delivery);
+    if (writer && !local) {
+      if (sequence >= this.#inherited.get(writer)!) {
+        this.#inherited.delete(writer);
+      }
+      const first = this.#firsts.get(writer) ?? sequence;
+      this.#firsts.set(writer, first);
+      raise(this.#wanted, writer, sequence + 2 * (sequence - first) + SPARE);
+      this.#messages++;
+      this.#timer ??= setTimeout(() => this.#endPeriod(), PERIOD_MS);
+    }
+    return isInDoubt;
+  }
+
+  #endPeriod(): void {
+    const wasSteady = this.isSteady;
+    this.#wanted.forEach(
+      (_, writer) => this.#firsts.has(writer) || this.#wanted.delete(writer),
+    );
+    this.#firsts.clear();
+    if (this.#messages < STEADY_MESSAGES) {
+      this.end();
+    } else {
+      this.#periods++;
+      this.#messages = 0;
+      this.#timer = setTimeout(() => this.#endPeriod(), PERIOD_MS);
+    }
+    if (wasSteady) {
+      this.#onChange();
+    }
+  }
+
+  /** The next checkpoint reserves nothing for this tab. */
+  end(): void {
+    clearTimeout(this.#timer);
+    this.#timer = undefined;
+    this.#periods = this.#messages = 0;
+    this.#stored = new Map();
+  }
+
+  /** Returns the list for a checkpoint, and a function to call after its commit. */
+  prepare(): [Reserved, () => void] {
+    const own = new Map(
+      this.isSteady ? [...this.#wanted].slice(0, WRITERS_MAX) : [],
+    );
+    const stored = (this.#stored = new Map(
+      [...this.#stored].filter(([writer, last]) => last <= own.get(writer)!),
+    ));
+    return [
+      [...this.#inherited, ...own],
+      () => own.forEach((last, writer) => stored.set(writer, last)),
+    ];
+  }
+}
