@@ -83,6 +83,7 @@ const INNER_NAMES = [
   "takeToken|askToken|giveToken|tokenSource|socketClass|onSession|onView|onRefusal",
   "ignoreHarmless|forgetResignation|inCooldown|answerOffer|reportIdle|knowsIdle", // of leading
   "isRefused|mayBeStored|isRecorded|inbox|addGap|addId|hasId|mayLag|confirmUser|retryWaiting|stopWaiting", // of messages
+  "receiveData|admitData|hasGroup|isSteady|isSpent|ownName|onLeave|covers", // of receiving
   "sequencer|sealNow|plaintextOf|signGoodbye", // of encryption and keys
   "dropData|closeNow|endWithClient|announceClosing|deferredKeys", // of its end
   "isOver|isFull|isCurrent|needLock|needsLock|learnUser|forgetUser|resumption",

@@ -38,6 +38,9 @@ export class NodeWebSocket implements WebSocketLike {
   /** The frames of a chunk, and the number of those that were taken. */
   #frames: { op: Op; data: Uint8Array }[] = [];
   #taken = 0;
+  readonly #read = reader((op, data) => this.#frames.push({ op, data }), {
+    bytes: MESSAGE_BYTES,
+  });
 
   constructor(url: string, protocols: string[]) {
     const target = new URL(url);
@@ -92,26 +95,24 @@ export class NodeWebSocket implements WebSocketLike {
     }
     this.#socket = socket;
     socket.setNoDelay(true);
-    const read = reader((op, data) => this.#frames.push({ op, data }), {
-      bytes: MESSAGE_BYTES,
-    });
-    const take = (chunk: Buffer) => {
-      try {
-        read(chunk);
-      } catch (error) {
-        setImmediate(() => this.#fail(error)); // after the frames before it
-        socket.pause();
-      }
-      if (!this.#taken && this.#frames.length) {
-        this.#takeNext();
-      }
-    };
-    socket.on("data", take);
+    socket.on("data", (chunk: Buffer) => this.#onChunk(chunk));
     socket.on("error", (error) => this.#end(error.message));
     socket.on("close", () => this.#end("the connection was lost"));
     this.#emit(this.onopen, {});
     if (head.length) {
-      take(head);
+      this.#onChunk(head);
+    }
+  }
+
+  #onChunk(chunk: Buffer): void {
+    try {
+      this.#read(chunk);
+    } catch (error) {
+      this.#socket!.pause();
+      setImmediate(() => this.#fail(error)); // after the frames before it
+    }
+    if (!this.#taken && this.#frames.length) {
+      this.#takeNext();
     }
   }
 

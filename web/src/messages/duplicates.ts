@@ -36,8 +36,11 @@ function raise(writers: Map<number, number>, writer: number, to: number): void {
 
 /** `own`: this device, in a room. A member must not use up another's id. */
 export function idOf(delivery: Received, own?: string): MessageId {
-  const { id, device, revision, local } = delivery;
+  const { id, device, revision, local, keep, writer } = delivery;
   const isOthers = id && own && device != own && !local;
+  if (isOthers && writer && !keep && !revision) {
+    return 0; // it has no copy, and its sequence reveals a repeat
+  }
   // A backend may use an id again, and its messages have no early copies.
   return isOthers || (revision && !device) ? `${device || revision}/${id}` : id;
 }
@@ -68,7 +71,7 @@ export class Duplicates {
   }
 
   addId(id: MessageId): void {
-    if (this.#ids.add(id).size > IDS_MAX) {
+    if (id && this.#ids.add(id).size > IDS_MAX) {
       this.#ids.delete(this.#oldestIds.next().value!);
     }
   }

@@ -295,21 +295,29 @@ export class Inbox {
       : this.#queue.length <= WAITING_MAX;
   }
 
+  /** Settles the doubt about a kept message. True: a gap must precede it. */
+  #breaksOrder(id: MessageId, delivery: Received, isNew: boolean): boolean {
+    const { recovered, revision, unreadable } = delivery;
+    const wasListed = this.#inDoubt.size > 0 && this.#inDoubt.delete(id);
+    if (!isNew) {
+      return false;
+    }
+    const isInDoubt =
+      (this.#core.store.isDurable && this.#reservations.use(delivery)) ||
+      wasListed ||
+      (recovered && revision <= this.#inDoubtUntil);
+    if (isInDoubt && !this.#hasReportedDoubt) {
+      this.#hasReportedDoubt = true;
+      return true;
+    }
+    return !!unreadable || this.#duplicates.isLate(delivery);
+  }
+
   #deliver(id: MessageId, delivery: Received): void {
     const core = this.#core;
     const isNew = !this.#duplicates.has(id, delivery);
-    const isReserved =
-      isNew &&
-      isKept(delivery) &&
-      core.store.isDurable &&
-      this.#reservations.use(delivery);
-    const isInDoubt =
-      this.#inDoubt.delete(id) ||
-      isReserved ||
-      (!!delivery.recovered && delivery.revision <= this.#inDoubtUntil);
     const breaksOrder =
-      (isInDoubt && !this.#hasReportedDoubt) ||
-      this.#duplicates.isLate(delivery);
+      isKept(delivery) && this.#breaksOrder(id, delivery, isNew);
     this.#duplicates.add(id, delivery);
     if (!isNew) {
       return;
@@ -318,8 +326,7 @@ export class Inbox {
       const what = `a message from ${senderOf(delivery)}`;
       core.failed(unreadable(what, delivery.unreadable));
     }
-    if (isKept(delivery) && (breaksOrder || delivery.unreadable)) {
-      this.#hasReportedDoubt ||= isInDoubt;
+    if (breaksOrder) {
       this.#reportGap();
     }
     if (!delivery.unreadable) {

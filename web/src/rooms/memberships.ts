@@ -34,6 +34,35 @@ interface MemberTab {
 /** Sockets' numbers rise, also over all connections of a host. */
 let sockets = 0;
 
+/** Not at import, because host.ts imports this file. */
+const defineRoomHost = () =>
+  class extends Host {
+    ownName = "";
+    onLeave?: (tab: HostTab) => void;
+
+    /** The relay makes the name in the room from the device's own. */
+    override sendHello(token: string, group: string): void {
+      super.sendHello(token, group, this.ownName);
+    }
+
+    override receive(frame: RelayFrame): void {
+      const { welcome } = frame;
+      if (welcome) {
+        this.device = welcome.device;
+        welcome.frame_bytes &&= welcome.frame_bytes - WRAP_BYTES;
+      }
+      super.receive(frame);
+    }
+
+    override leave(...given: Parameters<Host["leave"]>): boolean {
+      const unsent = super.leave(...given);
+      this.onLeave!(given[0]);
+      return unsent;
+    }
+  };
+/* One class for all rooms: engines optimize code for a few classes only. */
+let RoomHost: ReturnType<typeof defineRoomHost> | undefined;
+
 class Membership {
   socket?: RoomSocket;
   readonly #outer: Host;
@@ -54,37 +83,18 @@ class Membership {
 
   #makeHost(name: string): Host {
     const { device: ownName, connection, shared } = this.#outer;
-    const dialled = (socket: RoomSocket) => this.#dialled(socket);
-    const left = (tab: HostTab) => this.#left(tab);
-    class Socket extends RoomSocket {
-      constructor() {
-        super(connection, name);
-        dialled(this);
-      }
-    }
-    class RoomHost extends Host {
-      /** The relay makes the name in the room from the device's own. */
-      override sendHello(token: string, group: string): void {
-        super.sendHello(token, group, ownName);
-      }
-
-      override receive(frame: RelayFrame): void {
-        const { welcome } = frame;
-        if (welcome) {
-          this.device = welcome.device;
-          welcome.frame_bytes &&= welcome.frame_bytes - WRAP_BYTES;
-        }
-        super.receive(frame);
-      }
-
-      override leave(...given: Parameters<Host["leave"]>): boolean {
-        const unsent = super.leave(...given);
-        left(given[0]);
-        return unsent;
-      }
-    }
-    const device = unnamedDevice(this.#user);
-    return new RoomHost(connection.urls, device, Socket, shared);
+    const socket = RoomSocket.bind(null, connection, name, (made: RoomSocket) =>
+      this.#dialled(made),
+    );
+    const host = new (RoomHost ??= defineRoomHost())(
+      connection.urls,
+      unnamedDevice(this.#user),
+      socket,
+      shared,
+    );
+    host.ownName = ownName;
+    host.onLeave = (tab) => this.#left(tab);
+    return host;
   }
 
   // --- tabs ---

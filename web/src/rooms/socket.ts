@@ -31,9 +31,14 @@ export class RoomSocket implements WebSocketLike {
   /** All frames so far, until the relay has answered. */
   #unanswered?: ArrayBuffer[] = [];
 
-  constructor(connection: Connection, room: string) {
+  constructor(
+    connection: Connection,
+    room: string,
+    dialled: (socket: RoomSocket) => void,
+  ) {
     this.#connection = connection;
     this.#room = room;
+    dialled(this);
   }
 
   get readyState(): number {

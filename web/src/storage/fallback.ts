@@ -1,4 +1,4 @@
-/* Checkpoints of kept messages that IndexedDB didn't take, in localStorage.
+/* Checkpoints of kept messages that IndexedDB may not have, in localStorage.
  * Listeners don't wait for stalled or full storage, and without these records the
  * next page would get their messages again. Each tab has at most one. */
 import { readHint, writeHint } from "./local.js";

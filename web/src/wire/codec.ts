@@ -58,9 +58,9 @@ function encodeField(
 export function encode(type: string, message: object): Uint8Array<ArrayBuffer> {
   const parts = [];
   const fields = FIELDS[type];
-  for (const name in fields) {
+  for (const name in message) {
     const value = (message as Message)[name];
-    if (value) {
+    if (value && fields[name]) {
       const [number, kind, repeated] = fields[name];
       for (const one of repeated ? (value as unknown[]) : [value]) {
         parts.push(...encodeField(number, kind, one));

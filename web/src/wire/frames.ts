@@ -20,24 +20,28 @@ export const acceptKey = (key: string): string =>
 /** Clients mask their frames, servers don't. */
 export function frame(op: Op, data: Uint8Array, mask: boolean): Buffer {
   const n = data.length;
-  const head = Buffer.alloc(n < 126 ? 2 : n < 65_536 ? 4 : 10);
-  head[0] = 0x80 | op;
+  const key = n < 126 ? 2 : n < 65_536 ? 4 : 10;
+  const start = mask ? key + 4 : key;
+  const all = Buffer.allocUnsafe(start + n);
+  all[0] = 0x80 | op;
   if (n < 126) {
-    head[1] = n;
+    all[1] = n;
   } else if (n < 65_536) {
-    head[1] = 126;
-    head.writeUInt16BE(n, 2);
+    all[1] = 126;
+    all.writeUInt16BE(n, 2);
   } else {
-    head[1] = 127;
-    head.writeBigUInt64BE(BigInt(n), 2);
+    all[1] = 127;
+    all.writeBigUInt64BE(BigInt(n), 2);
   }
-  if (!mask) {
-    return Buffer.concat([head, data]);
+  all.set(data, start);
+  if (mask) {
+    all[1] |= 0x80;
+    all.writeUInt32BE(randomInt(2 ** 32), key); // it draws its bytes in bulk
+    for (let at = 0; at < n; at++) {
+      all[start + at] ^= all[key + (at % 4)];
+    }
   }
-  head[1] |= 0x80;
-  const key = Buffer.alloc(4);
-  key.writeUInt32BE(randomInt(2 ** 32)); // unlike randomBytes(), it draws in bulk
-  return Buffer.concat([head, key, data.map((byte, at) => byte ^ key[at % 4])]);
+  return all;
 }
 
 export interface Limits {
@@ -47,7 +51,7 @@ export interface Limits {
 /**
  * Reads a stream of bytes. Calls `on` for each message, and for each control
  * frame in between. Throws if a frame is malformed or too large. `data` may be
- * a part of the chunk.
+ * a part of the chunk, which is unmasked in place.
  */
 export function reader(
   on: (op: Op, data: Uint8Array) => void,
@@ -92,11 +96,11 @@ export function reader(
         break;
       }
       const data = new Uint8Array(buffer, byteOffset + start, n);
+      for (let i = 0; isMasked && i < n; i++) {
+        data[i] ^= all[key + (i % 4)];
+      }
       at = start + n;
-      take(
-        first,
-        isMasked ? data.map((byte, i) => byte ^ all[key + (i % 4)]) : data,
-      );
+      take(first, data);
     }
     rest = at < length ? all.subarray(at) : undefined;
   };

@@ -17,7 +17,7 @@ test("frames arrive whole, however the stream is cut", () => {
       bytes: 65_536,
     });
     for (let at = 0; at < stream.length; at += step) {
-      read(stream.subarray(at, at + step));
+      read(Buffer.from(stream.subarray(at, at + step)));
     }
     assert.deepEqual(got, [...texts, "ping", "xy"]);
   }
