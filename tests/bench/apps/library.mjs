@@ -13,6 +13,7 @@ import {
   cpuClock,
   each,
   given,
+  gradually,
   join,
   lead,
   now,
@@ -59,7 +60,7 @@ async function deliveryCost(tally, send) {
 
 async function messages() {
   const tally = new Tally();
-  const rooms = await each(given.members, async (n) => {
+  const rooms = await gradually(given.members, async (n) => {
     const room = await join("board", `member${n}`);
     const hear = tally.listener(n);
     room.on("message", ({ data }) => hear(data));
@@ -80,7 +81,7 @@ async function socketIo() {
     "socket.io-client/package.json",
   );
   const tally = new Tally();
-  const sockets = await each(given.members, async (n) => {
+  const sockets = await gradually(given.members, async (n) => {
     const socket = io(`wss://${given.address}`, {
       transports: ["websocket"],
       forceNew: true,
@@ -96,13 +97,9 @@ async function socketIo() {
 
 async function leaders() {
   const { users, seconds, relay } = given;
-  const lanes = 4; // real users don't come at once, so neither do their pings
-  const terms = [];
-  await each(lanes, async (lane) => {
-    for (let n = lane; n < users; n += lanes) {
-      terms.push(await lead(await open(`user${n}`)));
-    }
-  });
+  const terms = await gradually(users, async (n) =>
+    lead(await open(`user${n}`)),
+  );
   await pause(1000);
   const used = cpuClock([relay]);
   const ms = await timed(() => pause(1000 * seconds));

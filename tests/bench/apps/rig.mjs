@@ -15,6 +15,18 @@ export const now = () => performance.now();
 export const range = (n) => [...Array(n).keys()];
 export const each = (n, act) => Promise.all(range(n).map((at) => act(at)));
 
+/** Like each(), four at a time: one process can't make all handshakes at once. */
+export async function gradually(n, act) {
+  const results = [];
+  const waiting = range(n).values();
+  await each(4, async () => {
+    for (const at of waiting) {
+      results[at] = await act(at);
+    }
+  });
+  return results;
+}
+
 export async function until(what, holds) {
   const deadline = now() + PATIENCE_MS;
   while (!(await holds())) {
