@@ -9,6 +9,14 @@ import type { Received } from "../host/protocol.js";
 /** Writers, each with its last reserved sequence. */
 export type Reserved = [number, number][];
 
+/** A writer's sequences. */
+interface Progress {
+  /** The last one before this period. */
+  before: number;
+  last: number;
+  wanted: number;
+}
+
 const PERIOD_MS = 250;
 /* A flow is steady after so many periods in a row, each with so many messages. */
 const STEADY_PERIODS = 4;
@@ -21,19 +29,13 @@ const INHERITED_MAX = 4 * WRITERS_MAX;
 const has = (all: Map<number, number>, { writer, sequence }: Received) =>
   sequence <= (all.get(writer) ?? -1);
 
-function raise(all: Map<number, number>, writer: number, to: number): void {
-  all.set(writer, Math.max(all.get(writer) ?? 0, to));
-}
-
 export class Reservations {
   readonly #onChange: () => void;
   /** Other pages' reservations that this tab hasn't passed. */
-  readonly #inherited = new Map<number, number>();
-  readonly #wanted = new Map<number, number>();
+  #inherited = new Map<number, number>();
+  readonly #writers = new Map<number, Progress>();
   /** Both the stored checkpoint and a running save have these. */
   #stored = new Map<number, number>();
-  /** Each writer's first sequence in this period. */
-  readonly #firsts = new Map<number, number>();
   #messages = 0;
   #periods = 0;
   #timer?: ReturnType<typeof setTimeout>;
@@ -48,10 +50,10 @@ export class Reservations {
   }
 
   inherit(reserved: Reserved): void {
-    this.#inherited.clear();
-    reserved
-      .slice(-INHERITED_MAX)
-      .forEach((pair) => raise(this.#inherited, ...pair));
+    // The highest sequence of a writer goes last, and wins.
+    this.#inherited = new Map(
+      reserved.slice(-INHERITED_MAX).sort((a, b) => a[1] - b[1]),
+    );
   }
 
   /** True if listeners may get the message now. */
@@ -67,9 +69,13 @@ export class Reservations {
       if (sequence >= this.#inherited.get(writer)!) {
         this.#inherited.delete(writer);
       }
-      const first = this.#firsts.get(writer) ?? sequence;
-      this.#firsts.set(writer, first);
-      raise(this.#wanted, writer, sequence + 2 * (sequence - first) + SPARE);
+      const { before = sequence - 1, wanted = 0 } =
+        this.#writers.get(writer) ?? {};
+      this.#writers.set(writer, {
+        before,
+        last: sequence,
+        wanted: Math.max(wanted, sequence + 2 * (sequence - before) + SPARE),
+      });
       this.#messages++;
       this.#timer ??= setTimeout(() => this.#endPeriod(), PERIOD_MS);
     }
@@ -78,10 +84,12 @@ export class Reservations {
 
   #endPeriod(): void {
     const wasSteady = this.isSteady;
-    this.#wanted.forEach(
-      (_, writer) => this.#firsts.has(writer) || this.#wanted.delete(writer),
-    );
-    this.#firsts.clear();
+    this.#writers.forEach((one, writer) => {
+      if (one.before == one.last) {
+        this.#writers.delete(writer);
+      }
+      one.before = one.last;
+    });
     if (this.#messages < STEADY_MESSAGES) {
       this.end();
     } else {
@@ -104,9 +112,8 @@ export class Reservations {
 
   /** Returns the list for a checkpoint, and a function to call after its commit. */
   prepare(): [Reserved, () => void] {
-    const own = new Map(
-      this.isSteady ? [...this.#wanted].slice(0, WRITERS_MAX) : [],
-    );
+    const active = [...this.#writers].slice(0, this.isSteady ? WRITERS_MAX : 0);
+    const own = new Map(active.map(([writer, { wanted }]) => [writer, wanted]));
     const stored = (this.#stored = new Map(
       [...this.#stored].filter(([writer, last]) => last <= own.get(writer)!),
     ));
