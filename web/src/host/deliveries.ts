@@ -60,6 +60,10 @@ export class Deliveries {
    */
   deliver(delivery: Delivery): void {
     const { revision, to_tab, tabs } = delivery;
+    if (!delivery.data.length) {
+      // All empty fields share one buffer, which a listener must not transfer.
+      delivery.data = new Uint8Array();
+    }
     if (revision) {
       this.pass(revision);
       this.#position = { stream: this.#position?.stream, revision };

@@ -93,6 +93,7 @@ export class Inbox {
       }
     });
     core.events.add("host", () => {
+      this.#reservations.countTabs(core.group.devices[core.device]?.tabs || 1);
       if (this.#isAway) {
         this.#isAway = false;
         this.drain();

@@ -23,6 +23,8 @@ const STEADY_PERIODS = 4;
 const STEADY_MESSAGES = 5;
 /* A writer gets twice the sequences that it has used in this period, and these. */
 const SPARE = 4;
+/* Long enough for a page to load again. */
+const RELOAD_MS = 30_000;
 const WRITERS_MAX = 64;
 const INHERITED_MAX = 4 * WRITERS_MAX;
 
@@ -38,6 +40,8 @@ export class Reservations {
   #stored = new Map<number, number>();
   #messages = 0;
   #periods = 0;
+  #tabs = 1;
+  #exactUntil = 0;
   #timer?: ReturnType<typeof setTimeout>;
 
   /** `onChange` asks for a save. */
@@ -47,6 +51,17 @@ export class Reservations {
 
   get isSteady(): boolean {
     return this.#periods >= STEADY_PERIODS;
+  }
+
+  /**
+   * A further tab of the device finds a lagging checkpoint, and gets a gap. If its
+   * app then reloads, it needs an exact one, or it would reload for ever.
+   */
+  countTabs(tabs: number): void {
+    if (tabs > this.#tabs) {
+      this.#exactUntil = performance.now() + RELOAD_MS;
+    }
+    this.#tabs = tabs;
   }
 
   inherit(reserved: Reserved): void {
@@ -90,7 +105,10 @@ export class Reservations {
       }
       one.before = one.last;
     });
-    if (this.#messages < STEADY_MESSAGES) {
+    if (
+      this.#messages < STEADY_MESSAGES ||
+      performance.now() < this.#exactUntil
+    ) {
       this.end();
     } else {
       this.#periods++;

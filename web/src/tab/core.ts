@@ -1,6 +1,7 @@
 /* A tab as its features see it: messages, shared state, rooms and slots. */
 import type { Cipher } from "../crypt/crypt.js";
 import type { Refusal } from "../errors.js";
+import type { Group } from "../host/group.js";
 import type { Ask, HostStatus, ToHost, ToTab, Will } from "../host/protocol.js";
 import type { Roles } from "../lead/roles.js";
 import type { Store } from "../storage/store.js";
@@ -42,6 +43,7 @@ export interface Core extends Baton {
   readonly cipher?: Cipher;
   readonly status: HostStatus;
   readonly transport: Transport;
+  readonly group: Group;
   readonly named: Roles;
   readonly counts: Counts;
   /** Aborts at close(). Later calls fail with `whyClosed`. */

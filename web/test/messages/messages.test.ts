@@ -435,10 +435,32 @@ test("after a crash in a steady flow, a gap precedes each page's repeats", async
   }
 });
 
+test("a further tab that reloads at its gap in a steady flow gets no second one", async () => {
+  const showTabs = (tabs: number) =>
+    say({ view: { devices: [{ device: "phone", mask: 255, tabs }] } });
+  await openInFlow();
+  const second = await openTab();
+  await showTabs(2);
+  await second.close();
+  await showTabs(1);
+  await flow(111, 200);
+  const heard = listen(await openTab());
+  await say(written(201));
+  assert.deepEqual(heard, [201]);
+});
+
 test("a message is a plain object that owns its bytes", async () => {
   const messages: Message[] = [];
   (await openTab()).on("message", (message) => messages.push({ ...message }));
   await say(kept(500));
   assert.equal(messages[0].data, 500);
   assert.deepEqual(new Uint8Array(messages[0].bytes.buffer), json(500));
+});
+
+test("an empty message owns its bytes, too, so a listener may transfer them", async () => {
+  const tab = await openTab({ transports: ["own"], webSocket: relay.socket });
+  const buffers = new Set();
+  tab.on("message", ({ bytes }) => buffers.add(bytes.buffer));
+  await say(kept(5, { data: undefined }), kept(6, { data: undefined }));
+  assert.equal(buffers.size, 2);
 });
