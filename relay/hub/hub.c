@@ -177,8 +177,8 @@ void hub_close(struct hub *h)
     for (hub_conn id = 1; id <= h->o.connections_max; id++) {
         hub_disconnect(h, id, h->now_ms);
     }
-    free_calls(h);
     hub_writes_fini(h);
+    free_calls(h);
     hub_reports_fini(h);
     hub_upcalls_fini(h);
     hub_mail_fini(h);

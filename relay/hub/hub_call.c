@@ -133,6 +133,15 @@ static bool may_start(const struct hub *h, const struct pending_call *c)
             calls->out_bytes + c->write_bytes <= OUT_BYTES_MAX);
 }
 
+bool hub_call_has_spare(const struct hub *h, const struct hub_group *g,
+                        uint32_t write_bytes)
+{
+    const struct class_calls *calls = &h->classes[CALLS_WRITES];
+    const uint32_t free_n = out_max[CALLS_WRITES] - calls->out;
+    return g->calls[CALLS_WRITES - 1].out < free_n &&
+           calls->out_bytes + write_bytes <= OUT_BYTES_MAX / 2;
+}
+
 struct pending_call *hub_call_take(struct hub *h)
 {
     for (struct class_calls *calls = h->classes;

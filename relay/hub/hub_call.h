@@ -21,6 +21,7 @@ struct hub_group;
 struct hub_namespace;
 struct reservation;
 struct tab;
+struct write_job;
 
 /* The wait before a failed call is repeated, and before the first *probe*:
  * after a failure, calls for sessions start one at a time until the cluster
@@ -91,6 +92,9 @@ struct pending_call {
      * well, it is the group's catch-up read of new keys or kept messages, as
      * `catchup` says. */
     struct write_queue *writes;
+    /* The request in `writes`. NULL once the queue has abandoned the call, and
+     * `writes` may then be freed. */
+    struct write_job *job;
     /* The size of the write queue's request, for the limits and the users'
      * turns. */
     uint32_t write_bytes;
@@ -146,6 +150,11 @@ void hub_call_due(struct hub *h, struct pending_call *c);
  * until hub_call_end(). */
 struct pending_call *hub_call_take(struct hub *h);
 void hub_call_end(struct hub *h, const struct pending_call *c);
+/* True if a connection of the group that has a write out may add another of
+ * that size. A user takes at most as many calls as stay free, so other users'
+ * first writes needn't wait. */
+bool hub_call_has_spare(const struct hub *h, const struct hub_group *g,
+                        uint32_t write_bytes);
 /* Returns a call about the tab's scope at `level`, for the caller to complete
  * and queue. */
 struct pending_call hub_lead_call(const struct tab *t, enum hub_call_type type,

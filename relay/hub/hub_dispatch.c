@@ -144,7 +144,7 @@ static void fill_session_call(struct hub *h, struct pending_call *c,
 static ProtobufCMessage *shared_begin(struct hub *h, struct pending_call *c)
 {
     if (c->writes != NULL) {
-        return hub_write_begin(h, c->writes);
+        return hub_write_begin(h, c);
     }
     return reads_admission(c) ? hub_admission_begin(h, c)
                               : hub_catchup_begin(h, c);
@@ -232,7 +232,7 @@ static void shared_done(struct hub *h, const struct pending_call *c,
     }
     h->counts.calls_failed += status_is_temporary(r->status);
     if (c->writes != NULL) {
-        hub_write_done(h, c->writes, r, page);
+        hub_write_done(h, c, r, page);
     } else if (reads_admission(c)) {
         hub_member_read(h, c, r, page);
     } else {

@@ -31,6 +31,7 @@ struct hub_namespace {
      * some time later. */
     uint64_t idle_ms;
     struct list groups;
+    struct pipeline_limits pipelines;
     /* True while the watch runs, so that an added group's state will come
      * soon. */
     bool synced;
@@ -49,7 +50,9 @@ struct hub_group {
      * hub. */
     struct user_calls calls[CALL_CLASSES - 1];
     /* The size of the group's waiting writes, which hub_writes.c limits. */
-    uint64_t writes_bytes;
+    uint32_t writes_bytes;
+    /* The size of its kept messages in flight, which hub_order.c limits. */
+    uint32_t burst_bytes;
     /* The watch knows of no kept message (one that the cluster stores) after
      * this revision. It is the revision of the last reported message, or the
      * revision at which the group's state was loaded. */

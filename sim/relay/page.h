@@ -41,9 +41,9 @@ struct page_map {
 struct page_state {
     struct page_map map;
     struct page_map next; /* with the parts of an unfinished update */
-    struct page_request write;
-    uint32_t key;   /* of that write, and of those that are due */
-    uint32_t due_n; /* writes that follow it */
+    struct page_request writes[NOTE_KEYS];
+    uint32_t due_n[NOTE_KEYS]; /* writes that follow those */
+    uint32_t last_unrepeated;  /* the last acknowledged write that went once */
     uint64_t retry_ms;
 };
 
@@ -133,6 +133,7 @@ void page_state_welcome(struct sim_page *p);
 void page_state_take(struct sim_page *p, const Pb__RelayFrame *f);
 uint64_t page_state_step(struct sim_page *p);
 
+/* Sends a message, or now and then a burst. */
 void page_mail_send(struct sim_page *p);
 /* Adds the cursor to the hello, and says it. */
 void page_mail_greet(struct sim_page *p, Pb__TabHello hello);

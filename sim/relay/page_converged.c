@@ -29,12 +29,15 @@ static void check_waiting(const struct sim_page *p, struct lack *l)
     if (!p->online || page_seated_tab(p) == 0) {
         lacks(l, "P6", "p%u has no %s", page,
               p->online ? "session" : "connection");
-    } else if (p->state.write.note != 0) {
-        lacks(l, "P6", "write %u of p%u still waits", p->state.write.note,
-              page);
     } else if (p->mail.waiting_n > 0) {
         lacks(l, "P6", "message %u of p%u still waits", p->mail.waiting[0].note,
               page);
+    }
+    for (uint32_t key = 0; key < NOTE_KEYS; key++) {
+        if (p->state.writes[key].note != 0) {
+            lacks(l, "P6", "write %u of p%u still waits",
+                  p->state.writes[key].note, page);
+        }
     }
 }
 

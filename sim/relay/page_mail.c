@@ -8,6 +8,9 @@
 
 /* of the messages in a room: those to one user */
 #define TO_ONE_PERMILLE 250u
+/* A burst has several messages in flight between relay and cluster. */
+#define BURST_N        6u
+#define BURST_PERMILLE 150u
 
 struct letter {
     Pb__TabSend send;
@@ -15,7 +18,7 @@ struct letter {
     struct user_name to;
 };
 
-void page_mail_send(struct sim_page *p)
+static void add_message(struct sim_page *p)
 {
     struct page_mail *m = &p->mail;
     struct sim_random *random = &p->process.client->random;
@@ -29,6 +32,14 @@ void page_mail_send(struct sim_page *p)
         m->waiting[m->waiting_n++] = (struct page_request){
             .note = page_oracle_note(page_oracle_of(p), &p->author,
                                      NOTE_MESSAGE, to)};
+    }
+}
+
+void page_mail_send(struct sim_page *p)
+{
+    const bool burst = sim_chance(&p->process.client->random, BURST_PERMILLE);
+    for (uint32_t i = 0; i < (burst ? BURST_N : 1); i++) {
+        add_message(p);
     }
 }
 

@@ -42,6 +42,7 @@ struct page_oracle {
     /* each page's device in each group */
     char names[RELAY_GROUPS_MAX][SIM_PAGES_MAX][NAME_BYTES_MAX + 1];
     struct map session_users; /* the user that first had each session */
+    struct map pipelines;     /* each one's highest position in the log */
 };
 
 /* False for a message to another user of the room. */

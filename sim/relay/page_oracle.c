@@ -27,6 +27,7 @@ struct page_oracle *page_oracle_new(struct sim_world *w)
 void page_oracle_free(struct page_oracle *o)
 {
     map_fini(&o->session_users);
+    map_fini(&o->pipelines);
     for (size_t i = 0; i < countof(o->users); i++) {
         free(o->users[i].epochs);
     }
@@ -336,6 +337,44 @@ void page_oracle_acknowledged(struct page_oracle *o, uint32_t note,
         (best == 0 || o->notes[best].revision < revision)) {
         user->written[n->key] = note;
     }
+}
+
+void page_oracle_write_order(struct page_oracle *o, uint32_t before,
+                             uint32_t note)
+{
+    const struct page_note *n = &o->notes[note];
+    if (before != 0 &&
+        (before > note || o->notes[before].revision > n->revision)) {
+        sim_world_fail(o->world, SIM_UNSAFE, "P2",
+                       "%s gets revision %llu for write %u, and then revision "
+                       "%llu for write %u",
+                       page_oracle_host(n->by.host).text,
+                       (unsigned long long)o->notes[before].revision, before,
+                       (unsigned long long)n->revision, note);
+    }
+}
+
+void page_oracle_command(struct page_oracle *o, const Pb__Command *c)
+{
+    const bool is_put = c->op_case == PB__COMMAND__OP_PUT_KEY;
+    if (!is_put && c->op_case != PB__COMMAND__OP_POST_MESSAGE) {
+        return;
+    }
+    const Pb__WriteOrder *order =
+        is_put ? c->put_key->order : c->post_message->order;
+    if (order == NULL || order->pipeline == 0) {
+        return;
+    }
+    uint64_t last = 0;
+    (void)facts_get(&o->pipelines, order->pipeline, &last);
+    if (order->previous != 0) {
+        o->world->coverage.pipeline_writes += is_put;
+        o->world->coverage.pipeline_messages += !is_put;
+        o->world->coverage.pipeline_reordered += last < order->previous;
+    }
+    facts_drop(&o->pipelines, order->pipeline);
+    (void)facts_first(&o->pipelines, order->pipeline,
+                      max_u64(last, order->position));
 }
 
 void page_oracle_map(struct page_oracle *o, const struct sim_page *p)

@@ -64,6 +64,12 @@ void page_oracle_forgotten(struct page_oracle *o, uint32_t user,
 
 /* The cluster has given the user's group a leader. */
 void page_oracle_granted(struct page_oracle *o, uint32_t user, uint64_t epoch);
+/* A page has sent each of these writes once, and got their acknowledgements in
+ * this order. `before` may be 0. */
+void page_oracle_write_order(struct page_oracle *o, uint32_t before,
+                             uint32_t note);
+/* Takes each committed command of a relay, to count those in pipelines. */
+void page_oracle_command(struct page_oracle *o, const Pb__Command *c);
 
 /* P1: a right of this page or server may have begun. */
 void page_oracle_rights(struct page_oracle *o, uint32_t host);

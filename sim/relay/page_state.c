@@ -1,4 +1,4 @@
-/* A page's writes, one at a time, and its copy of the user's map. */
+/* A page's writes, one at a time for each key, and its copy of the map. */
 #include <string.h>
 
 #include "sim/relay/page.h"
@@ -7,16 +7,21 @@
  * is longer than a key's history. */
 #define BURST_MAX      24u
 #define BURST_PERMILLE 150u
+/* of the writes: those that come with one of each other key */
+#define ALL_KEYS_PERMILLE 300u
 
 void page_state_write(struct sim_page *p)
 {
     struct sim_random *random = &p->process.client->random;
     struct page_state *s = &p->state;
-    if (s->write.note == 0 && s->due_n == 0) {
-        s->key = (uint32_t)sim_below(random, NOTE_KEYS);
+    const uint32_t chosen = (uint32_t)sim_below(random, NOTE_KEYS);
+    const uint32_t chosen_n =
+        sim_chance(random, BURST_PERMILLE) ? BURST_MAX : 1;
+    const uint32_t others_n = sim_chance(random, ALL_KEYS_PERMILLE);
+    for (uint32_t key = 0; key < NOTE_KEYS; key++) {
+        s->due_n[key] += key == chosen ? chosen_n : others_n;
+        s->due_n[key] = (uint32_t)min_u64(s->due_n[key], BURST_MAX);
     }
-    s->due_n += sim_chance(random, BURST_PERMILLE) ? BURST_MAX : 1;
-    s->due_n = (uint32_t)min_u64(s->due_n, BURST_MAX);
 }
 
 void page_state_welcome(struct sim_page *p)
@@ -28,67 +33,81 @@ void page_state_welcome(struct sim_page *p)
     f.op_case = PB__TAB_FRAME__OP_SUBSCRIBE;
     f.subscribe = &subscribe;
     (void)page_ask(p, f);
-    p->state.write.id = 0;
+    for (uint32_t key = 0; key < NOTE_KEYS; key++) {
+        p->state.writes[key].id = 0;
+    }
 }
 
 /* A note's number is also its id, and its place in the writer's order. Like
- * @baton/client, most pages don't number their writes. */
-static void put(struct sim_page *p)
+ * @baton/client, most pages don't number their writes. The others have a
+ * writer for each key, because they repeat keys in any order. */
+static void put(struct sim_page *p, uint32_t key)
 {
     struct page_state *s = &p->state;
-    struct note_text key = note_key_name(s->key);
-    const struct note_text value = note_text(s->write.note);
+    struct page_request *write = &s->writes[key];
+    struct note_text name = note_key_name(key);
+    const struct note_text value = note_text(write->note);
     Pb__TabPut put = PB__TAB_PUT__INIT;
     Pb__TabFrame f = PB__TAB_FRAME__INIT;
-    put.key = key.text;
+    put.key = name.text;
     put.value = codec_binary(codec_text(value.text));
-    put.id = s->write.note;
-    put.based_on = s->map.keys[s->key].revision;
+    put.id = write->note;
+    put.based_on = s->map.keys[key].revision;
     if (p->process.number % 3 == 1) {
-        put.writer = sim_mix(p->author.id, NOTE_WRITE, 0);
-        put.sequence = s->write.note;
+        put.writer = sim_mix(p->author.id, NOTE_WRITE, key);
+        put.sequence = write->note;
     }
     f.op_case = PB__TAB_FRAME__OP_PUT;
     f.put = &put;
-    p->process.world->coverage.page_writes_repeated += s->write.repeated;
-    s->write.id = page_ask(p, f);
-    s->write.repeated = true;
+    p->process.world->coverage.page_writes_repeated += write->repeated;
+    write->id = page_ask(p, f);
 }
 
 uint64_t page_state_step(struct sim_page *p)
 {
     struct page_state *s = &p->state;
-    if (s->write.note == 0 && s->due_n > 0 && process_has_load(&p->process)) {
-        s->due_n--;
-        s->write.note =
-            page_oracle_note(page_oracle_of(p), &p->author, NOTE_WRITE, s->key);
-    }
-    if (s->write.note == 0 || s->write.id != 0) {
-        return UINT64_MAX;
-    }
     if (p->process.now_ms < s->retry_ms) {
         return s->retry_ms;
     }
-    put(p);
+    for (uint32_t key = 0; key < NOTE_KEYS; key++) {
+        struct page_request *write = &s->writes[key];
+        if (write->note != 0 && write->id == 0) {
+            write->repeated = true;
+            put(p, key);
+        } else if (write->note == 0 && s->due_n[key] > 0 &&
+                   process_has_load(&p->process)) {
+            s->due_n[key]--;
+            write->note = page_oracle_note(page_oracle_of(p), &p->author,
+                                           NOTE_WRITE, key);
+            put(p, key);
+        }
+    }
     return UINT64_MAX;
 }
 
-static void take_answer(struct sim_page *p, const Pb__RelayFrame *f)
+static void take_answer(struct sim_page *p, uint32_t key,
+                        const Pb__RelayFrame *f)
 {
     struct page_state *s = &p->state;
-    s->write.id = 0;
+    struct page_request *write = &s->writes[key];
+    write->id = 0;
     if (page_must_repeat(p, f, &s->retry_ms)) {
         return;
     }
-    process_log(&p->process, "write %u to k%u: %s", s->write.note, s->key,
+    process_log(&p->process, "write %u to k%u: %s", write->note, key,
                 status_name((enum baton_status)f->status));
     if (f->status == PB__STATUS__OK) {
         ASSERT(f->body_case == PB__RELAY_FRAME__BODY_WRITTEN);
         p->process.world->coverage.page_writes++;
-        page_oracle_acknowledged(page_oracle_of(p), s->write.note,
+        page_oracle_acknowledged(page_oracle_of(p), write->note,
                                  f->written->revision);
+        if (!write->repeated) {
+            page_oracle_write_order(page_oracle_of(p), s->last_unrepeated,
+                                    write->note);
+            s->last_unrepeated = write->note;
+        }
     }
-    s->write = (struct page_request){0};
+    *write = (struct page_request){0};
 }
 
 static bool is_live(const Pb__Shared *update, uint64_t revision)
@@ -135,9 +154,12 @@ static void take_update(struct sim_page *p, const Pb__Shared *update)
 
 void page_state_take(struct sim_page *p, const Pb__RelayFrame *f)
 {
-    if (f->re != 0 && f->re == p->state.write.id) {
-        take_answer(p, f);
-    } else if (f->body_case == PB__RELAY_FRAME__BODY_SHARED) {
+    for (uint32_t key = 0; f->re != 0 && key < NOTE_KEYS; key++) {
+        if (f->re == p->state.writes[key].id) {
+            take_answer(p, key, f);
+        }
+    }
+    if (f->body_case == PB__RELAY_FRAME__BODY_SHARED) {
         take_update(p, f->shared);
     }
 }

@@ -198,6 +198,7 @@ bool relay_world_takes_command(struct relay_world *r, const Pb__Command *c,
         return false;
     }
     room_oracle_command(r->rooms, c, revision);
+    page_oracle_command(r->oracle, c);
     if (c->op_case == PB__COMMAND__OP_FORGET &&
         strcmp(c->forget->group->group, WORKER_GROUP) == 0) {
         handover_oracle_forgotten(r->handovers, revision);

@@ -203,6 +203,9 @@
     X(page_messages_repeated)                                                  \
     X(page_messages_early)                                                     \
     X(page_messages_refused)                                                   \
+    X(pipeline_writes)                                                         \
+    X(pipeline_messages)                                                       \
+    X(pipeline_reordered)                                                      \
     X(page_gaps)                                                               \
     X(page_activities)                                                         \
     X(page_long_rights)                                                        \

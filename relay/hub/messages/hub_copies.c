@@ -174,22 +174,7 @@ static void offer_here(struct hub *h, const struct hub_group *g,
     }
 }
 
-void hub_copies_send(struct hub *h, const struct hub_group *g,
-                     Pb__MailCopy *copy)
-{
-    /* Until the cluster has answered once, the relay knows no revocations, so
-     * any sender's token may be revoked. */
-    if (h->cluster == 0) {
-        return;
-    }
-    offer_here(h, g, copy, false);
-    Pb__RelayMail mail = hub_mail_about(h, g);
-    mail.mail_case = PB__RELAY_MAIL__MAIL_COPY;
-    mail.copy = copy;
-    hub_mail_broadcast(h, g, &mail);
-}
-
-/* --- copies from other relays, which later messages may overtake ---------- */
+/* --- copies that later messages may overtake ------------------------------ */
 
 static uint64_t sender_hash(const Pb__Delivery *d)
 {
@@ -217,9 +202,9 @@ void hub_copies_note_kept(struct hub_group *g, const Pb__Delivery *d)
 
 /* True if this relay may have read a later message of the copy's sender. That
  * happens if the cluster refuses the copied message and keeps the next one
- * while the copy is under way. Such a later message has at least the revision
- * copy->later_from. An entry that has left the table may have been this
- * sender's, so `evicted` counts, too. */
+ * while the copy is under way, or keeps both and its answers are lost. Such a
+ * later message has at least the revision copy->later_from. An entry that has
+ * left the table may have been this sender's, so `evicted` counts, too. */
 static bool may_be_overtaken(const struct recent_senders *senders,
                              const Pb__MailCopy *copy)
 {
@@ -231,6 +216,21 @@ static bool may_be_overtaken(const struct recent_senders *senders,
         }
     }
     return copy->later_from != 0 && newest >= copy->later_from;
+}
+
+void hub_copies_send(struct hub *h, const struct hub_group *g,
+                     Pb__MailCopy *copy)
+{
+    /* Until the cluster has answered once, the relay knows no revocations, so
+     * any sender's token may be revoked. */
+    if (h->cluster == 0) {
+        return;
+    }
+    offer_here(h, g, copy, may_be_overtaken(&g->senders, copy));
+    Pb__RelayMail mail = hub_mail_about(h, g);
+    mail.mail_case = PB__RELAY_MAIL__MAIL_COPY;
+    mail.copy = copy;
+    hub_mail_broadcast(h, g, &mail);
 }
 
 void hub_copies_receive(struct hub *h, const struct hub_group *g,

@@ -12,6 +12,10 @@
 
 #include "relay/hub/hub_inner.h"
 
+/* A connection sends one burst of messages in this time, and further ones one
+ * at a time. Other relays may be much farther from the cluster, or busy. */
+#define BURST_MS 64
+
 /* A page normally writes only after it has read the Welcome, the answer to this
  * hello. So `since` can start at the present revision. But messages inside the
  * hello (n_sends) are older, and may have waited long for a paused relay. With
@@ -80,14 +84,19 @@ struct queue_order hub_order_begin(const struct hub *h,
 }
 
 Pb__WriteOrder *hub_order_of(struct hub *h, const struct queue_order *o,
-                             struct client_order client)
+                             struct client_order client,
+                             struct pipeline_place place)
 {
     Pb__WriteOrder *order = &h->shared.op.order;
     pb__write_order__init(order);
     order->since = o->since;
+    order->pipeline = place.position == 0 ? 0 : o->source;
+    order->position = place.position;
+    order->previous = place.previous;
     /* This is 0 unless the write was late repeatedly. It then lets the write
      * pass another connection that writes all the time (proto/order.h). */
-    order->contend_until_ms = o->lateness.contend_until_ms;
+    order->contend_until_ms =
+        place.previous == 0 ? o->lateness.contend_until_ms : 0;
     if (client.writer != 0 && client.sequence != 0) {
         order->writer = client.writer;
         order->sequence = client.sequence;
@@ -102,6 +111,58 @@ Pb__WriteOrder *hub_order_of(struct hub *h, const struct queue_order *o,
     order->source = o->source;
     order->sequence = ++h->shared.op.writes_n;
     return order;
+}
+
+void hub_order_answered(const struct hub *h, const struct hub_group *g,
+                        struct pipeline_place place,
+                        const struct baton_reply *r)
+{
+    if (place.position != 0 && order_advances(r->status, r->reason)) {
+        /* One catch-up read fetches no more than a send queue's share. */
+        g->ns->pipelines = (struct pipeline_limits){
+            h->lease, min_u64(r->epoch, hub_share_of(h, HUB_SHARED))};
+    }
+}
+
+static uint32_t burst_bytes_of(uint32_t message_bytes)
+{
+    return message_bytes == 0
+               ? 0
+               : (uint32_t)max_u64(message_bytes, ORDER_MESSAGE_BYTES_MIN);
+}
+
+bool hub_order_may_follow(const struct hub *h, const struct hub_group *g,
+                          const struct queue_order *o, uint32_t message_bytes)
+{
+    const struct pipeline_limits *limits = &g->ns->pipelines;
+    if (h->lease == 0 || limits->lease != h->lease ||
+        limits->burst_bytes == 0) {
+        return false;
+    }
+    const uint32_t recent = h->now_ms < o->burst_until_ms ? o->burst_bytes : 0;
+    return message_bytes == 0 ||
+           max_u64(g->burst_bytes, recent) + burst_bytes_of(message_bytes) <=
+               limits->burst_bytes;
+}
+
+struct pipeline_place hub_order_enter(const struct hub *h, struct hub_group *g,
+                                      struct queue_order *o,
+                                      uint32_t message_bytes)
+{
+    const uint32_t n = burst_bytes_of(message_bytes);
+    if (h->now_ms >= o->burst_until_ms) {
+        o->burst_until_ms = h->now_ms + BURST_MS;
+        o->burst_bytes = 0;
+    }
+    o->burst_bytes += n;
+    g->burst_bytes += n;
+    return (struct pipeline_place){.burst_bytes = n};
+}
+
+void hub_order_leave(struct hub_group *g, struct pipeline_place place)
+{
+    ASSERT(g->burst_bytes >= place.burst_bytes);
+    g->burst_bytes -= place.burst_bytes;
 }
 
 void hub_order_late(struct hub *h, struct browser_conn *c,

@@ -20,6 +20,11 @@
  * arrives at last, the cluster refuses it, because 12 is after 10. The client
  * has left A, so no echo comes, and x stays 2.
  *
+ * A connection's writes may also overtake each other, because libbaton retries
+ * each call alone. So writes that are in flight together form a *pipeline*, in
+ * which each names the previous one. The cluster answers OUT_OF_ORDER unless
+ * that one came just before (docs/internals/adr/0065-pipelines.md).
+ *
  * A *job* is one entry of a connection's write queue (hub_writes.c). */
 #ifndef RELAY_HUB_STATE_HUB_ORDER_H
 #define RELAY_HUB_STATE_HUB_ORDER_H
@@ -28,6 +33,7 @@
 #include "relay/hub/hub.h"
 
 struct browser_conn;
+struct hub_group;
 
 /* A connection's proof that its client still uses it. */
 struct conn_order {
@@ -49,6 +55,9 @@ struct queue_order {
     uint64_t since;
     struct order_lateness lateness; /* how often the first job was late */
     bool awaits_echo; /* no call starts until hub_writes_resume() */
+    /* The messages that have started in the period up to burst_until_ms. */
+    uint32_t burst_bytes;
+    uint64_t burst_until_ms;
 };
 
 /* The client's own numbering of a write. As in WriteOrder, `writer` is the id
@@ -59,6 +68,21 @@ struct client_order {
     bool is_message; /* a kept message, not a key */
     uint64_t writer;
     uint64_t sequence;
+};
+
+/* A call's place in its connection's pipeline, as in WriteOrder. */
+struct pipeline_place {
+    uint64_t position; /* 0: the call is in no pipeline */
+    uint64_t previous;
+    uint32_t burst_bytes; /* its part of hub_group.burst_bytes */
+};
+
+/* From the last answer to a pipeline in a namespace. */
+struct pipeline_limits {
+    /* The relay's lease then. Another lease may be from an older cluster. */
+    uint64_t lease;
+    /* order_burst_bytes(); 0: the cluster may ignore `previous`. */
+    uint64_t burst_bytes;
 };
 
 /* Sets the connection's first `since`. */
@@ -81,7 +105,21 @@ struct queue_order hub_order_begin(const struct hub *h,
                                    const struct browser_conn *c);
 /* Builds the WriteOrder for the write queue's next call, in h->shared.op. */
 Pb__WriteOrder *hub_order_of(struct hub *h, const struct queue_order *o,
-                             struct client_order client);
+                             struct client_order client,
+                             struct pipeline_place place);
+/* Learns the namespace's pipeline_limits from a write's answer. */
+void hub_order_answered(const struct hub *h, const struct hub_group *g,
+                        struct pipeline_place place,
+                        const struct baton_reply *r);
+/* True if a write may start while earlier ones are in flight. `message_bytes`
+ * is 0 unless it is a kept message. */
+bool hub_order_may_follow(const struct hub *h, const struct hub_group *g,
+                          const struct queue_order *o, uint32_t message_bytes);
+/* Counts a starting write in the burst, until hub_order_leave(). */
+struct pipeline_place hub_order_enter(const struct hub *h, struct hub_group *g,
+                                      struct queue_order *o,
+                                      uint32_t message_bytes);
+void hub_order_leave(struct hub_group *g, struct pipeline_place place);
 /* Takes a WRITE_LATE for the write queue's first job. The job waits for an
  * echo, and hub_writes_resume() then retries it. */
 void hub_order_late(struct hub *h, struct browser_conn *c,

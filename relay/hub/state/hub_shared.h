@@ -12,9 +12,9 @@
  *
  * 1. A tab sends TabPut. hub_map_request.c checks the key and the permission.
  *
- * 2. The write joins the connection's *write queue*, which has one call to the
- * cluster at a time (hub_writes.c). The call carries a WriteOrder, so the
- * cluster can refuse a write that a later one has overtaken (hub_order.h).
+ * 2. The write joins the connection's *write queue*, which has many calls to
+ * the cluster in flight (hub_writes.c). Each carries a WriteOrder, so the
+ * cluster can refuse a write that comes too early or too late (hub_order.h).
  *
  * 3. The cluster commits the write, and the tab gets the revision in Written.
  *
@@ -150,24 +150,25 @@ void hub_write(struct hub *h, struct browser_conn *c, uint32_t re,
  * (unknown), the message gets a copy only behind another waiting message. */
 void hub_write_message(struct hub *h, struct browser_conn *c, uint32_t re,
                        const Pb__MailCopy *copy);
-/* Queues the call for the write queue's first job unless that job must wait,
+/* Queues the call for the write queue's next job unless that job must wait,
  * and frees a write queue that has nothing left to do. `w` may be NULL. */
 void hub_writes_wake(struct hub *h, struct write_queue *w);
 /* Continues a write queue after an echo has proved that the client still used
  * its connection at the revision `since`. `w` may be NULL. */
 void hub_writes_resume(struct hub *h, struct write_queue *w, uint64_t since);
-/* Builds the request when the write queue's call may start. Returns NULL if no
- * call is to be made now; `w` may then have been freed. */
-ProtobufCMessage *hub_write_begin(struct hub *h, struct write_queue *w);
+/* Builds the request when a write queue's call may start. Returns NULL if no
+ * call is to be made now; the queue may then have been freed. */
+ProtobufCMessage *hub_write_begin(struct hub *h,
+                                  const struct pending_call *call);
 /* Takes the cluster's answer; `page` is the result of reading a history. May
- * free `w`. */
-void hub_write_done(struct hub *h, struct write_queue *w,
+ * free the call's queue. */
+void hub_write_done(struct hub *h, const struct pending_call *call,
                     const struct baton_reply *r, const Pb__SharedResult *page);
 /* Call it when the connection ends. Its writes are still carried out, if the
  * cluster has ever answered this relay. */
 void hub_writes_leave(struct hub *h, struct browser_conn *c);
-/* Drops the jobs that haven't gone to the cluster, without answers, because
- * their client has lost its access. May free `w`. */
+/* Frees `w` without answers, because its client has lost its access. Jobs that
+ * have gone to the cluster may still take effect. */
 void hub_writes_forget(struct hub *h, struct write_queue *w);
 /* The same for all write queues of a group that was erased. */
 void hub_writes_forget_group(struct hub *h, const struct hub_group *g);

@@ -1,12 +1,15 @@
 /* Sends a connection's writes and kept messages to the cluster, and answers the
  * client. hub_shared.h tells the story.
  *
- * A connection's *write queue* has a job for each request. Only the first job
- * has a call to the cluster, because retries could reorder calls that are
- * pending together.
+ * A connection's *write queue* has a job for each request. Its oldest jobs are
+ * *started*: each has a call, or an answer that waits for its turn. Their calls
+ * form a pipeline (hub_order.h), so the cluster takes them only in order.
  *
  *   add_job --> hub_writes_wake --> hub_write_begin --> hub_write_done
- *                      ^----------------- next job ------------'
+ *                      ^------ next job ----'------------------'
+ *
+ * Only the first job's answer is handled. If it stops the pipeline, the queue
+ * abandons the later jobs' calls, and starts those jobs again (go-back-N).
  *
  *   job          request      answer    while the cluster is unreachable
  *   -----------  -----------  --------  --------------------------------
@@ -32,6 +35,16 @@
 #define USER_WRITES_BYTES_MAX (WRITES_BYTES_MAX / 4)
 /* One queue's part, as a multiple of a connection's send queue. */
 #define SEND_QUEUES_MAX 4
+/* The most started jobs of a queue; hub_call_has_spare() gives no user more. */
+#define STARTED_MAX 128u
+
+/* A started job's present attempt. All zero for other jobs. */
+struct write_attempt {
+    struct pending_call *call;   /* queued, delayed or out; NULL: answered */
+    struct pipeline_place place; /* has no position until the call is out */
+    /* An answer that came before those of earlier jobs; owned. */
+    struct baton_reply *answer;
+};
 
 struct write_job {
     struct write_job *next;
@@ -41,11 +54,16 @@ struct write_job {
     struct packet *packet;
     struct correlation correlation;
     uint32_t re; /* id of the frame to answer; 0: none */
+    struct write_attempt attempt;
+    uint64_t id;       /* of the write or message; 0: none */
+    uint64_t key_hash; /* of a TabPut; else 0 */
+    /* A pipeline with this job has lost its answers. */
+    bool maybe_done;
     /* The job was in the queue while the cluster was unreachable. */
     bool waited;
-    /* The remaining fields serve a kept message's early copy. The next copy
-     * names this message's id as its predecessor. */
-    uint64_t id;
+    /* The remaining fields serve a kept message's early copy. The group's
+     * revision when the job first went out; 0: it hasn't. */
+    uint64_t sent_revision;
     /* A receiver needs all kept messages up to this revision first; UINT64_MAX
      * if the revision is unknown. */
     uint64_t after;
@@ -75,15 +93,19 @@ struct write_queue {
      * time. */
     uint64_t copy_again_ms;
     struct queue_order order;
-    /* The first job's call is queued, in flight, or waits for a retry. That
-     * call points to the queue, so the queue must not be freed. */
-    bool has_call;
+    struct write_job *last_started; /* NULL: none */
+    uint32_t started_n;
+    /* Limits started_n. A failure halves it, and each success adds one, so that
+     * repeated failures waste few entries of the log. */
+    uint32_t window;
+    /* The queue has had two jobs at once, or must learn the pipeline_limits.
+     * Otherwise it saves the cluster a dedup record. */
+    bool pipelined;
+    /* A job of this queue has had `maybe_done`. */
+    bool lost_answers;
     /* The first job is a message that found the cluster unreachable. New
      * messages get their early copies at once. */
     bool awaits_cluster;
-    /* hub_writes_forget() has dropped the first job, which stays only until its
-     * call ends. The job gets no answer and no retry. */
-    bool cancelled;
     /* Two strings in a row: the device's name, and the thumbprint of its key.
      * They are copies, because the connection may end first. */
     char device[];
@@ -106,13 +128,30 @@ static bool is_history(const struct write_job *job)
     return job->type == &pb__tab_history__descriptor;
 }
 
-static uint64_t bytes_of(const struct packet *p)
+static uint32_t message_bytes(const struct write_job *job)
 {
-    return sizeof(struct write_job) + sizeof *p + p->n;
+    return is_message(job) ? job->packet->n : 0;
+}
+
+static uint32_t bytes_of(const struct packet *p)
+{
+    return (uint32_t)(sizeof(struct write_job) + sizeof *p) + p->n;
+}
+
+/* A call that is out may still reach the cluster, but its answer is ignored. */
+static void abandon_attempt(const struct write_queue *w, struct write_job *job)
+{
+    if (job->attempt.call != NULL) {
+        job->attempt.call->job = NULL;
+    }
+    hub_order_leave(w->group, job->attempt.place);
+    free(job->attempt.answer);
+    job->attempt = (struct write_attempt){0};
 }
 
 static void free_job(struct write_queue *w, struct write_job *job)
 {
+    abandon_attempt(w, job);
     resource_resize(&w->bytes, w->bytes.n - bytes_of(job->packet));
     w->group->writes_bytes -= bytes_of(job->packet);
     hub_packet_drop(job->packet);
@@ -138,7 +177,6 @@ static void end_first_job(struct hub *h, struct write_queue *w,
     w->next_page = 0;
     w->awaits_cluster = false;
     w->order.lateness = (struct order_lateness){0};
-    w->cancelled = false;
     free_job(w, job);
 }
 
@@ -172,21 +210,70 @@ void hub_writes_fini(struct hub *h)
     resource_fini(&h->shared.writes_bytes);
 }
 
-static struct pending_call call_for_first_job(struct write_queue *w)
+/* Queues the call of the oldest job that isn't started. */
+static void start_job(struct hub *h, struct write_queue *w,
+                      struct write_job *job, bool delayed)
 {
-    ASSERT(w->first != NULL);
-    const bool reads = is_history(w->first);
-    return (struct pending_call){.type = reads ? HUB_READ : HUB_WRITE,
-                                 .class = reads ? CALLS_READS : CALLS_WRITES,
-                                 .group = w->group,
-                                 .writes = w,
-                                 .write_bytes = w->first->packet->n,
-                                 .correlation = w->first->correlation};
+    ASSERT(job->attempt.call == NULL);
+    const bool reads = is_history(job);
+    const struct pending_call call = {.type = reads ? HUB_READ : HUB_WRITE,
+                                      .class =
+                                          reads ? CALLS_READS : CALLS_WRITES,
+                                      .group = w->group,
+                                      .writes = w,
+                                      .job = job,
+                                      .write_bytes = job->packet->n};
+    job->attempt.call = delayed ? hub_call_again(h, &call) : hub_call(h, &call);
+    /* The call is logged under its job's correlation id, and not under the id
+     * of the frame that the hub is handling now. */
+    job->attempt.call->correlation = job->correlation;
+    job->attempt.place =
+        hub_order_enter(h, w->group, &w->order, message_bytes(job));
+    if (w->last_started != NULL) {
+        job->attempt.place.previous = w->last_started->attempt.place.position;
+    }
+    w->last_started = job;
+    w->started_n++;
+}
+
+/* Writes of one key go one at a time. If both answers were lost, the repeat of
+ * a refused write could otherwise undo the later write. */
+static bool key_is_in_flight(const struct write_queue *w,
+                             const struct write_job *job)
+{
+    if (job->key_hash == 0) {
+        return false;
+    }
+    const struct write_job *same = w->first;
+    while (same->key_hash != job->key_hash) {
+        same = same->next;
+    }
+    return same != job;
+}
+
+/* True if the job behind the started ones may join their pipeline now. It needs
+ * an id, because it may be sent again. The previous call must have gone out, so
+ * a user's connections take turns. */
+static bool next_may_follow(const struct hub *h, const struct write_queue *w)
+{
+    const struct write_job *job = w->last_started->next;
+    return job != NULL && job->id != 0 &&
+           w->last_started->attempt.place.position != 0 &&
+           w->started_n < w->window && !w->awaits_cluster &&
+           hub_order_may_follow(h, w->group, &w->order, message_bytes(job)) &&
+           hub_call_has_spare(h, w->group, job->packet->n) &&
+           !key_is_in_flight(w, job);
 }
 
 void hub_writes_wake(struct hub *h, struct write_queue *w)
 {
-    if (w == NULL || w->has_call) {
+    if (w == NULL) {
+        return;
+    }
+    if (w->last_started != NULL) {
+        if (next_may_follow(h, w)) {
+            start_job(h, w, w->last_started->next, false);
+        }
         return;
     }
     /* The queue may wait for the echo of a ping, as proof that the client is
@@ -209,11 +296,7 @@ void hub_writes_wake(struct hub *h, struct write_queue *w)
         /* Writing to the socket frees space, which wakes this queue again. */
         h->wants_turn = true;
     } else {
-        w->has_call = true;
-        const struct pending_call call = call_for_first_job(w);
-        /* The call is logged under its job's correlation id, and not under the
-         * id of the frame that the hub is handling now. */
-        hub_call(h, &call)->correlation = call.correlation;
+        start_job(h, w, w->first, false);
     }
 }
 
@@ -245,17 +328,7 @@ void hub_writes_leave(struct hub *h, struct browser_conn *c)
 
 void hub_writes_forget(struct hub *h, struct write_queue *w)
 {
-    if (!w->has_call) {
-        free_queue(h, w);
-        return;
-    }
-    w->cancelled = true;
-    w->last = w->first;
-    while (w->first->next != NULL) {
-        struct write_job *job = w->first->next;
-        w->first->next = job->next;
-        free_job(w, job);
-    }
+    free_queue(h, w);
 }
 
 void hub_writes_forget_group(struct hub *h, const struct hub_group *g)
@@ -280,6 +353,8 @@ static struct write_queue *make_queue(struct hub *h, struct browser_conn *c)
     w->group = c->group;
     hub_group_hold(c->group);
     w->conn = c;
+    w->window = STARTED_MAX;
+    w->pipelined = c->group->ns->pipelines.lease != h->lease;
     resource_hold(&h->shared.writes_bytes, hub_user_of(c), 0, &w->bytes);
     w->order = hub_order_begin(h, c);
     w->next = h->shared.queues;
@@ -322,6 +397,7 @@ static struct write_job *add_job(struct hub *h, struct browser_conn *c,
                               .re = re};
     resource_resize(&w->bytes, w->bytes.n + bytes_of(job->packet));
     w->group->writes_bytes += bytes_of(job->packet);
+    w->pipelined |= w->first != NULL;
     *(w->first == NULL ? &w->first : &w->last->next) = job;
     w->last = job;
     return job;
@@ -373,6 +449,7 @@ enum job_filter {
 static void refuse_later_jobs(struct hub *h, struct write_queue *w,
                               enum job_filter filter)
 {
+    ASSERT(w->started_n == 0);
     w->last = w->first;
     while (w->last->next != NULL) {
         struct write_job *job = w->last->next;
@@ -385,7 +462,8 @@ static void refuse_later_jobs(struct hub *h, struct write_queue *w,
         }
         w->last->next = job->next;
         if (w->conn != NULL) {
-            hub_answer(h, w->conn, job->re, BATON_UNAVAILABLE,
+            hub_answer(h, w->conn, job->re,
+                       job->maybe_done ? BATON_UNKNOWN : BATON_UNAVAILABLE,
                        "an earlier write has failed: try both again");
         }
         free_job(w, job);
@@ -414,11 +492,15 @@ static void send_early_copy(struct hub *h, const struct write_queue *w,
     copy.after = max_u64(job->after, w->confirmed);
     copy.since = job->since;
     /* The sender's later messages can only be kept after every revision that is
-     * known now. A receiver that has one from `later_from` on knows that this
-     * copy may be overtaken. */
+     * known now, unless they have been in flight with this message. A receiver
+     * that has one from `later_from` on knows that this copy may be overtaken.
+     */
+    const uint64_t known = w->lost_answers && job->sent_revision != 0
+                               ? job->sent_revision
+                               : group_revision(w->group->cached);
     const uint64_t last_kept =
         copy.after == UINT64_MAX ? w->confirmed : copy.after;
-    copy.later_from = max_u64(last_kept, group_revision(w->group->cached)) + 1;
+    copy.later_from = max_u64(last_kept, known) + 1;
     /* With neither `previous` nor `after`, no receiver could tell whether the
      * copy is in order. */
     if (previous != 0 || copy.after != UINT64_MAX) {
@@ -467,16 +549,17 @@ void hub_write_message(struct hub *h, struct browser_conn *c, uint32_t re,
     hub_writes_wake(h, w);
 }
 
-/* True if the first job is a leader's message, and a successor has taken over
+/* True if the job is a leader's message, and a successor has taken over
  * while the message waited for the cluster. PostMessage has no epoch, so the
  * cluster can't check this. */
-static bool message_is_fenced(struct hub *h, const struct write_queue *w)
+static bool message_is_fenced(struct hub *h, const struct write_queue *w,
+                              const struct write_job *job)
 {
-    if (!w->first->waited) {
+    if (!job->waited) {
         return false; /* hub_send.c has checked the epoch on arrival */
     }
     const Pb__Delivery *d =
-        ((const Pb__KeptMessage *)unpack_job(h, w->first))->delivery;
+        ((const Pb__KeptMessage *)unpack_job(h, job))->delivery;
     if (d->term_slot[0] != '\0') {
         /* The slot leaves the cache only after the sender's contender has
          * ended. */
@@ -489,14 +572,15 @@ static bool message_is_fenced(struct hub *h, const struct write_queue *w)
            group_holder(w->group->cached, device).epoch > d->epoch;
 }
 
-static ProtobufCMessage *post_message(struct hub *h, struct write_queue *w)
+static ProtobufCMessage *post_message(struct hub *h, struct write_queue *w,
+                                      const struct write_job *job)
 {
-    const Pb__KeptMessage *m = unpack_job(h, w->first);
+    const Pb__KeptMessage *m = unpack_job(h, job);
     Pb__PostMessage *post = &h->shared.op.post;
     pb__post_message__init(post);
     post->group = hub_shared_path(h, w->group);
-    post->payload = codec_binary(
-        (struct bytes){w->first->packet->data, w->first->packet->n});
+    post->payload =
+        codec_binary((struct bytes){job->packet->data, job->packet->n});
     /* The cluster drops repeats by this id. In a room it is hashed with the
      * device, so that no member can use another's id. */
     post->write_id = hub_id_for_cluster(w->group, w->device, m->delivery->id);
@@ -511,7 +595,8 @@ static ProtobufCMessage *post_message(struct hub *h, struct write_queue *w)
     post->order =
         hub_order_of(h, &w->order,
                      (struct client_order){w->device, true, m->delivery->writer,
-                                           m->delivery->sequence});
+                                           m->delivery->sequence},
+                     job->attempt.place);
     return &post->base;
 }
 
@@ -533,8 +618,7 @@ static bool retry_message(struct hub *h, struct write_queue *w)
     for (struct write_job *job = w->first; job != NULL; job = job->next) {
         job->waited = true;
     }
-    const struct pending_call call = call_for_first_job(w);
-    hub_call_again(h, &call)->correlation = call.correlation;
+    start_job(h, w, w->first, true);
     return true;
 }
 
@@ -592,8 +676,8 @@ static void message_kept(struct hub *h, struct write_queue *w,
     }
     hub_report_step(h, "kept", m->delivery, r->id);
     /* The detail is 1 for a repeat, which must not wake absent devices
-     * again. */
-    if (r->detail == 0) {
+     * again. A call without an answer has woken none. */
+    if (r->detail == 0 || w->first->maybe_done) {
         hub_report_kept(h, w->group, w->first->packet, r->id);
     }
     Pb__Sent sent = PB__SENT__INIT;
@@ -624,14 +708,22 @@ static bool message_done(struct hub *h, struct write_queue *w,
 void hub_write(struct hub *h, struct browser_conn *c, uint32_t re,
                const ProtobufCMessage *m)
 {
-    if (add_job(h, c, re, m) != NULL) {
-        hub_writes_wake(h, c->writes);
+    struct write_job *job = add_job(h, c, re, m);
+    if (job == NULL) {
+        return;
     }
+    if (!is_history(job)) {
+        const Pb__TabPut *put = (const Pb__TabPut *)m;
+        job->id = put->id;
+        job->key_hash = order_name(0, put->key);
+    }
+    hub_writes_wake(h, c->writes);
 }
 
-static ProtobufCMessage *put_key(struct hub *h, struct write_queue *w)
+static ProtobufCMessage *put_key(struct hub *h, struct write_queue *w,
+                                 const struct write_job *job)
 {
-    const Pb__TabPut *request = unpack_job(h, w->first);
+    const Pb__TabPut *request = unpack_job(h, job);
     Pb__PutKey *put = &h->shared.op.put;
     pb__put_key__init(put);
     put->group = hub_shared_path(h, w->group);
@@ -658,7 +750,8 @@ static ProtobufCMessage *put_key(struct hub *h, struct write_queue *w)
         hub_id_for_cluster(w->group, w->device, request->writer);
     put->order = hub_order_of(
         h, &w->order,
-        (struct client_order){w->device, false, writer, request->sequence});
+        (struct client_order){w->device, false, writer, request->sequence},
+        job->attempt.place);
     if (!request->deleted) {
         put->value = request->value;
         put->ttl_ms = request->ttl_ms;
@@ -679,29 +772,43 @@ static ProtobufCMessage *get_history(struct hub *h, const struct write_queue *w)
     return &get->base;
 }
 
-ProtobufCMessage *hub_write_begin(struct hub *h, struct write_queue *w)
+ProtobufCMessage *hub_write_begin(struct hub *h,
+                                  const struct pending_call *call)
 {
     static const struct baton_reply no_majority = {
         .status = BATON_UNAVAILABLE,
         .message = "no majority of the cluster answers: try again later"};
     static const struct baton_reply fenced = {
         .status = BATON_STALE_EPOCH,
-        .message = "the term ended while the message waited for the cluster"};
-    ASSERT(w->has_call);
-    /* A stale hub has lost the cluster, so the call fails without being sent. A
-     * cancelled job ends in the same way, but its client gets no answer. */
-    if (h->stale || w->cancelled) {
-        hub_write_done(h, w, &no_majority, NULL);
+        .message = "the term ended while the message waited for the cluster; "
+                   "the message may have arrived"};
+    struct write_job *job = call->job;
+    if (job == NULL) {
         return NULL;
     }
-    if (is_message(w->first) && message_is_fenced(h, w)) {
-        hub_write_done(h, w, &fenced, NULL);
+    struct write_queue *w = call->writes;
+    if (job == w->first) {
+        job->attempt.place.previous = 0; /* that write has its answer */
+    }
+    /* A stale hub has lost the cluster, so the call fails without being sent.
+     */
+    if (h->stale) {
+        hub_write_done(h, call, &no_majority, NULL);
         return NULL;
     }
-    if (is_history(w->first)) {
+    if (is_message(job) && message_is_fenced(h, w, job)) {
+        hub_write_done(h, call, &fenced, NULL);
+        return NULL;
+    }
+    if (is_history(job)) {
         return get_history(h, w);
     }
-    return is_message(w->first) ? post_message(h, w) : put_key(h, w);
+    job->attempt.place.position = w->pipelined ? call->tag : 0;
+    if (job->sent_revision == 0) {
+        job->sent_revision = max_u64(group_revision(w->group->cached), 1);
+    }
+    hub_writes_wake(h, w);
+    return is_message(job) ? post_message(h, w, job) : put_key(h, w, job);
 }
 
 static void put_done(struct hub *h, struct write_queue *w,
@@ -783,47 +890,58 @@ static void write_late(struct hub *h, struct write_queue *w,
                        const struct baton_reply *r)
 {
     h->counts.writes_late++;
-    w->has_call = false;
     if (w->conn == NULL) {
-        free_queue(h, w);
+        w->order.awaits_echo = true;
     } else {
         hub_order_late(h, w->conn, &w->order, r);
     }
 }
 
-void hub_write_done(struct hub *h, struct write_queue *w,
-                    const struct baton_reply *r, const Pb__SharedResult *page)
+/* Ends the first job's attempt, and all later ones if `r` stops the pipeline.
+ * Those can take effect only if the first one has. */
+static void end_attempts(struct write_queue *w, const struct baton_reply *r)
 {
-    static const struct baton_reply answer_lost = {
-        .status = BATON_UNKNOWN,
-        .message = "the relay lost the cluster's answer: try again"};
-    static const struct baton_reply cluster_too_old = {
-        .status = BATON_UNSUPPORTED,
-        .message = "the cluster keeps no shared state: upgrade its nodes"};
-    ASSERT(w->has_call);
-    if (r->status == BATON_INVALID && r->reason == REASON_OP) {
-        r = &cluster_too_old;
+    ASSERT(w->started_n > 0);
+    struct write_job *job = w->first;
+    abandon_attempt(w, job);
+    if (order_advances(r->status, r->reason)) {
+        w->window += w->window < STARTED_MAX;
+        w->started_n--;
+        w->last_started = w->started_n == 0 ? NULL : w->last_started;
+        return;
     }
-    /* These two errors concern the relay's lease, not the page's session. They
-     * leave open whether the write was applied. */
-    if (r->status == BATON_EXPIRED || r->status == BATON_WINDOW) {
-        r = &answer_lost;
+    while (job != w->last_started) {
+        job = job->next;
+        if (r->status == BATON_UNKNOWN && job->attempt.place.position != 0) {
+            job->maybe_done = w->first->maybe_done = true;
+            w->lost_answers = true;
+        }
+        abandon_attempt(w, job);
     }
-    if (r->reason == REASON_WRITE_LATE && !w->cancelled) {
-        write_late(h, w, r);
+    w->window = (w->started_n + 1) / 2;
+    w->started_n = 0;
+    w->last_started = NULL;
+}
+
+static void first_job_done(struct hub *h, struct write_queue *w,
+                           const struct baton_reply *r,
+                           const Pb__SharedResult *page)
+{
+    const bool followed = w->first->attempt.place.previous != 0;
+    end_attempts(w, r);
+    /* The job starts again if it may have failed only by coming early. */
+    if (followed &&
+        (r->reason == REASON_OUT_OF_ORDER || reason_is_throttle(r->reason))) {
         return;
     }
     bool finished = true;
-    if (w->cancelled) {
-        page = NULL;
+    if (r->reason == REASON_WRITE_LATE) {
+        write_late(h, w, r);
+        finished = false;
     } else if (is_history(w->first)) {
         finished = history_done(h, w, r, page);
     } else if (is_message(w->first)) {
-        /* A message that stays has its retry on a timer, so `has_call` remains
-         * set. */
-        if (!message_done(h, w, r)) {
-            return;
-        }
+        finished = message_done(h, w, r);
     } else {
         put_done(h, w, r);
     }
@@ -832,6 +950,43 @@ void hub_write_done(struct hub *h, struct write_queue *w,
          * its versions. */
         end_first_job(h, w, page != NULL);
     }
-    w->has_call = false;
+}
+
+void hub_write_done(struct hub *h, const struct pending_call *call,
+                    const struct baton_reply *r, const Pb__SharedResult *page)
+{
+    static const struct baton_reply answer_lost = {
+        .status = BATON_UNKNOWN,
+        .message = "the relay lost the cluster's answer: try again"};
+    static const struct baton_reply cluster_too_old = {
+        .status = BATON_UNSUPPORTED,
+        .message = "the cluster keeps no shared state: upgrade its nodes"};
+    struct write_job *job = call->job;
+    if (job == NULL) {
+        return;
+    }
+    struct write_queue *w = call->writes;
+    ASSERT(job->attempt.call == call);
+    job->attempt.call = NULL;
+    hub_order_answered(h, w->group, job->attempt.place, r);
+    if (r->status == BATON_INVALID && r->reason == REASON_OP) {
+        r = &cluster_too_old;
+    }
+    /* These two errors concern the relay's lease, not the page's session. They
+     * leave open whether the write was applied. */
+    if (r->status == BATON_EXPIRED || r->status == BATON_WINDOW) {
+        r = &answer_lost;
+    }
+    if (job != w->first) {
+        /* A write's reply has no pointers that are used. */
+        job->attempt.answer = hub_alloc(sizeof *r);
+        *job->attempt.answer = *r;
+        return;
+    }
+    first_job_done(h, w, r, page);
+    while (w->first != NULL && w->first->attempt.answer != NULL) {
+        const struct baton_reply answer = *w->first->attempt.answer;
+        first_job_done(h, w, &answer, NULL);
+    }
     hub_writes_wake(h, w);
 }
