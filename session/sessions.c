@@ -271,7 +271,7 @@ static void set_work(struct registry *r, slot session, const Pb__OpenSession *c)
         session_extra_need(r, s)->stop_ms = c->stop_ms;
     }
     if (c->long_right_ms != 0 && c->partitions == 0) {
-        session_extra_need(r, s)->long_right_ms = c->long_right_ms;
+        session_extra_need(r, s)->long_right_ms = (uint16_t)c->long_right_ms;
     }
     if (c->partitions != 0) {
         session_extra_need(r, s)->process = c->process;
@@ -676,7 +676,7 @@ void session_end_grace(struct apply *a, const Pb__Command *command)
     bool detached = (session->object.flags & FLAG_DETACHED) != 0;
     ASSERT_IMPLIES(detached, extra != NULL);
     uint64_t away_ms = detached ? a->time_ms - extra->detached_ms : 0;
-    if (detached && (wanted || away_ms >= policy->session_grace_ms)) {
+    if (detached && (wanted || away_ms >= former_session_grace_ms(r, s))) {
         sessions_close(a, &s, 1, wanted ? CAUSE_REPLACED : CAUSE_GRACE);
         return;
     }

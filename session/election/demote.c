@@ -11,6 +11,7 @@
 #include "session/apply.h"
 #include "session/check.h"
 #include "session/due.h"
+#include "session/election/former.h"
 #include "session/election/settle.h"
 #include "session/emit.h"
 #include "session/partition/partitions.h"
@@ -89,8 +90,9 @@ void election_session_schedule(struct registry *r, slot session)
     if ((s->object.flags & FLAG_DETACHED) != 0) {
         bool over = (s->object.flags & FLAG_HOLDER_GRACE_OVER) != 0;
         uint64_t since_ms = e == NULL ? 0 : e->detached_ms;
-        at_ms = min_u64(at_ms, since_ms + (over ? p->session_grace_ms
-                                                : p->holder_grace_ms));
+        at_ms = min_u64(at_ms,
+                        since_ms + (over ? former_session_grace_ms(r, session)
+                                         : p->holder_grace_ms));
     }
     if (heap_at(&r->due, s->heap_at) != at_ms) {
         due_set(r, DUE_SESSION, session, at_ms);

@@ -120,6 +120,14 @@ static uint32_t waiting_for(const struct registry *r, slot session,
     return n;
 }
 
+uint64_t former_session_grace_ms(const struct registry *r, slot session)
+{
+    const struct session *s = session_at(r, session);
+    const uint64_t long_ms = former_long_right_ms(r, s);
+    return max_u64(session_namespace(r, session)->policy.session_grace_ms,
+                   long_ms == 0 ? 0 : long_ms + lease_at(r, s->lease)->ttl_ms);
+}
+
 void former_closes(struct apply *a, slot session)
 {
     struct scope_ref refs[2];

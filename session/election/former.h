@@ -36,6 +36,10 @@ static inline uint32_t former_long_right_ms(const struct registry *r,
     return s->extra == 0 ? 0 : session_extra(r, s)->long_right_ms;
 }
 
+/* Returns how long a detached session stays. It outlasts its long right, or a
+ * dead relay would leave so many remnants that other scopes had to wait. */
+uint64_t former_session_grace_ms(const struct registry *r, slot session);
+
 /* Call it before the baton passes to the session with id `to`; 0: to none. */
 void former_note(struct apply *a, struct scope_ref ref, uint64_t to);
 

@@ -57,7 +57,7 @@ static uint64_t list_workers(struct registry *r, slot first, struct shares *out)
         const bool keeps = (s->object.flags & FLAG_HOLDER_GRACE_OVER) == 0 &&
                            !(any_fit && is_demoted(r, w));
         ASSERT(out->n < WORKERS_MAX);
-        extra->share_at = out->n;
+        extra->share_at = (uint16_t)out->n;
         struct share *share = &out->all[out->n++];
         *share =
             (struct share){.id = s->id,

@@ -65,11 +65,11 @@ struct session_extra {
     slot parent_prev;
     slot features; /* struct feature_list; 0: none */
     struct worker worker;
-    uint32_t share_at; /* in struct shares, within one entry */
-    uint32_t process;  /* these two spread a worker's group: see shares.h */
+    uint16_t long_right_ms; /* as in OpenSession */
+    uint16_t share_at;      /* in struct shares, within one entry */
+    uint32_t process; /* these two spread a worker's group: see shares.h */
     uint32_t rotation;
-    uint32_t stop_ms; /* these two as in OpenSession */
-    uint32_t long_right_ms;
+    uint32_t stop_ms; /* as in OpenSession */
     /* Only a contender for a slot has it, to find its saved progress. */
     name_ref parent_name;
     slot contender; /* see slot_contenders.h; 0: none */

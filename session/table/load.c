@@ -264,7 +264,7 @@ static void load_session_fields(struct registry *r, slot s,
             .demoted_until_ms = row->demoted_until_ms,
             .slow_since_ms = row->slow_since_ms,
             .stop_ms = row->stop_ms,
-            .long_right_ms = row->long_right_ms,
+            .long_right_ms = (uint16_t)row->long_right_ms,
             .process = row->process,
             .rotation = row->rotation,
         };

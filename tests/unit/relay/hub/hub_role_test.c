@@ -249,6 +249,8 @@ static void ten_roles_cost_no_more_than_one(void **state)
         contend(k, PHONE, role(tab, slot));
         assert_true(seen.epoch > before);
     }
+    /* New holders shorten the next ping's right, so one more ping follows. */
+    assert_in_range(traffic(k, 10), 1, with_one + 2);
     assert_in_range(traffic(k, 10), 1, with_one);
 }
 
