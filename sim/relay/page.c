@@ -187,7 +187,8 @@ static void begin(struct sim_page *p, uint32_t user)
 
 /* An old library only reconnects with the other token. Its app has just sent a
  * message, which still waits. Without the view's cursor, the relay can judge
- * only the sessions, so the page then keeps nothing else. */
+ * only the sessions, so the page then keeps nothing else. Nor does it if the
+ * cursor is from a still earlier user, whom the new token may name again. */
 static void change_token(struct sim_page *p, uint32_t user)
 {
     page_mail_send(p);
@@ -199,7 +200,7 @@ static void change_token(struct sim_page *p, uint32_t user)
         memset(browser.tabs[i].lead, 0, sizeof browser.tabs[i].lead);
     }
     p->browser = browser;
-    if (view.stream != 0 && sim_chance(random_of(p), 500)) {
+    if (view.stream != 0 && sim_chance(random_of(p), 500) && view.led != 0) {
         p->view.stream = view.stream;
         p->view.revision = view.revision;
         memcpy(p->mail.waiting, mail.waiting, sizeof mail.waiting);
