@@ -245,7 +245,7 @@ static bool key_is_in_flight(const struct write_queue *w,
         return false;
     }
     const struct write_job *same = w->first;
-    while (same->key_hash != job->key_hash) {
+    while (same != NULL && same->key_hash != job->key_hash) {
         same = same->next;
     }
     return same != job;
@@ -807,7 +807,10 @@ ProtobufCMessage *hub_write_begin(struct hub *h,
     if (job->sent_revision == 0) {
         job->sent_revision = max_u64(group_revision(w->group->cached), 1);
     }
-    hub_writes_wake(h, w);
+    ASSERT(job == w->last_started);
+    if (next_may_follow(h, w)) {
+        start_job(h, w, job->next, false);
+    }
     return is_message(job) ? post_message(h, w, job) : put_key(h, w, job);
 }
 
