@@ -360,8 +360,8 @@ export abstract class Session implements Owner {
     return !hidden() || when == "always" || (when == "desktop" && !isPhone());
   }
 
-  /** Asks for a session, or resumes the old one. */
-  #open(): void {
+  /** Asks for a session, or resumes the old one. `isNew`: the connection or session is. */
+  #open(isNew = false): void {
     // Pings for other tabs arrive here too and must not extend rights from the
     // last connection.
     this.leads.forEach((lead) => lead.hold());
@@ -373,9 +373,12 @@ export abstract class Session implements Owner {
       this.#state = "deferred";
       return;
     }
+    // A grant may cross a repeated open, so rights still count from the first.
+    if (isNew || (this.#state != "opening" && this.#state != "open")) {
+      this.#openedAt = clock();
+      this.#answered.clear();
+    }
     this.#state = "opening";
-    this.#openedAt = clock();
-    this.#answered.clear();
     this.#wasObserver = this.reporter.idle;
     this.#lastOpen = {
       name: this.tab,
@@ -396,7 +399,7 @@ export abstract class Session implements Owner {
   #reopen(): void {
     void this.attempt({ leave: { frozen: false } });
     this.session = 0;
-    this.#open();
+    this.#open(true);
   }
 
   #openIn(ms: number): void {
@@ -435,7 +438,7 @@ export abstract class Session implements Owner {
         // It's a new host, which knows nothing of pending requests.
         this.requests.lose(this.user ? LOST : NOT_SENT);
       }
-      this.#open();
+      this.#open(true);
     }
     this.#tokens.receive(message);
     this.startup.receive(message);

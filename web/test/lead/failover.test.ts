@@ -30,11 +30,15 @@ test("a grant that crosses an open doesn't count from that open", async () => {
   const terms: Term[] = [];
   baton.lead("user", (term) => void terms.push(term));
   relay.ping(0, 27_000);
+  await settle();
   await pass(20_000, 1000);
   relay.on = () => true;
   (baton as unknown as Tab).wakeNow();
   await settle();
+  const { tab, session } = relay.line.last("open")!;
+  relay.line.say({ state: { tab, session } });
   relay.grant(2, 7, 50_000);
   await settle();
-  assert.ok(terms.every((term) => term.right() <= 30_000));
+  assert.equal(terms.length, 1);
+  assert.ok(terms[0].right() <= 30_000, `${terms[0].right()} ms`);
 });
