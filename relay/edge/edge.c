@@ -161,7 +161,8 @@ static void dispatch_event(struct edge *e, const struct http_event *event)
 struct slice edge_wait(struct edge *e, uint64_t timeout_ms)
 {
     struct http_event event;
-    httpd_wait(e->server, e->backlogs.members.n > 0 ? 0 : timeout_ms);
+    const bool has_work = e->backlogs.members.n > 0 || e->output_waits;
+    httpd_wait(e->server, has_work ? 0 : timeout_ms);
     e->input_us = host_now_us();
     while (httpd_next(e->server, &event)) {
         dispatch_event(e, &event);
@@ -178,18 +179,37 @@ struct slice edge_wait(struct edge *e, uint64_t timeout_ms)
     return e->slice;
 }
 
+/* Writes one hub's output. The part that can wait gets as much time as the turn
+ * took until `began_us`, and at least a slice. Returns true if some is left. */
+static bool flush_hub(struct edge *e, uint32_t uplink, uint64_t began_us)
+{
+    struct hub *h = e->o.uplinks->all[uplink].hub;
+    uint64_t until_us = 0;
+    for (hub_conn c = hub_next_ready(h); c != 0; c = hub_next_ready(h)) {
+        struct socket *s = *edge_socket_entry(e, uplink, c);
+        if (s != NULL) {
+            edge_socket_flush(e, s);
+        }
+        if (!hub_rest_can_wait(h)) {
+            continue;
+        }
+        const uint64_t now_us = host_now_us();
+        if (until_us == 0) {
+            until_us = now_us + max_u64(e->slice.us, began_us - e->input_us);
+        } else if (now_us >= until_us) {
+            return true;
+        }
+    }
+    return false;
+}
+
 void edge_flush(struct edge *e)
 {
     const uint64_t began_us = host_now_us();
     edge_api_flush(e);
+    e->output_waits = false;
     for (uint32_t i = 0; i < e->o.uplinks->n; i++) {
-        struct hub *h = e->o.uplinks->all[i].hub;
-        for (hub_conn c = hub_next_ready(h); c != 0; c = hub_next_ready(h)) {
-            struct socket *s = *edge_socket_entry(e, i, c);
-            if (s != NULL) {
-                edge_socket_flush(e, s);
-            }
-        }
+        e->output_waits = flush_hub(e, i, began_us) || e->output_waits;
     }
     e->flush_us = host_now_us() - began_us;
 }

@@ -97,6 +97,7 @@ struct edge {
     struct httpd *server;
     uint64_t input_us;  /* when this turn's input began */
     uint64_t flush_us;  /* how long the last edge_flush() took */
+    bool output_waits;  /* edge_flush() has left some for the next turn */
     struct slice slice; /* see edge_wait() */
     bool draining;      /* the relay is stopping */
     const struct token_keys *keys;

@@ -204,7 +204,8 @@ void hub_close(struct hub *h)
     map_fini(&h->device_keys);
     map_fini(&h->messages.subscriptions);
     free(h->timers.items);
-    free(h->ready);
+    free(h->ready.ids);
+    free(h->can_wait.ids);
     free(h->conns);
     free(h->free_ids);
     free(h->rooms.member_ids);

@@ -152,9 +152,12 @@ Pb__CloseCode hub_hello_error(struct hub *h, const Pb__TabHello *hello,
                               const char **why);
 
 /* Returns a connection that has frames to write or must be closed; 0: none. The
- * connection isn't returned again until it gets another frame, begins to close
- * or is woken. */
+ * caller takes the frames now, or comes back for them by itself: only another
+ * frame, a close or hub_wake() can make the connection ready again. */
 hub_conn hub_next_ready(struct hub *h);
+/* True if hub_next_ready() has more connections, but all of them only for the
+ * data of large groups. The caller may take new input first (hub_queue.h). */
+bool hub_rest_can_wait(const struct hub *h);
 /* Gets the connection's most urgent frame (hub_queue.h); it lasts until the hub
  * is used again. False: nothing to send. */
 bool hub_next_frame(struct hub *h, hub_conn c, const Pb__RelayFrame **out);

@@ -86,9 +86,10 @@ static uint32_t check_conn(const struct hub *h, const struct browser_conn *c)
     ASSERT(h->conns[c->id] == c);
     uint32_t frames_n = 0;
     for (int i = 0; c->out != NULL && i < HUB_CLASSES; i++) {
-        ASSERT((c->out->first[i] != NULL) == (c->out->frames[i] > 0));
-        frames_n += c->out->frames[i];
+        ASSERT((c->out->lists[i].first != 0) == (c->out->lists[i].n > 0));
+        frames_n += c->out->lists[i].n;
     }
+    ASSERT_IMPLIES(c->out != NULL, c->out->frames_n == frames_n);
     ASSERT((c->out != NULL) == (frames_n > 0));
     /* A connection takes part in a read of stored messages only while its group
      * has such a read pending. */

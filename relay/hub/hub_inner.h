@@ -111,10 +111,13 @@ struct bytes hub_copy(struct bytes state);
 /* Encodes a message once for many connections. The caller releases its
  * reference with hub_packet_drop(). */
 struct packet *hub_packet(const ProtobufCMessage *m);
+/* The same for a message that is encoded already. */
+struct packet *hub_packet_of(struct bytes encoded);
 void hub_packet_drop(struct packet *p);
-/* Returns a new packet: a RelayFrame with `p` in its RoomFrame. `number` is the
- * client's number for its membership. */
-struct packet *hub_packet_in_room(const struct packet *p, uint32_t number);
+/* Returns a RelayFrame with `p` in its RoomFrame. `number` is the client's
+ * number for its membership. The bytes are inside `p`, and last until the next
+ * such call for `p`. */
+struct bytes hub_packet_in_room(struct packet *p, uint32_t number);
 /* Decodes a TabFrame into its own memory, because the frame's handler may call
  * hub_unpack(). The caller frees *out_memory. NULL: the frame has too many
  * fields. */

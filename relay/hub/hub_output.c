@@ -19,10 +19,23 @@ static void pass_outward(struct hub *h, struct membership *m)
         hub_member_close(h, m);
         return;
     }
-    if (!list_is_in(&m->in_ready)) {
-        list_append(&m->outer->rooms->ready, &m->in_ready);
-    }
+    hub_queue_offer_turn(m);
     hub_make_ready(h, m->outer);
+}
+
+/* Takes the queue's next connection that still exists; NULL: none. */
+static struct browser_conn *pop_conn(const struct hub *h, struct conn_queue *q)
+{
+    struct browser_conn *c = NULL;
+    while (c == NULL && q->at < q->n) {
+        c = h->conns[q->ids[q->at]];
+        q->at++;
+    }
+    if (q->at == q->n) {
+        q->at = 0;
+        q->n = 0;
+    }
+    return c;
 }
 
 /* Views (frames that show a group) of new changes are built only here, after a
@@ -30,10 +43,9 @@ static void pass_outward(struct hub *h, struct membership *m)
 hub_conn hub_next_ready(struct hub *h)
 {
     hub_view_send_changes(h);
-    while (h->ready_at < h->ready_n) {
-        struct browser_conn *c = h->conns[h->ready[h->ready_at]];
-        h->ready_at++;
-        if (c == NULL || !c->ready) {
+    struct browser_conn *c = NULL;
+    while ((c = pop_conn(h, &h->ready)) != NULL) {
+        if (!c->ready) {
             continue;
         }
         c->ready = false;
@@ -42,9 +54,18 @@ hub_conn hub_next_ready(struct hub *h)
         }
         pass_outward(h, c->member);
     }
-    h->ready_at = 0;
-    h->ready_n = 0;
+    while ((c = pop_conn(h, &h->can_wait)) != NULL) {
+        if (c->can_wait) {
+            c->can_wait = false;
+            return c->id;
+        }
+    }
     return 0;
+}
+
+bool hub_rest_can_wait(const struct hub *h)
+{
+    return h->ready.n == 0 && h->can_wait.n > 0;
 }
 
 static void respell_name(char **device, const struct browser_conn *c)
@@ -128,7 +149,7 @@ static enum hub_class rank_of(const struct browser_conn *c)
 {
     enum hub_class class = HUB_CONTROL;
     while (class <= HUB_URGENT &&
-           (c->out == NULL || c->out->first[class] == NULL)) {
+           (c->out == NULL || c->out->lists[class].n == 0)) {
         class ++;
     }
     return class;
@@ -158,8 +179,10 @@ static struct membership *next_turn(struct browser_conn *outer)
 }
 
 /* Takes the next frame of the connection or of any of its memberships. A
- * membership that had its turn moves to the end of the list. */
-static struct packet *take_any(struct hub *h, struct browser_conn *outer)
+ * membership that had its turn moves to the end of the list. *out gets the
+ * frame's bytes, which are inside the packet. */
+static struct packet *take_any(struct hub *h, struct browser_conn *outer,
+                               struct bytes *out)
 {
     /* A closing connection needs only the frames of its own queue, not those of
      * its rooms. */
@@ -174,13 +197,16 @@ static struct packet *take_any(struct hub *h, struct browser_conn *outer)
         struct packet *p = take_packet(h, m->inner);
         list_remove(&m->in_ready);
         if (p != NULL) {
-            struct packet *wrapped = hub_packet_in_room(p, m->number);
-            hub_packet_drop(p);
             list_append(&outer->rooms->ready, &m->in_ready);
-            return wrapped;
+            *out = hub_packet_in_room(p, m->number);
+            return p;
         }
     }
-    return take_packet(h, outer);
+    struct packet *p = take_packet(h, outer);
+    if (p != NULL) {
+        *out = (struct bytes){p->data, p->n};
+    }
+    return p;
 }
 
 /* --- the edge's calls ----------------------------------------------------- */
@@ -191,12 +217,11 @@ bool hub_next_bytes(struct hub *h, hub_conn id, struct bytes *out)
     if (h->packet != NULL) {
         hub_packet_drop(h->packet);
     }
-    h->packet = c == NULL ? NULL : take_any(h, c);
+    h->packet = c == NULL ? NULL : take_any(h, c, out);
     if (h->packet == NULL) {
         return false;
     }
     h->counts.frames_out++;
-    *out = (struct bytes){h->packet->data, h->packet->n};
     return true;
 }
 
@@ -208,16 +233,17 @@ static bool hold_back(struct hub *h, struct browser_conn *c)
     /* Unlike take_packet(), this doesn't wait for an empty queue, because the
      * client's own messages wait until it has a View. */
     if (c->group != NULL && !c->has_view &&
-        (c->out == NULL || c->out->first[HUB_PRESENCE] == NULL)) {
+        (c->out == NULL || c->out->lists[HUB_PRESENCE].n == 0)) {
         hub_view_catch_up(h, c);
     }
     if (c->out == NULL) {
         return false;
     }
-    if (merges && c->out->frames[HUB_PRESENCE] == 1) {
+    if (merges && c->out->lists[HUB_PRESENCE].n == 1) {
         /* The View that replaced the others may be replaced in turn, even if it
          * has the group's whole state, which is otherwise never merged. */
-        c->out->first[HUB_PRESENCE]->packet->replaceable = true;
+        const uint32_t link = c->out->lists[HUB_PRESENCE].first;
+        c->out->items[link - 1].packet->replaceable = true;
     }
     c->out->held_back = true;
     return hub_queue_must_send(h, c);
@@ -241,7 +267,7 @@ static uint32_t waiting_bytes(const struct browser_conn *c)
 {
     uint32_t n = 0;
     for (int i = 0; c->out != NULL && i < HUB_CLASSES; i++) {
-        n += c->out->bytes[i];
+        n += c->out->lists[i].bytes;
     }
     return n;
 }

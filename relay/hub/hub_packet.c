@@ -14,6 +14,9 @@
  * messages. */
 #define FRAME_ARENA_BYTES    65536
 #define FRAME_ARENA_PER_BYTE 16
+/* Up to this size, copying an encoded message costs less than measuring it
+ * first. */
+#define SHORT_BYTES 2048
 
 void *hub_alloc(size_t n)
 {
@@ -32,30 +35,53 @@ struct bytes hub_copy(struct bytes state)
     return (struct bytes){data, state.n};
 }
 
-struct packet *hub_packet(const ProtobufCMessage *m)
+static struct packet *make_packet(size_t n)
 {
-    size_t n = codec_size(m);
-    struct packet *p = hub_alloc(sizeof *p + n);
-    p->refs = 1;
-    p->n = (uint32_t)n;
-    size_t written = n == 0 ? 0 : codec_encode(m, p->data, n);
-    ASSERT(written == n);
+    struct packet *p = malloc(sizeof *p + n);
+    ASSERT(p != NULL);
+    *p = (struct packet){.refs = 1, .n = (uint32_t)n};
     return p;
 }
 
-static uint8_t *put_varint(uint8_t *at, uint32_t value)
+struct packet *hub_packet_of(struct bytes encoded)
 {
+    struct packet *p = make_packet(encoded.n);
+    memcpy(p->data, encoded.data, encoded.n);
+    return p;
+}
+
+struct packet *hub_packet(const ProtobufCMessage *m)
+{
+    uint8_t buffer[SHORT_BYTES];
+    const size_t n = codec_encode(m, buffer, sizeof buffer);
+    if (n > 0) {
+        return hub_packet_of((struct bytes){buffer, n});
+    }
+    struct packet *p = make_packet(codec_size(m));
+    const size_t written = p->n == 0 ? 0 : codec_encode(m, p->data, p->n);
+    ASSERT(written == p->n);
+    return p;
+}
+
+/* Writes a varint that ends before `end`, and returns its start. */
+static uint8_t *prepend_varint(uint8_t *end, uint32_t value)
+{
+    uint8_t *start = end - 1;
+    for (uint32_t rest = value >> 7; rest != 0; rest >>= 7) {
+        start--;
+    }
+    uint8_t *at = start;
     for (; value >= 0x80; value >>= 7) {
         *at++ = (uint8_t)(value | 0x80);
     }
     *at = (uint8_t)value;
-    return at + 1;
+    return start;
 }
 
 /* Writes the protobuf encoding of RelayFrame{room: RoomFrame{number, frame}} by
- * hand around the bytes of `p`. Each client has its own number for the room,
+ * hand before the bytes of `p`. Each client has its own number for the room,
  * and protobuf-c would encode the whole inner frame again for each of them. */
-struct packet *hub_packet_in_room(const struct packet *p, uint32_t number)
+struct bytes hub_packet_in_room(struct packet *p, uint32_t number)
 {
     enum {
         /* A tag is the field's number, and then 3 bits of wire type. */
@@ -63,21 +89,14 @@ struct packet *hub_packet_in_room(const struct packet *p, uint32_t number)
         FRAME = 2 << 3 | PROTOBUF_C_WIRE_TYPE_LENGTH_PREFIXED,
         ROOM = PB__RELAY_FRAME__BODY_ROOM << 3 |
                PROTOBUF_C_WIRE_TYPE_LENGTH_PREFIXED,
-        HEAD_BYTES = 12, /* two tags, each with a varint */
     };
-    uint8_t head[HEAD_BYTES];
-    uint8_t *at = put_varint(put_varint(head, NUMBER), number);
-    at = put_varint(put_varint(at, FRAME), p->n);
-    const uint32_t head_n = (uint32_t)(at - head);
-    /* The second `head` is space for ROOM's tag and length. */
-    struct packet *made = malloc(sizeof *made + 2 * sizeof head + p->n);
-    ASSERT(made != NULL);
-    *made = (struct packet){.refs = 1};
-    at = put_varint(put_varint(made->data, ROOM), head_n + p->n);
-    memcpy(at, head, head_n);
-    memcpy(at + head_n, p->data, p->n);
-    made->n = (uint32_t)(at - made->data) + head_n + p->n;
-    return made;
+    uint8_t *at = (uint8_t *)p + offsetof(struct packet, data);
+    const uint8_t *end = at + p->n;
+    at = prepend_varint(prepend_varint(at, p->n), FRAME);
+    at = prepend_varint(prepend_varint(at, number), NUMBER);
+    at = prepend_varint(prepend_varint(at, (uint32_t)(end - at)), ROOM);
+    ASSERT(at >= p->room_head);
+    return (struct bytes){at, (size_t)(end - at)};
 }
 
 const Pb__TabFrame *hub_unpack_buffered(const struct packet *p,

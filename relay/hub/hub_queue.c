@@ -24,6 +24,14 @@
  * group's devices, so a large group needs more Views to gain from it. */
 #define VIEWS_MIN     4
 #define TABS_PER_VIEW 4
+/* Most outboxes never need more items than this. */
+#define ITEMS_FIRST 16
+/* A group with this many connections here is large: writing one message to all
+ * of them takes about half a slice of the relay's turn. */
+#define LARGE_GROUP_CONNS 32
+/* A longer list gains little from sharing its write. It leaves in this turn, so
+ * that waiting never fills a queue. */
+#define WAITING_BYTES_MAX 8192
 
 void hub_queues_init(struct hub *h)
 {
@@ -31,38 +39,135 @@ void hub_queues_init(struct hub *h)
                   share_among_users(HOLD_BACK_BYTES + HOLD_BACK_BYTES / 4));
 }
 
+/* --- connections with output ---------------------------------------------- */
+
+static void push_conn(struct conn_queue *q, hub_conn id)
+{
+    if (q->n == q->size && q->at > q->size / 2) {
+        q->n -= q->at;
+        memmove(q->ids, q->ids + q->at, q->n * sizeof *q->ids);
+        q->at = 0;
+    } else if (q->n == q->size) {
+        q->size = q->size == 0 ? 64 : q->size * 2;
+        q->ids = realloc(q->ids, q->size * sizeof *q->ids);
+        ASSERT(q->ids != NULL);
+    }
+    q->ids[q->n] = id;
+    q->n++;
+}
+
 void hub_make_ready(struct hub *h, struct browser_conn *c)
 {
-    if (c->ready) {
+    if (!c->ready) {
+        c->ready = true;
+        push_conn(&h->ready, c->id);
+    }
+}
+
+void hub_queue_offer_turn(struct membership *m)
+{
+    if (!list_is_in(&m->in_ready)) {
+        list_append(&m->outer->rooms->ready, &m->in_ready);
+    }
+}
+
+/* A queue that is held back needs hub_hold_back() after each frame. */
+static bool can_wait(const struct hub *h, const struct browser_conn *c,
+                     enum hub_class class)
+{
+    const struct outbox *o = c->out;
+    return class > HUB_URGENT && c->group->conns_n >= LARGE_GROUP_CONNS &&
+           o->kept_urgent == 0 && !o->held_back &&
+           o->lists[class].bytes <
+               min_u64(WAITING_BYTES_MAX, hub_share_of(h, class) / 8);
+}
+
+/* Makes sure that the edge comes for the newest frame of this class. If it can
+ * wait, it leaves with the first frame of its list. */
+static void schedule(struct hub *h, struct browser_conn *c,
+                     enum hub_class class)
+{
+    if (!can_wait(h, c, class)) {
+        hub_make_ready(h, c);
         return;
     }
-    if (h->ready_n == h->ready_size) {
-        uint32_t size = h->ready_size == 0 ? 64 : h->ready_size * 2;
-        hub_conn *made = hub_alloc(size * sizeof *made);
-        if (h->ready_n > 0) {
-            memcpy(made, h->ready, h->ready_n * sizeof *made);
-        }
-        free(h->ready);
-        h->ready = made;
-        h->ready_size = size;
+    if (c->out->lists[class].n > 1) {
+        return;
     }
-    c->ready = true;
-    h->ready[h->ready_n] = c->id;
-    h->ready_n++;
+    if (c->is_member) {
+        hub_queue_offer_turn(c->member);
+        c = c->member->outer;
+    }
+    if (!c->can_wait) {
+        c->can_wait = true;
+        push_conn(&h->can_wait, c->id);
+    }
+}
+
+/* --- an outbox's lists ---------------------------------------------------- */
+
+/* Returns the outbox with space for another frame. `o` may be NULL. */
+static struct outbox *with_space(struct outbox *o)
+{
+    if (o == NULL) {
+        o = malloc(sizeof *o + ITEMS_FIRST * sizeof *o->items);
+        ASSERT(o != NULL);
+        *o = (struct outbox){.size = ITEMS_FIRST};
+    } else if (o->frames_n == o->size) {
+        o->size *= 2;
+        o = realloc(o, sizeof *o + o->size * sizeof *o->items);
+        ASSERT(o != NULL);
+    }
+    return o;
+}
+
+/* The outbox takes over one reference to `p`. */
+static void push_frame(struct outbox *o, enum hub_class class, struct packet *p)
+{
+    struct frame_list *list = &o->lists[class];
+    uint32_t link = o->spare;
+    ASSERT(o->frames_n < o->size);
+    if (link != 0) {
+        o->spare = o->items[link - 1].next;
+    } else {
+        link = ++o->used_n;
+    }
+    o->items[link - 1] = (struct queued_frame){p, 0};
+    if (list->n == 0) {
+        list->first = link;
+    } else {
+        o->items[list->last - 1].next = link;
+    }
+    list->last = link;
+    list->bytes += p->n;
+    list->n++;
+    o->frames_n++;
+}
+
+/* The caller gets the outbox's reference. */
+static struct packet *pop_frame(struct outbox *o, enum hub_class class)
+{
+    struct frame_list *list = &o->lists[class];
+    const uint32_t link = list->first;
+    ASSERT(link != 0);
+    struct queued_frame *item = &o->items[link - 1];
+    list->first = item->next;
+    list->bytes -= item->packet->n;
+    list->n--;
+    o->frames_n--;
+    item->next = o->spare;
+    o->spare = link;
+    return item->packet;
 }
 
 static void clear_class(struct outbox *o, enum hub_class class)
 {
-    while (o->first[class] != NULL) {
-        struct outgoing *gone = o->first[class];
-        o->first[class] = gone->next;
-        hub_packet_drop(gone->packet);
-        free(gone);
+    while (o->lists[class].n > 0) {
+        hub_packet_drop(pop_frame(o, class));
     }
-    o->last[class] = NULL;
-    o->bytes[class] = 0;
-    o->frames[class] = 0;
 }
+
+/* --- the classes' rules --------------------------------------------------- */
 
 static bool is_direct(enum hub_class class)
 {
@@ -71,9 +176,10 @@ static bool is_direct(enum hub_class class)
 
 uint64_t hub_queue_direct_bytes(const struct outbox *o)
 {
-    return o == NULL ? 0
-                     : (uint64_t)o->bytes[HUB_URGENT] + o->bytes[HUB_NORMAL] +
-                           o->bytes[HUB_BULK];
+    return o == NULL
+               ? 0
+               : (uint64_t)o->lists[HUB_URGENT].bytes +
+                     o->lists[HUB_NORMAL].bytes + o->lists[HUB_BULK].bytes;
 }
 
 /* Updates the connection's part of its user's share after the queue has
@@ -104,13 +210,10 @@ void hub_queue_clear(struct browser_conn *c)
 /* Keeps the invariant that an existing outbox has frames. */
 static void drop_if_empty(struct browser_conn *c)
 {
-    for (int i = 0; i < HUB_CLASSES; i++) {
-        if (c->out->first[i] != NULL) {
-            return;
-        }
+    if (c->out->frames_n == 0) {
+        free(c->out);
+        c->out = NULL;
     }
-    free(c->out);
-    c->out = NULL;
 }
 
 void hub_queue_drop_updates(struct browser_conn *c)
@@ -119,18 +222,12 @@ void hub_queue_drop_updates(struct browser_conn *c)
     if (o == NULL) {
         return;
     }
-    o->last[HUB_SHARED] = NULL;
-    for (struct outgoing **at = &o->first[HUB_SHARED]; *at != NULL;) {
-        struct outgoing *entry = *at;
-        if (entry->packet->replaceable) {
-            *at = entry->next;
-            o->bytes[HUB_SHARED] -= entry->packet->n;
-            o->frames[HUB_SHARED]--;
-            hub_packet_drop(entry->packet);
-            free(entry);
+    for (uint32_t n = o->lists[HUB_SHARED].n; n > 0; n--) {
+        struct packet *p = pop_frame(o, HUB_SHARED);
+        if (p->replaceable) {
+            hub_packet_drop(p);
         } else {
-            o->last[HUB_SHARED] = entry;
-            at = &entry->next;
+            push_frame(o, HUB_SHARED, p);
         }
     }
     drop_if_empty(c);
@@ -147,7 +244,8 @@ uint32_t hub_share_of(const struct hub *h, enum hub_class class)
 bool hub_has_space(const struct hub *h, const struct browser_conn *c,
                    enum hub_class class)
 {
-    return c->out == NULL || c->out->bytes[class] < hub_share_of(h, class);
+    return c->out == NULL ||
+           c->out->lists[class].bytes < hub_share_of(h, class);
 }
 
 /* Drops all queued Views, since an incomplete list of changes is useless. When
@@ -163,18 +261,18 @@ static void drop_views(struct browser_conn *c)
 bool hub_queue_merge_views(struct browser_conn *c)
 {
     if (!c->has_view ||
-        c->out->frames[HUB_PRESENCE] <=
+        c->out->lists[HUB_PRESENCE].n <=
             VIEWS_MIN + group_tabs_n(c->group->cached) / TABS_PER_VIEW) {
         return false;
     }
-    const struct outgoing *entry = c->out->first[HUB_PRESENCE];
-    while (entry != NULL && entry->packet->replaceable) {
-        entry = entry->next;
+    uint32_t link = c->out->lists[HUB_PRESENCE].first;
+    while (link != 0 && c->out->items[link - 1].packet->replaceable) {
+        link = c->out->items[link - 1].next;
     }
-    if (entry == NULL) {
+    if (link == 0) {
         drop_views(c);
     }
-    return entry == NULL;
+    return link == 0;
 }
 
 /* True if the edge may go on holding back a class of `bytes`. The extra quarter
@@ -201,8 +299,8 @@ bool hub_queue_must_send(const struct hub *h, const struct browser_conn *c)
 {
     const struct outbox *o = c->out;
     const uint32_t most =
-        (uint32_t)max_u64(o->bytes[HUB_NORMAL], o->bytes[HUB_BULK]);
-    return o->first[HUB_CONTROL] != NULL || o->first[HUB_URGENT] != NULL ||
+        (uint32_t)max_u64(o->lists[HUB_NORMAL].bytes, o->lists[HUB_BULK].bytes);
+    return o->lists[HUB_CONTROL].n > 0 || o->lists[HUB_URGENT].n > 0 ||
            (most > 0 && !may_hold_back(h, c, most));
 }
 
@@ -213,15 +311,17 @@ static bool accepts_frame(struct hub *h, struct browser_conn *c,
                           enum hub_class class, uint32_t n)
 {
     struct outbox *o = c->out;
-    const uint32_t share = hub_share_of(h, class);
+    if (o == NULL || o->lists[class].n == 0 ||
+        o->lists[class].bytes + n <= hub_share_of(h, class)) {
+        return true;
+    }
     /* The edge paces a client that knows Mark frames, which serve to measure
      * its link. Such a client gets the extra space at once, because a burst may
      * come before the edge can hold it back. */
     const bool paced =
         o->held_back || conn_has_feature(c, PB__FEATURE__FEATURE_MARKS);
-    if (o->first[class] == NULL || o->bytes[class] + n <= share ||
-        (paced && is_direct(class) &&
-         fits_extra_space(h, c, o->bytes[class] + n))) {
+    if (paced && is_direct(class) &&
+        fits_extra_space(h, c, o->lists[class].bytes + n)) {
         return true;
     }
     switch (class) {
@@ -242,8 +342,8 @@ static bool accepts_frame(struct hub *h, struct browser_conn *c,
     case HUB_URGENT:
     case HUB_NORMAL:
     case HUB_BULK:
-        if (o->frames[class] < LONG_MESSAGES_MAX &&
-            o->bytes[class] + n > (o->frames[class] + 1) * LONG_BYTES) {
+        if (o->lists[class].n < LONG_MESSAGES_MAX &&
+            o->lists[class].bytes + n > (o->lists[class].n + 1) * LONG_BYTES) {
             return true;
         }
         h->counts.refused_queue_full++;
@@ -258,33 +358,21 @@ static bool accepts_frame(struct hub *h, struct browser_conn *c,
 bool hub_send_packet(struct hub *h, struct browser_conn *c,
                      enum hub_class class, struct packet *p)
 {
-    if (conn_is_closing(c)) {
+    if (conn_is_closing(c) || !accepts_frame(h, c, class, p->n)) {
         return false;
     }
-    if (c->out == NULL) {
-        c->out = hub_alloc(sizeof *c->out);
-    }
-    if (!accepts_frame(h, c, class, p->n)) {
-        return false;
-    }
-    struct outgoing *entry = hub_alloc(sizeof *entry);
-    entry->packet = p;
+    struct outbox *o = with_space(c->out);
+    c->out = o;
     p->refs++;
-    struct outbox *o = c->out;
-    if (o->last[class] == NULL) {
-        o->first[class] = entry;
-    } else {
-        o->last[class]->next = entry;
+    push_frame(o, class, p);
+    if (is_direct(class)) {
+        count_direct(h, c);
     }
-    o->last[class] = entry;
-    o->bytes[class] += p->n;
-    o->frames[class]++;
-    count_direct(h, c);
     if (class == HUB_KEPT) {
         o->kept_urgent += p->urgency == PB__URGENCY__URGENCY_URGENT;
         o->kept_bulk += p->urgency == PB__URGENCY__URGENCY_BULK;
     }
-    hub_make_ready(h, c);
+    schedule(h, c, class);
     return true;
 }
 
@@ -364,14 +452,14 @@ static enum hub_class next_class(const struct outbox *o)
     enum hub_class kept_after = HUB_BULK;
     if (o->kept_urgent > 0) {
         kept_after = HUB_URGENT;
-    } else if (o->frames[HUB_KEPT] > o->kept_bulk) {
+    } else if (o->lists[HUB_KEPT].n > o->kept_bulk) {
         kept_after = HUB_NORMAL;
     }
     enum hub_class class = HUB_CONTROL;
-    while (o->first[class] == NULL && class != kept_after) {
+    while (o->lists[class].n == 0 && class != kept_after) {
         class ++;
     }
-    return o->first[class] != NULL ? class : HUB_KEPT;
+    return o->lists[class].n > 0 ? class : HUB_KEPT;
 }
 
 struct packet *hub_queue_take(struct hub *h, struct browser_conn *c,
@@ -380,20 +468,17 @@ struct packet *hub_queue_take(struct hub *h, struct browser_conn *c,
     struct outbox *o = c->out;
     const enum hub_class class = next_class(o);
     const bool had_space = hub_has_space(h, c, class);
-    struct outgoing *first = o->first[class];
-    ASSERT(first != NULL);
-    struct packet *p = first->packet;
-    o->first[class] = first->next;
-    o->last[class] = first->next == NULL ? NULL : o->last[class];
-    o->bytes[class] -= p->n;
-    o->frames[class]--;
-    count_direct(h, c);
+    struct packet *p = pop_frame(o, class);
+    if (is_direct(class)) {
+        count_direct(h, c);
+    }
     if (class == HUB_KEPT) {
         o->kept_urgent -= p->urgency == PB__URGENCY__URGENCY_URGENT;
         o->kept_bulk -= p->urgency == PB__URGENCY__URGENCY_BULK;
     }
-    free(first);
-    c->written_revision = p->revision != 0 ? p->revision : c->written_revision;
+    if (p->revision != 0) {
+        c->written_revision = p->revision;
+    }
     drop_if_empty(c);
     *out_made_space = !had_space && hub_has_space(h, c, class);
     return p;

@@ -16,13 +16,20 @@
  * back doesn't make it refuse them sooner. When the extra space runs out, the
  * edge sends the messages after all. An HTTP link needs the extra space even
  * for urgent messages, since no kernel takes them between two of the client's
- * reads. */
+ * reads.
+ *
+ * A write to a socket costs as much as queueing dozens of frames. So the data
+ * of a large group *can wait*: the edge writes it after all other output, and
+ * reads new input in between. A message that arrives meanwhile shares the
+ * writes that are still to come. Control frames, urgent messages and long
+ * queues never wait. */
 #ifndef RELAY_HUB_HUB_QUEUE_H
 #define RELAY_HUB_HUB_QUEUE_H
 
 #include "relay/hub/hub.h"
 
 struct browser_conn;
+struct membership;
 
 /* An answer with a temporary status asks the client to retry after this
  * time. */
@@ -43,6 +50,9 @@ enum hub_class {
     HUB_CLASSES
 };
 
+/* Three tags of together 4 bytes, each with a varint of 32 bits. */
+#define HUB_ROOM_HEAD_BYTES 19
+
 /* A message that is encoded once, in the `n` bytes of `data`, and shared by all
  * its receivers. */
 struct packet {
@@ -54,24 +64,50 @@ struct packet {
     uint8_t urgency;
     /* True for a Shared frame or a View that a later state can replace. */
     bool replaceable;
+    /* Space for hub_packet_in_room(), directly before the data. */
+    uint8_t room_head[HUB_ROOM_HEAD_BYTES];
     uint8_t data[];
 };
 struct outgoing {
     struct outgoing *next;
     struct packet *packet;
 };
-/* A connection's queue. It exists only while it has frames, since most
- * connections are quiet. */
+/* An item of an outbox's lists. A link is an index in outbox.items plus 1, so
+ * that the outbox can grow; 0 ends a list. */
+struct queued_frame {
+    struct packet *packet;
+    uint32_t next;
+};
+struct frame_list {
+    uint32_t first;
+    uint32_t last;
+    uint32_t bytes;
+    uint32_t n;
+};
+/* A connection's queue, in one allocation. It exists only while it has frames,
+ * since most connections are quiet. */
 struct outbox {
-    struct outgoing *first[HUB_CLASSES];
-    struct outgoing *last[HUB_CLASSES];
-    uint32_t bytes[HUB_CLASSES];
-    uint32_t frames[HUB_CLASSES];
+    struct frame_list lists[HUB_CLASSES];
+    uint32_t frames_n;
+    /* Of `size` items, the first used_n are in a class's list or in `spare`. */
+    uint32_t size;
+    uint32_t used_n;
+    uint32_t spare;
     /* These two count the urgent and the bulk frames in HUB_KEPT. */
     uint32_t kept_urgent;
     uint32_t kept_bulk;
     /* True once the edge has called hub_hold_back(). */
     bool held_back;
+    struct queued_frame items[];
+};
+
+/* The connections ids[at .. n) have output, oldest first. A connection that
+ * ends leaves its id in the queue, where it is skipped. */
+struct conn_queue {
+    hub_conn *ids;
+    uint32_t at;
+    uint32_t n;
+    uint32_t size;
 };
 
 void hub_queues_init(struct hub *h);
@@ -114,6 +150,8 @@ uint64_t hub_queue_direct_bytes(const struct outbox *o);
 void hub_queue_clear(struct browser_conn *c);
 /* Makes hub_next_ready() return the connection. */
 void hub_make_ready(struct hub *h, struct browser_conn *c);
+/* Gives a membership a turn in its outer connection's output. */
+void hub_queue_offer_turn(struct membership *m);
 /* Sends a control frame to all connections that have had their hello. */
 void hub_broadcast(struct hub *h, const Pb__RelayFrame *frame);
 /* Takes the next frame of a queue that isn't empty; the caller drops the

@@ -27,6 +27,7 @@
 #include "proto/rate.h"
 #include "relay/common/resource.h"
 #include "relay/hub/hub_call.h"
+#include "relay/hub/hub_queue.h"
 #include "relay/hub/messages/hub_messages.h"
 #include "relay/hub/presence/group_cache.h"
 #include "relay/hub/presence/hub_presence.h"
@@ -140,8 +141,9 @@ struct browser_conn {
     /* A Pb__CloseCode once the hub has decided to close the connection. From
      * then on, it neither handles nor queues frames. */
     uint16_t closing;
-    /* True while the connection waits in hub.ready. */
-    bool ready;
+    /* True while the connection is in hub.ready, or in hub.can_wait. */
+    bool ready : 1;
+    bool can_wait : 1;
     /* True for an inner connection. */
     bool is_member;
     /* True if the connection only carries a goodbye (hub_only_leaves). */
@@ -196,12 +198,9 @@ struct hub {
     hub_conn ids_n;
     /* The serial of the newest connection. */
     uint32_t serial;
-    /* The queue for hub_next_ready() is ready[ready_at .. ready_n). A
-     * connection that ends leaves its id in the queue, where it is skipped. */
-    hub_conn *ready;
-    uint32_t ready_at;
-    uint32_t ready_n;
-    uint32_t ready_size;
+    /* hub_next_ready() serves these two in this order (hub_queue.h). */
+    struct conn_queue ready;
+    struct conn_queue can_wait;
     /* Divides the memory for queued direct messages among the users. */
     struct resource direct_bytes;
 

@@ -162,6 +162,7 @@ static void offer_here(struct hub *h, const struct hub_group *g,
     d.keep = true;
     d.target = m->target;
     d.to_tab = m->to_tab;
+    struct fanout fanout = {.delivery = &d};
     for (struct browser_conn *c = g->conns; c != NULL; c = c->group_next) {
         const bool keeps_order = !maybe_overtaken || client_checks_order(c, &d);
         if (!keeps_order || !can_receive(h, c) || !is_next_in_chain(c, copy)) {
@@ -169,9 +170,10 @@ static void offer_here(struct hub *h, const struct hub_group *g,
         }
         remember(c, d.id);
         if (hub_mark_receivers(c, m)) {
-            (void)hub_deliver_to(h, c, &d);
+            (void)hub_deliver_to(h, c, &fanout);
         }
     }
+    hub_fanout_fini(&fanout);
 }
 
 /* --- copies that later messages may overtake ------------------------------ */

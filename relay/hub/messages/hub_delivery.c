@@ -88,7 +88,7 @@ static void add_receiver(struct hub *h, const struct group_tab *m)
         ASSERT(h->messages.receivers != NULL);
     }
     h->messages.receivers[h->messages.receivers_n] =
-        (struct receiver){m->lease, m->session};
+        (struct receiver){.lease = m->lease, .session = m->session};
     h->messages.receivers_n++;
 }
 
@@ -265,9 +265,56 @@ static enum hub_class class_of(const Pb__Delivery *d)
     return d->urgency == PB__URGENCY__URGENCY_BULK ? HUB_BULK : HUB_NORMAL;
 }
 
-bool hub_deliver_to(struct hub *h, struct browser_conn *c, Pb__Delivery *d)
+static bool is_frame_for(const struct fanout_frame *frame,
+                         const Pb__Delivery *d)
 {
-    uint32_t *tabs = hub_alloc(c->tabs_n * sizeof *tabs);
+    bool same = frame->tabs_n == d->n_tabs && d->n_tabs <= FANOUT_TABS_MAX &&
+                frame->recovered == (d->recovered != 0);
+    for (size_t i = 0; same && i < d->n_tabs; i++) {
+        same = frame->tabs[i] == d->tabs[i];
+    }
+    return same;
+}
+
+/* Returns the frame for the Delivery as it is now. The fanout owns it. */
+static struct packet *frame_of(struct fanout *f)
+{
+    Pb__Delivery *d = f->delivery;
+    for (uint32_t i = 0; i < min_u64(f->frames_n, FANOUT_FRAMES_MAX); i++) {
+        if (is_frame_for(&f->frames[i], d)) {
+            return f->frames[i].packet;
+        }
+    }
+    struct fanout_frame *made = &f->frames[f->frames_n % FANOUT_FRAMES_MAX];
+    if (f->frames_n >= FANOUT_FRAMES_MAX) {
+        hub_packet_drop(made->packet);
+    }
+    f->frames_n++;
+    Pb__RelayFrame frame = PB__RELAY_FRAME__INIT;
+    frame.body_case = PB__RELAY_FRAME__BODY_DELIVERY;
+    frame.delivery = d;
+    made->packet = hub_packet(&frame.base);
+    made->packet->urgency = (uint8_t)d->urgency;
+    made->recovered = d->recovered;
+    made->tabs_n = (uint32_t)d->n_tabs;
+    memcpy(made->tabs, d->tabs,
+           min_u64(d->n_tabs, FANOUT_TABS_MAX) * sizeof *d->tabs);
+    return made->packet;
+}
+
+void hub_fanout_fini(struct fanout *f)
+{
+    for (uint32_t i = 0; i < min_u64(f->frames_n, FANOUT_FRAMES_MAX); i++) {
+        hub_packet_drop(f->frames[i].packet);
+    }
+}
+
+bool hub_deliver_to(struct hub *h, struct browser_conn *c, struct fanout *f)
+{
+    Pb__Delivery *d = f->delivery;
+    uint32_t few[FANOUT_TABS_MAX];
+    uint32_t *tabs =
+        c->tabs_n <= countof(few) ? few : hub_alloc(c->tabs_n * sizeof *tabs);
     d->tabs = tabs;
     d->n_tabs = 0;
     for (struct tab *t = c->tabs; t != NULL; t = t->conn_next) {
@@ -277,14 +324,10 @@ bool hub_deliver_to(struct hub *h, struct browser_conn *c, Pb__Delivery *d)
             d->n_tabs++;
         }
     }
-    Pb__RelayFrame frame = PB__RELAY_FRAME__INIT;
-    frame.body_case = PB__RELAY_FRAME__BODY_DELIVERY;
-    frame.delivery = d;
-    struct packet *p = hub_packet(&frame.base);
-    p->urgency = (uint8_t)d->urgency;
-    const bool sent = hub_send_packet(h, c, class_of(d), p);
-    hub_packet_drop(p);
-    free(tabs);
+    const bool sent = hub_send_packet(h, c, class_of(d), frame_of(f));
+    if (tabs != few) {
+        free(tabs);
+    }
     d->tabs = NULL;
     d->n_tabs = 0;
     if (sent) {
@@ -305,46 +348,52 @@ static struct tab *connected_tab(const struct hub *h, const struct hub_group *g,
 {
     struct tab *t = map_get(&h->sessions.by_id, session);
     return t != NULL && tab_is_open(&t->state) && t->conn != NULL &&
-                   t->device->group == g
+                   t->conn_group == g && !tab_is_contender(t)
                ? t
                : NULL;
 }
 
-struct sessions {
-    const uint64_t *list;
-    size_t n;
-};
-
-/* Marks all receiving tabs before it sends, so that the tabs of one connection
- * share a frame. hub_deliver_to() clears that connection's marks. */
-static struct delivery_counts deliver_here(struct hub *h,
-                                           const struct hub_group *g,
-                                           struct sessions to, Pb__Delivery *d)
+/* Delivers to those of h->messages.receivers that are at this relay, and leaves
+ * the others in that list. It marks all receiving tabs before it sends, so that
+ * the tabs of one connection share a frame. hub_deliver_to() clears that
+ * connection's marks. */
+static struct delivery_counts
+deliver_here(struct hub *h, const struct hub_group *g, Pb__Delivery *d)
 {
+    struct receiver *all = h->messages.receivers;
+    const uint32_t n = h->messages.receivers_n;
     struct delivery_counts counts = {0};
     bool any_missing = false;
-    for (size_t i = 0; i < to.n; i++) {
-        struct tab *t = connected_tab(h, g, to.list[i]);
+    for (uint32_t i = 0; i < n; i++) {
+        if (all[i].lease != h->lease) {
+            continue;
+        }
+        struct tab *t = connected_tab(h, g, all[i].session);
         if (t != NULL) {
             t->is_receiver =
                 d->request == 0 ||
                 conn_has_feature(t->conn, PB__FEATURE__FEATURE_REQUESTS);
             counts.too_old += !t->is_receiver;
         }
+        all[i].tab = t;
         any_missing = any_missing || t == NULL;
     }
     if (any_missing) {
         h->counts.messages_lost++;
         hub_report_step(h, "lost", d, 0);
     }
-    for (size_t i = 0; i < to.n; i++) {
-        struct tab *t = connected_tab(h, g, to.list[i]);
-        if (t != NULL && t->is_receiver) {
-            bool sent = hub_deliver_to(h, t->conn, d);
+    struct fanout fanout = {.delivery = d};
+    h->messages.receivers_n = 0;
+    for (uint32_t i = 0; i < n; i++) {
+        if (all[i].lease != h->lease) {
+            all[h->messages.receivers_n++] = all[i];
+        } else if (all[i].tab != NULL && all[i].tab->is_receiver) {
+            const bool sent = hub_deliver_to(h, all[i].tab->conn, &fanout);
             counts.sent += sent;
             counts.busy += !sent;
         }
     }
+    hub_fanout_fini(&fanout);
     return counts;
 }
 
@@ -373,6 +422,8 @@ static void send_to_receivers(struct hub *h, const struct hub_group *g,
                               Pb__Delivery *d, struct receipt *receipt)
 {
     uint64_t sessions[MAIL_SESSIONS_MAX];
+    const uint32_t all_n = h->messages.receivers_n;
+    receipt->counts = deliver_here(h, g, d);
     if (h->messages.receivers_n > 1) {
         qsort(h->messages.receivers, h->messages.receivers_n,
               sizeof *h->messages.receivers, by_lease);
@@ -387,14 +438,6 @@ static void send_to_receivers(struct hub *h, const struct hub_group *g,
             n++;
             i++;
         }
-        if (lease == h->lease) {
-            struct delivery_counts here =
-                deliver_here(h, g, (struct sessions){sessions, n}, d);
-            receipt->counts.sent += here.sent;
-            receipt->counts.busy += here.busy;
-            receipt->counts.too_old += here.too_old;
-            continue;
-        }
         Pb__MailDelivery delivery = PB__MAIL_DELIVERY__INIT;
         delivery.sessions = sessions;
         delivery.n_sessions = n;
@@ -402,7 +445,7 @@ static void send_to_receivers(struct hub *h, const struct hub_group *g,
         delivery.since = receipt->reply_to.since;
         /* A relay may report a request as undelivered only if it has all
          * receivers. Otherwise a tab elsewhere may still answer. */
-        delivery.bounce = d->request != 0 && n == h->messages.receivers_n;
+        delivery.bounce = d->request != 0 && n == all_n;
         hub_mail_send_delivery(h, g, lease, &delivery, receipt);
     }
 }
@@ -658,8 +701,12 @@ void hub_delivery_receive(struct hub *h, const struct hub_group *g,
         h->counts.messages_lost++;
         hub_report_step(h, "lost", m->delivery, 0);
     } else {
-        counts = deliver_here(
-            h, g, (struct sessions){m->sessions, m->n_sessions}, m->delivery);
+        h->messages.receivers_n = 0;
+        for (size_t i = 0; i < m->n_sessions; i++) {
+            add_receiver(h, &(struct group_tab){.session = m->sessions[i],
+                                                .lease = h->lease});
+        }
+        counts = deliver_here(h, g, m->delivery);
     }
     if (counts.sent == 0 && m->bounce) {
         send_bounce(h, g, mail);

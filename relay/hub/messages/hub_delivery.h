@@ -17,6 +17,7 @@
 struct browser_conn;
 struct hub_group;
 struct packet;
+struct tab;
 
 /* The outcomes of a direct message, counted over its receivers. */
 struct delivery_counts {
@@ -69,6 +70,25 @@ struct mail_queue {
 struct receiver {
     uint64_t lease;
     uint64_t session;
+    struct tab *tab; /* during the delivery, if it is connected here */
+};
+
+#define FANOUT_FRAMES_MAX 8
+#define FANOUT_TABS_MAX   8
+
+/* One message on its way to the connections here. Their frames differ only in
+ * Delivery.tabs and Delivery.recovered. Clients number their tabs from 1, so
+ * most connections can share a frame, which is encoded once. */
+struct fanout {
+    Pb__Delivery *delivery;
+    /* Counts all frames so far; `frames` is a ring of the newest. */
+    uint32_t frames_n;
+    struct fanout_frame {
+        struct packet *packet;
+        uint32_t tabs[FANOUT_TABS_MAX];
+        uint32_t tabs_n;
+        bool recovered;
+    } frames[FANOUT_FRAMES_MAX];
 };
 
 /* A tab's claim to lead its device, its group or a slot under this epoch. With
@@ -96,8 +116,10 @@ bool hub_is_for_device(const Pb__KeptMessage *m, const char *device);
  * hub_deliver_to(). Returns false if there are none. */
 bool hub_mark_receivers(struct browser_conn *c, const Pb__KeptMessage *m);
 /* Queues one Delivery for the connection's marked tabs, and clears the marks.
- * Returns false if the queue has no space. */
-bool hub_deliver_to(struct hub *h, struct browser_conn *c, Pb__Delivery *d);
+ * Returns false if the queue has no space. Between two calls with one fanout,
+ * only `recovered` may change in its Delivery. */
+bool hub_deliver_to(struct hub *h, struct browser_conn *c, struct fanout *f);
+void hub_fanout_fini(struct fanout *f);
 /* Starts a mail about this group; the caller adds the content. */
 Pb__RelayMail hub_mail_about(const struct hub *h, const struct hub_group *g);
 /* Queues an encoded RelayMail for one relay, with its own reference to `p`.

@@ -99,7 +99,7 @@ void hub_kept_start(struct hub *h, struct browser_conn *c)
 
 /* Returns false if the connection gets no frame for the message. */
 static bool deliver(struct hub *h, struct browser_conn *c,
-                    const Pb__KeptMessage *m)
+                    const Pb__KeptMessage *m, struct fanout *fanout)
 {
     const char *device = c->device->name;
     /* A client without a cursor may not drop repeats by their ids, so it
@@ -118,16 +118,15 @@ static bool deliver(struct hub *h, struct browser_conn *c,
     }
     m->delivery->recovered = !c->kept.caught_up;
     h->counts.messages_recovered += !c->kept.caught_up;
-    return hub_deliver_to(h, c, m->delivery);
+    return hub_deliver_to(h, c, fanout);
 }
 
-/* Moves the cursor past one message, and delivers the message if it is for this
+/* Delivers the message that the cursor has just passed, if it is for this
  * connection. `m` is NULL if the payload is no KeptMessage. */
-static void advance_cursor(struct hub *h, struct browser_conn *c,
-                           uint64_t revision, const Pb__KeptMessage *m)
+static void pass_message(struct hub *h, struct browser_conn *c,
+                         const Pb__KeptMessage *m, struct fanout *fanout)
 {
     struct kept_cursor *k = &c->kept;
-    k->at.revision = revision;
     /* An older relay writes this marker after it has sent kept messages
      * directly. Devices that were offline have missed those messages. */
     if (m != NULL && m->unkept_ms != 0) {
@@ -137,7 +136,8 @@ static void advance_cursor(struct hub *h, struct browser_conn *c,
     }
     /* A Delivery carries its revision, and so moves the client's cursor.
      * Without one, end_page() must send the cursor. */
-    k->cursor_unsent = m == NULL || m->delivery == NULL || !deliver(h, c, m);
+    k->cursor_unsent =
+        m == NULL || m->delivery == NULL || !deliver(h, c, m, fanout);
 }
 
 static void deliver_to_group(struct hub *h, struct hub_group *g,
@@ -158,11 +158,14 @@ static void deliver_to_group(struct hub *h, struct hub_group *g,
         m->delivery->to_tab = m->to_tab;
         hub_copies_note_kept(g, m->delivery);
     }
+    struct fanout fanout = {.delivery = m == NULL ? NULL : m->delivery};
     for (struct browser_conn *c = g->conns; c != NULL; c = c->group_next) {
         if (c->kept.at.in_read && c->kept.at.revision < kept->revision) {
-            advance_cursor(h, c, kept->revision, m);
+            c->kept.at.revision = kept->revision;
+            pass_message(h, c, m, &fanout);
         }
     }
+    hub_fanout_fini(&fanout);
     free(memory);
 }
 

@@ -67,12 +67,13 @@ static void end_membership(struct hub *h, struct membership *m)
  * connection. */
 void hub_member_close(struct hub *h, struct membership *m)
 {
-    const struct browser_conn *c = m->inner;
+    struct browser_conn *c = m->inner;
     ASSERT(conn_is_closing(c));
-    for (const struct outgoing *o = c->out == NULL ? NULL
-                                                   : c->out->first[HUB_CONTROL];
-         o != NULL; o = o->next) {
-        struct packet *p = hub_packet_in_room(o->packet, m->number);
+    while (c->out != NULL && c->out->lists[HUB_CONTROL].n > 0) {
+        bool made_space;
+        struct packet *inner = hub_queue_take(h, c, &made_space);
+        struct packet *p = hub_packet_of(hub_packet_in_room(inner, m->number));
+        hub_packet_drop(inner);
         (void)hub_send_packet(h, m->outer, HUB_CONTROL, p);
         hub_packet_drop(p);
     }

@@ -128,6 +128,14 @@ struct tab {
     struct hub_group *conn_group;
     struct browser_conn *conn; /* NULL: the tab is parked, or has left */
     struct tab *conn_next;
+    uint32_t number; /* the client's number for the tab on its connection */
+    /* The token doesn't allow leading. So the tab attaches no session that it
+     * brings or finds by name, because that session might hold a baton. */
+    bool restricted;
+    bool resumed; /* the tab or its session existed before the last TabOpen */
+    bool long_right_confirmed; /* by the cluster, for the present session */
+    /* The tab gets the message that is being delivered (messages/). */
+    bool is_receiver;
     uint64_t parked_ms; /* when the tab lost its connection */
     /* Not NULL if the tab contends for a slot (hub_slot.h). `device` is then
      * the slot, and not the connection's device. Owned. */
@@ -151,18 +159,10 @@ struct tab {
     /* For a parked tab, the timer ends the wait for its client. For a tab that
      * has left, it delays the next call. A connected tab has no timer. */
     uint32_t timer;
-    uint32_t number; /* the client's number for the tab on its connection */
-    uint32_t re;     /* the id of the TabOpen's frame, until it is answered */
+    uint32_t re; /* the id of the TabOpen's frame, until it is answered */
     /* The client draws the secret, and later proves with it that it is the same
      * tab. */
     uint8_t secret[BATON_SECRET_BYTES];
-    /* The token doesn't allow leading. So the tab attaches no session that it
-     * brings or finds by name, because that session might hold a baton. */
-    bool restricted;
-    bool resumed; /* the tab or its session existed before the last TabOpen */
-    bool long_right_confirmed; /* by the cluster, for the present session */
-    /* The tab gets the message that is being delivered (messages/). */
-    bool is_receiver;
     char name[];
 };
 
