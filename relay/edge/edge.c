@@ -179,11 +179,13 @@ struct slice edge_wait(struct edge *e, uint64_t timeout_ms)
     return e->slice;
 }
 
-/* Writes one hub's output. The part that can wait gets as much time as the turn
- * took until `began_us`, and at least a slice. Returns true if some is left. */
-static bool flush_hub(struct edge *e, uint32_t uplink, uint64_t began_us)
+/* Writes one hub's output. The part that can wait gets as much time as the
+ * turn's input and the hub's other output took, and at least a slice. Returns
+ * true if some is left. */
+static bool flush_hub(struct edge *e, uint32_t uplink, uint64_t input_took_us)
 {
     struct hub *h = e->o.uplinks->all[uplink].hub;
+    const uint64_t began_us = host_now_us();
     uint64_t until_us = 0;
     for (hub_conn c = hub_next_ready(h); c != 0; c = hub_next_ready(h)) {
         struct socket *s = *edge_socket_entry(e, uplink, c);
@@ -195,7 +197,8 @@ static bool flush_hub(struct edge *e, uint32_t uplink, uint64_t began_us)
         }
         const uint64_t now_us = host_now_us();
         if (until_us == 0) {
-            until_us = now_us + max_u64(e->slice.us, began_us - e->input_us);
+            const uint64_t others_us = input_took_us + now_us - began_us;
+            until_us = now_us + max_u64(e->slice.us, others_us);
         } else if (now_us >= until_us) {
             return true;
         }
@@ -209,7 +212,8 @@ void edge_flush(struct edge *e)
     edge_api_flush(e);
     e->output_waits = false;
     for (uint32_t i = 0; i < e->o.uplinks->n; i++) {
-        e->output_waits = flush_hub(e, i, began_us) || e->output_waits;
+        e->output_waits =
+            flush_hub(e, i, began_us - e->input_us) || e->output_waits;
     }
     e->flush_us = host_now_us() - began_us;
 }

@@ -37,7 +37,7 @@
  *   for (;;) {
  *       edge_wait(e, ms);     passes input to the hubs
  *       ... the cluster, other relays, hub_tick() ...
- *       edge_flush(e);        starts to write all output of the hubs
+ *       edge_flush(e);        starts to write the output of the hubs
  *   }
  *
  * All functions run on the loop's thread. */
@@ -138,7 +138,8 @@ uint64_t edge_certificate_ends_s(const struct edge *e);
  * sockets has no time limit. The slice therefore grows with the time that the
  * sockets take, so that busy sockets don't starve the other work. */
 struct slice edge_wait(struct edge *e, uint64_t timeout_ms);
-/* Starts to write the hubs' frames and the API's answers. */
+/* Starts to write the hubs' frames and the API's answers. If it leaves data of
+ * large groups for the next turn, edge_wait() doesn't sleep. */
 void edge_flush(struct edge *e);
 
 /* Answers new connections with 503 from now on. */

@@ -167,6 +167,7 @@ void hub_group_free(struct hub *h, struct hub_group *g)
     ASSERT(h->idle_groups_n > 0);
     h->idle_groups_n--;
     update_watch(h, g, 0);
+    hub_posted_forget(h, g);
     list_remove(&g->in_namespace);
     g->ns->idle_ms = h->now_ms;
     heap_drop(&h->timers, &g->timer);

@@ -68,6 +68,7 @@ void hub_cluster_done(struct hub *h, const struct pending_call *call,
 static void stop_views(struct hub *h, struct hub_group *g)
 {
     g->presence_exchanged = false;
+    hub_posted_forget(h, g);
     for (struct browser_conn *c = g->conns; c != NULL; c = c->group_next) {
         c->has_view = false;
         /* Losing the View can also end the wait of messages that the client has
@@ -131,6 +132,7 @@ static void erase_group(struct hub *h, struct hub_group *g)
         }
     }
     hub_writes_forget_group(h, g);
+    hub_posted_forget(h, g);
     hub_group_drop(h, g);
 }
 

@@ -11,11 +11,25 @@
 #define MEMORY_LEVEL    8
 /* In one message. Each takes 2 bytes, and costs a copy of the window. */
 #define FINAL_BLOCKS_MAX 64
+/* Each receiver of a broadcast gets the same few messages in one write. These
+ * limits cover such a write, and bound the memory to 4 MiB. */
+#define RECENT_MAX       32
+#define RECENT_BYTES_MAX 65536
 
 /* Each message ends with this, and leaves it out (RFC 7692, 7.2.1). */
 static const uint8_t tail[] = {0x00, 0x00, 0xff, 0xff};
 
+/* A message and its compressed form, which follows it in `data`. */
+struct recent {
+    uint8_t *data; /* NULL: unused */
+    size_t n;
+    size_t packed_n; /* 0: the message doesn't shrink */
+    uLong checksum;  /* of the message; spares comparing similar ones */
+};
+
 struct deflater {
+    struct recent recent[RECENT_MAX];
+    uint32_t recent_next;
     z_stream packing;
     z_stream unpacking;
     size_t bytes_max;
@@ -48,13 +62,16 @@ void deflater_close(struct deflater *d)
     if (d != NULL) {
         (void)deflateEnd(&d->packing);
         (void)inflateEnd(&d->unpacking);
+        for (size_t i = 0; i < RECENT_MAX; i++) {
+            free(d->recent[i].data);
+        }
         free(d->packed);
         free(d->unpacked);
         free(d);
     }
 }
 
-struct bytes deflater_pack(struct deflater *d, struct bytes message)
+static struct bytes pack(struct deflater *d, struct bytes message)
 {
     const size_t n = message.n;
     z_stream *z = &d->packing;
@@ -71,6 +88,44 @@ struct bytes deflater_pack(struct deflater *d, struct bytes message)
     const size_t packed_n = n - z->avail_out - sizeof tail;
     ASSERT(memcmp(d->packed + packed_n, tail, sizeof tail) == 0);
     return (struct bytes){d->packed, packed_n};
+}
+
+/* Replaces the oldest entry. Without memory, that one stays unused. */
+static void remember(struct deflater *d, struct bytes message,
+                     struct recent made)
+{
+    struct recent *r = &d->recent[d->recent_next];
+    d->recent_next = (d->recent_next + 1) % RECENT_MAX;
+    free(r->data);
+    *r = made;
+    r->data = malloc(r->n + r->packed_n);
+    if (r->data != NULL) {
+        memcpy(r->data, message.data, message.n);
+        memcpy(r->data + message.n, d->packed, r->packed_n);
+    }
+}
+
+struct bytes deflater_pack(struct deflater *d, struct bytes message)
+{
+    if (message.n == 0 || message.n > RECENT_BYTES_MAX) {
+        return pack(d, message);
+    }
+    const uLong checksum = crc32(0, message.data, (uInt)message.n);
+    for (size_t i = 0; i < RECENT_MAX; i++) {
+        const struct recent *r = &d->recent[i];
+        if (r->data != NULL && r->n == message.n && r->checksum == checksum &&
+            memcmp(r->data, message.data, r->n) == 0) {
+            return r->packed_n == 0
+                       ? message
+                       : (struct bytes){r->data + r->n, r->packed_n};
+        }
+    }
+    const struct bytes packed = pack(d, message);
+    remember(d, message,
+             (struct recent){.n = message.n,
+                             .packed_n = packed.n < message.n ? packed.n : 0,
+                             .checksum = checksum});
+    return packed;
 }
 
 static int feed(z_stream *z, struct bytes in)

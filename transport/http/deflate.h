@@ -2,7 +2,9 @@
  *
  * Both sides compress each message by itself ("no context takeover"). So one
  * pair of zlib streams serves all connections, an idle one costs nothing, and
- * the size of one message reveals nothing about another. */
+ * the size of one message reveals nothing about another. A message for many
+ * connections is compressed once, because the deflater remembers its newest
+ * results. */
 #ifndef TRANSPORT_HTTP_DEFLATE_H
 #define TRANSPORT_HTTP_DEFLATE_H
 

@@ -27,7 +27,8 @@
  * OK. Each connection has a cursor in the group's kept messages, so a device
  * that was offline gets what it missed, in order. Kept messages are written and
  * read like shared state (state/hub_shared.h). The HTTP API writes the
- * backend's kept messages to the cluster itself.
+ * backend's kept messages to the cluster itself. A relay needn't read the
+ * messages that it has posted (hub_posted.h).
  *
  * An early copy is a kept message that also goes directly, because the cluster
  * is unreachable or full. It confirms nothing to the sender.
@@ -45,6 +46,7 @@
 #include "proto/list.h"
 #include "relay/common/resource.h"
 #include "relay/hub/messages/hub_delivery.h"
+#include "relay/hub/messages/hub_posted.h"
 #include "relay/hub/state/hub_shared.h"
 
 struct tab;
@@ -100,6 +102,7 @@ struct hub_messages {
     uint32_t receivers_n;
     uint32_t receivers_size;
     struct map subscriptions; /* backend subscriptions, by number */
+    struct posted_message posted[POSTED_MAX];
     /* The queues of hub_report.c. */
     struct queued_report *reports_first;
     struct queued_report *reports_last;

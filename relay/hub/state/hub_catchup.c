@@ -75,13 +75,25 @@ Pb__KeyState hub_key_state(const Pb__KeyVersion *v)
 
 /* --- sending the map ------------------------------------------------------ */
 
-/* Sends one page as a Shared frame. The read may have begun at another
+/* One page on its way to the connections of its read. Most of them have the
+ * same cursor, and so share a frame. */
+struct map_page {
+    const Pb__SharedResult *result;
+    /* The read's GetShared.since, which the request for the next page must
+     * repeat. */
+    uint64_t since;
+    /* The newest frame, or NULL, and the cursor for which it was encoded. */
+    struct packet *frame;
+    struct map_cursor frame_for;
+};
+
+/* Encodes one page as a Shared frame. The read may have begun at another
  * connection's older cursor, so versions that this client has are left out. The
  * arrays have a spare entry, so that an empty page doesn't allocate 0 bytes. */
-static void send_map_page(struct hub *h, struct browser_conn *c,
-                          const Pb__SharedResult *page)
+static struct packet *encode_map_page(const struct hub *h,
+                                      const struct map_cursor *map,
+                                      const Pb__SharedResult *page)
 {
-    const struct map_cursor *map = c->map;
     Pb__KeyState *keys = hub_alloc((page->n_keys + 1) * sizeof *keys);
     Pb__Shared update = PB__SHARED__INIT;
     update.keys = hub_alloc((page->n_keys + 1) * sizeof *update.keys);
@@ -107,16 +119,39 @@ static void send_map_page(struct hub *h, struct browser_conn *c,
     Pb__RelayFrame frame = PB__RELAY_FRAME__INIT;
     frame.body_case = PB__RELAY_FRAME__BODY_SHARED;
     frame.shared = &update;
-    (void)hub_send(h, c, HUB_SHARED, &frame);
+    struct packet *p = hub_packet(&frame.base);
+    p->replaceable = true;
     free((void *)update.keys);
     free(keys);
+    return p;
 }
 
-/* Sends a page and moves the cursor. `since` is the read's GetShared.since,
- * which the request for the next page must repeat. */
-static void take_map_page(struct hub *h, struct browser_conn *c, uint64_t since,
-                          const Pb__SharedResult *page)
+static void drop_frame(struct map_page *page)
 {
+    if (page->frame != NULL) {
+        hub_packet_drop(page->frame);
+    }
+}
+
+static void send_map_page(struct hub *h, struct browser_conn *c,
+                          struct map_page *page)
+{
+    const struct map_cursor *map = c->map;
+    if (page->frame == NULL || map->at.stream != page->frame_for.at.stream ||
+        map->at.revision != page->frame_for.at.revision ||
+        map->next_page != page->frame_for.next_page) {
+        drop_frame(page);
+        page->frame = encode_map_page(h, map, page->result);
+        page->frame_for = *map;
+    }
+    (void)hub_send_packet(h, c, HUB_SHARED, page->frame);
+}
+
+/* Sends a page and moves the cursor. */
+static void take_map_page(struct hub *h, struct browser_conn *c,
+                          struct map_page *shared)
+{
+    const Pb__SharedResult *page = shared->result;
     struct map_cursor *map = c->map;
     map->at.in_read = false;
     map->refusal_sent = false;
@@ -126,8 +161,8 @@ static void take_map_page(struct hub *h, struct browser_conn *c, uint64_t since,
             (struct map_cursor){.at = {.stream = h->cluster, .behind = true}};
         return;
     }
-    send_map_page(h, c, page);
-    map->since = since;
+    send_map_page(h, c, shared);
+    map->since = shared->since;
     map->next_page = page->next;
     if (page->next == 0) {
         map->at.revision = page->revision;
@@ -274,6 +309,7 @@ static bool changes_visible_key(const Pb__Event *e)
 void hub_catchup_event(struct hub *h, struct hub_group *g, const Pb__Event *e)
 {
     if (e->kind == PB__EVENT_KIND__MESSAGE_KEPT) {
+        hub_posted_event(h, g, e->revision);
         g->newest_kept = e->revision;
         for (struct browser_conn *c = g->conns; c != NULL; c = c->group_next) {
             note_change(h, c, &c->kept.at, e->revision);
@@ -342,6 +378,19 @@ static bool read_next_page(struct hub *h, const struct hub_group *g,
     return any;
 }
 
+/* Answers the read at once if this relay has posted all its messages. */
+static bool read_posted(struct hub *h, struct hub_group *g,
+                        const Pb__GetShared *get)
+{
+    struct posted_page page;
+    const bool complete = hub_posted_page(h, g, get, &page);
+    if (complete) {
+        hub_kept_page(h, g, &page.result);
+    }
+    hub_posted_trim(h, g);
+    return complete;
+}
+
 ProtobufCMessage *hub_catchup_begin(struct hub *h, struct pending_call *call)
 {
     struct hub_group *g = call->group;
@@ -352,6 +401,9 @@ ProtobufCMessage *hub_catchup_begin(struct hub *h, struct pending_call *call)
     g->reading[kind] = kind == CATCHUP_PAGES
                            ? read_next_page(h, g, get)
                            : read_from_oldest(h, g, kind, get);
+    if (g->reading[kind] && kind == CATCHUP_KEPT) {
+        g->reading[kind] = !read_posted(h, g, get);
+    }
     if (!g->reading[kind]) {
         return NULL;
     }
@@ -419,6 +471,7 @@ void hub_catchup_done(struct hub *h, const struct pending_call *call,
         retry_read(h, call, r);
         return;
     }
+    struct map_page shared = {.result = page, .since = call->read_since};
     for (struct browser_conn *c = group->conns; c != NULL; c = c->group_next) {
         struct catchup_cursor *cursor = cursor_in_read(c, call->catchup);
         /* The group's state or the membership may have become uncertain during
@@ -426,9 +479,10 @@ void hub_catchup_done(struct hub *h, const struct pending_call *call,
         if (cursor != NULL && !may_get_data(h, c)) {
             leave_read(cursor);
         } else if (cursor != NULL && call->catchup != CATCHUP_KEPT) {
-            take_map_page(h, c, call->read_since, page);
+            take_map_page(h, c, &shared);
         }
     }
+    drop_frame(&shared);
     if (call->catchup == CATCHUP_KEPT) {
         hub_kept_page(h, group, page);
     }

@@ -680,6 +680,10 @@ static void message_kept(struct hub *h, struct write_queue *w,
     if (r->detail == 0 || w->first->maybe_done) {
         hub_report_kept(h, w->group, w->first->packet, r->id);
     }
+    /* A repeat's bytes may differ from those that the cluster has. */
+    if (r->detail == 0) {
+        hub_posted_answer(h, w->group, w->first->packet, r->id);
+    }
     Pb__Sent sent = PB__SENT__INIT;
     sent.revision = r->id;
     Pb__RelayFrame frame = PB__RELAY_FRAME__INIT;

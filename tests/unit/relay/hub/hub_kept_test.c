@@ -75,6 +75,29 @@ static void a_repeated_message_arrives_once(void **state)
     assert_false(hub_next_kept_report(k->hub, &posted));
 }
 
+static void own_messages_are_not_read_back(void **state)
+{
+    struct kit *k = *state;
+    const uint32_t reads_n = k->calls[HUB_READ];
+    keep(k, codec_text("a"));
+    keep(k, codec_text("b"));
+    assert_non_null(strstr(((struct say *)k->arg)->text, "to 1: a kept\n"));
+    assert_non_null(strstr(((struct say *)k->arg)->text, "to 1: b kept\n"));
+    assert_int_equal(k->calls[HUB_READ], reads_n);
+}
+
+static void an_own_message_skips_none_of_another_relay(void **state)
+{
+    struct kit *k = *state;
+    keep(k, codec_text("theirs"));
+    say_forget(k);
+    shelf_add(k, "", k->shelf->items[0].value);
+    keep(k, codec_text("ours"));
+    const char *first = strstr(((struct say *)k->arg)->text, "theirs kept");
+    assert_non_null(first);
+    assert_non_null(strstr(first, "ours kept"));
+}
+
 static void missed_messages_are_recovered(void **state)
 {
     struct kit *k = *state;
@@ -341,6 +364,8 @@ int main(void)
 {
     const struct CMUnitTest tests[] = {
         TEST(a_repeated_message_arrives_once),
+        TEST(own_messages_are_not_read_back),
+        TEST(an_own_message_skips_none_of_another_relay),
         TEST(missed_messages_are_recovered),
         TEST(a_message_before_the_first_view_arrives),
         TEST(a_gap_is_reported),
