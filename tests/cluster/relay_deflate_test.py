@@ -51,6 +51,17 @@ def longest_payloads(lab):
     assert pair.relays[1].metric('deflate_saved_bytes_total') > 100000
 
 
+def repeated_messages(lab):
+    """The relay remembers 32 compressed frames. Others may differ by a byte."""
+    relay = Gateway(lab, lab.cluster(size=1)).start()
+    plain, packed = two([relay, relay], 'alice', {}, BROWSER)
+    noise = random.Random(1).randbytes(2000)
+    texts = [TEXT[:2000] + bytes([n]) for n in [0, 1, 0, *range(40), 39, 0]]
+    for data in [noise, noise, *texts]:
+        delivered(plain, packed, data)
+    equal('compressed', packed.socket.inflated, len(texts))
+
+
 def offers(lab):
     cluster = lab.cluster(size=1)
     relay = Gateway(lab, cluster).start()
@@ -100,4 +111,4 @@ def wrong_messages(lab):
 
 
 if __name__ == '__main__':
-    run([longest_payloads, offers, wrong_messages])
+    run([longest_payloads, repeated_messages, offers, wrong_messages])
