@@ -4,6 +4,10 @@
 
 #include "relay/hub/hub_inner.h"
 
+/* No event reports that a message has expired, or that its sender was erased.
+ * So an entry may be no older than the answer to a read could be. */
+#define AGE_MS_MAX 100
+
 static void drop(struct posted_message *p)
 {
     if (p->message != NULL) {
@@ -27,7 +31,8 @@ find_or_add(struct hub *h, const struct hub_group *g, uint64_t revision)
     if (p == NULL && revision > g->newest_kept && group_ready(g->cached)) {
         p = &h->messages.posted[revision % POSTED_MAX];
         drop(p);
-        *p = (struct posted_message){.group = g, .revision = revision};
+        *p = (struct posted_message){
+            .group = g, .revision = revision, .added_ms = h->now_ms};
     }
     return p;
 }
@@ -75,7 +80,8 @@ bool hub_posted_page(struct hub *h, const struct hub_group *g,
     uint64_t bytes = 0;
     for (uint64_t revision = g->newest_kept; revision > get->since;) {
         const struct posted_message *p = find(h, g, revision);
-        if (p == NULL || p->message == NULL || p->previous == 0) {
+        if (p == NULL || p->message == NULL || p->previous == 0 ||
+            h->now_ms > p->added_ms + AGE_MS_MAX) {
             return false;
         }
         ASSERT(first > 0);

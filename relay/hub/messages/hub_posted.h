@@ -26,6 +26,7 @@ struct packet;
 struct posted_message {
     const struct hub_group *group; /* NULL: the entry is free */
     uint64_t revision;
+    uint64_t added_ms;
     /* From the event: the group's newest_kept before it; 0: no event yet. */
     uint64_t previous;
     /* From the answer: a reference to the encoded KeptMessage, or NULL. */
@@ -48,7 +49,7 @@ void hub_posted_event(struct hub *h, const struct hub_group *g,
  * into the entries. False: the cluster must answer. */
 bool hub_posted_page(struct hub *h, const struct hub_group *g,
                      const Pb__GetShared *get, struct posted_page *out);
-/* Drops the entries up to g->newest_kept, once a read covers them. */
+/* Drops the entries up to g->newest_kept, once no read needs them. */
 void hub_posted_trim(struct hub *h, const struct hub_group *g);
 /* Drops the group's entries, because it ends or its watch may miss events. */
 void hub_posted_forget(struct hub *h, const struct hub_group *g);

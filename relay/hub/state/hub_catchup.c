@@ -314,6 +314,9 @@ void hub_catchup_event(struct hub *h, struct hub_group *g, const Pb__Event *e)
         for (struct browser_conn *c = g->conns; c != NULL; c = c->group_next) {
             note_change(h, c, &c->kept.at, e->revision);
         }
+        if (!g->reading[CATCHUP_KEPT]) {
+            hub_posted_trim(h, g);
+        }
     } else if (changes_visible_key(e)) {
         for (struct browser_conn *c = g->conns; c != NULL; c = c->group_next) {
             if (c->map != NULL) {
