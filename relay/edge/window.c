@@ -11,6 +11,10 @@
 #define PAUSE_MS 1000
 /* Several marks in a window keep the link busy while one is answered. */
 #define MARKS_PER_WINDOW 4
+/* A client that has answered all marks keeps up, and each mark costs both ends
+ * a system call. So its next mark comes later, but below the half at which a
+ * window counts as in use. */
+#define FIRST_MARK_SIXTEENTHS 7
 
 bool window_is_idle(const struct send_window *w, uint64_t now_ms)
 {
@@ -47,8 +51,9 @@ bool window_can_mark(const struct send_window *w)
 
 bool window_wants_mark(const struct send_window *w)
 {
-    return window_can_mark(w) && w->unmarked > 0 &&
-           w->unmarked >= w->size / MARKS_PER_WINDOW;
+    const uint32_t due = w->marks_n == 0 ? w->size / 16 * FIRST_MARK_SIXTEENTHS
+                                         : w->size / MARKS_PER_WINDOW;
+    return window_can_mark(w) && w->unmarked > 0 && w->unmarked >= due;
 }
 
 void window_mark(struct send_window *w, uint64_t now_ms)
