@@ -93,7 +93,7 @@ struct cached_device {
     /* The tab that leads this device. */
     struct holder holder;
     /* The revision of the device's last change. A client with an older cursor
-     * needs the device again. */
+     * needs all its fields again. */
     uint64_t changed;
     uint32_t sessions_n;
     /* Counts the attached sessions, without those that are reported gone. */

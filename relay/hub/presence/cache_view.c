@@ -223,9 +223,16 @@ static uint32_t missed_fields(const struct cached_device *d, bool whole,
         return d->presence == PB__PRESENCE__PRESENCE_OFFLINE ? 0 : DEVICE_ALL;
     }
     /* Changes that only a relay reported, such as frozen or activity, have no
-     * revision; so a device with a `status`, which stores them, is always sent
-     * again. */
-    return d->changed > revision || d->status != NULL ? DEVICE_ALL : 0;
+     * revision; so a device with a `status`, which stores them, counts as
+     * changed. */
+    if (d->changed > revision || d->status != NULL) {
+        return DEVICE_ALL;
+    }
+    /* The client may lack an unchanged device, too. Its previous relay may have
+     * shown the device as OFFLINE, after a report or a grace period that this
+     * cache never saw. This cache knows no activity, so the client keeps any
+     * activity that it has. */
+    return DEVICE_ALL & ~(uint32_t)PB__DEVICE_FIELD__DEVICE_ACTIVITY;
 }
 
 bool group_cache_since(struct group_cache *cache, struct cached_group *g,

@@ -16,7 +16,7 @@
  * come from the cluster's log, so a cursor works at any relay. A client that
  * reconnects learns of each holder of the group since its cursor, once and in
  * order. For that, the cache keeps up to 32 past holders per group. Of the
- * devices, the client gets only the latest state of those that changed. A
+ * devices, the client gets only the latest state, also of unchanged ones. A
  * removed device leaves a *tombstone*, an entry that says it is offline, for
  * that purpose.
  *

@@ -260,14 +260,14 @@ static void test_cursors(void **state)
     assert_true(whole);
     (void)resumed(&s, 10, &whole);
     assert_true(whole);
-    /* Otherwise, only later changes. */
-    assert_int_equal(resumed(&s, 11, &whole).devices_n, 2);
+    /* Otherwise, the client keeps its state, and gets each device again. */
+    assert_int_equal(resumed(&s, 11, &whole).devices_n, 3);
     assert_false(whole);
-    assert_int_equal(resumed(&s, 13, &whole).devices_n, 0);
+    assert_int_equal(resumed(&s, 13, &whole).devices_n, 3);
     assert_false(whole);
     /* The client comes from a relay that is ahead of this one. It gets later
      * changes again. */
-    assert_int_equal(resumed(&s, 1000, &whole).devices_n, 0);
+    assert_int_equal(resumed(&s, 1000, &whole).devices_n, 3);
     assert_false(whole);
     /* The relay remembers only one device that left. */
     event(&s, PB__EVENT_KIND__SESSION_CLOSED, 11, "laptop", false);
@@ -284,6 +284,56 @@ static void test_cursors(void **state)
     (void)resumed(&s, 15, &whole);
     assert_true(whole);
     end(&s);
+}
+
+/* Moves the client of `from` to the relay `to`, which accepts its cursor. */
+static void move_client(const struct scene *from, struct scene *to)
+{
+    struct view_cursor at = {.stream = 1, .revision = from->model->revision};
+    const Pb__View *view = NULL;
+    (void)drain(to);
+    *to->model = *from->model;
+    while (group_cache_since(to->v, to->g, &at, &view)) {
+        assert_false(view->whole);
+        model_take(to->model, view);
+    }
+}
+
+static void event_at_both(struct scene relays[2], Pb__EventKind kind,
+                          uint64_t session, const char *device)
+{
+    event(&relays[0], kind, session, device, false);
+    event(&relays[1], kind, session, device, false);
+}
+
+/* Only the first relay gets the report, or sees the grace period end. */
+static void test_a_device_that_another_relay_hid_returns(void **state)
+{
+    (void)state;
+    struct scene r[2];
+    begin(&r[0], 0);
+    begin(&r[1], 0);
+    event_at_both(r, PB__EVENT_KIND__SESSION_OPENED, 11, "phone");
+    event_at_both(r, PB__EVENT_KIND__GRANTED, 11, "phone");
+    event_at_both(r, PB__EVENT_KIND__SESSION_OPENED, 13, "tv");
+    event_at_both(r, PB__EVENT_KIND__GRANTED, 13, "tv");
+    event_at_both(r, PB__EVENT_KIND__SESSION_DETACHED, 13, "tv");
+    const struct presence gone = {
+        .device = "phone", .number = 5, .gone = true, .lease = 1};
+    group_presence(r[0].v, r[0].g, &gone, r[0].now_ms);
+    pass(&r[0], GRACE_MS);
+    assert_int_equal(r[0].model->devices_n, 0);
+
+    event(&r[1], PB__EVENT_KIND__SESSION_ATTACHED, 13, "tv", false);
+    move_client(&r[0], &r[1]);
+    event(&r[1], PB__EVENT_KIND__SESSION_ATTACHED, 11, "phone", false);
+    (void)drain(&r[1]);
+    assert_int_equal(presence(&r[1], "phone"), PB__PRESENCE__PRESENCE_ACTIVE);
+    assert_int_equal(presence(&r[1], "tv"), PB__PRESENCE__PRESENCE_ACTIVE);
+    assert_int_equal(model_find(r[1].model, "phone")->session, 11);
+    assert_int_equal(model_find(r[1].model, "phone")->tabs, 1);
+    end(&r[0]);
+    end(&r[1]);
 }
 
 /* The watch was refused and opened again, without a reset before its state. */
@@ -621,6 +671,7 @@ int main(void)
         cmocka_unit_test(test_frozen_devices_stay),
         cmocka_unit_test(test_frozen_devices_are_few),
         cmocka_unit_test(test_cursors),
+        cmocka_unit_test(test_a_device_that_another_relay_hid_returns),
         cmocka_unit_test(test_repeated_state),
         cmocka_unit_test(test_state_of_another_cluster),
         cmocka_unit_test(test_missed_leaders),

@@ -302,7 +302,8 @@ static void a_client_that_resumes_gets_all_roles(void **state)
     hear_everything(k);
     (void)kit_hello(k, &tablet);
     kit_turn(k);
-    assert_true(has_said(k, "3: view recovered all roles ring=phone/app\n"));
+    assert_true(has_said(k, "3: view recovered phone(active) laptop(active) "
+                            "all roles ring=phone/app\n"));
 
     /* The watch starts over, and its state lacks the role. */
     say_forget(k);
