@@ -478,6 +478,7 @@ struct packet *hub_queue_take(struct hub *h, struct browser_conn *c,
     }
     if (p->revision != 0) {
         c->written_revision = p->revision;
+        c->has_own_cursor = true;
     }
     drop_if_empty(c);
     *out_made_space = !had_space && hub_has_space(h, c, class);

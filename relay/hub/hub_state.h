@@ -150,7 +150,9 @@ struct browser_conn {
     bool only_leaves;
     /* True if the client has caught up with its group, so that Views with mere
      * changes make sense to it. hub_view_catch_up() sets this. */
-    bool has_view;
+    bool has_view : 1;
+    /* True once `written_revision` is from this relay, not from the hello. */
+    bool has_own_cursor : 1;
 };
 
 /* Counts the tabs that aren't contenders. Only these get messages, and appear

@@ -214,10 +214,10 @@ bool group_cache_next_change(struct group_cache *cache,
     return false;
 }
 
-/* Returns the fields of a device that a client with the cursor `revision` may
- * not know. */
+/* Returns the fields of a device that a client with this cursor may not know.
+ */
 static uint32_t missed_fields(const struct cached_device *d, bool whole,
-                              uint64_t revision)
+                              const struct view_cursor *at)
 {
     if (whole) {
         return d->presence == PB__PRESENCE__PRESENCE_OFFLINE ? 0 : DEVICE_ALL;
@@ -225,8 +225,11 @@ static uint32_t missed_fields(const struct cached_device *d, bool whole,
     /* Changes that only a relay reported, such as frozen or activity, have no
      * revision; so a device with a `status`, which stores them, counts as
      * changed. */
-    if (d->changed > revision || d->status != NULL) {
+    if (d->changed > at->revision || d->status != NULL) {
         return DEVICE_ALL;
+    }
+    if (!at->may_be_foreign) {
+        return 0;
     }
     /* The client may lack an unchanged device, too. Its previous relay may have
      * shown the device as OFFLINE, after a report or a grace period that this
@@ -278,7 +281,7 @@ bool group_cache_since(struct group_cache *cache, struct cached_group *g,
     }
     for (; d != NULL && cache->buffer.view.n_devices < VIEW_DEVICES_MAX;
          d = d->next) {
-        uint32_t mask = missed_fields(d, whole, at->revision);
+        uint32_t mask = missed_fields(d, whole, at);
         if (mask != 0) {
             add_device(cache, d, mask);
         }

@@ -16,7 +16,7 @@
  * come from the cluster's log, so a cursor works at any relay. A client that
  * reconnects learns of each holder of the group since its cursor, once and in
  * order. For that, the cache keeps up to 32 past holders per group. Of the
- * devices, the client gets only the latest state, also of unchanged ones. A
+ * devices, the client gets only the latest state, at first of all. A
  * removed device leaves a *tombstone*, an entry that says it is offline, for
  * that purpose.
  *
@@ -236,7 +236,7 @@ void group_pause(struct cached_group *g);
 void group_resume(struct cached_group *g);
 
 /* The caller sets `stream` and `revision` to those of the client's last View
- * (0: none), and `without_roles`. It zeroes the rest, where group_cache_since()
+ * (0: none), and the two flags. It zeroes the rest, where group_cache_since()
  * keeps its progress. */
 struct view_cursor {
     uint64_t stream;
@@ -244,7 +244,8 @@ struct view_cursor {
     uint64_t next_device;
     uint64_t past; /* newest epoch of the past holders sent so far */
     struct list_node *next_role;
-    bool without_roles; /* the client gets no View.roles */
+    bool without_roles;  /* the client gets no View.roles */
+    bool may_be_foreign; /* another relay may have sent that View */
 };
 /* Gets the next View that a client needs after its cursor; the cache must not
  * change between the calls. First comes each missed holder, in a View of its

@@ -108,7 +108,8 @@ void hub_view_catch_up(struct hub *h, struct browser_conn *c)
     hub_owner_unmark(h, c);
     struct view_cursor at = {.stream = c->stream,
                              .revision = c->revision,
-                             .without_roles = !sees_roles(c)};
+                             .without_roles = !sees_roles(c),
+                             .may_be_foreign = !c->has_own_cursor};
     if (c->stream != h->cluster) {
         c->written_revision = 0;
         c->holders_seen_to = 0;

@@ -260,14 +260,14 @@ static void test_cursors(void **state)
     assert_true(whole);
     (void)resumed(&s, 10, &whole);
     assert_true(whole);
-    /* Otherwise, the client keeps its state, and gets each device again. */
-    assert_int_equal(resumed(&s, 11, &whole).devices_n, 3);
+    /* Otherwise, only later changes. */
+    assert_int_equal(resumed(&s, 11, &whole).devices_n, 2);
     assert_false(whole);
-    assert_int_equal(resumed(&s, 13, &whole).devices_n, 3);
+    assert_int_equal(resumed(&s, 13, &whole).devices_n, 0);
     assert_false(whole);
     /* The client comes from a relay that is ahead of this one. It gets later
      * changes again. */
-    assert_int_equal(resumed(&s, 1000, &whole).devices_n, 3);
+    assert_int_equal(resumed(&s, 1000, &whole).devices_n, 0);
     assert_false(whole);
     /* The relay remembers only one device that left. */
     event(&s, PB__EVENT_KIND__SESSION_CLOSED, 11, "laptop", false);
@@ -289,7 +289,8 @@ static void test_cursors(void **state)
 /* Moves the client of `from` to the relay `to`, which accepts its cursor. */
 static void move_client(const struct scene *from, struct scene *to)
 {
-    struct view_cursor at = {.stream = 1, .revision = from->model->revision};
+    struct view_cursor at = {
+        .stream = 1, .revision = from->model->revision, .may_be_foreign = true};
     const Pb__View *view = NULL;
     (void)drain(to);
     *to->model = *from->model;
