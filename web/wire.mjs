@@ -8,14 +8,14 @@ import { format } from "prettier";
 
 /** The TypeScript type of each scalar, and its kind in src/wire/codec.ts. */
 const SCALARS = {
-  uint32: ["number", "uint"],
-  uint64: ["number", "uint"],
-  sint32: ["number", "sint"],
-  bool: ["boolean", "bool"],
-  string: ["string", "string"],
-  bytes: ["Uint8Array", "bytes"],
-  opaque: ["Uint8Array", "opaque"],
-  view: ["Uint8Array", "view"],
+  uint32: ["number", "UINT"],
+  uint64: ["number", "UINT"],
+  sint32: ["number", "SINT"],
+  bool: ["boolean", "BOOL"],
+  string: ["string", "STRING"],
+  bytes: ["Uint8Array", "BYTES"],
+  opaque: ["Uint8Array", "OPAQUE"],
+  view: ["Uint8Array", "VIEW"],
 };
 /** These fields use all 64 bits, or hold a frame that another host reads. */
 const READ_AS = {
@@ -24,14 +24,21 @@ const READ_AS = {
   answers: "opaque",
   frame: "view",
 };
+/** Each becomes a constant of fields.ts. */
+const KINDS = ["UINT", "SINT", "BOOL", "OPAQUE", "STRING", "BYTES", "VIEW"];
 /** Each message of an app makes these. Engines build literals fastest. */
-const FREQUENT = ["RelayFrame", "RoomFrame", "Delivery", "Kept"];
+const FREQUENT = {
+  RelayFrame: "RelayFrame",
+  "RelayFrame.room": "RoomFrame",
+  "RelayFrame.delivery": "Delivery",
+  "RelayFrame.kept": "Kept",
+};
 const ZEROS = {
-  uint: 0,
-  bool: false,
-  string: '""',
-  bytes: "NONE",
-  view: "NONE",
+  UINT: 0,
+  BOOL: false,
+  STRING: '""',
+  BYTES: "NONE",
+  VIEW: "NONE",
 };
 /** Their values lie in fields that are plain numbers. */
 const MORE_ENUMS = ["CloseCode", "Feature"];
@@ -96,19 +103,20 @@ function interfaceOf(message) {
 }
 
 function tableOf(message) {
-  const fields = fieldsOf(message).map(
-    ({ name, number, type, repeated }) =>
-      `${name}: [${number}, "${formsOf(type)[1]}"${repeated ? ", true" : ""}]`,
-  );
-  return `${message}: {${fields}}`;
+  const fields = [];
+  for (const { name, number, type, repeated } of fieldsOf(message)) {
+    const kind = messages.has(type) ? tableOf(type) : formsOf(type)[1];
+    fields[number - 1] = `${name}: ${repeated ? `[${kind}]` : kind}`;
+  }
+  return `{${Array.from(fields, (field, at) => field ?? `_${at + 1}: null`)}}`;
 }
 
-function blankOf(message) {
+function blankOf([path, message]) {
   const fields = fieldsOf(message).flatMap(({ name, type, repeated }) => {
     const zero = repeated ? "[]" : ZEROS[formsOf(type)[1]];
     return zero == undefined ? [] : `${name}: ${zero}`;
   });
-  return `${message}: () => ({${fields}})`;
+  return `"${path}": () => ({${fields}})`;
 }
 
 const usedMessages = used.filter((name) => messages.has(name));
@@ -120,10 +128,12 @@ const files = {
     ...usedMessages.map(interfaceOf),
   ],
   "fields.ts": [
-    "type Field = [number: number, kind: string, repeated?: boolean];",
-    `export const FIELDS: Record<string, Record<string, Field>> = {${usedMessages.map(tableOf)}};`,
+    KINDS.map((kind, at) => `export const ${kind} = ${at + 1};`).join(""),
+    `/** The fields in the order of their numbers, from 1. Brackets mean "repeated". */
+    export interface Table { [name: string]: number | Table | [number | Table] | null }`,
+    `export const FIELDS: Record<string, Table> = {TabFrame: ${tableOf("TabFrame")}, RelayFrame: ${tableOf("RelayFrame")}};`,
     "export const NONE = new Uint8Array();",
-    `export const BLANKS: Record<string, () => Record<string, unknown>> = {${FREQUENT.map(blankOf)}};`,
+    `export const BLANKS: Record<string, () => Record<string, unknown>> = {${Object.entries(FREQUENT).map(blankOf)}};`,
   ],
 };
 for (const [name, parts] of Object.entries(files)) {

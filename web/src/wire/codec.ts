@@ -1,8 +1,20 @@
-/* Protocol Buffers, by the tables of fields.ts. An "opaque" field is a
+/* Protocol Buffers, by the tables of fields.ts. An OPAQUE field is a
  * varint that stays as its bytes, because a number holds only 53 bits. A
- * "view" has bytes that the decoder doesn't copy. */
+ * VIEW has bytes that the decoder doesn't copy. */
 import { concat, fromUtf8, toUtf8 } from "../bytes.js";
-import { BLANKS, FIELDS, NONE } from "./fields.js";
+import {
+  BLANKS,
+  BOOL,
+  BYTES,
+  FIELDS,
+  NONE,
+  OPAQUE,
+  SINT,
+  STRING,
+  UINT,
+  VIEW,
+  type Table,
+} from "./fields.js";
 
 export type Message = Record<string, unknown>;
 
@@ -11,15 +23,67 @@ const VARINT = 0;
 const FIXED_64 = 1;
 const DELIMITED = 2;
 
-const NUMBERS = ["uint", "sint", "bool"];
+const MESSAGE = 0;
+const NUMBERS = [UINT, SINT, BOOL];
 const ZERO: Message = {
-  uint: 0,
-  sint: 0,
-  bool: false,
-  string: "",
-  bytes: NONE,
-  view: NONE,
+  [UINT]: 0,
+  [SINT]: 0,
+  [BOOL]: false,
+  [STRING]: "",
+  [BYTES]: NONE,
+  [VIEW]: NONE,
 };
+
+/** @inner */
+interface Field {
+  name: string;
+  number: number;
+  kind: number;
+  repeated: boolean;
+  /** For a MESSAGE. */
+  layout?: Layout;
+}
+
+interface Layout {
+  byNumber: (Field | undefined)[];
+  byName: Record<string, Field | undefined>;
+  blank(): Message;
+}
+
+function layoutOf(table: Table, path: string): Layout {
+  const byNumber: Field[] = [];
+  const byName: Layout["byName"] = {};
+  Object.entries(table).forEach(([name, entry], at) => {
+    const repeated = Array.isArray(entry);
+    const type = repeated ? entry[0] : entry;
+    if (type) {
+      const isScalar = typeof type == "number";
+      byNumber[at + 1] = byName[name] = {
+        name,
+        number: at + 1,
+        kind: isScalar ? type : MESSAGE,
+        repeated,
+        layout: isScalar ? undefined : layoutOf(type, `${path}.${name}`),
+      };
+    }
+  });
+  const blank = () => {
+    const message: Message = {};
+    byNumber.forEach(({ name, kind, repeated }) => {
+      if (repeated || kind in ZERO) {
+        message[name] = repeated ? [] : ZERO[kind];
+      }
+    });
+    return message;
+  };
+  return { byNumber, byName, blank: BLANKS[path] ?? blank };
+}
+
+const layouts: Record<string, Layout> = {};
+const frameLayout = (type: string): Layout =>
+  (layouts[type] ??= layoutOf(FIELDS[type], type));
+
+// --- encoding ---
 
 function varint(value: number): number[] {
   const bytes = [];
@@ -30,85 +94,54 @@ function varint(value: number): number[] {
 }
 
 function encodeField(
-  number: number,
-  kind: string,
+  { number, kind, layout }: Field,
   value: unknown,
 ): ArrayLike<number>[] {
   const key = (wireType: number) => varint(number * 8 + wireType);
   if (NUMBERS.includes(kind)) {
     const n = Number(value);
-    const unsigned = kind != "sint" ? n : n < 0 ? -2 * n - 1 : 2 * n;
+    const unsigned = kind != SINT ? n : n < 0 ? -2 * n - 1 : 2 * n;
     // An invalid number would make the relay refuse the whole frame. With 0, it
     // refuses only this request.
     const isValid = unsigned > 0 && unsigned < 2 ** 53;
     return [key(VARINT), varint(isValid ? unsigned : 0)];
   }
   let bytes = value as Uint8Array;
-  if (kind == "string") {
+  if (kind == STRING) {
     bytes = toUtf8(value as string);
-  } else if (FIELDS[kind]) {
-    bytes = encode(kind, value as Message);
+  } else if (layout) {
+    bytes = encodeMessage(layout, value as Message);
   }
-  return kind == "opaque"
+  return kind == OPAQUE
     ? [key(VARINT), bytes]
     : [key(DELIMITED), varint(bytes.length), bytes];
 }
 
-/** Leaves out fields that are 0, empty or missing, like proto3. */
-export function encode(type: string, message: object): Uint8Array<ArrayBuffer> {
+function encodeMessage(
+  layout: Layout,
+  message: Message,
+): Uint8Array<ArrayBuffer> {
   const parts = [];
-  const fields = FIELDS[type];
   for (const name in message) {
-    const value = (message as Message)[name];
-    if (value && fields[name]) {
-      const [number, kind, repeated] = fields[name];
-      for (const one of repeated ? (value as unknown[]) : [value]) {
-        parts.push(...encodeField(number, kind, one));
+    const value = message[name];
+    const field = layout.byName[name];
+    if (value && field) {
+      for (const one of field.repeated ? (value as unknown[]) : [value]) {
+        parts.push(...encodeField(field, one));
       }
     }
   }
   return concat(parts);
 }
 
+/** Leaves out fields that are 0, empty or missing, like proto3. */
+export const encode = (
+  type: string,
+  message: object,
+): Uint8Array<ArrayBuffer> =>
+  encodeMessage(frameLayout(type), message as Message);
+
 // --- decoding ---
-
-interface Field {
-  name: string;
-  kind: string;
-  repeated?: boolean;
-  /** For a message. */
-  layout?: Layout;
-}
-
-interface Layout {
-  /** By their numbers. */
-  fields: (Field | undefined)[];
-  blank(): Message;
-}
-
-const layouts: Record<string, Layout> = {};
-
-function layoutOf(type: string): Layout {
-  const fields: Field[] = [];
-  for (const [name, [number, kind, repeated]] of Object.entries(FIELDS[type])) {
-    fields[number] = {
-      name,
-      kind,
-      repeated,
-      layout: FIELDS[kind] && layoutOf(kind),
-    };
-  }
-  const blank = () => {
-    const message: Message = {};
-    fields.forEach(({ name, kind, repeated }) => {
-      if (repeated || kind in ZERO) {
-        message[name] = repeated ? [] : ZERO[kind];
-      }
-    });
-    return message;
-  };
-  return { fields, blank: BLANKS[type] ?? blank };
-}
 
 /* Frames repeat the names of their senders, and a TextDecoder takes longer than
  * a comparison. So recent short texts are kept, by a hash of their bytes. */
@@ -135,15 +168,15 @@ class Reader {
     return value;
   }
 
-  #number(kind?: string): unknown {
+  #number(kind?: number): unknown {
     const start = this.#at;
     const n = this.#varint();
     switch (kind) {
-      case "opaque":
+      case OPAQUE:
         return this.#data.slice(start, this.#at);
-      case "bool":
+      case BOOL:
         return !!n;
-      case "sint":
+      case SINT:
         return n % 2 ? -(n + 1) / 2 : n / 2;
       default:
         return n;
@@ -171,10 +204,10 @@ class Reader {
     if (layout) {
       return this.message(layout, end);
     }
-    if (kind == "string") {
+    if (kind == STRING) {
       return this.#text(this.#at, end);
     }
-    return kind == "view"
+    return kind == VIEW
       ? this.#data.subarray(this.#at, end)
       : this.#data.slice(this.#at, end);
   }
@@ -184,7 +217,7 @@ class Reader {
     while (this.#at < end) {
       const key = this.#varint();
       const wireType = key & 7;
-      const field = layout.fields[key >>> 3];
+      const field = layout.byNumber[key >>> 3];
       let value;
       if (wireType == VARINT) {
         value = this.#number(field?.kind);
@@ -226,4 +259,4 @@ function checkEnd(at: number, end: number): void {
  * fields are 0 or empty, but missing messages and opaque numbers are absent.
  */
 export const decode = (type: string, data: Uint8Array): Message =>
-  new Reader(data).message((layouts[type] ??= layoutOf(type)), data.length);
+  new Reader(data).message(frameLayout(type), data.length);
