@@ -2,7 +2,7 @@
 import { execFileSync } from "node:child_process";
 import { readFileSync, rmSync, writeFileSync } from "node:fs";
 import { createRequire } from "node:module";
-import { basename, dirname, join, posix, relative } from "node:path";
+import { dirname, join, posix, relative } from "node:path";
 import { fileURLToPath } from "node:url";
 
 // Unlike import, this also finds Debian's esbuild, which needs no npm.
@@ -68,57 +68,29 @@ export async function bundle(source, file, { external, ...more } = {}) {
 }
 
 /**
- * Inner names that the minifier may shorten: none is ever stored or posted. The
- * client's own parts could otherwise collide with fields that an app adds to it.
+ * gzip looks back only 32 KB, so similar modules should lie together. These come
+ * first, each after its imports. Any order works, and a module needs no entry.
+ * A random search found this one, which saves 1 KB.
  */
-const INNER_NAMES = [
-  "store|states|cipher|reporter|linkOptions|whyClosed", // of the client
-  "transact|isDurable|isOfCluster|clusterOf|sharesRelay|loginsFor|ownLogin", // of its store
-  "readFallback|writeFallback|defaultDevice|isStalled|lockAndRead|learnCluster|noteContact",
-  "replica|journal|expiry|learnConfirmed|revisionOf|revisionBefore", // of its state
-  "queueOf|viewOf|isBusy|isStored|endedAt|mayLeave|baseFor|heardOf|toLocal|redoOf|giveUp",
-  "forgetRevisions|isSuperseded|foundEarlier|mayTakeOver|moveBehind|reportRefusal",
-  "postToAll|hasAllTabs|hasOnlyState|dropOrphans|sendHello|onWelcome", // of its host
-  "newSocket|askAgain|giveBack|isBroken|catchUp|ownView|fromTab|disconnected",
-  "takeToken|askToken|giveToken|tokenSource|socketClass|onSession|onView|onRefusal",
-  "ignoreHarmless|forgetResignation|inCooldown|answerOffer|reportIdle|knowsIdle", // of leading
-  "isRefused|mayBeStored|isRecorded|inbox|addGap|addId|hasId|mayLag|confirmUser|retryWaiting|stopWaiting", // of messages
-  "receiveData|admitData|hasGroup|isSteady|isSpent|ownName|onLeave|covers", // of receiving
-  "sequencer|sealNow|plaintextOf|signGoodbye", // of encryption and keys
-  "dropData|closeNow|endWithClient|announceClosing|deferredKeys", // of its end
-  "isOver|isFull|isCurrent|needLock|needsLock|learnUser|forgetUser|resumption",
-  "groupOf|keyOf|deviceName|depart|exclude|listens|onFailure|onOpen|isLate|keeps",
-  "prepares|rests|refuses|acquire|discard|interrupt|revive|sweep|heads|keyring",
-].join("|");
+const ORDER = `
+  wire/fields host/http errors host/renewal lead/alarm state/steps rooms/names
+  host/connection host/host tab/beacon crypt/sequencer crypt/keystreams
+  tab/tokens tab/link tab/advice crypt/keyring crypt/contexts crypt/identity
+  local/register crypt/outgoing crypt/crypt state/write storage/records
+  storage/erase messages/stored-queue tab/report state/losses state/journal
+  local/slots local/state state/state messages/duplicates
+  messages/reservations messages/send-queue messages/listener-budget
+  messages/inbox messages/messages local/claims tab/tab local/connect`;
 
-/** Makes a file a twentieth smaller than esbuild alone. */
-async function squeeze(file) {
-  const { minify } = await import("terser");
-  const { code, map } = await minify(readFileSync(file, "utf8"), {
-    module: true,
-    ecma: 2020,
-    // The last four would shorten the text, but make it compress worse.
-    compress: {
-      passes: 3,
-      pure_getters: true,
-      keep_fargs: false,
-      comparisons: false,
-      if_return: false,
-      sequences: false,
-      lhs_constants: false,
-    },
-    mangle: {
-      properties: { regex: RegExp(`^(${INNER_NAMES})$`), builtins: true },
-    },
-    format: { max_line_len: 16_000 },
-    sourceMap: {
-      content: readFileSync(`${file}.map`, "utf8"),
-      url: `${basename(file)}.map`,
-      includeSources: true,
-    },
+/** Builds client.ts as `file`, in that order. */
+function bundleClient(file, more) {
+  const imports = ORDER.replace(/\S+/g, 'import "./src/$&.js";');
+  const contents = `${imports} export * from "./src/client.js";`;
+  return bundle(undefined, file, {
+    stdin: { contents, resolveDir: here },
+    ignoreAnnotations: true,
+    ...more,
   });
-  writeFileSync(file, code);
-  writeFileSync(`${file}.map`, map);
 }
 
 /**
@@ -127,16 +99,17 @@ async function squeeze(file) {
  */
 export async function library(out, { quick = false } = {}) {
   const file = (name) => join(out, name);
-  await bundle("client", file("client.js"));
+  await bundleClient(file("client.js"));
   // Pages of older releases load another local.js (released/parts.mjs).
   await bundle("local-client", file("local-client.js"));
   await bundle("panel", file("panel.js"));
   // The same library for a copy under any name: it starts no worker by itself.
-  await bundle("client", file("whole.js"), NO_URL);
+  await bundleClient(file("whole.js"), NO_URL);
   await bundle("node", file("node.js"), READABLE);
   const forBrowsers = ["client.js", "local-client.js", "panel.js", "whole.js"];
-  for (const name of quick ? [] : forBrowsers) {
-    await squeeze(file(name));
+  if (!quick) {
+    const { squeeze } = await import("./minify/squeeze.mjs");
+    await squeeze(forBrowsers.map(file));
   }
   return [...forBrowsers, "node.js"];
 }

@@ -28,6 +28,7 @@ import { isLaterWrite, type Write } from "./write.js";
 
 const MAPS_MAX = 4;
 
+/** @inner */
 export interface Query {
   user: string;
   /** A relay has named the user. */
@@ -41,6 +42,7 @@ export interface Query {
   live?: MapAt;
 }
 
+/** @inner */
 export interface Saved {
   writes: Write[];
   /** Removed: a page wrote them offline, and the next user or key was another. */
