@@ -151,6 +151,9 @@ export const CASES = {
   "docs/reference/web-api.md: Messages": {
     holds: `calls.notify && phone.heard[1] == "ring" && ${PHONE_TYPES}`,
   },
+  "docs/reference/web-api.md: Only the newest": {
+    holds: `phone.heard[0].y == 20`,
+  },
   "docs/reference/web-api.md: Networks": {
     before: `globalThis.previews = {};`,
     holds: `typeof previews.enabled == "boolean"`,
