@@ -75,9 +75,11 @@ function simulate(...words: (string | number)[]) {
   });
 }
 
-/** Returns the lines that begin with a simulated time. */
+/** Returns the lines that begin with a simulated time, with their indented details. */
 const logOf = (...words: (string | number)[]): string[] =>
-  simulate("--log", "all", ...words).stdout.match(/^ *\d+\.\d{4} .*/gm) ?? [];
+  simulate("--log", "all", ...words).stdout.match(
+    /^ *\d+\.\d{4} .*(\n\t.*)*/gm,
+  ) ?? [];
 
 function assertPasses(...words: (string | number)[]): void {
   const { status, stdout, stderr } = simulate(...words);
@@ -102,6 +104,9 @@ test("the kept seeds of roles break no rule", () =>
 test("bursts, contended updates and cursors break no rule", () =>
   assertPasses("--bursts", "--only", "block,reload,busy-disk,reset", "1-3"));
 
+test("a saved write may replace one that a closing page has only sent", () =>
+  assertPasses("--bursts", 83));
+
 test("roles break no rule while tabs block and the network goes", () =>
   assertPasses("--roles", "--only", "block,offline", 9, 10, 11, 13));
 
@@ -124,4 +129,13 @@ test("a seed gives the same log after other seeds, and with isolated realms", ()
   const afterOthers = logOf(2, 11).slice(-alone.length);
   assert.ok(alone.length > 500, `the log has only ${alone.length} lines`);
   alone.forEach((line, i) => assert.equal(afterOthers[i], line));
+});
+
+/* The minifier shortens property names. None of those may be stored or posted. */
+test("the built library gives the same log as its source", () => {
+  const seeds = ["--roles", "--bursts", 1, 2];
+  const source = logOf(...seeds);
+  const built = logOf("--library", "build/web/client.js", ...seeds);
+  assert.ok(source.length > 500, `the log has only ${source.length} lines`);
+  source.forEach((line, i) => assert.equal(built[i], line));
 });

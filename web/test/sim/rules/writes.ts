@@ -23,6 +23,15 @@ const precedes = (a: Write, b: Write): boolean =>
     ? a.serial < b.serial
     : Math.min(a.savedAt, a.call.endedAt) < b.call.at;
 
+/**
+ * Its page has ended before storage or an answer had the write. Other pages can't
+ * tell its order, and the write might as well not have left (guarantee 64).
+ */
+const isUnacknowledged = ({ call, savedAt, client }: Write): boolean =>
+  call.outcome == "pending" &&
+  savedAt == Infinity &&
+  client.page.tab.endedAt < Infinity;
+
 /** The write itself, and those of its browser that may take its place. */
 const withSuccessors = (history: History, write: Write): Write[] =>
   history.writes.filter(
@@ -143,7 +152,8 @@ export function* checkWriteEffects(world: World): Violations {
           (other) =>
             other.key == write.key &&
             other.client.sharesDeviceWith(write.client) &&
-            precedes(write, other),
+            precedes(write, other) &&
+            (other.client == write.client || !isUnacknowledged(other)),
         );
       if (write.client.group != group) {
         yield ["users: a write reaches another group", describe(write.call)];
