@@ -123,11 +123,14 @@ void hub_check(const struct hub *h)
     uint32_t on_conns = 0;
     uint32_t on_devices = 0;
     uint64_t direct_bytes = 0;
+    uint64_t kept_bytes = 0;
     uint32_t conns_n = 0;
     uint32_t members_n = 0;
     for (hub_conn id = 1; id <= h->ids_n; id++) {
         if (h->conns[id] != NULL) {
-            direct_bytes += hub_queue_direct_bytes(h->conns[id]->out);
+            const struct outbox *o = h->conns[id]->out;
+            direct_bytes += hub_queue_direct_bytes(o);
+            kept_bytes += o == NULL ? 0 : o->lists[HUB_KEPT].bytes;
             on_conns += check_conn(h, h->conns[id]);
             members_n += check_members(h, h->conns[id]);
             conns_n++;
@@ -142,6 +145,7 @@ void hub_check(const struct hub *h)
         on_devices += d == NULL ? 0 : check_device(h, d);
     }
     ASSERT(direct_bytes == h->direct_bytes.held);
+    ASSERT(kept_bytes == h->queued_kept_bytes);
     ASSERT(on_conns == on_devices);
     ASSERT(on_conns == h->counts.tabs);
     /* Exactly the calls for sessions have a tab. `out` counts those that were

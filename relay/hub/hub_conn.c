@@ -97,7 +97,7 @@ void hub_conn_end(struct hub *h, struct browser_conn *c)
         hub_group_drop(h, group);
     }
     heap_drop(&h->timers, &c->timer);
-    hub_queue_clear(c);
+    hub_queue_clear(h, c);
     return_id(h, c);
     hub_deferred_fini(c);
     hub_copies_forget(c);

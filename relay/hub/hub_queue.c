@@ -16,7 +16,8 @@
  * leaves them in this queue. Direct (not stored) messages of one urgency may
  * wait up to this many times queue_bytes, and a user's messages up to the
  * user's share of HOLD_BACK_BYTES. The queue accepts a quarter more, for the
- * time until the edge takes them. */
+ * time until the edge takes them. Kept messages have the same two limits for
+ * themselves, without shares: beyond them, they only wait in the cluster. */
 #define HOLD_BACK_QUEUES 4
 #define HOLD_BACK_BYTES  (128u << 20)
 /* This many Views may wait before they merge, and one more for every
@@ -195,10 +196,11 @@ static void count_direct(struct hub *h, struct browser_conn *c)
     }
 }
 
-void hub_queue_clear(struct browser_conn *c)
+void hub_queue_clear(struct hub *h, struct browser_conn *c)
 {
     resource_release(&c->direct_bytes);
     if (c->out != NULL) {
+        h->queued_kept_bytes -= c->out->lists[HUB_KEPT].bytes;
         for (int i = 0; i < HUB_CLASSES; i++) {
             clear_class(c->out, (enum hub_class)i);
         }
@@ -244,8 +246,13 @@ uint32_t hub_share_of(const struct hub *h, enum hub_class class)
 bool hub_has_space(const struct hub *h, const struct browser_conn *c,
                    enum hub_class class)
 {
-    return c->out == NULL ||
-           c->out->lists[class].bytes < hub_share_of(h, class);
+    const struct outbox *o = c->out;
+    if (o == NULL || o->lists[class].bytes < hub_share_of(h, class)) {
+        return true;
+    }
+    return class == HUB_KEPT && o->held_back &&
+           o->lists[class].bytes / HOLD_BACK_QUEUES < h->o.queue_bytes &&
+           h->queued_kept_bytes < HOLD_BACK_BYTES;
 }
 
 /* Drops all queued Views, since an incomplete list of changes is useless. When
@@ -369,6 +376,7 @@ bool hub_send_packet(struct hub *h, struct browser_conn *c,
         count_direct(h, c);
     }
     if (class == HUB_KEPT) {
+        h->queued_kept_bytes += p->n;
         o->kept_urgent += p->urgency == PB__URGENCY__URGENCY_URGENT;
         o->kept_bulk += p->urgency == PB__URGENCY__URGENCY_BULK;
     }
@@ -467,12 +475,14 @@ struct packet *hub_queue_take(struct hub *h, struct browser_conn *c,
 {
     struct outbox *o = c->out;
     const enum hub_class class = next_class(o);
-    const bool had_space = hub_has_space(h, c, class);
+    /* Not hub_has_space(): extra space may have appeared unnoticed. */
+    const bool was_full = o->lists[class].bytes >= hub_share_of(h, class);
     struct packet *p = pop_frame(o, class);
     if (is_direct(class)) {
         count_direct(h, c);
     }
     if (class == HUB_KEPT) {
+        h->queued_kept_bytes -= p->n;
         o->kept_urgent -= p->urgency == PB__URGENCY__URGENCY_URGENT;
         o->kept_bulk -= p->urgency == PB__URGENCY__URGENCY_BULK;
     }
@@ -481,7 +491,7 @@ struct packet *hub_queue_take(struct hub *h, struct browser_conn *c,
         c->has_own_cursor = true;
     }
     drop_if_empty(c);
-    *out_made_space = !had_space && hub_has_space(h, c, class);
+    *out_made_space = was_full && hub_has_space(h, c, class);
     return p;
 }
 

@@ -16,7 +16,8 @@
  * back doesn't make it refuse them sooner. When the extra space runs out, the
  * edge sends the messages after all. An HTTP link needs the extra space even
  * for urgent messages, since no kernel takes them between two of the client's
- * reads.
+ * reads. Kept messages get extra space, too. Otherwise the end of a burst could
+ * evict its beginning from the cluster while the edge still measures the link.
  *
  * A write to a socket costs as much as queueing dozens of frames. So the data
  * of a large group *can wait*: the edge writes it after all other output, and
@@ -147,7 +148,7 @@ bool hub_queue_merge_views(struct browser_conn *c);
 bool hub_queue_must_send(const struct hub *h, const struct browser_conn *c);
 /* Returns the size of the queued direct messages. `o` may be NULL. */
 uint64_t hub_queue_direct_bytes(const struct outbox *o);
-void hub_queue_clear(struct browser_conn *c);
+void hub_queue_clear(struct hub *h, struct browser_conn *c);
 /* Makes hub_next_ready() return the connection. */
 void hub_make_ready(struct hub *h, struct browser_conn *c);
 /* Gives a membership a turn in its outer connection's output. */

@@ -205,6 +205,8 @@ struct hub {
     struct conn_queue can_wait;
     /* Divides the memory for queued direct messages among the users. */
     struct resource direct_bytes;
+    /* The size of the kept messages in all queues. */
+    uint64_t queued_kept_bytes;
 
     /* When the cluster's id arrives, all connections may need Views. That work
      * is spread over ticks, and continues at this id; 0: it is done. */

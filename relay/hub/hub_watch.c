@@ -123,7 +123,7 @@ static void erase_group(struct hub *h, struct hub_group *g)
             hub_admission_expel(h, m->inner, PB__CLOSE_CODE__CLOSE_FORGOTTEN,
                                 "the user was erased");
         }
-        hub_queue_clear(c);
+        hub_queue_clear(h, c);
         hub_conn_close(h, c, PB__CLOSE_CODE__CLOSE_FORGOTTEN,
                        g->is_room ? "the room was erased"
                                   : "the user was erased");

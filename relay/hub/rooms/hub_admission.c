@@ -64,7 +64,7 @@ static void end_tabs(struct hub *h, struct browser_conn *c)
 void hub_admission_expel(struct hub *h, struct browser_conn *c,
                          Pb__CloseCode code, const char *why)
 {
-    hub_queue_clear(c);
+    hub_queue_clear(h, c);
     hub_conn_close(h, c, code, why);
     if (c->writes != NULL) {
         hub_writes_forget(h, c->writes);

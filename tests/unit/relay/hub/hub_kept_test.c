@@ -86,6 +86,21 @@ static void own_messages_are_not_read_back(void **state)
     assert_int_equal(k->calls[HUB_READ], reads_n);
 }
 
+/* The cluster may have erased the message meanwhile. */
+static void an_own_message_is_read_back_after_a_delay(void **state)
+{
+    struct kit *k = *state;
+    Pb__TabSend s = to(PB__TARGET__TARGET_ALL, "", true);
+    const uint32_t reads_n = k->calls[HUB_READ];
+    /* The answer comes at once, but its event waits behind this news. */
+    shelf_add(k, "key", codec_text("value"));
+    k->last->at_ms = k->now_ms + 200;
+    shelf_send(k, 1, &s, codec_text("late"));
+    kit_wait(k, 300);
+    assert_non_null(strstr(((struct say *)k->arg)->text, "to 1: late kept\n"));
+    assert_int_equal(k->calls[HUB_READ], reads_n + 1);
+}
+
 static void an_own_message_skips_none_of_another_relay(void **state)
 {
     struct kit *k = *state;
@@ -174,6 +189,40 @@ static void a_slow_client_loses_nothing(void **state)
     say_expect(k, "2: delivery from laptop/mail to 1: a*20000 kept\n"
                   "2: delivery from laptop/mail to 1: b*20000 kept\n"
                   "2: delivery from laptop/mail to 1: c*20000 kept\n");
+}
+
+/* Sends messages up to this letter while the edge holds the phone's frames
+ * back, as it does until it has measured a link. */
+static void keep_while_held_back(struct kit *k, char last)
+{
+    k->stuck = 2;
+    for (int c = 'a'; c <= last; c++) {
+        keep(k, shelf_filler((char)c, 20000));
+        assert_false(hub_hold_back(k->hub, 2));
+    }
+    say_forget(k);
+}
+
+static void a_far_client_gets_a_burst_that_the_cluster_drops(void **state)
+{
+    struct kit *k = *state;
+    keep_while_held_back(k, 'c');
+    k->shelf->dropped = k->revision;
+    kit_read(k, 2);
+    say_expect(k, "2: delivery from laptop/mail to 1: a*20000 kept\n"
+                  "2: delivery from laptop/mail to 1: b*20000 kept\n"
+                  "2: delivery from laptop/mail to 1: c*20000 kept\n");
+}
+
+static void a_longer_burst_waits_in_the_cluster(void **state)
+{
+    struct kit *k = *state;
+    keep_while_held_back(k, 'l');
+    /* The seventh message exceeds four times queue_bytes. */
+    assert_int_equal(hub_waiting_bytes(k->hub, 2) / 20000, 7);
+    kit_read(k, 2);
+    assert_int_equal(hub_count(k->hub).messages_delivered, 12);
+    assert_int_equal(hub_count(k->hub).messages_lost, 0);
 }
 
 static void older_clients_get_kept_messages_but_no_requests(void **state)
@@ -365,11 +414,14 @@ int main(void)
     const struct CMUnitTest tests[] = {
         TEST(a_repeated_message_arrives_once),
         TEST(own_messages_are_not_read_back),
+        TEST(an_own_message_is_read_back_after_a_delay),
         TEST(an_own_message_skips_none_of_another_relay),
         TEST(missed_messages_are_recovered),
         TEST(a_message_before_the_first_view_arrives),
         TEST(a_gap_is_reported),
         TEST(a_slow_client_loses_nothing),
+        TEST(a_far_client_gets_a_burst_that_the_cluster_drops),
+        TEST(a_longer_burst_waits_in_the_cluster),
         TEST(older_clients_get_kept_messages_but_no_requests),
         TEST(a_request_for_a_device_reaches_one_tab),
         TEST(tabs_that_have_a_message_dont_get_it),
