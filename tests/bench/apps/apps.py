@@ -72,8 +72,8 @@ ROWS = (
         ' ms', 500),
     Row('keys', '200 keys set at once, the relay 100 ms away', 'trips',
         ' round trips', 4),
-    Row('update', 'ten members `update()` one key five times each', 'trips',
-        ' round trips', 15),
+    Row('update', 'ten members `update()` one key five times each, at once',
+        'trips', ' round trips', 15),
     Row('cursor', 'a cursor at 144 Hz, with `latest`: its lag after '
         '{seconds} s', 'latest_lag_ms', ' ms', 100),
     Row('cursor', 'a write of its sender', 'latest_write_ms', ' ms', 100),

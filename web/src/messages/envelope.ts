@@ -149,6 +149,12 @@ export function latestOf(
   to: Target | UserTarget,
   { latest, keep, kind = "", urgency = "normal" }: SendOptions,
 ): string | undefined {
+  if (latest && latest !== true) {
+    throw failure(
+      INVALID,
+      "`latest` must be true or false: use `kind` for a name",
+    );
+  }
   if (latest && keep) {
     const text = "a message with `latest` can't be kept: use state() for that";
     throw failure(INVALID, text);

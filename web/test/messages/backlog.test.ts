@@ -194,3 +194,11 @@ test("a message with `latest` can't be kept", async () => {
     message: /state\(\)/,
   });
 });
+
+test("a name as `latest` is refused, because all names would be one kind", async () => {
+  await open();
+  await assert.rejects(baton.send("all", 1, { latest: "cursor" as never }), {
+    status: "INVALID",
+    message: /`kind`/,
+  });
+});
