@@ -11,6 +11,8 @@ const [CONNECTING, OPEN, CLOSED] = [0, 1, 3];
 const ABNORMAL = 1006;
 const TYPE = "application/x-baton";
 const ELSEWHERE = 409;
+/* A balancer's answers for a relay that is gone. Another link may lead to another. */
+const GONE = [502, 503];
 const MEANINGS: Record<string, string> = {
   405: ": a relay of 0.3.0 has no fallback",
   [ELSEWHERE]: ": the requests reach the wrong relay",
@@ -152,9 +154,9 @@ export class HttpSocket implements WebSocketLike {
         return answer;
       }
       answer?.body?.cancel().catch(() => undefined);
-      const missed = answer?.status == ELSEWHERE;
+      const { status = "no answer" } = answer ?? {};
+      const missed = status == ELSEWHERE || (opens && GONE.includes(+status));
       if (failed || tries == most || (opens && !missed)) {
-        const { status = "no answer" } = answer ?? {};
         throw new Error(`HTTP gives ${status}${MEANINGS[status] ?? ""}`);
       }
       failed = !missed;
