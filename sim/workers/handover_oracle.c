@@ -219,7 +219,9 @@ static void on_granted(struct handover_oracle *o, uint32_t scope,
 }
 
 /* A vacant baton or slot may end with its group's last session. Only a holder
- * with stop_ms leaves its state beyond that. */
+ * with stop_ms leaves its state beyond that, and only if it fits into shared
+ * data (guarantee 39). So a run that fills the cluster owes only the states
+ * that a save has confirmed. */
 static void on_vacated(struct handover_oracle *o, uint32_t scope,
                        const Pb__Event *e)
 {
@@ -229,7 +231,8 @@ static void on_vacated(struct handover_oracle *o, uint32_t scope,
             g->worked ? has_own_state(o, g) : e->time_ms < g->state_until_ms;
         check_stop(o, scope, e);
         g->is_owed |= has_state && is_orderly(o, g->session, e) &&
-                      record_of(o, g->session)->said.stop_ms != 0;
+                      record_of(o, g->session)->said.stop_ms != 0 &&
+                      !o->world->options.shared_tight;
     }
     if (scope >= WORKER_SLOT(0) || is_forced(e)) {
         g->session = 0;
