@@ -262,6 +262,7 @@ uint32_t hub_ping_period_ms(const struct hub *h, const struct browser_conn *c)
 uint64_t hub_next_ping_ms(const struct hub *h, const struct browser_conn *c,
                           uint32_t period_ms)
 {
+    ASSERT(period_ms > 0);
     const uint64_t latest_ms = h->now_ms + period_ms;
     if (c->tabs != NULL && long_period_ms(h, c->tabs) >= period_ms) {
         const struct browser_conn *outer = c->is_member ? c->member->outer : c;
