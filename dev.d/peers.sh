@@ -63,7 +63,7 @@ need_apps() {
     need_browser chromium
     need_modules tests/bench
     need_modules web
-    node web/build.mjs
+    library_is_new || build_web
     from_conda_forge bun bun || command -v bun >/dev/null ||
         say "dev: without Bun"
 }

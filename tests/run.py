@@ -427,8 +427,8 @@ def all_tests():
                             SIM_TARGETS.get(os.path.basename(path), ['bin']))
                  for path in sorted(glob.glob('tests/sim/*_test.py'))]
     # lines_test() can read Node's TAP lines.
-    real = [lines_test('web', 'client', ['bash', 'dev', 'web', '--test'],
-                       600, [])]
+    real = [lines_test('web', 'client',
+                       ['bash', 'dev', 'web', '--test', '--slow'], 600, [])]
     real.append(lines_test(
         'sdk', 'socket.io', ['node', 'sdk/socket.io/test.mjs'], 600, ['bin'],
         built_programs))

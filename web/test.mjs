@@ -1,7 +1,7 @@
-// Runs the tests: node test.mjs [--quick] [NAME...]
+// Runs the tests: node test.mjs [--quick | --slow] [NAME...]
 //
 // A NAME is a folder of test/ or a file, such as lead, lead/term or term.
-// --quick leaves out the tests of SLOW.
+// --quick leaves out the tests of SLOW, and --slow all others.
 import { spawnSync } from "node:child_process";
 import { readdirSync } from "node:fs";
 import { availableParallelism } from "node:os";
@@ -16,6 +16,7 @@ const SLOW = [
   "tab/browser",
   "package/package",
   "package/lint",
+  "sim/sim",
   "state/random",
 ];
 
@@ -23,7 +24,10 @@ const here = dirname(fileURLToPath(import.meta.url));
 const root = join(here, "..");
 const out = join(root, "build/web-test");
 const quick = process.argv.includes("--quick");
-const wanted = process.argv.slice(2).filter((word) => word != "--quick");
+const slow = process.argv.includes("--slow");
+const wanted = process.argv
+  .slice(2)
+  .filter((word) => word != "--quick" && word != "--slow");
 const all = readdirSync(join(here, "test"), { recursive: true })
   .filter((file) => file.endsWith(".test.ts"))
   .map((file) => file.replace(".test.ts", ""))
@@ -41,10 +45,10 @@ function named(name) {
 }
 
 const tests = [...new Set(wanted.length ? wanted.flatMap(named) : all)].filter(
-  (test) => !quick || !SLOW.includes(test),
+  (test) => (SLOW.includes(test) ? !quick : !slow),
 );
 if (!tests.length) {
-  console.error("--quick leaves out all of these tests.");
+  console.error("--quick or --slow leaves out all of these tests.");
   process.exit(2);
 }
 await build({
