@@ -191,7 +191,11 @@ static void judge_path(struct browser *b, const Pb__Ping *ping)
             ? b->echo[ping->echoes % BROWSER_ECHOS].sent_ms + ping->right_ms
             : 0;
     b->counted = ping->echoes;
-    b->late_pings = lapsed || tabs_unheard(b) != 0 ? b->late_pings + 1 : 0;
+    if (lapsed || tabs_unheard(b) != 0) {
+        b->late_pings++;
+    } else if (b->echoes == b->counted) {
+        b->late_pings = 0;
+    }
     b->echo_is_lost =
         b->echoes > b->counted &&
         b->now_ms > b->echo[(b->counted + 1) % BROWSER_ECHOS].sent_ms + LOST_MS;

@@ -51,7 +51,10 @@ export class Path {
         this.#sent.some(({ at }) => now - at > ANSWERED_MS);
       this.#rightUntil =
         echo && ping.right_ms ? echo.at + ping.right_ms : Infinity;
-      this.#latePings = late ? this.#latePings + 1 : 0;
+      // An extra ping may closely follow a late one, and proves nothing then.
+      if (late || !this.#sent.length) {
+        this.#latePings = late ? this.#latePings + 1 : 0;
+      }
     }
     const isLost = ping && this.#sent.some(({ at }) => now - at > LOST_MS);
     const slow = this.#relays > 1 && (isLost || this.#latePings >= LATE_PINGS);
