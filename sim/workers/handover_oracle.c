@@ -20,6 +20,9 @@
 struct session_record {
     struct handover_session said;
     uint64_t granted_us; /* for the first time; 0: never */
+    /* When it was asked for its device's baton, which takes the group's along;
+     * 0: no such hand-off is under way. */
+    uint64_t device_asked_ms;
     bool was_detached;
     bool has_moved; /* to another relay */
 };
@@ -130,8 +133,12 @@ static void check_stop(struct handover_oracle *o, uint32_t scope,
                        const Pb__Event *e)
 {
     struct grant_record *g = &o->grants[scope];
-    const uint64_t stop_ms = record_of(o, g->session)->said.stop_ms;
-    const uint64_t took_ms = e->time_ms - g->asked_ms;
+    const struct session_record *s = record_of(o, g->session);
+    const uint64_t stop_ms = s->said.stop_ms;
+    const uint64_t asked_ms = s->device_asked_ms == 0
+                                  ? g->asked_ms
+                                  : min_u64(g->asked_ms, s->device_asked_ms);
+    const uint64_t took_ms = e->time_ms - asked_ms;
     const bool lapsed = e->cause == PB__CAUSE__CAUSE_LAPSED;
     if (g->asked_ms == 0 || stop_ms == 0) {
         return;
@@ -256,6 +263,18 @@ static void on_scope(struct handover_oracle *o, uint32_t scope,
     }
 }
 
+/* Takes an event about a device's own baton, which is none of the scopes. */
+static void on_device(struct handover_oracle *o, const Pb__Event *e)
+{
+    if (e->kind == PB__EVENT_KIND__ACCEPTED) {
+        record_of(o, e->previous_session)->device_asked_ms = e->time_ms;
+    } else if (e->kind == PB__EVENT_KIND__HANDOFF_FAILED) {
+        record_of(o, e->previous_session)->device_asked_ms = 0;
+    } else if (e->kind == PB__EVENT_KIND__GRANTED) {
+        record_of(o, e->session)->device_asked_ms = 0;
+    }
+}
+
 /* W10. After a move, a relay must assume that the former one gave a right. */
 static void check_hang_up(struct handover_oracle *o, uint64_t session)
 {
@@ -304,6 +323,8 @@ void handover_oracle_committed(struct handover_oracle *o, const Pb__Event *e)
     } else if (scope < WORKER_SCOPES &&
                e->kind != PB__EVENT_KIND__ROLE_CHANGED) {
         on_scope(o, scope, e);
+    } else if (!e->group_scope) {
+        on_device(o, e);
     }
 }
 
