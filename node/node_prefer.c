@@ -88,13 +88,16 @@ static bool is_fit(const struct node *n, const struct catchup *c,
            min_u64(v->match, c->applied) >= n->preference.commit;
 }
 
-/* Returns the priority of a peer that is fit to lead; else 0. */
-static uint32_t priority_of(const struct node *n, const struct catchup *c)
+/* Returns the priority of a peer that is fit to lead, and has acknowledged
+ * `index`; else 0. */
+static uint32_t priority_of(const struct node *n, const struct catchup *c,
+                            raft_index index)
 {
     struct raft_peer_view views[RAFT_NODES_MAX * 2];
     const uint32_t count = c->priority != 0 ? raft_peers(n->raft, views) : 0;
     for (uint32_t v = 0; v < count; v++) {
-        if (views[v].id == c->node && is_fit(n, c, &views[v])) {
+        if (views[v].id == c->node && views[v].match >= index &&
+            is_fit(n, c, &views[v])) {
             return c->priority;
         }
     }
@@ -106,7 +109,7 @@ raft_id node_prefer_successor(const struct node *n)
     raft_id best = 0;
     uint32_t highest = 0;
     for (uint32_t i = 0; node_leads(n) && i < countof(n->catchups); i++) {
-        const uint32_t priority = priority_of(n, &n->catchups[i]);
+        const uint32_t priority = priority_of(n, &n->catchups[i], 0);
         if (priority > highest) {
             highest = priority;
             best = n->catchups[i].node;
@@ -123,8 +126,8 @@ static struct catchup *look(struct node *n)
     struct catchup *best = NULL;
     for (uint32_t i = 0; i < countof(n->catchups); i++) {
         struct catchup *c = &n->catchups[i];
-        const bool fit =
-            same_term && priority_of(n, c) > n->options.leader_priority;
+        const bool fit = same_term && priority_of(n, c, p->halfway) >
+                                          n->options.leader_priority;
         c->fit_n = fit ? c->fit_n + 1 : 0;
         if (fit &&
             (best == NULL || c->priority > best->priority ||
@@ -159,6 +162,9 @@ void node_prefer_tick(struct node *n)
     struct preference *p = &n->preference;
     if (raft_transfer_to(n->raft) == 0) {
         p->chosen = 0;
+    }
+    if (n->now_ms + n->options.election_ms / 2 <= p->look_ms) {
+        p->halfway = raft_commit(n->raft);
     }
     if (n->now_ms < p->look_ms || !node_leads(n)) {
         return;

@@ -8,6 +8,10 @@
  * soon follows another doubles that number, so a node that fails whenever it
  * leads costs few elections.
  *
+ * A hand-over takes two round trips, and fails after one election timeout. Its
+ * late campaign would still depose the leader. So a voter is up to date only if
+ * it has acknowledged the entries of half a timeout ago.
+ *
  * Leadership only moves to a higher number, so no settings can make it circle.
  * A leader that an operator chose keeps it for its whole term.
  *
@@ -26,6 +30,7 @@ struct preference {
     uint64_t look_ms;     /* when the next look is due */
     raft_term look_term;  /* of the last look */
     raft_index commit;    /* at the last look */
+    raft_index halfway;   /* the commit index between two looks */
     uint64_t handed_ms;   /* when we last began a hand-over */
     uint32_t doublings_n; /* of PREFER_LOOKS */
     /* An operator chose us to lead this term; 0: never. */

@@ -416,6 +416,15 @@ def all_tests():
             # A recovery ends a term that began with a left state.
             swarm('sim', 'left', 'build/bin/baton-sim', 'bin', 98816372153,
                   98816372153),
+            # Extra pings come between the late ones of a slow link.
+            swarm('sim', 'extra', 'build/bin/baton-sim', 'bin', 98837124225,
+                  98837124225),
+            # A device's hand-off lapses during a later one of its group.
+            swarm('sim', 'both', 'build/bin/baton-sim', 'bin', 98837124685,
+                  98837124685),
+            # The preferred leader is too far away for a hand-over.
+            swarm('sim', 'far', 'build/bin/baton-sim', 'bin', 98837124712,
+                  98837124712),
             swarm('sim', 'debug-few', debug, debug, 201, 204),
             swarm('sim', 'debug', debug, debug, 205, 220),
             swarm('lmdb', 'release', lmdb % 'release', lmdb % 'release', 1, 50),
