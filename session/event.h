@@ -151,6 +151,14 @@ struct contender_names {
     bool per_device;
 };
 
+/* As in Event (types.proto); see session/election/outcome.h. */
+struct outcome {
+    uint32_t end_reason;
+    uint32_t win_points;
+    uint8_t win_reason;
+    uint8_t win_capability;
+};
+
 /* Fields as in Event (types.proto). The leases are those of `session`,
  * `previous_session` and `backup`, 0 if none: they receive the event. */
 struct event {
@@ -158,6 +166,7 @@ struct event {
     enum grant_reason reason;
     enum cause cause;
     enum role role;
+    struct outcome outcome;
     bool group_scope;
     bool idle;
     bool waits;
@@ -188,6 +197,10 @@ struct event {
     union {
         struct claim claims[2];           /* CLAIM_REJECTED: stale, valid */
         struct contender_names contender; /* ROLE_CHANGED */
+        struct {
+            struct bytes via;
+            uint32_t transport;
+        } origin; /* SESSION_OPENED, _ATTACHED */
     };
 };
 

@@ -162,6 +162,7 @@ bool lease_part_with(struct apply *a, slot session)
     l->touched_ms = a->time_ms;
     l->ended_ms = a->time_ms;
     move_session(r, session, own, false);
+    session_at(r, session)->object.flags &= (uint16_t)~FLAG_RELAYED;
     sessions_detach(a, &session, 1, a->time_ms, CAUSE_CLOSED);
     ASSERT(a->out->events_n == 1);
     a->out->events[0].previous_lease = old->id;

@@ -124,7 +124,9 @@ void named_roles_follow(struct apply *a, struct scope_ref ref, slot was,
     }
     const slot named = contends_for_role(r, holder) ? holder : was;
     if (contends_for_role(r, named)) {
-        emit_role(a, named)->cause = change->cause;
+        struct event *e = emit_role(a, named);
+        e->cause = change->cause;
+        e->outcome = change->outcome;
     }
 }
 

@@ -1,12 +1,14 @@
 #include <string.h>
 
 #include "proto/long_right.h"
+#include "proto/reasons.h"
 #include "proto/share.h"
 #include "session/apply.h"
 #include "session/check.h"
 #include "session/commands.h"
 #include "session/election/election.h"
 #include "session/election/former.h"
+#include "session/election/outcome.h"
 #include "session/emit.h"
 #include "session/named_roles.h"
 #include "session/ops.h"
@@ -304,6 +306,21 @@ static void open_worker(struct apply *a, const Pb__OpenSession *c, slot s,
     }
 }
 
+/* Emits SESSION_OPENED or SESSION_ATTACHED, with the session's origin. */
+static struct event *arrive(struct apply *a, enum event_kind kind, slot session,
+                            Pb__Transport transport)
+{
+    struct registry *r = a->r;
+    struct event *e = emit_session(a, kind, session);
+    if (a->version >= COMMAND_VERSION_WORK) {
+        e->origin.transport = transport;
+        e->origin.via = name_get(&r->names, lease_at(r, a->lease)->label);
+        session_at(r, session)->object.flags |=
+            session_transport_is_relayed(transport) ? FLAG_RELAYED : 0;
+    }
+    return e;
+}
+
 void session_open(struct apply *a, const Pb__Command *command)
 {
     const Pb__OpenSession *c = command->open_session;
@@ -351,7 +368,7 @@ void session_open(struct apply *a, const Pb__Command *command)
     a->out->reply.detail = session->attachment;
     a->out->reply.epoch =
         former_long_right_ms(r, session) != 0 ? SESSION_HAS_LONG_RIGHT : 0;
-    (void)emit_session(a, EVENT_SESSION_OPENED, s);
+    (void)arrive(a, EVENT_SESSION_OPENED, s, c->transport);
     election_session_changed(a, s);
     if (c->contender != NULL) {
         named_roles_joined(a, s);
@@ -480,7 +497,7 @@ static void close_one(struct apply *a, slot s, enum cause cause,
                       struct bytes state)
 {
     ASSERT((session_at(a->r, s)->object.flags & FLAG_DELETED) != 0);
-    emit_session(a, EVENT_SESSION_CLOSED, s)->cause = cause;
+    outcome_emit_end(a, EVENT_SESSION_CLOSED, s, cause);
     election_session_leaving(a, s, cause, state);
     remove_closed(a, s);
 }
@@ -542,7 +559,7 @@ void sessions_detach(struct apply *a, const slot *sessions, uint32_t n,
         election_session_rank(r, sessions[i]);
     }
     for (uint32_t i = 0; i < n; i++) {
-        emit_session(a, EVENT_SESSION_DETACHED, sessions[i])->cause = cause;
+        outcome_emit_end(a, EVENT_SESSION_DETACHED, sessions[i], cause);
         election_session_changed(a, sessions[i]);
         election_session_schedule(r, sessions[i]);
     }
@@ -638,7 +655,7 @@ void session_attach(struct apply *a, const Pb__Command *command)
         (long_ms != 0 ? SESSION_HAS_LONG_RIGHT : 0);
     /* The previous lease receives the event, too, so that its relay stops
      * serving the session. */
-    emit_session(a, EVENT_SESSION_ATTACHED, s)->previous_lease = old_id;
+    arrive(a, EVENT_SESSION_ATTACHED, s, c->transport)->previous_lease = old_id;
     election_session_changed(a, s);
     election_session_schedule(r, s);
     lease_left(a, old);

@@ -45,6 +45,10 @@ static bool event_to_message(const struct event *e, struct arena *a,
     m->reason = (Pb__GrantReason)e->reason;
     m->cause = (Pb__Cause)e->cause;
     m->role = (Pb__Role)e->role;
+    m->end_reason = (Pb__EndReason)e->outcome.end_reason;
+    m->win_reason = (Pb__WinReason)e->outcome.win_reason;
+    m->win_points = e->outcome.win_points;
+    m->win_capability = (Pb__CapabilityKey)e->outcome.win_capability;
     m->group_scope = e->group_scope;
     m->idle = e->idle;
     m->waits = e->waits;
@@ -76,6 +80,10 @@ static bool event_to_message(const struct event *e, struct arena *a,
     m->device = answer_text(e->device);
     m->tab = answer_text(e->tab);
     m->text = answer_text(e->text);
+    if (e->kind == EVENT_SESSION_OPENED || e->kind == EVENT_SESSION_ATTACHED) {
+        m->transport = (Pb__Transport)e->origin.transport;
+        m->via = answer_text(e->origin.via);
+    }
     if (e->kind == EVENT_ROLE_CHANGED) {
         m->contender = answer_contender(&e->contender, a);
         return m->contender != NULL;

@@ -4,6 +4,7 @@
 #include "session/check.h"
 #include "session/due.h"
 #include "session/election/former.h"
+#include "session/election/outcome.h"
 #include "session/election/ranking.h"
 #include "session/election/settle.h"
 #include "session/emit.h"
@@ -141,6 +142,7 @@ void scope_grant(struct apply *a, struct scope_ref ref, const struct grant *g)
     scope_extra_trim(r, scope);
     dirty_scope(r, ref);
     struct event *e = emit_scope(a, EVENT_GRANTED, ref);
+    e->outcome = outcome_of_grant(a, ref, g, was != 0);
     e->cause = g->cause;
     e->waits = former_runs(r, scope);
     e->state_bytes = scope->idle ? 0 : state_bytes;
@@ -181,6 +183,7 @@ void scope_vacate(struct apply *a, struct scope_ref ref, const struct grant *g)
     const slot was = scope_at(a->r, ref)->holder;
     const uint32_t state_bytes = scope_release(a, ref, g);
     struct event *e = emit_scope(a, EVENT_VACATED, ref);
+    e->outcome = outcome_of_grant(a, ref, g, true);
     e->cause = g->cause;
     e->waits = former_runs(a->r, scope_at(a->r, ref));
     e->state_bytes = state_bytes;
@@ -511,7 +514,7 @@ void election_sessions_leaving(struct apply *a, const slot *sessions,
             device_ref(r, session_at(r, sessions[i])->device);
         const slot holder = scope_at(r, ref)->holder;
         const slot delegate = device_delegate(r, ref.device);
-        emit_session(a, EVENT_SESSION_CLOSED, sessions[i])->cause = cause;
+        outcome_emit_end(a, EVENT_SESSION_CLOSED, sessions[i], cause);
         c.contender = sessions[i];
         scope_settle(a, ref, &c);
         delegate_settle(a, ref, sessions[i]);

@@ -50,6 +50,8 @@ struct object {
 #define FLAG_REOPENED 2048u
 /* session: OpenSession.in_order */
 #define FLAG_IN_ORDER 4096u
+/* session: its lease is a relay's (OpenSession.transport) */
+#define FLAG_RELAYED 8192u
 
 enum scope_phase {
     PHASE_IDLE = 0,     /* vacant or held */

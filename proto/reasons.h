@@ -1,0 +1,32 @@
+/* reasons.h - the public names of EndReason, WinReason and Transport
+ * (types.proto), as JSON, logs and libraries show them.
+ *
+ * All results are static. The value 0 gives "", and a value of a later release
+ * gives "unknown". docs/operate/why.md lists the names. */
+#ifndef PROTO_REASONS_H
+#define PROTO_REASONS_H
+
+#include "baton/v1/types.pb-c.h"
+#include "proto/base.h"
+
+/* END_REASON(SILENT) */
+#define END_REASON(name) PB__END_REASON__END_##name
+#define WIN_REASON(name) PB__WIN_REASON__WIN_##name
+
+/* "token_revoked" */
+const char *end_reason_name(Pb__EndReason reason);
+/* A clause about the session: "its token was revoked". */
+const char *end_reason_text(Pb__EndReason reason);
+/* "only_candidate" */
+const char *win_reason_name(Pb__WinReason reason);
+/* "websocket" */
+const char *session_transport_name(Pb__Transport transport);
+
+/* True if a relay holds such a session on its own lease. */
+static inline bool session_transport_is_relayed(Pb__Transport transport)
+{
+    return transport >= PB__TRANSPORT__TRANSPORT_WEBSOCKET &&
+           transport <= PB__TRANSPORT__TRANSPORT_HTTP_API;
+}
+
+#endif

@@ -1,0 +1,20 @@
+/* outcome.h - why a session or a term ended, and why the successor won.
+ *
+ * Only events carry these reasons. They follow from the command and the
+ * registry's state, so every replica finds the same ones, and stores none.
+ * Entries before COMMAND_VERSION_WORK get none, because older nodes must write
+ * the same history. Owns no memory. */
+#ifndef SESSION_ELECTION_OUTCOME_H
+#define SESSION_ELECTION_OUTCOME_H
+
+#include "session/election/settle.h"
+
+/* Emits SESSION_CLOSED or SESSION_DETACHED, with its reason. */
+void outcome_emit_end(struct apply *a, enum event_kind kind, slot session,
+                      enum cause cause);
+/* Explains the grant or vacancy `g`, which the scope already shows. `was_held`:
+ * it has ended a term. */
+struct outcome outcome_of_grant(const struct apply *a, struct scope_ref ref,
+                                const struct grant *g, bool was_held);
+
+#endif
