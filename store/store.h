@@ -300,6 +300,9 @@ struct store_stats {
     uint64_t batches_waiting;
     uint64_t queue_bytes;
     uint64_t oldest_wait_us; /* age of the oldest batch not yet stored */
+    /* the shortest of the last three commits; 0: the last one is long ago */
+    uint64_t recent_commit_us;
+    uint64_t writer_wait_us; /* age of the database's unfinished work */
     uint64_t map_bytes;
     uint64_t used_bytes;
     uint64_t log_bytes; /* of the tables' pages, as of the last transaction */

@@ -305,6 +305,9 @@ struct store {
     bool remapping;
     uint32_t map_uses; /* since the map was new */
     struct store_stats stats;
+    uint64_t commits_us[3]; /* how long the last ones took, as a ring */
+    uint64_t commit_ended_us;
+    uint64_t writer_began_us; /* 0: the writer rests */
 
     /* Held during wake(). When store_close() gives up waiting, it takes this
      * lock to forbid further calls. */

@@ -15,6 +15,8 @@
 #include <unistd.h>
 
 #define BUFFER_KEPT_BYTES ((size_t)1 << 20)
+/* An older commit says nothing about the disk's present speed. */
+#define RECENT_US 15000000u
 
 /* The batches of one record, from one tape. */
 struct record {
@@ -206,6 +208,8 @@ static void count_commit(struct store *s, uint64_t took_us)
         bucket++;
     }
     s->stats.commit_us_buckets[bucket]++;
+    s->commits_us[s->stats.commits % countof(s->commits_us)] = took_us;
+    s->commit_ended_us = store_now_us();
     s->stats.commits++;
     s->stats.commit_us_total += took_us;
 }
@@ -314,8 +318,15 @@ void store_stats(const struct store *s, struct store_stats *out)
     *out = s->stats;
     out->queue_bytes = s->queue_bytes;
     const struct store_batch *oldest = oldest_batch(s);
+    const uint64_t now_us = store_now_us();
+    if (now_us < s->commit_ended_us + RECENT_US) {
+        out->recent_commit_us = min_u64(
+            s->commits_us[0], min_u64(s->commits_us[1], s->commits_us[2]));
+    }
+    if (s->writer_began_us != 0) {
+        out->writer_wait_us = now_us - min_u64(s->writer_began_us, now_us);
+    }
     if (oldest != NULL) {
-        uint64_t now_us = store_now_us();
         out->oldest_wait_us =
             now_us > oldest->committed_us ? now_us - oldest->committed_us : 0;
     }

@@ -426,9 +426,11 @@ void *store_writer_main(void *arg)
             take_move(s, &m);
         }
         s->busy++;
+        s->writer_began_us = store_now_us();
         (void)pthread_mutex_unlock(s->lock);
         work(s, &m, closes);
         (void)pthread_mutex_lock(s->lock);
+        s->writer_began_us = 0;
         s->map_uses++;
         store_rests(s);
     }

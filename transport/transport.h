@@ -226,6 +226,8 @@ struct transport_stats {
     uint64_t queued_bytes;
     /* when our certificate expires, in seconds since 1970; 0: no TLS */
     uint64_t tls_ends_s;
+    uint64_t tls_first_end_s; /* as tls_first_end() has them */
+    const char *tls_first_end_of;
 };
 void transport_stats(const struct transport *t, struct transport_stats *out);
 

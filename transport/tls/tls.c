@@ -197,6 +197,17 @@ uint64_t tls_ends_s(struct tls_identity *t)
     return ends_s;
 }
 
+struct tls_end tls_first_end(struct tls_identity *t)
+{
+    if (t == NULL) {
+        return (struct tls_end){0, ""};
+    }
+    (void)pthread_mutex_lock(&t->lock);
+    const struct tls_end end = t->loaded.first_end;
+    (void)pthread_mutex_unlock(&t->lock);
+    return end;
+}
+
 SSL *tls_new(struct tls_identity *t, bool server)
 {
     (void)pthread_mutex_lock(&t->lock);

@@ -71,6 +71,17 @@ void tls_look(struct tls_identity *t);
 /* Returns when the certificate expires, in seconds since 1970. */
 uint64_t tls_ends_s(struct tls_identity *t);
 
+struct tls_end {
+    uint64_t at_s; /* since 1970; 0: nothing ends */
+    /* static: "certificate", "authority" or "revocation list"; else "" */
+    const char *what;
+};
+/* Returns the earliest end of the certificate, its chain, the authorities and
+ * their revocation lists. Handshakes fail from then on. An authority or list
+ * doesn't count if the file has a later one of the same name, or if it had
+ * ended when the file was read. Accepts NULL. */
+struct tls_end tls_first_end(struct tls_identity *t);
+
 /* A certificate for browsers and other HTTP clients. */
 struct tls_public;
 /* Reads PEM files, which may be the same. NULL: they are unusable, and `why`

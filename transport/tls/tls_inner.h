@@ -11,6 +11,7 @@ struct tls_loaded {
     SSL_CTX *server; /* NULL if the files are foreign */
     SSL_CTX *client;
     uint64_t ends_s;
+    struct tls_end first_end;
     char skipped[TLS_WHY_BYTES]; /* an authority that can't be used, or "" */
     char own[160];
     /* "CN=node-2, valid until 2027-01-31" */
@@ -42,6 +43,12 @@ bool tls_is_to_nodes(const struct tls_identity *t);
 /* --- tls_session.c. Call it before OpenSSL's first function. It may be called
  * again. */
 void tls_start(void);
+
+/* --- tls_ends.c */
+/* Returns seconds since 1970; 0 for NULL or a malformed time. */
+uint64_t tls_seconds_of(const ASN1_TIME *time);
+/* See tls_first_end(). Call it before other threads use the context. */
+struct tls_end tls_find_first_end(SSL_CTX *context);
 
 /* --- tls_words.c */
 /* "2027-01-31 10:00 UTC" */

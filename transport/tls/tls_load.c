@@ -9,7 +9,6 @@
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
-#include <time.h>
 
 #include "host/settings/file.h"
 #include "transport/tls/tls_inner.h"
@@ -229,12 +228,6 @@ static bool load_own(SSL_CTX *context, const char *cert, const char *key,
            load_part(context, key, use_key, why);
 }
 
-static uint64_t seconds_of(const ASN1_TIME *time)
-{
-    struct tm tm = {0};
-    return ASN1_TIME_to_tm(time, &tm) == 1 ? (uint64_t)timegm(&tm) : 0;
-}
-
 bool tls_check_authorities(const char *path, char why[TLS_WHY_BYTES])
 {
     struct file_text file;
@@ -389,7 +382,7 @@ struct tls_public *tls_public_open(const char *cert_file, const char *key_file,
     (void)SSL_CTX_set_num_tickets(p->context, 1);
     SSL_CTX_set_alpn_select_cb(p->context, choose_http, NULL);
     const X509 *own = SSL_CTX_get0_certificate(p->context);
-    p->ends_s = seconds_of(X509_get0_notAfter(own));
+    p->ends_s = tls_seconds_of(X509_get0_notAfter(own));
     if (X509_cmp_current_time(X509_get0_notBefore(own)) >= 0 ||
         X509_cmp_current_time(X509_get0_notAfter(own)) <= 0) {
         char from[32];
@@ -451,9 +444,10 @@ bool tls_load(const struct tls_files *files, struct tls_loaded *out,
     prefer_cheap_cipher(l.client);
     X509 *own = SSL_CTX_get0_certificate(l.client);
     if (own != NULL) {
-        l.ends_s = seconds_of(X509_get0_notAfter(own));
+        l.ends_s = tls_seconds_of(X509_get0_notAfter(own));
         tls_describe(own, l.own, sizeof l.own);
     }
+    l.first_end = tls_find_first_end(l.client);
     *out = l;
     return true;
 }
