@@ -626,7 +626,9 @@ struct baton_event {
      * the scope. BATON_LOST: "AWAITED" if a successor waits for it to stop. */
     const char *kind;
     const char *json;    /* BATON_WATCH_*: all fields */
-    const char *message; /* text for people; may be empty */
+    /* Text for people; may be empty. BATON_YIELD, BATON_LOST and
+     * BATON_SESSION_CLOSED: the reason, in one word of `baton why`. */
+    const char *message;
     const struct baton_reply *reply;
 };
 

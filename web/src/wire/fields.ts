@@ -346,6 +346,7 @@ export const FIELDS: Record<string, Table> = {
     challenge: { nonce: STRING, token_hash: STRING },
     mark: { waiting_bytes: UINT },
     refusal: UINT,
+    why: STRING,
   },
 };
 
@@ -358,6 +359,7 @@ export const BLANKS: Record<string, () => Record<string, unknown>> = {
     message: "",
     retry_ms: 0,
     refusal: 0,
+    why: "",
   }),
   "RelayFrame.room": () => ({ number: 0, frame: NONE, closed: 0, reason: "" }),
   "RelayFrame.delivery": () => ({

@@ -112,6 +112,7 @@ export const FEATURE_PROOFS = 2048;
 export const FEATURE_MARKS = 4096;
 export const FEATURE_REFUSALS = 8192;
 export const FEATURE_ROLES = 16384;
+export const FEATURE_WHY = 32768;
 
 export const STATUS_NAMES = [
   "OK",
@@ -332,6 +333,7 @@ export interface RelayFrame {
   message?: string;
   retry_ms?: number;
   refusal?: number;
+  why?: string;
   welcome?: Welcome;
   ping?: Ping;
   state?: TabState;
