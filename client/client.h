@@ -83,6 +83,9 @@ struct baton {
     char last_why[192]; /* why a link last failed */
     bool leads;         /* lease_leads() as last reported to the sessions */
     bool ending_told;
+    /* For the history, when the lease closes. Only the closing thread uses it.
+     */
+    Pb__EndReason end_reason;
     bool shared;                  /* see client_share() */
     _Atomic uint64_t deadline_ms; /* lease.deadline_ms, for baton_right_ms() */
     uint64_t renew_ids[LEASE_SENT_MAX];

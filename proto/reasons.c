@@ -44,7 +44,8 @@ static const struct {
     [END_REASON(OUTRANKED)] = {"outranked", "a better candidate took over"},
     [END_REASON(ROTATION)] = {"rotation", "its turn was over"},
     [END_REASON(DEMOTED)] = {"demoted", "it was demoted"},
-    [END_REASON(IDLE)] = {"idle", "it didn't ask to lead any more"},
+    [END_REASON(IDLE)] = {"idle", "it had no work that needs a leader"},
+    [END_REASON(CRASHED)] = {"crashed", "it crashed, or was killed"},
 };
 
 const char *end_reason_name(Pb__EndReason reason)

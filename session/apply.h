@@ -20,6 +20,7 @@ struct apply {
     uint64_t gave_up_device;
     uint64_t gave_up_group;
     const Pb__CloseSession *close; /* NULL in any other command */
+    Pb__EndReason end_reason;      /* of a CloseSession or CloseLease */
     struct registry_out *out;
 };
 

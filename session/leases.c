@@ -135,6 +135,7 @@ void lease_close(struct apply *a, const Pb__Command *command)
     if (c->running && a->version >= COMMAND_VERSION_FORMER) {
         l->object.flags |= FLAG_RUNNING;
     }
+    a->end_reason = c->end_reason;
     end_lease(a, a->lease, CAUSE_CLOSED);
 }
 

@@ -579,6 +579,7 @@ void session_close(struct apply *a, const Pb__Command *command)
     }
     a->out->reply.id = c->session;
     const struct bytes state = election_session_closes(a, s, c);
+    a->end_reason = c->end_reason;
     if (c->detach && session_is_worker(session_at(a->r, s)) &&
         lease_part_with(a, s)) {
         election_worker_detached(a, s, c);
@@ -655,7 +656,10 @@ void session_attach(struct apply *a, const Pb__Command *command)
         (long_ms != 0 ? SESSION_HAS_LONG_RIGHT : 0);
     /* The previous lease receives the event, too, so that its relay stops
      * serving the session. */
-    arrive(a, EVENT_SESSION_ATTACHED, s, c->transport)->previous_lease = old_id;
+    struct event *e = c->to_close
+                          ? emit_session(a, EVENT_SESSION_ATTACHED, s)
+                          : arrive(a, EVENT_SESSION_ATTACHED, s, c->transport);
+    e->previous_lease = old_id;
     election_session_changed(a, s);
     election_session_schedule(r, s);
     lease_left(a, old);

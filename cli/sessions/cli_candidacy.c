@@ -8,6 +8,7 @@
 #include "cli/sessions/cli_term_state.h"
 #include "client/calls/calls.h"
 #include "client/system.h"
+#include "proto/reasons.h"
 
 struct candidacy {
     struct cli *c; /* each process has its own copy there */
@@ -72,11 +73,13 @@ static bool connect_guard(const struct candidacy *y)
 }
 
 /* True: the session is gone. */
-static bool close_unseen(const struct candidacy *y, uint64_t session)
+static bool close_unseen(const struct candidacy *y, uint64_t session,
+                         Pb__EndReason reason)
 {
     Pb__CloseSession op = PB__CLOSE_SESSION__INIT;
     op.session = session;
     op.unseen_from = 1;
+    op.end_reason = reason;
     return term_state_pass_on(y->c, &op);
 }
 
@@ -85,16 +88,19 @@ void candidacy_close(const struct candidacy *y)
     bool closed = true;
     for (size_t i = 0; closed && i < countof(y->sessions); i++) {
         const uint64_t session = atomic_load(&y->sessions[i]);
-        closed = session == 0 || close_unseen(y, session);
+        closed = session == 0 || close_unseen(y, session, END_REASON(CLOSED));
     }
 }
 
 /* Only a session's own lease may close it. */
 static bool attach_and_close(const struct candidacy *y, uint64_t session)
 {
-    const enum baton_status status =
-        baton_session_attach(y->c->b, NULL, session, y->secret, NULL);
-    return status == BATON_OK ? close_unseen(y, session)
+    Pb__AttachSession op = PB__ATTACH_SESSION__INIT;
+    op.session = session;
+    op.secret = codec_binary((struct bytes){y->secret, BATON_SECRET_BYTES});
+    op.to_close = true;
+    const enum baton_status status = ops_command(y->c->b, NULL, &op.base, NULL);
+    return status == BATON_OK ? close_unseen(y, session, END_REASON(CRASHED))
                               : status == BATON_NOT_FOUND;
 }
 

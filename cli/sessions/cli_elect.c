@@ -35,8 +35,10 @@
 #include "cli/sessions/cli_worker.h"
 #include "client/baton.h"
 #include "client/calls/token.h"
+#include "client/client.h"
 #include "client/names/names.h"
 #include "client/system.h"
+#include "proto/reasons.h"
 
 #define SLOTS_POLL_MS 500
 #define FEATURES_TAG  1
@@ -81,6 +83,7 @@ struct election {
      * because that lets the successor begin. */
     bool lost;
     bool asked;        /* COMMAND was told to stop for a successor */
+    bool signalled;    /* a signal came for COMMAND */
     bool yield_device; /* yield the device's baton instead of the group's */
     uint64_t yield_epoch;
     bool over; /* `code` is set */
@@ -223,6 +226,10 @@ static void look_at_guard(struct election *e)
     e->code = end.error == 0
                   ? end.code
                   : cli_fail(e->c, BATON_UNAVAILABLE, strerror(end.error));
+    if (!e->asked && !e->lost && !e->signalled && e->c->end_by == 0) {
+        e->c->b->end_reason =
+            e->code == 0 ? END_REASON(FINISHED) : END_REASON(FAILED);
+    }
     if (e->job != NULL && e->job->attempt != 0) {
         const int rc = cli_run_finish(e->job, end);
         e->code = rc != CLI_DONE ? rc : e->code;
@@ -359,6 +366,7 @@ static void take_signal(struct election *e)
     const int signo = cli_signalled();
     const bool by_terminal = cli_signalled_by_terminal();
     if (e->running) {
+        e->signalled = e->signalled || !stops(signo);
         if (!by_terminal || !e->guard.in_job) {
             guard_signal(&e->guard, signo);
         }
@@ -558,6 +566,7 @@ static int elect(struct election *e)
         return rc;
     }
     client = e->c->b;
+    client->end_reason = END_REASON(CLOSED);
     rc = e->slots_n != 0 ? open_slots(e) : CLI_DONE;
     return rc == CLI_DONE ? run(e) : rc;
 }

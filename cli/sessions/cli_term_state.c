@@ -6,6 +6,7 @@
 
 #include "cli/jobs/cli_run_state.h"
 #include "client/calls/calls.h"
+#include "client/client.h"
 #include "client/system.h"
 #include "host/system_clock.h"
 #include "proto/backoff.h"
@@ -228,6 +229,7 @@ void term_state_leave(struct term_state *s, const struct cli *c,
     }
     struct baton_reply r = {0};
     Pb__CloseSession op = PB__CLOSE_SESSION__INIT;
+    op.end_reason = c->b->end_reason;
     op.session = held->session;
     op.state = codec_binary(state);
     if (ops_command(c->b, NULL, &op.base, &r) != BATON_OK) {

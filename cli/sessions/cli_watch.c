@@ -6,9 +6,11 @@
 #include "cli/cli.h"
 #include "cli/cli_roles.h"
 #include "cli/cli_signals.h"
+#include "cli/cli_time.h"
 #include "client/calls/calls.h"
 #include "client/events.h"
 #include "proto/partition.h"
+#include "proto/reasons.h"
 
 #define WATCH_TAG 1
 
@@ -101,6 +103,22 @@ static void author_json(struct json_writer *w, const Pb__Event *e)
     }
 }
 
+static void reasons_json(struct json_writer *w, const Pb__Event *e)
+{
+    if (e->end_reason != END_REASON(NONE)) {
+        json_put_text(w, "end_reason", end_reason_name(e->end_reason));
+    }
+    if (e->win_reason != WIN_REASON(NONE)) {
+        json_put_text(w, "win_reason", win_reason_name(e->win_reason));
+    }
+    if (e->transport != PB__TRANSPORT__TRANSPORT_NONE) {
+        json_put_text(w, "transport", session_transport_name(e->transport));
+    }
+    if (e->via[0] != '\0') {
+        json_put_text(w, "via", e->via);
+    }
+}
+
 static void event_json(const Pb__Event *e, uint64_t revision)
 {
     struct json_writer *w = cli_json_begin();
@@ -126,6 +144,7 @@ static void event_json(const Pb__Event *e, uint64_t revision)
     if (e->actor[0] != '\0') {
         json_put_text(w, "actor", e->actor);
     }
+    reasons_json(w, e);
     author_json(w, e);
     cli_roles_json(w, e->contender);
     if (e->policy != NULL) {
@@ -185,6 +204,26 @@ static void subject_text(const Pb__Event *e)
     }
 }
 
+/* These come last, because scripts count a line's first words. */
+static void reasons_and_time_text(const Pb__Event *e)
+{
+    if (e->end_reason != END_REASON(NONE)) {
+        (void)printf("  ended: %s", end_reason_name(e->end_reason));
+    }
+    if (e->win_reason != WIN_REASON(NONE)) {
+        (void)printf("  won: %s", win_reason_name(e->win_reason));
+    }
+    if (e->transport != PB__TRANSPORT__TRANSPORT_NONE) {
+        (void)printf("  over %s", session_transport_name(e->transport));
+    }
+    if (e->via[0] != '\0') {
+        (void)printf("  via %s", cli_shown(e->via));
+    }
+    if (e->wall_ms != 0) {
+        (void)printf("  at %s", cli_time_local(e->wall_ms, TIME_FULL).text);
+    }
+}
+
 static void event_text(const Pb__Event *e, uint64_t revision)
 {
     (void)printf("%-10llu %-16s ", (unsigned long long)revision,
@@ -224,6 +263,7 @@ static void event_text(const Pb__Event *e, uint64_t revision)
         policy_object(&w, e->policy);
         (void)printf("  %s", json_finish(&w) > 0 ? text : "");
     }
+    reasons_and_time_text(e);
     (void)printf("\n");
 }
 

@@ -26,6 +26,7 @@
 #include "host/descriptors.h"
 #include "proto/backoff.h"
 #include "proto/partition.h"
+#include "proto/reasons.h"
 
 #define LEAVE_MS 2000
 /* A worker that leaves waits this long for each request to yield. Other
@@ -606,6 +607,7 @@ static void close_session(const struct working *w)
 {
     uint8_t unseen[PARTITION_SET_BYTES] = {0};
     Pb__CloseSession op = PB__CLOSE_SESSION__INIT;
+    op.end_reason = END_REASON(CLOSED);
     op.session = w->session;
     op.detach = w->o->named;
     for (uint32_t i = 0; i < w->o->partitions_n; i++) {

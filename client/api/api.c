@@ -202,6 +202,7 @@ static enum baton_status leave(struct baton *b, enum baton_leave how,
     Pb__CloseLease close = PB__CLOSE_LEASE__INIT;
     close.running = how == BATON_LEAVE_RUNNING;
     close.detach = how == BATON_LEAVE_DETACH || close.running;
+    close.end_reason = b->end_reason;
     Pb__Command command = command_of(&close.base);
     Pb__ClientRequest request = request_of(&command.base);
     struct baton_call call = {.timeout_ms = timeout_ms};

@@ -12,6 +12,7 @@
 #include "client/watches/watches.h"
 #include "proto/feature.h"
 #include "proto/order.h"
+#include "proto/reasons.h"
 #include "transport/dial.h"
 
 enum baton_status ops_refuse(struct baton_reply *out, enum baton_status status,
@@ -147,6 +148,8 @@ enum baton_status ops_open(struct baton *b, const struct baton_call *call,
     op.long_right_ms = more.long_right_ms;
     op.in_order = more.in_order;
     op.if_vacant = more.if_vacant;
+    op.transport = more.transport != 0 ? more.transport
+                                       : PB__TRANSPORT__TRANSPORT_LIBBATON;
     op.contender = (Pb__Contender *)more.contender;
     if (more.process != NULL) {
         op.process = (uint32_t)order_name(0, more.process) | 1;
@@ -223,6 +226,7 @@ enum baton_status baton_session_close(struct baton *b,
         return BATON_LIMIT;
     }
     Pb__CloseSession op = PB__CLOSE_SESSION__INIT;
+    op.end_reason = END_REASON(CLOSED);
     op.session = session;
     op.state = codec_binary((struct bytes){state, state_n});
     return ops_command(b, call, &op.base, NULL);
@@ -234,6 +238,7 @@ enum baton_status baton_session_attach(struct baton *b,
                                        struct baton_reply *out)
 {
     Pb__AttachSession op = PB__ATTACH_SESSION__INIT;
+    op.transport = PB__TRANSPORT__TRANSPORT_LIBBATON;
     op.session = session;
     op.secret = codec_binary((struct bytes){secret, BATON_SECRET_BYTES});
     return ops_command(b, call, &op.base, out);

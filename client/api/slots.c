@@ -19,6 +19,7 @@
 #include "client/system.h"
 #include "proto/backoff.h"
 #include "proto/feature.h"
+#include "proto/reasons.h"
 #include "proto/text/utf8.h"
 
 #define NO_SLOT  (-1)
@@ -97,6 +98,7 @@ static enum baton_status make_call(struct baton_slots *s, int slot,
         /* A grant that the program never saw keeps its state for the next
          * holder. */
         Pb__CloseSession op = PB__CLOSE_SESSION__INIT;
+        op.end_reason = END_REASON(CLOSED);
         op.session = session;
         op.unseen_from = s->contenders[slot].told_epoch + 1;
         return ops_command(s->b, &call, &op.base, NULL);

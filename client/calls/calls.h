@@ -145,6 +145,7 @@ struct ops_opening {
     uint32_t long_right_ms;
     bool in_order;
     bool if_vacant;
+    Pb__Transport transport; /* 0: libbaton */
     const char
         *process; /* any text, of which the cluster gets a hash; NULL: none */
 };

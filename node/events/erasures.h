@@ -2,10 +2,10 @@
  * and what erasing does to an event.
  *
  * An erased event keeps its kind, numbers, times and namespace. All its other
- * texts, its capabilities, message id and parent are gone, except for the
- * digest in GROUP_FORGOTTEN. Every reader of the history calls
- * erasures_apply(), so answers don't wait until the stored events have changed
- * (node/log/node_erase.h).
+ * texts, its capabilities, transport, reasons to end and win, message id and
+ * parent are gone, except for the digest in GROUP_FORGOTTEN. Every reader of
+ * the history calls erasures_apply(), so answers don't wait until the stored
+ * events have changed (node/log/node_erase.h).
  *
  * A group is listed under two keys: the hash of its name for its own events,
  * and its digest for the events that have it as their parent. A key only finds

@@ -193,6 +193,7 @@ static enum baton_status open_session(struct baton *b,
                                      .parent_namespace =
                                          request->parent_namespace,
                                      .device_key = request->device_key,
+                                     .transport = request->transport,
                                      .long_right_ms = request->long_right_ms};
     return ops_open(b, call, &o, more, NULL);
 }
@@ -209,9 +210,24 @@ static enum baton_status attach_session(struct baton *b,
     op.long_right_ms = request->long_right_ms;
     op.reopens = request->reopens;
     op.to_close = request->to_close;
+    op.transport = request->transport;
     if (request->device_key != NULL) {
         op.device_key = (char *)request->device_key;
     }
+    return ops_command(b, call, &op.base, NULL);
+}
+
+static enum baton_status close_session(struct baton *b,
+                                       const struct baton_call *call,
+                                       const struct hub_call *request)
+{
+    if (request->state.n > BATON_STATE_BYTES_MAX) {
+        return BATON_LIMIT;
+    }
+    Pb__CloseSession op = PB__CLOSE_SESSION__INIT;
+    op.session = request->session;
+    op.state = codec_binary(request->state);
+    op.end_reason = request->end_reason;
     return ops_command(b, call, &op.base, NULL);
 }
 
@@ -287,8 +303,7 @@ static enum baton_status start_call(struct baton *b,
     case HUB_UPDATE:
         return update_session(b, &call, request);
     case HUB_CLOSE:
-        return baton_session_close(b, &call, request->session,
-                                   request->state.data, request->state.n);
+        return close_session(b, &call, request);
     case HUB_ANSWER:
         return answer_offer(b, &call, request);
     case HUB_YIELD:

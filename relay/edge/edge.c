@@ -282,6 +282,7 @@ void edge_close_moved(struct edge *e)
         for (hub_conn c = 1; c <= e->o.connections_max; c++) {
             const char *name = hub_connection_namespace(h, c);
             if (name != NULL && uplinks_find(e->o.uplinks, name) != i) {
+                hub_note_end(h, c, END_REASON(MOVED));
                 hub_close_connection(h, c, PB__CLOSE_CODE__CLOSE_BUSY,
                                      "the namespace has moved to another "
                                      "cluster: connect again");

@@ -49,7 +49,7 @@ struct socket {
         struct http_link *http;
     };
     uint8_t uplink; /* the index of the uplink whose hub has `conn` */
-    bool json : 1, by_http : 1;
+    bool json : 1, by_http : 1, by_socket_io : 1;
     /* True if the client supports marks: small frames that it answers as soon
      * as it reads them, which shows how fast its network is (edge_pace.c). */
     bool marks : 1;
@@ -77,6 +77,15 @@ struct socket {
     struct token_wait *token_wait;
     struct send_window *window; /* NULL while the client gets little output */
 };
+
+static inline Pb__Transport edge_socket_transport(const struct socket *s)
+{
+    if (s->by_socket_io) {
+        return PB__TRANSPORT__TRANSPORT_SOCKET_IO;
+    }
+    return s->by_http ? PB__TRANSPORT__TRANSPORT_HTTP
+                      : PB__TRANSPORT__TRANSPORT_WEBSOCKET;
+}
 
 /* The HTTP server's time limit for an answer. It covers all calls that one
  * request makes to the cluster. */

@@ -178,6 +178,11 @@ static void refuse_token(struct edge *e, const struct socket *s,
     token_refusal_text(why, reason, sizeof reason);
     e->counts.refused_token++;
     edge_log_refused_token(e, why);
+    if (why->verdict == TOKEN_EXPIRED || why->verdict == TOKEN_REVOKED) {
+        hub_note_end(edge_hub(e, s), s->conn,
+                     why->verdict == TOKEN_EXPIRED ? END_REASON(TOKEN_EXPIRED)
+                                                   : END_REASON(TOKEN_REVOKED));
+    }
     refuse(e, s,
            why->verdict == TOKEN_WRONG_ORIGIN || why->verdict == TOKEN_RESERVED
                ? PB__CLOSE_CODE__CLOSE_FORBIDDEN
@@ -456,6 +461,8 @@ static void handle(struct edge *e, struct socket *s,
              * says which cluster serves it. */
             edge_socket_move(e, s,
                              uplinks_find(e->o.uplinks, grant.namespace_name));
+            hub_note_transport(edge_hub(e, s), s->conn,
+                               edge_socket_transport(s));
         }
         hub_frame(edge_hub(e, s), s->conn, message->frame,
                   has_token(message->frame) ? &grant : NULL, client_now_ms());

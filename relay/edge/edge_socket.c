@@ -20,6 +20,8 @@
 
 #define PROTOCOL_BINARY "baton.v1"
 #define PROTOCOL_JSON   "baton.v1.json"
+/* @baton/socket.io also offers this one, only to name itself. */
+#define PROTOCOL_SOCKET_IO "baton.socket.io"
 
 /* --- open and end --------------------------------------------------------- */
 
@@ -109,6 +111,9 @@ static void attach_websocket(struct edge *e, const struct http_event *incoming,
     }
     s->transport = incoming->conn;
     s->json = json;
+    s->by_socket_io =
+        http_lists(incoming->request->headers[HEADER_WEBSOCKET_PROTOCOL],
+                   PROTOCOL_SOCKET_IO);
     http_set_user(s->transport, s);
 }
 

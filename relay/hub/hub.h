@@ -44,6 +44,7 @@
 #include "baton/v1/relay.pb-c.h"
 #include "client/baton.h"
 #include "proto/codec.h"
+#include "proto/reasons.h"
 #include "relay/token/token.h"
 
 struct hub;
@@ -190,6 +191,11 @@ void hub_close_connection(struct hub *h, hub_conn c, Pb__CloseCode code,
 /* Closes a connection whose token was revoked, and drops those of its writes
  * that haven't begun. */
 void hub_revoke_connection(struct hub *h, hub_conn id, const char *reason);
+/* These two are for the history of the connection's sessions. Note a reason
+ * just before a close whose code doesn't tell it, and the transport before the
+ * hello. */
+void hub_note_end(struct hub *h, hub_conn id, Pb__EndReason reason);
+void hub_note_transport(struct hub *h, hub_conn id, Pb__Transport transport);
 /* Sets the valid signing keys (token_grant.key). A connection with another key
  * is closed within 5 s unless it sends a new token; the closes are spread over
  * that time. Returns how many connections are affected. */

@@ -53,6 +53,7 @@ struct browser_conn *hub_conn_make(struct hub *h, struct membership *member)
     struct browser_conn *c = hub_alloc(sizeof *c);
     c->is_member = member != NULL;
     c->member = member;
+    c->transport = member != NULL ? member->outer->transport : 0;
     c->id = take_id(h, c->is_member);
     h->serial++;
     c->serial = h->serial;
@@ -75,6 +76,11 @@ void hub_only_leaves(struct hub *h, hub_conn c)
     hub_conn_of(h, c)->only_leaves = true;
 }
 
+void hub_note_transport(struct hub *h, hub_conn id, Pb__Transport transport)
+{
+    hub_conn_of(h, id)->transport = (uint8_t)transport;
+}
+
 void hub_conn_end(struct hub *h, struct browser_conn *c)
 {
     ASSERT(c->is_member || c->rooms == NULL);
@@ -82,7 +88,7 @@ void hub_conn_end(struct hub *h, struct browser_conn *c)
      * its user. That check can't finish now. */
     hub_owner_abandon(h, c);
     while (c->tabs != NULL) {
-        hub_tab_park(h, c->tabs);
+        hub_tab_park(h, c->tabs, hub_conn_end_reason(h, c));
     }
     hub_writes_leave(h, c);
     hub_upcalls_leave(h, c);
@@ -145,6 +151,7 @@ void hub_revoke_connection(struct hub *h, hub_conn id, const char *reason)
     for (struct membership *m = hub_first_member(c); m != NULL; m = m->next) {
         forget_writes(h, m->inner);
     }
+    hub_note_end(h, id, END_REASON(TOKEN_REVOKED));
     hub_close_connection(h, id, PB__CLOSE_CODE__CLOSE_TOKEN, reason);
 }
 
@@ -297,6 +304,8 @@ void hub_conn_due(struct hub *h, struct browser_conn *c)
         return;
     }
     if (h->now_ms >= c->token_until_ms) {
+        hub_conn_note_end(c, c->signing_key == 0 ? END_REASON(TOKEN_REVOKED)
+                                                 : END_REASON(TOKEN_EXPIRED));
         hub_conn_close(h, c, PB__CLOSE_CODE__CLOSE_TOKEN,
                        c->signing_key == 0
                            ? "the token's key isn't valid any more"

@@ -104,6 +104,7 @@ static void fill_session_call(struct hub *h, struct pending_call *c,
     out->tab = t->name;
     out->parent = t->device->parent;
     out->device_key = t->conn != NULL ? hub_device_key(h, t->conn->id) : NULL;
+    out->transport = (Pb__Transport)(t->conn != NULL ? t->conn->transport : 0);
     out->secret = t->secret;
     out->long_right_ms = t->liveness.long_right_ms;
     out->observer = t->capabilities.observer;
@@ -133,6 +134,7 @@ static void fill_session_call(struct hub *h, struct pending_call *c,
         break;
     case HUB_CLOSE:
         out->state = t->last_will.state;
+        out->end_reason = (Pb__EndReason)t->end_reason;
         break;
     default:
         break;

@@ -15,6 +15,14 @@
  * promises this limit. Every client of the group gets the text. */
 #define ACTIVITY_BYTES_MAX 1024
 
+static Pb__EndReason reason_of(const Pb__TabLeave *leave)
+{
+    if (leave->crashed) {
+        return END_REASON(CRASHED);
+    }
+    return leave->frozen ? END_REASON(FROZEN) : END_REASON(CLOSED);
+}
+
 static void handle_leave(struct hub *h, struct browser_conn *c,
                          const Pb__TabFrame *frame)
 {
@@ -28,7 +36,7 @@ static void handle_leave(struct hub *h, struct browser_conn *c,
     /* Browsers limit what a closing page may send, so a goodbye by HTTP may
      * lack the state for the successor. The tab's last will, a state that it
      * has left here in advance, then serves as that state. */
-    hub_tab_goodbye(h, t,
+    hub_tab_goodbye(h, t, reason_of(leave),
                     c->only_leaves && leave->state.len == 0
                         ? hub_tab_last_will(t, h->now_ms)
                         : codec_bytes(leave->state));

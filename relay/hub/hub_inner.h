@@ -5,6 +5,7 @@
 #define RELAY_HUB_HUB_INNER_H
 
 #include "relay/hub/hub_call.h"
+#include "relay/hub/hub_end_reason.h"
 #include "relay/hub/hub_group.h"
 #include "relay/hub/hub_queue.h"
 #include "relay/hub/hub_state.h"

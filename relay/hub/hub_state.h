@@ -145,14 +145,17 @@ struct browser_conn {
     bool ready : 1;
     bool can_wait : 1;
     /* True for an inner connection. */
-    bool is_member;
+    bool is_member : 1;
     /* True if the connection only carries a goodbye (hub_only_leaves). */
-    bool only_leaves;
+    bool only_leaves : 1;
     /* True if the client has caught up with its group, so that Views with mere
      * changes make sense to it. hub_view_catch_up() sets this. */
     bool has_view : 1;
     /* True once `written_revision` is from this relay, not from the hello. */
     bool has_own_cursor : 1;
+    /* A Pb__EndReason, where `closing` doesn't tell it (hub_end_reason.h). */
+    uint8_t end_reason;
+    uint8_t transport; /* a Pb__Transport */
 };
 
 /* Counts the tabs that aren't contenders. Only these get messages, and appear

@@ -57,7 +57,9 @@ struct hub_call {
     /* The watch repeats this number with the group's state. 0 removes the group
      * from the watch. */
     uint64_t group_number;
-    uint32_t long_right_ms; /* for HUB_OPEN and HUB_ATTACH */
+    uint32_t long_right_ms;   /* for HUB_OPEN and HUB_ATTACH */
+    Pb__Transport transport;  /* likewise */
+    Pb__EndReason end_reason; /* for HUB_CLOSE */
     /* These three go into the AttachSession fields of the same names. */
     uint32_t attachment;
     bool reopens;

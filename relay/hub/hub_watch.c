@@ -128,7 +128,8 @@ static void erase_group(struct hub *h, struct hub_group *g)
                        g->is_room ? "the room was erased"
                                   : "the user was erased");
         while (c->tabs != NULL) {
-            hub_tab_leave(h, c->tabs, (struct bytes){0});
+            hub_tab_leave(h, c->tabs, hub_conn_end_reason(h, c),
+                          (struct bytes){0});
         }
     }
     hub_writes_forget_group(h, g);

@@ -9,9 +9,9 @@
 static Pb__EndReason session_end(const struct apply *a, const struct session *s,
                                  enum cause cause)
 {
-    if (a->close != NULL && a->close->session == s->id) {
-        /* An older relay gives no reason, also for a tab that has crashed. */
-        return a->close->end_reason;
+    /* An older relay's close has no reason, also for a tab that has crashed. */
+    if (a->close != NULL || a->end_reason != END_REASON(NONE)) {
+        return a->end_reason;
     }
     if (cause == CAUSE_FORGOTTEN) {
         return END_REASON(FORGOTTEN);

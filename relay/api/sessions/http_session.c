@@ -20,6 +20,7 @@
 #include "client/events.h"
 #include "client/system.h"
 #include "host/log/log.h"
+#include "proto/reasons.h"
 #include "relay/api/leader/leader_value.h"
 
 /* A scan for expired sessions visits every record, so scans are at least this
@@ -486,6 +487,8 @@ static void expire(struct http_session *s)
     Pb__CloseSession op = PB__CLOSE_SESSION__INIT;
     op.session = s->key.id;
     op.detach = key_is_worker(&s->key) && s->hung_up_ms == 0;
+    op.end_reason =
+        s->hung_up_ms != 0 ? END_REASON(DISCONNECTED) : END_REASON(SILENT);
     http_session_put_unseen(s, NULL, unseen, &op);
     /* A detached worker may return, and then needs its states itself. The set
      * alone passes none on, but keeps those that wait in keys. */

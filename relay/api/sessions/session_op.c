@@ -32,6 +32,7 @@
 #include "client/events.h"
 #include "client/names/slot_names.h"
 #include "client/system.h"
+#include "proto/reasons.h"
 #include "relay/api/sessions/session_secret.h"
 
 /* A caller's late renewals may move the session to another relay while we close
@@ -303,6 +304,7 @@ static void open_session(struct session_op *op)
                                .stop_ms = r->sessions.stop_ms,
                                .in_order = r->sessions.in_order,
                                .if_vacant = r->sessions.only_try,
+                               .transport = PB__TRANSPORT__TRANSPORT_HTTP_API,
                                .process = setting_given(r->sessions.process)};
     struct baton_session_options o = {
         .scope = {session_op_namespace(op), r->user, r->device},
@@ -384,9 +386,12 @@ static void attach(struct session_op *op)
     op->attaches_n++;
     http_session_attach_begin(c, &op->key);
     const struct baton_call call = begin_call(op, on_attached);
-    waiter_submitted(
-        &op->waiter,
-        baton_session_attach(c->baton, &call, op->key.id, secret, NULL));
+    Pb__AttachSession command = PB__ATTACH_SESSION__INIT;
+    command.session = op->key.id;
+    command.secret = codec_binary((struct bytes){secret, BATON_SECRET_BYTES});
+    command.transport = PB__TRANSPORT__TRANSPORT_HTTP_API;
+    waiter_submitted(&op->waiter,
+                     ops_command(c->baton, &call, &command.base, NULL));
 }
 
 /* False if the session is certainly not the caller's. For a plain key, the
@@ -628,6 +633,7 @@ static enum baton_status send_close(const struct session_op *op,
     Pb__CloseSession command = PB__CLOSE_SESSION__INIT;
     command.session = op->key.id;
     command.detach = r->sessions.detach;
+    command.end_reason = END_REASON(CLOSED);
     if (!command.detach) {
         command.state = codec_binary(r->data);
     }

@@ -57,7 +57,7 @@ static uint32_t rights_of(const struct membership *m)
 static void end_tabs(struct hub *h, struct browser_conn *c)
 {
     while (c->tabs != NULL) {
-        hub_tab_leave(h, c->tabs, (struct bytes){0});
+        hub_tab_leave(h, c->tabs, hub_conn_end_reason(h, c), (struct bytes){0});
     }
 }
 

@@ -299,6 +299,7 @@ void hub_member_frame(struct hub *h, struct browser_conn *outer,
         }
     }
     if (m != NULL && room->leave) {
+        hub_conn_note_end(m->inner, END_REASON(CLOSED));
         end_membership(h, m);
     }
 }

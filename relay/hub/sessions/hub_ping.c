@@ -217,7 +217,7 @@ void hub_check_silence(struct hub *h, struct browser_conn *c)
         if (h->now_ms >= hub_silent_at(h, t)) {
             h->counts.silent++;
             hub_tab_end(
-                h, t, BATON_EXPIRED,
+                h, t, END_REASON(SILENT), BATON_EXPIRED,
                 "the tab didn't answer pings, so its session was closed: "
                 "open it again");
         }

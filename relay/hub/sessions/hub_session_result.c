@@ -57,7 +57,7 @@ static void attach_session(struct hub *h, struct tab *t, uint64_t session)
         detach_session(h, other);
         tab_state_forget_session(&other->state);
         if (tab_is_open(&other->state)) {
-            hub_tab_end(h, other, BATON_CONFLICT,
+            hub_tab_end(h, other, END_REASON(REPLACED), BATON_CONFLICT,
                         "another connection took over the tab's session");
         }
     }
@@ -214,7 +214,7 @@ static void refuse_foreign(struct hub *h, struct tab *t)
         hub_owner_abandon(h, c);
         hub_conn_close(h, c, PB__CLOSE_CODE__CLOSE_FORBIDDEN, hub_other_user);
     }
-    hub_tab_end(h, t, BATON_NOT_ALLOWED, hub_other_user);
+    hub_tab_end(h, t, END_REASON(REFUSED), BATON_NOT_ALLOWED, hub_other_user);
     if (c != NULL) {
         hub_op_buffered(h, c);
     }
@@ -300,7 +300,7 @@ static void call_throttled(struct hub *h, struct tab *t,
     t->capabilities.changed = t->capabilities.known;
     if (tab_is_open(&t->state) && call->type == HUB_OPEN &&
         !tab_is_attached(&t->state)) {
-        hub_tab_end(h, t, r->status, r->message);
+        hub_tab_end(h, t, END_REASON(RATE_LIMITED), r->status, r->message);
     } else if (tab_is_open(&t->state)) {
         t->call.throttled = true;
     } else if (call->type == HUB_OPEN && tab_is_in_doubt(&t->state) &&
@@ -387,7 +387,7 @@ void hub_session_done(struct hub *h, struct tab *t,
     if (!tab_is_open(&t->state)) {
         hub_tab_free_if_idle(h, t);
     } else if (refusal.status != BATON_OK) {
-        hub_tab_end(h, t, refusal.status, refusal.message);
+        hub_tab_end(h, t, END_REASON(REFUSED), refusal.status, refusal.message);
     } else {
         hub_session_schedule(h, t);
     }
@@ -480,7 +480,8 @@ static void session_ended(struct hub *h, struct tab *t,
     }
     if (e->type == BATON_SESSION_TAKEN) {
         tab_state_forget_session(&t->state);
-        hub_tab_end(h, t, BATON_CONFLICT, "the tab moved to another relay");
+        hub_tab_end(h, t, END_REASON(REPLACED), BATON_CONFLICT,
+                    "the tab moved to another relay");
         return;
     }
     /* If the relay's lease has ended, the session is only detached: the tab can

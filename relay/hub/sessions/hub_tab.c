@@ -114,8 +114,10 @@ static void leave(struct hub *h, struct tab *t, enum tab_intent intent,
     hub_tab_free_if_idle(h, t);
 }
 
-void hub_tab_leave(struct hub *h, struct tab *t, struct bytes state)
+void hub_tab_leave(struct hub *h, struct tab *t, Pb__EndReason reason,
+                   struct bytes state)
 {
+    t->end_reason = (uint8_t)reason;
     leave(h, t, TAB_INTENT_DROPPED, state);
 }
 
@@ -134,21 +136,22 @@ static void send_ended(struct hub *h, struct browser_conn *c, uint32_t number,
     (void)hub_send(h, c, HUB_CONTROL, &frame);
 }
 
-void hub_tab_end(struct hub *h, struct tab *t, enum baton_status status,
-                 const char *message)
+void hub_tab_end(struct hub *h, struct tab *t, Pb__EndReason reason,
+                 enum baton_status status, const char *message)
 {
     if (t->conn != NULL) {
         const struct hub_refusal r = {t->re, status, message};
         send_ended(h, t->conn, t->number, &r);
     }
-    hub_tab_leave(h, t, (struct bytes){0});
+    hub_tab_leave(h, t, reason, (struct bytes){0});
 }
 
 /* --- disconnected --------------------------------------------------------- */
 
-void hub_tab_park(struct hub *h, struct tab *t)
+void hub_tab_park(struct hub *h, struct tab *t, Pb__EndReason reason)
 {
     leave_conn(h, t);
+    t->end_reason = (uint8_t)reason;
     t->parked_ms = h->now_ms;
     /* A long right keeps the session anyway, so the tab may return to it. */
     const uint64_t until_ms =
@@ -159,9 +162,11 @@ void hub_tab_park(struct hub *h, struct tab *t)
     hub_tab_shorten_parking(h, t);
 }
 
-void hub_tab_goodbye(struct hub *h, struct tab *t, struct bytes state)
+void hub_tab_goodbye(struct hub *h, struct tab *t, Pb__EndReason reason,
+                     struct bytes state)
 {
     if (!t->liveness.awaits_echo) {
+        t->end_reason = (uint8_t)reason;
         leave(h, t, TAB_INTENT_SAID_GOODBYE, state);
         return;
     }
@@ -169,7 +174,7 @@ void hub_tab_goodbye(struct hub *h, struct tab *t, struct bytes state)
      * secret may still have a right, and may reconnect. */
     set_last_will(t, state);
     t->last_will.set_ms = h->now_ms;
-    hub_tab_park(h, t);
+    hub_tab_park(h, t, reason);
 }
 
 struct bytes hub_tab_last_will(const struct tab *t, uint64_t ended_ms)
@@ -185,7 +190,8 @@ void hub_tab_due(struct hub *h, struct tab *t)
         hub_tab_free_if_idle(h, t);
         return;
     }
-    hub_tab_leave(h, t, hub_tab_last_will(t, t->parked_ms));
+    hub_tab_leave(h, t, (Pb__EndReason)t->end_reason,
+                  hub_tab_last_will(t, t->parked_ms));
 }
 
 /* --- opening -------------------------------------------------------------- */

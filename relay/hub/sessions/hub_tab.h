@@ -133,9 +133,10 @@ struct tab {
      * brings or finds by name, because that session might hold a baton. */
     bool restricted;
     bool resumed; /* the tab or its session existed before the last TabOpen */
-    bool long_right_confirmed; /* by the cluster, for the present session */
+    bool long_right_confirmed : 1; /* by the cluster, for the present session */
     /* The tab gets the message that is being delivered (messages/). */
-    bool is_receiver;
+    bool is_receiver : 1;
+    uint8_t end_reason; /* a Pb__EndReason: why the tab is parked or has left */
     uint64_t parked_ms; /* when the tab lost its connection */
     /* Not NULL if the tab contends for a slot (hub_slot.h). `device` is then
      * the slot, and not the connection's device. Owned. */
@@ -186,19 +187,21 @@ const char *hub_tab_update(struct hub *h, struct tab *t,
 /* Ends an open tab without a goodbye, and sends its client nothing. The session
  * closes once the tab's right has run out, and the successor gets `state`. May
  * free the tab. */
-void hub_tab_leave(struct hub *h, struct tab *t, struct bytes state);
+void hub_tab_leave(struct hub *h, struct tab *t, Pb__EndReason reason,
+                   struct bytes state);
 /* Handles a TabLeave: the client has stopped, so the session closes at once. If
  * the frame may be an earlier page's, the tab is only parked. May free the
  * tab. */
-void hub_tab_goodbye(struct hub *h, struct tab *t, struct bytes state);
+void hub_tab_goodbye(struct hub *h, struct tab *t, Pb__EndReason reason,
+                     struct bytes state);
 /* Returns the state that the page sent in advance, if it did so shortly before
  * ended_ms; else an empty state. */
 struct bytes hub_tab_last_will(const struct tab *t, uint64_t ended_ms);
-/* Like hub_tab_leave() without a state, but sends the client the reason. */
-void hub_tab_end(struct hub *h, struct tab *t, enum baton_status status,
-                 const char *message);
+/* Like hub_tab_leave() without a state, but sends the client a message. */
+void hub_tab_end(struct hub *h, struct tab *t, Pb__EndReason reason,
+                 enum baton_status status, const char *message);
 /* Takes the tab off its connection, and starts the wait for a reconnect. */
-void hub_tab_park(struct hub *h, struct tab *t);
+void hub_tab_park(struct hub *h, struct tab *t, Pb__EndReason reason);
 /* Handles the tab's timer. May free the tab. */
 void hub_tab_due(struct hub *h, struct tab *t);
 /* Sends the client its session and roles in a TabState, which also answers the

@@ -123,7 +123,8 @@ export class Tunnel {
   #dial(token: string): void {
     const { url, resolver, headers } = this.#owner.relay();
     const { first, lookup } = resolver;
-    const relay = new WebSocket(url, "baton.v1", {
+    // The second offer only names the transport, for `baton why`.
+    const relay = new WebSocket(url, ["baton.v1", "baton.socket.io"], {
       lookup,
       headers,
       handshakeTimeout: CONNECT_MS,

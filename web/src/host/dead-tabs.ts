@@ -102,7 +102,7 @@ export class DeadTabs {
       postMessage: ({ rollCall, frame }) => {
         if (frame?.state) {
           // A new session must not pass on the state of one that has ended.
-          const said = (frame.state.resumed && bye) || { frozen: false };
+          const said = (frame.state.resumed && bye) || { crashed: !bye };
           port.onmessage!({ data: { bye: said } });
         } else if (rollCall && end < performance.now()) {
           this.#host.tabs.delete(dead.number);

@@ -267,10 +267,10 @@ export class Host implements ConnectionOwner {
   }
 
   /** Returns true if the relay couldn't be informed. */
-  leave(tab: HostTab, leave: TabLeave = { frozen: false }, will?: Will) {
+  leave(tab: HostTab, leave: TabLeave = { crashed: true }, will?: Will) {
     // A page that has crashed leaves those behind that have no lock.
     Object.values(tab.contenders).forEach((one) =>
-      this.leave(one, one.deposit),
+      this.leave(one, one.deposit ?? { crashed: leave.crashed }),
     );
     if (!this.tabs.delete(tab.number)) {
       return false;

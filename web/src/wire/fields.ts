@@ -117,7 +117,7 @@ export const FIELDS: Record<string, Table> = {
       state: BYTES,
       activity_seen: BOOL,
     },
-    leave: { tab: UINT, frozen: BOOL, state: BYTES },
+    leave: { tab: UINT, frozen: BOOL, state: BYTES, crashed: BOOL },
     ready: { tab: UINT, level: UINT, offer: UINT, accept: BOOL },
     yielded: { tab: UINT, level: UINT, epoch: UINT, state: BYTES },
     resign: {

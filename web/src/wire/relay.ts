@@ -215,6 +215,7 @@ export interface TabLeave {
   tab?: number;
   frozen?: boolean;
   state?: Uint8Array;
+  crashed?: boolean;
 }
 
 export interface TabReady {

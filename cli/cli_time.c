@@ -1,0 +1,171 @@
+#include "cli/cli_time.h"
+
+#include <string.h>
+#include <strings.h>
+#include <time.h>
+
+#include "proto/period.h"
+
+/* Each take_ function moves *at past what it accepts. */
+
+static bool take_word(const char **at, const char *word)
+{
+    const char *from = *at + strspn(*at, " ");
+    const bool found =
+        word[0] != '\0' && strncasecmp(from, word, strlen(word)) == 0;
+    *at = found ? from + strlen(word) : *at;
+    return found;
+}
+
+/* Returns -1 if no digit follows. */
+static int take_number(const char **at, int digits_max)
+{
+    int number = -1;
+    for (; digits_max > 0 && **at >= '0' && **at <= '9'; digits_max--) {
+        number = (number < 0 ? 0 : number * 10) + *(*at)++ - '0';
+    }
+    return number;
+}
+
+static bool read_age(const char *at, uint64_t *out_ms)
+{
+    static const struct {
+        const char *name;
+        uint64_t ms;
+    } units[] = {{"ms", 1},    {"s", 1000},           {"min", 60000},
+                 {"m", 60000}, {"h", PERIOD_HOUR_MS}, {"d", PERIOD_DAY_MS}};
+    *out_ms = 0;
+    do {
+        const int n = take_number(&at, 6);
+        size_t i = 0;
+        while (i < countof(units) && !take_word(&at, units[i].name)) {
+            i++;
+        }
+        if (n < 0 || i == countof(units)) {
+            return false;
+        }
+        *out_ms += (uint64_t)n * units[i].ms;
+    } while (*at != '\0' && !take_word(&at, "ago"));
+    return *at == '\0';
+}
+
+static bool take_date(const char **at, struct tm *out)
+{
+    const char *rest = *at;
+    struct tm date = {.tm_year = take_number(&rest, 4) - 1900};
+    date.tm_mon = take_word(&rest, "-") ? take_number(&rest, 2) - 1 : -1;
+    date.tm_mday = take_word(&rest, "-") ? take_number(&rest, 2) : -1;
+    struct tm normal = date;
+    if (timegm(&normal) < 0 || normal.tm_mon != date.tm_mon) {
+        return false;
+    }
+    (void)take_word(&rest, "T");
+    *at = rest;
+    *out = date;
+    return true;
+}
+
+static bool take_clock(const char **at, struct tm *t, uint64_t *out_length_ms)
+{
+    *at += strspn(*at, " ");
+    t->tm_hour = take_number(at, 2);
+    const bool has_minutes = take_word(at, ":");
+    t->tm_min = has_minutes ? take_number(at, 2) : 0;
+    *out_length_ms = 60000;
+    if (take_word(at, ":")) {
+        t->tm_sec = take_number(at, 2);
+        *out_length_ms = 1000;
+        if (take_word(at, ".")) {
+            (void)take_number(at, 9);
+        }
+    }
+    const bool pm = take_word(at, "pm");
+    if (pm || take_word(at, "am")) {
+        if (t->tm_hour < 1 || t->tm_hour > 12) {
+            return false;
+        }
+        t->tm_hour = t->tm_hour % 12 + (pm ? 12 : 0);
+    } else if (!has_minutes) {
+        return false;
+    }
+    return (unsigned)t->tm_hour < 24 && (unsigned)t->tm_min < 60 &&
+           (unsigned)t->tm_sec < 60;
+}
+
+/* False: the zone is the local one. Its name may follow, as we print it. */
+static bool take_zone(const char **at, time_t *out_offset_s)
+{
+    const char *rest = *at;
+    const bool west = take_word(&rest, "-");
+    if (west || take_word(&rest, "+")) {
+        const int hours = take_number(&rest, 2);
+        (void)take_word(&rest, ":");
+        const int minutes = *rest == '\0' ? 0 : take_number(&rest, 2);
+        *out_offset_s = (west ? -60 : 60) * (hours * 60 + minutes);
+        *at = (unsigned)hours < 24 && (unsigned)minutes < 60 ? rest : *at;
+        return true;
+    }
+    if (take_word(at, "UTC") || take_word(at, "Z")) {
+        return true;
+    }
+    tzset();
+    (void)(take_word(at, tzname[1]) || take_word(at, tzname[0]));
+    return false;
+}
+
+static time_t seconds_of(struct tm t, bool has_zone, time_t offset_s)
+{
+    t.tm_isdst = -1;
+    return has_zone ? timegm(&t) - offset_s : mktime(&t);
+}
+
+bool cli_time_read(const char *text, uint64_t now_ms, struct typed_time *out)
+{
+    uint64_t age_ms = 0;
+    if (strcasecmp(text, "now") == 0 || read_age(text, &age_ms)) {
+        *out = (struct typed_time){now_ms - min_u64(age_ms, now_ms - 1), 1000};
+        return true;
+    }
+    struct tm t = {0};
+    const bool has_date = take_date(&text, &t);
+    const bool yesterday = !has_date && take_word(&text, "yesterday");
+    const bool has_day = has_date || yesterday || take_word(&text, "today");
+    uint64_t length_ms = PERIOD_DAY_MS;
+    if ((!has_day || *text != '\0') && !take_clock(&text, &t, &length_ms)) {
+        return false;
+    }
+    time_t offset_s = 0;
+    const bool has_zone = take_zone(&text, &offset_s);
+    const time_t now_s = (time_t)(now_ms / 1000);
+    if (!has_date) {
+        struct tm today = {0};
+        const time_t there_s = now_s + offset_s;
+        (void)(has_zone ? gmtime_r(&there_s, &today)
+                        : localtime_r(&now_s, &today));
+        t.tm_year = today.tm_year;
+        t.tm_mon = today.tm_mon;
+        t.tm_mday = today.tm_mday - yesterday;
+    }
+    t.tm_mday -= !has_day && seconds_of(t, has_zone, offset_s) > now_s;
+    const time_t seconds = seconds_of(t, has_zone, offset_s);
+    if (*text != '\0' || seconds <= 0) {
+        return false;
+    }
+    *out = (struct typed_time){(uint64_t)seconds * 1000, length_ms};
+    return true;
+}
+
+struct time_text cli_time_local(uint64_t wall_ms, enum time_form form)
+{
+    struct time_text out = {"?"};
+    struct tm t;
+    const time_t seconds = (time_t)(wall_ms / 1000);
+    if (localtime_r(&seconds, &t) != NULL) {
+        (void)strftime(out.text, sizeof out.text,
+                       form == TIME_CLOCK ? "%T"
+                       : form == TIME_DAY ? "%A, %F (%Z)"
+                                          : "%F %T %Z",
+                       &t);
+    }
+    return out;
+}

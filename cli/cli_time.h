@@ -1,0 +1,33 @@
+/* cli_time.h - times of day as people type and read them, in the local zone
+ * (TZ). All numbers are ms since 1970. */
+#ifndef CLI_CLI_TIME_H
+#define CLI_CLI_TIME_H
+
+#include "proto/base.h"
+
+/* "14:02" means a whole minute, and "14:02:07" a second. */
+struct typed_time {
+    uint64_t ms;
+    uint64_t length_ms;
+};
+
+/* Reads [DAY] CLOCK [ZONE], a DAY alone, or an age.
+ *
+ *   DAY    2027-01-31, today, yesterday. Without it: the last such time
+ *   CLOCK  14:02, 14:02:07, 14:02:07.250, 2:02pm, 2pm
+ *   ZONE   Z, UTC, +01:00, -0500
+ *   age    90s, 10m, 1h30m, 2d, each also with "ago" */
+MUST_USE bool cli_time_read(const char *text, uint64_t now_ms,
+                            struct typed_time *out);
+
+enum time_form {
+    TIME_CLOCK, /* 14:02:07 */
+    TIME_DAY,   /* Sunday, 2027-01-31 (CET) */
+    TIME_FULL,  /* 2027-01-31 14:02:07 CET */
+};
+struct time_text {
+    char text[64];
+};
+struct time_text cli_time_local(uint64_t wall_ms, enum time_form form);
+
+#endif
