@@ -10,6 +10,7 @@
 #include "client/events.h"
 #include "proto/backoff.h"
 #include "proto/room.h"
+#include "proto/text/span.h"
 #include "proto/text/utf8.h"
 
 #define COLUMNS_MAX 16
@@ -198,25 +199,11 @@ const char *cli_path(const Pb__Path *path)
 
 const char *cli_span(uint64_t ms)
 {
-    static char texts[4][32];
+    static struct span_text texts[4];
     static unsigned next;
-    char *text = texts[next++ % 4];
-    if (ms < 1000) {
-        (void)snprintf(text, sizeof texts[0], "%llu ms",
-                       (unsigned long long)ms);
-    } else if (ms < 10000) {
-        (void)snprintf(text, sizeof texts[0], "%.1f s", (double)ms / 1000);
-    } else if (ms < 120000) {
-        (void)snprintf(text, sizeof texts[0], "%llu s",
-                       (unsigned long long)(ms / 1000));
-    } else if (ms < 7200000) {
-        (void)snprintf(text, sizeof texts[0], "%llu min",
-                       (unsigned long long)(ms / 60000));
-    } else {
-        (void)snprintf(text, sizeof texts[0], "%llu h",
-                       (unsigned long long)(ms / 3600000));
-    }
-    return text;
+    struct span_text *one = &texts[next++ % countof(texts)];
+    *one = span_text(ms);
+    return one->text;
 }
 
 const char *cli_role(int role)

@@ -371,7 +371,8 @@ def deb_rule(env, staged):
 
 def purity_rule(env):
     """Builds programs only if the pure folders are pure."""
-    libraries = [env['LIBRARIES'][name] for name in ('proto', 'raft', 'session')
+    libraries = [env['LIBRARIES'][name]
+                 for name in ('proto', 'raft', 'session', 'health')
                  if name in env['LIBRARIES']]
     return env.Command('$OUT/pure', libraries + [File('#tests/tidy.py')], Action(
         'tests/tidy.py pure && touch $TARGET', '  PURE    $SOURCES'))

@@ -13,17 +13,19 @@ USES = {
     'proto': [],
     'raft': ['proto'],
     'session': ['raft', 'proto'],
+    'health': ['proto'],
     'host': ['proto'],
     'store': ['host', 'raft', 'proto'],
     'transport': ['host', 'proto'],
-    'node': ['transport', 'host', 'store', 'session', 'raft', 'proto'],
+    'node': ['transport', 'host', 'store', 'health', 'session', 'raft',
+             'proto'],
     'client': ['transport', 'host', 'proto'],
-    'cli': ['client', 'transport', 'host', 'proto'],
+    'cli': ['client', 'transport', 'host', 'health', 'proto'],
     'relay': ['client', 'transport', 'host', 'proto'],
     'sim': ['relay', 'cli', 'client', 'node', 'transport', 'host', 'store',
-            'session', 'raft', 'proto'],
+            'health', 'session', 'raft', 'proto'],
     'tests': ['sim', 'relay', 'cli', 'client', 'node', 'transport', 'host',
-              'store', 'session', 'raft', 'proto'],
+              'store', 'health', 'session', 'raft', 'proto'],
 }
 
 # A unit test that calls one of these functions starts threads, so it also runs

@@ -21,7 +21,7 @@ import mutants  # noqa: E402
 LINES_MAX = 1000
 
 # Pure folders. Each may use names of those before it.
-PURE_FOLDERS = ('proto', 'raft', 'session')
+PURE_FOLDERS = ('proto', 'raft', 'session', 'health')
 
 # External names that a pure object may use: memory functions, printing into a
 # buffer, one-shot hashes, protobuf-c's constant for empty strings, and names

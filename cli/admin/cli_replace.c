@@ -4,10 +4,11 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "cli/status/cli_health.h"
+#include "cli/status/cluster_status.h"
 #include "client/calls/calls.h"
 #include "client/client.h"
 #include "client/system.h"
+#include "health/health.h"
 
 #define RETRY_MS 50u
 #define TELL_MS  5000u
@@ -136,7 +137,7 @@ static int check_number(struct replacing *r)
         if (m->node == r->fresh->id || (n != NULL && health_is_empty(n))) {
             continue;
         }
-        if (n == NULL || !health_is_up(health_fault(&r->cs, m))) {
+        if (n == NULL || !health_is_up(&r->cs, m)) {
             return refuse(r,
                           "node %u must learn that the number %u gets a new "
                           "owner, but is down or cut off: start or remove it, "
@@ -313,8 +314,7 @@ static int step_voter(struct replacing *r, const Pb__MemberState *old,
                       voter->node, old->node);
     }
     if (old != NULL && !r->added &&
-        (health_is_empty(r->fresh) ||
-         !health_is_up(health_fault(&r->cs, voter)))) {
+        (health_is_empty(r->fresh) || !health_is_up(&r->cs, voter))) {
         const int rc = check_fresh(r);
         return rc == CLI_DONE ? remove_lost(r, old) : rc;
     }

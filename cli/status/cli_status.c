@@ -5,7 +5,7 @@
 #include <unistd.h>
 
 #include "cli/cli_signals.h"
-#include "cli/status/cli_health.h"
+#include "cli/status/cli_finding.h"
 #include "cli/status/cluster_status.h"
 #include "client/system.h"
 #include "transport/dial.h"
@@ -56,7 +56,7 @@ static void take(struct cli *c, uint32_t timeout_ms, struct cluster_status *out)
 
 static bool is_healthy(const struct health *h)
 {
-    return h->level == HEALTH_GOOD;
+    return h->nodes_good;
 }
 
 static bool survives(const struct health *h)
@@ -85,7 +85,7 @@ static int require_health(const struct cli *c, const struct cluster_status *cs)
 {
     char text[512];
     const struct health h = health_judge(cs);
-    if (h.level == HEALTH_GOOD) {
+    if (h.nodes_good) {
         return CLI_DONE;
     }
     (void)snprintf(text, sizeof text,
@@ -230,8 +230,8 @@ int cli_status(struct cli *c)
 static void print_health(const struct cli *c, const struct cluster_status *cs,
                          const struct health *h)
 {
-    struct findings findings = {.n = 0};
-    health_findings(cs, &findings);
+    struct findings findings = {.wanted = FINDINGS_OF_HEALTH};
+    (void)health_examine(cs, &findings);
     if (c->json) {
         struct json_writer *w = cli_json_begin();
         json_put_flag(w, "survives", survives(h));
@@ -240,14 +240,13 @@ static void print_health(const struct cli *c, const struct cluster_status *cs,
         cli_json_end();
     } else if (cs->best != NULL && h->level != HEALTH_REFUSED) {
         (void)printf("%s  %s\n", h->word, h->text);
-        findings_print(&findings);
+        findings_print(&findings, stdout);
         (void)printf("%s%s", findings.n > 0 ? "\n" : "",
                      survives(h)
                          ? "The cluster survives the loss of any one node.\n"
                          : "");
         (void)fflush(stdout);
     }
-    findings_free(&findings);
 }
 
 int cli_health(struct cli *c)

@@ -7,8 +7,8 @@
 #include <unistd.h>
 
 #include "cli/cli_signals.h"
-#include "cli/status/cli_health.h"
 #include "client/system.h"
+#include "health/health.h"
 
 #define REFRESH_MS 1000u
 #define HOUR_MS    3600000u

@@ -1,8 +1,11 @@
 #include <string.h>
 #include <time.h>
 
-#include "cli/status/cli_health.h"
 #include "cli/status/cli_top.h"
+#include "health/health.h"
+
+/* More would push the nodes off the screen. */
+#define FINDINGS_SHOWN 4u
 
 struct top_text top_count(uint64_t n)
 {
@@ -34,40 +37,27 @@ struct top_text top_clock(uint64_t wall_ms)
 
 static void draw_verdict(struct screen *s, const struct cluster_status *cs)
 {
-    const struct health h = health_judge(cs);
+    struct findings f = {.wanted = FINDINGS_OF_STATUS};
+    const struct health h = health_examine(cs, &f);
     screen_put(s,
                h.level == HEALTH_GOOD       ? STYLE_GOOD
                : h.level == HEALTH_DEGRADED ? STYLE_WARN
                                             : STYLE_BAD,
                "%s  ", h.word);
     screen_wrap(s, STYLE_PLAIN, h.text);
-}
-
-/* True if one of the first `nodes_n` nodes has this alarm. */
-static bool is_raised(const struct cluster_status *cs, size_t nodes_n,
-                      const char *text)
-{
-    for (size_t i = 0; i < nodes_n; i++) {
-        const Pb__StatusResult *status = cs->nodes[i].status;
-        for (size_t j = 0; status != NULL && j < status->n_alarms; j++) {
-            if (strcmp(status->alarms[j], text) == 0) {
-                return true;
-            }
-        }
+    const uint32_t shown_n =
+        s->keys ? (uint32_t)min_u64(f.n, FINDINGS_SHOWN) : f.n;
+    for (const struct finding *one = f.all; one < f.all + shown_n; one++) {
+        const bool critical =
+            strcmp(finding_type(one->kind)->level, "critical") == 0;
+        screen_put(s, critical ? STYLE_BAD : STYLE_WARN,
+                   "%s: ", finding_title(one).text);
+        screen_wrap(s, STYLE_PLAIN, one->text);
     }
-    return false;
-}
-
-static void draw_alarms(struct screen *s, const struct cluster_status *cs)
-{
-    for (size_t i = 0; i < cs->nodes_n; i++) {
-        const Pb__StatusResult *status = cs->nodes[i].status;
-        for (size_t j = 0; status != NULL && j < status->n_alarms; j++) {
-            if (!is_raised(cs, i, status->alarms[j])) {
-                screen_put(s, STYLE_BAD, "ALARM on node %u: ", status->node);
-                screen_wrap(s, STYLE_PLAIN, status->alarms[j]);
-            }
-        }
+    if (f.n + f.more_n > shown_n) {
+        screen_put(s, STYLE_DIM, "... and %u more: baton doctor",
+                   f.n + f.more_n - shown_n);
+        screen_line(s);
     }
 }
 
@@ -159,7 +149,6 @@ void top_draw_nodes(struct screen *s, const struct top *t)
                s->keys ? "  q quits" : "");
     screen_line(s);
     draw_verdict(s, &t->cluster_status);
-    draw_alarms(s, &t->cluster_status);
     screen_line(s);
     draw_table(s, t);
 }

@@ -9,6 +9,8 @@
 #include "client/logic/logic_route.h"
 #include "client/system.h"
 
+_Static_assert(STATUS_ADDRESS_BYTES == ROUTE_ADDRESS_BYTES, "it is copied");
+
 static void ask_node(struct cli *c, uint32_t at, uint64_t tag,
                      uint32_t timeout_ms)
 {
@@ -39,21 +41,6 @@ static void take_answer(struct cli *c, const struct baton_event *e,
     }
     (void)snprintf(n->why, sizeof n->why, "%.190s", e->message);
     n->refused = e->status == BATON_NOT_ALLOWED;
-}
-
-bool cluster_status_has_data(const struct cluster_status *cs)
-{
-    return cs->best != NULL && cs->best->self->log_last > 1;
-}
-
-const char *cluster_status_refusal(const struct cluster_status *cs)
-{
-    for (size_t i = 0; !cluster_status_has_data(cs) && i < cs->nodes_n; i++) {
-        if (cs->nodes[i].refused) {
-            return cs->nodes[i].why;
-        }
-    }
-    return NULL;
 }
 
 static uint32_t endpoints_n(struct cli *c)
@@ -141,60 +128,6 @@ static void name_unreached(struct cli *c, struct cluster_status *cs)
     }
 }
 
-static void judge(struct cluster_status *cs)
-{
-    uint64_t term = 0;
-    for (size_t i = 0; i < cs->nodes_n; i++) {
-        struct status_node *n = &cs->nodes[i];
-        if (n->status == NULL) {
-            continue;
-        }
-        cs->reached_n++;
-        const Pb__StatusResult *s = n->status;
-        /* The newest term has the current Raft leader. */
-        if (s->leader != 0 && s->self->term >= term) {
-            cs->leader = s->leader;
-            term = s->self->term;
-        }
-        bool better = cs->best == NULL || s->node == s->leader ||
-                      (cs->best->node != cs->best->leader &&
-                       s->self->applied > cs->best->self->applied);
-        if (better) {
-            cs->best = s;
-        }
-    }
-    for (size_t i = 0; i < cs->nodes_n; i++) {
-        for (size_t j = 0; j < cs->nodes_n; j++) {
-            struct status_node *n = &cs->nodes[i];
-            const struct status_node *other = &cs->nodes[j];
-            bool same = i != j && n->id != 0 && n->id == other->id;
-            bool lesser = (n->status == NULL && other->status != NULL) ||
-                          (!n->status == !other->status && i > j);
-            n->hidden |= same && lesser;
-        }
-    }
-}
-
-/* A removed node may never get the entry that removes it, so the Raft leader's
- * list decides. */
-static void mark_removed(struct cluster_status *cs)
-{
-    const struct status_node *leader = cluster_status_leader(cs);
-    if (leader == NULL || strcmp(leader->status->self->role, "leader") != 0) {
-        return;
-    }
-    const Pb__StatusResult *l = leader->status;
-    for (size_t i = 0; i < cs->nodes_n; i++) {
-        struct status_node *n = &cs->nodes[i];
-        bool member = n->id == l->node;
-        for (size_t j = 0; j < l->n_nodes; j++) {
-            member |= l->nodes[j]->id == n->id;
-        }
-        n->removed = !member && n->status != NULL && n->status->config != 0 &&
-                     n->status->config <= l->config;
-    }
-}
-
 /* The default endpoints are a guess: `baton dev` runs only the first node. */
 static void hide_guesses(const struct cli *c, struct cluster_status *cs)
 {
@@ -247,8 +180,7 @@ void cluster_status_take(struct cli *c, uint32_t timeout_ms,
         ask_new(c, timeout_ms, out);
     }
     name_unreached(c, out);
-    judge(out);
-    mark_removed(out);
+    cluster_status_settle(out);
     hide_guesses(c, out);
 }
 
@@ -320,22 +252,6 @@ void cluster_status_take_overview(struct cli *c,
         cluster_status_free(out);
         take_both(c, question, out);
     }
-}
-
-const struct status_node *cluster_status_find(const struct cluster_status *cs,
-                                              uint32_t id)
-{
-    for (size_t i = 0; i < cs->nodes_n; i++) {
-        if (cs->nodes[i].status != NULL && cs->nodes[i].id == id) {
-            return &cs->nodes[i];
-        }
-    }
-    return NULL;
-}
-
-const struct status_node *cluster_status_leader(const struct cluster_status *cs)
-{
-    return cluster_status_find(cs, cs->leader);
 }
 
 struct cli_age cluster_status_age(const struct cluster_status *cs)

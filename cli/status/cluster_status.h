@@ -5,38 +5,7 @@
 
 #include "cli/cli.h"
 #include "client/logic/logic_route.h"
-#include "proto/codec.h"
-
-#define STATUS_NODES_MAX 32
-
-struct status_node {
-    char address[ROUTE_ADDRESS_BYTES]; /* as asked */
-    Pb__StatusResult *status;          /* NULL: unreachable */
-    void *memory;
-    char why[192];
-    bool refused; /* by access control */
-    uint32_t id;  /* 0: unknown */
-    /* The node made its status between these times of client_now_ms(). */
-    uint64_t asked_ms;
-    uint64_t answered_ms;
-    const char *http;
-    bool removed; /* it has the cluster's data, but isn't a member */
-    bool hidden;  /* a node with another address, or a wrong guess */
-};
-
-struct cluster_status {
-    struct status_node nodes[STATUS_NODES_MAX];
-    size_t nodes_n;
-    size_t reached_n;
-    /* From the Raft leader, else from the most advanced node; NULL: no
-     * answers. */
-    const Pb__StatusResult *best;
-    uint32_t leader; /* 0: unknown */
-    /* From the node of `best`. NULL: it wasn't asked, didn't answer, or is too
-     * old. */
-    const Pb__Overview *overview;
-    void *overview_memory;
-};
+#include "health/statuses.h"
 
 struct status_question {
     uint32_t timeout_ms;  /* for each request */
@@ -59,19 +28,8 @@ const Pb__Overview *cluster_status_ask_overview(struct cli *c, uint32_t at,
 uint32_t cluster_status_best_at(const struct cluster_status *cs);
 /* Makes later calls ask this address, too. False: there is no space for it. */
 bool cluster_status_add(struct cli *c, const char *address);
-/* NULL: no node of this number answered. */
-const struct status_node *cluster_status_find(const struct cluster_status *cs,
-                                              uint32_t id);
-/* NULL: the Raft leader didn't answer. */
-const struct status_node *
-cluster_status_leader(const struct cluster_status *cs);
 /* Returns the age of `best`; UNTOLD if that's from the Raft leader or NULL. */
 struct cli_age cluster_status_age(const struct cluster_status *cs);
-/* False also if none answered. A founder writes the first entry by itself. */
-bool cluster_status_has_data(const struct cluster_status *cs);
-/* Returns why access control refused us, if no node with data gave its status;
- * else NULL. An empty node has no rules, so it answers everybody. */
-const char *cluster_status_refusal(const struct cluster_status *cs);
 /* True if a node that answered encrypts its directory. */
 bool cluster_status_is_encrypted(const struct cluster_status *cs);
 void cluster_status_free(struct cluster_status *cs);

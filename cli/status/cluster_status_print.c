@@ -2,7 +2,7 @@
 #include <string.h>
 
 #include "cli/cli_roles.h"
-#include "cli/status/cli_health.h"
+#include "cli/status/cli_finding.h"
 #include "cli/status/cluster_status.h"
 
 static const char *role_of(const struct status_node *n)
@@ -159,7 +159,11 @@ void cluster_status_print(const struct cluster_status *cs, FILE *to)
         return;
     }
     const Pb__StatusResult *s = cs->best;
-    const struct health health = health_judge(cs);
+    /* Alarms have their own lines. */
+    struct findings findings = {
+        .wanted = FINDINGS_OF_STATUS,
+        .skipped = {[FINDING_ALARM] = true, [FINDING_QUOTA] = true}};
+    const struct health health = health_examine(cs, &findings);
     (void)fprintf(to, "\n%s  %s\n", health.word, health.text);
     if (cs->leader != 0) {
         (void)fprintf(to, "leader %u", cs->leader);
@@ -179,6 +183,7 @@ void cluster_status_print(const struct cluster_status *cs, FILE *to)
     for (size_t i = 0; i < cs->nodes_n; i++) {
         print_backup(cs->nodes[i].hidden ? NULL : cs->nodes[i].status, to);
     }
+    findings_print(&findings, to);
     if (s->n_batons > 0 || s->batons_more > 0) {
         print_batons(s, to);
     }
@@ -297,8 +302,10 @@ void cluster_status_print_json(const struct cluster_status *cs)
     }
     json_array_end(w);
     json_put_id(w, "leader", cs->leader);
-    const struct health health = health_judge(cs);
+    struct findings findings = {.wanted = FINDINGS_OF_STATUS};
+    const struct health health = health_examine(cs, &findings);
     health_json(w, &health);
+    findings_json(w, &findings);
     static const Pb__StatusResult none = PB__STATUS_RESULT__INIT;
     json_summary(w, cs->best != NULL ? cs->best : &none);
     if (cluster_status_age(cs).kind != CLI_AGE_UNTOLD) {

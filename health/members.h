@@ -1,45 +1,17 @@
-/* cli_health.h - judges a cluster's status, so that status, top, health, doctor
- * and member replace agree. node/page/health.js has the same limits.
+/* members.h - which members work, and which reach each other.
  *
  * A node that answers us may still be cut off from the others. So the Raft
  * leader's overview decides which members are up. A member is *fit* if it is
  * up, and its own answer shows no fault. The cluster survives as many losses as
  * leave a majority of fit voters that all reach each other. */
-#ifndef CLI_STATUS_CLI_HEALTH_H
-#define CLI_STATUS_CLI_HEALTH_H
+#ifndef HEALTH_MEMBERS_H
+#define HEALTH_MEMBERS_H
 
-#include "cli/status/cli_finding.h"
+#include "health/finding.h"
 
-#define HEALTH_LAG_MAX     10000u
-#define HEALTH_DISK_MS_MAX 1000u
+#define HEALTH_LAG_MAX 10000u
 /* With less, the next peak of writes may stop the node. */
 #define HEALTH_FREE_BYTES_MIN ((uint64_t)64 << 20)
-
-enum health_level {
-    HEALTH_GOOD,
-    HEALTH_DEGRADED, /* a member isn't fit, or two don't reach each other */
-    HEALTH_ALARMED,  /* a node has an alarm, or its disk hangs or is full */
-    HEALTH_NO_LEADER,
-    HEALTH_NO_ANSWER,
-    HEALTH_REFUSED, /* by access control */
-};
-
-struct health {
-    enum health_level level;
-    uint32_t voters_n; /* 0: unknown */
-    uint32_t up_n;     /* of the voters */
-    uint32_t spare_n;  /* any so many nodes may fail */
-    char word[48];     /* "DEGRADED" */
-    char text[384];    /* the sentences after it */
-};
-
-/* The cluster status should have its overview:
- * cluster_status_take_overview(). */
-struct health health_judge(const struct cluster_status *cs);
-/* Writes the fields health, voters, voters_up and may_fail. */
-void health_json(struct json_writer *w, const struct health *h);
-/* Adds the reasons why fewer nodes may fail than with three fit voters. */
-void health_findings(const struct cluster_status *cs, struct findings *out);
 
 /* NULL: the overview doesn't list this node, or the cluster status has none. */
 const Pb__MemberState *health_member(const struct cluster_status *cs,
@@ -47,11 +19,19 @@ const Pb__MemberState *health_member(const struct cluster_status *cs,
 /* FINDING_NONE: the member is fit. */
 enum finding_kind health_fault(const struct cluster_status *cs,
                                const Pb__MemberState *m);
-/* False for a fault with which a member takes no part at all. */
-bool health_is_up(enum finding_kind fault);
+/* False if the member takes no part at all. */
+bool health_is_up(const struct cluster_status *cs, const Pb__MemberState *m);
+/* Returns how many committed entries it lacks, by either side's word. */
+uint64_t health_member_lag(const struct cluster_status *cs,
+                           const Pb__MemberState *m);
 /* Returns a fit member that has no working stream to or from `m`; 0: none. */
 uint32_t health_unlinked(const struct cluster_status *cs,
                          const Pb__MemberState *m);
+/* Returns the most fit voters that all reach each other. Only those are sure to
+ * elect a leader: a node between them may have the shorter log. */
+uint32_t health_count_linked(const struct cluster_status *cs);
+/* True if all members are fit, reach each other and follow one leader. */
+bool health_all_fit(const struct cluster_status *cs);
 /* True until the last change of the members is complete. */
 bool health_is_changing(const struct cluster_status *cs);
 
@@ -68,5 +48,11 @@ bool health_is_empty(const struct status_node *n);
 /* Returns how many committed entries it hasn't applied. */
 uint64_t health_lag(const struct cluster_status *cs,
                     const Pb__NodeStatus *node);
+struct health_hang {
+    uint64_t ms;      /* 0: its disk doesn't hang */
+    const char *what; /* has waited so long: "A write" */
+};
+struct health_hang health_hang(const Pb__StatusResult *s);
+bool health_is_disk_full(const Pb__StatusResult *s);
 
 #endif

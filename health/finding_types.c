@@ -1,0 +1,170 @@
+/* Each kind's name, level, effect and remedy. */
+#include "health/finding.h"
+
+static const char renew[] =
+    "Run baton cert renew for a certificate, or ask your own authority, "
+    "and copy the new files to nodes, relays and clients: see tls.md "
+    "in the manual. No restart is needed.";
+
+static const struct finding_type types[FINDING_KINDS] = {
+    [FINDING_TLS_ENDED] = {"certificate", "critical", EFFECT_ALARMS, renew},
+    [FINDING_QUARANTINED] =
+        {"quarantined", "critical", EFFECT_DEGRADES,
+         "Stop the node, move its data directory away for a report, start "
+         "it, and run baton member replace with its number."},
+    [FINDING_NO_DATA] =
+        {"no_data", "critical", EFFECT_DEGRADES,
+         "If its disk only isn't mounted, stop the node and mount it. If the "
+         "data is lost, run baton member replace with its number."},
+    [FINDING_DISK_HANGS] =
+        {"disk_hangs", "critical", EFFECT_ALARMS,
+         "Repair the disk; dmesg may say what is wrong. The node then "
+         "continues by itself."},
+    [FINDING_DISK_FULL] =
+        {"disk_full", "critical", EFFECT_ALARMS,
+         "Grow the disk, or delete other files, but nothing in `data`. A "
+         "full disk stops the node."},
+    [FINDING_DOWN] =
+        {"down", "critical", EFFECT_DEGRADES,
+         "Start batond on its machine; journalctl -u batond says why it "
+         "ended. If the process exists, it is paused or has no network. If "
+         "the machine is lost, see baton help member."},
+    [FINDING_DISK_SLOW] =
+        {"disk_slow", "warning", EFFECT_DEGRADES,
+         "Move other writers off that disk, or raise the volume's IOPS; "
+         "iostat -x shows its load. If the node leads, run baton transfer 0."},
+    [FINDING_CUT_OFF] =
+        {"cut_off", "critical", EFFECT_DEGRADES,
+         "Open the port in `peers` between the nodes, and give them the same "
+         "secret-file and tls-ca. Its log has the reason, as "
+         "peer_unreachable, peer_refused_us or tls_refused."},
+    [FINDING_NO_LINK] =
+        {"no_link", "critical", EFFECT_DEGRADES,
+         "Open the port in `peers` between these nodes, in both directions. "
+         "They need each other when the leader fails."},
+    [FINDING_NO_LEADER] =
+        {"no_leader", "critical", EFFECT_ALARMS,
+         "Start the missing nodes, or repair the network between them. "
+         "Delete no data: the cluster loses nothing by waiting. If most "
+         "nodes are lost for good, see recovery.md in the manual."},
+    [FINDING_BEHIND] =
+        {"behind", "critical", EFFECT_DEGRADES,
+         "Wait while the number falls, and restart no other node. If it "
+         "rises, check this node's disk, processor and network."},
+    [FINDING_UNREACHABLE] =
+        {"unreachable", "critical", EFFECT_DEGRADES,
+         "Open its port in `clients` to this machine and to your programs, "
+         "or run this command where that port is open."},
+    [FINDING_ALARM] = {"alarm", "critical", EFFECT_ALARMS,
+                       "See Alarms in the manual's runbook.md."},
+    [FINDING_CHANGING] =
+        {"changing", "critical", EFFECT_NO_SPARE,
+         "Wait a moment. If it lasts, start the nodes that are down: the "
+         "change needs them."},
+    [FINDING_FEW_VOTERS] = {"few_voters", "critical", EFFECT_NO_SPARE,
+                            "Run three or five nodes: see baton help member."},
+    [FINDING_CLOCK_RATE] =
+        {"clock_rate", "critical", EFFECT_ADVICE,
+         "Run chrony or NTP on that machine, or check its virtual clock. "
+         "Leaders stop by their own clocks, so two of them could overlap."},
+    [FINDING_NO_SYNC] =
+        {"no_sync", "critical", EFFECT_ADVICE,
+         "Move `data` to a local disk with ext4 or XFS: stop the node, copy "
+         "the directory, and start it."},
+    [FINDING_CERTIFICATE] = {"certificate", "warning", EFFECT_RISK, renew},
+    [FINDING_DISK_LOW] =
+        {"disk_low", "warning", EFFECT_RISK,
+         "Grow the disk, or delete other files, but nothing in `data`."},
+    [FINDING_BACKUP_FAILS] =
+        {"backup_fails", "warning", EFFECT_RISK,
+         "Check that its backup-dir exists, has room, and lets the node "
+         "write. The node tries again by itself."},
+    [FINDING_CLOCK_OFFSET] =
+        {"clock_offset", "warning", EFFECT_RISK,
+         "Run chrony or NTP on that machine. Certificates, expiring keys and "
+         "restores depend on the date."},
+    [FINDING_LIMIT] =
+        {"limit", "warning", EFFECT_RISK,
+         "Raise it with baton limits set, or find the largest users with "
+         "baton namespaces. At the limit, the cluster refuses what is new."},
+    [FINDING_QUOTA] =
+        {"quota", "warning", EFFECT_RISK,
+         "Find it with baton namespaces, and raise its quota with baton "
+         "quota set."},
+    [FINDING_DATA_KEYS] =
+        {"data_keys_differ", "warning", EFFECT_RISK,
+         "Give all nodes the same data-key-file, and restart them one at a "
+         "time: see disks.md in the manual. Keep each key while a backup "
+         "needs it."},
+    [FINDING_LEARNER] =
+        {"learner", "warning", EFFECT_ADVICE,
+         "Give it a vote with baton member promote, or repeat an interrupted "
+         "baton member replace."},
+    [FINDING_STRANGER] =
+        {"stranger", "warning", EFFECT_ADVICE,
+         "Stop it, or add it with baton member add. Programs that reach it "
+         "get no service."},
+    [FINDING_EVEN_VOTERS] =
+        {"even_voters", "warning", EFFECT_ADVICE,
+         "Add a node, or remove one: see baton help member."},
+    [FINDING_VERSIONS] =
+        {"versions", "warning", EFFECT_ADVICE,
+         "Install the same version on all nodes, one at a time: see "
+         "upgrades.md in the manual."},
+    [FINDING_UPGRADE_OPEN] =
+        {"upgrade_open", "warning", EFFECT_ADVICE,
+         "When you no longer need the way back, remove compatible-with and "
+         "restart the nodes, one at a time."},
+    [FINDING_SETTINGS_DIFFER] =
+        {"settings_differ", "warning", EFFECT_ADVICE,
+         "Give all nodes the same value, and restart them one at a time. "
+         "Otherwise the cluster's behaviour depends on which node answers."},
+    [FINDING_NO_BACKUP] =
+        {"no_backup", "warning", EFFECT_ADVICE,
+         "Set backup-dir on a node: see recovery.md in the manual. If your "
+         "own timer saves snapshots, skip this finding."},
+    [FINDING_UNENCRYPTED] =
+        {"unencrypted", "warning", EFFECT_ADVICE,
+         "Set data-key-file: see disks.md in the manual. If the volume "
+         "itself is encrypted, skip this finding."},
+    [FINDING_NO_TLS] =
+        {"no_tls", "warning", EFFECT_ADVICE,
+         "Set tls-ca and tls-cert-key on all nodes: see tls.md in the "
+         "manual."},
+    [FINDING_NO_SECRET] =
+        {"no_secret", "warning", EFFECT_ADVICE,
+         "Set secret-file on all nodes. In a running cluster, take the steps "
+         "in the manual's tls.md."},
+    [FINDING_TWO_SECRETS] =
+        {"two_secrets", "warning", EFFECT_ADVICE,
+         "When all nodes have the new secret in secret-file, remove "
+         "other-secret-file and restart them, one at a time."},
+    [FINDING_NO_ACCESS] =
+        {"no_access_control", "warning", EFFECT_ADVICE,
+         "Give each program an identity, and run baton auth enable: see "
+         "security.md in the manual."},
+    [FINDING_HTTP_OPEN] = {"http_open", "warning", EFFECT_ADVICE,
+                           "Set http-token-file, and restart the node."},
+    [FINDING_NO_JOIN] =
+        {"no_join", "warning", EFFECT_ADVICE,
+         "Add join = 1 to its settings. It takes effect at the next start."},
+    [FINDING_NOT_EXAMINED] =
+        {"not_examined", "warning", EFFECT_ADVICE,
+         "Upgrade a node that is too old. Otherwise, run this with an "
+         "admin's token."},
+    [FINDING_ELECTIONS] =
+        {"elections", "note", EFFECT_PAST,
+         "Look for stalls of disks, processors or network, or raise "
+         "election-ms on all nodes."},
+    [FINDING_FALSE_CLAIM] =
+        {"false_claim", "note", EFFECT_PAST,
+         "baton top has the evidence. Check that your storage refuses old "
+         "epochs."},
+};
+
+const struct finding_type *finding_type(enum finding_kind kind)
+{
+    ASSERT(kind < FINDING_KINDS);
+    ASSERT(types[kind].name != NULL);
+    return &types[kind];
+}
