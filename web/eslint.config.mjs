@@ -4,7 +4,7 @@ import globals from "globals";
 import ts from "typescript-eslint";
 
 export default ts.config(
-  { ignores: ["**/node_modules", "**/dist", "build"] },
+  { ignores: ["**/node_modules", "**/dist", "build", "examples/demo/manual"] },
   js.configs.recommended,
   {
     files: ["**/*.ts"],

@@ -14,6 +14,12 @@ new Stage(world);
 new Guide(world, STEPS, (sign) => timeline.mark(sign));
 $("#group").textContent = `playground/${world.user}`;
 
+// A clone has the manual's site only after ./dev docs.
+fetch($("#manual").href, { method: "HEAD" }).then(({ ok }) => {
+  $("#manual").hidden = !ok;
+  $("#no-manual").hidden = ok;
+}, console.warn);
+
 try {
   await world.start();
   await world.settle();
