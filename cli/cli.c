@@ -6,6 +6,7 @@
 #include "client/calls/calls.h"
 #include "client/calls/locate.h"
 #include "client/calls/token.h"
+#include "client/client.h"
 #include "client/names/cluster_map.h"
 
 #define OLD_HISTORY_MS 2000u
@@ -50,8 +51,9 @@ enum baton_status cli_open_beside(const struct cli *c, const char *endpoints,
     const struct baton_place plain = {.cluster_map = "", .token_file = ""};
     struct baton_options options = c->options;
     options.endpoints = endpoints;
-    const enum baton_status status =
-        baton_open_for(&options, &plain, out, error, error_bytes);
+    const struct client_options all = {
+        .options = &options, .place = &plain, .tls_key_file = c->tls_key};
+    const enum baton_status status = client_open(&all, out, error, error_bytes);
     if (status == BATON_OK) {
         client_share_token(c->b, *out);
     }
@@ -102,7 +104,7 @@ int cli_connect(struct cli *c, const struct baton_options *extra)
     c->options.endpoints = c->endpoints;
     c->options.timeout_ms = c->timeout_ms;
     c->options.tls_ca_file = c->tls_ca;
-    c->options.tls_cert_key_file = c->tls_cert_key;
+    c->options.tls_cert_key_file = context_certificate(c);
     /* With --cluster-of, the client may not change its cluster by itself. */
     const bool placed = c->cluster_of == NULL ||
                         cluster_map_find(&map, name) != CLUSTER_MAP_DEFAULT;
@@ -110,8 +112,11 @@ int cli_connect(struct cli *c, const struct baton_options *extra)
         .cluster_map = name != NULL ? c->cluster_map : "",
         .namespace_name = placed ? name : NULL,
         .token_file = c->token_file != NULL ? c->token_file : ""};
-    enum baton_status status =
-        baton_open_for(&c->options, &place, &c->b, error, sizeof error);
+    const struct client_options all = {.options = &c->options,
+                                       .place = &place,
+                                       .tls_key_file = c->tls_key,
+                                       .members_file = context_members_file(c)};
+    enum baton_status status = client_open(&all, &c->b, error, sizeof error);
     if (status != BATON_OK) {
         return status == BATON_INVALID ? cli_usage(c, "%s", error)
                                        : context_fail_to_open(c, status, error);

@@ -50,6 +50,8 @@ struct cli {
     char namespace_name[NAME_BYTES_MAX + 1];
     const char *tls_ca;
     const char *tls_cert_key;
+    const char *tls_cert; /* with tls_key, in place of tls_cert_key */
+    const char *tls_key;
     const char *token_file; /* NULL: none */
     bool json;
     uint32_t timeout_ms;

@@ -703,6 +703,8 @@ static void help_all(void)
         "  --tls-ca, --tls-cert-key  PEM files for a cluster with TLS; "
         "default: "
         "BATON_TLS_CA, BATON_TLS_CERT_KEY\n"
+        "  --tls-cert, --tls-key  two files in place of --tls-cert-key; "
+        "default: BATON_TLS_CERT, BATON_TLS_KEY\n"
         "  --token-file  file with the token, for a cluster with access "
         "control; default: BATON_TOKEN_FILE\n"
         "  --room NAME  a room in place of NS/G's group: baton leader acme "

@@ -98,7 +98,8 @@ struct baton_options {
     /* HOST:PORT,... of one cluster's nodes. NULL: $BATON_ENDPOINTS if it's set,
      * else 127.0.0.1:7201 to 7203. An empty list is refused. If the cluster
      * lost its data and another one replaces it, the lease ends and watches
-     * start again. */
+     * start again. The client learns the other members from these nodes, and
+     * turns to them when these fail. */
     const char *endpoints;
     /* Name of this process in the event history, up to 128 bytes; NULL:
      * none. */

@@ -46,6 +46,7 @@
 
 struct cluster_map;
 struct link_loop;
+struct member_cache;
 struct watcher;
 
 struct baton {
@@ -72,6 +73,7 @@ struct baton {
     uint32_t mapped; /* this client's cluster in `map` */
     struct locate locate;
     struct route route;
+    struct member_cache *members;
     struct client_link links[ROUTE_ENDPOINTS_MAX];
     route_set links_lost; /* closed, but calls and watches don't know yet */
     uint64_t cluster;     /* the cluster of the nodes; 0: no link was up yet */
@@ -139,6 +141,22 @@ static inline uint32_t client_random(struct baton *b)
 }
 
 /* --- api.c ---------------------------------------------------------------- */
+/* The options of Baton's own programs. The public structs can't grow, because
+ * released programs pass them. */
+struct client_options {
+    const struct baton_options *options;
+    const struct baton_place *place;
+    const char *tls_key_file; /* as tls_files.key */
+    /* Keeps the members of the cluster of options->endpoints; NULL: none. */
+    const char *members_file;
+    /* Instead, a client with the same endpoints, whose known members this one
+     * shares. Either may be closed first. */
+    struct baton *sibling;
+};
+/* Like baton_open_for(). */
+enum baton_status client_open(const struct client_options *o,
+                              struct baton **out, char *error,
+                              size_t error_bytes);
 /* Why a connection to a node last failed; "": none has. Any thread may call
  * it. */
 void client_last_why(struct baton *b, char out[192]);

@@ -1,6 +1,7 @@
 #include "client/loop.h"
 
 #include "client/calls/attempts.h"
+#include "client/calls/members.h"
 #include "client/client.h"
 #include "client/sessions/leases.h"
 #include "client/sessions/roles.h"
@@ -121,6 +122,8 @@ static void take_frame(struct baton *b, uint32_t from, struct bytes body,
         /* Nothing follows it, but the node may be slow to close. */
         route_no_leader(&b->route, from);
         links_drop(b, from, m->goodbye->reason, now_ms);
+    } else if (m->result_case == PB__CLIENT_MESSAGE__RESULT_MEMBERS) {
+        members_take(b, m->members);
     } else if (m->id < STREAM_ID_FIRST) {
         if (attempts_answer(b, from, m, body)) {
             lease_gone(b, m->message);
@@ -189,6 +192,11 @@ static void take_event(struct baton *b, const struct link_event *e,
     ASSERT(l->link == e->link);
     switch (e->type) {
     case LINK_UP:
+        if (!members_admit(b, at, link_peer(e->link))) {
+            links_drop(b, at, "it isn't the member that had this address",
+                       now_ms);
+            break;
+        }
         if (!is_of_our_cluster(b, at, link_peer(e->link)->cluster, now_ms)) {
             break;
         }
@@ -245,6 +253,7 @@ int loop_work(struct baton *b)
         watches_step(b, now_ms);
     }
     settle(b, now_ms);
+    members_step(b, now_ms);
     return next_wait_ms(b, now_ms);
 }
 

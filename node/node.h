@@ -195,6 +195,9 @@ bool node_stopped(const struct node *n);
 /* True if the cluster has a cluster map. Its clients learn that by the Hello.
  */
 bool node_is_mapped(const struct node *n);
+/* Lists the members for clients. Cheap enough for each turn. */
+struct member_list;
+void node_list_members(const struct node *n, struct member_list *out);
 /* Returns the log level set through the admin socket; false: none. */
 bool node_log_level(const struct node *n, uint32_t *out_level);
 /* Returns why this node can't continue, or NULL. The caller logs it, closes the

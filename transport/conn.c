@@ -327,6 +327,20 @@ static void reassure(struct conn *c, uint64_t now_ms)
     }
 }
 
+/* If the queue is full, the next sweep retries. */
+void conn_send_members(struct conn *c)
+{
+    uint8_t body[MEMBER_LIST_BYTES];
+    if (c->members_version == c->t->members_version || c->kind != CONN_CLIENT ||
+        c->state != CONN_OPEN || !c->them.wants_members) {
+        return;
+    }
+    const size_t n = member_list_encode(&c->t->members, body);
+    if (stream_send(&c->stream, (struct bytes){body, n})) {
+        c->members_version = c->t->members_version;
+    }
+}
+
 void conn_took(struct conn *c, enum inbox_kind kind)
 {
     const bool due = stream_took(&c->stream, kind);
@@ -570,6 +584,7 @@ void conn_sweep(struct conn *c, uint64_t now_ms)
         return;
     }
     reassure(c, now_ms);
+    conn_send_members(c);
     uint64_t limit_ms = c->t->o.stall_ms;
     if (c->kind != CONN_PEER_OUT) {
         limit_ms *= CLIENT_STALL_FACTOR;

@@ -188,6 +188,7 @@ static void send_hello(struct link *l)
         .version = PROTOCOL_VERSION,
         .cluster = l->cluster,
         .frame_bytes_max = FRAME_CLIENT_BYTES_MAX,
+        .wants_members = l->loop->o.wants_members,
     };
     if (!hello_nonce(h.nonce)) {
         end(l, BATON_UNAVAILABLE, "the system has no randomness");
@@ -343,6 +344,7 @@ struct link_loop *link_loop_open(const struct link_loop_options *options,
     arena_init(&loop->arena, loop->arena_memory, sizeof loop->arena_memory);
     const struct tls_files tls = {.ca = options->tls_ca_file,
                                   .cert_key = options->tls_cert_key_file,
+                                  .key = options->tls_key_file,
                                   .dials_only = true,
                                   .to_nodes = true};
     if (!net_tls_open(&tls, &loop->tls, error, error_bytes)) {

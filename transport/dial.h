@@ -37,11 +37,13 @@ struct link_loop_options {
      * CA. The second is a PEM file with certificate and key. */
     const char *tls_ca_file;
     const char *tls_cert_key_file;
-    uint64_t queue_bytes; /* limit for data queued on one link; 0: 4 MiB */
-    uint32_t dial_ms;     /* time to connect; 0: 5,000 */
-    uint32_t hello_ms;    /* time for the Hello after connecting; 0: 5,000 */
+    const char *tls_key_file; /* as tls_files.key */
+    uint64_t queue_bytes;     /* limit for data queued on one link; 0: 4 MiB */
+    uint32_t dial_ms;         /* time to connect; 0: 5,000 */
+    uint32_t hello_ms; /* time for the Hello after connecting; 0: 5,000 */
     /* Uses no NNG (direct.h), and can't reach admin sockets. */
     bool direct;
+    bool wants_members; /* nodes send a MemberList, also after each change */
 };
 
 struct link_options {

@@ -240,7 +240,10 @@ static void greet_client(struct conn *c, struct hello_frame *f)
     uint8_t body[HELLO_BODY_MAX];
     size_t n = hello_encode_message(&self, f, body);
     become_open(c);
-    stream_say(&c->stream, (struct bytes){body, n});
+    if (stream_send(&c->stream, (struct bytes){body, n})) {
+        conn_send_members(c);
+        stream_flush(&c->stream);
+    }
 }
 
 static bool is_peer_node(struct conn *c, struct hello_frame *f)

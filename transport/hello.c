@@ -166,6 +166,7 @@ static void to_message(const struct hello *h, Pb__Hello *out)
     out->answer_ms = h->answer_ms;
     out->checks = h->checks;
     out->mapped = h->mapped;
+    out->wants_members = h->wants_members;
 }
 
 static size_t encode(const ProtobufCMessage *m, uint8_t *out)
@@ -296,6 +297,7 @@ static bool from_message(const Pb__Hello *m, struct hello *out)
         .answer_ms = m->answer_ms,
         .checks = m->checks,
         .mapped = m->mapped,
+        .wants_members = m->wants_members,
     };
     for (size_t i = 0; i < m->n_before; i++) {
         out->lineage.before[i] = m->before[i];

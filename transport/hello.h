@@ -52,6 +52,7 @@ struct hello {
     uint32_t answer_ms;
     bool checks; /* it knows checksums behind frames */
     bool mapped; /* its cluster has a cluster map */
+    bool wants_members;
     char endpoint[128];
     char http[128];
     char settings[HELLO_SETTINGS_BYTES];

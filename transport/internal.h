@@ -20,6 +20,7 @@
 
 #include "host/log/outage.h"
 #include "proto/list.h"
+#include "proto/member_list.h"
 #include "transport/hello.h"
 #include "transport/redial.h"
 #include "transport/stream/net.h"
@@ -98,6 +99,7 @@ struct conn {
     bool refusing;     /* exceeds the limit for clients */
     struct hello them; /* peers: set by their Hello */
     uint8_t nonce[HELLO_NONCE_BYTES];
+    uint32_t members_version; /* of the last list that the client got */
 };
 
 struct peer {
@@ -140,6 +142,8 @@ struct transport {
     struct tls_identity *tls;        /* NULL: no TLS */
     char their_name[TLS_NAME_BYTES]; /* of the last TRANSPORT_CLIENT_OPEN */
     struct hello self;               /* without nonce and proof */
+    struct member_list members;
+    uint32_t members_version; /* rises with each change */
     struct bytes secret;
     struct bytes secret_0_1;
     struct bytes other_secret;
@@ -215,6 +219,8 @@ void conn_drain(struct conn *c);
 void conn_goodbye(struct conn *c, enum baton_status status, const char *reason,
                   bool retry);
 void conn_close(struct conn *c);
+/* Sends the list of members to a client that wants and lacks it. */
+void conn_send_members(struct conn *c);
 void conn_took(struct conn *c, enum inbox_kind kind);
 /* Checks the connection's deadlines. */
 void conn_sweep(struct conn *c, uint64_t now_ms);

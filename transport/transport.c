@@ -44,6 +44,7 @@ static bool copy_options(struct transport *t, const struct transport_options *o)
     t->o.http_advertise = NULL;
     t->o.tls_ca_file = NULL;
     t->o.tls_cert_key_file = NULL;
+    t->o.tls_key_file = NULL;
     memset((void *)t->o.listen_names, 0, sizeof t->o.listen_names);
     t->o.secret = NULL;
     if (t->o.clients_queue_bytes == 0) {
@@ -160,6 +161,7 @@ struct transport *transport_open(const struct transport_options *options,
     accept_init(t);
     const struct tls_files tls = {.ca = options->tls_ca_file,
                                   .cert_key = options->tls_cert_key_file,
+                                  .key = options->tls_key_file,
                                   .to_nodes = true};
     if (!copy_options(t, options)) {
         (void)snprintf(error, error_bytes, "out of memory");
@@ -393,6 +395,14 @@ void transport_conn_close(struct transport *t, uint64_t conn,
 void transport_set_mapped(struct transport *t, bool mapped)
 {
     t->self.mapped = mapped;
+}
+
+void transport_set_members(struct transport *t, const struct member_list *list)
+{
+    if (!member_list_equal(&t->members, list)) {
+        t->members = *list;
+        t->members_version++;
+    }
 }
 
 void transport_clients_pause(struct transport *t, bool pause)

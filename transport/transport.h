@@ -67,6 +67,7 @@ struct transport_options {
      * certificate of this CA. NULL: no TLS. */
     const char *tls_ca_file;
     const char *tls_cert_key_file;
+    const char *tls_key_file; /* as tls_files.key */
     /* limit for clients; further ones get a message and are closed */
     uint32_t connections_max;
     uint64_t peer_queue_bytes;   /* limit for data queued for one peer */
@@ -146,6 +147,10 @@ void transport_set_peers(struct transport *t,
 
 /* Sets Hello.mapped for new clients. */
 void transport_set_mapped(struct transport *t, bool mapped);
+/* Sets the list for clients with Hello.wants_members. They get it after the
+ * Hello, and soon after each change. */
+struct member_list;
+void transport_set_members(struct transport *t, const struct member_list *list);
 
 /* Waits for an input, at most timeout_ms (-1: no limit). May return early. Call
  * it before each turn: it also takes some of the new connections. */

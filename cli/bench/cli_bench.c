@@ -4,6 +4,7 @@
 
 #include "cli/bench/cli_bench.h"
 #include "cli/cli_signals.h"
+#include "cli/setup/cli_context.h"
 #include "cli/status/cluster_status.h"
 #include "client/calls/token.h"
 #include "client/client.h"
@@ -147,7 +148,9 @@ static int drive(struct bench *b)
         return rc;
     }
     struct link_loop_options options = {.tls_ca_file = b->c->tls_ca,
-                                        .tls_cert_key_file = b->c->tls_cert_key,
+                                        .tls_cert_key_file =
+                                            context_certificate(b->c),
+                                        .tls_key_file = b->c->tls_key,
                                         .queue_bytes = 64u << 20};
     b->loop = link_loop_open(&options, b->error, sizeof b->error);
     if (b->loop == NULL) {

@@ -14,7 +14,8 @@
 #include "transport/dial.h"
 #include "transport/tls/tls.h"
 
-#define SUFFIX ".conf"
+#define SUFFIX         ".conf"
+#define MEMBERS_SUFFIX ".members"
 
 enum context_setting {
     CONTEXT_ENDPOINTS,
@@ -22,12 +23,15 @@ enum context_setting {
     CONTEXT_CA,
     CONTEXT_CERT_KEY,
     CONTEXT_TOKEN,
+    CONTEXT_CERT,
+    CONTEXT_KEY,
     CONTEXT_SETTINGS,
 };
 
 struct context {
     char values[CONTEXT_SETTINGS][VALUE_BYTES_MAX + 1];
     settings_where where[SETTINGS_MAX]; /* empty: it has no value */
+    char members_file[PATH_MAX + sizeof MEMBERS_SUFFIX];
 };
 
 #define SETTINGS_OF struct context
@@ -37,10 +41,13 @@ static const struct setting table[CONTEXT_SETTINGS] = {
     {"tls-ca", SET_PATH(values[CONTEXT_CA]), "", ""},
     {"tls-cert-key", SET_PATH(values[CONTEXT_CERT_KEY]), "", ""},
     {"token-file", SET_PATH(values[CONTEXT_TOKEN]), "", ""},
+    {"tls-cert", SET_PATH(values[CONTEXT_CERT]), "", ""},
+    {"tls-key", SET_PATH(values[CONTEXT_KEY]), "", ""},
 };
 static const char *const variables[CONTEXT_SETTINGS] = {
-    "BATON_ENDPOINTS", "BATON_CLUSTER_MAP", "BATON_TLS_CA",
-    "BATON_TLS_CERT_KEY", "BATON_TOKEN_FILE"};
+    "BATON_ENDPOINTS",    "BATON_CLUSTER_MAP", "BATON_TLS_CA",
+    "BATON_TLS_CERT_KEY", "BATON_TOKEN_FILE",  "BATON_TLS_CERT",
+    "BATON_TLS_KEY"};
 static const char *const foreign[] = {NULL};
 static const struct settings settings = {.program = "baton context",
                                          .prefix = "BATON_",
@@ -127,6 +134,8 @@ static void read_path(struct setup *s, const char *path, struct context *out)
     s->failed =
         s->failed ||
         !settings_read_only(&settings, folder ? inner.text : path, &target);
+    (void)snprintf(out->members_file, sizeof out->members_file,
+                   "%s" MEMBERS_SUFFIX, folder ? inner.text : path);
 }
 
 /* --- the settings in effect ----------------------------------------------- */
@@ -134,8 +143,8 @@ static void read_path(struct setup *s, const char *path, struct context *out)
 static const char **place_of(struct cli *c, enum context_setting which)
 {
     const char **const places[CONTEXT_SETTINGS] = {
-        &c->endpoints, &c->cluster_map, &c->tls_ca, &c->tls_cert_key,
-        &c->token_file};
+        &c->endpoints,  &c->cluster_map, &c->tls_ca, &c->tls_cert_key,
+        &c->token_file, &c->tls_cert,    &c->tls_key};
     return places[which];
 }
 
@@ -182,6 +191,46 @@ static const char * override(struct context *x, enum context_setting which,
     return given[0] != '\0' ? given : NULL;
 }
 
+/* Tells how strong a setting's source is: 2 for a flag, 1 for a variable. */
+static int rank_of(struct cli *c, enum context_setting which, bool environment)
+{
+    const char *variable = environment ? getenv(variables[which]) : NULL;
+    return *place_of(c, which) != NULL
+               ? 2
+               : variable != NULL && variable[0] != '\0';
+}
+
+/* A certificate in one form also overrides one in the other form. */
+static void override_all(struct cli *c, struct context *x, bool environment)
+{
+    const int one = rank_of(c, CONTEXT_CERT_KEY, environment);
+    const int two = rank_of(c, CONTEXT_CERT, environment);
+    const int key = rank_of(c, CONTEXT_KEY, environment);
+    for (enum context_setting i = 0; i < CONTEXT_SETTINGS; i++) {
+        const char **place = place_of(c, i);
+        if ((i == CONTEXT_CERT_KEY && one < two) ||
+            (i == CONTEXT_CERT && two < one) ||
+            (i == CONTEXT_KEY && key < one)) {
+            x->where[i][0] = '\0';
+            continue;
+        }
+        *place =
+            override(x, i, *place, environment ? getenv(variables[i]) : NULL);
+    }
+}
+
+const char *context_certificate(const struct cli *c)
+{
+    return c->tls_cert != NULL ? c->tls_cert : c->tls_cert_key;
+}
+
+const char *context_members_file(const struct cli *c)
+{
+    return c->endpoints == settled.values[CONTEXT_ENDPOINTS]
+               ? settled.members_file
+               : NULL;
+}
+
 static int check(const struct cli *c, const struct context *x)
 {
     char error[SETTINGS_WHERE_BYTES + 256];
@@ -191,7 +240,17 @@ static int check(const struct cli *c, const struct context *x)
                    sizeof error) != 0) {
         return cli_usage(c, "%s", error);
     }
-    if ((c->tls_ca == NULL) != (c->tls_cert_key == NULL)) {
+    if ((c->tls_cert == NULL) != (c->tls_key == NULL)) {
+        return cli_usage(c,
+                         "--tls-cert and --tls-key go together: %s is missing",
+                         c->tls_key == NULL ? "--tls-key" : "--tls-cert");
+    }
+    if (c->tls_cert != NULL && c->tls_cert_key != NULL) {
+        return cli_usage(
+            c,
+            "give --tls-cert and --tls-key, or --tls-cert-key, but not both");
+    }
+    if ((c->tls_ca == NULL) != (context_certificate(c) == NULL)) {
         return cli_usage(c,
                          "--tls-ca and --tls-cert-key (or BATON_TLS_CA and "
                          "BATON_TLS_CERT_KEY) go together: %s is missing",
@@ -216,11 +275,7 @@ int cli_settle(struct cli *c)
      * the one that it names. */
     const bool named =
         c->context != NULL && strcmp(c->context, CLI_NO_CONTEXT) != 0;
-    for (enum context_setting i = 0; i < CONTEXT_SETTINGS; i++) {
-        const char **place = place_of(c, i);
-        *place =
-            override(&settled, i, *place, named ? NULL : getenv(variables[i]));
-    }
+    override_all(c, &settled, !named);
     return check(c, &settled);
 }
 
@@ -235,8 +290,10 @@ const char *context_source(const char *name)
 int context_fail_to_open(const struct cli *c, enum baton_status status,
                          const char *error)
 {
-    const struct tls_files files = {
-        .ca = c->tls_ca, .cert_key = c->tls_cert_key, .dials_only = true};
+    const struct tls_files files = {.ca = c->tls_ca,
+                                    .cert_key = context_certificate(c),
+                                    .key = c->tls_key,
+                                    .dials_only = true};
     const char *wrong = NULL;
     char why[TLS_WHY_BYTES];
     char text[SETTINGS_NAMED_BYTES + TLS_WHY_BYTES];
@@ -246,9 +303,10 @@ int context_fail_to_open(const struct cli *c, enum baton_status status,
     if (c->tls_ca == NULL || t != NULL) {
         return cli_fail(c, status, error);
     }
-    const int which = wrong == c->tls_ca ? CONTEXT_CA : CONTEXT_CERT_KEY;
-    (void)snprintf(text, sizeof text, "%s (%s): %s", table[which].name,
-                   settled.where[which], why);
+    char setting[TLS_SETTING_BYTES];
+    tls_setting_of(&files, wrong, "tls", setting);
+    (void)snprintf(text, sizeof text, "%s (%s): %s", setting,
+                   context_source(setting), why);
     return cli_fail(c, status, text);
 }
 
@@ -265,11 +323,12 @@ bool context_advise(const struct cli *c, const char *message, char *out,
                        "--tls-cert-key",
                        message);
     } else {
+        const int own = c->tls_cert != NULL ? CONTEXT_CERT : CONTEXT_CERT_KEY;
         (void)snprintf(out, bytes,
-                       "%s. Check that tls-ca (%s) and tls-cert-key (%s) are "
+                       "%s. Check that tls-ca (%s) and %s (%s) are "
                        "for this cluster",
-                       message, settled.where[CONTEXT_CA],
-                       settled.where[CONTEXT_CERT_KEY]);
+                       message, settled.where[CONTEXT_CA], table[own].name,
+                       settled.where[own]);
     }
     return true;
 }
@@ -401,10 +460,10 @@ static int add(struct cli *c, const char *const *args)
     if (args[1] != NULL) {
         read_path(&s, args[1], &settled);
     }
+    override_all(c, &settled, false);
     setup_text_begin(&t);
     for (enum context_setting i = 0; i < CONTEXT_SETTINGS; i++) {
         const char **place = place_of(c, i);
-        *place = override(&settled, i, *place, NULL);
         if (*place != NULL) {
             put_setting(&s, &t, &table[i], *place);
         }
@@ -460,6 +519,11 @@ static int remove_one(struct cli *c, const char *const *args)
     }
     if (!s.failed && unlink(path.text) != 0) {
         setup_fail(&s, "%s: %s", path.text, strerror(errno));
+    }
+    if (!s.failed) {
+        char members[sizeof settled.members_file];
+        (void)snprintf(members, sizeof members, "%s" MEMBERS_SUFFIX, path.text);
+        (void)unlink(members);
     }
     return setup_end(&s, c);
 }

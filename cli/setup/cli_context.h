@@ -7,6 +7,7 @@
  * A context is a file of settings (host/settings/settings.h):
  *
  *    ~/.config/baton/contexts/NAME.conf
+ *    ~/.config/baton/contexts/NAME.conf.members    see member_cache.h
  *    ~/.config/baton/context               has the chosen NAME
  *
  * Only verbs that connect read it, so a broken one can be repaired. */
@@ -20,6 +21,11 @@
 
 /* Returns where a setting such as "endpoints" came from, for messages. */
 const char *context_source(const char *name);
+/* Returns the file with the certificate, in either form; NULL: none. */
+const char *context_certificate(const struct cli *c);
+/* Returns the file for the cluster's members; NULL: the endpoints aren't those
+ * of a context. */
+const char *context_members_file(const struct cli *c);
 /* Like cli_fail(), for a client that didn't open. Names the setting if a file
  * for TLS is the cause. */
 int context_fail_to_open(const struct cli *c, enum baton_status status,

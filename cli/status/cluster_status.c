@@ -4,6 +4,7 @@
 #include <string.h>
 
 #include "client/calls/calls.h"
+#include "client/calls/members.h"
 #include "client/client.h"
 #include "client/events.h"
 #include "client/logic/logic_route.h"
@@ -139,6 +140,33 @@ static void hide_guesses(const struct cli *c, struct cluster_status *cs)
     }
 }
 
+/* A remembered address that no node has named may be a former member's. */
+static void hide_former(struct cli *c, struct cluster_status *cs)
+{
+    (void)pthread_mutex_lock(&c->b->lock);
+    for (size_t i = 0; cluster_status_leader(cs) != NULL && i < cs->nodes_n;
+         i++) {
+        struct status_node *n = &cs->nodes[i];
+        n->hidden |= n->status == NULL && c->b->route.endpoints[i].learned;
+    }
+    (void)pthread_mutex_unlock(&c->b->lock);
+}
+
+/* Asks the remembered members, unless an endpoint knows a Raft leader. */
+static void ask_remembered(struct cli *c, uint32_t timeout_ms,
+                           struct cluster_status *cs)
+{
+    for (size_t i = 0; i < cs->nodes_n; i++) {
+        if (cs->nodes[i].status != NULL && cs->nodes[i].status->leader != 0) {
+            return;
+        }
+    }
+    (void)pthread_mutex_lock(&c->b->lock);
+    (void)members_add_to_route(c->b);
+    (void)pthread_mutex_unlock(&c->b->lock);
+    ask_new(c, timeout_ms, cs);
+}
+
 /* Only the Raft leader knows all members. If it isn't an endpoint, a request
  * that only it answers reveals its address. */
 static void find_leader(struct cli *c, const struct cluster_status *cs,
@@ -169,6 +197,7 @@ void cluster_status_take(struct cli *c, uint32_t timeout_ms,
 {
     *out = (struct cluster_status){.best = NULL};
     ask_new(c, timeout_ms, out);
+    ask_remembered(c, timeout_ms, out);
     find_leader(c, out, timeout_ms);
     for (int i = 0; i < 2; i++) {
         if (endpoints_n(c) > out->nodes_n) {
@@ -182,6 +211,7 @@ void cluster_status_take(struct cli *c, uint32_t timeout_ms,
     name_unreached(c, out);
     cluster_status_settle(out);
     hide_guesses(c, out);
+    hide_former(c, out);
 }
 
 const Pb__Overview *cluster_status_ask_overview(struct cli *c, uint32_t at,

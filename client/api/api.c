@@ -5,6 +5,7 @@
 #include <unistd.h>
 
 #include "client/calls/calls.h"
+#include "client/calls/member_cache.h"
 #include "client/client.h"
 #include "client/events.h"
 #include "client/logic/logic_call.h"
@@ -79,11 +80,28 @@ static bool take_cluster(struct baton *b, const struct cluster_settings *from,
     return good;
 }
 
-static bool start(struct baton *b, char *error, size_t error_bytes)
+static struct member_cache *open_members(const struct baton *b,
+                                         const struct client_options *o)
+{
+    if (o->sibling == NULL) {
+        return member_cache_open(
+            b->mapped == CLUSTER_MAP_DEFAULT ? o->members_file : NULL,
+            &b->route);
+    }
+    (void)pthread_mutex_lock(&o->sibling->lock);
+    struct member_cache *shared = member_cache_hold(o->sibling->members);
+    (void)pthread_mutex_unlock(&o->sibling->lock);
+    return shared;
+}
+
+static bool start(struct baton *b, const char *tls_key_file, char *error,
+                  size_t error_bytes)
 {
     struct link_loop_options lo = {
         .tls_ca_file = b->options.tls_ca_file,
         .tls_cert_key_file = b->options.tls_cert_key_file,
+        .tls_key_file = tls_key_file,
+        .wants_members = true,
         .dial_ms = 1000,
         .hello_ms = 1500,
         .direct = b->forks_depth > 0,
@@ -104,6 +122,7 @@ static void release(struct baton *b)
     (void)pthread_mutex_destroy(&b->lock);
     free(b->arena_memory);
     free(b->map);
+    member_cache_close(b->members);
     explicit_bzero(b->token.text, sizeof b->token.text);
     free(b);
 }
@@ -153,6 +172,16 @@ enum baton_status baton_open_for(const struct baton_options *options,
                                  struct baton **out, char *error,
                                  size_t error_bytes)
 {
+    const struct client_options o = {.options = options, .place = place};
+    return client_open(&o, out, error, error_bytes);
+}
+
+enum baton_status client_open(const struct client_options *o,
+                              struct baton **out, char *error,
+                              size_t error_bytes)
+{
+    const struct baton_options *options = o->options;
+    const struct baton_place *place = o->place;
     const struct cluster_settings from = {
         .map = cluster_map_setting(
             (struct cluster_setting){place->cluster_map, "cluster_map"}),
@@ -172,13 +201,14 @@ enum baton_status baton_open_for(const struct baton_options *options,
         free(b);
         return BATON_INVALID;
     }
+    b->members = open_members(b, o);
     locate_init(b, place->namespace_name);
     if (!prepare(b)) {
         release(b);
         return complain(error, error_bytes, BATON_UNAVAILABLE,
                         "out of descriptors, memory or random numbers");
     }
-    if (!start(b, error, error_bytes)) {
+    if (!start(b, o->tls_key_file, error, error_bytes)) {
         release(b);
         return BATON_UNAVAILABLE;
     }

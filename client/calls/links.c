@@ -67,8 +67,11 @@ void links_drop(struct baton *b, uint32_t at, const char *why, uint64_t now_ms)
     ASSERT(l->link != NULL);
     const char *address = b->route.endpoints[at].address;
     bool named = strstr(why, address) != NULL;
-    (void)snprintf(b->last_why, sizeof b->last_why, "%s%s%s",
-                   named ? "" : address, named ? "" : ": ", why);
+    /* A learned address that never worked would hide the real fault. */
+    if (l->up || !b->route.endpoints[at].learned) {
+        (void)snprintf(b->last_why, sizeof b->last_why, "%s%s%s",
+                       named ? "" : address, named ? "" : ": ", why);
+    }
     (void)snprintf(l->why, sizeof l->why, "%s", why);
     l->up = false;
     route_down(&b->route, at, now_ms, client_random(b));

@@ -3,6 +3,7 @@
 #include <stdio.h>
 #include <string.h>
 
+#include "client/calls/member_cache.h"
 #include "client/client.h"
 #include "client/names/cluster_map.h"
 #include "client/names/names.h"
@@ -91,6 +92,8 @@ static void change_cluster(struct baton *b, const char *endpoints)
     }
     memset(b->links, 0, sizeof b->links);
     b->route = route;
+    member_cache_close(b->members);
+    b->members = member_cache_open(NULL, &route);
     b->cluster = 0;
     b->last_why[0] = '\0';
     if (b->map != NULL) {

@@ -30,9 +30,11 @@ void probes_send(struct baton *b, route_set nodes, uint64_t now_ms)
             continue;
         }
         l->probes.sent_ms = now_ms;
+        b->route.wants_others |= nodes == ROUTE_ALL;
         if (l->up) {
             probe(b, at, now_ms);
-        } else if (now_ms >= b->route.endpoints[at].not_before_ms) {
+        } else if (!b->route.endpoints[at].learned &&
+                   now_ms >= b->route.endpoints[at].not_before_ms) {
             (void)links_ready(b, at, now_ms);
         }
     }

@@ -7,9 +7,14 @@
 #include "proto/text/digits.h"
 #include "proto/text/value.h"
 
+static bool is_dormant(const struct route_endpoint *e)
+{
+    return e->learned && !e->up;
+}
+
 static bool is_backing_off(const struct route_endpoint *e, uint64_t now_ms)
 {
-    return !e->up && now_ms < e->not_before_ms;
+    return is_dormant(e) || (!e->up && now_ms < e->not_before_ms);
 }
 
 static uint32_t find(const struct route *r, const char *address)
@@ -123,6 +128,7 @@ uint32_t route_init(struct route *r, const char *list, const char *name,
             return complain(entry, at, name, error, error_bytes);
         }
     } while (next != NULL);
+    made.configured_n = made.endpoints_n;
     *r = made;
     return 0;
 }
@@ -136,14 +142,42 @@ uint32_t route_add(struct route *r, const char *address)
     }
     uint32_t at = find(r, address);
     if (at != ROUTE_NONE) {
+        r->endpoints[at].learned = false;
         return at;
     }
     return add(r, address, n) ? r->endpoints_n - 1 : ROUTE_NONE;
 }
 
+uint32_t route_learn(struct route *r, const char *address, uint32_t keep)
+{
+    const size_t n = strlen(address);
+    uint32_t at = find(r, address);
+    if (at != ROUTE_NONE || route_fault(address, n) != NULL) {
+        return at;
+    }
+    if (r->endpoints_n < ROUTE_ENDPOINTS_MAX) {
+        at = r->endpoints_n++;
+    }
+    for (uint32_t i = r->configured_n; i < r->endpoints_n; i++) {
+        if (at == ROUTE_NONE && i != r->leader && (keep >> i & 1) == 0) {
+            at = i;
+        }
+    }
+    if (at != ROUTE_NONE) {
+        r->endpoints[at] = (struct route_endpoint){.learned = true};
+        memcpy(r->endpoints[at].address, address, n + 1);
+    }
+    return at;
+}
+
 static void pass_turn(struct route *r, uint32_t from)
 {
     ASSERT(r->endpoints_n > 0);
+    r->wants_others = true;
+    /* The first endpoint is configured, so this ends. */
+    while (is_dormant(&r->endpoints[r->turn])) {
+        r->turn = (r->turn + 1) % r->endpoints_n;
+    }
     if (r->turn == from) {
         r->turn = (r->turn + 1) % r->endpoints_n;
     }
@@ -309,6 +343,9 @@ void route_up(struct route *r, uint32_t at, uint32_t node)
     e->silent_until_ms = 0;
     e->failures = 0;
     e->node = node;
+    if (e->learned && !r->endpoints[r->turn].up) {
+        r->turn = at;
+    }
     /* If the client's own network was down, the other nodes are reachable
      * again, too. */
     for (uint32_t i = 0; i < r->endpoints_n; i++) {
@@ -323,6 +360,9 @@ void route_down(struct route *r, uint32_t at, uint64_t now_ms, uint32_t random)
     const struct backoff redial = {ROUTE_BACKOFF_MIN_MS, ROUTE_BACKOFF_MAX_MS};
     e->not_before_ms =
         now_ms + backoff_spread_ms(redial, ++e->failures, random);
+    if (is_dormant(e)) {
+        return; /* a failed dial must not cause the next one */
+    }
     e->up = false;
     e->silent_until_ms = 0;
     pass_turn(r, at);
@@ -346,8 +386,9 @@ uint64_t route_wake_ms(const struct route *r, uint64_t now_ms)
     ASSERT(r->endpoints_n > 0);
     uint64_t wake = UINT64_MAX;
     for (uint32_t i = 0; i < r->endpoints_n; i++) {
-        if (is_backing_off(&r->endpoints[i], now_ms)) {
-            wake = min_u64(wake, r->endpoints[i].not_before_ms);
+        const struct route_endpoint *e = &r->endpoints[i];
+        if (!e->learned && is_backing_off(e, now_ms)) {
+            wake = min_u64(wake, e->not_before_ms);
         }
     }
     return wake;

@@ -29,6 +29,9 @@ struct route_endpoint {
     uint64_t silent_until_ms;
     /* no watches until then, because it is behind */
     uint64_t alone_until_ms;
+    /* A learned address, which may be unreachable from here. It is chosen only
+     * while it is up, so that no request waits for its dial. */
+    bool learned;
 };
 
 /* If the leader is unreachable, any other node can pass requests on to it.
@@ -37,6 +40,10 @@ struct route_endpoint {
 struct route {
     struct route_endpoint endpoints[ROUTE_ENDPOINTS_MAX];
     uint32_t endpoints_n;
+    uint32_t configured_n; /* the first ones, from route_init() */
+    /* An endpoint has failed, or knew no leader. client/calls/members.h clears
+     * it. */
+    bool wants_others;
     uint32_t leader; /* index; ROUTE_NONE if unknown */
     uint32_t turn;   /* next endpoint to ask while the leader is unknown */
 };
@@ -51,8 +58,12 @@ uint32_t route_init(struct route *r, const char *list, const char *name,
 /* Returns what is wrong with a HOST:PORT, or NULL; static. */
 const char *route_fault(const char *text, size_t n);
 /* Returns the index of an address and adds it if it's new. ROUTE_NONE:
- * malformed, or no space. */
+ * malformed, or no space. It no longer counts as `learned`. */
 uint32_t route_add(struct route *r, const char *address);
+/* The same for a member's address, which is `learned` if it's new. If the list
+ * is full, it replaces an endpoint that isn't configured, the leader, or a bit
+ * of `keep`. */
+uint32_t route_learn(struct route *r, const char *address, uint32_t keep);
 /* Returns the endpoint for requests that only the leader answers; ROUTE_NONE:
  * all are backing off. */
 uint32_t route_leader(const struct route *r, uint64_t now_ms);

@@ -1,9 +1,11 @@
 #include "host/settings/settings_inner.h"
 #include "host/version.h"
 
+#include <libgen.h>
 #include <stdio.h>
 #include <string.h>
 #include <strings.h>
+#include <sys/stat.h>
 #include <unistd.h>
 
 #include "host/log/log.h"
@@ -228,6 +230,25 @@ static bool find_file(const struct settings_reading *r,
     return path == NULL || take_text(r, &config, path, where, out);
 }
 
+void settings_folder(const struct settings *s,
+                     const struct settings_source *source,
+                     char out[VALUE_BYTES_MAX + 1])
+{
+    char error[1];
+    const struct settings_reading r = {.s = s,
+                                       .environment = source->environment,
+                                       .error = error,
+                                       .error_bytes = sizeof error};
+    struct stat file;
+    if (!find_file(&r, source, out) || stat(out, &file) != 0 ||
+        !S_ISREG(file.st_mode)) {
+        out[0] = 0;
+        return;
+    }
+    const char *folder = dirname(out);
+    memmove(out, folder, strlen(folder) + 1);
+}
+
 /* --- lookup and help ------------------------------------------------------ */
 
 const struct setting *settings_find(const struct settings *s, const char *name)
@@ -247,6 +268,42 @@ void settings_named(const struct settings *s, const settings_where *where,
     const char *at = found == NULL ? "" : where[found - s->table];
     (void)snprintf(out, SETTINGS_NAMED_BYTES, "%s%s%s", at,
                    at[0] == 0 ? "" : ": ", name);
+}
+
+static const struct setting *find_part(const struct settings *s,
+                                       const char *prefix, const char *part)
+{
+    char name[64];
+    (void)snprintf(name, sizeof name, "%s-%s", prefix, part);
+    const struct setting *found = settings_find(s, name);
+    ASSERT(found != NULL);
+    return found;
+}
+
+const char *settings_merge_certificate(const struct settings *s, void *values,
+                                       const char *prefix,
+                                       char out_what[SETTINGS_FAULT_BYTES])
+{
+    const struct setting *both = find_part(s, prefix, "cert-key");
+    const struct setting *cert = find_part(s, prefix, "cert");
+    const struct setting *key = find_part(s, prefix, "key");
+    char *base = values;
+    const bool has_cert = base[cert->offset] != 0;
+    if (has_cert != (base[key->offset] != 0)) {
+        (void)snprintf(out_what, SETTINGS_FAULT_BYTES, "needs %s",
+                       has_cert ? key->name : cert->name);
+        return has_cert ? cert->name : key->name;
+    }
+    if (has_cert && base[both->offset] != 0) {
+        (void)snprintf(out_what, SETTINGS_FAULT_BYTES,
+                       "must be empty with %s and %s", cert->name, key->name);
+        return both->name;
+    }
+    if (has_cert) {
+        ASSERT(both->bytes == cert->bytes);
+        memcpy(base + both->offset, base + cert->offset, both->bytes);
+    }
+    return NULL;
 }
 
 char *settings_pair(const struct setting *s, const void *values)

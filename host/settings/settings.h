@@ -20,7 +20,7 @@
 
 #define SETTINGS_PATH_BYTES  512
 #define SETTINGS_LIST_BYTES  2048
-#define SETTINGS_MAX         80
+#define SETTINGS_MAX         96
 #define SETTINGS_WHERE_BYTES (SETTINGS_PATH_BYTES + 32)
 #define SETTINGS_NAMED_BYTES (SETTINGS_WHERE_BYTES + 64)
 
@@ -101,6 +101,20 @@ enum settings_result settings_read(const struct settings *s,
 /* Reads only the file at `path`, and sets no defaults. */
 MUST_USE bool settings_read_only(const struct settings *s, const char *path,
                                  const struct settings_target *target);
+
+/* Writes the folder of the file that settings_read() has read; "": none. */
+void settings_folder(const struct settings *s,
+                     const struct settings_source *source,
+                     char out[VALUE_BYTES_MAX + 1]);
+
+/* A certificate and its key are in PREFIX-cert-key, or in PREFIX-cert and
+ * PREFIX-key. Copies PREFIX-cert to PREFIX-cert-key, which then has the
+ * certificate in both forms. Returns NULL, or a wrong setting's name and its
+ * fault in `out_what`. */
+#define SETTINGS_FAULT_BYTES 96
+const char *settings_merge_certificate(const struct settings *s, void *values,
+                                       const char *prefix,
+                                       char out_what[SETTINGS_FAULT_BYTES]);
 
 /* Returns NULL if there is no such setting. */
 const struct setting *settings_find(const struct settings *s, const char *name);

@@ -25,6 +25,7 @@
 #include "node/recovery/recovery.h"
 #include "proto/codec.h"
 #include "proto/generation.h"
+#include "proto/member_list.h"
 #include "proto/text/utf8.h"
 #include "transport/hello.h"
 #include "transport/http/http_guard.h"
@@ -140,8 +141,10 @@ static bool read_secrets(struct batond *b, char error[ERROR_BYTES])
 static bool check_tls(const struct batond *b, char error[ERROR_BYTES])
 {
     const struct config *c = &b->config;
-    const struct tls_files files = {
-        .ca = c->tls_ca, .cert_key = c->tls_cert_key, .to_nodes = true};
+    const struct tls_files files = {.ca = c->tls_ca,
+                                    .cert_key = c->tls_cert_key,
+                                    .key = c->tls_key,
+                                    .to_nodes = true};
     const char *wrong = NULL;
     char why[TLS_WHY_BYTES];
     if (c->tls_ca[0] == 0 || c->tls_cert_key[0] == 0) {
@@ -149,8 +152,9 @@ static bool check_tls(const struct batond *b, char error[ERROR_BYTES])
     }
     struct tls_identity *t = tls_open(&files, &wrong, why);
     if (t == NULL) {
-        return complain(b, wrong == c->tls_ca ? "tls-ca" : "tls-cert-key", why,
-                        error);
+        char setting[TLS_SETTING_BYTES];
+        tls_setting_of(&files, wrong, "tls", setting);
+        return complain(b, setting, why, error);
     }
     tls_close(t);
     return true;
@@ -327,6 +331,7 @@ static bool open_transport(struct batond *b, char *error, size_t error_bytes)
         .other_secret = {b->other_secret.bytes, b->other_secret.n},
         .tls_ca_file = c->tls_ca[0] != 0 ? c->tls_ca : NULL,
         .tls_cert_key_file = c->tls_cert_key[0] != 0 ? c->tls_cert_key : NULL,
+        .tls_key_file = c->tls_key,
         .connections_max = (uint32_t)c->connections_max,
         .peer_queue_bytes = c->peer_queue_mb << 20,
         .client_queue_bytes = c->client_queue_mb << 20,
@@ -443,6 +448,7 @@ static void one_turn(struct batond *b)
 {
     struct transport_input input;
     struct store_event event;
+    struct member_list members;
     uint32_t level = 0;
     /* Deadlines are promises about real time, so a suspend must count. */
     turn_begin(b->node, system_clock_ms(CLOCK_BOOTTIME),
@@ -453,6 +459,8 @@ static void one_turn(struct batond *b)
     bool space = turn_has_space(b->node);
     transport_clients_pause(b->transport, !space);
     transport_set_mapped(b->transport, node_is_mapped(b->node));
+    node_list_members(b->node, &members);
+    transport_set_members(b->transport, &members);
     while (turn_takes_more(b->node) && transport_next(b->transport, &input)) {
         if (!input.with_last) {
             turn_clock(b->node, system_clock_ms(CLOCK_BOOTTIME));

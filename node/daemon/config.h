@@ -35,7 +35,11 @@ struct config {
     char first_relay[CONFIG_PATH_BYTES];
     char tls_ca[CONFIG_PATH_BYTES];
     char tls_cert_key[CONFIG_PATH_BYTES];
+    char tls_cert[CONFIG_PATH_BYTES];
+    char tls_key[CONFIG_PATH_BYTES];
     char http_tls_cert_key[CONFIG_PATH_BYTES];
+    char http_tls_cert[CONFIG_PATH_BYTES];
+    char http_tls_key[CONFIG_PATH_BYTES];
     char http_token_file[CONFIG_PATH_BYTES];
     char http_hosts[CONFIG_LIST_BYTES];
     uint64_t http_open_metrics;

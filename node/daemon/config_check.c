@@ -352,14 +352,24 @@ static bool check_times(const struct checking *k)
     return true;
 }
 
+static bool take_certificate(const struct checking *k, const char *prefix)
+{
+    char what[SETTINGS_FAULT_BYTES];
+    const char *wrong =
+        settings_merge_certificate(&config_settings, k->c, prefix, what);
+    return wrong == NULL || complain(k, wrong, "%s", what);
+}
+
 static bool check_pairs(const struct checking *k)
 {
     struct config *c = k->c;
-    return check_times(k) &&
+    return check_times(k) && take_certificate(k, "tls") &&
+           take_certificate(k, "http-tls") &&
            (c->tls_ca[0] == 0 || c->tls_cert_key[0] != 0 ||
             complain(k, "tls-ca", "needs tls-cert-key")) &&
            (c->tls_cert_key[0] == 0 || c->tls_ca[0] != 0 ||
-            complain(k, "tls-cert-key", "needs tls-ca")) &&
+            complain(k, c->tls_cert[0] != 0 ? "tls-cert" : "tls-cert-key",
+                     "needs tls-ca")) &&
            (log_level_from(c->log_level, &c->level) ||
             complain(k, "log-level", "expected error, warn, info or debug")) &&
            (log_format_from(c->log_format, &c->format) ||

@@ -39,7 +39,8 @@ bool http_server_read(struct http_server *s, const struct config *c,
                       char *error, size_t error_bytes)
 {
     const struct http_guard_files paths = {.tokens = c->http_token_file,
-                                           .cert_key = c->http_tls_cert_key};
+                                           .cert_key = c->http_tls_cert_key,
+                                           .key = c->http_tls_key};
     struct http_guard_fault fault;
     s->guard = http_guard_open(paths, &fault);
     if (s->guard == NULL && complain(c, &fault, error, error_bytes)) {

@@ -2,6 +2,7 @@
 #include <string.h>
 
 #include "node/node_state.h"
+#include "proto/member_list.h"
 #include "proto/older_texts.h"
 #include "raft/config.h"
 
@@ -148,6 +149,23 @@ static bool past_of(const struct node *n, raft_id node, struct node_past *out)
         seen = true;
     }
     return seen;
+}
+
+void node_list_members(const struct node *n, struct member_list *out)
+{
+    const struct raft_config *config = raft_config_now(n->raft);
+    const struct raft_nodes *sets[] = {&config->voters, &config->learners};
+    out->config = config->index;
+    out->n = 0;
+    for (size_t i = 0; i < countof(sets); i++) {
+        for (uint32_t j = 0; j < sets[i]->n; j++) {
+            const struct node_member *m = node_member_find(n, sets[i]->ids[j]);
+            struct node_past past;
+            if (m != NULL && past_of(n, m->id, &past)) {
+                member_list_add(out, m->id, past.incarnation, m->client);
+            }
+        }
+    }
 }
 
 bool node_draw(struct node *n)

@@ -542,6 +542,7 @@ static bool open_transport(struct restore_barrier *b)
         .other_secret = {other.bytes, other.n},
         .tls_ca_file = c->tls_ca[0] != 0 ? c->tls_ca : NULL,
         .tls_cert_key_file = c->tls_cert_key[0] != 0 ? c->tls_cert_key : NULL,
+        .tls_key_file = c->tls_key,
         .connections_max = 1,
         .peer_queue_bytes = c->peer_queue_mb << 20,
         .client_queue_bytes = c->client_queue_mb << 20,

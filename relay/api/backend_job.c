@@ -60,7 +60,12 @@ static struct baton *open_baton(const struct backend *b, uint32_t uplink,
     struct baton *baton = NULL;
     struct epoll_event readable = {.events = EPOLLIN};
     char why[512] = "";
-    if (baton_open_for(&o, &without_map, &baton, why, sizeof why) != BATON_OK) {
+    const struct client_options all = {.options = &o,
+                                       .place = &without_map,
+                                       .tls_key_file = c->cluster_tls_key,
+                                       .sibling =
+                                           b->uplinks->all[uplink].baton};
+    if (client_open(&all, &baton, why, sizeof why) != BATON_OK) {
         log_not_opened(why);
         return NULL;
     }

@@ -33,6 +33,7 @@ struct backplane_options {
      * Both NULL: the mesh's files, or else the system's authorities. */
     const char *redis_ca_file;
     const char *redis_cert_key_file;
+    const char *redis_key_file; /* as tls_files.key */
     /* Mesh: the HOST:PORT to listen on (port 0: any), and the one that other
      * relays dial (NULL: the same). */
     const char *listen;
@@ -40,6 +41,7 @@ struct backplane_options {
     /* Both or neither: mutual TLS of the mesh, as between nodes. */
     const char *tls_ca_file;
     const char *tls_cert_key_file;
+    const char *tls_key_file; /* as tls_files.key */
     /* Mesh without TLS: a secret that relays prove to each other (HMAC over a
      * nonce each way); NULL: none, for loopback. */
     const char *secret_file;

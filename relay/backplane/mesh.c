@@ -479,6 +479,7 @@ static bool open_parts(struct mesh *m, const struct backplane_options *o,
      * refuse it, but it still serves its own connections. */
     const struct tls_files tls = {.ca = o->tls_ca_file,
                                   .cert_key = o->tls_cert_key_file,
+                                  .key = o->tls_key_file,
                                   .dials_only = true};
     if (!net_tls_open(&tls, &m->tls, error, error_bytes)) {
         return false;

@@ -122,16 +122,6 @@ static struct tls_file authority_of(const struct backplane_options *o)
                                    tls_system_authorities()};
 }
 
-/* Returns the relay's client certificate for Redis. Its certificate for the
- * Baton cluster is used only if neither TLS setting for Redis is set. */
-static struct tls_file identity_of(const struct backplane_options *o)
-{
-    return o->redis_cert_key_file != NULL || o->redis_ca_file != NULL
-               ? (struct tls_file){"redis-cert-key", o->redis_cert_key_file}
-               : (struct tls_file){"cluster-tls-cert-key",
-                                   o->tls_cert_key_file};
-}
-
 /* Redis' certificate must match the URL's host. The exception is an IP address
  * with a private authority, because each node of a Redis Cluster has another
  * address. */
@@ -155,18 +145,24 @@ static bool make_tls(struct redis *r, const struct backplane_options *o,
                      char *error, size_t error_bytes)
 {
     const struct tls_file ca = authority_of(o);
-    const struct tls_file own = identity_of(o);
+    /* The relay's certificate for the Baton cluster is used only if no TLS
+     * setting for Redis is set. */
+    const bool own = o->redis_cert_key_file != NULL || o->redis_ca_file != NULL;
     const struct tls_files files = {
-        .ca = ca.path, .cert_key = own.path, .foreign = true};
+        .ca = ca.path,
+        .cert_key = own ? o->redis_cert_key_file : o->tls_cert_key_file,
+        .key = own ? o->redis_key_file : o->tls_key_file,
+        .foreign = true};
     const char *wrong = NULL;
     char why[TLS_WHY_BYTES];
     r->tls = (struct tls_side){.identity = tls_open(&files, &wrong, why),
                                .role = TLS_DIALS};
     if (r->tls.identity == NULL) {
-        const struct tls_file *read = wrong == ca.path ? &ca : &own;
+        char setting[TLS_SETTING_BYTES];
+        tls_setting_of(&files, wrong, own ? "redis" : "cluster-tls", setting);
         (void)snprintf(error, error_bytes,
                        "%s: %s can't be used for TLS with Redis (%s)",
-                       read->setting, read->path, why);
+                       wrong == ca.path ? ca.setting : setting, wrong, why);
         return false;
     }
     expect_host(r, ca.path);

@@ -4,9 +4,11 @@
  * other relays. uplinks.h tells the story. */
 #include "relay/cluster/uplinks.h"
 
+#include <errno.h>
 #include <pthread.h>
 #include <stdio.h>
 #include <string.h>
+#include <unistd.h>
 
 #include "client/client.h"
 #include "host/log/log.h"
@@ -68,8 +70,16 @@ static bool open_baton(const struct uplink_opening *k)
      * of the relays' namespaces. */
     const struct baton_place without_map = {
         .cluster_map = "", .token_file = c->cluster_token_file};
-    if (baton_open_for(&o, &without_map, &k->up->baton, k->error,
-                       k->error_bytes) != BATON_OK) {
+    char file[sizeof c->state_dir + 32];
+    (void)snprintf(file, sizeof file, "%s/cluster-%u.members", c->state_dir,
+                   k->at);
+    const struct client_options all = {.options = &o,
+                                       .place = &without_map,
+                                       .tls_key_file = c->cluster_tls_key,
+                                       .members_file =
+                                           c->state_dir[0] != 0 ? file : NULL};
+    if (client_open(&all, &k->up->baton, k->error, k->error_bytes) !=
+        BATON_OK) {
         return false;
     }
     /* All namespaces share this libbaton client. So a call beyond one
@@ -93,10 +103,12 @@ static bool open_backplane(const struct uplink_opening *k)
         .redis = strcmp(c->backplane, "mesh") == 0 ? NULL : c->backplane,
         .redis_ca_file = or_null(c->redis_ca),
         .redis_cert_key_file = or_null(c->redis_cert_key),
+        .redis_key_file = c->redis_key,
         .listen = listen,
         .advertise = or_null(advertise),
         .tls_ca_file = or_null(c->cluster_tls_ca),
         .tls_cert_key_file = or_null(c->cluster_tls_cert_key),
+        .tls_key_file = c->cluster_tls_key,
         .secret_file = or_null(c->mesh_secret_file),
         .answer_ms = (uint32_t)min_u64(c->ttl_ms / 2, 10000),
     };
@@ -232,6 +244,13 @@ bool uplinks_add(struct uplinks *u, const struct mapped_cluster *c, char *error,
 
 void uplinks_log_start(const struct uplinks *u)
 {
+    const char *folder = u->o.config->state_dir;
+    if (folder[0] != 0 && access(folder, W_OK) != 0) {
+        log_write(LOG_INFO,
+                  "members_not_stored why=\"%s: %s\" action=\"set state-dir to "
+                  "a writable folder, or keep all nodes in endpoints\"",
+                  folder, strerror(errno));
+    }
     for (uint32_t i = 0; u->n > 1 && i < u->n; i++) {
         log_mapped(u, i);
     }

@@ -292,6 +292,7 @@ static bool open_cluster_tls(struct relay *r, char *error)
 {
     const struct tls_files files = {.ca = r->config.cluster_tls_ca,
                                     .cert_key = r->config.cluster_tls_cert_key,
+                                    .key = r->config.cluster_tls_key,
                                     .dials_only = true};
     const char *wrong = NULL;
     char why[TLS_WHY_BYTES];
@@ -299,10 +300,9 @@ static bool open_cluster_tls(struct relay *r, char *error)
         return true;
     }
     r->cluster_tls = tls_open(&files, &wrong, why);
-    return r->cluster_tls != NULL ||
-           complain(wrong == files.ca ? "cluster-tls-ca"
-                                      : "cluster-tls-cert-key",
-                    why, error);
+    char setting[TLS_SETTING_BYTES];
+    tls_setting_of(&files, wrong, "cluster-tls", setting);
+    return r->cluster_tls != NULL || complain(setting, why, error);
 }
 
 /* Validates the CA files at the start. Otherwise a wrong file would show only

@@ -37,6 +37,7 @@
 static const struct setting table[] = {
     {"endpoints", SET_LIST(endpoints), "", "The nodes' addresses for clients: HOST:PORT,... Empty: BATON_ENDPOINTS, or 127.0.0.1:7201 to 7203."},
     {"cluster-map", SET_MAP(cluster_map), "", "Unless the clusters store a map: namespaces in other clusters than that of endpoints, as NAMESPACE=HOST:PORT,...,PREFIX*=HOST:PORT,... Empty: BATON_CLUSTER_MAP, or none."},
+    {"state-dir", SET_PATH(state_dir), "", "Folder in which the relay remembers the cluster's members. Empty: systemd's STATE_DIRECTORY, or else the folder of the settings file."},
     {"listen", SET_TEXT(listen), "127.0.0.1:7401", "HOST:PORT for browsers: WebSocket, library, /metrics."},
     {"keys", SET_PATH(keys), "", "JWKS file with the keys that sign your users' tokens. This, keys-url or secret-file is required."},
     {"keys-url", SET_TEXT(keys_url), "", "Address of your login service's JWKS: https://..., or http:// on this machine."},
@@ -91,6 +92,8 @@ static const struct setting table[] = {
     {"backplane", SET_TEXT(backplane), "mesh", "How relays reach each other: mesh, none, or redis://[[USER]:PASSWORD@]HOST:PORT[/DATABASE or /PREFIX] (rediss:// with TLS)."},
     {"redis-ca", SET_PATH(redis_ca), "", "PEM file of the authority for rediss://. Empty: cluster-tls-ca, or else the system's authorities."},
     {"redis-cert-key", SET_PATH(redis_cert_key), "", "PEM file with a certificate and key for a Redis that demands one. Empty: cluster-tls-cert-key, but none with redis-ca."},
+    {"redis-cert", SET_PATH(redis_cert), "", "In place of redis-cert-key: PEM file with only the certificate chain."},
+    {"redis-key", SET_PATH(redis_key), "", "PEM file with the key of redis-cert."},
     {"ready-without-redis", SET_NUMBER(ready_without_redis, 0, 1), "0", "Answer /readyz with 200 also while messages can't pass Redis."},
     {"mesh", SET_TEXT(mesh), "relays", "Relays with the same name here find each other."},
     {"mesh-listen", SET_TEXT(mesh_listen), "127.0.0.1:0", "HOST:PORT for other relays; port 0: any. Each cluster in cluster-map takes the next port."},
@@ -98,6 +101,8 @@ static const struct setting table[] = {
     {"mesh-secret-file", SET_PATH(mesh_secret_file), "", "File with the secret that relays prove to each other. Without it or cluster-tls-*, keep mesh-listen private."},
     {"cluster-tls-ca", SET_PATH(cluster_tls_ca), "", "PEM file of the cluster's authority. Turns on TLS to nodes and relays."},
     {"cluster-tls-cert-key", SET_PATH(cluster_tls_cert_key), "", "PEM file with this relay's certificate and key of that authority."},
+    {"cluster-tls-cert", SET_PATH(cluster_tls_cert), "", "In place of cluster-tls-cert-key: PEM file with only the certificate chain."},
+    {"cluster-tls-key", SET_PATH(cluster_tls_key), "", "PEM file with the key of cluster-tls-cert."},
     {"cluster-token-file", SET_PATH(cluster_token_file), "", "File with the token of this relay's identity, for a cluster with access control. Read again every second."},
     {"log-level", SET_TEXT(log_level), "info", "error, warn, info or debug."},
     {"log-format", SET_TEXT(log_format), "text", "text, or json: one object a line."},
@@ -201,12 +206,22 @@ struct setting_pair {
     const char *other;
 };
 
+static bool take_certificate(const struct relay_check *k, const char *prefix)
+{
+    char what[SETTINGS_FAULT_BYTES];
+    const char *wrong =
+        settings_merge_certificate(&settings, k->c, prefix, what);
+    return wrong == NULL || complain(k, wrong, what);
+}
+
 static bool check_pairs(const struct relay_check *k)
 {
     const struct relay_config *c = k->c;
     const struct setting_pair pairs[] = {
         {"tls-cert", c->tls_cert, "tls-key", c->tls_key},
-        {"cluster-tls-ca", c->cluster_tls_ca, "cluster-tls-cert-key",
+        {"cluster-tls-ca", c->cluster_tls_ca,
+         c->cluster_tls_cert[0] != 0 ? "cluster-tls-cert"
+                                     : "cluster-tls-cert-key",
          c->cluster_tls_cert_key},
         /* One secret signs the calls to both addresses. */
         {c->backend_url[0] != 0 ? "backend-url" : "webhook-url",
@@ -294,8 +309,9 @@ static bool check_backplane(const struct relay_check *k)
                             ? REDIS_NO_SENTINEL
                             : "expected mesh, none or redis://HOST:PORT");
     }
+    const char *cert = c->redis_cert[0] != 0 ? "redis-cert" : "redis-cert-key";
     return tls || (c->redis_ca[0] == 0 && c->redis_cert_key[0] == 0) ||
-           complain(k, c->redis_ca[0] != 0 ? "redis-ca" : "redis-cert-key",
+           complain(k, c->redis_ca[0] != 0 ? "redis-ca" : cert,
                     "needs a backplane that begins with rediss://");
 }
 
@@ -506,6 +522,9 @@ static bool check_names(const struct relay_check *k)
 static bool check(const struct relay_check *k)
 {
     const struct relay_config *c = k->c;
+    if (!take_certificate(k, "cluster-tls") || !take_certificate(k, "redis")) {
+        return false;
+    }
     if (!check_pairs(k) || !check_origins(k) || !check_addresses(k)) {
         return false;
     }
@@ -522,6 +541,21 @@ static bool check(const struct relay_check *k)
            check_profile(k);
 }
 
+static void default_state_dir(struct relay_config *c,
+                              const struct settings_source *source)
+{
+    static const char variable[] = "STATE_DIRECTORY=";
+    settings_folder(&settings, source, c->state_dir);
+    for (char **e = source->environment; *e != NULL; e++) {
+        if (strncmp(*e, variable, strlen(variable)) == 0) {
+            /* systemd joins several folders by colons. */
+            const char *first = *e + strlen(variable);
+            (void)snprintf(c->state_dir, sizeof c->state_dir, "%.*s",
+                           (int)strcspn(first, ":"), first);
+        }
+    }
+}
+
 enum settings_result relay_config_read(struct relay_config *out,
                                        const struct settings_source *source,
                                        char *error, size_t error_bytes)
@@ -530,5 +564,8 @@ enum settings_result relay_config_read(struct relay_config *out,
     const struct settings_target target = {out, out->where, error, error_bytes};
     enum settings_result read = settings_read(&settings, source, &target);
     const struct relay_check k = {out, error, error_bytes};
+    if (read == SETTINGS_RUN && out->state_dir[0] == 0) {
+        default_state_dir(out, source);
+    }
     return read == SETTINGS_RUN && !check(&k) ? SETTINGS_WRONG : read;
 }

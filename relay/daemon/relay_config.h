@@ -19,8 +19,11 @@
 struct relay_config {
     char endpoints[SETTINGS_LIST_BYTES];
     char cluster_map[VALUE_BYTES_MAX + 1];
+    char state_dir[VALUE_BYTES_MAX + 1];
     char cluster_tls_ca[SETTINGS_PATH_BYTES];
     char cluster_tls_cert_key[SETTINGS_PATH_BYTES];
+    char cluster_tls_cert[SETTINGS_PATH_BYTES];
+    char cluster_tls_key[SETTINGS_PATH_BYTES];
     char cluster_token_file[SETTINGS_PATH_BYTES];
     char listen[SETTINGS_PATH_BYTES];
     char tls_cert[SETTINGS_PATH_BYTES];
@@ -46,6 +49,8 @@ struct relay_config {
     char backplane[SETTINGS_PATH_BYTES];
     char redis_ca[SETTINGS_PATH_BYTES];
     char redis_cert_key[SETTINGS_PATH_BYTES];
+    char redis_cert[SETTINGS_PATH_BYTES];
+    char redis_key[SETTINGS_PATH_BYTES];
     uint64_t ready_without_redis;
     char mesh[SETTINGS_PATH_BYTES];
     char mesh_listen[SETTINGS_PATH_BYTES];

@@ -35,6 +35,7 @@ def flags_beat_variables_beat_the_file(lab):
     baton(lab, 'context', 'add', 'two', '--endpoints', second)
     equal('stored', shown(lab), {
         'endpoints': first, 'cluster-map': '', 'tls-ca': '', 'tls-cert-key': '',
+        'tls-cert': '', 'tls-key': '',
         'token-file': os.path.realpath(token)})
     for words, env, expected in (
             ((), {'BATON_ENDPOINTS': ''}, first),

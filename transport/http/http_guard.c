@@ -140,13 +140,20 @@ bool http_certificate_read(struct tls_public **certificate,
     return true;
 }
 
+static uint64_t certificate_stamp(const struct http_guard_files *f)
+{
+    return file_stamp(f->cert_key) * 31 + file_stamp(f->key);
+}
+
 static bool read_certificate(struct http_guard *g, struct http_guard_fault *out)
 {
     _Static_assert(sizeof out->why >= TLS_WHY_BYTES, "room for the sentence");
-    const char *path = g->files.cert_key;
-    out->setting = "http-tls-cert-key";
-    g->cert_key_stamp = file_stamp(path);
-    return http_certificate_read(&g->certificate, path, path, out->why);
+    const struct http_guard_files *f = &g->files;
+    const bool apart = f->key[0] != 0;
+    out->setting = apart ? "http-tls-cert" : "http-tls-cert-key";
+    g->cert_key_stamp = certificate_stamp(f);
+    return http_certificate_read(&g->certificate, f->cert_key,
+                                 apart ? f->key : f->cert_key, out->why);
 }
 
 struct tls_public *const *http_guard_certificate(const struct http_guard *g)
@@ -201,7 +208,7 @@ void http_guard_look(struct http_guard *g, bool all)
         tell("http_tokens", read_tokens(g, &fault), fault.why);
     }
     if (f->cert_key[0] != 0 &&
-        (all || file_stamp(f->cert_key) != g->cert_key_stamp)) {
+        (all || certificate_stamp(f) != g->cert_key_stamp)) {
         tell("http_certificate", read_certificate(g, &fault), fault.why);
     }
 }

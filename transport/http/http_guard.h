@@ -24,6 +24,7 @@ struct http_guard;
 struct http_guard_files {
     const char *tokens;   /* the setting http-token-file */
     const char *cert_key; /* the setting http-tls-cert-key */
+    const char *key;      /* http-tls-key; may be NULL without `cert_key` */
 };
 
 struct http_guard_fault {

@@ -24,11 +24,12 @@ struct tls_identity {
     atomic_uint users; /* the owner and its sessions */
     char *ca;
     char *cert_key;
+    char *key;
     bool dials_only;
     bool foreign;
     bool to_nodes;
     struct tls_loaded loaded;
-    struct stamp stamps[2]; /* of the files as last read */
+    struct stamp stamps[3]; /* of the files as last read */
     time_t looked_s;        /* when the files were last checked */
     enum tls_change news;
     char why[TLS_WHY_BYTES];
@@ -63,6 +64,7 @@ static void take_stamps(struct tls_identity *t)
 {
     t->stamps[0] = stamp_of(t->ca);
     t->stamps[1] = stamp_of(t->cert_key);
+    t->stamps[2] = stamp_of(t->key);
 }
 
 struct tls_identity *tls_open(const struct tls_files *files,
@@ -72,7 +74,8 @@ struct tls_identity *tls_open(const struct tls_files *files,
     ASSERT(t != NULL);
     t->ca = strdup(files->ca);
     t->cert_key = strdup(files->cert_key == NULL ? "" : files->cert_key);
-    ASSERT(t->ca != NULL && t->cert_key != NULL);
+    t->key = strdup(files->key == NULL ? "" : files->key);
+    ASSERT(t->ca != NULL && t->cert_key != NULL && t->key != NULL);
     t->dials_only = files->dials_only;
     t->foreign = files->foreign;
     t->to_nodes = files->to_nodes;
@@ -80,6 +83,7 @@ struct tls_identity *tls_open(const struct tls_files *files,
     if (!tls_load(files, &t->loaded, out_wrong, why)) {
         free(t->ca);
         free(t->cert_key);
+        free(t->key);
         free(t);
         return NULL;
     }
@@ -116,6 +120,7 @@ void tls_close(struct tls_identity *t)
         tls_unload(&t->loaded);
         free(t->ca);
         free(t->cert_key);
+        free(t->key);
         free(t);
     }
 }
@@ -125,6 +130,7 @@ static void load_again(struct tls_identity *t)
     ASSERT(!t->foreign);
     const struct tls_files files = {.ca = t->ca,
                                     .cert_key = t->cert_key,
+                                    .key = t->key,
                                     .dials_only = t->dials_only,
                                     .to_nodes = t->to_nodes};
     struct tls_loaded loaded;
@@ -164,10 +170,15 @@ static void refresh(struct tls_identity *t)
         return;
     }
     t->looked_s = now_s;
-    const struct stamp now[] = {stamp_of(t->ca), stamp_of(t->cert_key)};
-    const bool changed =
-        !same(&now[0], &t->stamps[0]) || !same(&now[1], &t->stamps[1]);
-    if (changed && is_settled(&now[0]) && is_settled(&now[1])) {
+    const struct stamp now[] = {stamp_of(t->ca), stamp_of(t->cert_key),
+                                stamp_of(t->key)};
+    bool changed = false;
+    bool settled = true;
+    for (size_t i = 0; i < countof(now); i++) {
+        changed = changed || !same(&now[i], &t->stamps[i]);
+        settled = settled && is_settled(&now[i]);
+    }
+    if (changed && settled) {
         load_again(t);
     }
 }

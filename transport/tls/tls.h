@@ -26,6 +26,8 @@
 struct tls_files {
     const char *ca;       /* authorities and their revocation lists */
     const char *cert_key; /* a certificate, its chain and its key */
+    /* the key, if it isn't in `cert_key`; otherwise NULL or "" */
+    const char *key;
     /* for clients: the certificate needn't be valid for servers */
     bool dials_only;
     /* For dialling a server outside the cluster. `cert_key` may be NULL, and
@@ -36,9 +38,17 @@ struct tls_files {
     bool to_nodes;
 };
 
+/* Returns the file that has the key. */
+const char *tls_key_of(const struct tls_files *files);
+/* Names the setting of one of the paths: PREFIX-ca, PREFIX-cert-key, or with
+ * two files PREFIX-cert or PREFIX-key. */
+#define TLS_SETTING_BYTES 32
+void tls_setting_of(const struct tls_files *files, const char *path,
+                    const char *prefix, char out[TLS_SETTING_BYTES]);
+
 struct tls_identity;
 
-/* Reads and checks both files: the key matches; the certificate is valid now,
+/* Reads and checks the files: the key matches; the certificate is valid now,
  * signed by the authority, and allowed for both sides. On failure returns NULL,
  * a message, and the file in *out_wrong. Copies the paths. */
 MUST_USE struct tls_identity *tls_open(const struct tls_files *files,

@@ -220,12 +220,18 @@ static bool load_part(SSL_CTX *context, const char *path,
     return good;
 }
 
-/* `cert` and `key` may be the same file. */
-static bool load_own(SSL_CTX *context, const char *cert, const char *key,
-                     char why[TLS_WHY_BYTES])
+static bool load_own(SSL_CTX *context, const struct tls_files *files,
+                     const char **out_wrong, char why[TLS_WHY_BYTES])
 {
-    return load_part(context, cert, use_chain, why) &&
-           load_part(context, key, use_key, why);
+    *out_wrong = files->cert_key;
+    if (!load_part(context, files->cert_key, use_chain, why)) {
+        return false;
+    }
+    if (!load_part(context, tls_key_of(files), use_key, why)) {
+        *out_wrong = tls_key_of(files);
+        return false;
+    }
+    return true;
 }
 
 bool tls_check_authorities(const char *path, char why[TLS_WHY_BYTES])
@@ -277,6 +283,24 @@ static bool check_purpose(SSL_CTX *context, const struct tls_files *files,
     return good;
 }
 
+const char *tls_key_of(const struct tls_files *files)
+{
+    return files->key != NULL && files->key[0] != '\0' ? files->key
+                                                       : files->cert_key;
+}
+
+void tls_setting_of(const struct tls_files *files, const char *path,
+                    const char *prefix, char out[TLS_SETTING_BYTES])
+{
+    const char *part = path == files->key ? "key" : "cert";
+    if (path == files->ca) {
+        part = "ca";
+    } else if (tls_key_of(files) == files->cert_key) {
+        part = "cert-key";
+    }
+    (void)snprintf(out, TLS_SETTING_BYTES, "%s-%s", prefix, part);
+}
+
 static bool fill(SSL_CTX *context, const struct tls_files *files,
                  char skipped[TLS_WHY_BYTES], const char **out_wrong,
                  char why[TLS_WHY_BYTES])
@@ -286,14 +310,13 @@ static bool fill(SSL_CTX *context, const struct tls_files *files,
     if (!load_authorities(store, files->ca, skipped, why)) {
         return false;
     }
-    *out_wrong = files->cert_key;
     if (files->foreign) {
         return files->cert_key == NULL ||
-               load_own(context, files->cert_key, files->cert_key, why);
+               load_own(context, files, out_wrong, why);
     }
     /* Trusts an intermediate authority without its root. */
     (void)X509_STORE_set_flags(store, X509_V_FLAG_PARTIAL_CHAIN);
-    return load_own(context, files->cert_key, files->cert_key, why) &&
+    return load_own(context, files, out_wrong, why) &&
            check_purpose(context, files, X509_PURPOSE_SSL_CLIENT, why) &&
            (files->dials_only ||
             check_purpose(context, files, X509_PURPOSE_SSL_SERVER, why));
@@ -371,10 +394,12 @@ static int choose_http(SSL *ssl, const uint8_t **out, uint8_t *out_n,
 struct tls_public *tls_public_open(const char *cert_file, const char *key_file,
                                    char why[TLS_WHY_BYTES])
 {
+    const struct tls_files files = {.cert_key = cert_file, .key = key_file};
+    const char *unusable = NULL;
     struct tls_public *p = calloc(1, sizeof *p);
     ASSERT(p != NULL);
     p->context = context_of(TLS_server_method(), why);
-    if (p->context == NULL || !load_own(p->context, cert_file, key_file, why)) {
+    if (p->context == NULL || !load_own(p->context, &files, &unusable, why)) {
         tls_public_close(p);
         return NULL;
     }
