@@ -1,5 +1,5 @@
 """Nodes that are added to a running cluster."""
-from lab import Node, until
+from lab import Cluster, Node, free_port, until
 
 
 def tell(settings, node):
@@ -9,6 +9,17 @@ def tell(settings, node):
         kept = [part for part in settings[name].split(',')
                 if not part.startswith('%d=' % node.id)]
         settings[name] = ','.join(kept + ['%d=%s' % (node.id, address)])
+
+
+def advertise_elsewhere(cluster: Cluster, nodes: list[Node]) -> None:
+    """Lets these nodes name a closed port for clients, as behind a NAT. A
+    client then reaches them only if they are among its endpoints."""
+    for node in nodes:
+        closed = '127.0.0.1:%d' % free_port()
+        node.settings['listen-client'] = node.client
+        for one in cluster:
+            one.settings['clients'] = one.settings['clients'].replace(
+                node.client, closed)
 
 
 def newcomer(lab, cluster, number, host=None):

@@ -2,6 +2,7 @@
 from disk import Disk
 from gateway import Gateway
 from lab import equal, run, until
+from members import advertise_elsewhere
 from net import Net
 from shared_data import data_of, join
 from sse import Stream
@@ -50,7 +51,9 @@ def the_leaders_disk_hangs(lab):
 def a_follower_hears_but_cannot_answer(lab):
     cluster = lab.cluster(start=False)
     net = Net(cluster)
-    first, *others = cluster.start()
+    first, *others = cluster
+    advertise_elsewhere(cluster, others)
+    cluster.start()
     lead(lab, cluster, others[0])
     lab.session(cluster, 'acme/alice', 'phone', 'before')
     free, bound = [lab.background(cluster, 'watch', 'acme', nodes=nodes)

@@ -70,8 +70,8 @@ def watch_leaves_a_node_that_is_cut_off(lab):
     others = [node for node in cluster if node is not away]
     watch = lab.background(cluster, 'watch', 'acme', nodes=[away] + others)
     watch.wait(event='synced')
-    # A client prefers the leader if it knows it, so this one only knows the
-    # node that is cut off.
+    # A client prefers the leader if it knows it, so this one begins with only
+    # the node that is cut off.
     lone = lab.background(cluster, 'watch', 'acme', nodes=[away])
     lone.wait(event='synced')
     net.isolate(away, others)

@@ -198,6 +198,43 @@ static void route_finds_a_node_with_the_answer(void **state)
     assert_int_equal(route_any(&r, 0, 1000), 2);
 }
 
+static void route_never_waits_for_a_learned_address(void **state)
+{
+    (void)state;
+    struct route r;
+    assert_int_equal(route_init(&r, "a:1", "", NULL, 0), 0);
+    assert_int_equal(route_learn(&r, "a:1", 0), 0);
+    assert_int_equal(route_learn(&r, "b:1", 0), 1);
+    assert_int_equal(route_learn(&r, "c:1", 0), 2);
+    route_down(&r, 1, 1000, 0);
+    assert_false(r.wants_others);
+    route_down(&r, 0, 1000, 0);
+    assert_true(r.wants_others);
+    assert_int_equal(route_any(&r, 0, 1000), ROUTE_NONE);
+    assert_int_equal(route_leader(&r, route_wake_ms(&r, 1000)), 0);
+    route_up(&r, 2, 3);
+    assert_int_equal(route_leader(&r, 1000), 2);
+    /* The turn passes over the address that isn't up. */
+    for (int i = 0; i < 2; i++) {
+        route_no_leader(&r, 2);
+        assert_int_equal(route_leader(&r, 1000), 0);
+        route_no_leader(&r, 0);
+        assert_int_equal(route_leader(&r, 1000), 2);
+    }
+}
+
+static void route_keeps_configured_endpoints(void **state)
+{
+    (void)state;
+    struct route r;
+    assert_int_equal(
+        route_init(&r, A4("a") A4("b") A4("c") "d:1,d:2,d:3", "", NULL, 0), 0);
+    assert_int_equal(route_learn(&r, "e:1", 0), 15);
+    assert_int_equal(route_learn(&r, "f:1", 1u << 15), ROUTE_NONE);
+    assert_int_equal(route_learn(&r, "no port", 0), ROUTE_NONE);
+    assert_int_equal(route_learn(&r, "f:1", 0), 15);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -208,6 +245,8 @@ int main(void)
         cmocka_unit_test(route_goes_around),
         cmocka_unit_test(route_learns_the_leader_on_the_way),
         cmocka_unit_test(route_finds_a_node_with_the_answer),
+        cmocka_unit_test(route_never_waits_for_a_learned_address),
+        cmocka_unit_test(route_keeps_configured_endpoints),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
