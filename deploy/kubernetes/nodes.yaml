@@ -1,4 +1,4 @@
-# Made by ./dev chart from deploy/helm (066279ea4aa4). Change your own copy:
+# Made by ./dev chart from deploy/helm (90ea249baf6a). Change your own copy:
 # docs/reference/kubernetes.md has the steps.
 # Without TLS or identities, this is all that protects the ports for clients
 # and HTTP. Label the namespaces of your programs and of Prometheus with
@@ -51,6 +51,8 @@ metadata:
   name: baton
   namespace: baton
 data:
+  # Here, a change of the replicas restarts no pod.
+  BATON_ENDPOINTS: baton-0.nodes.baton.svc:7201,baton-1.nodes.baton.svc:7201,baton-2.nodes.baton.svc:7201
   # A pod's `id` is the number in front of its name in `peers`.
   batond.conf: |
     cluster = baton
@@ -81,6 +83,8 @@ kind: Service
 metadata:
   name: nodes
   namespace: baton
+  labels:
+    app.kubernetes.io/name: baton
 spec:
   clusterIP: None
   # Nodes become ready only after they have found each other.
@@ -116,20 +120,14 @@ spec:
       automountServiceAccountToken: false
       enableServiceLinks: false
       securityContext:
-        runAsNonRoot: true
-        runAsUser: 10001
-        runAsGroup: 10001
         fsGroup: 10001
         fsGroupChangePolicy: OnRootMismatch
-        seccompProfile: { type: RuntimeDefault }
+        runAsGroup: 10001
+        runAsNonRoot: true
+        runAsUser: 10001
+        seccompProfile:
+          type: RuntimeDefault
       terminationGracePeriodSeconds: 15
-      affinity:
-        podAntiAffinity:
-          requiredDuringSchedulingIgnoredDuringExecution:
-            - topologyKey: kubernetes.io/hostname
-              labelSelector:
-                matchLabels:
-                  app.kubernetes.io/name: baton
       topologySpreadConstraints:
         - topologyKey: topology.kubernetes.io/zone
           maxSkew: 1
@@ -142,8 +140,10 @@ spec:
           image: baton:0.5.0
           securityContext:
             allowPrivilegeEscalation: false
+            capabilities:
+              drop:
+              - ALL
             readOnlyRootFilesystem: true
-            capabilities: { drop: [ALL] }
           command:
             - sh
             - -ec
@@ -159,7 +159,18 @@ spec:
             - { name: BATON_CONFIG, value: /etc/baton/batond.conf }
             # For kubectl exec.
             - name: BATON_ENDPOINTS
-              value: baton-0.nodes.baton.svc:7201,baton-1.nodes.baton.svc:7201,baton-2.nodes.baton.svc:7201
+              valueFrom:
+                configMapKeyRef: { name: baton, key: BATON_ENDPOINTS }
+          resources:
+            limits:
+              memory: 4096Mi
+            requests:
+              cpu: 500m
+              memory: 1Gi
+          volumeMounts:
+            - { name: data, mountPath: /var/lib/baton }
+            - { name: settings, mountPath: /etc/baton, readOnly: true }
+            - { name: secrets, mountPath: /etc/baton-secrets, readOnly: true }
           ports:
             - { name: peer, containerPort: 7101 }
             - { name: client, containerPort: 7201 }
@@ -179,14 +190,13 @@ spec:
             httpGet: { path: /readyz, port: http }
             periodSeconds: 2
             timeoutSeconds: 2
-          resources:
-            requests:
-              cpu: 500m
-              memory: 1Gi
-          volumeMounts:
-            - { name: data, mountPath: /var/lib/baton }
-            - { name: settings, mountPath: /etc/baton, readOnly: true }
-            - { name: secrets, mountPath: /etc/baton-secrets, readOnly: true }
+      affinity:
+        podAntiAffinity:
+          requiredDuringSchedulingIgnoredDuringExecution:
+            - topologyKey: kubernetes.io/hostname
+              labelSelector:
+                matchLabels:
+                  app.kubernetes.io/name: baton
       volumes:
         - name: settings
           configMap: { name: baton }

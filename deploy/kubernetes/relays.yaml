@@ -1,4 +1,4 @@
-# Made by ./dev chart from deploy/helm (743bf5e5727b). Change your own copy:
+# Made by ./dev chart from deploy/helm (fc91e733000a). Change your own copy:
 # docs/reference/kubernetes.md has the steps.
 # Without `from`, all pods reach the HTTP port.
 apiVersion: networking.k8s.io/v1
@@ -55,6 +55,8 @@ kind: Service
 metadata:
   name: relay
   namespace: baton
+  labels:
+    app.kubernetes.io/name: baton-relay
 spec:
   selector:
     app.kubernetes.io/name: baton-relay
@@ -83,12 +85,13 @@ spec:
       automountServiceAccountToken: false
       enableServiceLinks: false
       securityContext:
-        runAsNonRoot: true
-        runAsUser: 10001
-        runAsGroup: 10001
         fsGroup: 10001
         fsGroupChangePolicy: OnRootMismatch
-        seccompProfile: { type: RuntimeDefault }
+        runAsGroup: 10001
+        runAsNonRoot: true
+        runAsUser: 10001
+        seccompProfile:
+          type: RuntimeDefault
       # Covers preStop, drain-ms and the hand-over of the sessions.
       terminationGracePeriodSeconds: 30
       topologySpreadConstraints:
@@ -103,8 +106,10 @@ spec:
           image: baton:0.5.0
           securityContext:
             allowPrivilegeEscalation: false
+            capabilities:
+              drop:
+              - ALL
             readOnlyRootFilesystem: true
-            capabilities: { drop: [ALL] }
           command: [baton-relay, --config, /etc/baton/baton-relay.conf]
           env:
             - name: POD_IP
@@ -123,12 +128,20 @@ spec:
           ports:
             - { name: http, containerPort: 7401 }
             - { name: mesh, containerPort: 7501 }
+          # A new relay replaces an old one only after the cluster has answered it.
+          startupProbe:
+            httpGet: { path: /readyz, port: http }
+            periodSeconds: 2
+            timeoutSeconds: 2
+            failureThreshold: 1800
           livenessProbe:
             httpGet: { path: /healthz, port: http }
             periodSeconds: 10
             timeoutSeconds: 5
+          # Without a majority, /readyz fails on all relays, although they still
+          # serve the last known state and direct messages.
           readinessProbe:
-            httpGet: { path: /readyz, port: http }
+            httpGet: { path: /healthz, port: http }
             periodSeconds: 2
             timeoutSeconds: 2
           # The ingress must drop this pod before its clients reconnect.
@@ -137,6 +150,8 @@ spec:
               exec:
                 command: [sleep, "5"]
           resources:
+            limits:
+              memory: 2048Mi
             requests:
               cpu: 250m
               memory: 256Mi

@@ -143,9 +143,13 @@ class Pod(Container):
     def create(self, objects):
         """`objects` has the data of ConfigMaps and Secrets, by kind and name."""
         for volume in self.spec['volumes']:
+            if 'configMap' not in volume and 'secret' not in volume:
+                continue
             key = (('ConfigMap', volume['configMap']['name'])
                    if 'configMap' in volume
                    else ('Secret', volume['secret']['secretName']))
+            if key not in objects and volume.get('secret', {}).get('optional'):
+                continue
             for name, text in objects[key].items():
                 write('%s/%s/%s/%s' % (self.lab.folder, self.name,
                                        volume['name'], name), self.moved(text))
@@ -156,6 +160,10 @@ class Pod(Container):
                 env.update(objects[key])
         fields = {'metadata.name': self.name, 'status.podIP': self.host.address}
         for one in self.container['env']:
+            if entry := one.get('valueFrom', {}).get('configMapKeyRef'):
+                env[one['name']] = objects['ConfigMap', entry['name']][
+                    entry['key']]
+                continue
             env[one['name']] = (
                 fields[one['valueFrom']['fieldRef']['fieldPath']]
                 if 'valueFrom' in one else re.sub(
@@ -254,7 +262,7 @@ def kubernetes_runs(lab):
     cluster = Kubernetes(lab)
     cluster.found()
     for pod in cluster.relays:
-        pod.create(cluster.objects).wait('readiness')
+        pod.create(cluster.objects).wait('startup')
         assert pod.passes('liveness')
         assert 'mesh_address=%s:7501 ' % pod.host.address in pod.process.said()
     leads_through(cluster.relays[0], '/etc/baton-secrets/keys.json')
@@ -262,6 +270,10 @@ def kubernetes_runs(lab):
     cluster.replace_second_node()
     for pod in cluster.nodes:
         pod.stop()
+    relay = cluster.relays[0]
+    until('the relay misses the majority',
+          lambda: relay.get(7401, '/readyz') == 503, SLOW)
+    assert relay.passes('readiness'), 'pages reach no relay'
     for pod in cluster.nodes:
         pod.create(cluster.objects)
     cluster.nodes[1].wait('readiness')

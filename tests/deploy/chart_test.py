@@ -22,7 +22,7 @@ from lab import BIN, clean_environment, equal, free_port, run, until
 
 # Their manifests must take today's as an update.
 RELEASED = ('def7b1d', 'e231f8b7')
-KINDS = 'configmap,secret,statefulset,deployment,networkpolicy'
+KINDS = 'configmap,secret,statefulset,deployment,networkpolicy,job'
 
 
 class Server:
@@ -109,7 +109,8 @@ class Server:
             if words in text]
         lines = block.replace('\\\n', '').splitlines()
         later = [line for line in lines if re.match(
-            'kubectl (exec|rollout|wait|delete (configmap|pvc))', line)]
+            r'\s*(for .*; do$|done$)|\s*kubectl (exec|logs|rollout|wait|'
+            'delete (configmap|pvc))', line)]
         self.must('\n'.join(line for line in lines if line not in later))
         return later
 
@@ -193,6 +194,7 @@ class Installation:
         for pod in pods + [self.admin]:
             pod.create(data)
         for pod in pods:
+            pod.wait('startup')
             pod.wait('readiness')
             assert pod.passes('liveness')
             assert 'unknown_variable' not in pod.process.said(
@@ -214,9 +216,35 @@ class Installation:
             elif command.startswith('kubectl wait'):
                 self.nodes[int(command[-1])].wait('startup')
 
+    def restore(self):
+        """Restores the first node's newest backup."""
+        server, page = self.server, 'reference/kubernetes.md'
+        commands = server.follow(page, 'restore.enabled=true')
+        found = server.objects()
+        equal('nodes', found['StatefulSet', 'baton']['spec']['replicas'], 0)
+        for pod in self.nodes:
+            pod.stop()
+        jobs = [Pod(pod.lab, pod.name, pod.host,
+                    found['Job', 'baton-restore-%d' % number]
+                    ).create(server.data())
+                for number, pod in enumerate(self.nodes)]
+        newest = max(glob.glob(jobs[0].mounts['/var/backups/baton'] + '/*.snap'))
+        copy = re.search(r"sh -c '(.*)'", '\n'.join(commands))[1]
+        for job in jobs:
+            job.succeeds('sh', '-c', '(%s) <%s' % (copy, newest))
+        for job in jobs:
+            equal(job.name, job.process.ended(SLOW), 0)
+        server.env['GENERATION'] = re.search(
+            r'^generation = (\d+)', jobs[0].process.said(), re.MULTILINE)[1]
+        server.follow(page, 'restore.enabled=false')
+        found = server.objects()
+        self.nodes = [Pod(pod.lab, pod.name, pod.host,
+                          found['StatefulSet', 'baton']).create(server.data())
+                      for pod in self.nodes]
+
 
 def the_manuals_cluster_runs(lab):
-    """The first start, a tab, encrypted backups, and a lost volume."""
+    """The first start, a tab, encrypted backups, a lost volume, a restore."""
     server = Server(lab)
     later = server.follow('operate/install.md', 'helm install')
     server.must(
@@ -250,11 +278,64 @@ def the_manuals_cluster_runs(lab):
     cluster.admin.succeeds('baton', 'health', '--wait', '30s')
     assert 'kept' in cluster.admin.succeeds('baton', 'state', 'get',
                                             'acme/needle', 'k')
+    cluster.restore()
+    cluster.admin.succeeds('baton', 'health', '--wait', '30s')
+    assert 'kept' in cluster.admin.succeeds('baton', 'state', 'get',
+                                            'acme/needle', 'k')
+    server.follow('reference/kubernetes.md', 'generic baton-metrics')
+
+
+def pod_templates(server):
+    return {name: one['spec']['template']
+            for (_, name), one in server.objects().items()
+            if 'template' in one.get('spec', {})}
+
+
+def check_values(server):
+    """A value has its effect, or is refused."""
+    template = 'helm template baton deploy/helm --set '
+    for value, expected in (
+            ('image=a/b:1', 'image: a/b:1'),
+            ('image.registry=r,image.repository=b,image.tag=9', 'image: r/b:9'),
+            ('podSecurityContext.runAsUser=1000680000', ': 1000680000'),
+            ('securityContext.readOnlyRootFilesystem=false', 'system: false'),
+            ('nodes.settings.memory-mb=9000', 'memory: 9000Mi'),
+            ('serviceMonitor.enabled=true', 'key: relay-http.token')):
+        assert expected in server.must(template + value), value
+    assert 'fsGroup:' not in server.must(
+        template + 'podSecurityContext.fsGroup=')
+    for name in ('replicaCount', 'nodes.storageClassName', 'image.name',
+                 'securityContext.fsGroup', 'relays.resources.limit'):
+        assert name.split('.')[-1] in server.shell(
+            template + name + '=1').stderr, name
+    write(server.lab.folder + '/parent/Chart.yaml',
+          'apiVersion: v2\nname: parent\nversion: 1.0.0\n')
+    assert 'image: a/b:1' in server.must(
+        'mkdir parent/charts; cp -r deploy/helm parent/charts/baton; '
+        'helm template parent --set global.a=1,baton.enabled=true,'
+        'baton.image=a/b:1')
+
+
+def check_upgrades(server):
+    """The released chart's values work, and more nodes restart no pod."""
+    server.must('mkdir released; git -C %s archive %s:deploy/helm | '
+                'tar -xC released' % (ROOT, RELEASED[-1]))
+    upgrade = 'helm upgrade baton deploy/helm --reuse-values'
+    for folders in ('true', 'false'):
+        server.must('helm install baton ./released --set folders=%s,'
+                    'nodes.resources.requests.memory=7.5Gi' % folders)
+        server.must(upgrade)
+        before = pod_templates(server)
+        server.must(upgrade + " --set 'nodes.replicas=4,nodes.ids={1,2,3,4}'")
+        equal('pods', pod_templates(server), before)
+        server.must('helm uninstall baton')
 
 
 def other_values_and_the_manifests_are_accepted(lab):
     server = Server(lab)
     server.must('helm lint --strict deploy/helm')
+    check_values(server)
+    check_upgrades(server)
     server.restrict('other')
     for values in (
             'admin=false,relays.replicas=0,backups.enabled=false,'
@@ -263,6 +344,17 @@ def other_values_and_the_manifests_are_accepted(lab):
             'nodes.nodeSelector.disk=ssd,nodes.tolerations[0].operator=Exists,'
             'imagePullSecrets[0].name=pull,'
             'relays.from[0].ipBlock.cidr=192.0.2.0/24',
+            'ingress.enabled=true,ingress.hosts={app.example},'
+            'ingress.tls[0].secretName=tls,ingress.className=nginx,'
+            'podAnnotations.a=b,relays.service.type=NodePort,' + ','.join(
+                kind + value for kind in ('nodes.', 'relays.') for value in (
+                    'podLabels.a=b', 'service.annotations.a=b',
+                    'affinity.nodeAffinity=null', 'extraEnv[0].name=A',
+                    'extraVolumes[0].name=tls',
+                    'extraVolumes[0].secret.secretName=tls',
+                    'extraVolumeMounts[0].name=tls',
+                    'extraVolumeMounts[0].mountPath=/tls')),
+            'folders=false,restore.enabled=true,restore.extraArgs={--without=4}',
             'folders=false,nodes.dataKeySecret=key,'
             'nodes.settings.election-ms=2000'
     ):

@@ -1,3 +1,6 @@
+{{/* `helm upgrade --reuse-values` ignores a newer values.yaml. So each value
+that release 0.4.0 lacks may be missing, and has its default in the templates. */}}
+
 {{/* A node's host name. Takes (list ROOT POD-NUMBER). */}}
 {{- define "baton.host" -}}
 baton-{{ index . 1 }}.nodes.{{ (first .).Release.Namespace }}.svc
@@ -13,17 +16,86 @@ numbers out of scientific notation. */}}
 {{- end }}
 {{- end }}
 
+{{/* A variable with the nodes' addresses. Takes its name. */}}
+{{- define "baton.endpoints" -}}
+- name: {{ . }}
+  valueFrom:
+    configMapKeyRef: { name: baton, key: BATON_ENDPOINTS }
+{{- end }}
+
+{{/* More items for a list that is indented by 2. */}}
+{{- define "baton.items" }}
+{{- range . }}
+  - {{ toJson . }}
+{{- end }}
+{{- end }}
+
+{{/* Takes (list NAME LABELS ANNOTATIONS). */}}
+{{- define "baton.metadata" -}}
+labels:
+  {{- merge (dict "app.kubernetes.io/name" (first .)) (index . 1) | toYaml | nindent 2 }}
+{{- with last . }}
+annotations: {{ toJson . }}
+{{- end }}
+{{- end }}
+
+{{/* Takes (list ROOT VALUES-OF-ITS-KIND NAME). */}}
+{{- define "baton.podMetadata" }}
+{{- $labels := dict }}
+{{- $annotations := dict }}
+{{- range list (index . 1) (first .).Values }}
+{{- $labels = merge $labels (.podLabels | default dict) }}
+{{- $annotations = merge $annotations (.podAnnotations | default dict) }}
+{{- end }}
+{{- include "baton.metadata" (list (last .) $labels $annotations) }}
+{{- end }}
+
+{{/* A template's fields, replaced by given ones. Takes (list TEMPLATE FIELDS).
+"" and null remove a field. */}}
+{{- define "baton.overlay" }}
+{{- $all := include (first .) . | fromYaml }}
+{{- range $name, $value := last . }}
+{{- if has (toJson $value) (list "null" `""`) }}
+{{- $_ := unset $all $name }}
+{{- else }}
+{{- $_ := set $all $name $value }}
+{{- end }}
+{{- end }}
+{{- toYaml $all }}
+{{- end }}
+
+{{- define "baton.image" }}
+repository: baton
+tag: {{ quote .Chart.AppVersion }}
+{{- end }}
+
+{{- define "baton.podSecurity" }}
+runAsNonRoot: true
+runAsUser: 10001
+runAsGroup: 10001
+fsGroup: 10001
+fsGroupChangePolicy: OnRootMismatch
+seccompProfile: { type: RuntimeDefault }
+{{- end }}
+
+{{- define "baton.security" }}
+allowPrivilegeEscalation: false
+readOnlyRootFilesystem: true
+capabilities: { drop: [ALL] }
+{{- end }}
+
 {{/* The fields of each pod. Takes (list ROOT VALUES-OF-ITS-KIND). */}}
 {{- define "baton.pod" -}}
 automountServiceAccountToken: false
 enableServiceLinks: false
 securityContext:
-  runAsNonRoot: true
-  runAsUser: 10001
-  runAsGroup: 10001
-  fsGroup: 10001
-  fsGroupChangePolicy: OnRootMismatch
-  seccompProfile: { type: RuntimeDefault }
+  {{- include "baton.overlay" (list "baton.podSecurity" (first .).Values.podSecurityContext) | nindent 2 }}
+{{- with (first .).Values.serviceAccountName }}
+serviceAccountName: {{ quote . }}
+{{- end }}
+{{- with (last .).priorityClassName }}
+priorityClassName: {{ quote . }}
+{{- end }}
 {{- with (first .).Values.imagePullSecrets }}
 imagePullSecrets: {{ toJson . }}
 {{- end }}
@@ -36,11 +108,34 @@ tolerations: {{ toJson . }}
 {{- end }}
 
 {{- define "baton.container" -}}
+{{- if and .Values.image (kindIs "string" .Values.image) -}}
 image: {{ .Values.image }}
+{{- else }}
+{{- $image := merge (deepCopy (.Values.image | default dict)) (include "baton.image" . | fromYaml) -}}
+image: {{ with $image.registry }}{{ . }}/{{ end }}{{ $image.repository }}:{{ toJson $image.tag | trimAll "\"" }}{{ with $image.digest }}@{{ . }}{{ end }}
+{{- with $image.pullPolicy }}
+imagePullPolicy: {{ . }}
+{{- end }}
+{{- end }}
 securityContext:
-  allowPrivilegeEscalation: false
-  readOnlyRootFilesystem: true
-  capabilities: { drop: [ALL] }
+  {{- include "baton.overlay" (list "baton.security" .Values.securityContext) | nindent 2 }}
+{{- end }}
+
+{{/* Resources with a limit of memory. Takes (list VALUES-OF-ITS-KIND MIB). The
+default limit is MIB, but Kubernetes refuses one below the request. */}}
+{{- define "baton.resources" }}
+{{- $all := deepCopy ((first .).resources | default dict) }}
+{{- $limits := $all.limits | default dict }}
+{{- if not (hasKey $limits "memory") }}
+{{- $request := ($all.requests).memory | default 0 }}
+{{- $unit := regexFind "[a-zA-Z]*$" (toString $request) }}
+{{- $units := dict "" 1 "m" 0.001 "k" 1e3 "M" 1e6 "G" 1e9 "T" 1e12 "Ki" 1024 "Mi" 1048576 "Gi" 1073741824 "Ti" 1099511627776 }}
+{{- $bytes := mulf (toString $request | trimSuffix $unit) (get $units $unit) }}
+{{- $_ := set $limits "memory" (gt $bytes (mulf (last .) 1048576) | ternary $request (printf "%dMi" (last .))) }}
+{{- else if not $limits.memory }}
+{{- $_ := unset $limits "memory" }}
+{{- end }}
+{{- toYaml (set $all "limits" $limits) }}
 {{- end }}
 
 {{/* A template of a claim. Takes (list NAME VALUES). */}}

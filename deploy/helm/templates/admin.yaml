@@ -11,8 +11,7 @@ spec:
       app.kubernetes.io/name: baton-admin
   template:
     metadata:
-      labels:
-        app.kubernetes.io/name: baton-admin
+      {{- include "baton.podMetadata" (list . dict "baton-admin") | nindent 6 }}
     spec:
       {{- include "baton.pod" (list . dict) | nindent 6 }}
       # As the first process, sleep ignores SIGTERM.
@@ -23,8 +22,10 @@ spec:
           command: [sleep, 3650d]
           env:
             - { name: BATON_CONTEXT, value: /etc/baton }
+            {{- include "baton.endpoints" "BATON_ENDPOINTS" | nindent 12 }}
           resources:
             requests: { cpu: 10m, memory: 32Mi }
+            limits: { memory: 4Gi }
           volumeMounts:
             - { name: secrets, mountPath: /etc/baton, readOnly: true }
       volumes:

@@ -15,6 +15,8 @@ metadata:
   name: baton
   namespace: {{ .Release.Namespace }}
 data:
+  # Here, a change of the replicas restarts no pod.
+  BATON_ENDPOINTS: {{ range $pods }}{{ if . }},{{ end }}{{ include "baton.host" (list $ .) }}:7201{{ end }}
   {{- if $folders }}
   # Pods with empty volumes must not found a new cluster. For the first start,
   # the ConfigMap baton-first-start overrides this.
@@ -49,6 +51,7 @@ kind: Service
 metadata:
   name: nodes
   namespace: {{ .Release.Namespace }}
+  {{- include "baton.metadata" (list "baton" dict ($nodes.service).annotations) | nindent 2 }}
 spec:
   clusterIP: None
   # Nodes become ready only after they have found each other.
@@ -67,7 +70,7 @@ metadata:
   namespace: {{ .Release.Namespace }}
 spec:
   serviceName: nodes
-  replicas: {{ $nodes.replicas }}
+  replicas: {{ if (.Values.restore).enabled }}0{{ else }}{{ $nodes.replicas }}{{ end }}
   # The first start needs all nodes, and later ones a majority. With
   # OrderedReady, the first pod would wait forever.
   podManagementPolicy: Parallel
@@ -78,18 +81,10 @@ spec:
       app.kubernetes.io/name: baton
   template:
     metadata:
-      labels:
-        app.kubernetes.io/name: baton
+      {{- include "baton.podMetadata" (list . $nodes "baton") | nindent 6 }}
     spec:
       {{- include "baton.pod" (list . $nodes) | nindent 6 }}
       terminationGracePeriodSeconds: 15
-      affinity:
-        podAntiAffinity:
-          requiredDuringSchedulingIgnoredDuringExecution:
-            - topologyKey: kubernetes.io/hostname
-              labelSelector:
-                matchLabels:
-                  app.kubernetes.io/name: baton
       topologySpreadConstraints:
         - topologyKey: topology.kubernetes.io/zone
           maxSkew: 1
@@ -110,36 +105,7 @@ spec:
               id=`grep -om1 "[0-9]*=$POD_NAME\." "$BATON_CONFIG" | cut -d= -f1`
               exec batond --id "${id:?add this pod to peers in the ConfigMap baton}"
           {{- end }}
-          envFrom:
-            {{- if $folders }}
-            - configMapRef: { name: baton }
-            {{- end }}
-            - configMapRef: { name: baton-first-start, optional: true }
-          env:
-            - name: POD_NAME
-              valueFrom:
-                fieldRef: { fieldPath: metadata.name }
-            {{- if $folders }}
-            - { name: BATON_CONFIG, value: "/etc/baton/$(POD_NAME)/batond.conf" }
-            {{- else }}
-            - { name: BATON_CONFIG, value: /etc/baton/batond.conf }
-            # For kubectl exec.
-            - name: BATON_ENDPOINTS
-              value: {{ range $pods }}{{ if . }},{{ end }}{{ include "baton.host" (list $ .) }}:7201{{ end }}
-            {{- end }}
-            {{- $own := dict }}
-            {{- if $backups.enabled }}
-            {{- $own = dict "backup-dir" "/var/backups/baton" "backup-every" $backups.every "backup-keep" $backups.keep }}
-            {{- else if $folders }}
-            {{- /* The folder's own place for backups is read-only here. */}}
-            {{- $own = dict "backup-dir" "" }}
-            {{- end }}
-            {{- if $nodes.dataKeySecret }}
-            {{- $own = set $own "data-key-file" "/etc/baton-key/data.key" }}
-            {{- end }}
-            {{- with mergeOverwrite $own $nodes.settings }}
-            {{- include "baton.variables" (list "BATON_" .) | trim | nindent 12 }}
-            {{- end }}
+          {{- include "baton.nodeContainer" (list . "") | nindent 10 }}
           ports:
             - { name: peer, containerPort: 7101 }
             - { name: client, containerPort: 7201 }
@@ -159,46 +125,7 @@ spec:
             httpGet: { path: /readyz, port: http{{ $scheme }} }
             periodSeconds: 2
             timeoutSeconds: 2
-          resources:
-            {{- toYaml $nodes.resources | nindent 12 }}
-          volumeMounts:
-            - { name: data, mountPath: /var/lib/baton }
-            {{- if $folders }}
-            # All pods have one template. A subPath would hide the others'
-            # folders, but never get a renewed certificate.
-            {{- range $pods }}
-            - { name: baton-{{ . }}, mountPath: /etc/baton/baton-{{ . }}, readOnly: true }
-            {{- end }}
-            {{- else }}
-            - { name: settings, mountPath: /etc/baton, readOnly: true }
-            - { name: secrets, mountPath: /etc/baton-secrets, readOnly: true }
-            {{- end }}
-            {{- if $nodes.dataKeySecret }}
-            - { name: key, mountPath: /etc/baton-key, readOnly: true }
-            {{- end }}
-            {{- if $backups.enabled }}
-            - { name: backups, mountPath: /var/backups/baton }
-            {{- end }}
-      volumes:
-        {{- if $folders }}
-        {{- range $pods }}
-        - name: baton-{{ . }}
-          secret: { secretName: baton-{{ . }}, defaultMode: 288 } # 0440
-        {{- end }}
-        {{- else }}
-        - name: settings
-          configMap: { name: baton }
-        - name: secrets
-          secret: { secretName: baton, defaultMode: 288 } # 0440
-        {{- end }}
-        {{- with $nodes.dataKeySecret }}
-        - name: key
-          secret: { secretName: {{ . }}, defaultMode: 288 }
-        {{- end }}
-        {{- if and $backups.enabled $backups.claim }}
-        - name: backups
-          persistentVolumeClaim: { claimName: {{ $backups.claim }} }
-        {{- end }}
+      {{- include "baton.nodePod" . | nindent 6 }}
   volumeClaimTemplates:
     {{- include "baton.claim" (list "data" $nodes) | nindent 4 }}
     {{- if and $backups.enabled (not $backups.claim) }}

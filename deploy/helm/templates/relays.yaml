@@ -26,7 +26,11 @@ kind: Service
 metadata:
   name: relay
   namespace: {{ .Release.Namespace }}
+  {{- include "baton.metadata" (list "baton-relay" dict ($relays.service).annotations) | nindent 2 }}
 spec:
+  {{- with ($relays.service).type }}
+  type: {{ . }}
+  {{- end }}
   selector:
     app.kubernetes.io/name: baton-relay
   ports:
@@ -48,12 +52,14 @@ spec:
       app.kubernetes.io/name: baton-relay
   template:
     metadata:
-      labels:
-        app.kubernetes.io/name: baton-relay
+      {{- include "baton.podMetadata" (list . $relays "baton-relay") | nindent 6 }}
     spec:
       {{- include "baton.pod" (list . $relays) | nindent 6 }}
       # Covers preStop, drain-ms and the hand-over of the sessions.
       terminationGracePeriodSeconds: 30
+      {{- with $relays.affinity }}
+      affinity: {{ toJson . }}
+      {{- end }}
       topologySpreadConstraints:
         - topologyKey: kubernetes.io/hostname
           maxSkew: 1
@@ -72,21 +78,36 @@ spec:
             - name: BATON_RELAY_LABEL
               valueFrom:
                 fieldRef: { fieldPath: metadata.name }
+            {{- if and $folders (not ($relays.settings).endpoints) }}
+            # The folder may be older than some nodes.
+            {{- include "baton.endpoints" "BATON_RELAY_ENDPOINTS" | nindent 12 }}
+            {{- end }}
             # With IPv6, `advertise` is "[$(POD_IP)]:7501".
             {{- $own := dict "advertise" "$(POD_IP):7501" }}
             {{- if $folders }}
             {{- $own = merge $own (dict "listen" ":7401" "mesh-listen" ":7501") }}
             {{- end }}
             {{- include "baton.variables" (list "BATON_RELAY_" (mergeOverwrite $own $relays.settings)) | trim | nindent 12 }}
+            {{- range $relays.extraEnv }}
+            - {{ toJson . }}
+            {{- end }}
           ports:
             - { name: http, containerPort: 7401 }
             - { name: mesh, containerPort: 7501 }
+          # A new relay replaces an old one only after the cluster has answered it.
+          startupProbe:
+            httpGet: { path: /readyz, port: http }
+            periodSeconds: 2
+            timeoutSeconds: 2
+            failureThreshold: 1800
           livenessProbe:
             httpGet: { path: /healthz, port: http }
             periodSeconds: 10
             timeoutSeconds: 5
+          # Without a majority, /readyz fails on all relays, although they still
+          # serve the last known state and direct messages.
           readinessProbe:
-            httpGet: { path: /readyz, port: http }
+            httpGet: { path: {{ $relays.readinessPath | default "/healthz" }}, port: http }
             periodSeconds: 2
             timeoutSeconds: 2
           # The ingress must drop this pod before its clients reconnect.
@@ -95,13 +116,16 @@ spec:
               exec:
                 command: [sleep, "5"]
           resources:
-            {{- toYaml $relays.resources | nindent 12 }}
+            {{- include "baton.resources" (list $relays 2048) | nindent 12 }}
           volumeMounts:
             {{- if $folders }}
             - { name: secrets, mountPath: /etc/baton, readOnly: true }
             {{- else }}
             - { name: settings, mountPath: /etc/baton, readOnly: true }
             - { name: secrets, mountPath: /etc/baton-secrets, readOnly: true }
+            {{- end }}
+            {{- range $relays.extraVolumeMounts }}
+            - {{ toJson . }}
             {{- end }}
       volumes:
         {{- if not $folders }}
@@ -110,6 +134,9 @@ spec:
         {{- end }}
         - name: secrets
           secret: { secretName: baton-relay, defaultMode: 288 } # 0440
+        {{- range $relays.extraVolumes }}
+        - {{ toJson . }}
+        {{- end }}
 ---
 apiVersion: policy/v1
 kind: PodDisruptionBudget
