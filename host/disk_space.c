@@ -53,7 +53,8 @@ bool disk_space_start(struct disk_space *d, const char *path)
 struct disk_answer disk_space_last(struct disk_space *d)
 {
     (void)pthread_mutex_lock(&d->lock);
-    const struct disk_answer last = d->last;
+    struct disk_answer last = d->last;
+    last.age_ms = host_now_ms() - d->answered_ms;
     (void)pthread_mutex_unlock(&d->lock);
     return last;
 }

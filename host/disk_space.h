@@ -16,6 +16,7 @@ struct disk_answer {
     uint64_t free_bytes;
     uint64_t size_bytes;  /* 0: no answer yet */
     uint32_t file_system; /* f_type of statfs() */
+    uint64_t age_ms;
 };
 
 struct disk_space {

@@ -43,6 +43,12 @@ bool node_lags(const struct node *n)
     return n->lag.behind;
 }
 
+bool node_is_level(const struct node *n)
+{
+    return raft_leader(n->raft) != 0 && n->lag.target == 0 &&
+           raft_term_at(n->raft, n->applied) == raft_term_now(n->raft);
+}
+
 bool node_disk_hangs(const struct node *n)
 {
     struct store_stats stats;

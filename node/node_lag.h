@@ -25,6 +25,8 @@ void node_lag_tick(struct node *n);
 /* True if this node has heard no leader for three election timeouts, or applies
  * entries that much later than the leader. */
 bool node_lags(const struct node *n);
+/* True if it has applied all that its leader had at the last measurement. */
+bool node_is_level(const struct node *n);
 /* Returns how old this node's state may be; 0: it believes that it leads. */
 uint64_t node_lag_ms(const struct node *n);
 /* True if a write has waited for the disk for three election timeouts. */

@@ -3,6 +3,7 @@
 #include <stdio.h>
 
 #include "node/node_state.h"
+#include "node/overview/node_health.h"
 #include "session/shared/read.h"
 
 static void put_raft(struct node *n, struct exposition *x)
@@ -173,6 +174,10 @@ static void put_streams(struct node *n, struct exposition *x)
         {"tls_certificate_ends_seconds",
          "When this node's certificate ends, in seconds since 1970; 0: no TLS.",
          s.tls_ends_s},
+        {"tls_first_ends_seconds",
+         "The same for the first of its certificate, authorities and "
+         "revocation lists.",
+         s.tls_first_end_s},
     };
     exposition_put_all(x, metrics, countof(metrics));
 }
@@ -393,6 +398,7 @@ size_t node_metrics(struct node *n, enum metrics_names names,
     put_streams(n, &x);
     put_store(n, names, &x);
     node_backup_metrics(n, &x);
+    node_health_metrics(n, &x);
     if (n->options.host_metrics != NULL) {
         n->options.host_metrics(n->options.host_metrics_arg, &x);
     }

@@ -9,7 +9,7 @@
 
 /* Enough for the metrics of a leader with the most peers, and for the longest
  * names of namespaces and jobs. */
-#define NODE_METRICS_BYTES (216u << 10)
+#define NODE_METRICS_BYTES (224u << 10)
 
 enum metrics_names {
     METRICS_ALL,

@@ -42,6 +42,7 @@
 #include "node/node_status.h"
 #include "node/overview/node_overdue.h"
 #include "node/overview/node_overview.h"
+#include "node/overview/peer_status.h"
 #include "node/reads/node_read.h"
 #include "node/reads/node_save.h"
 #include "node/reads/node_sessions.h"
@@ -174,6 +175,7 @@ struct node {
     struct survey survey;                /* node_fullest.c */
     struct overdue_survey overdue;       /* node_overdue.c */
     struct member_status member_status;  /* member_status.c */
+    struct peer_statuses peer_statuses;  /* peer_status.c */
 };
 
 /* PeerFrame types besides the core's. */
@@ -182,5 +184,6 @@ struct node {
 #define PEER_PLACE 21 /* only has the fields of every frame, such as sender */
 /* 22 is a pulse of the transport (transport/hello.c). */
 #define PEER_PASSED_ON 23
+#define PEER_STATUS    24
 
 #endif

@@ -390,6 +390,7 @@ static void tick(struct node *n)
     node_snapshot_tick(n);
     node_lag_tick(n);
     node_trend_tick(n);
+    peer_status_tick(n);
 }
 
 static void flush_raft(struct node *n)

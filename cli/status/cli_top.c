@@ -88,8 +88,11 @@ static int once(struct cli *c, struct screen *s)
         draw(s, &t);
     } else if (t.cluster_status.overview != NULL) {
         struct json_writer *w = cli_json_begin();
-        const struct health health = health_judge(&t.cluster_status);
+        struct findings findings = {.wanted = FINDINGS_OF_STATUS};
+        const struct health health =
+            health_examine(&t.cluster_status, &findings);
         health_json(w, &health);
+        findings_json(w, &findings);
         json_key(w, "overview");
         json_message(w, &t.cluster_status.overview->base, 0);
         cli_json_end();

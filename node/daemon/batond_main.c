@@ -234,6 +234,7 @@ static void host_checkup(void *arg, Pb__Checkup *out)
     out->disk_free_bytes = disk.free_bytes;
     out->disk_size_bytes = disk.size_bytes;
     out->file_system = disk.file_system;
+    out->space_ms = disk.age_ms;
     out->http_certificate_ends_ms =
         tls_public_ends_s(*http_guard_certificate(b->http.guard)) * 1000;
     out->settings = b->pairs;

@@ -9,7 +9,7 @@
 /* The files of node/page/, which the build embeds (node/SConscript). */
 extern const char page_index_html[], page_page_css[], page_icon_svg[];
 extern const char page_main_js[], page_charts_js[], page_dom_js[];
-extern const char page_health_js[], page_panels_js[], page_words_js[];
+extern const char page_verdict_js[], page_panels_js[], page_words_js[];
 
 #define SCRIPT "text/javascript; charset=utf-8"
 
@@ -20,7 +20,7 @@ static const struct http_file files[] = {
     {"/page/main.js", SCRIPT, page_main_js},
     {"/page/charts.js", SCRIPT, page_charts_js},
     {"/page/dom.js", SCRIPT, page_dom_js},
-    {"/page/health.js", SCRIPT, page_health_js},
+    {"/page/verdict.js", SCRIPT, page_verdict_js},
     {"/page/panels.js", SCRIPT, page_panels_js},
     {"/page/words.js", SCRIPT, page_words_js},
     {NULL, NULL, NULL},

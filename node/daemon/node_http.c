@@ -493,6 +493,7 @@ static void http_metrics(struct node *n, uint64_t ticket, struct bytes query)
 {
     char *out = arena_alloc(&n->answer, NODE_METRICS_BYTES);
     ASSERT(out != NULL);
+    peer_status_want(n);
     size_t len = node_metrics(n, names_asked(query), out);
     const struct http_page page = {ticket, 200,
                                    "text/plain; version=0.0.4; charset=utf-8"};
@@ -545,6 +546,7 @@ static void http_overview(struct node *n, uint64_t ticket, struct bytes query)
         samples_n = TREND_SAMPLES;
     }
     struct json_writer w = json_begin(n);
+    peer_status_want(n);
     node_http_put_overview(n, (uint32_t)min_u64(samples_n, TREND_SAMPLES), &w);
     reply_json(n, ticket, 200, &w);
 }

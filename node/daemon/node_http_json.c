@@ -4,6 +4,7 @@
 #include <string.h>
 
 #include "node/node_state.h"
+#include "node/overview/node_health.h"
 #include "proto/text/json_version.h"
 
 /* Writes null if the age is unknown. */
@@ -213,5 +214,7 @@ void node_http_put_overview(struct node *n, uint32_t samples_max,
     json_put_flag(w, "names", question.names);
     json_key(w, "status");
     json_message(w, &result.base, 0);
+    json_key(w, "verdict");
+    node_health_json(n, question.names, w);
     json_object_end(w);
 }

@@ -574,17 +574,9 @@ static void receive_other(struct node *n, raft_id from,
     }
 }
 
-void node_peer_frame(struct node *n, raft_id from, struct bytes body)
+static void receive_frame(struct node *n, raft_id from,
+                          const Pb__PeerFrame *frame)
 {
-    arena_reset(&n->input);
-    Pb__PeerFrame *frame = codec_decode_peer(body, &n->input);
-    if (frame == NULL || frame->version != PROTOCOL_VERSION) {
-        n->counters.undecodable++;
-        transport_peer_refuse(n->transport, from,
-                              frame == NULL ? "undecodable frame"
-                                            : "unknown protocol version");
-        return;
-    }
     struct catchup *c = node_catchup(n, from);
     if (c != NULL) {
         c->applied = frame->applied;
@@ -639,5 +631,21 @@ void node_peer_frame(struct node *n, raft_id from, struct bytes body)
     compare_hash(n, from, frame->hash_index, frame->hash);
     if (frame->disk_stalled) {
         make_way_for_majority(n);
+    }
+}
+
+void node_peer_frame(struct node *n, raft_id from, struct bytes body)
+{
+    arena_reset(&n->input);
+    Pb__PeerFrame *frame = codec_decode_peer(body, &n->input);
+    if (frame == NULL || frame->version != PROTOCOL_VERSION) {
+        n->counters.undecodable++;
+        transport_peer_refuse(n->transport, from,
+                              frame == NULL ? "undecodable frame"
+                                            : "unknown protocol version");
+    } else if (frame->type == PEER_STATUS) {
+        peer_status_heard(n, from, frame->status);
+    } else {
+        receive_frame(n, from, frame);
     }
 }

@@ -206,10 +206,15 @@ static void fill_leader_alarms(struct member_status *o,
     }
 }
 
+void member_status_want(struct node *n)
+{
+    n->member_status.wanted_until_ms = n->now_ms + WANTED_MS;
+}
+
 void member_status_fill(struct node *n, struct arena *a, Pb__Overview *out)
 {
     const Pb__Outlook *status = of_leader(n, a);
-    n->member_status.wanted_until_ms = n->now_ms + WANTED_MS;
+    member_status_want(n);
     if (status != NULL) {
         out->seen_by = n->member_status.from;
         fill_leader_alarms(&n->member_status, status, out);

@@ -45,6 +45,8 @@ void member_status_heard(struct node *n, raft_id from,
                          const Pb__PeerFrame *frame);
 /* Returns the highest lag that this node knows by itself, in entries. */
 uint64_t member_status_lag(struct node *n);
+/* Makes a follower ask its leader for the next seconds. */
+void member_status_want(struct node *n);
 /* Adds the members and the leader's alarms, valid until the next input. */
 void member_status_fill(struct node *n, struct arena *a, Pb__Overview *out);
 

@@ -65,6 +65,12 @@ void node_checkup(struct node *n, bool whole, struct arena *a,
     c->wall_ms = n->wall_ms;
     c->database_bytes = store.used_bytes;
     c->certificate_ends_ms = transport.tls_ends_s * 1000;
+    if (transport.tls_first_end_s != 0) {
+        c->first_end_ms = transport.tls_first_end_s * 1000;
+        c->first_end_of = (char *)(uintptr_t)transport.tls_first_end_of;
+    }
+    c->write_ms = store.recent_commit_us / 1000;
+    c->database_ms = store.writer_wait_us / 1000;
     c->clock_drift_ppm = n->options.clock_drift_ppm;
     if (n->options.host_checkup != NULL) {
         n->options.host_checkup(n->options.host_metrics_arg, c);

@@ -42,6 +42,7 @@ static void follow_leader(struct node *n)
         t->leaderless_ms += leaderless_now_ms(n);
         add_election(n, leader, term);
     }
+    t->changed_ms = leader != t->leader ? n->now_ms : t->changed_ms;
     t->leader = leader;
     t->term = term;
     if (leader != 0) {
@@ -87,6 +88,23 @@ static void take_sample(struct node *n)
     t->lag = 0;
 }
 
+/* After a start, a node applies hours of its log in a moment. As a rate, that
+ * would flatten the rest of each chart. */
+static void skip_replay(struct node *n)
+{
+    struct trend *t = &n->trend;
+    t->began.entries = n->counters.entries_applied;
+    t->began.grants = n->counters.grants;
+    t->began.claims = n->counters.claims_rejected;
+    t->lag = 0;
+    t->caught_up = node_is_level(n);
+}
+
+uint64_t node_trend_leader_since_ms(const struct node *n)
+{
+    return n->trend.changed_ms;
+}
+
 void node_trend_tick(struct node *n)
 {
     struct trend *t = &n->trend;
@@ -96,6 +114,9 @@ void node_trend_tick(struct node *n)
         t->lost_ms = n->started_ms;
     }
     follow_leader(n);
+    if (!t->caught_up) {
+        skip_replay(n);
+    }
     if (n->now_ms < t->measure_ms) {
         return;
     }

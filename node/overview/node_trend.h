@@ -50,9 +50,11 @@ struct trend {
     struct trend_totals began;
     uint64_t measure_ms; /* when to measure the lag next; 0: before any turn */
     uint32_t lag;
+    bool caught_up; /* since the node's start */
     /* The Raft leader in the last turn. */
     raft_id leader;
     raft_term term;
+    uint64_t changed_ms;    /* when `leader` last changed */
     uint64_t heard_ms;      /* when we last heard any leader */
     uint64_t lost_ms;       /* since when `leader` is 0 */
     uint64_t leaderless_ms; /* in all, before that */
@@ -60,6 +62,8 @@ struct trend {
 
 /* Call it in each turn. */
 void node_trend_tick(struct node *n);
+/* Returns when this node last gained, lost or changed its Raft leader. */
+uint64_t node_trend_leader_since_ms(const struct node *n);
 /* Adds the elections and up to `samples_max` samples. */
 void node_trend_fill(const struct node *n, uint32_t samples_max,
                      struct arena *a, Pb__Overview *out);

@@ -6,7 +6,11 @@ import { clock, figure, span } from "./words.js";
 const WIDTH = 1000;
 const HEIGHT = 100;
 
-const per = (key, ms) => (s) => (s[key] * ms) / Math.max(s.span_ms, 1);
+// A node's first sample may be a few milliseconds, with all that reconnect.
+const SPAN_MS_MIN = 4000;
+
+const per = (key, ms) => (s) =>
+  (s[key] * ms) / Math.max(s.span_ms, SPAN_MS_MIN);
 
 // `least` is the lowest top of the axis, so that noise stays small.
 const CHARTS = [

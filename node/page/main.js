@@ -2,8 +2,8 @@
 // relative, so that the page also works under a proxy's prefix.
 import { charts } from "./charts.js";
 import { $, show } from "./dom.js";
-import { judge, judgeGone } from "./health.js";
 import * as panels from "./panels.js";
+import { verdictOf, verdictOfGone } from "./verdict.js";
 
 const POLL_MS = 1000;
 // A follower gets the leader's view of the members only after a first request.
@@ -17,7 +17,7 @@ const TOKEN_KEY = "baton-token";
 
 const state = {
   token: stored()?.getItem(TOKEN_KEY) ?? "",
-  answer: null, // the last one: { names, status }
+  answer: null, // the last one: { names, status, verdict }
   answeredMs: 0,
   answeredWallMs: 0, // unlike the other clock, it runs while a laptop sleeps
   askedMs: null, // of the request that waits
@@ -87,8 +87,8 @@ function drawVerdict() {
     return;
   }
   const verdict = fault
-    ? judgeGone(status?.node, fault, now - state.answeredMs)
-    : judge(status);
+    ? verdictOfGone(status?.node, fault, now - state.answeredMs)
+    : verdictOf(state.answer);
   const others =
     status && (fault || !status.leader)
       ? status.overview.members.filter((m) => m.node !== status.node && m.http)
@@ -118,7 +118,7 @@ function draw() {
   document.body.dataset.state = "live";
   $("sign-out").hidden = !state.token;
   show($("about"), panels.about(answer.status));
-  show($("members"), panels.members(answer.status));
+  show($("members"), panels.members(answer));
   show($("batons"), panels.batons(answer));
   drawNamespaces();
   show($("claims"), panels.claims(answer));
@@ -205,7 +205,7 @@ function take(answer, wanted) {
   state.answeredWallMs = Date.now();
 }
 
-/** Returns the answer, or the fault for judgeGone(), or "locked". */
+/** Returns the answer, or the fault for verdictOfGone(), or "locked". */
 async function ask(wanted) {
   state.askedMs = performance.now();
   try {

@@ -1,7 +1,8 @@
 // The page's parts, each a function from the node's answers to elements.
 import { h } from "./dom.js";
-import { isBehind, isDown } from "./health.js";
+import { findingsOf } from "./verdict.js";
 import {
+  bytes,
   clock,
   count,
   link,
@@ -45,13 +46,15 @@ function table(heads, rows) {
   );
 }
 
+const SIGNS = { good: "✓", plain: "…" };
+
 /** `others`: members whose pages may still answer. */
 export function verdict({ level, title, detail, problems }, others) {
   return h(
     `div.card.${level}`,
     h(
       "div.summary",
-      h("span.sign", { "aria-hidden": true }, level === "good" ? "✓" : "!"),
+      h("span.sign", { "aria-hidden": true }, SIGNS[level] ?? "!"),
       h("div", h("h2", title), h("p", detail)),
     ),
     problems.map((p) =>
@@ -67,18 +70,14 @@ export function verdict({ level, title, detail, problems }, others) {
 
 // --- nodes -------------------------------------------------------------------
 
-function standing(m, status) {
-  if (m.role === "quarantined") {
-    return ["bad", m.role];
-  }
-  if (isDown(m, status.overview)) {
-    return ["bad", m.connected ? "silent" : "unreachable"];
+function standing(m, status, findings) {
+  const fault = findings.find((f) => f.level === "bad");
+  if (fault) {
+    const word = fault.name.replaceAll("_", " ");
+    return ["bad", m.role === "leader" ? `leader, ${word}` : word];
   }
   if (m.role === "leader") {
     return ["gold", m.role];
-  }
-  if (isBehind(m)) {
-    return ["warn", "behind"];
   }
   if (!m.role) {
     return ["plain", "connected"];
@@ -86,10 +85,11 @@ function standing(m, status) {
   return [status.leader ? "good" : "warn", m.role];
 }
 
-function member(m, status) {
-  const [level, word] = standing(m, status);
+function member(m, { status, verdict }) {
+  const findings = findingsOf(m.node, verdict);
+  const [level, word] = standing(m, status, findings);
   const own = m.node === status.node;
-  const down = isDown(m, status.overview);
+  const down = findings.some((f) => ["down", "cut_off"].includes(f.name));
   const fact = (key, known, value) =>
     h("div", h("dt", key), h("dd", known ? value : "–"));
   return h(
@@ -115,30 +115,31 @@ function member(m, status) {
   );
 }
 
-export const members = (status) =>
-  status.overview.members.map((m) => member(m, status));
+export const members = (answer) =>
+  answer.status.overview.members.map((m) => member(m, answer));
 
 // --- namespaces --------------------------------------------------------------
 
 function usage({ used, quota, limit }, key) {
   const [value, max] = [Number(used[key]), Number(limit[key])];
+  const text = key === "shared_bytes" ? bytes : count;
   if (max === 0) {
-    return count(value);
+    return text(value);
   }
   const level = value >= max ? "bad" : value > 0.8 * max ? "warn" : "good";
   return [
-    count(value),
-    h("span.dim", ` of ${Number(quota[key]) == max ? "" : "~"}${count(max)}`),
+    text(value),
+    h("span.dim", ` of ${Number(quota[key]) == max ? "" : "~"}${text(max)}`),
     h(`progress.${level}`, { value, max }),
   ];
 }
 
-function ranking(groups, head, none) {
+function ranking(groups, text, head, none) {
   return groups.length === 0
     ? empty(none)
     : table(
         ["Group", `>${head}`],
-        groups.map((g) => [name(g.group), count(g.used)]),
+        groups.map((g) => [name(g.group), text(g.used)]),
       );
 }
 
@@ -147,8 +148,13 @@ function largestGroups({ largest, atMs, error }) {
     return empty(error ?? "Looking for the largest groups…");
   }
   return [
-    ranking(largest.sessions, "Sessions", "No group has sessions."),
-    ranking(largest.shared_bytes, "Shared bytes", "No group has shared data."),
+    ranking(largest.sessions, count, "Sessions", "No group has sessions."),
+    ranking(
+      largest.shared_bytes,
+      bytes,
+      "Shared data",
+      "No group has shared data.",
+    ),
     h("p.dim", `The largest groups as of ${clock(atMs)}.`),
   ];
 }
@@ -166,7 +172,7 @@ export function namespaces({ status, names }, opened) {
   const heads = [
     "Namespace",
     ">Sessions",
-    ">Shared bytes",
+    ">Shared data",
     ">Watches here",
     ">Writes a second",
   ];

@@ -22,6 +22,16 @@ export function figure(n) {
   return whole.format(n >= 10 ? Math.round(n) : Number(n.toPrecision(2)));
 }
 
+export function bytes(n) {
+  const units = ["B", "KiB", "MiB", "GiB", "TiB"];
+  const power = Math.max(
+    units.findLastIndex((_, i) => Number(n) >= 1024 ** i),
+    0,
+  );
+  const value = Number(n) / 1024 ** power;
+  return `${Number(value.toFixed(value < 100 ? 1 : 0))} ${units[power]}`;
+}
+
 export const plural = (n, word, words = `${word}s`) =>
   `${count(n)} ${Number(n) === 1 ? word : words}`;
 

@@ -1,4 +1,5 @@
 """Each finding of `baton doctor` that health_test.py doesn't provoke."""
+import glob
 import os
 import re
 import shutil
@@ -177,17 +178,16 @@ def each_has_a_test_and_a_row(_lab):
     def read(*path):
         with open(os.path.join(wire.ROOT, *path), encoding='utf-8') as file:
             return file.read()
-    kinds = re.findall(r'\[FINDING_\w+\] =\s+\{"(\w+)",\s+(true|false)',
-                       read('cli', 'status', 'cli_finding.c'))
+    kinds = re.findall(r'\[FINDING_\w+\] =\s+\{"(\w+)",\s+"(\w+)"',
+                       read('health', 'finding_types.c'))
     equal('the reference', re.findall(
-        r'^\| `(\w+)` \| (critical|warning) \|',
-        read('docs', 'reference', 'status.md'), re.M),
-        [(name, 'critical' if grave == 'true' else 'warning')
-         for name, grave in kinds])
-    tests = (read(os.path.abspath(__file__))
+        r'^\| `(\w+)` \| (critical|warning|note) \|',
+        read('docs', 'reference', 'status.md'), re.M), kinds)
+    units = glob.glob(os.path.join(wire.ROOT, 'tests/unit/health/*.c'))
+    tests = (read(os.path.abspath(__file__)) + ''.join(map(read, units))
              + read('tests', 'cluster', 'health_test.py'))
     equal('without a test', [name for name, _ in kinds
-                             if "'%s'" % name not in tests], [])
+                             if not re.search(r'[\'"]%s\b' % name, tests)], [])
 
 
 if __name__ == '__main__':

@@ -13,6 +13,11 @@ def asked(lab, cluster, *arguments, nodes=None):
     return dict(json.loads(made.stdout), code=made.returncode)
 
 
+def on_page(node):
+    """Returns the verdict of a node's page."""
+    return json.loads(node.get('/overview?samples=0')[2])['verdict']
+
+
 def names(report):
     """Returns {finding: its nodes}."""
     found = {}

@@ -5,19 +5,22 @@ import subprocess
 
 import release
 from disk import Disk
-from health import asked, names, survives
+from health import asked, names, on_page, survives
 from lab import equal, run, until
 from members import add, newcomer, promote
 from net import Net
 
 
 def finds(lab, cluster, expected, code=4, nodes=None):
-    """Waits for exactly these findings."""
+    """Waits for exactly these findings, apart from expected alarms."""
     reports = []
 
     def there():
         reports.append(asked(lab, cluster, 'health', nodes=nodes))
-        return names(reports[-1]) == expected
+        found = names(reports[-1])
+        if lab.alarms_expected:
+            found.pop('alarm', None)
+        return found == expected
     try:
         until('the findings %r' % expected, there)
     except AssertionError as error:
@@ -95,6 +98,14 @@ def disks(lab):
         said = lab.plain(cluster, verb)[0]
         assert 'NEEDS ATTENTION' in said and 'disk is full' in said \
             and '3 of 3; none may fail' in said, said
+    for one in cluster:
+        until('its page agrees', lambda one=one: on_page(one)['health']
+              == 'needs_attention'
+              and names(on_page(one)).get('disk_full') == [node.id])
+        metrics = one.metrics()
+        equal('its metrics', [
+            metrics['baton_%s{finding="disk_full",level="critical"}' % name]
+            for name in ('finding', 'node_finding')], [1, one is node])
     disk.stall()
     lab.baton(cluster, 'limits', 'set', 'sessions_max=1000')
     finds(lab, cluster, {'disk_hangs': [node.id]})

@@ -23,6 +23,12 @@ def overview(node):
     return json.loads(text)['status']['overview']
 
 
+def with_unit(size):
+    assert size < 100 * 1024
+    return '%d B' % size if size < 1024 else \
+        '%g KiB' % (int(size / 102.4 + 0.5) / 10)
+
+
 def claim_falsely(cluster, scope, tab):
     """Opens a session that leads, and claims an epoch that it never had."""
     relay = Relay(cluster, ttl_ms=600000, label='west')
@@ -78,7 +84,7 @@ def the_page(lab):
     page.enter('#token', 'not-the-right-token')
     page.wait('#sign-in', 'refused this token')
     page.enter('#token', TOKEN)
-    page.wait('#verdict', '3 of 3 voters')
+    page.wait('#verdict', 'Voters up: 3 of 3')
     page.wait('#members', 'leader')
     page.wait('#claims', '987654')
     lab.baton(cluster, 'quota', 'set', 'acme', 'watches=4321')
@@ -99,7 +105,8 @@ def the_page(lab):
         'document.documentElement.scrollWidth > innerWidth'), False)
 
     other.kill()
-    page.wait('#verdict', 'one more failure stops the cluster')
+    page.wait('#verdict', '2 of 3; none may fail')
+    page.wait('#verdict', 'down on node %d' % other.id)
     next(node for node in cluster.running() if node is not ours).kill()
     page.wait('#verdict', 'reaches 1 of 3 voters')
     page.wait('#verdict h2', 'No leader')
@@ -107,7 +114,7 @@ def the_page(lab):
     page.wait('#verdict h2', "Node %d doesn't answer" % ours.id)
     ours.start()
     other.start()
-    page.wait('#verdict', '2 of 3 voters are up')
+    page.wait('#verdict', 'Voters up: 2 of 3')
 
 
 def a_namespace_opens(lab):
@@ -139,8 +146,8 @@ def a_namespace_opens(lab):
     equal('as in the CLI', page.run(
         '[...document.querySelectorAll(".largest tbody")].map(b => [...b.rows]'
         '.map(r => [...r.cells].map(c => c.innerText)))'),
-        [[[one['group'], format(one['used'], ',')] for one in largest[kind]]
-         for kind in ('sessions', 'shared_bytes')])
+        [[[one['group'], text(one['used'])] for one in largest[kind]]
+         for kind, text in (('sessions', str), ('shared_bytes', with_unit))])
     equal('elements from names', page.run(
         'document.querySelectorAll("main img").length'), 0)
     page.resize(360, 700)

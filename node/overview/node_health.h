@@ -1,0 +1,15 @@
+/* node_health.h - applies the rules of health/ for this node's page and
+ * metrics. No state. Both functions allocate from node.answer. */
+#ifndef NODE_OVERVIEW_NODE_HEALTH_H
+#define NODE_OVERVIEW_NODE_HEALTH_H
+
+#include "node/node.h"
+#include "proto/text/exposition.h"
+#include "proto/text/json.h"
+
+/* Writes an object with the verdict and the findings. Without `names`, it
+ * doesn't tell which relay has a finding, or the details. */
+void node_health_json(struct node *n, bool names, struct json_writer *w);
+void node_health_metrics(struct node *n, struct exposition *x);
+
+#endif
