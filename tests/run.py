@@ -227,7 +227,8 @@ def lines_test(kind, name, arguments, seconds, targets, env=None):
 # Tests with real processes mostly wait, so four run at once, each with its own
 # ports (tests/cluster/lab.py). These need the cores, or measure waits.
 ALONE = ('faults_run_test', 'growth_test', 'heal_test', 'overview_test',
-         'peers_test', 'drill_test', 'upgrade_test', 'dev_test', 'tour_test')
+         'peers_test', 'drill_test', 'upgrade_test', 'dev_test', 'tour_test',
+         'causes_test')
 # These always run the programs that have the sanitizers.
 SANITIZED = ('wrong_files_test',)
 LANES = 4

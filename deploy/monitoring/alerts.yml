@@ -1,6 +1,8 @@
 # Alerts for Baton's nodes and relays, as scraped by prometheus.yml.
 #
 # critical: wake someone. warning: can wait for the morning.
+# The metrics baton_finding and baton_node_finding come from the rules of
+# `baton status`. Nodes have them from release 0.5.0 on.
 # Each alert has an entry in runbook.md. If you publish that page, replace the
 # beginning of each runbook_url.
 groups:
@@ -28,7 +30,7 @@ groups:
 
       - alert: BatonAlarm
         expr: |
-          baton_alarms > 0
+          max without (finding, level) (baton_node_finding{finding="alarm"}) == 1
         labels:
           severity: critical
         annotations:
@@ -37,12 +39,32 @@ groups:
 
       - alert: BatonQuarantined
         expr: |
-          baton_raft_quarantined > 0
+          max without (finding, level) (baton_node_finding{finding="quarantined"}) == 1
         labels:
           severity: critical
         annotations:
           summary: '{{ $labels.instance }} keeps out of the cluster, because its data is wrong.'
           runbook_url: file:///usr/share/doc/baton/docs/operate/runbook.md#batonquarantined
+
+      - alert: BatonCriticalFinding
+        expr: |
+          max by (baton_cluster, finding) (baton_finding{finding=~"relay_.*|certificate",level="critical"}) == 1
+        for: 1m
+        labels:
+          severity: critical
+        annotations:
+          summary: '{{ $labels.baton_cluster }} has the finding {{ $labels.finding }}; baton status explains it.'
+          runbook_url: file:///usr/share/doc/baton/docs/operate/runbook.md#batoncriticalfinding
+
+      - alert: BatonFinding
+        expr: |
+          max by (baton_cluster, finding) (baton_finding{finding!~"no_leader|alarm|quarantined|disk_.*|backup_fails|certificate|limit|quota"}) == 1
+        for: 5m
+        labels:
+          severity: warning
+        annotations:
+          summary: '{{ $labels.baton_cluster }} has the finding {{ $labels.finding }}; baton status explains it.'
+          runbook_url: file:///usr/share/doc/baton/docs/operate/runbook.md#batonfinding
 
       - alert: BatonFrequentElections
         expr: |
@@ -191,8 +213,7 @@ groups:
 
       - alert: BatonDiskHangs
         expr: |
-          baton_store_oldest_wait_seconds > 1
-          or baton_disk_answer_age_seconds > 30
+          max without (finding, level) (baton_node_finding{finding="disk_hangs"}) == 1
         for: 30s
         labels:
           severity: critical
@@ -212,13 +233,12 @@ groups:
 
       - alert: BatonDiskAlmostFull
         expr: |
-          baton_disk_free_bytes < 2^30
-          or baton_disk_free_bytes < 2 * baton_store_used_bytes
+          max without (finding, level) (baton_node_finding{finding=~"disk_low|disk_full"}) == 1
         for: 5m
         labels:
           severity: critical
         annotations:
-          summary: '{{ $labels.instance }} has only {{ $value | humanize1024 }}B of disk left.'
+          summary: 'The disk of {{ $labels.instance }} is almost full.'
           runbook_url: file:///usr/share/doc/baton/docs/operate/runbook.md#batondiskalmostfull
 
       - alert: BatonDiskFillsUp
@@ -253,7 +273,7 @@ groups:
 
       - alert: BatonBackupOverdue
         expr: |
-          (baton_backup_interval_seconds > 0) * 2 < time() - baton_backup_last_success_timestamp_seconds
+          max without (finding, level) (baton_node_finding{finding="backup_fails"}) == 1
         for: 15m
         labels:
           severity: warning
@@ -263,11 +283,11 @@ groups:
 
       - alert: BatonCertificateEnds
         expr: |
-          (baton_tls_certificate_ends_seconds > 0) - time() < 14 * 86400
+          max without (finding, level) (baton_node_finding{finding="certificate"}) == 1
         labels:
           severity: warning
         annotations:
-          summary: 'The certificate of {{ $labels.instance }} ends in {{ $value | humanizeDuration }}.'
+          summary: 'A certificate, authority or revocation list of {{ $labels.instance }} ends soon, or has ended.'
           runbook_url: file:///usr/share/doc/baton/docs/operate/runbook.md#batoncertificateends
 
       - alert: BatonTlsRefused

@@ -26,7 +26,7 @@ def histogram(name, bound):
 SHOP = '{baton_namespace="shop",quota="sessions"}'
 # What Prometheus gets from a node or a relay, by default on a good day.
 NODE = {
-    'up': 1, 'raft_has_leader': 1, 'alarms': 0, 'raft_quarantined': 0,
+    'up': 1, 'raft_has_leader': 1,
     'raft_elections_won_total': 3, 'unknown_total': 2, 'loop_stalls_total': 5,
     'claims_rejected_total': 4, 'process_start_time_seconds': 1,
     'sessions': 70, 'sessions_max': 100, 'leases': 70, 'leases_max': 100,
@@ -36,12 +36,9 @@ NODE = {
     'peers_connected': 2, 'raft_voters': 3, 'raft_learners': 0,
     'follower_lag_entries{follower="3"}': 900,
     'raft_commit_index': 50000, 'raft_applied_index': 49000,
-    'store_oldest_wait_seconds': 0.2, 'disk_answer_age_seconds': 2,
-    'disk_free_bytes': 9 * GIB, 'store_used_bytes': GIB // 10,
+    'disk_free_bytes': 9 * GIB,
     'process_anonymous_memory_bytes': 70, 'process_memory_limit_bytes': 100,
-    'erasures_pending': 0, 'tls_certificate_ends_seconds': 0,
-    'backup_interval_seconds': 600,
-    'backup_last_success_timestamp_seconds': rising(60, -1100),
+    'erasures_pending': 0,
     'tls_refused_total': 7, 'streams_refused_proof_total': 1,
     'streams_refused_cluster_total': 1, 'access_refused_total': 1,
     **histogram('command_duration_seconds', 0.256),
@@ -68,6 +65,11 @@ def one_relay(**changes):
     return [('baton-relay', {**RELAY, **changes})]
 
 
+def found(name, level='critical', metric='node_finding', value=1):
+    return one_node(
+        **{'%s{finding="%s",level="%s"}' % (metric, name, level): value})
+
+
 def slower(job, healthy, name, bound):
     others = {key: value for key, value in healthy.items()
               if not key.startswith(name)}
@@ -78,17 +80,20 @@ GONE = [('baton', {'up': 0})]
 # (the alerts that fire in the end, the targets of one cluster)
 CASES = [
     ('', one_node() + one_node() + one_relay()),
-    ('', one_node(tls_certificate_ends_seconds=15 * DAY)),
-    ('', one_node(backup_interval_seconds=0,
-                  backup_last_success_timestamp_seconds=0)),
+    ('', found('disk_hangs', value=0)),
+    ('', found('disk_hangs', metric='finding')),  # at another node
     # Trouble that has only just begun.
     ('', one_node() + one_node(up='1x%d 0' % (MINUTES - 1))),
     ('BatonClusterDown BatonNodeDown', GONE + GONE),
     ('BatonNodeDown', one_node(peers_connected=1) + GONE),
     ('BatonNoLeader', one_node(raft_has_leader=0) * 2),
     ('BatonNodeCutOff', one_node(raft_has_leader=0) + one_node()),
-    ('BatonAlarm', one_node(alarms=1)),
-    ('BatonQuarantined', one_node(raft_quarantined=1)),
+    ('BatonAlarm', found('alarm')),
+    ('BatonQuarantined', found('quarantined')),
+    ('BatonCriticalFinding', found('certificate', metric='finding')),
+    ('BatonCriticalFinding BatonFinding',
+     found('relay_refused', metric='finding')),
+    ('BatonFinding', found('data_keys_differ', 'warning', 'finding')),
     ('BatonFrequentElections', one_node(raft_elections_won_total=rising(1))),
     ('BatonCommandsSlow',
      slower('baton', NODE, 'command_duration_seconds', 0.512)),
@@ -107,18 +112,15 @@ CASES = [
      one_node(**{'follower_lag_entries{follower="3"}': 10001})),
     ('BatonApplyLags', one_node(raft_applied_index=39999)),
     ('BatonLoopStalls', one_node(loop_stalls_total=rising(1))),
-    ('BatonDiskHangs', one_node(store_oldest_wait_seconds=2)),
-    ('BatonDiskHangs', one_node(disk_answer_age_seconds=31)),
+    ('BatonDiskHangs', found('disk_hangs')),
     ('BatonDiskSlow', slower('baton', NODE, 'store_commit_seconds', 0.1024)),
-    ('BatonDiskAlmostFull', one_node(disk_free_bytes=GIB - 1)),
-    ('BatonDiskAlmostFull', one_node(store_used_bytes=5 * GIB)),
+    ('BatonDiskAlmostFull', found('disk_low', 'warning')),
+    ('BatonDiskAlmostFull', found('disk_full')),
     ('BatonDiskFillsUp', one_node(disk_free_bytes=rising(-10 ** 7, 9 * GIB))),
     ('BatonMemoryHigh', one_node(process_anonymous_memory_bytes=81)),
     ('BatonErasurePending', one_node(erasures_pending=1)),
-    ('BatonBackupOverdue', one_node(backup_last_success_timestamp_seconds=0)),
-    ('BatonBackupOverdue',
-     one_node(backup_last_success_timestamp_seconds=rising(60, -1300))),
-    ('BatonCertificateEnds', one_node(tls_certificate_ends_seconds=13 * DAY)),
+    ('BatonBackupOverdue', found('backup_fails', 'warning')),
+    ('BatonCertificateEnds', found('certificate', 'warning')),
     ('BatonTlsRefused', one_node(tls_refused_total=rising(1))),
     ('BatonStrangerRefused', one_node(streams_refused_proof_total=rising(1))),
     ('BatonStrangerRefused', one_node(streams_refused_cluster_total=rising(1))),

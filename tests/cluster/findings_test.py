@@ -7,7 +7,7 @@ import subprocess
 import tempfile
 
 import wire
-from authority import Authority
+from authority import Authority, openssl
 from check_test import check
 from disk import Disk, preload
 from health import asked, names, survives
@@ -36,6 +36,11 @@ def doctor(lab, cluster, expected, skip=(*OPEN, *MACHINE, 'clock_rate')):
         raise AssertionError('%s: %r' % (error, reports[-1])) from error
     equal('exit code', reports[-1]['code'], 4 if expected else 0)
     return ' '.join(one['text'] for one in reports[-1]['findings'])
+
+
+def append(path, other):
+    with open(path, 'ab') as file, open(other, 'rb') as more:
+        file.write(more.read())
 
 
 def fresh_from_init(lab):
@@ -174,6 +179,29 @@ def certificates_and_rights(lab):
     lab.baton(cluster, 'health', '--wait', code=4)
 
 
+def authorities_and_revocation_lists(lab):
+    """The authority lasts for two days, and its certificate for 100."""
+    authority = Authority(lab.folder, 'authority')
+    both = authority.issue('node')
+    base = both[:-len('.pem')]
+    openssl('x509', '-req', '-in', base + '.csr', '-CA', authority.certificate,
+            '-CAkey', authority.key, '-days', '100', '-out', both)
+    append(both, base + '.key')
+    trusted = shutil.copy(authority.certificate, lab.folder)
+    lab.flags = ['--tls-ca', authority.certificate, '--tls-cert-key', both]
+    cluster = lab.cluster(size=1, tls_ca=trusted, tls_cert_key=both)
+    config = write(lab, 'ca.cnf', b'[ca]\ndefault_ca=it\n[it]\ndatabase=%s\n'
+                   b'default_md=sha256\n' % write(lab, 'index', b'').encode())
+    # The second list renews the first one.
+    for hours, words in ((5, 'The revocation list in'), (500, 'The authority')):
+        openssl('ca', '-config', config, '-gencrl', '-crlhours', str(hours),
+                '-cert', authority.certificate, '-keyfile', authority.key,
+                '-out', base + '.crl')
+        append(trusted, base + '.crl')
+        until(words, lambda words=words: words in doctor(
+            lab, cluster, {'certificate': [1]}, (*OPEN, *MACHINE, 'few_voters')))
+
+
 def each_has_a_test_and_a_row(_lab):
     def read(*path):
         with open(os.path.join(wire.ROOT, *path), encoding='utf-8') as file:
@@ -187,10 +215,11 @@ def each_has_a_test_and_a_row(_lab):
     tests = (read(os.path.abspath(__file__)) + ''.join(map(read, units))
              + read('tests', 'cluster', 'health_test.py'))
     equal('without a test', [name for name, _ in kinds
-                             if not re.search(r'[\'"]%s\b' % name, tests)], [])
+                             if not re.search(r'([\'"]|; )%s\b' % name,
+                                              tests)], [])
 
 
 if __name__ == '__main__':
     run([fresh_from_init, unsafe_settings, members_and_limits, clocks_and_space,
          backups, data_in_memory, certificates_and_rights,
-         each_has_a_test_and_a_row])
+         authorities_and_revocation_lists, each_has_a_test_and_a_row])
