@@ -12,7 +12,7 @@
 #   scons install PREFIX=/usr/local DESTDIR=/stage
 #   scons deb                 Debian's packages in build/deb/, after ./dev web
 #   scons dist                the files of a release in build/dist/; ./dev dist
-#                             prepares it
+#                             prepares it; native=1: only this machine's
 #
 # CC, CFLAGS and LDFLAGS of the environment apply, for distributions.
 import os
@@ -62,9 +62,6 @@ for name in OPTIONAL:
                       'link': ''}
 # For a first ./dev up: without optimization, it compiles several times faster.
 VARIANTS['quick'] = {'CC': os.environ.get('CC', 'gcc'), 'cc': '-O0', 'link': ''}
-# The release for the other kind of machine.
-if 'dist' in COMMAND_LINE_TARGETS or 'cross' in COMMAND_LINE_TARGETS:
-    VARIANTS['cross'] = VARIANTS['release']
 
 hold_build_lock('build')
 SetOption('num_jobs', os.cpu_count() or 1)
@@ -79,6 +76,7 @@ options.Add(BoolVariable('werror', 'a warning ends the build of release, too',
                          'check' in COMMAND_LINE_TARGETS))
 options.Add(BoolVariable('quick', 'build/bin gets programs that aren\'t '
                          'optimized', False))
+options.Add(BoolVariable('native', 'dist builds for this machine alone', False))
 
 base = Environment(
     variables=options, VERSION=VERSION, CC=os.environ.get('CC', 'gcc'),
@@ -102,6 +100,12 @@ base.Decider('content-timestamp')
 base.SConsignFile('build/sconsign')
 llhttp.set_up(base)
 
+# The release once more for each machine, with the headers of its root.
+STATIC = {'static-' + machine: machine
+          for machine in portable.machines(base['native'])
+          if 'dist' in COMMAND_LINE_TARGETS}
+VARIANTS.update(dict.fromkeys(STATIC, VARIANTS['release']))
+
 environments = {}
 for variant, flags in VARIANTS.items():
     if variant in OPTIONAL and not any(
@@ -113,8 +117,8 @@ for variant, flags in VARIANTS.items():
     env = base.Clone(VARIANT=variant, OUT='#build/' + variant, LIBRARIES={},
                      PIC={}, PROGRAMS={}, TEST_PROGRAMS={})
     env['CC'] = flags.get('CC', env['CC'])
-    if variant == 'cross':
-        portable.use_cross_tools(env)
+    if variant in STATIC:
+        portable.use_root(env, STATIC[variant])
     optimized = flags is VARIANTS['release']
     # Only for gcc: clang's warnings of the same names differ.
     env['CCFLAGS'] = (
@@ -141,8 +145,7 @@ for variant, flags in VARIANTS.items():
             SConscript(folder + '/SConscript', exports='env',
                        variant_dir='build/%s/%s' % (variant, folder),
                        duplicate=0)
-    if variant == 'cross':
-        Alias(variant, list(env['LIBRARIES'].values()))
+    if variant in STATIC:
         continue
     # tsan tests code with threads and has no programs.
     Alias(variant, [list(env[kind].values()) for kind in (
@@ -165,7 +168,8 @@ install_rules(release, 'install', base.subst('$DESTDIR$PREFIX'),
 # would.
 staged = install_rules(release, 'stage', '#build/stage/usr', '/usr')
 Alias('deb', deb_rule(release, staged))
-portable.rules(release, environments.get('cross'), staged)
+if STATIC:
+    portable.rules([environments[variant] for variant in STATIC])
 
 check = base.Command('build/check', [], '@tests/run.py --all --no-build %s %s' % (
     '--rewrite' if base['rewrite'] else '', base['tests']))

@@ -6,7 +6,7 @@
 const struct verb cli_verbs[] = {
     {"dev",
      "[--nodes 3] [--data DIR] [--port-offset N | --free-ports] [--test] "
-     "[--demo DIR] [--web DIR]",
+     "[--container] [--demo DIR] [--web DIR]",
      "runs Baton and its demo on this machine, for development",
      "Starts a node and a relay on loopback, and prints a token and the lines\n"
      "for a page; with --json, one line. Ctrl-C stops them. The data stays.\n"
@@ -16,6 +16,7 @@ const struct verb cli_verbs[] = {
      "  --port-offset  moves all ports, 7101 to 7602, by this number\n"
      "  --free-ports   chooses ports that are free\n"
      "  --test         free ports and a temporary folder; ends with its input\n"
+     "  --container    listens at all addresses, for a container's ports\n"
      "  --demo         a folder with your own pages, in place of the demo\n"
      "  --web          the folder with the browser's library\n"
      "\n"

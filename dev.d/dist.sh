@@ -7,6 +7,11 @@
 # architecture in dpkg. site_scons/portable.py links and packs.
 
 readonly PORTABLE=$PWD/build/portable
+# The current Debian, whichever this machine has: its parsers get fixes.
+readonly ROOT_SUITE=trixie
+# That Debian's libraries were compiled for this runtime. It is fetched without
+# its dependencies, which are the sanitizers.
+readonly ROOT_LIBGCC=libgcc-14-dev
 # Debian's name for each machine, by the name that `uname -m` prints.
 declare -rA ARCHITECTURES=([x86_64]=amd64 [aarch64]=arm64)
 
@@ -14,7 +19,7 @@ declare -rA ARCHITECTURES=([x86_64]=amd64 [aarch64]=arm64)
 readonly CONTAINED_PACKAGES=(
     libc6-dev libnng-dev libmbedtls-dev libprotobuf-c-dev liblmdb-dev
     libxxhash-dev liblz4-dev libjansson-dev libssl-dev libhiredis-dev
-    libunistring-dev zlib1g-dev libzstd-dev libwslay-dev
+    libunistring-dev zlib1g-dev libzstd-dev libwslay-dev libllhttp-dev
     busybox-static ca-certificates
 )
 readonly PORTABLE_CFLAGS=(-O2 -fPIE -D_FORTIFY_SOURCE=2 -fstack-protector-strong)
@@ -45,11 +50,18 @@ update_lists() {
     mkdir -p "$state"/{lists,archives}/partial "$state/none"
     : >"$state/status"
     for kind in deb deb-src; do
-        say "$kind $key $main $SUITE main"
-        say "$kind $key $main $SUITE-updates main"
-        [[ -z $security ]] || say "$kind $key $security $SUITE-security main"
+        say "$kind $key $main $ROOT_SUITE main"
+        say "$kind $key $main $ROOT_SUITE-updates main"
+        [[ -z $security ]] || say "$kind $key $security $ROOT_SUITE-security main"
     done >"$state/sources.list"
     apt_for "$1" update
+}
+
+# root_flags MACHINE: prints the options that leave only the headers of
+# --sysroot. Without them, Debian's cross compilers prefer their own libc.
+root_flags() {
+    say "-nostdinc -iwithprefix include" \
+        "-idirafter =/usr/include/$1-linux-gnu -idirafter =/usr/include"
 }
 
 # build_curl MACHINE: Debian's libcurl.a needs Kerberos, which has no static
@@ -61,7 +73,8 @@ build_curl() {
     cmake -S curl -B curl/made -Wno-dev \
         -DCMAKE_SYSTEM_NAME=Linux -DCMAKE_TOOLCHAIN_FILE=/dev/null \
         -DCMAKE_C_COMPILER="$1-linux-gnu-gcc" -DCMAKE_SYSROOT="$root" \
-        -DCMAKE_C_FLAGS="${PORTABLE_CFLAGS[*]}" \
+        -DCMAKE_C_FLAGS="${PORTABLE_CFLAGS[*]} $(root_flags "$1")" \
+        -DCMAKE_EXE_LINKER_FLAGS="-B$libraries -Wl,-rpath-link,$libraries" \
         -DCMAKE_INSTALL_PREFIX="$root/usr" -DCMAKE_INSTALL_LIBDIR="$libraries" \
         -DOPENSSL_SSL_LIBRARY="$libraries/libssl.so" \
         -DOPENSSL_CRYPTO_LIBRARY="$libraries/libcrypto.so" \
@@ -76,24 +89,21 @@ build_curl() {
         install -D curl/debian/copyright "$root/usr/share/doc/curl/copyright"
 }
 
-# build_library MACHINE NAME ARGUMENT...: compiles libNAME.a into the root.
-build_library() {
+# build_wslay MACHINE
+build_wslay() {
     local root=$PORTABLE/$1/root
-    "$1-linux-gnu-gcc" --sysroot="$root" "${PORTABLE_CFLAGS[@]}" -c "${@:3}" &&
-        "$1-linux-gnu-ar" rcsD "$root/usr/lib/$1-linux-gnu/lib$2.a" ./*.o &&
-        rm ./*.o
+    # shellcheck disable=SC2046 # several options
+    "$1-linux-gnu-gcc" --sysroot="$root" $(root_flags "$1") "${PORTABLE_CFLAGS[@]}" \
+        -DHAVE_ARPA_INET_H -c wslay/lib/*.c &&
+        "$1-linux-gnu-ar" rcsD "$root/usr/lib/$1-linux-gnu/libwslay.a" ./*.o
 }
 
 # build_libraries MACHINE: those of which Debian has no suitable static one.
 build_libraries() (
-    local share=$PORTABLE/$1/root/usr/share
     mkdir "$PORTABLE/$1/sources" && cd "$PORTABLE/$1/sources" &&
         dpkg-source --no-copy --extract ../packages/curl_*.dsc curl &&
-        tar -xf ../packages/wslay_*.orig.tar.gz &&
-        build_library "$1" wslay -DHAVE_ARPA_INET_H wslay-*/lib/*.c &&
-        build_library "$1" llhttp -DLLHTTP_STRICT_MODE=1 \
-            -I "$share/include/llhttp" "$share"/llhttp/{llhttp,api,http}.c &&
-        build_curl "$1"
+        dpkg-source --no-copy --extract ../packages/wslay_*.dsc wslay &&
+        build_wslay "$1" && build_curl "$1"
 )
 
 # Prints the files that a root would be made of today.
@@ -102,7 +112,7 @@ root_files() {
         apt_for "$1" install --print-uris --no-install-recommends \
             -o "Dir::Cache::Archives=$PORTABLE/$1/apt/none" \
             "${CONTAINED_PACKAGES[@]}" &&
-            apt_for "$1" source --print-uris curl node-llhttp
+            apt_for "$1" source --print-uris curl
     } | awk '/^'\''/ { print $2 }' | sort
 }
 
@@ -119,60 +129,79 @@ make_root() {
         cd "$folder/packages" &&
             apt_for "$1" install --yes --download-only --no-install-recommends \
                 -o "Dir::Cache::Archives=$PWD" "${CONTAINED_PACKAGES[@]}" &&
-            apt_for "$1" download node-llhttp &&
-            apt_for "$1" source --download-only curl &&
-            apt_for "$1" source --download-only --tar-only wslay
+            apt_for "$1" download "$ROOT_LIBGCC" &&
+            apt_for "$1" source --download-only curl wslay
     ) >/dev/null || fail "apt-get could not download them, as it says above"
     for package in "$folder"/packages/*.deb; do
         dpkg-deb --vextract "$package" "$folder/root" >"$package.files"
     done
+    # The libc's linker scripts name these, which base-files would bring.
+    ln -s usr/lib usr/lib64 "$folder/root/"
+    root_flags "$1" >"$folder/flags"
     build_libraries "$1" >"$folder/log" 2>&1 ||
         fail "a library did not build: see ${folder#"$PWD/"}/log"
     rm -r "$folder/sources"
     say "$wanted" >"$folder/made-of"
 }
 
-# Prints SOURCE=VERSION for the packages whose licences require their sources.
+# copyleft_sources MACHINE: prints SOURCE=VERSION for the packages whose licences
+# require their sources.
 copyleft_sources() {
     local package
-    for package in "$PORTABLE"/*/packages/{libc6-dev,libunistring-dev,busybox-static}_*.deb; do
+    for package in "$PORTABLE/$1"/packages/{libc6-dev,libunistring-dev,busybox-static}_*.deb; do
         # shellcheck disable=SC2016 # dpkg-deb replaces them
         dpkg-deb --showformat '${source:Package}=${source:Version},${Built-Using}\n' \
             --show "$package"
     done | tr -d ' ()' | tr , '\n' | grep . | sort -u
 }
 
-# pack_sources FILE: fails if Debian's archive lacks one of them.
+# pack_sources FILE MACHINE...: fails if Debian's archive lacks one of them.
 pack_sources() (
-    local folder=$PORTABLE/sources source
+    local folder=$PORTABLE/sources source machine
     rm -rf "$folder" && mkdir "$folder" &&
         git archive --prefix=baton/ --output "$folder/baton.tar.gz" HEAD &&
         cd "$folder" || return 1
-    for source in $(copyleft_sources); do
-        apt_for "$(uname -m)" source --download-only "$source" >/dev/null || return 1
+    for machine in "${@:2}"; do
+        for source in $(copyleft_sources "$machine"); do
+            apt_for "$machine" source --download-only "$source" >/dev/null || return 1
+        done
     done
     tar --create --file "$1" --owner 0 --group 0 --transform 's|^|sources/|' -- *
 )
 
+# pack_folder FOLDER NAME FILE: in the archive, the folder is called NAME. Helm
+# takes only files.
+pack_folder() {
+    find "$1" -type f -printf '%P\0' | LC_ALL=C sort --zero-terminated |
+        tar --create --gzip --file "build/dist/$3" --owner 0 --group 0 \
+            --transform "s|^|$2/|" --directory "$1" --null --files-from -
+}
+
+# build_dist NATIVE: 1 builds for this machine alone, and 0 for both.
 build_dist() {
-    local machine version compilers=()
-    for machine in "${!ARCHITECTURES[@]}"; do
-        [[ $machine == "$(uname -m)" ]] || compilers+=("gcc-${machine/_/-}-linux-gnu"
-            "libc6-dev-${ARCHITECTURES[$machine]}-cross")
+    local machine version compilers=() machines=("${!ARCHITECTURES[@]}")
+    (($1 == 0)) || machines=("$(uname -m)")
+    for machine in "${machines[@]}"; do
+        [[ $machine == "$(uname -m)" ]] || compilers+=("gcc-${machine/_/-}-linux-gnu")
     done
     need_packages "${BUILD_PACKAGES[@]}" "${PORTABLE_PACKAGES[@]}" git \
         "${compilers[@]}"
-    for machine in "${!ARCHITECTURES[@]}"; do
+    for machine in "${machines[@]}"; do
         make_root "$machine"
     done
-    library_is_new || build_web
+    pack_sdk
+    build_site
     rm -rf build/dist
-    build dist
+    build "native=$1" dist
     version=$(cd site_scons && python3 -B -c 'import version; print(version.VERSION)')
-    pack_sources "$PWD/build/dist/baton-$version-sources.tar" ||
+    cp build/sdk/*.{tgz,whl} build/dist/
+    pack_folder build/sdk/go go "baton-$version-go.tar.gz"
+    pack_folder build/site "baton-$version-site" "baton-$version-site.tar.gz"
+    pack_folder deploy/helm baton "baton-$version-chart.tgz"
+    pack_sources "$PWD/build/dist/baton-$version-sources.tar" "${machines[@]}" ||
         say "dev: the sources are incomplete, as it says above. You may use these" \
             "files, but the LGPL and the GPL forbid publishing them without the sources"
-    (cd build/dist && sha256sum baton-* >SHA256SUMS && ls -sh1 -- *)
+    (cd build/dist && files=(*) && sha256sum -- "${files[@]}" >SHA256SUMS && ls -sh1 -- *)
 }
 
 # Only qemu's files are taken, because its package would register it with the
@@ -183,29 +212,40 @@ need_qemu() {
     [[ -d $PORTABLE/qemu ]] || unpack_package "$package" "$PORTABLE/qemu"
 }
 
-# dist [--test]. --test-built is the part of --test that needs root.
+# dist [--native] [--test]. --test-built is the part of --test that needs root.
 dist() {
-    local release
-    case ${1:-} in
-    '') build_dist; return ;;
-    --test)
-        build_dist
+    local release option native=0 mode=build
+    for option in "$@"; do
+        case $option in
+        --native) native=1 ;;
+        --test | --test-built) mode=$option ;;
+        *) fail "dist takes --native and --test, not $option" ;;
+        esac
+    done
+    [[ $mode == --test-built ]] || build_dist "$native"
+    [[ $mode != build ]] || return 0
+    if [[ $mode == --test ]]; then
         need_node "${DIST_TEST_PACKAGES[@]}" "${FRESH_PACKAGES[@]}" \
             "${FAULT_PACKAGES[@]}"
         need_browser chromium
-        need_qemu
+        ((native)) || need_qemu
         # For the plain Debians. Their own npm would bring 400 packages.
         [[ -d $PORTABLE/node ]] || npm install --prefix "$PORTABLE/node" \
             --no-audit --no-fund --loglevel=error "node@$NODE_INSTALLED" npm@10
-        ;;
-    --test-built) ;;
-    *) fail "dist takes --test only, not $1" ;;
-    esac
-    as_root dist --test-built
+    fi
+    as_root dist "$@" --test-built
     for release in bookworm trixie; do
         copy_debian "$release" "$PWD/build/fresh/dist-$release"
     done
-    python3 -B tests/deploy/dist_test.py
+    # The libraries are installed with the Node.js of the plain Debians, too.
+    PATH=$PORTABLE/node/node_modules/.bin:$PATH NATIVE_ONLY=$native \
+        python3 -B tests/deploy/dist_test.py
+}
+
+# rename [KIND NAME]
+rename() {
+    need_packages python3 git
+    python3 -B site_scons/owned_names.py "$@"
 }
 
 # The chart's tests, with Helm and Kubernetes' API server from conda-forge.

@@ -1,5 +1,5 @@
 # shellcheck shell=bash
-# sdk.sh - ./dev sdk: packs the libraries of sdk/.
+# sdk.sh - ./dev sdk: packs the libraries of web/ and sdk/.
 
 # @baton/socket.io contains the browser's library, and is built with its tools.
 need_socket_io() {
@@ -19,7 +19,5 @@ pack_sdk() {
     need_sdk
     rm -rf build/sdk
     python3 sdk/pack.py build/sdk
-    npm pack ./sdk/socket.io --loglevel=error --pack-destination build/sdk \
-        >/dev/null
     printf '%s\n' build/sdk/*
 }

@@ -307,21 +307,25 @@ def manual_rules(env, folder):
     return [env.InstallAs(folder + '/' + path, '#' + path) for path in paths]
 
 
-def install_rules(env, alias, root, prefix):
-    """Installs everything under `root`, which users will see as `prefix`.
-    Returns the files."""
-    made = [program_rules(env, root + '/bin')]
-    made += help_rules(env, root + '/share')
-    made += manual_rules(env, root + '/share/doc/baton')
+def share_rules(env, share):
+    """The files that are the same on all machines."""
+    made = help_rules(env, share) + manual_rules(env, share + '/doc/baton')
     scenarios = Glob('#sim/scenarios/*.scn')
     if scenarios:
-        made.append(env.Install(root + '/share/baton/scenarios', scenarios))
+        made.append(env.Install(share + '/baton/scenarios', scenarios))
     # The browser's library, if ./dev web has built it.
     web = Glob('#build/web/*')
     if web:
-        made.append(env.Install(root + '/share/baton/web', web))
-    made.append(env.Install(root + '/share/baton/demo', [
+        made.append(env.Install(share + '/baton/web', web))
+    made.append(env.Install(share + '/baton/demo', [
         Glob('#examples/demo/*.' + end) for end in ('html', 'css', 'js')]))
+    return Flatten(made)
+
+
+def install_rules(env, alias, root, prefix):
+    """Installs everything under `root`, which users will see as `prefix`.
+    Returns the files."""
+    made = [program_rules(env, root + '/bin'), share_rules(env, root + '/share')]
     if env['PIC'].get('client') and os.path.exists('client/baton.h'):
         inlined = []
         header_text('client/baton.h', inlined)

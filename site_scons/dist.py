@@ -15,9 +15,10 @@ from typing import Any, NamedTuple
 
 import version
 from catalog import ROOT
+from owned_names import NAMES
 from version import VERSION
 
-SHARE = ROOT + '/build/stage/usr/share/'
+SHARE = ROOT + '/build/portable/share/'
 LAUNCHER = 'deploy/npm/baton.cjs'
 LICENSES = 'share/doc/baton/licenses/'
 
@@ -26,10 +27,8 @@ NPM_CPU = {'x86_64': 'x64', 'aarch64': 'arm64'}
 IMAGE_CPU = {'x86_64': 'amd64', 'aarch64': 'arm64'}
 
 # The packages of the archives that no package of the root lists. dev.d/dist.sh
-# compiles three of them, and the compiler brings its own.
-UNLISTED = {'libcurl.a': 'curl', 'libwslay.a': 'libwslay-dev',
-            'libllhttp.a': 'node-llhttp', 'libgcc.a': 'gcc-*-base',
-            'libgcc_eh.a': 'gcc-*-base'}
+# compiles them.
+UNLISTED = {'libcurl.a': 'curl', 'libwslay.a': 'libwslay-dev'}
 
 NOTICE = '''\
 Baton is under the Apache License 2.0, which LICENSE has. These files also
@@ -46,6 +45,7 @@ this file, has the sources of both, of Baton, and of the image's BusyBox (GPL
 
 # It is fixed, because volumes outlive an image.
 USER = 10001
+IMAGE_PACKAGES = {'busybox-static', 'ca-certificates'}
 APPLETS = 'cat cp cut df du grep ls mkdir mv ps rm sed sh sleep tar'.split()
 
 
@@ -120,15 +120,14 @@ def linked_packages(machine: str, files: list[str]) -> set[str]:
                 for path in files if path.endswith('.map') and '/debug/' in path
                 for archive in re.findall(r'^(\S+\.a)\(',
                                           read(path).data.decode(), re.M)}
-    ours = tuple(os.path.realpath(ROOT + '/build/' + variant) + '/'
-                 for variant in ('release', 'cross'))
+    ours = os.path.realpath(ROOT + '/build/static-' + machine) + '/'
     root = os.path.realpath(folder_of(machine))
     found = set()
     for path in archives:
         name = os.path.basename(path)
         if path.startswith(ours):
             continue
-        if not path.startswith(root) and not name.startswith('libgcc'):
+        if not path.startswith(root):
             raise OSError('%s is not of %s' % (path, root))
         found.add(owners(machine)[name])
     return found
@@ -137,23 +136,36 @@ def linked_packages(machine: str, files: list[str]) -> set[str]:
 def licenses(machine: str, packages: set[str]) -> Tree:
     folder = folder_of(machine)
     tree = {'LICENSE': read(ROOT + '/LICENSE')}
-    lines = []
-    for pattern in sorted(packages):
-        path, = glob.glob(
-            '%s/root/usr/share/doc/%s/copyright' % (folder, pattern))
-        name = os.path.basename(os.path.dirname(path))
-        tree[name + '.txt'] = read(path)
+    for name in packages:
+        tree[name + '.txt'] = read(
+            '%s/root/usr/share/doc/%s/copyright' % (folder, name))
         for common in re.findall(r'/usr/share/common-licenses/[\w.-]*\w',
                                  tree[name + '.txt'].data.decode()):
             if os.path.exists(common):
                 tree[os.path.basename(common)] = read(common)
-        package, = glob.glob('%s/packages/%s_*.d[es][bc]' % (folder, name))
-        lines.append('  %-20s %s\n' % (name, version_of(package)))
-    tree['README'] = Entry((NOTICE % (''.join(lines), VERSION)).encode())
+    tree['README'] = Entry(
+        (NOTICE % (listing(machine, packages), VERSION)).encode())
     return {LICENSES + name: entry for name, entry in tree.items()}
 
 
-def version_of(package: str) -> str:
+def listing(machine: str, packages: set[str]) -> str:
+    return ''.join('  %-20s %s\n' % (name, version_of(machine, name))
+                   for name in sorted(packages))
+
+
+def write_libraries(machine: str, files: list[str], out: str) -> None:
+    """For comparing a release with Debian's security tracker."""
+    with open('%s/baton-%s-libraries-%s.txt' % (out, VERSION, machine), 'w',
+              encoding='utf-8') as file:
+        file.write("The programs contain parts of these packages of Debian:\n%s"
+                   '\nThe image also has these:\n%s'
+                   % (listing(machine, linked_packages(machine, files)),
+                      listing(machine, IMAGE_PACKAGES)))
+
+
+def version_of(machine: str, name: str) -> str:
+    package, = glob.glob(
+        '%s/packages/%s_*.d[es][bc]' % (folder_of(machine), name))
     if package.endswith('.dsc'):
         text = read(package).data.decode()
         return re.findall(r'^Version: (\S+)', text, re.M)[0]
@@ -173,6 +185,8 @@ def whole_tree(machine: str, files: list[str]) -> Tree:
             tree['bin/' + os.path.basename(path)] = read(path, 0o755)
     if 'share/baton/web/client.js' not in tree:
         raise OSError("the browser's library is missing: run ./dev web first")
+    if 'share/baton/sdk/INSTALL' not in tree:
+        raise OSError("the libraries' packages are missing: run ./dev sdk first")
     return tree
 
 
@@ -192,9 +206,13 @@ def write_tarball(machine: str, files: list[str], out: str) -> None:
           'baton-%s/' % VERSION)
 
 
+def package_name(name: str) -> str:
+    return 'baton-%s-%s.tgz' % (name, VERSION)
+
+
 def write_package(out: str, tree: Tree, name: str, **fields: Any) -> None:
     about = as_json({'name': '@baton/' + name, 'version': VERSION, **fields})
-    write('%s/baton-%s-%s.tgz' % (out, name, VERSION),
+    write(os.path.join(out, package_name(name)),
           {**tree, 'LICENSE': read(ROOT + '/LICENSE'), 'package.json': about},
           'package/')
 
@@ -225,7 +243,7 @@ def image_layer(machine: str, files: list[str]) -> Tree:
     tree = {'usr/' + path: entry for path, entry in {
         **small_tree(machine, files),
         **licenses(machine, linked_packages(machine, files)
-                   | {'busybox-static', 'ca-certificates'})}.items()}
+                   | IMAGE_PACKAGES)}.items()}
     busybox, = (glob.glob(root + '/bin/busybox')
                 + glob.glob(root + '/usr/bin/busybox'))
     tree['bin/busybox'] = read(busybox, 0o755)
@@ -264,7 +282,8 @@ def write_image(machine: str, files: list[str], out: str) -> None:
         'rootfs': {'type': 'layers', 'diff_ids': [
             'sha256:' + hashlib.sha256(layer).hexdigest()]}})
     name = hashlib.sha256(config.data).hexdigest() + '.json'
-    manifest = as_json([{'Config': name, 'RepoTags': ['baton:' + VERSION],
+    manifest = as_json([{'Config': name,
+                         'RepoTags': [NAMES['image'] + ':' + VERSION],
                          'Layers': ['layer.tar.gz']}])
     with open('%s/baton-%s-image-%s.tar' % (out, VERSION, machine),
               'wb') as file:
@@ -275,10 +294,11 @@ def write_image(machine: str, files: list[str], out: str) -> None:
 def file_names(machine: str) -> list[str]:
     """The files of write_all()."""
     return [tarball_name(machine),
-            'baton-cli-linux-%s-%s.tgz' % (NPM_CPU[machine], VERSION),
+            package_name('cli-linux-' + NPM_CPU[machine]),
+            'baton-%s-libraries-%s.txt' % (VERSION, machine),
             'baton-%s-image-%s.tar' % (VERSION, machine)]
 
 
 def write_all(machine: str, files: list[str], out: str) -> None:
-    for writer in (write_tarball, write_npm, write_image):
+    for writer in (write_tarball, write_npm, write_image, write_libraries):
         writer(machine, files, out)

@@ -135,14 +135,18 @@ def old_node_without_network(folder):
 
 
 def dist_needs_no_earlier_build(folder: str) -> None:
-    """Its last steps find only what the target `dist` has made."""
+    """Its last steps find only what its earlier steps have made."""
     os.symlink(ROOT + '/site_scons', folder + '/site_scons')
+    os.symlink(ROOT + '/deploy', folder + '/deploy')
     script = '''
         source "$0/dev.d/dist.sh"
-        need_packages() { :; }; make_root() { :; }; library_is_new() { :; }
+        need_packages() { :; }; make_root() { :; }
+        pack_sdk() { mkdir -p build/sdk/go && touch build/sdk/a.{tgz,whl}; }
+        build_site() { mkdir build/site; }
         build() { mkdir -p build/dist && touch build/dist/baton-cli.tgz; }
         pack_sources() { touch "$1"; }
-        build_dist && cd build/dist && sha256sum --check SHA256SUMS'''
+        build_dist 0
+        cd build/dist && sha256sum --check SHA256SUMS'''
     made = subprocess.run(
         ['bash', '-euo', 'pipefail', '-c', script, ROOT], cwd=folder,
         capture_output=True, text=True, timeout=300, check=False)

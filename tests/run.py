@@ -350,6 +350,8 @@ def all_tests():
                    900, []),
         lines_test('check', 'warned', [sys.executable, 'tests/warned_test.py'],
                    300, []),
+        lines_test('check', 'names', [sys.executable, 'tests/names_test.py'],
+                   120, []),
         check('pure', checks.pure, ['build/release/pure']),
         check('directions', directions.check, ['bin-debug']),
         check('header-filter', checks.header_filter),

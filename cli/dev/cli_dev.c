@@ -56,6 +56,7 @@ static int read_wishes(struct cli *c, struct dev_wishes *out)
         {"--port-offset", CLI_U64, &offset},
         {"--free-ports", OPTION_FLAG, &out->free_ports},
         {"--test", OPTION_FLAG, &test},
+        {"--container", OPTION_FLAG, &out->container},
         {"--web", OPTION_TEXT, (void *)&out->web},
         {"--demo", OPTION_TEXT, (void *)&out->demo},
         {NULL, OPTION_FLAG, NULL}};
@@ -74,6 +75,10 @@ static int read_wishes(struct cli *c, struct dev_wishes *out)
     }
     if (offset != 0 && out->free_ports) {
         return cli_usage(c, "%s chooses the ports: leave out --port-offset",
+                         test ? "--test" : "--free-ports");
+    }
+    if (out->container && out->free_ports) {
+        return cli_usage(c, "--container needs known ports: leave out %s",
                          test ? "--test" : "--free-ports");
     }
     if (test && out->data != NULL) {

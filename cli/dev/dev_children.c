@@ -15,14 +15,14 @@
 
 #define STOP_MS      10000
 #define STOP_POLL_MS 5
-#define WORDS_MAX    18
+#define WORDS_MAX    22
 #define FILE_BYTES   32
 
 /* A command line, and the texts that it points to. */
 struct dev_command {
     const char *words[WORDS_MAX];
     const char *folder; /* to run in; NULL: ours */
-    char texts[3][DEV_LIST_BYTES];
+    char texts[5][DEV_LIST_BYTES];
     char config[PATH_MAX];
 };
 
@@ -66,16 +66,31 @@ static void node_command(const struct dev_site *s,
     /* A first election waits this long, and a single node needs no patience
      * with peers. */
     const char *election_ms = s->nodes_n == 1 ? "300" : "1000";
+    const char *clients =
+        dev_listen(s, DEV_PORT_CLIENTS, child->at, c->texts[3]);
+    const char *http = dev_listen(s, DEV_PORT_HTTP, child->at, c->texts[4]);
     /* The folder is relative, because a socket's path has only 108 bytes. */
     const char *const words[WORDS_MAX] = {
-        s->batond,       "--cluster=dev",
-        "--id",          child->name + 1,
-        "--data",        child->folder,
-        "--election-ms", election_ms,
-        "--http-hosts",  "localhost",
-        "--peers",       dev_addresses(s, DEV_PORT_PEERS, NULL, c->texts[0]),
-        "--clients",     dev_addresses(s, DEV_PORT_CLIENTS, NULL, c->texts[1]),
-        "--http",        dev_addresses(s, DEV_PORT_HTTP, NULL, c->texts[2])};
+        s->batond,
+        "--cluster=dev",
+        "--id",
+        child->name + 1,
+        "--data",
+        child->folder,
+        "--election-ms",
+        election_ms,
+        "--http-hosts",
+        "localhost",
+        "--peers",
+        dev_addresses(s, DEV_PORT_PEERS, NULL, c->texts[0]),
+        "--clients",
+        dev_addresses(s, DEV_PORT_CLIENTS, NULL, c->texts[1]),
+        "--http",
+        dev_addresses(s, DEV_PORT_HTTP, NULL, c->texts[2]),
+        "--listen-client",
+        clients,
+        "--listen-http",
+        http};
     memcpy((void *)c->words, (const void *)words, sizeof words);
     c->folder = s->data;
 }
@@ -103,11 +118,11 @@ static bool relay_command(const struct dev_site *s,
     c->folder = NULL;
     return dev_write(
         s, file,
-        "endpoints = %s\nlisten = 127.0.0.1:%u\nmesh-listen = 127.0.0.1:%u\n"
+        "endpoints = %s\nlisten = %s\nmesh-listen = 127.0.0.1:%u\n"
         "label = %s\norigin = *\ndrain-ms = %d\nsecret-file = %s%s%s\n"
         "web = %s%s%s\ndemo = %s%s%s\n",
         dev_addresses(s, DEV_PORT_CLIENTS, "", endpoints),
-        dev_port(s, DEV_PORT_RELAY, child->at),
+        dev_listen(s, DEV_PORT_RELAY, child->at, c->texts[1]),
         dev_port(s, DEV_PORT_MESH, child->at), child->name,
         s->relays_n > 1 ? 500 : 0, q[0], dev_path(s, "secret", secret), q[0],
         q[1], s->web, q[1], q[2], s->demo, q[2]);

@@ -437,7 +437,7 @@ bool dev_control_open(struct dev_control *c, struct dev_children *children,
 {
     char address[DEV_LIST_BYTES];
     const struct httpd_options options = {
-        .listen = dev_addresses(children->site, DEV_PORT_CONTROL, "", address),
+        .listen = dev_listen(children->site, DEV_PORT_CONTROL, 0, address),
         .connections_max = DEV_CALLS_MAX,
         .answer_ms = 30000,
         .idle_ms = 600000};

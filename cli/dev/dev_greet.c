@@ -3,6 +3,7 @@
 #include <unistd.h>
 
 #include "cli/cli.h"
+#include "cli/dev/dev_install.h"
 #include "cli/dev/dev_token.h"
 
 #define NAMESPACE "acme"
@@ -33,16 +34,40 @@ static void print_json(const struct dev_site *s, const struct dev_greeting *g)
     cli_json_end();
 }
 
-static void print_text(const struct dev_site *s, const struct dev_greeting *g,
-                       const char *data)
+static void print_addresses(const struct dev_site *s,
+                            const struct dev_greeting *g, const char *data)
 {
     char http[DEV_LIST_BYTES];
+    char env[PATH_MAX];
+    (void)printf("Baton is up: %s, with data and logs in %s/\n"
+                 "  demo     %s/demo/   open it, and break something\n"
+                 "  clients  %s\n"
+                 "  http     %s\n"
+                 "  servers  ",
+                 s->nodes_n == 1 ? "one node and one relay"
+                                 : "three nodes and two relays",
+                 data, g->url, g->endpoints,
+                 dev_addresses(s, DEV_PORT_HTTP, "http://", http));
+    if (s->container) {
+        dev_install_print_copy(dev_path(s, "env", env));
+        (void)printf(" baton.env && . ./baton.env");
+    } else {
+        (void)printf(". %s/env", data);
+    }
+    (void)printf("   sets the addresses and a backend's token\n\n");
+    if (s->container) {
+        (void)printf(
+            "It listens at all addresses, without access control. "
+            "Publish its ports only on 127.0.0.1, with the same numbers.\n\n");
+    } else if (getpid() == 1) {
+        (void)printf("Only this container reaches these addresses. For "
+                     "published ports, add --container.\n\n");
+    }
+}
+
+static void print_page(const struct dev_greeting *g)
+{
     (void)printf(
-        "Baton is up: %s, with data and logs in %s/\n"
-        "  demo     %s/demo/   open it, and break something\n"
-        "  clients  %s\n"
-        "  http     %s\n"
-        "  servers  . %s/env   sets the addresses and a backend's token\n\n"
         "Paste this into an HTML file, and open it in two tabs. The token is "
         "alice's, for %d days.\n\n"
         "<script type=\"module\">\n"
@@ -56,11 +81,7 @@ static void print_text(const struct dev_site *s, const struct dev_greeting *g,
         "    term.signal.onabort = () => show(\"This tab follows\");\n"
         "  });\n"
         "</script>\n%s",
-        s->nodes_n == 1 ? "one node and one relay"
-                        : "three nodes and two relays",
-        data, g->url, g->endpoints,
-        dev_addresses(s, DEV_PORT_HTTP, "http://", http), data, TOKEN_DAYS,
-        g->url, g->token, g->url,
+        TOKEN_DAYS, g->url, g->token, g->url,
         isatty(STDOUT_FILENO) ? "\nCtrl-C stops it.\n" : "");
     (void)fflush(stdout);
 }
@@ -93,7 +114,9 @@ bool dev_greet(const struct dev_site *s, const char *data, bool json)
     if (json) {
         print_json(s, &g);
     } else {
-        print_text(s, &g, data);
+        print_addresses(s, &g, data);
+        dev_install_print(s);
+        print_page(&g);
     }
     return true;
 }

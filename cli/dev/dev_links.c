@@ -55,8 +55,8 @@ bool dev_links_open(struct dev_links *l, const struct dev_site *site,
     l->site = site;
     l->fd = epoll_create1(EPOLL_CLOEXEC);
     ASSERT(l->fd >= 0);
-    if (!http_listen(dev_addresses(site, DEV_PORT_LINKS, "", address),
-                     &l->places, error, DEV_ERROR_BYTES)) {
+    if (!http_listen(dev_listen(site, DEV_PORT_LINKS, 0, address), &l->places,
+                     error, DEV_ERROR_BYTES)) {
         return false;
     }
     const bool watched = watch(l, l->places.fds[0], NULL);

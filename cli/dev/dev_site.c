@@ -114,6 +114,10 @@ static bool find_files(struct dev_site *s, const struct dev_wishes *wishes,
         return fail(error, "%s isn't in %s; install it beside baton", missing,
                     bin);
     }
+    static const char *const sdks[] = {"../share/baton/sdk", "../sdk", NULL};
+    if (!find_folder(bin, sdks, "INSTALL", s->sdk)) {
+        s->sdk[0] = 0;
+    }
     return find_pages(s, wishes, bin, error);
 }
 
@@ -281,6 +285,15 @@ const char *dev_addresses(const struct dev_site *s, enum dev_port kind,
     return out;
 }
 
+const char *dev_listen(const struct dev_site *s, enum dev_port kind,
+                       uint32_t at, char out[DEV_LIST_BYTES])
+{
+    (void)snprintf(out, DEV_LIST_BYTES, "%s:%u",
+                   s->container ? "0.0.0.0" : "127.0.0.1",
+                   dev_port(s, kind, at));
+    return out;
+}
+
 static struct sockaddr_in loopback(uint16_t port)
 {
     return (struct sockaddr_in){.sin_family = AF_INET,
@@ -391,6 +404,7 @@ bool dev_site_open(struct dev_site *s, const struct dev_wishes *wishes,
     *s = (struct dev_site){.nodes_n = wishes->nodes_n,
                            .relays_n = wishes->nodes_n > 1 ? DEV_RELAYS_MAX : 1,
                            .offset = wishes->offset,
+                           .container = wishes->container,
                            .lock_fd = -1};
     bool after_kill = false;
     return find_files(s, wishes, error) &&

@@ -39,6 +39,7 @@ struct dev_wishes {
     uint32_t nodes_n;
     uint32_t offset;
     bool free_ports;  /* chooses the offset */
+    bool container;   /* listens for published ports */
     const char *data; /* NULL: a temporary folder */
     const char *web;  /* NULL: beside the program */
     const char *demo; /* the same */
@@ -53,7 +54,9 @@ struct dev_site {
     char relay[PATH_MAX];
     char web[PATH_MAX];
     char demo[PATH_MAX];
+    char sdk[PATH_MAX]; /* the libraries' packages; empty: there are none */
     char data[PATH_MAX];
+    bool container;
     bool temporary;
     int lock_fd; /* of DATA/pid */
     /* Bound but not listening, so that the kernel gives these ports to no other
@@ -80,6 +83,11 @@ int dev_dial(uint16_t port);
  * `prefix`, or "ID=" if that is NULL. Returns `out`. */
 const char *dev_addresses(const struct dev_site *s, enum dev_port kind,
                           const char *prefix, char out[DEV_LIST_BYTES]);
+
+/* Writes the address to listen at, for a port that the user's programs reach. A
+ * container's published ports don't arrive at its loopback. Returns `out`. */
+const char *dev_listen(const struct dev_site *s, enum dev_port kind,
+                       uint32_t at, char out[DEV_LIST_BYTES]);
 
 /* Writes the path of DATA/NAME. Returns `out`. */
 const char *dev_path(const struct dev_site *s, const char *name,

@@ -145,7 +145,7 @@ def failures_are_named(lab):
     says(said, '--data names another')
     says(refusal(lab, '--test', '--web', '.'), 'has no client.js')
     for wrong in ('--nodes 2', '--port-offset 60000', '--test --data x', 'x',
-                  '--free-ports --port-offset 1'):
+                  '--free-ports --port-offset 1', '--container --test'):
         refusal(lab, *wrong.split(), code=1)
 
 
@@ -227,6 +227,27 @@ def it_runs_from_an_installed_tree(lab):
     equal('the library', ask(dev.port, '/baton/client.js')[0], 200)
 
 
+def it_prints_install_commands_for_any_folder(lab):
+    """tests/deploy/installs.py runs those of a release."""
+    tree = pathlib.Path(lab.folder, "it's a, $b").resolve()
+    (tree / 'bin').mkdir(parents=True)
+    shutil.copy(BATON, tree / 'bin')
+    for name in ('batond', 'baton-relay'):
+        (tree / 'bin' / name).symlink_to(os.path.abspath(BIN + '/' + name))
+    sdk = tree / 'share/baton/sdk'
+    sdk.mkdir(parents=True)
+    (sdk / 'INSTALL').write_text('echo $SDK/a\necho file://$SDK/go\n')
+    dev = lab.spawn('baton dev', [
+        tree / 'bin/baton', 'dev', '--free-ports', '--data', tree / 'data',
+        '--web', ROOT / 'build/web', '--demo', tree], lab.folder + '/screen')
+    until('baton dev', lambda: '</script>' in dev.said())
+    commands = dev.said().split("app's folder:")[1].split('\n\n')[0]
+    equal('paths', subprocess.check_output(['sh', '-ec', commands], text=True),
+          '%s/a\n%s/go\n' % (sdk, sdk.as_uri()))
+    dev.signal(signal.SIGTERM)
+    equal('exit code', dev.ended(), 0)
+
+
 def routes_refuse_other_sites(lab):
     dev = Dev(lab, '--test')
     pids = dev.pids()
@@ -297,4 +318,5 @@ if __name__ == '__main__':
          an_apps_own_files_stay,
          damaged_data_is_named, a_relays_files_are_in_the_current_folder,
          it_ends_with_npms_launcher, it_runs_from_an_installed_tree,
+         it_prints_install_commands_for_any_folder,
          routes_refuse_other_sites, the_counter_sees_two_leaders])

@@ -44,7 +44,7 @@ class Desk:
                    'git init && git add . && '
                    'git -c user.name=test -c user.email= commit -m all')
         subprocess.run([sys.executable, ROOT / 'sdk/pack.py',
-                        self.repository / 'build/sdk'], check=True)
+                        self.repository / 'build/sdk', *STARTS], check=True)
 
     def environment(self, folder):
         return {

@@ -1,5 +1,6 @@
 """The files of build/dist/, as their users run them. ./dev dist --test prepares
-the plain Debians, Node.js and qemu, and starts this as root."""
+the plain Debians, Node.js and qemu, and starts this as root. With NATIVE_ONLY=1,
+there are only this machine's files."""
 import base64
 import glob
 import hashlib
@@ -8,6 +9,7 @@ import json
 import os
 import platform
 import re
+import shlex
 import signal
 import subprocess
 import sys
@@ -15,23 +17,31 @@ import tarfile
 import threading
 import time
 import urllib.parse
+import urllib.request
 
 from roots import ROOT, VERSION, Root, enter_network, output
 
+import installs
 import ws
 from chromium import PATIENCE, Page
-from dist import NPM_CPU, tarball_name
-from lab import equal, run, until
+from dist import NPM_CPU, file_names, package_name, tarball_name
+from lab import Skip, equal, run, until
+from manual_blocks import blocks
+from owned_names import NAMES
 
 DIST = ROOT + '/build/dist/'
 NATIVE = platform.machine()
 OTHER, = set(NPM_CPU) - {NATIVE}
+MACHINES = [NATIVE] if os.environ.get('NATIVE_ONLY') == '1' else [OTHER, NATIVE]
+IMAGE = NAMES['image'] + ':' + VERSION
 SEEDS = range(1, 11)
 # make_debian of dev.d/fresh.sh creates it.
 USER = '1000:1000'
 
 
 def emulator():
+    if OTHER not in MACHINES:
+        raise Skip('built for this machine alone')
     path = '%s/build/portable/qemu/usr/bin/qemu-%s' % (ROOT, OTHER)
     return path + '-static' if os.path.exists(path + '-static') else path
 
@@ -40,6 +50,26 @@ def checksums_cover_all_files(_lab):
     said = output('sha256sum', '--check', 'SHA256SUMS', cwd=DIST)
     equal('files', sorted(re.findall(r'(\S+): OK', said) + ['SHA256SUMS']),
           sorted(os.listdir(DIST)))
+
+
+def nothing_is_missing(_lab):
+    wanted = [name for machine in MACHINES for name in file_names(machine)]
+    wanted += map(package_name, ('cli', 'client', 'server', 'socket.io'))
+    wanted.append('%s-%s-py3-none-any.whl' % (NAMES['python'], VERSION))
+    equal('missing', set(wanted) - set(os.listdir(DIST)), set())
+    for end, file in (('chart.tgz', 'baton/Chart.yaml'),
+                      ('site.tar.gz', '-site/index.html'),
+                      ('go.tar.gz', '/@v/v%s.zip' % VERSION)):
+        with tarfile.open('%sbaton-%s-%s' % (DIST, VERSION, end)) as archive:
+            assert any(name.endswith(file) for name in archive.getnames()), end
+
+
+def the_parser_is_that_of_debian_13(_lab):
+    """Debian 12 has llhttp 8, which gets no fixes."""
+    for machine in MACHINES:
+        with open('%sbaton-%s-libraries-%s.txt' % (DIST, VERSION, machine),
+                  encoding='utf-8') as file:
+            assert int(re.search(r'libllhttp-dev +(\d+)', file.read())[1]) >= 9
 
 
 def check_tarball(machine, **more):
@@ -62,7 +92,7 @@ def the_other_tarball_under_qemu(_lab):
 
 
 def seeds_give_the_same_results_on_both(lab):
-    programs = {}
+    programs, qemu = {}, emulator()
     for machine in (NATIVE, OTHER):
         with tarfile.open(DIST + tarball_name(machine)) as archive:
             archive.extractall(lab.folder + '/' + machine)
@@ -73,7 +103,7 @@ def seeds_give_the_same_results_on_both(lab):
         here, there = (
             json.loads(output(*command, 'replay', str(seed), '--json',
                               timeout=900))
-            for command in ([programs[NATIVE]], [emulator(), programs[OTHER]]))
+            for command in ([programs[NATIVE]], [qemu, programs[OTHER]]))
         for key in ('trace', 'verdict', 'commits', 'coverage'):
             equal('%s of seed %d' % (key, seed), there[key], here[key])
         print('    seed %d: trace %s, %d commits' % (seed, here['trace'],
@@ -92,6 +122,9 @@ class Registry(http.server.BaseHTTPRequestHandler):
         if name.endswith('.tgz'):
             with open(DIST + os.path.basename(name), 'rb') as file:
                 body = file.read()
+        elif not os.path.exists(DIST + package_name(name.split('/')[-1])):
+            self.send_error(404)
+            return
         else:
             body = json.dumps({
                 'name': name,
@@ -108,7 +141,7 @@ class Registry(http.server.BaseHTTPRequestHandler):
         self.wfile.write(body)
 
     def manifest(self, name):
-        path = '%s-%s.tgz' % (name[1:].replace('/', '-'), VERSION)
+        path = package_name(name.split('/')[-1])
         with tarfile.open(DIST + path) as archive:
             found = json.load(archive.extractfile('package/package.json'))
         assert 'scripts' not in found
@@ -120,6 +153,18 @@ class Registry(http.server.BaseHTTPRequestHandler):
 
     def log_message(self, *_):
         pass
+
+
+def open_pages(lab, page, screen):
+    """The page that `baton dev` has printed, and then its demo."""
+    with open(lab.folder + '/page.html', 'w', encoding='utf-8') as file:
+        file.write(re.search('(?s)<script.*</script>', screen)[0])
+    page.open('file://' + file.name)
+    page.wait('body', 'This tab leads')
+    page.open(re.search(r'http://\S+/demo/', screen)[0])
+    until('the demo', lambda: page.run(
+        '[...document.querySelectorAll("iframe")].some('
+        '(frame) => frame.contentWindow.demo?.state.user)'), PATIENCE)
 
 
 def leads_a_tab(lab, suite, script):
@@ -138,15 +183,8 @@ def leads_a_tab(lab, suite, script):
         check=False))
     until('baton dev', lambda: '</script>' in process.said()
           or not process.running(), PATIENCE)
-    with open(lab.folder + '/page.html', 'w', encoding='utf-8') as file:
-        file.write(re.search('(?s)<script.*</script>', process.said())[0])
-    page.open('file://' + file.name)
-    page.wait('body', 'This tab leads')
-    print('    a tab led after %.1f s' % (time.monotonic() - began))
-    page.open(re.search(r'http://\S+/demo/', process.said())[0])
-    until('the demo', lambda: page.run(
-        '[...document.querySelectorAll("iframe")].some('
-        '(frame) => frame.contentWindow.demo?.state.user)'), PATIENCE)
+    open_pages(lab, page, process.said())
+    print('    a tab and the demo ran after %.1f s' % (time.monotonic() - began))
     os.killpg(process.pid, signal.SIGINT)
     process.ended()
     until('the ports close', lambda: ':7401' not in output('ss', '-Hltn'))
@@ -216,12 +254,47 @@ runroot = "FOLDER/run"
 '''}
 
 
-def compose_runs_in_podman(lab):
+def load_images(lab):
+    """Returns the variables of a Podman that has only these."""
     env = {'PATH': os.environ['PATH'], 'HOME': lab.folder}
     for name, text in PODMAN.items():
         env[name] = lab.folder + '/' + name
         with open(env[name], 'w', encoding='utf-8') as file:
             file.write(text.replace('FOLDER', lab.folder))
+    for machine in MACHINES:
+        output('podman', 'load', '--input',
+               '%sbaton-%s-image-%s.tar' % (DIST, VERSION, machine), env=env)
+        print('    ' + output('podman', 'image', 'inspect', IMAGE, '--format',
+                              '{{.Architecture}}: {{.Size}} bytes',
+                              env=env).strip())
+    return env
+
+
+def baton_dev_runs_in_podman(lab):
+    """By the manual's command. All its users are outside the container."""
+    env = load_images(lab)
+    text = blocks('docs/operate/install.md#macOS and Windows', 'sh')[0]
+    words = shlex.split(text.splitlines()[-1])[1:]
+    dev = lab.spawn('baton dev', ['podman', *words], lab.folder + '/screen', env)
+    lab.undo.append(lambda: output('podman', 'rm', '--force', '--all', env=env))
+    until('baton dev', lambda: '</script>' in dev.said() or not dev.running(),
+          PATIENCE)
+    screen = dev.said()
+    assert dev.running(), screen
+    equal('published at', set(re.findall(r'-> (\S+):', output(
+        'podman', 'port', 'baton', env=env))), {'127.0.0.1'})
+    for url in re.search(r'http +(\S+)', screen)[1].split(','):
+        urllib.request.urlopen(url, timeout=PATIENCE).close()
+    output('%s/build/portable/%s/bin/baton' % (ROOT, NATIVE), 'status', '--wait',
+           '60s', '--endpoints', re.search(r'clients +(\S+)', screen)[1])
+    installs.follow(lab, screen, env)
+    open_pages(lab, Page(lab), screen)
+    dev.signal(signal.SIGINT)
+    equal('exit code', dev.ended(), 0)
+
+
+def compose_runs_in_podman(lab):
+    env = load_images(lab)
 
     def podman(*arguments):
         return output('podman', *arguments, env=env)
@@ -235,12 +308,6 @@ def compose_runs_in_podman(lab):
             ['podman', *arguments], env=env, capture_output=True,
             check=False).returncode == 0, PATIENCE)
 
-    for machine in (OTHER, NATIVE):
-        podman('load', '--input',
-               '%sbaton-%s-image-%s.tar' % (DIST, VERSION, machine))
-        print('    ' +
-              podman('image', 'inspect', 'baton:' + VERSION, '--format',
-                     '{{.Architecture}}: {{.Size}} bytes').strip())
     lab.undo.append(lambda: compose('down', '--volumes'))
     compose('up', '--detach')
     for node in ('node1', 'node2', 'node3'):
@@ -259,7 +326,8 @@ def compose_runs_in_podman(lab):
 
 if __name__ == '__main__':
     enter_network()
-    run([checksums_cover_all_files, this_machines_tarball,
+    run([checksums_cover_all_files, nothing_is_missing,
+         the_parser_is_that_of_debian_13, this_machines_tarball,
          the_other_tarball_under_qemu, seeds_give_the_same_results_on_both,
          tarball_on_debian_12, tarball_on_debian_13, npx_on_debian_12,
-         npx_on_debian_13, compose_runs_in_podman])
+         npx_on_debian_13, baton_dev_runs_in_podman, compose_runs_in_podman])

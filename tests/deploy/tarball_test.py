@@ -1,7 +1,7 @@
 """A tarball's programs in an empty root.
 
-It is the one of `scons tarball`, unless TARBALL names another. EMULATOR names
-the qemu for a tarball of another machine."""
+It is this machine's in build/dist/, unless TARBALL names another. EMULATOR
+names the qemu for a tarball of another machine."""
 import json
 import os
 import platform
@@ -13,6 +13,7 @@ import urllib.request
 
 from roots import PATIENCE, ROOT, VERSION, Dns, Root, enter_network, output
 
+import installs
 import ws
 from authority import Authority
 from gateway import Gateway
@@ -21,7 +22,7 @@ from login_service import Login
 from webhook_receiver import Receiver
 
 TARBALL = os.environ.get('TARBALL') or (
-    '%s/build/portable/quick/baton-%s-linux-%s.tar.gz'
+    '%s/build/dist/baton-%s-linux-%s.tar.gz'
     % (ROOT, VERSION, platform.machine()))
 EMULATOR = os.environ.get('EMULATOR')
 BYTES_MAX = 25_000_000
@@ -50,7 +51,7 @@ def is_small_and_has_its_licences(_lab):
             top + 'doc/baton/licenses/README').read().decode()
     packages = set(re.findall(r'^  (\S+) +\d', notice, re.MULTILINE))
     assert packages >= {'libc6-dev', 'libunistring-dev', 'libssl-dev', 'curl',
-                        'libnng-dev', 'liblmdb-dev', 'node-llhttp'}, notice
+                        'libnng-dev', 'liblmdb-dev', 'libllhttp-dev'}, notice
     wanted = ['doc/baton/licenses/' + name for name in (
         'LICENSE', 'LGPL-2.1', 'LGPL-3', 'GPL-3',
         *(package + '.txt' for package in packages))]
@@ -139,15 +140,28 @@ def baton_dev_serves_a_device(lab):
                     lab.folder + '/screen')
     ready = json.loads(until('baton dev', lambda: re.search(
         r'^\{.*\}$', dev.said(), re.MULTILINE), PATIENCE)[0])
-    with urllib.request.urlopen(ready['url'] + '/demo/') as page:
-        equal('the demo', page.status, 200)
+    for path in ('/demo/', '/demo/manual/index.html'):
+        with urllib.request.urlopen(ready['url'] + path) as page:
+            equal(path, page.status, 200)
     ws.Device(ready['url'].removeprefix('http://'), ready['token']).grant()
     dev.signal(signal.SIGTERM)
     equal('exit code', dev.ended(), 0)
+
+
+def printed_commands_install_the_libraries(lab):
+    if EMULATOR:
+        raise Skip('the kernel starts no program of another machine')
+    with tarfile.open(TARBALL) as archive:
+        archive.extractall(lab.folder + '/any folder')
+    dev = lab.spawn('baton dev', [
+        '%s/any folder/baton-%s/bin/baton' % (lab.folder, VERSION), 'dev',
+        '--free-ports', '--data', lab.folder + '/data'], lab.folder + '/screen')
+    until('baton dev', lambda: '</script>' in dev.said(), PATIENCE)
+    installs.follow(lab, dev.said())
 
 
 if __name__ == '__main__':
     enter_network()
     run([is_small_and_has_its_licences, each_program_runs,
          names_and_authorities_are_the_systems, programs_start_each_other,
-         baton_dev_serves_a_device])
+         baton_dev_serves_a_device, printed_commands_install_the_libraries])
