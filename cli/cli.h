@@ -97,6 +97,7 @@ int cli_explain(struct cli *c);
 int cli_verify(struct cli *c);
 int cli_watch(struct cli *c);
 int cli_events(struct cli *c);
+int cli_why(struct cli *c);
 int cli_handoff(struct cli *c);
 int cli_resign(struct cli *c);
 int cli_demote(struct cli *c);

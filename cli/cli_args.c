@@ -282,8 +282,8 @@ static int take_name(struct cli *c, const char *what, const char *from,
 int cli_check_room(const struct cli *c)
 {
     static const char *const verbs[] = {
-        "sessions", "leader", "explain", "verify", "watch", "events",
-        "handoff",  "resign", "demote",  "state",  "forget"};
+        "sessions", "leader", "explain", "verify", "watch",  "events",
+        "handoff",  "resign", "demote",  "state",  "forget", "why"};
     bool taken = c->room == NULL;
     for (size_t i = 0; i < countof(verbs); i++) {
         taken = taken || strcmp(c->verb->name, verbs[i]) == 0;

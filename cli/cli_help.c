@@ -138,6 +138,25 @@ const struct verb cli_verbs[] = {
      "\n"
      "  baton explain acme/alice laptop\n",
      cli_explain},
+    {"why", "NS/G [--at TIME | --since TIME]",
+     "tells who led, and why that changed",
+     "Tells the past of a user, job or room: who connected and how, who led, "
+     "why each\n"
+     "session and term ended, and why the successor won. Times are local "
+     "(TZ).\n"
+     "Exit code 2: the group had no session then; 4: that time is no longer "
+     "kept.\n"
+     "\n"
+     "  --at TIME      who led then, and the changes within five minutes of "
+     "it\n"
+     "  --since TIME   all changes from then on; default 1h\n"
+     "\n"
+     "TIME is like 14:02, \"yesterday 9:30\", 2027-01-31T14:02:07Z, or an age: "
+     "90m, 2d.\n"
+     "\n"
+     "  baton why acme/alice --at 14:02\n"
+     "  baton why acme --room board-7 --since 2d\n",
+     cli_why},
     {"verify", "NS/G [D] [--role NAME] EPOCH [--stale]",
      "checks whether an epoch is the current one",
      "Exit code 0: it is; 4: it isn't. Prints the current epoch in both cases, "
@@ -160,11 +179,11 @@ const struct verb cli_verbs[] = {
      "  baton --json watch acme --from 1042\n",
      cli_watch},
     {"events", "[NS[/G]] [--role NAME] --from R [--to R]", "prints past events",
-     "Prints the same lines as watch, from the history of one node. stderr "
-     "says when\n"
-     "that node last heard from a leader. Exit code 4: the cluster no longer "
-     "keeps\n"
-     "revision R.\n"
+     "Prints the lines of watch with reasons and times, from one node's "
+     "history.\n"
+     "stderr says when that node last heard from a leader. Exit code 4: the "
+     "cluster\n"
+     "no longer keeps revision R. baton why tells the same in sentences.\n"
      "\n"
      "  baton events acme/alice --from 1 --to 2000\n",
      cli_events},

@@ -500,6 +500,7 @@ void node_close(struct node *n)
     reserve_release(n->frame, FRAME_SCRATCH_BYTES);
     reserve_release(n->command, FRAME_CLIENT_BYTES_MAX);
     node_reads_fini(n);
+    node_why_fini(n);
     node_pending_fini(n);
     node_queue_fini(n);
     node_meters_fini(n);

@@ -19,6 +19,7 @@
 #include "node/daemon/node_http.h"
 #include "node/events/history.h"
 #include "node/events/node_past.h"
+#include "node/events/node_why.h"
 #include "node/events/watches.h"
 #include "node/log/entries.h"
 #include "node/log/node_apply.h"
@@ -159,6 +160,7 @@ struct node {
     struct reads reads;                  /* node_read.c */
     struct bookmarks bookmarks;          /* node_sessions.c */
     struct past_reads past;              /* node_past.c */
+    struct why_reads why;                /* node_why.c */
     struct passed_on_requests passed_on; /* node_pass_on.c */
     struct saving saving;                /* node_save.c */
     struct gate gate;                    /* node_access.c */

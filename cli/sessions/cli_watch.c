@@ -224,7 +224,8 @@ static void reasons_and_time_text(const Pb__Event *e)
     }
 }
 
-static void event_text(const Pb__Event *e, uint64_t revision)
+static void event_text(const struct cli *c, const Pb__Event *e,
+                       uint64_t revision)
 {
     (void)printf("%-10llu %-16s ", (unsigned long long)revision,
                  cli_enum(&pb__event_kind__descriptor, (int)e->kind));
@@ -263,7 +264,9 @@ static void event_text(const Pb__Event *e, uint64_t revision)
         policy_object(&w, e->policy);
         (void)printf("  %s", json_finish(&w) > 0 ? text : "");
     }
-    reasons_and_time_text(e);
+    if (c->verb->run == cli_events) {
+        reasons_and_time_text(e);
+    }
     (void)printf("\n");
 }
 
@@ -276,7 +279,7 @@ static void print_event(const struct cli *c, const Pb__Event *e,
     if (c->json) {
         event_json(e, revision);
     } else {
-        event_text(e, revision);
+        event_text(c, e, revision);
     }
 }
 

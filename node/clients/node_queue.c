@@ -359,7 +359,7 @@ bool node_queue_read(struct node *n, const struct named_read *named)
 bool node_queue_history(struct node *n, const struct history_read *read)
 {
     const struct bytes bytes = {(const uint8_t *)read, sizeof *read};
-    return push_read(n, read->conn, bytes, true);
+    return push_read(n, read->for_why ? CONN_OF_HTTP : read->conn, bytes, true);
 }
 
 /* --- whose request goes next ---------------------------------------------- */

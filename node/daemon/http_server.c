@@ -10,6 +10,7 @@
 extern const char page_index_html[], page_page_css[], page_icon_svg[];
 extern const char page_main_js[], page_charts_js[], page_dom_js[];
 extern const char page_verdict_js[], page_panels_js[], page_words_js[];
+extern const char page_timeline_js[];
 
 #define SCRIPT "text/javascript; charset=utf-8"
 
@@ -22,6 +23,7 @@ static const struct http_file files[] = {
     {"/page/dom.js", SCRIPT, page_dom_js},
     {"/page/verdict.js", SCRIPT, page_verdict_js},
     {"/page/panels.js", SCRIPT, page_panels_js},
+    {"/page/timeline.js", SCRIPT, page_timeline_js},
     {"/page/words.js", SCRIPT, page_words_js},
     {NULL, NULL, NULL},
 };

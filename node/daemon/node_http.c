@@ -1,6 +1,7 @@
 #include <stdio.h>
 #include <string.h>
 
+#include "host/why/story.h"
 #include "node/node_metrics.h"
 #include "node/node_state.h"
 #include "proto/text/digits.h"
@@ -17,6 +18,7 @@
  *   /v1/state/NAMESPACE/GROUP[/KEY]  ?consistency=stale, ?cursor=N, ?since=N,
  *                                    ?prefix=1, ?versions=1
  *   /v1/usage/NAMESPACE              ?consistency=stale, ?cursor=N, ?place=N
+ *   /v1/why/NAMESPACE/GROUP          ?last_ms=N
  *
  * Routes under /v1/ refuse unknown parameters: after a typing error in
  * ?consistency=stale, the caller would expect another kind of answer. The other
@@ -197,6 +199,19 @@ void node_http_answer(struct node *n, const struct named_read *asked,
     reply_json(n, asked->read.conn, http_status(status), &w);
 }
 
+void node_http_story(struct node *n, uint64_t ticket, const struct story *story)
+{
+    if (!may_show_names(n, ticket)) {
+        return;
+    }
+    arena_reset(&n->answer);
+    struct json_writer w = json_begin(n);
+    json_object_begin(&w);
+    story_json(&w, story);
+    json_object_end(&w);
+    reply_json(n, ticket, 200, &w);
+}
+
 /* --- the request ---------------------------------------------------------- */
 
 /* Decodes %XX; + is a plus. The result ends with a NUL. NULL in data:
@@ -302,7 +317,8 @@ static const struct parameter {
     uint32_t kinds; /* a bit for each kind of read that accepts it */
 } parameters[] = {
     {"consistency", set_consistency, "linearizable, stale or lease",
-     UINT32_MAX},
+     ~(1u << READ_WHY)},
+    {"last_ms", set_since, "a whole number", 1u << READ_WHY},
     {"cursor", set_cursor, "a whole number, `next` of the page before",
      1u << READ_SESSIONS | 1u << READ_SHARED | 1u << READ_USAGE},
     {"place", set_place, "a whole number, `place` of the page before",
@@ -327,6 +343,7 @@ static const struct http_route {
     [READ_SHARED] = {"state/NAMESPACE/GROUP[/KEY]", 2, 2,
                      "consistency, cursor, since, prefix or versions"},
     [READ_USAGE] = {"usage/NAMESPACE", 1, 1, "consistency, cursor or place"},
+    [READ_WHY] = {"why/NAMESPACE/GROUP", 2, 2, "last_ms"},
 };
 
 /* Reads NAME=VALUE or NAME. On failure returns false and a message. */
@@ -467,6 +484,8 @@ static void api(struct node *n, uint64_t ticket, enum read_kind kind,
         read.keys = true;
         read.limit = STATE_PAGE_BYTES;
         node_read_shared(n, &read, &path, key);
+    } else if (kind == READ_WHY) {
+        node_why_request(n, &read, &path);
     } else {
         node_read_request(n, &read, &path);
     }
@@ -582,11 +601,14 @@ void node_http(struct node *n, uint64_t ticket, struct bytes path)
         api(n, ticket, READ_SHARED, rest, query);
     } else if (has_prefix(path, "/v1/usage/", &rest)) {
         api(n, ticket, READ_USAGE, rest, query);
+    } else if (has_prefix(path, "/v1/why/", &rest)) {
+        api(n, ticket, READ_WHY, rest, query);
     } else {
         reply_text(n, ticket, 404,
                    "there is /metrics, /healthz, /readyz, /status, "
                    "/v1/leader/NAMESPACE/GROUP[/DEVICE], "
                    "/v1/sessions/NAMESPACE[/GROUP], "
+                   "/v1/why/NAMESPACE/GROUP, "
                    "/v1/state/NAMESPACE/GROUP[/KEY] and "
                    "/v1/usage/NAMESPACE\n");
     }

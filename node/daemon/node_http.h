@@ -11,6 +11,9 @@ void node_http_answer(struct node *n, const struct named_read *asked,
 void node_http_refuse(struct node *n, uint64_t ticket, enum baton_status status,
                       uint32_t reason, int64_t detail);
 void node_http_too_large(struct node *n, uint64_t ticket);
+struct story;
+void node_http_story(struct node *n, uint64_t ticket,
+                     const struct story *story);
 
 /* --- node_http_json.c ----------------------------------------------------- */
 /* False while HTTP would be a way round access control. */

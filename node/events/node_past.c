@@ -15,9 +15,14 @@ static void answer_events(struct node *n, const struct history_read *h,
     result.batches = batches;
     result.n_batches = count;
     result.next = next;
+    result.from_wall_ms = h->from_wall_ms;
     result.horizon = node_events_from(n);
     result.age_ms = node_lag_ms(n);
     result.age_unknown = answer_age_unknown(n);
+    if (h->for_why) {
+        node_why_page(n, h, BATON_OK, &result);
+        return;
+    }
     m.result_case = PB__CLIENT_MESSAGE__RESULT_EVENTS;
     m.events = &result;
     (void)answer_send(n, h->conn, &m);
@@ -41,9 +46,21 @@ static void refuse_compacted(struct node *n, uint64_t conn, uint64_t id)
     (void)answer_send(n, conn, &m);
 }
 
+static void refuse(struct node *n, const struct history_read *h,
+                   struct refusal refusal)
+{
+    if (h->for_why) {
+        node_why_page(n, h, refusal.status, NULL);
+    } else if (refusal.status == BATON_COMPACTED) {
+        refuse_compacted(n, h->conn, h->id);
+    } else {
+        answer_refuse(n, h->conn, h->id, refusal);
+    }
+}
+
 /* Decodes a batch and keeps the requested events; *out is NULL if there are
  * none. Returns false if the answer is full. */
-static bool select_events(struct node *n, const struct history_read *h,
+static bool select_events(struct node *n, struct history_read *h,
                           struct bytes encoded, Pb__EventBatch **out)
 {
     size_t mark = n->answer.used;
@@ -51,6 +68,9 @@ static bool select_events(struct node *n, const struct history_read *h,
     Pb__EventBatch *batch = codec_decode_event_batch(encoded, &n->answer);
     if (batch == NULL) {
         return false;
+    }
+    if (h->from_wall_ms == 0 && batch->n_events > 0) {
+        h->from_wall_ms = batch->events[0]->wall_ms;
     }
     (void)erasures_apply(node_erasures(n), batch);
     size_t count = 0;
@@ -67,7 +87,7 @@ static bool select_events(struct node *n, const struct history_read *h,
     return true;
 }
 
-static void events_from_memory(struct node *n, const struct history_read *h)
+static void events_from_memory(struct node *n, struct history_read *h)
 {
     Pb__EventBatch **batches =
         arena_alloc(&n->answer, (h->limit + 1) * sizeof(void *));
@@ -163,9 +183,8 @@ static void events_from_disk(struct node *n, struct history_read *h)
             return;
         }
     }
-    answer_refuse(
-        n, h->conn, h->id,
-        (struct refusal){BATON_BUSY, REASON_READS_NODE, HISTORY_READS_MAX});
+    refuse(n, h,
+           (struct refusal){BATON_BUSY, REASON_READS_NODE, HISTORY_READS_MAX});
 }
 
 void node_history_continue(struct node *n, struct history_read *h)
@@ -173,13 +192,11 @@ void node_history_continue(struct node *n, struct history_read *h)
     h->to = min_u64(h->to, n->applied);
     arena_reset(&n->answer);
     if (n->quarantined || h->deadline_ms < n->now_ms) {
-        answer_refuse(n, h->conn, h->id,
-                      (struct refusal){BATON_UNAVAILABLE, REASON_NONE, 0});
-    } else if (!node_access_still(n, h->viewer)) {
-        answer_refuse(n, h->conn, h->id,
-                      (struct refusal){BATON_BUSY, REASON_RULES_CHANGED, 0});
+        refuse(n, h, (struct refusal){BATON_UNAVAILABLE, REASON_NONE, 0});
+    } else if (!h->for_why && !node_access_still(n, h->viewer)) {
+        refuse(n, h, (struct refusal){BATON_BUSY, REASON_RULES_CHANGED, 0});
     } else if (h->from < node_events_from(n)) {
-        refuse_compacted(n, h->conn, h->id);
+        refuse(n, h, (struct refusal){.status = BATON_COMPACTED});
     } else if (h->from >= history_from(n->history)) {
         events_from_memory(n, h);
     } else {
@@ -198,7 +215,7 @@ void node_history_read(struct node *n, const struct store_event *event)
     struct history_read h = n->past.all[i];
     n->past.all[i].used = false;
     if (event->gone) {
-        refuse_compacted(n, h.conn, h.id);
+        refuse(n, &h, (struct refusal){.status = BATON_COMPACTED});
         return;
     }
     arena_reset(&n->answer);
@@ -230,8 +247,7 @@ void node_history_tick(struct node *n)
         struct history_read *h = &n->past.all[i];
         if (h->used && h->deadline_ms <= n->now_ms) {
             h->used = false;
-            answer_refuse(n, h->conn, h->id,
-                          (struct refusal){BATON_UNAVAILABLE, REASON_NONE, 0});
+            refuse(n, h, (struct refusal){BATON_UNAVAILABLE, REASON_NONE, 0});
         }
     }
 }

@@ -13,6 +13,7 @@
 #define HISTORY_READS_MAX 64
 struct history_read {
     bool used;
+    bool for_why; /* the result goes to node_why_page(), not to `conn` */
     /* identifies the slot's current owner in answers of the store */
     uint64_t serial;
     uint64_t conn;
@@ -20,6 +21,7 @@ struct history_read {
     uint64_t deadline_ms;
     raft_index from;
     raft_index to;
+    uint64_t from_wall_ms; /* see EventsResult */
     struct viewer viewer;
     uint32_t limit;
     char namespace_name[NAME_BYTES_MAX + 1];

@@ -3,6 +3,7 @@
 import { charts } from "./charts.js";
 import { $, show } from "./dom.js";
 import * as panels from "./panels.js";
+import { timeline } from "./timeline.js";
 import { verdictOf, verdictOfGone } from "./verdict.js";
 
 const POLL_MS = 1000;
@@ -44,6 +45,8 @@ function get(path) {
     signal: AbortSignal.timeout(PATIENCE_MS),
   });
 }
+
+const showTimeline = timeline(get);
 
 /** Returns the JSON of a route under /v1/, which may be an error. */
 async function read(route, names, more = "") {
@@ -141,6 +144,7 @@ function askForToken(note) {
   document.body.dataset.state = "locked";
   document.title = "Token needed · Baton";
   $("sign-out").hidden = true;
+  showTimeline("");
   for (const id of ["about", "pulse", "found", "namespaces"]) {
     show($(id));
   }
@@ -307,9 +311,15 @@ async function findLargest(opened) {
 
 $("find").onsubmit = async (event) => {
   event.preventDefault();
+  showTimeline($("scope").value.trim());
   show($("found"), await lookUp($("scope").value.trim()));
 };
-$("scope").oninput = () => show($("found"));
+$("scope").oninput = () => {
+  show($("found"));
+  if (!$("scope").value) {
+    showTimeline("");
+  }
+};
 $("namespaces").onclick = ({ target }) => {
   const namespace = target.closest("tr")?.querySelector("button")?.value;
   // A drag that selects a figure also ends in a click.

@@ -500,6 +500,7 @@ void node_reads_tick(struct node *n)
     }
     ring_shrink(n);
     node_history_tick(n);
+    node_why_tick(n);
 }
 
 /* --- answers -------------------------------------------------------------- */

@@ -45,6 +45,7 @@ enum read_kind {
     READ_REVISION, /* answered with nothing else */
     READ_RENEW,
     READ_UPDATED, /* an update that changes nothing; epoch: the attachment */
+    READ_WHY,     /* only over HTTP, and never waits here (node_why.h) */
 };
 
 /* A waiting read. An HTTP request has `http` and a ticket in `conn`. */

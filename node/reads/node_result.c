@@ -318,6 +318,7 @@ static enum baton_status build(struct node *n, const struct named_read *named,
         return BATON_OK;
     case READ_RENEW:
     case READ_UPDATED:
+    case READ_WHY:
         break;
     }
     return BATON_UNSUPPORTED;

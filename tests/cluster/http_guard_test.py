@@ -112,6 +112,7 @@ def roles_have_no_way_round(lab):
     named = ('/v1/leader/acme/alice?consistency=stale',
              '/v1/sessions/acme?consistency=stale', '/status', '/overview')
     for path in named + ('/v1/state/acme/alice', '/v1/usage/acme',
+                         '/v1/why/acme/alice',
                          '/metrics'):
         answer = get(node.http, path, OLD)
         equal(path, answer.status, 403 if '/v1/' in path else 200)

@@ -95,7 +95,8 @@ def the_page(lab):
     page.wait('#events', 'sync of acme/alice')
     page.enter('#scope', 'acme/alice')
     page.wait('#found', 'sync')
-    for part in ('#batons', '#events', '#claims', '#found'):
+    page.wait('#why', 'began to lead the role sync')
+    for part in ('#batons', '#events', '#claims', '#found', '#why'):
         page.wait(part, 'laptop/' + MARKUP)
     equal('elements from names', page.run(
         'document.querySelectorAll("main img").length'), 0)
