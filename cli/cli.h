@@ -127,9 +127,11 @@ int cli_dev(struct cli *c);
 int cli_context(struct cli *c);
 int cli_init(struct cli *c);
 int cli_cert(struct cli *c);
+int cli_setup(struct cli *c);
 /* cli/setup/setup_help.c */
 extern const char cli_init_help[];
 extern const char cli_cert_help[];
+extern const char cli_setup_help[];
 extern const char cli_context_help[];
 
 /* --- arguments (cli_args.c) ----------------------------------------------- */
@@ -311,6 +313,9 @@ Pb__ClientMessage *cli_ask(struct cli *c, ProtobufCMessage *op,
  * default), and repeats it while the node is busy. Returns an exit code. */
 MUST_USE int cli_admin_request(const struct cli *c, const char *place,
                                const Pb__AdminRequest *request);
+/* cli_snapshot.c: becomes the batond beside this program, which is of the same
+ * version, or else that in PATH. Returns only on failure, with errno. */
+void cli_exec_batond(char *const *argv);
 /* Gets the next event without waiting, through c->slots if there is one. */
 bool cli_next_event(const struct cli *c, struct baton_event *out);
 Pb__Consistency cli_consistency(bool stale);

@@ -4,6 +4,7 @@
 #include <string.h>
 #include <sys/stat.h>
 
+#include "cli/setup/setup_tokens.h"
 #include "client/calls/calls.h"
 #include "proto/text/canon.h"
 
@@ -128,6 +129,15 @@ static int auth_remove_role(struct auth_call *a)
 
 /* --- identities ----------------------------------------------------------- */
 
+/* Updates the safe folder if `rc` says that the tokens have changed. */
+static int after_tokens(const struct auth_call *a, int rc)
+{
+    if (rc == CLI_DONE) {
+        site_after_token(a->c, a->change.name);
+    }
+    return rc;
+}
+
 static int send_with_token(struct auth_call *a, Pb__AccessChange kind)
 {
     const int rc = new_token_begin(a->c, &a->token, kind == CHANGE(ADD_TOKEN));
@@ -136,7 +146,9 @@ static int send_with_token(struct auth_call *a, Pb__AccessChange kind)
     }
     a->change.token_hash =
         codec_binary((struct bytes){a->token.hash, TOKEN_HASH_BYTES});
-    return new_token_end(a->c, &a->token, send_change(a, kind));
+    site_before_token(a->c, a->change.name, a->token.text);
+    return after_tokens(a,
+                        new_token_end(a->c, &a->token, send_change(a, kind)));
 }
 
 static int auth_add(struct auth_call *a)
@@ -192,8 +204,8 @@ static int auth_rotate(struct auth_call *a)
 
 static int auth_retire(struct auth_call *a)
 {
-    return send_change(a,
-                       a->newest ? CHANGE(RETIRE_NEWER) : CHANGE(RETIRE_OLDER));
+    return after_tokens(a, send_change(a, a->newest ? CHANGE(RETIRE_NEWER)
+                                                    : CHANGE(RETIRE_OLDER)));
 }
 
 /* --- the whole ------------------------------------------------------------ */

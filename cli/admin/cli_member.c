@@ -5,8 +5,7 @@
 #include "cli/status/cluster_status.h"
 #include "proto/text/digits.h"
 
-#define REPLACE_WAIT_MS 1800000u
-#define NO_WAIT         UINT32_MAX /* above all durations */
+#define NO_WAIT UINT32_MAX /* above all durations */
 
 /* Reads a node id of at least `min`, which is 0 or 1. */
 static int take_node(struct cli *c, const char *text, uint64_t min,
@@ -288,7 +287,7 @@ int cli_member(struct cli *c)
     if (strcmp(m.what, "replace") == 0) {
         const struct replace_order order = {
             node, m.client, m.peer,
-            m.wait_ms == NO_WAIT ? REPLACE_WAIT_MS : m.wait_ms};
+            m.wait_ms == NO_WAIT ? REPLACE_WAIT_MS : m.wait_ms, REPLACE_NODE};
         return cli_replace(c, &order);
     }
     Pb__Member member = PB__MEMBER__INIT;

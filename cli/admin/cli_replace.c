@@ -288,6 +288,9 @@ static int step_learner(struct replacing *r, const Pb__MemberState *old,
         return wait_for(r, "nodes %u and %u don't reach each other",
                         learner->node, health_unlinked(&r->cs, learner));
     }
+    if (r->order->goal == REPLACE_ADD_LEARNER) {
+        return CLI_DONE;
+    }
     /* The others would notice a removed leader only after a timeout. */
     if (old != NULL && old->node == r->cs.leader &&
         health_judge(&r->cs).up_n > 1) {
@@ -340,6 +343,38 @@ static const struct status_node *find_fresh(const struct replacing *r)
                : NULL;
 }
 
+static int step_joining(struct replacing *r, const Pb__MemberState *member)
+{
+    const uint32_t node = r->order->node;
+    if (r->fresh == NULL) {
+        return wait_for(r,
+                        "node %u doesn't answer at %s: install its folder, "
+                        "start it, and open its ports",
+                        node, r->order->client);
+    }
+    if (r->fresh->id != node ||
+        r->fresh->status->cluster != r->cs.best->cluster) {
+        return refuse(r,
+                      "%s isn't node %u of this cluster: give it the id, "
+                      "cluster and generation that its folder has after baton "
+                      "setup sync",
+                      r->order->client, node);
+    }
+    if (member == NULL || !member->voter) {
+        return member == NULL ? step_stranger(r, NULL)
+                              : step_learner(r, NULL, member);
+    }
+    if (health_is_empty(r->fresh)) {
+        return refuse(r,
+                      "node %u has lost its data: run baton member replace %u",
+                      node, node);
+    }
+    if (!r->began && r->order->goal == REPLACE_ADD_VOTER) {
+        tell(r, "kept", node, ": it votes already");
+    }
+    return CLI_DONE;
+}
+
 static int step(struct replacing *r)
 {
     const struct cluster_status *cs = &r->cs;
@@ -362,6 +397,9 @@ static int step(struct replacing *r)
     }
     const Pb__MemberState *old = health_member(cs, r->order->node);
     r->fresh = find_fresh(r);
+    if (r->order->goal != REPLACE_NODE) {
+        return step_joining(r, old);
+    }
     /* It may have been started a moment ago. */
     if (r->fresh == NULL && has_just_begun(r)) {
         return wait_for(r, "no new node answers in place of node %u",

@@ -1,4 +1,4 @@
-/* cli_replace.h - `baton member replace`.
+/* cli_replace.h - `baton member replace`, and the steps of `baton setup join`.
  *
  *    other addresses:  add --> catch up --> promote and remove, in one change
  *    same addresses:   remove --> add --> catch up --> promote
@@ -13,11 +13,21 @@
 
 #include "cli/cli.h"
 
+#define REPLACE_WAIT_MS 1800000u
+
+enum replace_goal {
+    REPLACE_NODE,
+    /* These add the node itself, and never remove a voter. */
+    REPLACE_ADD_LEARNER, /* until it has caught up */
+    REPLACE_ADD_VOTER,
+};
+
 struct replace_order {
     uint32_t node;
     const char *client; /* of the new node; NULL: it has the old number */
     const char *peer;   /* NULL: the new node tells it */
     uint32_t wait_ms;
+    enum replace_goal goal;
 };
 
 /* Needs c->b. Returns an exit code. */

@@ -226,22 +226,26 @@ static int save(struct cli *c, const char *path, struct snapshot_flags flags)
     return rc;
 }
 
-/* Only batond has the store. Prefers the one beside this program, which is of
- * the same version. */
+void cli_exec_batond(char *const *argv)
+{
+    char self[PATH_MAX] = "";
+    char beside[PATH_MAX + sizeof "/batond"];
+    if (readlink("/proc/self/exe", self, sizeof self - 1) > 0) {
+        (void)snprintf(beside, sizeof beside, "%s/batond", dirname(self));
+        (void)execv(beside, argv);
+    }
+    (void)execvp("batond", argv);
+}
+
+/* Only batond has the store. */
 static int restore(const struct cli *c)
 {
     static char program[] = "batond";
-    char self[PATH_MAX] = "";
-    char beside[PATH_MAX + sizeof program];
     char **argv = calloc((size_t)c->argc + 2, sizeof *argv);
     ASSERT(argv != NULL);
     argv[0] = program;
     memcpy(argv + 1, c->argv, (size_t)c->argc * sizeof *argv);
-    if (readlink("/proc/self/exe", self, sizeof self - 1) > 0) {
-        (void)snprintf(beside, sizeof beside, "%s/%s", dirname(self), program);
-        (void)execv(beside, argv);
-    }
-    (void)execvp(program, argv);
+    cli_exec_batond(argv);
     const int code = errno;
     free(argv);
     return fail_file(c, program, "restores snapshots, but can't be started",

@@ -1,11 +1,12 @@
 /* cert - adds folders to those of `baton init` (setup_site.h), renews their
  * certificates, and replaces their authority. */
-#include <dirent.h>
-#include <errno.h>
-#include <stdlib.h>
 #include <string.h>
 
 #include "cli/setup/setup_site.h"
+
+struct cert_call;
+struct cert_holder;
+typedef void cert_visitor(struct cert_call *k, const struct cert_holder *h);
 
 struct cert_call {
     struct site site;
@@ -15,18 +16,13 @@ struct cert_call {
     int args_n;
     struct file_text trusted; /* the authorities for all folders */
     struct file_text signing; /* the one that signs, without its key */
+    cert_visitor *visitor;    /* during visit_all() */
 };
 
 static void open_issuer(struct site *site)
 {
     cert_issuer_open(&site->s, site_authority(site, "ca.key").text,
                      &site->issuer);
-}
-
-/* Prints the next steps, unless the call has failed or a program reads. */
-static bool advises(const struct site *site)
-{
-    return !site->s.failed && !site->c->json;
 }
 
 /* --- issue ---------------------------------------------------------------- */
@@ -38,9 +34,7 @@ static void drop_node(struct site *site, uint64_t id, char *out, size_t bytes)
     for (size_t i = 0; i < nodes->n; i++) {
         struct site_machine *m = &nodes->all[i];
         if (m->id == id) {
-            (void)snprintf(out, bytes, "%s:%u:%u:%u", m->host,
-                           m->ports[SITE_PEER], m->ports[SITE_CLIENT],
-                           m->ports[SITE_HTTP]);
+            (void)snprintf(out, bytes, "%s", site_node_text(m).text);
             memmove(m, m + 1, (--nodes->n - i) * sizeof *m);
             return;
         }
@@ -97,7 +91,7 @@ static void advise_node(const struct cert_call *k, const struct site_machine *m)
 static int issue_node(struct cert_call *k, const char *host)
 {
     struct site *site = &k->site;
-    char former[HOST_BYTES_MAX + 32] = "";
+    char former[SITE_NAME_BYTES] = "";
     const uint32_t id = new_id(k);
     if (k->replaces != 0) {
         drop_node(site, k->replaces, former, sizeof former);
@@ -111,7 +105,7 @@ static int issue_node(struct cert_call *k, const char *host)
     m->id = id;
     site_write_node(site, m, true);
     site_write(site);
-    if (advises(site)) {
+    if (site_advises(site)) {
         advise_node(k, m);
     }
     return CLI_DONE;
@@ -131,7 +125,7 @@ static int issue_relay(struct site *site, const char *host)
     } while (setup_exists(setup_join(&site->s, site->dir, name).text) &&
              !site->s.failed);
     site_write_relay(site, m);
-    if (advises(site)) {
+    if (site_advises(site)) {
         advise_changes(site, "origin, keys or relay.token");
         (void)printf("\nCopy the folder to its machine, and start the relay:\n"
                      "  sh %s/install.sh && systemctl enable --now "
@@ -150,7 +144,7 @@ static int issue_client(struct site *site, const char *name)
                          name);
     }
     site_write_client(site, name);
-    if (advises(site)) {
+    if (site_advises(site)) {
         (void)printf("\nThe client may do nothing until it has a role:\n"
                      "  baton auth add %s --role ROLE --certificate %s\n",
                      name, name);
@@ -193,8 +187,6 @@ struct cert_holder {
     struct file_text text; /* of cert_key */
 };
 
-typedef void cert_visitor(struct cert_call *k, const struct cert_holder *h);
-
 /* False: there is no such folder, or it has no certificate. */
 static bool visit(struct cert_call *k, const char *name, cert_visitor *visitor)
 {
@@ -217,11 +209,17 @@ static bool visit(struct cert_call *k, const char *name, cert_visitor *visitor)
     return false;
 }
 
+static void visit_listed(struct site *site, const char *folder, void *arg)
+{
+    struct cert_call *k = arg;
+    (void)site;
+    (void)visit(k, folder, k->visitor);
+}
+
 /* Visits the folders in the arguments, or else all. */
 static void visit_all(struct cert_call *k, cert_visitor *visitor)
 {
     struct site *site = &k->site;
-    struct dirent **all = NULL;
     for (int i = 0; i < k->args_n; i++) {
         if (!visit(k, k->args[i], visitor)) {
             setup_fail(&site->s,
@@ -230,17 +228,10 @@ static void visit_all(struct cert_call *k, cert_visitor *visitor)
                        site->dir, k->args[i]);
         }
     }
-    const int n = k->args_n > 0 ? 0 : scandir(site->dir, &all, NULL, alphasort);
-    if (n < 0) {
-        setup_fail(&site->s, "%s: %s", site->dir, strerror(errno));
+    if (k->args_n == 0) {
+        k->visitor = visitor;
+        site_each_folder(site, visit_listed, k);
     }
-    for (int i = 0; i < n; i++) {
-        if (all[i]->d_name[0] != '.') {
-            (void)visit(k, all[i]->d_name, visitor);
-        }
-        free(all[i]);
-    }
-    free((void *)all);
 }
 
 static void read_authorities(struct cert_call *k)
@@ -266,7 +257,7 @@ static void report_day(const struct cert_call *k, const char *name,
 
 static void advise_copy(const struct site *site, const char *next)
 {
-    if (advises(site)) {
+    if (site_advises(site)) {
         (void)printf(
             "\nCopy each folder's *.pem to its machine; with the packages, "
             "copy the folder and\nrun its install.sh. Servers need no "

@@ -1,31 +1,9 @@
 /* init - writes the folders of a new cluster (setup_site.h). */
 #include <dirent.h>
 #include <string.h>
-#include <strings.h>
 
+#include "cli/setup/setup_relays.h"
 #include "cli/setup/setup_site.h"
-#include "host/settings/settings.h"
-
-/* Numbers the machines of each list from 1. */
-static void take_list(struct setup *s, enum cert_kind kind, const char *list,
-                      struct site_machines *taken)
-{
-    char copy[VALUE_BYTES_MAX + 1];
-    uint32_t id = 0;
-    if (strlen(list) >= sizeof copy) {
-        setup_fail(s, "the list is too long");
-        return;
-    }
-    memcpy(copy, list, strlen(list) + 1);
-    char *rest = NULL;
-    for (const char *item = strtok_r(copy, ", ", &rest);
-         item != NULL && !s->failed; item = strtok_r(NULL, ", ", &rest)) {
-        site_add_machine(s, kind, item, taken);
-        if (!s->failed) {
-            taken->all[taken->n - 1].id = ++id;
-        }
-    }
-}
 
 /* An empty folder may exist, such as a mounted volume. */
 static void make_dir(struct site *site)
@@ -46,38 +24,31 @@ static void make_dir(struct site *site)
     (void)closedir(dir);
 }
 
-static bool is_local(const struct site_machine *m)
+static void print_browsers(const struct site *site,
+                           const struct relay_wishes *w,
+                           const struct site_machine *relay)
 {
-    return strcasecmp(m->host, "localhost") == 0 ||
-           strcmp(m->host, "[::1]") == 0 ||
-           (!site_is_named(m) && strncmp(m->host, "127.", 4) == 0);
-}
-
-static void print_start(const struct site *site, const struct site_machine *m,
-                        bool is_node)
-{
-    const char *kind = is_node ? "node" : "relay";
-    const char *program = is_node ? "batond" : "baton-relay";
-    if (is_local(m)) {
-        (void)printf("  %s --config %s/%s%u/%s.conf &\n", program, site->dir,
-                     kind, m->id, program);
-        return;
+    if (w->wss_cert != NULL) {
+        (void)printf("Pages connect to wss://NAME:%u/ws, with the name in the "
+                     "certificate.\n",
+                     relay->ports[SITE_LISTEN]);
     }
-    (void)printf("  scp -r %s/%s%u %s:\n"
-                 "    there, with Debian's package:  sudo sh %s%u/install.sh "
-                 "&& sudo systemctl enable --now %s\n"
-                 "    or by hand:                    %s --config "
-                 "%s%u/%s.conf\n",
-                 site->dir, kind, m->id, m->host, kind, m->id, program, program,
-                 kind, m->id, program);
+    if (w->origin == NULL) {
+        (void)printf("Without --origin, only pages from a relay's own address "
+                     "may connect.\n");
+    }
+    (void)printf("Your backend signs tokens with %s/" SITE_AUTHORITY
+                 "/relay-users.secret.\n",
+                 site->dir);
 }
 
-static void print_next(const struct site *site, const struct site_machines *all)
+static void print_next(const struct site *site, const struct site_machines *all,
+                       const struct relay_wishes *wishes)
 {
     const char *dir = site->dir;
     (void)printf("\nStart all nodes:\n");
     for (size_t i = 0; i < site->nodes.n; i++) {
-        print_start(site, &all->all[i], true);
+        site_print_start(site, &all->all[i], true);
     }
     (void)printf("Then use the cluster:\n"
                  "  baton context add %s %s/admin\n"
@@ -86,22 +57,28 @@ static void print_next(const struct site *site, const struct site_machines *all)
                  site->nodes.n < 3 ? "status --wait 1m" : "health --wait");
     for (size_t i = site->nodes.n; i < all->n; i++) {
         (void)printf("%s", i == site->nodes.n ? "For browsers:\n" : "");
-        print_start(site, &all->all[i], false);
+        site_print_start(site, &all->all[i], false);
+    }
+    if (all->n > site->nodes.n) {
+        print_browsers(site, wishes, &all->all[site->nodes.n]);
     }
     (void)printf(
-        "\nKeep a copy of these in a safe place, off the nodes:\n"
-        "  %s/authority   ca.key admits machines to the cluster, and without\n"
-        "  %*s             data.key no disk or snapshot can be read\n"
-        "  %s/admin       its token may do anything\n"
-        "Each node saves a snapshot every hour. Copy those off the machines.\n",
-        dir, (int)strlen(dir), "", dir);
+        "\nKeep a copy of %s in a safe place, off the nodes. Its keys and "
+        "tokens may\ndo anything, and without them no disk or snapshot can be "
+        "read.\n"
+        "Each node saves a snapshot every hour. Copy those off the machines, "
+        "and try\nthem with baton setup verify.\n",
+        dir);
 }
 
-static int write_all(struct site *site, const struct site_machines *all)
+static int write_all(struct site *site, const struct site_machines *all,
+                     const struct relay_wishes *wishes)
 {
     make_dir(site);
     const bool began = !site->s.failed;
     site_found(site);
+    relay_wishes_write(&site->s, wishes,
+                       setup_join(&site->s, site->dir, SITE_AUTHORITY).text);
     for (size_t i = 0; i < all->n; i++) {
         if (i < site->nodes.n) {
             site_write_node(site, &all->all[i], false);
@@ -114,7 +91,7 @@ static int write_all(struct site *site, const struct site_machines *all)
     if (rc != CLI_DONE && began) {
         cli_say(site->c, "the new folder is incomplete: delete it");
     } else if (rc == CLI_DONE && !site->c->json) {
-        print_next(site, all);
+        print_next(site, all, wishes);
     }
     return rc;
 }
@@ -126,14 +103,24 @@ int cli_init(struct cli *c)
     const char *nodes = "";
     const char *relays = "127.0.0.1";
     const char *cluster = "baton";
+    struct relay_wishes w = {0};
     uint64_t days = 0;
     site = (struct site){.c = c, .dir = SITE_DIR};
-    const struct option_row options[] = {{"--nodes", OPTION_TEXT, &nodes},
-                                         {"--relays", OPTION_TEXT, &relays},
-                                         {"--cluster", OPTION_TEXT, &cluster},
-                                         {"--dir", OPTION_TEXT, &site.dir},
-                                         {"--days", CLI_ID, &days},
-                                         {NULL, OPTION_FLAG, NULL}};
+    const struct option_row options[] = {
+        {"--nodes", OPTION_TEXT, &nodes},
+        {"--relays", OPTION_TEXT, &relays},
+        {"--cluster", OPTION_TEXT, &cluster},
+        {"--dir", OPTION_TEXT, &site.dir},
+        {"--days", CLI_ID, &days},
+        {"--origin", OPTION_TEXT, &w.origin},
+        {"--wss-cert", OPTION_TEXT, &w.wss_cert},
+        {"--wss-key", OPTION_TEXT, &w.wss_key},
+        {"--forwarded", CLI_U64, &w.forwarded},
+        {"--keys-url", OPTION_TEXT, &w.keys_url},
+        {"--issuer", OPTION_TEXT, &w.issuer},
+        {"--audience", OPTION_TEXT, &w.audience},
+        {"--namespace", OPTION_TEXT, &w.namespace_name},
+        {NULL, OPTION_FLAG, NULL}};
     const char *args[CLI_POSITIONAL_MAX];
     int n = 0;
     int rc = cli_parse(c, options, 0, args, &n);
@@ -141,9 +128,10 @@ int cli_init(struct cli *c)
     if (rc != CLI_DONE) {
         return rc;
     }
-    take_list(&site.s, CERT_NODE, nodes, &all);
+    site_add_list(&site.s, CERT_NODE, nodes, &all);
     site.nodes = all;
-    take_list(&site.s, CERT_RELAY, relays, &all);
+    site_add_list(&site.s, CERT_RELAY, relays, &all);
+    relay_wishes_check(&site.s, &w);
     if (site.nodes.n == 0) {
         setup_fail(&site.s, "--nodes is missing");
     }
@@ -159,5 +147,5 @@ int cli_init(struct cli *c)
         cli_say(c, "with fewer than three nodes, the loss of one stops the "
                    "cluster");
     }
-    return write_all(&site, &all);
+    return write_all(&site, &all, &w);
 }

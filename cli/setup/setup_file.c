@@ -2,6 +2,7 @@
 
 #include <errno.h>
 #include <fcntl.h>
+#include <libgen.h>
 #include <stdarg.h>
 #include <stdlib.h>
 #include <string.h>
@@ -56,6 +57,40 @@ void setup_make_folder(struct setup *s, const char *path)
     }
 }
 
+struct setup_path setup_begin_folder(struct setup *s, const char *dir,
+                                     const char *name)
+{
+    const struct setup_path path = setup_join(s, dir, name);
+    struct setup_path draft = setup_join(s, dir, ".unfinished.XXXXXX");
+    if (setup_exists(path.text)) {
+        errno = EEXIST;
+        fail_by_errno(s, path.text);
+    }
+    if (!s->failed && mkdtemp(draft.text) == NULL) {
+        fail_by_errno(s, path.text);
+    }
+    return draft;
+}
+
+void setup_rename(struct setup *s, const char *from, const char *to)
+{
+    char copy[PATH_MAX];
+    if (s->failed || rename(from, to) != 0) {
+        fail_by_errno(s, to);
+        return;
+    }
+    (void)snprintf(copy, sizeof copy, "%s", to);
+    const int fd = open(dirname(copy), O_RDONLY | O_DIRECTORY | O_CLOEXEC);
+    if (fd < 0) {
+        return;
+    }
+    /* EINVAL: the file system syncs no directories. */
+    if (fsync(fd) != 0 && errno != EINVAL) {
+        fail_by_errno(s, to);
+    }
+    (void)close(fd);
+}
+
 struct file_text setup_read(struct setup *s, const char *path)
 {
     const struct file_limit limit = {"a file of a cluster's folder", 1u << 20};
@@ -106,10 +141,40 @@ void setup_replace(struct setup *s, const char *path, const char *text)
     const bool alike =
         stat(path, &old) != 0 || (chown(draft, old.st_uid, old.st_gid) == 0 &&
                                   chmod(draft, old.st_mode & 0777) == 0);
-    if (!alike || rename(draft, path) != 0) {
+    if (!alike) {
         fail_by_errno(s, path);
+    }
+    setup_rename(s, draft, path);
+    if (s->failed) {
         (void)unlink(draft);
     }
+}
+
+static bool has_text(const char *path, const char *text)
+{
+    struct setup s = {0};
+    struct file_text own = setup_read(&s, path);
+    const bool same = own.text != NULL && strcmp(own.text, text) == 0;
+    file_free(&own);
+    return same;
+}
+
+bool setup_same(const char *first, const char *second)
+{
+    struct setup s = {0};
+    struct file_text text = setup_read(&s, first);
+    const bool same = text.text != NULL && has_text(second, text.text);
+    file_free(&text);
+    return same;
+}
+
+bool setup_update(struct setup *s, const char *path, const char *text)
+{
+    if (s->failed || has_text(path, text)) {
+        return false;
+    }
+    setup_replace(s, path, text);
+    return !s->failed;
 }
 
 void setup_text_begin(struct setup_text *t)

@@ -33,12 +33,22 @@ struct setup_path setup_join(struct setup *s, const char *folder,
 bool setup_exists(const char *path);
 /* Fails if it exists. */
 void setup_make_folder(struct setup *s, const char *path);
+/* Makes a hidden draft of DIR/NAME, which must not exist. Fill it, and rename
+ * it: an interruption then leaves no half of a folder. */
+struct setup_path setup_begin_folder(struct setup *s, const char *dir,
+                                     const char *name);
+/* The new name survives a power cut. */
+void setup_rename(struct setup *s, const char *from, const char *to);
+/* True if both files can be read, and have the same text. */
+bool setup_same(const char *first, const char *second);
 /* After a failure, the text is NULL. Free it with file_free(). */
 struct file_text setup_read(struct setup *s, const char *path);
 /* Fails if it exists. */
 void setup_create(struct setup *s, const char *path, const char *text);
 /* A reader sees the old file or the new one, with the old owner and mode. */
 void setup_replace(struct setup *s, const char *path, const char *text);
+/* The same, unless the file has that text. True: it has changed. */
+bool setup_update(struct setup *s, const char *path, const char *text);
 
 /* Collects a text in memory. */
 struct setup_text {

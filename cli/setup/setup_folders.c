@@ -3,6 +3,7 @@
 #include <string.h>
 
 #include "cli/setup/cli_context.h"
+#include "cli/setup/setup_relays.h"
 #include "cli/setup/setup_site.h"
 #include "client/system.h"
 #include "proto/text/digits.h"
@@ -36,22 +37,8 @@ static const char nodes_share[] = "data = $HERE/data\n"
                                   "http-token-file = $HERE/http.token\n"
                                   "backup-dir = $HERE/backups\n";
 
-static const char relays_share[] =
-    "cluster-tls-ca = $HERE/relay-ca.pem\n"
-    "cluster-tls-cert-key = $HERE/relay.pem\n"
-    "cluster-token-file = $HERE/relay.token\n"
-    "mesh-secret-file = $HERE/relay-mesh.secret\n"
-    "http-token-file = $HERE/relay-http.token\n"
-    "\n"
-    "# Your backend signs its users' tokens with this secret (HS256). For a "
-    "login\n"
-    "# service, set keys-url instead.\n"
-    "secret-file = $HERE/relay-users.secret\n"
-    "\n"
-    "# The sites whose pages may connect.\n"
-    "#origin = https://app.example\n"
-    "# Behind a proxy, set this; otherwise tls-cert and tls-key.\n"
-    "#forwarded = 1\n";
+/* The build embeds install.sh. */
+extern const char setup_install_sh[];
 
 /* --- one folder ----------------------------------------------------------- */
 
@@ -95,8 +82,7 @@ static void begin(struct site_folder *f, const char *name, const char *host)
         ASSERT(i < countof(secrets));
         secrets[i] = shared(site, f->secrets[i]);
     }
-    f->path = setup_join(&site->s, site->dir, f->name);
-    setup_make_folder(&site->s, f->path.text);
+    f->path = setup_begin_folder(&site->s, site->dir, f->name);
     put(f, site_forms[f->kind].ca, ca.text);
     put(f, site_forms[f->kind].cert_key, own.text);
     for (size_t i = 0; f->secrets[i] != NULL; i++) {
@@ -105,6 +91,14 @@ static void begin(struct site_folder *f, const char *name, const char *host)
     }
     file_free(&ca);
     file_free(&own);
+}
+
+static void finish(const struct site_folder *f, const char *about)
+{
+    struct site *site = f->site;
+    setup_rename(&site->s, f->path.text,
+                 setup_join(&site->s, site->dir, f->name).text);
+    site_report(site, f->name, about);
 }
 
 static void begin_server(struct site_folder *f, const struct site_machine *m)
@@ -136,9 +130,8 @@ void site_report(const struct site *site, const char *folder, const char *about)
     }
 }
 
-/* Writes one port of all nodes as a list. */
-static void put_nodes(struct setup_text *t, const struct site *site,
-                      const char *setting, int port)
+void site_put_nodes(struct setup_text *t, const struct site *site,
+                    const char *setting, int port)
 {
     const bool numbered = strcmp(setting, "endpoints") != 0;
     setup_put(t, "%s = ", setting);
@@ -152,62 +145,10 @@ static void put_nodes(struct setup_text *t, const struct site *site,
     }
 }
 
-/* --- install.sh ----------------------------------------------------------- */
-
-static const char script_start[] =
-    "#!/bin/sh\n"
-    "# Installs this folder for the unit of Debian's package. Run it as root.\n"
-    "# If the machine has the folder already, it replaces only the "
-    "certificates.\n"
-    "set -eu\n"
-    "cd \"$(dirname \"$0\")\"\n"
-    "\n"
-    "put() {\n"
-    "    install -g %s -m 640 /dev/stdin \"/etc/baton/$2.new\"\n"
-    "    mv \"$1\" \"/etc/baton/$2.new\" \"/etc/baton/$2\"\n"
-    "}\n"
-    "\n"
-    "if grep -qsxF \"$(head -n 1 %s)\" /etc/baton/%s; then\n"
-    "    for file in %s %s; do put -f \"$file\" <\"./$file\"; done\n"
-    "    echo 'replaced the certificates; no restart is needed'\n"
-    "    exit 0\n"
-    "fi\n";
-
-static const char script_of_node[] =
-    "if [ -e /var/lib/baton/data.mdb ]; then\n"
-    "    echo \"/var/lib/baton has another node's data, so nothing was "
-    "changed.\" >&2\n"
-    "    echo 'If that node is given up, stop it, and move its data away.' "
-    ">&2\n"
-    "    exit 1\n"
-    "fi\n"
-    "install -g baton -m 660 /dev/null /etc/baton/joined\n";
-
-/* The settings come last: an interrupted script then starts over. */
-static const char script_end[] =
-    "; do\n"
-    "    put --backup=numbered \"$file\" <\"./$file\"\n"
-    "done\n"
-    "sed 's|[$]HERE/data$|/var/lib/baton|\n"
-    "     s|[$]HERE/backups$|/var/backups/baton|' %s |\n"
-    "    put --backup=numbered %s\n"
-    "echo 'installed; next: systemctl enable --now %s'\n";
-
-static void put_script(const struct site_folder *f, const char *conf)
+bool site_update_script(struct site *site, const char *folder)
 {
-    const bool of_node = f->kind == CERT_NODE;
-    const struct site_form *form = &site_forms[f->kind];
-    struct setup_text t;
-    setup_text_begin(&t);
-    setup_put(&t, script_start, of_node ? "baton" : "baton-relay", conf, conf,
-              form->ca, form->cert_key);
-    setup_put(&t, "%sfor file in %s %s", of_node ? script_of_node : "",
-              form->ca, form->cert_key);
-    for (size_t i = 0; f->secrets[i] != NULL; i++) {
-        setup_put(&t, " %s", f->secrets[i]);
-    }
-    setup_put(&t, script_end, conf, conf, of_node ? "batond" : "baton-relay");
-    put_text(f, "install.sh", &t);
+    return setup_update(&site->s, site_file(site, folder, "install.sh").text,
+                        setup_install_sh);
 }
 
 /* --- the kinds ------------------------------------------------------------ */
@@ -234,9 +175,9 @@ void site_write_node(struct site *site, const struct site_machine *node,
     begin_server(&f, node);
     begin_settings(&t, &f);
     setup_put(&t, "id = %u\n", node->id);
-    put_nodes(&t, site, "peers", SITE_PEER);
-    put_nodes(&t, site, "clients", SITE_CLIENT);
-    put_nodes(&t, site, "http", SITE_HTTP);
+    site_put_nodes(&t, site, "peers", SITE_PEER);
+    site_put_nodes(&t, site, "clients", SITE_CLIENT);
+    site_put_nodes(&t, site, "http", SITE_HTTP);
     if (site_is_named(node)) {
         setup_put(&t,
                   "# A machine may take its own name for a loopback address.\n"
@@ -246,14 +187,14 @@ void site_write_node(struct site *site, const struct site_machine *node,
     setup_put(&t, "%s\n%s", joins ? "join = 1\n" : "",
               site->s.failed ? "" : common.text);
     put_text(&f, "batond.conf", &t);
-    put_script(&f, "batond.conf");
+    put(&f, "install.sh", setup_install_sh);
     setup_make_folder(&site->s,
                       setup_join(&site->s, f.path.text, "backups").text);
     file_free(&common);
     (void)snprintf(about, sizeof about,
                    "%s, ports %u (nodes), %u (clients), %u (HTTPS)", node->host,
                    ports[SITE_PEER], ports[SITE_CLIENT], ports[SITE_HTTP]);
-    site_report(site, f.name, about);
+    finish(&f, about);
 }
 
 void site_write_relay(struct site *site, const struct site_machine *relay)
@@ -264,22 +205,33 @@ void site_write_relay(struct site *site, const struct site_machine *relay)
     struct setup_text t;
     const uint32_t *ports = relay->ports;
     const char *bound = site_is_named(relay) ? "0.0.0.0" : relay->host;
+    /* Browsers come by a public address, and other relays by a private one. */
+    const bool serves_wss =
+        setup_exists(site_authority(site, RELAYS_WSS_SCRIPT).text);
     begin_server(&f, relay);
     begin_settings(&t, &f);
-    put_nodes(&t, site, "endpoints", SITE_CLIENT);
-    setup_put(&t, "listen = %s:%u\nmesh-listen = %s:%u\n", bound,
-              ports[SITE_LISTEN], bound, ports[SITE_MESH]);
+    site_put_nodes(&t, site, "endpoints", SITE_CLIENT);
+    setup_put(&t, "listen = %s:%u\nmesh-listen = %s:%u\n",
+              serves_wss ? "*" : bound, ports[SITE_LISTEN], bound,
+              ports[SITE_MESH]);
     if (site_is_named(relay)) {
-        setup_put(&t, "advertise = %s:%u\nlabel = %s\n", relay->host,
-                  ports[SITE_MESH], f.name);
+        setup_put(&t, "advertise = %s:%u\n", relay->host, ports[SITE_MESH]);
+    }
+    if (site_is_named(relay) || serves_wss) {
+        setup_put(&t, "label = %s\n", f.name);
     }
     setup_put(&t, "\n%s", site->s.failed ? "" : common.text);
     put_text(&f, "baton-relay.conf", &t);
-    put_script(&f, "baton-relay.conf");
+    put(&f, "install.sh", setup_install_sh);
+    if (serves_wss) {
+        struct file_text script = shared(site, RELAYS_WSS_SCRIPT);
+        put(&f, RELAYS_WSS_SCRIPT, script.text);
+        file_free(&script);
+    }
     file_free(&common);
     (void)snprintf(about, sizeof about, "%s, ports %u (browsers), %u (relays)",
                    relay->host, ports[SITE_LISTEN], ports[SITE_MESH]);
-    site_report(site, f.name, about);
+    finish(&f, about);
 }
 
 static void put_context(const struct site_folder *f, const char *more)
@@ -287,7 +239,7 @@ static void put_context(const struct site_folder *f, const char *more)
     struct setup_text t;
     setup_text_begin(&t);
     setup_put(&t, "# For baton context add, or baton --context FOLDER.\n");
-    put_nodes(&t, f->site, "endpoints", SITE_CLIENT);
+    site_put_nodes(&t, f->site, "endpoints", SITE_CLIENT);
     setup_put(&t, "tls-ca = $HERE/ca.pem\ntls-cert-key = $HERE/client.pem\n%s",
               more);
     put_text(f, CONTEXT_FILE, &t);
@@ -299,7 +251,7 @@ void site_write_client(struct site *site, const char *name)
     (void)snprintf(f.name, sizeof f.name, "client-%s", name);
     begin(&f, name, NULL);
     put_context(&f, "");
-    site_report(site, f.name, "a client's certificate");
+    finish(&f, "a client's certificate");
 }
 
 /* --- a new cluster -------------------------------------------------------- */
@@ -378,12 +330,11 @@ void site_found(struct site *site)
               "first-admin = %s\nfirst-relay = %s\n",
               site->cluster, nodes_share, admin_token.hash, relay_token.hash);
     put_text(&f, "nodes.conf", &t);
-    put(&f, "relays.conf", relays_share);
     site_write(site);
     site_report(site, SITE_AUTHORITY, "the authority's key, and all secrets");
 
     begin(&admin, "admin", NULL);
     put(&admin, "admin.token", admin_token.line);
     put_context(&admin, "token-file = $HERE/admin.token\n");
-    site_report(site, admin.name, "the admin's certificate and token");
+    finish(&admin, "the admin's certificate and token");
 }

@@ -17,6 +17,19 @@ const char cli_init_help[] =
     "  --dir      the new directory; default: cluster\n"
     "  --days     how long the certificates last, 730\n"
     "\n"
+    "For the relays:\n"
+    "  --origin     the sites whose pages may connect: "
+    "https://app.example,...\n"
+    "  --wss-cert   the certificate for browsers: its file on the relays' "
+    "machines.\n"
+    "               The relays then listen at all addresses\n"
+    "  --wss-key    the file with its key\n"
+    "  --forwarded  the number of proxies in front of them\n"
+    "  --keys-url   the address of your login service's keys (JWKS)\n"
+    "  --issuer     the issuer that tokens must have\n"
+    "  --audience   the audience that tokens must have\n"
+    "  --namespace  the namespace of tokens without one\n"
+    "\n"
     "  baton init --cluster shop --nodes 10.0.0.1,10.0.0.2,10.0.0.3 --relays "
     "10.0.0.5\n"
     "  baton init --nodes localhost,localhost,localhost\n";
@@ -39,6 +52,28 @@ const char cli_cert_help[] =
     "  baton cert issue client worker\n"
     "  baton cert issue node 10.0.0.4 --replaces 3\n"
     "  baton cert renew node1 admin\n";
+
+const char cli_setup_help[] =
+    "  grow HOST,...    writes folders for new nodes; HOST as for baton init\n"
+    "  join NODE...     adds these running nodes, and gives them a vote\n"
+    "  rekey            adds a new data key to the folders, and keeps the old "
+    "ones\n"
+    "  sync             takes members, generation and tokens from the cluster, "
+    "and\n"
+    "                   checks the nodes' data keys\n"
+    "  verify SNAPSHOT  restores this file, or a directory's newest, into a\n"
+    "                   temporary node, and tries the tokens. Needs no "
+    "cluster\n"
+    "\n"
+    "Each acts as the folder's admin. If it is interrupted, run it again.\n"
+    "Exit code 4 of sync and verify: something is left to do, as they print.\n"
+    "\n"
+    "  --dir   the directory of baton init; default: cluster\n"
+    "  --wait  join: the longest time for a node to catch up, 30m\n"
+    "\n"
+    "  baton setup grow 10.0.0.2,10.0.0.3\n"
+    "  baton setup join 2 3\n"
+    "  baton setup verify /var/backups/baton\n";
 
 const char cli_context_help[] =
     "  list               lists the contexts; * marks the chosen one\n"

@@ -1,6 +1,9 @@
 #include "cli/setup/setup_site.h"
 
 #include <arpa/inet.h>
+#include <dirent.h>
+#include <errno.h>
+#include <stdarg.h>
 #include <stdlib.h>
 #include <string.h>
 #include <strings.h>
@@ -132,6 +135,91 @@ void site_add_machine(struct setup *s, enum cert_kind kind, const char *text,
     }
 }
 
+void site_add_list(struct setup *s, enum cert_kind kind, const char *list,
+                   struct site_machines *taken)
+{
+    char copy[VALUE_BYTES_MAX + 1];
+    uint32_t id = 0;
+    if (strlen(list) >= sizeof copy) {
+        setup_fail(s, "the list is too long");
+        return;
+    }
+    memcpy(copy, list, strlen(list) + 1);
+    char *rest = NULL;
+    for (const char *item = strtok_r(copy, ", ", &rest);
+         item != NULL && !s->failed; item = strtok_r(NULL, ", ", &rest)) {
+        site_add_machine(s, kind, item, taken);
+        if (!s->failed) {
+            taken->all[taken->n - 1].id = ++id;
+        }
+    }
+}
+
+bool site_is_local(const struct site_machine *m)
+{
+    return strcasecmp(m->host, "localhost") == 0 ||
+           strcmp(m->host, "[::1]") == 0 ||
+           (!site_is_named(m) && strncmp(m->host, "127.", 4) == 0);
+}
+
+const struct site_machine *site_find_node(const struct site_machines *nodes,
+                                          uint32_t id)
+{
+    for (size_t i = 0; i < nodes->n; i++) {
+        if (nodes->all[i].id == id) {
+            return &nodes->all[i];
+        }
+    }
+    return NULL;
+}
+
+struct site_name site_node_text(const struct site_machine *m)
+{
+    struct site_name name;
+    (void)snprintf(name.text, sizeof name.text, "%s:%u:%u:%u", m->host,
+                   m->ports[SITE_PEER], m->ports[SITE_CLIENT],
+                   m->ports[SITE_HTTP]);
+    return name;
+}
+
+/* --- folders -------------------------------------------------------------- */
+
+struct site_name site_node_name(uint32_t id)
+{
+    struct site_name name;
+    (void)snprintf(name.text, sizeof name.text, "node%u", id);
+    return name;
+}
+
+struct setup_path site_file(struct site *site, const char *folder,
+                            const char *name)
+{
+    return setup_join(&site->s, setup_join(&site->s, site->dir, folder).text,
+                      name);
+}
+
+bool site_has_folder(struct site *site, const char *folder)
+{
+    return setup_exists(setup_join(&site->s, site->dir, folder).text) &&
+           !site->s.failed;
+}
+
+void site_each_folder(struct site *site, site_visitor *visit, void *arg)
+{
+    struct dirent **all = NULL;
+    const int n = scandir(site->dir, &all, NULL, alphasort);
+    if (n < 0) {
+        setup_fail(&site->s, "%s: %s", site->dir, strerror(errno));
+    }
+    for (int i = 0; i < n; i++) {
+        if (all[i]->d_name[0] != '.' && !site->s.failed) {
+            visit(site, all[i]->d_name, arg);
+        }
+        free(all[i]);
+    }
+    free((void *)all);
+}
+
 /* --- the record ----------------------------------------------------------- */
 
 struct site_record {
@@ -154,8 +242,7 @@ static const struct settings settings = {.program = "baton cert",
 
 struct setup_path site_authority(struct site *site, const char *name)
 {
-    return setup_join(
-        &site->s, setup_join(&site->s, site->dir, SITE_AUTHORITY).text, name);
+    return site_file(site, SITE_AUTHORITY, name);
 }
 
 /* Reads ID=MACHINE. */
@@ -205,17 +292,15 @@ void site_write(struct site *site)
     struct setup_text t;
     setup_text_begin(&t);
     setup_put(&t,
-              "# baton cert issue reads this file, and adds each new node.\n"
+              "# baton cert and baton setup keep this list of the nodes.\n"
               "cluster = %s\nmark = %s\n",
               site->cluster, site->mark);
     for (size_t i = 0; i < site->nodes.n; i++) {
         const struct site_machine *m = &site->nodes.all[i];
-        setup_put(&t, "nodes = %u=%s:%u:%u:%u\n", m->id, m->host,
-                  m->ports[SITE_PEER], m->ports[SITE_CLIENT],
-                  m->ports[SITE_HTTP]);
+        setup_put(&t, "nodes = %u=%s\n", m->id, site_node_text(m).text);
     }
-    setup_replace(&site->s, site_authority(site, RECORD).text,
-                  setup_text_end(&t));
+    site->changed |= setup_update(&site->s, site_authority(site, RECORD).text,
+                                  setup_text_end(&t));
     file_free(&t.all);
 }
 
@@ -227,4 +312,44 @@ int site_take_days(struct site *site, uint64_t days)
     }
     site->issuer.days = days == 0 ? CERT_DAYS : (uint32_t)days;
     return CLI_DONE;
+}
+
+/* --- advice --------------------------------------------------------------- */
+
+bool site_advises(const struct site *site)
+{
+    return !site->s.failed && !site->c->json;
+}
+
+void site_say(const struct site *site, const char *format, ...)
+{
+    char text[2 * PATH_MAX];
+    va_list args;
+    va_start(args, format);
+    (void)vsnprintf(text, sizeof text, format, args);
+    va_end(args);
+    (void)fflush(stdout);
+    cli_say(site->c, text);
+}
+
+void site_advise_copy(const struct site *site)
+{
+    site_say(site, "update your safe copy of %s", site->dir);
+}
+
+void site_print_start(const struct site *site, const struct site_machine *m,
+                      bool is_node)
+{
+    const char *kind = is_node ? "node" : "relay";
+    const char *program = is_node ? "batond" : "baton-relay";
+    const char *dir = site_is_local(m) ? site->dir : ".";
+    if (site_is_local(m)) {
+        (void)printf("  %s%u, on this machine\n", kind, m->id);
+    } else {
+        (void)printf("  scp -r %s/%s%u %s:\n", site->dir, kind, m->id, m->host);
+    }
+    (void)printf(
+        "    with Debian's package:  sudo sh %s/%s%u/install.sh --start\n"
+        "    or by hand:             %s --config %s/%s%u/%s.conf\n",
+        dir, kind, m->id, program, dir, kind, m->id, program);
 }
