@@ -658,7 +658,7 @@ const struct verb cli_verbs[] = {
     {"cert", "issue KIND NAME | renew [FOLDER]... | rotate | retire",
      "issues and renews certificates in the folder of baton init",
      cli_cert_help, cli_cert},
-    {"setup", "grow HOST,... | join NODE... | rekey | sync | verify SNAPSHOT",
+    {"setup", "grow HOST,... | join NODE... | rekey | sync | verify PATH",
      "grows a cluster of baton init, changes its data key, tries a backup",
      cli_setup_help, cli_setup},
     {"context", "list | add NAME [FOLDER] | use NAME | show | remove NAME",

@@ -248,7 +248,7 @@ static const struct setup_action {
     {"join", run_join, "NODE", CLI_POSITIONAL_MAX - 1, "--dir --wait "},
     {"rekey", run_rekey, NULL, 0, "--dir "},
     {"sync", run_sync, NULL, 0, "--dir "},
-    {"verify", run_verify, "SNAPSHOT", 1, "--dir "},
+    {"verify", run_verify, "PATH", 1, "--dir "},
 };
 
 /* Two changes at once could lose a key. The lock ends with the process. */

@@ -61,7 +61,7 @@ const char cli_setup_help[] =
     "  sync             takes members, generation and tokens from the cluster, "
     "and\n"
     "                   checks the nodes' data keys\n"
-    "  verify SNAPSHOT  restores this file, or a directory's newest, into a\n"
+    "  verify PATH      restores a snapshot, or a directory's newest, into a\n"
     "                   temporary node, and tries the tokens. Needs no "
     "cluster\n"
     "\n"

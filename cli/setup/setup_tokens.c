@@ -251,7 +251,10 @@ void site_after_token(const struct cli *c, const char *identity)
     if (who == SITE_IDENTITIES || !find_site(c, &site)) {
         return;
     }
-    if (site_sync_token(&site, &c->options, who).status != BATON_OK ||
+    const struct setup_path own = site_file(&site, "admin", "client.pem");
+    struct baton_options way = c->options;
+    way.tls_cert_key_file = c->tls_cert_key != NULL ? c->tls_cert_key : own.text;
+    if (site_sync_token(&site, &way, who).status != BATON_OK ||
         site.s.failed) {
         site_say(&site, "%s may be out of date: run baton setup sync",
                  site.dir);

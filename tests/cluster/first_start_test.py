@@ -11,7 +11,9 @@ TESTS = os.path.dirname(os.path.dirname(os.path.abspath(__file__)))
 sys.path += [os.path.join(TESTS, 'drill'), os.path.join(TESTS, 'fault')]
 
 import hosts
-from drill import OWN, read, start_by_hand, start_by_init
+from drill import (OWN, leading_tab, read, start_by_hand, start_by_init,
+                   start_on_one_machine)
+from first_tab import certbot
 from lab import BIN, Lab, Node, Skip, clean_environment, equal, run, until
 from machines import Site
 from work import context_of
@@ -52,7 +54,8 @@ def serves_as(site: Site, purpose: str, number: int) -> bool:
 
 def init_installs_for_the_packages(lab: Lab) -> None:
     site = new_site(lab)
-    start_by_init(site)
+    start_by_init(site, 'A secure cluster', 12)
+    leading_tab(site, 2).close()
     for machine in site.machines.values():
         greets_python(site, machine.node)
         equal('modes', {stat.S_IMODE(entry.stat().st_mode)
@@ -65,6 +68,19 @@ def init_installs_for_the_packages(lab: Lab) -> None:
     refused = site.shell(machine, 'sh node2/install.sh', 1)
     assert refused.returncode == 1 and 'another node' in refused.stdout, refused
     equal('the settings', read(machine.config), before)
+
+
+def one_machine_serves_wss(lab: Lab) -> None:
+    site = new_site(lab)
+    machine = site.machines[1]
+    start_on_one_machine(site)
+    certbot(machine)
+    leading_tab(site).close()
+    site.succeed(site.desk, 'cp -r node1 stale; baton setup rekey', 0)
+    site.install(machine, 'sh cluster/node1/install.sh --update', 1)
+    refused = site.shell(machine, 'sh stale/install.sh --update', 1)
+    assert refused.returncode == 1 and 'first key' in refused.stdout, refused
+    equal('keys', len(read(machine.etc + '/data.key').split()), 2)
 
 
 def the_sample_is_safe(lab: Lab) -> None:
@@ -118,5 +134,6 @@ if __name__ == '__main__':
     if hosts.enter():
         SPACE = hosts.Space()
         HOSTS += [SPACE.host() for _ in range(3)]
-    run([init_installs_for_the_packages, the_sample_is_safe,
-         a_secret_comes_later, one_node_at_the_default_endpoints])
+    run([init_installs_for_the_packages, one_machine_serves_wss,
+         the_sample_is_safe, a_secret_comes_later,
+         one_node_at_the_default_endpoints])

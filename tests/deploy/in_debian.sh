@@ -180,20 +180,49 @@ purge_of_an_unused_installation_leaves_no_folder() {
     [[ ! -e /var/lib/baton && ! -e /etc/baton ]]
 }
 
+# certify NUMBER: leaves a certificate as certbot does, for root alone.
+certify() {
+    local name top=/etc/letsencrypt
+    install -d -m 700 $top/archive $top/live
+    mkdir -p $top/{archive,live}/app $top/renewal-hooks/deploy
+    openssl req -x509 -newkey ec -pkeyopt ec_paramgen_curve:P-256 -nodes \
+        -subj "/CN=app$1" -keyout "$top/archive/app/privkey$1.pem" \
+        -out "$top/archive/app/fullchain$1.pem" 2>/srv/last.log
+    for name in fullchain privkey; do
+        ln -sf "../../archive/app/$name$1.pem" "$top/live/app/$name.pem"
+    done
+    run-parts $top/renewal-hooks/deploy
+}
+
+relay_is_ready_with_the_newest_certificate() {
+    [[ $(printf 'GET /readyz HTTP/1.1\r\nHost: a\r\nConnection: close\r\n\r\n' |
+        openssl s_client -quiet -verify_return_error -connect 127.0.0.1:7401 \
+            -CAfile /etc/letsencrypt/live/app/fullchain.pem) == *' 200 '* ]]
+}
+
+# The four commands of docs/operate/production.md.
 folders_of_init_run_as_services() {
     unset BATON_ENDPOINTS BATON_TLS_CA BATON_TLS_CERT_KEY
+    export XDG_CONFIG_HOME=/srv/config
     packages install /srv/new/*.deb
     cd /srv
-    baton init --nodes localhost,localhost,localhost >/srv/last.log
-    sh cluster/node1/install.sh >/srv/last.log
-    sh cluster/relay1/install.sh >/srv/last.log
-    systemctl --quiet enable --now batond baton-relay
-    for id in 2 3; do
-        systemd-run --quiet --unit "init$id" --property Type=notify batond \
-            --config "/srv/cluster/node$id/batond.conf"
-    done
-    baton --context cluster/admin status --wait 2m >/srv/last.log
-    soon relay_serves /readyz
+    certify 1
+    {
+        baton init --cluster shop --nodes 127.0.0.1 --relays 127.0.0.1 \
+            --origin https://app.example \
+            --wss-cert /etc/letsencrypt/live/app/fullchain.pem \
+            --wss-key /etc/letsencrypt/live/app/privkey.pem
+        sh cluster/node1/install.sh --start
+        sh cluster/relay1/install.sh --start
+        baton context add shop cluster/admin
+    } >/srv/last.log 2>&1
+    baton status --wait 2m >/srv/last.log
+    shows batond UnitFileState enabled
+    shows baton-relay UnitFileState enabled
+    soon relay_is_ready_with_the_newest_certificate
+    certify 2
+    soon relay_is_ready_with_the_newest_certificate
+    if runuser -u baton -- test -r /etc/baton/relay-wss.pem; then false; fi
     soon compgen -G '/var/backups/baton/*.snap'
     soon test -s /etc/baton/joined
     [[ $(stat -c '%U:%G %a' /etc/baton/data.key) == 'root:baton 640' ]]
@@ -205,13 +234,29 @@ folders_of_init_run_as_services() {
     soon logged baton-relay 'now="CN=relay1,'
 }
 
+one_machine_changes_its_key_and_grows() {
+    baton setup rekey >/srv/last.log 2>&1
+    sh cluster/node1/install.sh --update >/srv/last.log
+    systemctl restart batond
+    soon baton setup sync
+    baton setup grow 127.0.0.2,127.0.0.3 >/srv/last.log 2>&1
+    for id in 2 3; do
+        systemd-run --quiet --unit "init$id" --property Type=notify batond \
+            --config "/srv/cluster/node$id/batond.conf"
+    done
+    baton setup join 2 3 --wait 2m >/srv/last.log 2>&1
+    baton setup verify /var/backups/baton >/srv/last.log 2>&1
+    packages purge baton-relay
+    [[ ! -L /etc/letsencrypt/renewal-hooks/deploy/baton-relay ]]
+}
+
 for step in installation_starts_nothing failing_start_is_never_given_up \
     services_start_without_a_majority cluster_works_in_the_sandbox \
     watchdog_restarts_a_hung_node upgrade_restarts_only_the_relay \
     service_starts_after_a_recovery_by_root \
     removal_stops_the_services_and_keeps_the_settings \
     purge_keeps_data_and_keys purge_of_an_unused_installation_leaves_no_folder \
-    folders_of_init_run_as_services; do
+    folders_of_init_run_as_services one_machine_changes_its_key_and_grows; do
     "$step"
     echo "ok $step"
 done

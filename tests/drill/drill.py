@@ -2,8 +2,9 @@
 under load, go through the procedures of docs/operate/. After each, no
 acknowledged session may be lost, and no epoch reused.
 
-One cluster comes from `baton init`. Another begins with the last release, which
-has no such command, and is upgraded."""
+One cluster comes from `baton init`, and begins on one machine. Another begins
+by hand with the last release, and is upgraded."""
+import contextlib
 import glob
 import os
 import re
@@ -12,6 +13,7 @@ import socket
 import ssl
 import sys
 import time
+from collections.abc import Iterator
 
 TESTS = os.path.dirname(os.path.dirname(os.path.abspath(__file__)))
 sys.path += [os.path.join(TESTS, 'cluster'), os.path.join(TESTS, 'fault')]
@@ -19,10 +21,12 @@ sys.path += [os.path.join(TESTS, 'cluster'), os.path.join(TESTS, 'fault')]
 import hosts
 import manual
 import release
+from first_tab import Tab, certbot, connect
 from lab import Skip, equal, one, until
 from machines import Site
 from work import Work, context_of
 
+DISKS = 'operate/disks.md#'
 NODES = 'operate/nodes.md#'
 OWN = 'reference/own-authority.md#'
 PRODUCTION = 'operate/production.md#'
@@ -67,15 +71,11 @@ def set_join(site):
             file.write('join = 1\n')
 
 
-def start_by_init(site: Site) -> None:
-    commands, = manual.procedures(PRODUCTION + 'A secure cluster')
-    assert len(commands) <= 5, commands
+def start_by_init(site: Site, heading: str, commands_n: int) -> None:
     for node in site.cluster:
         node.settings['backup-every'] = '2s'
-    for command in commands:
-        for_each = command.where or '$N' in command.text
-        for number in site.machines if for_each else [0]:
-            site.run(command, number)
+    equal('commands', site.follow_for(PRODUCTION + heading, (1, 2, 3), (1, 2)),
+          commands_n)
     site.use_admin(site.desk.root + '/cluster/admin')
     site.run(manual.Command('', 'baton status --wait 1m'))
     refused = site.shell(site.desk, "baton --token-file '' sessions", 0)
@@ -107,6 +107,83 @@ def start_by_hand(site: Site, without: str = '') -> None:
         machine.start()
     healthy(site)
     set_join(site)
+
+
+# --- one machine and its safe folder -----------------------------------------
+
+def leading_tab(site: Site, number: int = 1) -> Tab:
+    command, = manual.procedures(PRODUCTION + 'The first tab')[0]
+    token = site.shell(site.desk, command.text, 0).stdout.strip()
+    return Tab(until('the relay admits a tab',
+                     lambda: connect(site.machines[number], token), 60))
+
+
+@contextlib.contextmanager
+def a_tab_keeps_leading(site: Site) -> Iterator[None]:
+    tab = leading_tab(site)
+    yield
+    equal('the epoch of the tab', int(site.lab.baton(
+        site.cluster, 'leader', 'acme/alice')['epoch']), tab.epoch)
+    tab.close()
+
+
+def start_on_one_machine(site: Site) -> None:
+    certbot(site.machines[1])
+    start_by_init(site, 'One machine', 4)
+
+
+def grow(site: Site) -> None:
+    term = site.machines[1].node.status().self.term
+    with a_tab_keeps_leading(site):
+        site.follow_for(NODES + 'Add a node', (2, 3))
+    equal('the Raft term', site.cluster.leader().status().self.term, term)
+
+
+def try_a_restore(site: Site) -> str:
+    """Returns the snapshot, which is on the operator's machine."""
+    os.makedirs(site.desk.root + '/backups', exist_ok=True)
+    newest: str = shutil.copy(next_backup(site.machines[2]),
+                              site.desk.root + '/backups')
+    assert os.path.basename(newest) in site.follow(RECOVERY + 'Try a restore')
+    return newest
+
+
+def change_the_data_key(site: Site) -> None:
+    old = try_a_restore(site)
+    key = site.cluster.leader().status().self.data_key
+    with a_tab_keeps_leading(site):
+        site.follow(DISKS + 'Change the key', block=0)
+        for number in site.machines:
+            site.follow(DISKS + 'Change the key', number, 1)
+    assert all(node.status().self.data_key != key for node in site.cluster)
+    site.run(manual.Command('', 'baton setup verify ' + old))
+    try_a_restore(site)
+
+
+def change_the_tokens(site: Site) -> None:
+    with a_tab_keeps_leading(site):
+        site.follow_for(SECURITY + "The admin's and the relays' tokens",
+                        relays=[1])
+        try_a_restore(site)
+
+
+def lose_all_machines(site: Site) -> None:
+    acknowledged = site.work.opener.acknowledged
+    saved_n = len(acknowledged)
+    shutil.copy(try_a_restore(site), site.desk.root + '/baton.snap')
+    before = leading_tab(site)
+    before.close()
+    for machine in site.machines.values():
+        machine.replace()
+    certbot(site.machines[1])
+    site.follow_for(RECOVERY + 'All machines are lost', (1, 2, 3))
+    del acknowledged[saved_n:]
+    site.follow_on_all(RECOVERY + 'Restore a snapshot')
+    site.follow_for(RECOVERY + 'All machines are lost', relays=[1], block=1)
+    tab = leading_tab(site)
+    tab.close()
+    assert tab.epoch > before.epoch, (tab.epoch, before.epoch)
+    print('    a tab leads again, under epoch %d' % tab.epoch)
 
 
 # --- upgrades ----------------------------------------------------------------
@@ -156,6 +233,7 @@ def reloads(machine):
 
 
 def copy_certificates(site):
+    site.run(manual.Command('node1', 'sh cluster/relay1/install.sh'))
     for number, machine in site.machines.items():
         before, settings = reloads(machine), read(machine.config)
         site.follow(TLS + 'Renew certificates', number, 1)
@@ -172,6 +250,7 @@ def served(site, node):
 
 
 def renew_certificates(site):
+    certbot(site.machines[1])
     site.follow(TLS + 'Renew certificates', block=0)
     copy_certificates(site)
     for number, machine in site.machines.items():
@@ -286,10 +365,11 @@ def main():
     def from_init(lab):
         print('drill: first start, from baton init')
         site = Site(lab, three_hosts, None)
-        start_by_init(site)
+        start_on_one_machine(site)
         work = go_through(site, space, (
-            add_a_program, renew_certificates, replace_authority,
-            lose_a_majority, lose_all_data, lose_a_disk))
+            grow, change_the_data_key, change_the_tokens, add_a_program,
+            renew_certificates, replace_authority, lose_a_majority,
+            lose_all_data, lose_all_machines, lose_a_disk))
         for node in site.cluster:
             node.kill()  # or it deletes old snapshots while grep lists them
         in_clear = site.shell(site.desk, 'grep -rlaF kept %s/node*/var %s' % (
@@ -297,7 +377,7 @@ def main():
         equal('files with a namespace in clear',
               (in_clear.returncode, in_clear.stdout), (1, ''))
         equal('leases of the opener, of which only a new generation ends one',
-              work.opener.leases, 3)
+              work.opener.leases, 4)
 
     def from_the_last_release(lab):
         print('drill: first start, with release ' + release.LAST)

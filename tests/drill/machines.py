@@ -3,20 +3,22 @@
 A command runs as written, except for these:
 
     /etc/baton, /var/lib/baton   are in the machine's folder
-    /var/backups/baton           is in the machine's folder, too
+    /var/backups/baton           is there, too, and so is /etc/letsencrypt
     /var/backups                 is otherwise one folder for all machines
     10.0.0.N                     is the machine's address in the drill's network
-    -g baton                     is the drill's own group
-    scp -r FOLDER 10.0.0.N:      copies it, and adapts its install.sh likewise
-    systemctl VERB batond        starts or stops the machine's batond
+    -g baton, group=baton        is the drill's own group
+    scp -r FOLDER 10.0.0.N:      copies it, and adapts its scripts likewise
+    systemctl VERB UNIT          starts or stops the machine's batond or relay
     # install the new version    selects today's batond; `old`: the release's"""
 import concurrent.futures
 import functools
+import glob
 import os
 import re
 import shutil
 import signal
 import subprocess
+from collections.abc import Sequence
 
 import hosts
 import manual
@@ -32,6 +34,7 @@ class Machine:
     def __init__(self, folder, name, node=None):
         self.name = name
         self.node = node
+        self.relay = None
         self.root = os.path.join(folder, name)
         self.shared = os.path.join(folder, 'desk')
         self.etc = self.root + '/etc/baton'
@@ -48,10 +51,12 @@ class Machine:
             os.makedirs(self.root + '/var/backups/baton', 0o700)
 
     def local(self, text):
-        text = re.sub(r'/etc/baton|/var/(lib|backups)/baton(?!\.)',
+        text = re.sub(r'(?<!\w)(/etc/(baton|letsencrypt)'
+                      r'|/var/(lib|backups)/baton(?!\.))',
                       lambda found: self.root + found[0], text)
         text = text.replace('/var/backups/baton.', self.shared + '/baton.')
         text = text.replace(' -g baton ', ' -g %d ' % os.getegid())
+        text = re.sub(r'group=baton\S*', 'group=%d' % os.getegid(), text)
         return text.replace('10.0.0.', hosts.NETWORK + '.')
 
     def stop(self):
@@ -64,6 +69,23 @@ class Machine:
         with open(self.config, encoding='utf-8') as file:
             self.node.id = int(re.search(r'^id = (\d+)', file.read(), re.M)[1])
         self.node.start().status()
+
+    def start_relay(self) -> None:
+        self.relay = self.node.lab.spawn(
+            'relay on ' + self.name, self.node.host.prefix + [
+                BIN + '/baton-relay', '--config',
+                self.etc + '/baton-relay.conf'], self.root + '-relay.log',
+            {'STATE_DIRECTORY': self.root})
+
+    def replace(self) -> None:
+        """Another machine, with only the packages, takes the address."""
+        self.node.kill()
+        if self.relay:
+            self.relay.kill()
+        shutil.rmtree(self.root)
+        for folder in (self.etc, self.node.data,
+                       self.root + '/var/backups/baton'):
+            os.makedirs(folder, 0o700)
 
 
 class Site:
@@ -108,14 +130,15 @@ class Site:
             os.path.join(self.desk.root, folder),
             os.path.join(self.desk.root, os.path.basename(folder)),
             dirs_exist_ok=True)
-        with open(there + '/install.sh', 'r+', encoding='utf-8') as file:
-            script = machine.local(file.read())
+        for path in glob.glob(there + '/*.sh'):
+            with open(path, encoding='utf-8') as file:
+                script = re.sub(r'(?m)^ *systemctl ', 'echo drill: ',
+                                machine.local(file.read()))
             outside = re.search(r'/(etc|var)/', re.sub(
                 re.escape(machine.root) + r'/\w+', '', script))
             assert not outside, 'the drill can\'t confine ' + script
-            file.seek(0)
-            file.truncate()
-            file.write(script)
+            with open(path, 'w', encoding='utf-8') as file:
+                file.write(script)
 
     def everyone(self):
         return {**self.machines, self.desk_number: self.desk}
@@ -145,21 +168,36 @@ class Site:
             int(command.where[len('node'):] or number)]
         print('    %s$ %s' % (machine.name, command.text), flush=True)
         service = re.fullmatch(
-            r'systemctl (stop|start|restart|enable --now) batond', command.text)
+            r'systemctl (stop|start|restart|enable|enable --now) batond',
+            command.text)
         copy = re.fullmatch(r'scp -r (\S+) 10\.0\.0\.\$N:', command.text)
         install = re.fullmatch(r'# install the (old|new) version', command.text)
         if install:
             machine.node.programs = self.versions[install[1]]
         elif copy:
             self.copy(copy[1].replace('$N', str(number)), self.machines[number])
+        elif '/install.sh' in command.text:
+            return self.install(machine, command.text, number)
         elif service:
             if service[1] in ('stop', 'restart'):
                 machine.stop()
-            if service[1] != 'stop':
+            if service[1] not in ('stop', 'enable'):
                 machine.start()
         else:
             return self.succeed(machine, command.text, number)
         return ''
+
+    def install(self, machine: Machine, text: str, number: int) -> str:
+        """Runs an install.sh, and starts the unit that it asks for."""
+        in_place = re.match(r'sh (cluster/\w+)', text)
+        if in_place:
+            self.copy(in_place[1], machine)
+        said: str = self.succeed(machine, text.replace('cluster/', ''), number)
+        if 'drill: enable --now batond' in said:
+            machine.start()
+        if 'drill: enable --now baton-relay' in said:
+            machine.start_relay()
+        return said
 
     def succeed(self, machine, text, number):
         tries = []
@@ -176,6 +214,19 @@ class Site:
                     print(('        ' + line).rstrip(), flush=True)
         equal('exit code of ' + text, tries[-1].returncode, 0)
         return tries[-1].stdout
+
+    def follow_for(self, link: str, nodes: Sequence[int] = (),
+                   relays: Sequence[int] = (), block: int = 0) -> int:
+        """Runs a block, and its commands about a node or a relay for each of
+        these. Returns how many commands that were."""
+        count = 0
+        for command in manual.procedures(link)[block]:
+            for_each = command.where == 'node' or '$N' in command.text
+            for number in (relays if 'relay$N' in command.text
+                           else nodes if for_each else [0]):
+                self.run(command, number)
+                count += 1
+        return count
 
     def follow_on_all(self, link):
         """Runs each command under the heading on all nodes at once."""

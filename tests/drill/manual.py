@@ -28,5 +28,6 @@ def blocks(link, kind):
 def procedures(link):
     """Returns a list of commands for each block. Other lines are output."""
     return [[Command(*found) for found
-             in re.findall(r'^(node\d*|)\$ (.*)$', block, re.M)]
+             in re.findall(r'^(node\d*|)\$ (.*)$',
+                           re.sub(r'\\\n +', '', block), re.M)]
             for block in blocks(link, 'console')]

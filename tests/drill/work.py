@@ -28,7 +28,7 @@ OPENS_A_SECOND = 50
 
 
 class SecureRelay(Relay):
-    """Reads the certificates for each connection."""
+    """Reads the certificates and the token for each connection."""
 
     def __init__(self, site):
         self.site = site
@@ -45,7 +45,11 @@ class SecureRelay(Relay):
         return self.streams[node.id]
 
     def ask(self, patience=None, each=2.0, **request):
-        return super().ask(OUTAGE_S, each, **request)
+        answer = super().ask(OUTAGE_S, each, **request)
+        if answer.status == 'NOT_ALLOWED':  # the file may have a newer token
+            self.close()
+            answer = super().ask(OUTAGE_S, each, **request)
+        return answer
 
 
 def context_of(site):
