@@ -3,6 +3,7 @@
 #include <arpa/inet.h>
 #include <dirent.h>
 #include <errno.h>
+#include <ifaddrs.h>
 #include <stdarg.h>
 #include <stdlib.h>
 #include <string.h>
@@ -337,13 +338,34 @@ void site_advise_copy(const struct site *site)
     site_say(site, "update your safe copy of %s", site->dir);
 }
 
+/* Knows only addresses: a name server might make us wait. */
+static bool is_this_machine(const struct site_machine *m)
+{
+    struct ifaddrs *all = NULL;
+    struct sockaddr_in own;
+    struct in_addr wanted;
+    bool found = site_is_local(m);
+    if (inet_pton(AF_INET, m->host, &wanted) != 1 || getifaddrs(&all) != 0) {
+        return found;
+    }
+    for (const struct ifaddrs *a = all; a != NULL; a = a->ifa_next) {
+        if (a->ifa_addr != NULL && a->ifa_addr->sa_family == AF_INET) {
+            memcpy(&own, a->ifa_addr, sizeof own);
+            found |= own.sin_addr.s_addr == wanted.s_addr;
+        }
+    }
+    freeifaddrs(all);
+    return found;
+}
+
 void site_print_start(const struct site *site, const struct site_machine *m,
                       bool is_node)
 {
     const char *kind = is_node ? "node" : "relay";
     const char *program = is_node ? "batond" : "baton-relay";
-    const char *dir = site_is_local(m) ? site->dir : ".";
-    if (site_is_local(m)) {
+    const bool here = is_this_machine(m);
+    const char *dir = here ? site->dir : ".";
+    if (here) {
         (void)printf("  %s%u, on this machine\n", kind, m->id);
     } else {
         (void)printf("  scp -r %s/%s%u %s:\n", site->dir, kind, m->id, m->host);

@@ -253,9 +253,9 @@ void site_after_token(const struct cli *c, const char *identity)
     }
     const struct setup_path own = site_file(&site, "admin", "client.pem");
     struct baton_options way = c->options;
-    way.tls_cert_key_file = c->tls_cert_key != NULL ? c->tls_cert_key : own.text;
-    if (site_sync_token(&site, &way, who).status != BATON_OK ||
-        site.s.failed) {
+    way.tls_cert_key_file =
+        c->tls_cert_key != NULL ? c->tls_cert_key : own.text;
+    if (site_sync_token(&site, &way, who).status != BATON_OK || site.s.failed) {
         site_say(&site, "%s may be out of date: run baton setup sync",
                  site.dir);
     } else {
