@@ -245,7 +245,7 @@ bool uplinks_add(struct uplinks *u, const struct mapped_cluster *c, char *error,
 void uplinks_log_start(const struct uplinks *u)
 {
     const char *folder = u->o.config->state_dir;
-    if (folder[0] != 0 && access(folder, W_OK) != 0) {
+    if (folder[0] != 0 && access(folder, W_OK | X_OK) != 0) {
         log_write(LOG_INFO,
                   "members_not_stored why=\"%s: %s\" action=\"set state-dir to "
                   "a writable folder, or keep all nodes in endpoints\"",

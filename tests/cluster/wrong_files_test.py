@@ -14,7 +14,8 @@ from authority import Authority
 from lab import BIN, Lab, clean_environment, free_port, run
 
 # Folders, a socket, and a file that the node writes (init_test.py).
-NO_FILES = ('data', 'admin', 'web', 'demo', 'backup-dir', 'joined-file')
+NO_FILES = ('data', 'admin', 'web', 'demo', 'backup-dir', 'joined-file',
+            'state-dir')
 PR_CAPBSET_DROP = 24
 READ_ANY_FILE = (1, 2)  # CAP_DAC_OVERRIDE, CAP_DAC_READ_SEARCH
 
@@ -111,6 +112,10 @@ def relay(lab: Lab) -> None:
         {'keys-url': 'https://%s/' % nowhere(), 'keys-url-ca': ''},
         {'backplane': 'rediss://' + nowhere(), 'redis-cert-key': both,
          'redis-ca': authority.certificate},
+        {'cluster-tls-ca': authority.certificate, 'cluster-tls-cert': both,
+         'cluster-tls-key': both},
+        {'backplane': 'rediss://' + nowhere(), 'redis-cert': both,
+         'redis-key': both},
         {'webhook-url': 'https://%s/' % nowhere(),
          'webhook-secret-file': secret, 'webhook-ca': authority.certificate}]
 
@@ -128,8 +133,11 @@ def relay(lab: Lab) -> None:
 def node(lab: Lab) -> None:
     program = os.path.join(BIN, 'batond')
     authority = Authority(lab.folder, 'authority')
+    both = authority.issue('n')
     groups = [
-        {'tls-ca': authority.certificate, 'tls-cert-key': authority.issue('n')},
+        {'tls-ca': authority.certificate, 'tls-cert-key': both},
+        {'tls-ca': authority.certificate, 'tls-cert': both, 'tls-key': both},
+        {'http-tls-cert': both, 'http-tls-key': both},
         {'secret-file': write(lab, 'secret', b'x' * 40),
          'other-secret-file': write(lab, 'other', b'y' * 40)}]
 

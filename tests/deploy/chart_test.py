@@ -228,7 +228,8 @@ class Installation:
                     found['Job', 'baton-restore-%d' % number]
                     ).create(server.data())
                 for number, pod in enumerate(self.nodes)]
-        newest = max(glob.glob(jobs[0].mounts['/var/backups/baton'] + '/*.snap'))
+        newest = max(
+            glob.glob(jobs[0].mounts['/var/backups/baton'] + '/*.snap'))
         copy = re.search(r"sh -c '(.*)'", '\n'.join(commands))[1]
         for job in jobs:
             job.succeeds('sh', '-c', '(%s) <%s' % (copy, newest))
@@ -354,7 +355,8 @@ def other_values_and_the_manifests_are_accepted(lab):
                     'extraVolumes[0].secret.secretName=tls',
                     'extraVolumeMounts[0].name=tls',
                     'extraVolumeMounts[0].mountPath=/tls')),
-            'folders=false,restore.enabled=true,restore.extraArgs={--without=4}',
+            'folders=false,restore.enabled=true,'
+            'restore.extraArgs={--without=4}',
             'folders=false,nodes.dataKeySecret=key,'
             'nodes.settings.election-ms=2000'
     ):
