@@ -494,6 +494,7 @@ void node_close(struct node *n)
     node_passed_on_fini(n);
     node_access_fini(n);
     peer_status_fini(n);
+    node_relays_fini(n);
     reserve_release(n->registry_memory, n->registry_memory_bytes);
     reserve_release(n->deadlines_memory, n->deadlines_memory_bytes);
     reserve_release(n->raft_memory, raft_bytes());

@@ -1,5 +1,6 @@
 #include "session/namespaces.h"
 
+#include "session/table/find.h"
 #include "session/table/state.h"
 
 uint32_t registry_namespace_slots(const struct registry *r)
@@ -24,4 +25,9 @@ bool registry_namespace_at(const struct registry *r, uint32_t at,
         .groups_n = ns->groups_n,
     };
     return true;
+}
+
+uint32_t registry_namespace_slot(const struct registry *r, struct bytes name)
+{
+    return find_namespace(r, name);
 }

@@ -17,6 +17,8 @@ struct namespace_summary {
 uint32_t registry_namespace_slots(const struct registry *r);
 bool registry_namespace_at(const struct registry *r, uint32_t at,
                            struct namespace_summary *out);
+/* Returns the slot of the namespace with this canonical name; 0: none. */
+uint32_t registry_namespace_slot(const struct registry *r, struct bytes name);
 
 /* Fills the fields about a running ForgetNamespace, if there is one. */
 void registry_forgetting(const struct registry *r, const char *namespace_name,

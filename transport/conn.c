@@ -279,6 +279,13 @@ static void refuse_long_frame(struct conn *c)
 static void note_tls(struct conn *c, const char *why)
 {
     c->t->stats.refused_tls++;
+    if (c->kind == CONN_CLIENT) {
+        const uint64_t number = c->t->stats.client_refusals_n++;
+        struct transport_refusal *r =
+            &c->t->client_refusals[number % TRANSPORT_REFUSALS_N];
+        memcpy(r->address, c->address, sizeof r->address);
+        (void)snprintf(r->why, sizeof r->why, "%.255s", why);
+    }
     note_line(c->t, NOTE_TLS, 1, "tls_refused kind=%s address=%s why=\"%s\"",
               conn_kind_name(c->kind), c->address, why);
 }

@@ -182,6 +182,7 @@ struct transport {
     bool paused;
     bool closing;
     struct transport_stats stats;
+    struct transport_refusal client_refusals[TRANSPORT_REFUSALS_N];
     struct note notes[NOTE_END];
     char twin_place[192]; /* the body of TRANSPORT_PEER_TWIN */
     struct arena arena;

@@ -480,6 +480,7 @@ uint16_t transport_peer_port(const struct transport *t)
 void transport_stats(const struct transport *t, struct transport_stats *out)
 {
     *out = t->stats;
+    out->client_refusals = t->client_refusals;
     out->tls_ends_s = t->tls == NULL ? 0 : tls_ends_s(t->tls);
     const struct tls_end end = tls_first_end(t->tls);
     out->tls_first_end_s = end.at_s;

@@ -210,6 +210,13 @@ void transport_http_reply(struct transport *t, uint64_t ticket, uint32_t status,
 uint16_t transport_client_port(const struct transport *t);
 uint16_t transport_peer_port(const struct transport *t);
 
+/* A client's failed TLS handshake. */
+struct transport_refusal {
+    char address[46]; /* without the port */
+    char why[256];
+};
+#define TRANSPORT_REFUSALS_N 8u
+
 struct transport_stats {
     uint64_t peers_connected;
     uint64_t clients;
@@ -221,6 +228,10 @@ struct transport_stats {
     uint64_t refused_cluster;
     uint64_t refused_proof;
     uint64_t refused_tls; /* failed handshakes, on either side */
+    /* Those of clients. The latest are at their number modulo
+     * TRANSPORT_REFUSALS_N. */
+    uint64_t client_refusals_n;
+    const struct transport_refusal *client_refusals;
     uint64_t refused_size;
     uint64_t refused_undecodable;
     uint64_t refused_limit;

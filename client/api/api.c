@@ -296,6 +296,13 @@ void client_share(struct baton *b)
     (void)pthread_mutex_unlock(&b->lock);
 }
 
+void client_route(struct baton *b, struct route *out)
+{
+    (void)pthread_mutex_lock(&b->lock);
+    *out = b->route;
+    (void)pthread_mutex_unlock(&b->lock);
+}
+
 void client_last_why(struct baton *b, char out[192])
 {
     (void)pthread_mutex_lock(&b->lock);

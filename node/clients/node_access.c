@@ -5,10 +5,10 @@
 #include <string.h>
 
 #include "node/node_state.h"
+#include "proto/placement.h"
 #include "proto/text/utf8.h"
 #include "session/ops.h"
 
-#define REFUSAL_BYTES  480u
 #define LOG_REFUSAL_MS 1000u
 /* With so many leases, a list of identities takes milliseconds of one turn.
  * Other requests need several turns, so the next list must wait. */
@@ -325,6 +325,33 @@ bool node_access_admits(struct node *n, uint64_t conn,
         return false;
     }
     return !on || judge(n, conn, n->gate.now, request);
+}
+
+enum baton_status node_access_judge_relay(struct node *n, uint64_t conn,
+                                          char out_why[REFUSAL_BYTES])
+{
+    if (!node_access_is_on(n)) {
+        return BATON_OK;
+    }
+    const struct caller *caller = caller_of(n, conn);
+    const uint32_t identity = caller->viewer.identity;
+    const struct access_verdict verdict = {
+        .status = BATON_NOT_ALLOWED,
+        .reason = identity == 0 ? REASON_UNIDENTIFIED : REASON_VERB,
+        .lacks = VERB_REGISTER,
+        .namespace_name = codec_text(RELAYS_NAMESPACE)};
+    /* A relay without a backplane needs only the second namespace. */
+    if (identity != 0 &&
+        ((access_verbs(n->registry, identity, verdict.namespace_name) |
+          access_verbs(n->registry, identity, codec_text(CLAIMS_NAMESPACE))) &
+         VERB_REGISTER) != 0) {
+        return BATON_OK;
+    }
+    if (node_access_is_closed(n) || lags(n) || raft_leader(n->raft) == 0) {
+        return BATON_UNAVAILABLE;
+    }
+    write_refusal(n, caller, &verdict, out_why);
+    return verdict.status;
 }
 
 void node_access_admit_own(struct node *n, uint64_t conn)

@@ -24,6 +24,8 @@
 #include "proto/codec.h"
 #include "session/access/judge.h"
 
+#define REFUSAL_BYTES 480u
+
 /* The caller and its rules, for a request that is answered later. */
 struct viewer {
     uint32_t generation;
@@ -65,6 +67,10 @@ bool node_access_keeps_identity(struct node *n, uint64_t conn,
                                 struct bytes token);
 void node_access_authenticate(struct node *n, uint64_t conn,
                               struct bytes token);
+/* OK: the connection has a relay's rights. NOT_ALLOWED, with a sentence: it
+ * lacks them. UNAVAILABLE: this node's rules may be out of date. */
+enum baton_status node_access_judge_relay(struct node *n, uint64_t conn,
+                                          char out_why[REFUSAL_BYTES]);
 /* Puts the connection's credential into a request for the leader. */
 void node_access_pass_on(struct node *n, uint64_t conn, Pb__PassedOn *out);
 /* Takes it from there, for the request that is handled next. */

@@ -562,6 +562,9 @@ void node_client_request(struct node *n, uint64_t conn,
     } else if (request->op_case == PB__CLIENT_REQUEST__OP_AUTHENTICATE) {
         node_access_authenticate(n, conn,
                                  codec_bytes(request->authenticate->token));
+    } else if (request->op_case == PB__CLIENT_REQUEST__OP_GET_ACCESS &&
+               request->get_access->relay != NULL) {
+        node_relays_report(n, conn, request);
     } else if (n->quarantined || n->stopping) {
         answer_refuse(n, conn, request->id,
                       (struct refusal){BATON_UNAVAILABLE, REASON_NONE, 0});

@@ -172,6 +172,9 @@ static void apply_command(struct node *n, const struct store_entry *entry,
     if (command != NULL && command->op_case == PB__COMMAND__OP_NODE_SEEN) {
         node_check_peers(n);
     }
+    if (ending != 0 && command->op_case == PB__COMMAND__OP_CLOSE_LEASE) {
+        node_relays_lease_closed(n, command->lease);
+    }
     if (access_rules(n->registry) == entry->index) {
         node_access_changed(n);
     }

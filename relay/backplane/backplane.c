@@ -109,3 +109,9 @@ struct backplane_counts backplane_count(const struct backplane *b)
 {
     return b->redis != NULL ? redis_count(b->redis) : mesh_count(b->mesh);
 }
+
+size_t backplane_test(struct backplane *b, struct backplane_fault *out,
+                      size_t max)
+{
+    return b->redis != NULL ? 0 : mesh_test(b->mesh, out, max);
+}

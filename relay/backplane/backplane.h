@@ -113,4 +113,16 @@ struct backplane_counts {
 };
 struct backplane_counts backplane_count(const struct backplane *b);
 
+/* Another relay that the mesh has failed to reach for some seconds. The texts
+ * are valid until the next call of the backplane. */
+struct backplane_fault {
+    uint64_t lease;
+    const char *address;
+    const char *why;
+};
+/* Lists up to `max` of them. Each call also dials one relay that has needed no
+ * stream yet, so that a closed port shows before a user's message is lost. */
+size_t backplane_test(struct backplane *b, struct backplane_fault *out,
+                      size_t max);
+
 #endif

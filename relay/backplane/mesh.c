@@ -22,6 +22,8 @@
 /* A stream that closes within this time counts as a failed dial, so that the
  * next dial waits for a backoff. */
 #define STEADY_MS 1000
+/* mesh_test() leaves a new peer, and a new failure, alone for this long. */
+#define SETTLE_MS 3000
 
 /* --- peers ---------------------------------------------------------------- */
 
@@ -103,6 +105,7 @@ static void add_peer(struct mesh *m, uint64_t lease, const char *address)
     struct mesh_peer *p = calloc(1, sizeof *p);
     ASSERT(p != NULL);
     p->lease = lease;
+    p->added_ms = host_now_ms();
     memcpy(p->address, address, strlen(address) + 1);
     map_put(&m->peers, lease, p);
 }
@@ -158,6 +161,8 @@ static void note_failed_dial(struct mesh *m, struct mesh_peer *p,
                              const char *why)
 {
     static const struct backoff redial = {50, 1000};
+    p->failing_ms = p->failures == 0 ? host_now_ms() : p->failing_ms;
+    (void)snprintf(p->why, sizeof p->why, "%s", why);
     p->redial_ms = net_redial_ms(redial, ++p->failures);
     log_write(p->failures == 1 ? LOG_WARN : LOG_DEBUG,
               "mesh_down lease=%" PRIu64 " address=%s dropped=%" PRIu32
@@ -426,6 +431,28 @@ struct backplane_counts mesh_count(const struct mesh *m)
         c.connected += p != NULL && p->up_ms != 0;
     }
     return c;
+}
+
+size_t mesh_test(struct mesh *m, struct backplane_fault *out, size_t max)
+{
+    const uint64_t now_ms = host_now_ms();
+    bool may_dial = m->lease != 0;
+    size_t n = 0;
+    for (uint32_t i = 0; i < m->peers.size; i++) {
+        struct mesh_peer *p = m->peers.entries[i].value;
+        if (p == NULL || now_ms < p->added_ms + SETTLE_MS) {
+            continue;
+        }
+        if (p->failures != 0 && now_ms >= p->failing_ms + SETTLE_MS && n < max) {
+            out[n++] = (struct backplane_fault){p->lease, p->address, p->why};
+        }
+        if (may_dial && p->failures == 0 && p->conn == NULL &&
+            p->dialer == NULL) {
+            may_dial = false;
+            start_dial(m, p);
+        }
+    }
+    return n;
 }
 
 /* --- opening and closing -------------------------------------------------- */

@@ -40,5 +40,6 @@ bool mesh_next(struct mesh *m, uint64_t now_ms, uint64_t *out_from,
                struct bytes *out);
 void mesh_flush(struct mesh *m);
 struct backplane_counts mesh_count(const struct mesh *m);
+size_t mesh_test(struct mesh *m, struct backplane_fault *out, size_t max);
 
 #endif

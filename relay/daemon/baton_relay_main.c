@@ -36,6 +36,7 @@
 #include "relay/cluster/mapping.h"
 #include "relay/cluster/uplinks.h"
 #include "relay/daemon/relay_config.h"
+#include "relay/daemon/self_report.h"
 #include "relay/edge/edge.h"
 #include "relay/webhook/reporter.h"
 #include "relay/webhook/webhook.h"
@@ -70,6 +71,7 @@ struct relay {
     struct edge *edge;
     struct http_guard *guard;
     struct metrics_from metrics;
+    struct self_report report;
     struct token_source *source;
     struct tls_identity *cluster_tls; /* to log changes of its files */
     struct notify notify;             /* reports to systemd */
@@ -496,6 +498,7 @@ static bool open_all(struct relay *r, char *error)
         return false;
     }
     r->files = hash_files(&r->config);
+    r->report = self_report_make(random_seed());
     r->metrics = (struct metrics_from){
         &r->uplinks, r->edge,           r->source,   r->cluster_tls,
         r->backend,  r->change_streams, r->reporters};
@@ -530,6 +533,7 @@ static void begin_drain(struct relay *r, uint64_t now_ms)
                                     2 * (uint64_t)CLOSE_MS);
     edge_drain(r->edge);
     uplinks_drain(&r->uplinks, now_ms);
+    self_report_stop(&r->report, &r->metrics, now_ms);
     r->drain_until_ms = now_ms + r->config.drain_ms + 1;
     backend_stop(r->backend, r->drain_until_ms);
     reporters_stop(r->reporters);
@@ -627,6 +631,7 @@ static void loop(struct relay *r)
         next_ms = backend_has_work(r->backend) ? 0 : next_ms;
         next_ms = min_u64(next_ms, edge_stream_turn(r->edge, now));
         check_files(r, now);
+        next_ms = min_u64(next_ms, self_report_turn(&r->report, &r->metrics, now));
         if (stop_asked != 0 && r->drain_until_ms == 0) {
             next_ms = 0; /* the next turn answers the requests that wait */
         }

@@ -57,6 +57,13 @@ static struct verdict verdict_of(const struct readiness_question *q,
         fault == NULL || q->uplinks->o.config->ready_without_redis != 0, fault};
 }
 
+const char *readiness_obstacle(const struct readiness_question *q,
+                               const struct uplink *up)
+{
+    const struct verdict v = verdict_of(q, up);
+    return v.ready ? "" : v.fault;
+}
+
 /* Writes "503 FAULT", "ok, but FAULT" or "ok". Returns the HTTP status. */
 static uint32_t write_one(struct verdict v, char out[READINESS_BYTES])
 {

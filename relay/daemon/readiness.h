@@ -20,6 +20,9 @@ struct readiness_question {
     bool has_keys; /* to check tokens with */
 };
 
+/* Returns why the relay isn't ready for this cluster; empty: it is. Static. */
+const char *readiness_obstacle(const struct readiness_question *q,
+                               const struct uplink *up);
 /* Returns the HTTP status, and writes the page's text. */
 uint32_t readiness_write(const struct readiness_question *q,
                          char out[READINESS_BYTES]);

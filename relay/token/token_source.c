@@ -29,6 +29,7 @@ struct token_source {
     uint64_t failed;  /* number of the last failed fetch */
     uint64_t good_ms; /* when fetch `done` ended */
     struct token_source_counts counts;
+    char error[256]; /* of the last fetch that failed */
     int ended_fd; /* the fetch thread writes to it when `result` is set */
     bool fetching;
     pthread_t thread;
@@ -186,6 +187,8 @@ static void take_fetched(struct token_source *s, uint64_t now_ms)
     if (keys == NULL || !replace_keys(s, &s->fetched, keys)) {
         s->failed = s->begun;
         s->counts.failed++;
+        (void)snprintf(s->error, sizeof s->error, "%.255s",
+                       keys == NULL ? s->result.error : "out of memory");
         token_pace_failed(&s->pace, now_ms);
         log_failed(s, keys == NULL ? s->result.error : "out of memory", now_ms);
         return;
@@ -259,4 +262,9 @@ struct token_source_counts token_source_count(const struct token_source *s)
     c.keys = s->all->n;
     c.age_ms = s->good_ms == 0 ? 0 : client_now_ms() - s->good_ms;
     return c;
+}
+
+const char *token_source_error(const struct token_source *s)
+{
+    return s->failed > s->done ? s->error : "";
 }

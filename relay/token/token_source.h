@@ -70,5 +70,7 @@ struct token_source_counts {
     uint64_t age_ms; /* age of the last fetched keys; 0: none */
 };
 struct token_source_counts token_source_count(const struct token_source *s);
+/* Returns why the last fetch failed; empty: it didn't. */
+const char *token_source_error(const struct token_source *s);
 
 #endif

@@ -1,0 +1,146 @@
+#include "node/overview/node_relays.h"
+
+#include <stdio.h>
+
+#include "node/node_state.h"
+#include "proto/placement.h"
+#include "session/namespaces.h"
+
+/* A pass takes four minutes for a million groups. Only older relays need it. */
+#define LOOK_MS      500u
+#define LOOK_SLOTS_N 2048u
+
+void node_relays_fini(struct node *n)
+{
+    relay_table_fini(&n->known_relays.table);
+}
+
+void node_relays_report(struct node *n, uint64_t conn,
+                        const Pb__ClientRequest *request)
+{
+    struct relay_table *t = &n->known_relays.table;
+    Pb__RelayReport *report = request->get_access->relay;
+    char why[REFUSAL_BYTES] = "";
+    enum baton_status status = node_access_judge_relay(n, conn, why);
+    turn_charge(n, WORK_LOOK, t->n);
+    if (report->instance == 0) {
+        status = BATON_INVALID;
+    } else if (status == BATON_NOT_ALLOWED) {
+        Pb__RefusedRelay refused = PB__REFUSED_RELAY__INIT;
+        refused.name = report->name;
+        refused.why = why;
+        relay_table_refuse(t, &refused, n->now_ms);
+    } else if (status == BATON_OK && !relay_table_put(t, report, n->now_ms)) {
+        status = BATON_LIMIT;
+    }
+    Pb__ClientMessage m;
+    answer_init(n, &m, request->id);
+    m.status = (Pb__Status)status;
+    m.message = why;
+    (void)answer_send(n, conn, &m);
+}
+
+void node_relays_lease_closed(struct node *n, uint64_t lease)
+{
+    relay_table_lease_closed(&n->known_relays.table, lease);
+}
+
+/* Adds the relays of one mesh (relay/cluster/discovery.h). Returns how many
+ * sessions it has looked at. */
+static uint32_t add_registered(struct node *n, uint32_t group)
+{
+    struct session_view s;
+    struct lease_view lease;
+    uint64_t cursor = 0;
+    uint32_t count = 0;
+    while (count < RELAYS_MAX &&
+           registry_group_session(n->registry, group, &cursor, &s)) {
+        count++;
+        if (s.detached || !s.observer ||
+            registry_lease(n->registry, s.lease, &lease) != BATON_OK ||
+            lease.ended) {
+            continue;
+        }
+        char name[NAME_BYTES_MAX + 1];
+        (void)snprintf(name, sizeof name, "%s", answer_text(lease.label));
+        Pb__RelayReport report = PB__RELAY_REPORT__INIT;
+        report.name = name;
+        report.lease = s.lease;
+        (void)relay_table_put(&n->known_relays.table, &report, n->now_ms);
+    }
+    return count;
+}
+
+static void search_registry(struct node *n)
+{
+    struct known_relays *k = &n->known_relays;
+    const uint32_t relays =
+        registry_namespace_slot(n->registry, codec_text(RELAYS_NAMESPACE));
+    const uint32_t end = relays == 0 ? 0 : registry_group_slots(n->registry);
+    for (uint32_t cost = 0; cost < LOOK_SLOTS_N && k->after < end; cost++) {
+        if (registry_group_namespace(n->registry, ++k->after) == relays) {
+            cost += add_registered(n, k->after);
+        }
+    }
+    k->after = k->after >= end ? 0 : k->after;
+}
+
+static void read_leases(struct node *n)
+{
+    const struct relay_table *t = &n->known_relays.table;
+    for (uint32_t i = 0; i < t->n; i++) {
+        struct relay_record *r = &t->all[i];
+        struct lease_view lease = {0};
+        r->has_lease =
+            r->lease != 0 &&
+            registry_lease(n->registry, r->lease, &lease) == BATON_OK &&
+            !lease.ended;
+        r->sessions_n = r->has_lease ? lease.sessions_n : 0;
+    }
+}
+
+/* The transport remembers only the latest refusals, which suffices for clients
+ * that keep trying. */
+static void read_handshakes(struct node *n)
+{
+    struct known_relays *k = &n->known_relays;
+    struct transport_stats stats;
+    transport_stats(n->transport, &stats);
+    const uint64_t end = stats.client_refusals_n;
+    uint64_t i = end - min_u64(end - k->refusals_n, TRANSPORT_REFUSALS_N);
+    for (; i < end; i++) {
+        struct transport_refusal r =
+            stats.client_refusals[i % TRANSPORT_REFUSALS_N];
+        Pb__RefusedRelay refused = PB__REFUSED_RELAY__INIT;
+        refused.name = r.address;
+        refused.why = r.why;
+        refused.tls = true;
+        relay_table_refuse(&k->table, &refused, n->now_ms);
+    }
+    k->refusals_n = end;
+}
+
+void node_relays_tick(struct node *n)
+{
+    struct known_relays *k = &n->known_relays;
+    if (n->now_ms < k->look_ms) {
+        return;
+    }
+    k->look_ms = n->now_ms + LOOK_MS;
+    search_registry(n);
+    read_leases(n);
+    read_handshakes(n);
+    relay_table_expire(&k->table, n->now_ms);
+}
+
+Pb__RelayList *node_relays_list(struct node *n, struct arena *a)
+{
+    read_leases(n);
+    turn_charge(n, WORK_ROW, n->known_relays.table.n);
+    return relay_table_list(&n->known_relays.table, n->now_ms, a);
+}
+
+struct relay_counts node_relays_count(const struct node *n)
+{
+    return relay_table_count(&n->known_relays.table, n->now_ms);
+}
