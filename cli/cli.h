@@ -89,6 +89,7 @@ int cli_status(struct cli *c);
 int cli_status_live(struct cli *c);
 int cli_health(struct cli *c);
 int cli_doctor(struct cli *c);
+int cli_probe(struct cli *c);
 int cli_top(struct cli *c);
 int cli_session(struct cli *c);
 int cli_sessions(struct cli *c);

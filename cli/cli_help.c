@@ -62,6 +62,25 @@ const struct verb cli_verbs[] = {
      "\n"
      "  baton doctor --skip no_tls,http_open\n",
      cli_doctor},
+    {"probe",
+     "URL (--secret-file F [--namespace NS] | --token-file F | --token T) "
+     "[--user U] [--origin O] [--hold 70s | --listen HOST:PORT]",
+     "does what a page does, through the public address",
+     "Connects, leads, writes a key, hears that on a second connection, and\n"
+     "deletes the key, all within --timeout. It names the step that failed,\n"
+     "and the likely cause. Exit code 0: all worked; 4: a step failed.\n"
+     "\n"
+     "  --secret-file  the relays' secret, to sign a token\n"
+     "  --namespace    of that token; default: baton-probe\n"
+     "  --token-file   or --token: instead, a page's token\n"
+     "  --user         the token's user; default: baton-probe\n"
+     "  --origin       of your pages; default: that of URL\n"
+     "  --tls-ca       instead of the system's authorities\n"
+     "  --hold         then stays connected, to find a proxy's time-out\n"
+     "  --listen       runs on, and probes for each request for /metrics\n"
+     "\n"
+     "  baton probe wss://app.example/ws --token-file probe.jwt\n",
+     cli_probe},
     {"top", "", "shows the cluster live, like the page of a node",
      "Shows the nodes with their lag, alarms, charts of the last hour, Raft\n"
      "elections, false claims, leaders and the latest events. A red bar marks "

@@ -102,7 +102,7 @@ static const char *get_token(struct dev_control *c, struct dev_call *call,
         .user = text_of(fields, "user", "alice"),
         .rooms = text_of(fields, "room", NULL),
         .seconds = past ? -(int64_t)n : (int64_t)n};
-    if (!dev_token(c->children->site, &claims, token)) {
+    if (!dev_token(dev_site_secret(c->children->site), &claims, token)) {
         return "the names are too long";
     }
     answer_text(call, 200, token);

@@ -97,4 +97,9 @@ MUST_USE bool dev_write(const struct dev_site *s, const char *name,
                         const char *format, ...)
     __attribute__((format(printf, 3, 4)));
 
+static inline struct bytes dev_site_secret(const struct dev_site *s)
+{
+    return (struct bytes){(const uint8_t *)s->secret, s->secret_n};
+}
+
 #endif

@@ -47,7 +47,7 @@ static size_t write_claims(const struct dev_claims *c, char out[CLAIMS_BYTES])
     return json_finish(&w);
 }
 
-bool dev_token(const struct dev_site *s, const struct dev_claims *c,
+bool dev_token(struct bytes secret, const struct dev_claims *c,
                char out[DEV_TOKEN_BYTES])
 {
     char claims[CLAIMS_BYTES];
@@ -60,7 +60,7 @@ bool dev_token(const struct dev_site *s, const struct dev_claims *c,
     *end++ = '.';
     end = put_part(end, codec_text(claims));
     const uint8_t *made =
-        HMAC(EVP_sha256(), s->secret, (int)s->secret_n, (const uint8_t *)out,
+        HMAC(EVP_sha256(), secret.data, (int)secret.n, (const uint8_t *)out,
              (size_t)(end - out), signature, &signature_n);
     ASSERT(made != NULL);
     *end++ = '.';

@@ -1,9 +1,9 @@
-/* dev_token.h - signs tokens with the folder's secret, as an app's login
+/* dev_token.h - signs tokens with the relays' secret, as an app's login
  * service would. */
 #ifndef CLI_DEV_DEV_TOKEN_H
 #define CLI_DEV_DEV_TOKEN_H
 
-#include "cli/dev/dev_site.h"
+#include "proto/base.h"
 
 #define DEV_TOKEN_BYTES 4096
 
@@ -16,7 +16,7 @@ struct dev_claims {
 };
 
 /* False: the names are too long. */
-MUST_USE bool dev_token(const struct dev_site *s, const struct dev_claims *c,
+MUST_USE bool dev_token(struct bytes secret, const struct dev_claims *c,
                         char out[DEV_TOKEN_BYTES]);
 
 #endif

@@ -33,4 +33,8 @@ void websocket_send(struct http_conn *c, struct bytes message);
 /* Closes the connection behind its waiting output. HTTP_GONE follows. */
 void websocket_close(struct http_conn *c, uint16_t code, const char *reason);
 
+/* Writes the Sec-WebSocket-Accept for a key of 24 characters. */
+#define WEBSOCKET_ACCEPT_BYTES 32
+void websocket_accept_value(const char *key, char out[WEBSOCKET_ACCEPT_BYTES]);
+
 #endif

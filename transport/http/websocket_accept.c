@@ -68,16 +68,14 @@ static bool offers_deflate(const struct http_request *r)
     return false;
 }
 
-static void put_accept(struct http_conn *c, const char *key)
+void websocket_accept_value(const char *key, char out[WEBSOCKET_ACCEPT_BYTES])
 {
     static const char guid[] = "258EAFA5-E914-47DA-95CA-C5AB0DC85B11";
     uint8_t both[KEY_BYTES + sizeof guid - 1];
     uint8_t hash[SHA_DIGEST_LENGTH];
-    uint8_t text[32];
     memcpy(mempcpy(both, key, KEY_BYTES), guid, sizeof guid - 1);
     (void)SHA1(both, sizeof both, hash);
-    const int n = EVP_EncodeBlock(text, hash, sizeof hash);
-    http_put(c, (struct bytes){text, (size_t)n});
+    (void)EVP_EncodeBlock((uint8_t *)out, hash, sizeof hash);
 }
 
 bool websocket_accept(struct http_conn *c, const struct http_request *r,
@@ -106,7 +104,9 @@ bool websocket_accept(struct http_conn *c, const struct http_request *r,
     http_put_text(c, "HTTP/1.1 101 Switching Protocols\r\n"
                      "Upgrade: websocket\r\nConnection: Upgrade\r\n"
                      "Sec-WebSocket-Accept: ");
-    put_accept(c, key);
+    char accept[WEBSOCKET_ACCEPT_BYTES];
+    websocket_accept_value(key, accept);
+    http_put_text(c, accept);
     http_put_text(c, "\r\nSec-WebSocket-Protocol: ");
     http_put_text(c, terms->protocol);
     if (c->deflates) {
