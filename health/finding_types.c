@@ -5,6 +5,13 @@ static const char renew[] =
     "Run baton cert renew for a certificate, or ask your own authority, "
     "and copy the new files to nodes, relays and clients: see tls.md "
     "in the manual. No restart is needed.";
+static const char start_relay[] =
+    "Start baton-relay; journalctl -u baton-relay says why it ended. If it "
+    "runs and logs cluster_away, open the nodes' port in `clients` for it. The "
+    "finding ends when a relay replaces it.";
+static const char fetch_keys[] =
+    "Check keys-url and keys-url-ca, and that the relay's machine reaches that "
+    "address. The relay retries by itself.";
 
 static const struct finding_type types[FINDING_KINDS] = {
     [FINDING_TLS_ENDED] = {"certificate", "critical", EFFECT_ALARMS, renew},
@@ -57,6 +64,43 @@ static const struct finding_type types[FINDING_KINDS] = {
          "or run this command where that port is open."},
     [FINDING_ALARM] = {"alarm", "critical", EFFECT_ALARMS,
                        "See Alarms in the manual's runbook.md."},
+    [FINDING_RELAY_REFUSED] =
+        {"relay_refused", "critical", EFFECT_ALARMS,
+         "For a token, run baton auth rotate relay --out FILE, and put that "
+         "into the relay's cluster-token-file. For TLS, give it a certificate "
+         "and the authority of this cluster (baton cert issue). No restart is "
+         "needed."},
+    [FINDING_RELAYS_VANISHED] = {"relay_vanished", "critical", EFFECT_ALARMS,
+                                 start_relay},
+    [FINDING_RELAY_VANISHED] = {"relay_vanished", "warning", EFFECT_DEGRADES,
+                                start_relay},
+    [FINDING_RELAY_NO_KEYS] = {"relay_keys", "critical", EFFECT_ALARMS,
+                               fetch_keys},
+    [FINDING_RELAY_NO_NODE] =
+        {"relay_no_node", "warning", EFFECT_RISK,
+         "Open that node's port in `clients` for the relay. Until then, the "
+         "relay depends on the other nodes."},
+    [FINDING_RELAY_NO_LINK] =
+        {"relay_no_link", "warning", EFFECT_DEGRADES,
+         "Open the port in mesh-listen between the relays, and check their "
+         "`advertise`, mesh-secret-file and certificates. With Redis, "
+         "redis_down in the relay's log has the reason."},
+    [FINDING_RELAY_NOT_READY] =
+        {"relay_not_ready", "critical", EFFECT_DEGRADES,
+         "Its log has the reason, as cluster_away or cluster_refused. Check "
+         "its `endpoints`, its roles, and its network to the nodes."},
+    [FINDING_RELAY_SLOW] = {"relay_slow", "warning", EFFECT_DEGRADES,
+                            "Check its machine's load and its network to the "
+                            "nodes. If it is that far away, raise its ttl-ms."},
+    [FINDING_RELAY_FULL] =
+        {"relay_full", "warning", EFFECT_DEGRADES,
+         "Add a relay, or raise connections-max and the limit of open files."},
+    [FINDING_RELAY_NO_PAGES] =
+        {"relay_no_pages", "warning", EFFECT_RISK,
+         "Check the proxy and the network in front of it, with baton probe. "
+         "The finding ends when any page reaches it."},
+    [FINDING_RELAY_OLD_KEYS] = {"relay_keys", "warning", EFFECT_RISK,
+                                fetch_keys},
     [FINDING_CHANGING] =
         {"changing", "critical", EFFECT_NO_SPARE,
          "Wait a moment. If it lasts, start the nodes that are down: the "

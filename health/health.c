@@ -131,6 +131,7 @@ static void apply_rules(const struct cluster_status *cs, const struct health *h,
         rules_node(n, f);
     }
     rules_compare(&e, f);
+    rules_relays(cs, f);
     rules_cluster(cs, h, f);
 }
 

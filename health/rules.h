@@ -27,6 +27,8 @@ uint64_t rules_setting(const struct status_node *n, const char *name);
 bool rules_ends_soon(const char *what, uint64_t left_ms);
 /* rules_compare.c: differences between the nodes. */
 void rules_compare(const struct examined *e, struct findings *f);
+/* rules_relays.c: why a relay serves no pages, or serves them badly. */
+void rules_relays(const struct cluster_status *cs, struct findings *f);
 /* rules_cluster.c: limits, the set-up, and the recent past. */
 void rules_cluster(const struct cluster_status *cs, const struct health *h,
                    struct findings *f);

@@ -97,8 +97,8 @@ bool dev_greet(const struct dev_site *s, const char *data, bool json)
                                        .user = "backend",
                                        .backend = true,
                                        .seconds = page.seconds};
-    const bool made =
-        dev_token(dev_site_secret(s), &page, g.token) && dev_token(dev_site_secret(s), &backend, g.backend_token);
+    const bool made = dev_token(dev_site_secret(s), &page, g.token) &&
+                      dev_token(dev_site_secret(s), &backend, g.backend_token);
     ASSERT(made);
     (void)snprintf(g.url, sizeof g.url, "http://127.0.0.1:%u",
                    dev_port(s, DEV_PORT_RELAY, 0));

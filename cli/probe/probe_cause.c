@@ -142,7 +142,8 @@ const char *probe_cause(const struct probe_socket *s)
     case PROBE_OPEN:
         break;
     }
-    return s->error[0] != '\0'
-               ? of_close(s)
-               : "The proxy buffers or drops the frames of a WebSocket, or the relay still waits for its cluster or its keys: see baton status.";
+    return s->error[0] != '\0' ? of_close(s)
+                               : "The proxy buffers or drops the frames of a "
+                                 "WebSocket, or the relay still waits for its "
+                                 "cluster or its keys: see baton status.";
 }

@@ -46,11 +46,10 @@ void probe_print(const struct probe_result *r, bool json)
         return;
     }
     for (uint32_t i = 0; i < r->steps_n; i++) {
-        (void)printf("%-8s %-6s %7s%s%s\n", probe_step_names[i],
-                     has_failed(r, i) ? "FAILED" : "ok",
-                     cli_span(r->took_us[i] / 1000),
-                     relay_of(r, i)[0] != '\0' ? "  at relay " : "",
-                     relay_of(r, i));
+        (void)printf(
+            "%-8s %-6s %7s%s%s\n", probe_step_names[i],
+            has_failed(r, i) ? "FAILED" : "ok", cli_span(r->took_us[i] / 1000),
+            relay_of(r, i)[0] != '\0' ? "  at relay " : "", relay_of(r, i));
     }
     if (r->cause != NULL) {
         (void)printf("\nError: %s\nLikely cause: %s\n", r->error, r->cause);

@@ -208,8 +208,7 @@ static bool waits(struct probe_device *d)
         fail(p,
              d->stale ? "no majority of the cluster answers the relay"
                       : "no answer within --timeout",
-             d->welcomed                     ? in_cluster
-                                             : probe_cause(&d->socket));
+             d->welcomed ? in_cluster : probe_cause(&d->socket));
     }
     if (p->result->cause == NULL) {
         turn(p, p->deadline_ms);

@@ -19,8 +19,8 @@
 #define DIAL_MS 5000
 
 /* The first error counts. */
-__attribute__((format(printf, 2, 3))) static void
-fail(struct probe_socket *s, const char *format, ...)
+__attribute__((format(printf, 2, 3))) static void fail(struct probe_socket *s,
+                                                       const char *format, ...)
 {
     if (s->error[0] == '\0') {
         va_list args;

@@ -2,6 +2,7 @@
 #include <string.h>
 
 #include "cli/status/cli_finding.h"
+#include "cli/status/cli_relays.h"
 #include "cli/status/cluster_status.h"
 #include "client/system.h"
 #include "proto/policy.h"
@@ -54,6 +55,7 @@ static void print(const struct cli *c, const struct cluster_status *cs,
         health_json(w, &h);
         json_put_number(w, "shared_keep_ms", erases ? SHARED_IDLE_MS : 0);
         findings_json(w, f);
+        health_relays_json(w, cs);
         cli_json_end();
         return;
     }
@@ -64,6 +66,7 @@ static void print(const struct cli *c, const struct cluster_status *cs,
                      "a write, unless the namespace's policy has another "
                      "shared_keep_ms.\n");
     }
+    relays_print(cs, stdout);
     findings_print(f, stdout);
     if (f->n == 0) {
         (void)printf("No findings.\n");

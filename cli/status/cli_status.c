@@ -6,6 +6,7 @@
 
 #include "cli/cli_signals.h"
 #include "cli/status/cli_finding.h"
+#include "cli/status/cli_relays.h"
 #include "cli/status/cluster_status.h"
 #include "client/system.h"
 #include "transport/dial.h"
@@ -237,9 +238,11 @@ static void print_health(const struct cli *c, const struct cluster_status *cs,
         json_put_flag(w, "survives", survives(h));
         health_json(w, h);
         findings_json(w, &findings);
+        health_relays_json(w, cs);
         cli_json_end();
     } else if (cs->best != NULL && h->level != HEALTH_REFUSED) {
         (void)printf("%s  %s\n", h->word, h->text);
+        relays_print(cs, stdout);
         findings_print(&findings, stdout);
         (void)printf("%s%s", findings.n > 0 ? "\n" : "",
                      survives(h)

@@ -7,6 +7,7 @@
 #include <unistd.h>
 
 #include "cli/cli_signals.h"
+#include "cli/status/cli_relays.h"
 #include "client/system.h"
 #include "health/health.h"
 
@@ -74,6 +75,7 @@ static void draw(struct screen *s, const struct top *t)
 {
     screen_begin(s);
     top_draw_nodes(s, t);
+    relays_draw(&t->cluster_status, s);
     if (t->cluster_status.best != NULL) {
         top_draw_lists(s, t);
     }

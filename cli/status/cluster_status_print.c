@@ -3,6 +3,7 @@
 
 #include "cli/cli_roles.h"
 #include "cli/status/cli_finding.h"
+#include "cli/status/cli_relays.h"
 #include "cli/status/cluster_status.h"
 
 static const char *role_of(const struct status_node *n)
@@ -155,6 +156,7 @@ static void print_data_keys(const struct cluster_status *cs, FILE *to)
 void cluster_status_print(const struct cluster_status *cs, FILE *to)
 {
     print_nodes(cs, to);
+    relays_print(cs, to);
     if (cs->best == NULL) {
         return;
     }
@@ -305,6 +307,7 @@ void cluster_status_print_json(const struct cluster_status *cs)
     struct findings findings = {.wanted = FINDINGS_OF_STATUS};
     const struct health health = health_examine(cs, &findings);
     health_json(w, &health);
+    health_relays_json(w, cs);
     findings_json(w, &findings);
     static const Pb__StatusResult none = PB__STATUS_RESULT__INIT;
     json_summary(w, cs->best != NULL ? cs->best : &none);

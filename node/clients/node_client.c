@@ -468,6 +468,8 @@ static void request_status(struct node *n, uint64_t conn,
     }
     if (request->get_status->checkup) {
         node_checkup(n, reads_all, &n->answer, &result);
+    } else if (request->get_status->overview && reads_all) {
+        result.relays = node_relays_list(n, &n->answer);
     }
     node_access_hide(n, &result);
     answer_init(n, &m, request->id);

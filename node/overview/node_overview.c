@@ -33,7 +33,6 @@ void node_overview(struct node *n, struct overview_question question,
     if (question.names) {
         recent_events_fill(n, a, o);
         fill_fullest(n, a, o);
-        out->relays = node_relays_list(n, a);
     }
     turn_charge(n, WORK_BYTE, o->n_samples * sizeof(Pb__Sample));
     out->overview = o;
@@ -78,8 +77,6 @@ void node_checkup(struct node *n, bool whole, struct arena *a,
     }
     c->n_settings = whole ? c->n_settings : 0;
     c->access_on = whole && node_access_is_on(n);
-    if (whole && out->relays == NULL) {
-        out->relays = node_relays_list(n, a);
-    }
+    out->relays = whole ? node_relays_list(n, a) : NULL;
     out->checkup = c;
 }

@@ -4,6 +4,7 @@
 
 #include "node/node_state.h"
 #include "proto/placement.h"
+#include "proto/relay_report.h"
 #include "session/namespaces.h"
 
 /* A pass takes four minutes for a million groups. Only older relays need it. */
@@ -27,7 +28,8 @@ void node_relays_report(struct node *n, uint64_t conn,
         status = BATON_INVALID;
     } else if (status == BATON_NOT_ALLOWED) {
         Pb__RefusedRelay refused = PB__REFUSED_RELAY__INIT;
-        refused.name = report->name;
+        struct relay_name name = relay_report_name(report);
+        refused.name = name.text;
         refused.why = why;
         relay_table_refuse(t, &refused, n->now_ms);
     } else if (status == BATON_OK && !relay_table_put(t, report, n->now_ms)) {
@@ -138,9 +140,4 @@ Pb__RelayList *node_relays_list(struct node *n, struct arena *a)
     read_leases(n);
     turn_charge(n, WORK_ROW, n->known_relays.table.n);
     return relay_table_list(&n->known_relays.table, n->now_ms, a);
-}
-
-struct relay_counts node_relays_count(const struct node *n)
-{
-    return relay_table_count(&n->known_relays.table, n->now_ms);
 }

@@ -27,6 +27,5 @@ void node_relays_report(struct node *n, uint64_t conn,
 void node_relays_lease_closed(struct node *n, uint64_t lease);
 /* The list is valid until the next input. */
 Pb__RelayList *node_relays_list(struct node *n, struct arena *a);
-struct relay_counts node_relays_count(const struct node *n);
 
 #endif

@@ -222,7 +222,10 @@ void relay_table_expire(struct relay_table *t, uint64_t now_ms)
     }
     remove_replaced(t, true, now_ms);
     remove_replaced(t, false, now_ms);
-    const bool any_runs = relay_table_count(t, now_ms).running_n > 0;
+    bool any_runs = false;
+    for (uint32_t i = 0; i < t->n; i++) {
+        any_runs |= !t->all[i].stopped && !has_vanished(&t->all[i], now_ms);
+    }
     for (uint32_t at = t->n; at-- > 0;) {
         const struct relay_record *r = &t->all[at];
         const uint64_t keep_ms = any_runs || r->stopped ? GONE_MS : ALL_GONE_MS;
@@ -274,21 +277,6 @@ void relay_table_refuse(struct relay_table *t, const Pb__RefusedRelay *refused,
 }
 
 /* --- results -------------------------------------------------------------- */
-
-struct relay_counts relay_table_count(const struct relay_table *t,
-                                      uint64_t now_ms)
-{
-    struct relay_counts c = {0};
-    for (uint32_t i = 0; i < t->n; i++) {
-        const bool vanished = has_vanished(&t->all[i], now_ms);
-        c.vanished_n += vanished;
-        c.running_n += !vanished && !t->all[i].stopped;
-    }
-    for (uint32_t i = 0; i < RELAY_REFUSALS_MAX; i++) {
-        c.refused_n += is_series(&t->refusals[i], now_ms);
-    }
-    return c;
-}
 
 /* NULL: the arena is full. */
 static Pb__RelayStatus *status_of(const struct relay_record *r, uint64_t now_ms,

@@ -65,13 +65,6 @@ void relay_table_refuse(struct relay_table *t, const Pb__RefusedRelay *refused,
 /* Removes the relays that were replaced, or have been gone for long. */
 void relay_table_expire(struct relay_table *t, uint64_t now_ms);
 
-struct relay_counts {
-    uint32_t running_n;
-    uint32_t vanished_n;
-    uint32_t refused_n;
-};
-struct relay_counts relay_table_count(const struct relay_table *t,
-                                      uint64_t now_ms);
 /* The list is valid until the table or the arena changes. */
 Pb__RelayList *relay_table_list(struct relay_table *t, uint64_t now_ms,
                                 struct arena *a);

@@ -443,7 +443,8 @@ size_t mesh_test(struct mesh *m, struct backplane_fault *out, size_t max)
         if (p == NULL || now_ms < p->added_ms + SETTLE_MS) {
             continue;
         }
-        if (p->failures != 0 && now_ms >= p->failing_ms + SETTLE_MS && n < max) {
+        if (p->failures != 0 && now_ms >= p->failing_ms + SETTLE_MS &&
+            n < max) {
             out[n++] = (struct backplane_fault){p->lease, p->address, p->why};
         }
         if (may_dial && p->failures == 0 && p->conn == NULL &&

@@ -75,9 +75,9 @@ struct mesh_peer {
     /* After a stream was open or a dial failed, the mesh redials until a stream
      * is open. After a failed dial, mail for the peer is dropped meanwhile. */
     uint64_t redial_ms;
-    uint32_t failures; /* in a row */
+    uint32_t failures;   /* in a row */
     uint64_t failing_ms; /* when the first of those happened */
-    char why[128]; /* the last one happened */
+    char why[128];       /* the last one happened */
     uint64_t added_ms;
     /* The mail that waits for the stream to open, as frames; then its size in
      * bytes, and its count. */

@@ -64,9 +64,9 @@ static void follow_client(struct report_links *r)
     struct route route;
     client_route(r->b, &route);
     for (uint32_t i = 0; i < ROUTE_ENDPOINTS_MAX; i++) {
-        const struct route_endpoint e = i < route.endpoints_n
-                                            ? route.endpoints[i]
-                                            : (struct route_endpoint){.node = 0};
+        const struct route_endpoint e =
+            i < route.endpoints_n ? route.endpoints[i]
+                                  : (struct route_endpoint){.node = 0};
         struct report_link *l = &r->links[i];
         if (strcmp(e.address, l->address) != 0) {
             hang_up(l, "");

@@ -631,7 +631,8 @@ static void loop(struct relay *r)
         next_ms = backend_has_work(r->backend) ? 0 : next_ms;
         next_ms = min_u64(next_ms, edge_stream_turn(r->edge, now));
         check_files(r, now);
-        next_ms = min_u64(next_ms, self_report_turn(&r->report, &r->metrics, now));
+        next_ms =
+            min_u64(next_ms, self_report_turn(&r->report, &r->metrics, now));
         if (stop_asked != 0 && r->drain_until_ms == 0) {
             next_ms = 0; /* the next turn answers the requests that wait */
         }

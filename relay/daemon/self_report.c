@@ -59,11 +59,10 @@ static void describe_process(struct report_draft *d,
     r->connections_max = edge_connections_max(from->edge);
     r->keys = (uint32_t)token_source_count(from->source).keys;
     r->keys_error = shown(token_source_error(from->source));
-    add_certificate(d, "certificate for browsers",
+    add_certificate(d, RELAY_PUBLIC_CERTIFICATE,
                     edge_certificate_ends_s(from->edge));
-    if (from->cluster_tls != NULL) {
-        add_certificate(d, "certificate", tls_ends_s(from->cluster_tls));
-    }
+    const struct tls_end end = tls_first_end(from->cluster_tls);
+    add_certificate(d, end.what, end.at_s);
 }
 
 static void describe_backplane(struct report_draft *d, struct backplane *b)

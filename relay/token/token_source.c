@@ -30,7 +30,7 @@ struct token_source {
     uint64_t good_ms; /* when fetch `done` ended */
     struct token_source_counts counts;
     char error[256]; /* of the last fetch that failed */
-    int ended_fd; /* the fetch thread writes to it when `result` is set */
+    int ended_fd;    /* the fetch thread writes to it when `result` is set */
     bool fetching;
     pthread_t thread;
     struct token_fetched result; /* written by the fetch thread while it runs */
