@@ -1,0 +1,107 @@
+"""Nodes learn how the relays are. Each fault takes some seconds to show, so one
+cluster has them all at once."""
+import json
+import os
+import signal
+from typing import Any
+
+from authority import Authority
+from gateway import Gateway
+from lab import Lab, equal, free_port, run, until
+
+
+class Site:
+    """Three nodes with TLS and access control."""
+
+    def __init__(self, lab: Lab) -> None:
+        self.lab = lab
+        self.authority = Authority(lab.folder, 'ours')
+        self.pem = self.authority.issue('all')
+        self.cluster = lab.cluster(tls_ca=self.authority.certificate,
+                                   tls_cert_key=self.pem)
+        lab.flags = ['--tls-ca', self.authority.certificate,
+                     '--tls-cert-key', self.pem]
+        self.baton('auth', 'role', 'tenant', '--allow', 'acme=read,register')
+        for name in ('admin', 'tenant'):
+            self.baton('auth', 'add', name, '--role', name, '--out',
+                       self.token(name))
+        lab.flags += ['--token-file', self.token('admin')]
+        self.baton('auth', 'enable', '--force')
+
+    def token(self, name: str) -> str:
+        return os.path.join(self.lab.folder, name + '.token')
+
+    def baton(self, *arguments: Any) -> Any:
+        return self.lab.baton(self.cluster, *arguments)
+
+    def relay(self, name: str, **settings: Any) -> Any:
+        usual = {'cluster_tls_ca': self.authority.certificate,
+                 'cluster_tls_cert_key': self.pem,
+                 'cluster_token_file': self.token('admin')}
+        return Gateway(self.lab, self.cluster, name,
+                       **{**usual, **settings}).start()
+
+    def states(self) -> dict[str, str]:
+        return {one['name']: one['state']
+                for one in self.baton('status')['relays']}
+
+    def await_findings(self, wanted: set[str]) -> None:
+        """Asks a node, which is much cheaper than a command with TLS."""
+        until(str(wanted), lambda: wanted == {
+            one['name'] for one in self.verdict()['findings']
+            if one['name'].startswith('relay_')}, 60)
+
+    def verdict(self) -> Any:
+        return json.loads(next(iter(self.cluster)).get(
+            '/overview?samples=0')[-1])['verdict']
+
+
+def start_stranger(site: Site) -> None:
+    """Starts a relay that trusts the nodes, with another authority's
+    certificate."""
+    other = Authority(site.lab.folder, 'other')
+    pem = other.issue('stranger')
+    with open(site.authority.certificate, 'rb') as ours, \
+            open(other.certificate, 'ab') as both:
+        both.write(ours.read())
+    site.relay('stranger', cluster_tls_ca=other.certificate,
+               cluster_tls_cert_key=pem)
+
+
+def each_fault_is_named(lab: Lab) -> None:
+    site = Site(lab)
+    start_stranger(site)
+    site.relay('good')
+    site.relay('walled', advertise='127.0.0.1:%d' % free_port())
+    site.relay('tenant', cluster_token_file=site.token('tenant'))
+    site.relay('keyless', backplane='none', secret_file='', audience='app',
+               keys_url='http://127.0.0.1:%d/keys' % free_port())
+    stops = site.relay('stops', backplane='none')
+    dies = site.relay('dies', mesh='other', ttl_ms=5000)
+    until('they report', lambda: {('stops', 'ready'), ('dies', 'ready')}
+          <= site.states().items())
+    stops.process.signal(signal.SIGTERM)
+    dies.process.kill()
+    site.baton('transfer', 0)
+    others = {'relay_refused', 'relay_keys', 'relay_no_link'}
+    site.await_findings(others | {'relay_vanished'})
+    until('the states', lambda: site.states() == {
+        'good': 'ready', 'walled': 'ready', 'tenant': 'refused',
+        '127.0.0.1': 'refused', 'keyless': 'not_ready', 'dies': 'vanished'})
+    texts = {(one['name'], one.get('relay')): one['text'] for one in lab.baton(
+        site.cluster, 'doctor', code=4)['findings']}
+    assert 'lacks the verb' in texts['relay_refused', 'tenant'], texts
+    assert 'CN=stranger' in texts['relay_refused', '127.0.0.1'], texts
+    assert 'relay walled' in texts['relay_no_link', 'good'], texts
+    assert 'no keys' in texts['relay_keys', 'keyless'], texts
+    for verb in ('status', 'top'):
+        assert 'CONNECTIONS' in lab.plain(site.cluster, verb)[0], verb
+    assert 'walled' not in str(site.verdict()), 'names need a token'
+    site.relay('dies', mesh='other')
+    site.await_findings(others)
+    lab.flags[-1] = site.token('tenant')
+    equal('a tenant sees', site.baton('status').get('relays'), None)
+
+
+if __name__ == '__main__':
+    run([each_fault_is_named])
