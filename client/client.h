@@ -162,6 +162,8 @@ enum baton_status client_open(const struct client_options *o,
 void client_last_why(struct baton *b, char out[192]);
 /* Copies the endpoints that the client knows. Any thread may call it. */
 void client_route(struct baton *b, struct route *out);
+/* members_admit() for any thread. */
+bool client_admits(struct baton *b, uint32_t at, const struct link_peer *peer);
 /* For a client that carries many tenants, before its first call. A call beyond
  * its namespace's writes a second then ends with LIMIT instead of waiting, so
  * it holds up neither the window nor the caller's other calls. */

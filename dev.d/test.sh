@@ -30,7 +30,7 @@ run_tests() {
     ! grep -q '^browser/firefox' <<<"$chosen" || need_browser firefox
     ! grep -q '^browser/webkit' <<<"$chosen" || need_browser webkit
     ! grep -Eq '^cluster/(alerts|metrics)_' <<<"$chosen" || need_prometheus
-    ! grep -q '^cluster/proxies_' <<<"$chosen" || need_proxies
+    ! grep -Eq '^cluster/(proxies|probe)_' <<<"$chosen" || need_proxies
     ! grep -Eq '/(faults|causes|heal|deploy|first_start)_' <<<"$chosen" ||
         need_packages "${FAULT_PACKAGES[@]}"
     ! grep -q '^cluster/redis_test$' <<<"$chosen" || need_valkey

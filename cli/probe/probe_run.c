@@ -15,7 +15,6 @@
 #define CLOSE_MS   500
 /* A relay pings each connection at least every 10 s. */
 #define SILENT_MS 25000
-#define FEATURES  (PB__FEATURE__FEATURE_STATE | PB__FEATURE__FEATURE_SLOTS)
 
 const char *const probe_step_names[PROBE_STEPS] = {
     "connect", "upgrade", "hello", "lead", "write", "hear", "leave", "hold"};
@@ -94,8 +93,8 @@ static void take_welcome(struct probe_device *d, const Pb__Welcome *w)
         fail(d->run, error,
              "The probe writes to its user's state. If that user exists only "
              "for probes, name it with --user.");
-    } else if ((w->features & FEATURES) != FEATURES) {
-        fail(d->run, "the relay has no shared state or no slots",
+    } else if ((w->features & PB__FEATURE__FEATURE_STATE) == 0) {
+        fail(d->run, "the relay has no shared state",
              "The relay is too old for the probe.");
     }
 }
@@ -258,7 +257,7 @@ static void say_hello(struct probe_device *d)
 {
     Pb__TabHello hello = PB__TAB_HELLO__INIT;
     hello.version = 1;
-    hello.features = FEATURES;
+    hello.features = PB__FEATURE__FEATURE_STATE;
     hello.token = shown(d->run->plan->token);
     hello.device = d->name;
     hello.user = shown("*");
@@ -275,7 +274,6 @@ static void lead(struct probe_device *d)
     Pb__TabOpen open = PB__TAB_OPEN__INIT;
     open.tab = TAB;
     open.name = shown(PROBE_NAME);
-    open.slot = d->name;
     open.secret = (ProtobufCBinaryData){sizeof secret, (uint8_t *)secret};
     Pb__TabFrame frame = PB__TAB_FRAME__INIT;
     frame.op_case = PB__TAB_FRAME__OP_OPEN;

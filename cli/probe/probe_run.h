@@ -1,7 +1,7 @@
 /* probe_run.h - one probe: two devices of one user do what pages do.
  *
  * The reader connects only for the step `hear`; the writer takes the others.
- * The writer leads a slot with a random name, so several probes can share the
+ * Its tab leads a device with a random name, so several probes can share the
  * user. Its key has a time to live, in case the probe can't delete it. */
 #ifndef CLI_PROBE_PROBE_RUN_H
 #define CLI_PROBE_PROBE_RUN_H

@@ -95,6 +95,7 @@ static int once(struct cli *c, struct screen *s)
             health_examine(&t.cluster_status, &findings);
         health_json(w, &health);
         findings_json(w, &findings);
+        health_relays_json(w, &t.cluster_status);
         json_key(w, "overview");
         json_message(w, &t.cluster_status.overview->base, 0);
         cli_json_end();

@@ -6,6 +6,7 @@
 
 #include "client/calls/calls.h"
 #include "client/calls/member_cache.h"
+#include "client/calls/members.h"
 #include "client/client.h"
 #include "client/events.h"
 #include "client/logic/logic_call.h"
@@ -301,6 +302,14 @@ void client_route(struct baton *b, struct route *out)
     (void)pthread_mutex_lock(&b->lock);
     *out = b->route;
     (void)pthread_mutex_unlock(&b->lock);
+}
+
+bool client_admits(struct baton *b, uint32_t at, const struct link_peer *peer)
+{
+    (void)pthread_mutex_lock(&b->lock);
+    const bool admits = at < b->route.endpoints_n && members_admit(b, at, peer);
+    (void)pthread_mutex_unlock(&b->lock);
+    return admits;
 }
 
 void client_last_why(struct baton *b, char out[192])

@@ -8,6 +8,7 @@
 
 /* The files of node/page/, which the build embeds (node/SConscript). */
 extern const char page_index_html[], page_page_css[], page_icon_svg[];
+extern const char page_relays_js[];
 extern const char page_main_js[], page_charts_js[], page_dom_js[];
 extern const char page_verdict_js[], page_panels_js[], page_words_js[];
 extern const char page_timeline_js[];
@@ -24,6 +25,7 @@ static const struct http_file files[] = {
     {"/page/verdict.js", SCRIPT, page_verdict_js},
     {"/page/panels.js", SCRIPT, page_panels_js},
     {"/page/timeline.js", SCRIPT, page_timeline_js},
+    {"/page/relays.js", SCRIPT, page_relays_js},
     {"/page/words.js", SCRIPT, page_words_js},
     {NULL, NULL, NULL},
 };

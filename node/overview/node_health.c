@@ -4,6 +4,7 @@
 #include <string.h>
 
 #include "health/health.h"
+#include "health/relays.h"
 #include "node/node_state.h"
 
 struct health_report {
@@ -54,6 +55,9 @@ void node_health_json(struct node *n, bool names, struct json_writer *w)
     }
     json_array_end(w);
     findings_json(w, &r->findings);
+    if (names) {
+        health_relays_json(w, &r->statuses);
+    }
     json_object_end(w);
 }
 

@@ -4,6 +4,7 @@ import { charts } from "./charts.js";
 import { $, show } from "./dom.js";
 import * as panels from "./panels.js";
 import { timeline } from "./timeline.js";
+import { relays } from "./relays.js";
 import { verdictOf, verdictOfGone } from "./verdict.js";
 
 const POLL_MS = 1000;
@@ -122,6 +123,8 @@ function draw() {
   $("sign-out").hidden = !state.token;
   show($("about"), panels.about(answer.status));
   show($("members"), panels.members(answer));
+  $("relays").parentElement.hidden = !answer.verdict.relays?.length;
+  show($("relays"), relays(answer));
   show($("batons"), panels.batons(answer));
   drawNamespaces();
   show($("claims"), panels.claims(answer));

@@ -22,7 +22,7 @@ const hidden = () =>
   );
 
 /** `heads`: a text for each column; one that begins with > is aligned right. */
-function table(heads, rows) {
+export function table(heads, rows) {
   const cell = (tag, i, content) =>
     h(heads[i].startsWith(">") ? `${tag}.number` : tag, content);
   return h(

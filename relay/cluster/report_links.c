@@ -121,6 +121,19 @@ void report_links_send(struct report_links *r, Pb__RelayReport *report,
     link_loop_flush(r->loop);
 }
 
+/* Another server may have a former member's address. The token is still in the
+ * link's queue, so closing the link keeps it from that server. */
+static void take_greeting(struct report_links *r, struct report_link *l)
+{
+    const struct link_peer *peer = link_peer(l->link);
+    if (!client_admits(r->b, (uint32_t)(l - r->links), peer)) {
+        hang_up(l, "it isn't a member of the cluster");
+        return;
+    }
+    l->node = peer->node;
+    send_to(r, l);
+}
+
 uint64_t report_links_turn(struct report_links *r, uint64_t now_ms)
 {
     struct link_event e;
@@ -129,8 +142,7 @@ uint64_t report_links_turn(struct report_links *r, uint64_t now_ms)
         struct report_link *l = link_user(e.link);
         switch (e.type) {
         case LINK_UP:
-            l->node = link_peer(e.link)->node;
-            send_to(r, l);
+            take_greeting(r, l);
             break;
         case LINK_FRAME: /* also a refusal, or an older node's answer */
             l->unanswered_n = 0;

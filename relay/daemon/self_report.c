@@ -138,6 +138,7 @@ static bool open_links(struct report_target *t, const struct relay_config *c,
     const struct link_loop_options o = {
         .tls_ca_file = tls ? c->cluster_tls_ca : NULL,
         .tls_cert_key_file = tls ? c->cluster_tls_cert_key : NULL,
+        .tls_key_file = c->cluster_tls_key,
     };
     t->links = report_links_open(up->baton, &o, error, sizeof error);
     if (t->links == NULL && !t->has_failed) {
