@@ -116,6 +116,8 @@ static const struct finding_type types[FINDING_KINDS] = {
          "Move `data` to a local disk with ext4 or XFS: stop the node, copy "
          "the directory, and start it."},
     [FINDING_CERTIFICATE] = {"certificate", "warning", EFFECT_RISK, renew},
+    [FINDING_RELAY_CERTIFICATE] = {"relay_certificate", "warning", EFFECT_RISK,
+                                   renew},
     [FINDING_DISK_LOW] =
         {"disk_low", "warning", EFFECT_RISK,
          "Grow the disk, or delete other files, but nothing in `data`."},

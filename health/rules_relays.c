@@ -10,8 +10,6 @@
 #define QUIET_OVER_MS 3600000u
 /* Fewer may be the devices of one user who has lost the network. */
 #define QUIET_CONNECTIONS_MIN 3u
-/* ACME clients renew 30 days before the end, so that time is no fault yet. */
-#define PUBLIC_CERTIFICATE_MS ((uint64_t)14 * 86400000)
 
 /* One relay under examination. */
 struct relay_exam {
@@ -32,10 +30,8 @@ static void examine_certificates(const struct relay_exam *e)
             findings_add_relay(e->f, FINDING_TLS_ENDED, e->name,
                                "Its %s has ended, so new connections fail.",
                                c->what);
-        } else if (health_same(c->what, RELAY_PUBLIC_CERTIFICATE)
-                       ? left_ms < PUBLIC_CERTIFICATE_MS
-                       : rules_ends_soon(c->what, left_ms)) {
-            findings_add_relay(e->f, FINDING_CERTIFICATE, e->name,
+        } else if (rules_ends_soon(c->what, left_ms)) {
+            findings_add_relay(e->f, FINDING_RELAY_CERTIFICATE, e->name,
                                "Its %s ends in %s. New connections fail then.",
                                c->what, span_text(left_ms).text);
         }

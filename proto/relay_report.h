@@ -9,9 +9,6 @@
 /* A relay or a link counts as silent after it has missed three reports. */
 #define RELAY_SILENT_MS 7000u
 
-/* RelayCertificate.what is this, or as in Checkup.first_end_of. */
-#define RELAY_PUBLIC_CERTIFICATE "certificate for browsers"
-
 struct relay_name {
     char text[NAME_BYTES_MAX + 1];
 };

@@ -19,9 +19,6 @@
 const char *const probe_step_names[PROBE_STEPS] = {
     "connect", "upgrade", "hello", "lead", "write", "hear", "leave", "hold"};
 
-static const char in_cluster[] =
-    "The relay answers, but its cluster doesn't: run baton doctor.";
-
 struct probe_device {
     struct probe_state *run;
     struct probe_socket socket;
@@ -197,6 +194,18 @@ static void turn(struct probe_state *p, uint64_t until_ms)
     probe_sockets_turn(&p->env, (uint32_t)min_u64(left_ms, 1000));
 }
 
+static const char *cause_of_silence(const struct probe_device *d)
+{
+    const struct probe_state *p = d->run;
+    if (p->result->took_us[PROBE_STEP_CONNECT] / 1000 >
+        p->plan->timeout_ms / 2) {
+        return "Connecting took most of the time: DNS or the network is slow.";
+    }
+    return d->welcomed
+               ? "The relay answers, but its cluster doesn't: run baton doctor."
+               : probe_cause(&d->socket);
+}
+
 /* Waits a little for an answer to `d`. False: the probe has failed. */
 static bool waits(struct probe_device *d)
 {
@@ -207,7 +216,7 @@ static bool waits(struct probe_device *d)
         fail(p,
              d->stale ? "no majority of the cluster answers the relay"
                       : "no answer within --timeout",
-             d->welcomed ? in_cluster : probe_cause(&d->socket));
+             cause_of_silence(d));
     }
     if (p->result->cause == NULL) {
         turn(p, p->deadline_ms);

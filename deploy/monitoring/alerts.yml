@@ -451,6 +451,16 @@ groups:
           summary: 'TLS handshakes of {{ $labels.instance }} with nodes or relays keep failing.'
           runbook_url: file:///usr/share/doc/baton/docs/operate/runbook.md#batonrelaytlsrefused
 
+      - alert: BatonProbeFails
+        expr: |
+          baton_probe_success == 0 or up{job="baton-probe"} == 0
+        for: 2m
+        labels:
+          severity: critical
+        annotations:
+          summary: 'The probe at {{ $labels.instance }} fails or does not answer, so pages may not be served.'
+          runbook_url: file:///usr/share/doc/baton/docs/operate/runbook.md#batonprobefails
+
   - name: baton-monitoring
     rules:
       - alert: BatonNotScraped

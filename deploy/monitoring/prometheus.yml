@@ -1,6 +1,6 @@
 # A sample for Prometheus. Put in your own targets.
 #
-# alerts.yml and grafana.json need the two job names, and the label
+# alerts.yml and grafana.json need these job names, and the label
 # baton_cluster on every target. For a further cluster, add targets with
 # another value of that label.
 global:
@@ -31,5 +31,12 @@ scrape_configs:
     static_configs:
       # Each relay's `listen`, not that of a load balancer.
       - targets: ['relay-1.example:7401', 'relay-2.example:7401']
+        labels:
+          baton_cluster: main
+
+  - job_name: baton-probe
+    static_configs:
+      # The address in `baton probe URL --listen`. Without one, remove this job.
+      - targets: ['probe.example:7501']
         labels:
           baton_cluster: main

@@ -1,5 +1,5 @@
 /* mesh.h - the backplane without a broker: each relay connects to the relays
- * that it has mail for, and retries until it reaches them.
+ * that it has mail for, later to all others, and retries until it reaches them.
  *
  *   backplane_send() --> peer: waiting mail --dial, greeting--> other relay
  *                        (this stream is only written to)

@@ -59,7 +59,7 @@ static void describe_process(struct report_draft *d,
     r->connections_max = edge_connections_max(from->edge);
     r->keys = (uint32_t)token_source_count(from->source).keys;
     r->keys_error = shown(token_source_error(from->source));
-    add_certificate(d, RELAY_PUBLIC_CERTIFICATE,
+    add_certificate(d, "certificate for browsers",
                     edge_certificate_ends_s(from->edge));
     const struct tls_end end = tls_first_end(from->cluster_tls);
     add_certificate(d, end.what, end.at_s);

@@ -11,7 +11,7 @@ import ssl
 from authority import Authority
 from disk import Disk
 from gateway import Gateway
-from lab import Relay, equal, run, until
+from lab import Relay, equal, free_port, run, until
 from login_service import Login
 from prometheus import Prometheus, promtool, shipped
 from webhook_receiver import Receiver
@@ -194,7 +194,12 @@ def prometheus_feeds_all_alerts_and_panels(lab):
     device.close()
     lab.baton(cluster, 'quota', 'set', 'shop', 'sessions=10')
     lab.baton(cluster, 'once', 'shop/bills', '--every', '1s', '--', 'true')
-    server = Prometheus(lab, [node.http for node in cluster], [relay.address])
+    probe = '127.0.0.1:%d' % free_port()
+    # It finds no relay, and so answers within any scrape's time.
+    lab.background(cluster, 'probe', 'ws://127.0.0.1:%d' % free_port(),
+                   '--token', 'a.b.c', '--listen', probe)
+    server = Prometheus(lab, [node.http for node in cluster], [relay.address],
+                        [probe])
     rules = server.rules()
     equal('rules', len(rules), shipped('alerts.yml').count('- alert: '))
     wanted = {whatever_the_values(expression) for expression in (

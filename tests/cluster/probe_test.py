@@ -10,6 +10,7 @@ import urllib.request
 from typing import Any, Iterator, NamedTuple
 
 import ws
+from authority import Authority
 from gateway import SECRET, Gateway
 from lab import PATIENCE, Lab, equal, free_port, run, until
 from proxies import NGINX, Proxy, await_ready, start_nginx
@@ -150,18 +151,22 @@ def works_behind_nginx(site: Site) -> None:
     trust = ['--tls-ca', os.path.join(site.lab.folder, 'authority', 'ca.pem')]
     site.probe(url, *trust)
     site.fails('connect', 'valid certificate', url)
-    site.fails('connect', 'mismatch', url.replace('127.0.0.1', 'localhost'),
-               *trust)
     site.fails('upgrade', 'path is wrong', url[:-2] + 'socket', *trust)
     site.fails('upgrade', 'expects TLS', url.replace('https', 'ws'))
     proxy.port = free_port()
-    plain = ('server { listen 127.0.0.1:%d; location / { proxy_pass http://%s; '
-             '} }' % (proxy.port, site.relay.address))
-    proxy.start('nginx', NGINX % plain, '-e', 'stderr', '-p', site.lab.folder,
+    other = Authority(site.lab.folder, 'other')
+    misnamed = '127.0.0.1:%d' % free_port()
+    pem = other.issue('misnamed', address='127.0.0.2')
+    wrong = (f'server {{ listen {misnamed} ssl; listen 127.0.0.1:{proxy.port}; '
+             f'ssl_certificate {pem}; ssl_certificate_key {pem}; '
+             f'location / {{ proxy_pass http://{site.relay.address}; }} }}')
+    proxy.start('nginx', NGINX % wrong, '-e', 'stderr', '-p', site.lab.folder,
                 '-c')
     site.fails('upgrade', 'drops the header Upgrade',
                'ws://127.0.0.1:%d/ws' % proxy.port)
     site.fails('connect', 'has no TLS', 'wss://127.0.0.1:%d' % proxy.port)
+    until('its other port', lambda: 'mismatch' in site.probe(
+        'wss://' + misnamed, '--tls-ca', other.certificate, code=4)['message'])
 
 
 def serves_metrics(site: Site) -> None:

@@ -32,11 +32,11 @@ def promtool(*arguments, stdin=''):
 class Prometheus:
     """Runs the sample configuration, with other targets and more often."""
 
-    def __init__(self, lab, nodes, relays):
+    def __init__(self, lab, nodes, relays, probes):
         folder = os.path.join(lab.folder, 'prometheus')
         os.mkdir(folder)
         shutil.copy(os.path.join(MONITORING, 'alerts.yml'), folder)
-        targets = [relays, nodes]
+        targets = [probes, relays, nodes]
         config = re.sub(r'targets: \[.*\]',
                         lambda _: 'targets: ' + json.dumps(targets.pop()),
                         shipped('prometheus.yml'))

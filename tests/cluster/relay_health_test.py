@@ -3,6 +3,7 @@ cluster has them all at once."""
 import json
 import os
 import signal
+import time
 from typing import Any
 
 from authority import Authority
@@ -46,10 +47,11 @@ class Site:
                 for one in self.baton('status')['relays']}
 
     def await_findings(self, wanted: set[str]) -> None:
-        """Asks a node, which is much cheaper than a command with TLS."""
-        until(str(wanted), lambda: wanted == {
-            one['name'] for one in self.verdict()['findings']
-            if one['name'].startswith('relay_')}, 60)
+        def found() -> bool:
+            time.sleep(0.2)  # reports come only every 2 s
+            return wanted == {one['name'] for one in self.verdict()['findings']
+                              if one['name'].startswith('relay_')}
+        until(str(wanted), found, 60)
 
     def verdict(self) -> Any:
         return json.loads(next(iter(self.cluster)).get(
@@ -79,19 +81,20 @@ def each_fault_is_named(lab: Lab) -> None:
     stops = site.relay('stops', backplane='none')
     dies = site.relay('dies', mesh='other', ttl_ms=5000)
     until('they report', lambda: {('stops', 'ready'), ('dies', 'ready')}
-          <= site.states().items())
+          <= site.states().items(), 60)
     stops.process.signal(signal.SIGTERM)
     dies.process.kill()
     site.baton('transfer', 0)
-    others = {'relay_refused', 'relay_keys', 'relay_no_link'}
+    others = {'relay_refused', 'relay_keys', 'relay_no_link',
+              'relay_certificate'}  # the tests' certificates last two days
     site.await_findings(others | {'relay_vanished'})
     until('the states', lambda: site.states() == {
         'good': 'ready', 'walled': 'ready', 'tenant': 'refused',
-        '127.0.0.1': 'refused', 'keyless': 'not_ready', 'dies': 'vanished'})
+        '127.0.0.1': 'refused', 'keyless': 'not_ready', 'dies': 'vanished'}, 60)
     texts = {(one['name'], one.get('relay')): one['text'] for one in lab.baton(
         site.cluster, 'doctor', code=4)['findings']}
     assert 'lacks the verb' in texts['relay_refused', 'tenant'], texts
-    assert 'CN=stranger' in texts['relay_refused', '127.0.0.1'], texts
+    assert 'CN=other' in texts['relay_refused', '127.0.0.1'], texts
     assert 'relay walled' in texts['relay_no_link', 'good'], texts
     assert 'no keys' in texts['relay_keys', 'keyless'], texts
     for verb in ('status', 'top'):

@@ -11,7 +11,7 @@
 #include "health/rules.h"
 #include "tests/unit/assert_stub.h"
 
-#define HOUR_MS       3600000u
+#define HOUR_MS       ((uint64_t)3600000)
 #define TEXT(literal) ((char[]){literal})
 
 static struct relay_table tables[2];
@@ -168,6 +168,7 @@ static void a_link_counts_if_both_ends_run(void **state)
     Pb__RelayReport *a = start(1, "a");
     start(2, "b");
     link.id = 2;
+    link.address = TEXT("elsewhere:1");
     a->broken_nodes = a->broken_peers = links;
     a->n_broken_nodes = a->n_broken_peers = 1;
     AFTER(2000, "a:ready b:ready | relay_no_link:a");
@@ -193,14 +194,14 @@ static void a_report_s_facts_become_findings(void **state)
     r->quiet_connections = 1;
     r->certificates = certificates;
     r->n_certificates = 1;
-    certificate.what = TEXT(RELAY_PUBLIC_CERTIFICATE);
+    certificate.what = TEXT("authority");
     certificate.ends_ms = now_ms + (uint64_t)15 * 24 * HOUR_MS;
     AFTER(2000, "a:ready |");
     r->slow = true;
     r->quiet_connections = r->connections = r->connections_max = 9;
     r->keys_error = TEXT("404");
     AFTER(48 * HOUR_MS, "a:ready | relay_slow:a relay_full:a relay_no_pages:a "
-                        "relay_keys:a certificate:a");
+                        "relay_keys:a relay_certificate:a");
 }
 
 static void only_a_series_of_refusals_counts(void **state)
