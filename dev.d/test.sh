@@ -24,7 +24,7 @@ run_tests() {
     chosen=$(python3 tests/run.py --list "$@") || fail "$chosen"
     slow=$(python3 tests/run.py --list --slow)
     ! grep -Fxq "$slow" <<<"$chosen" || need_packages "${TEST_PACKAGES[@]}"
-    ! grep -Eq '^browser/scenarios|^sim/page_|^example/|overview_' <<<"$chosen" ||
+    ! grep -Eq '^browser/(scenarios|site)|^sim/page_|^example/|overview_' <<<"$chosen" ||
         need_browser chromium
     ! grep -q '/faults_run_test$' <<<"$chosen" || need_browser chromium
     ! grep -q '^browser/firefox' <<<"$chosen" || need_browser firefox
@@ -48,6 +48,7 @@ run_tests() {
         need_packages "${DEPLOY_PACKAGES[@]}"
     ! grep -q '/websocket_rules_test$' <<<"$chosen" || need_modules tests/bench
     ! grep -q '/deploy_test$' <<<"$chosen" || need_modules tests/deploy
+    ! grep -q '^browser/site$' <<<"$chosen" || need_site
     ! grep -q '/recipes$' <<<"$chosen" || need_modules tests/apps
     ! grep -q '/packages_test$' <<<"$chosen" || library_is_new || build_web
     # They use the library, or run baton dev, which needs it.

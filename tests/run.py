@@ -458,6 +458,9 @@ def all_tests():
                         + (full or ['--few']), 7200 if full else 900, ['bin'],
                         built_programs)
              for name in ('firefox', 'webkit')]
+    real.append(lines_test('browser', 'site',
+                           ['node', '--test-reporter=tap', 'site/test.mjs'],
+                           600, []))
     real.append(lines_test('browser', 'recipes', ['bash', 'dev', 'recipes'],
                            600, ['bin'], built_programs))
     return beside, wide, real + [apps(full)]

@@ -21,7 +21,7 @@ export const LIBRARIES = {
         "web/src/vue.ts": " (Vue)",
       }),
   },
-  "sdk/node/src/index.ts": {
+  "sdk/node/src/types.ts": {
     url: "api/node.html",
     title: "Signatures for Node.js",
     about: "[`@baton/server`](../README.md)",
@@ -33,7 +33,7 @@ export const LIBRARIES = {
         "sdk/node/src/testing.ts": " (testing)",
       }),
   },
-  "sdk/python/baton/__init__.py": {
+  "sdk/python/baton/_asyncio.py": {
     url: "api/python.html",
     title: "Signatures for Python",
     about: "[`baton`](../README.md)",

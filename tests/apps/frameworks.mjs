@@ -5,6 +5,7 @@ import { test } from "node:test";
 import { svelte } from "@sveltejs/vite-plugin-svelte";
 import vue from "@vitejs/plugin-vue";
 
+import { findSnippets } from "../browser/snippets/find.mjs";
 import { filesOf, startApp } from "./project.mjs";
 
 test("an empty Vite project leads with one install and three lines", async (t) => {
@@ -19,6 +20,24 @@ test("an empty Vite project leads with one install and three lines", async (t) =
   const second = await open();
   await first.close();
   await second.until(`epoch > ${epoch}`);
+});
+
+test("one tab syncs for all, and the next one goes on", async (t) => {
+  const main = findSnippets().get(
+    "docs/build/web.md: Sync in one tab, show in all",
+  );
+  const open = await startApp(t, {
+    files: { "main.js": main, "inbox.txt": "No mail" },
+  });
+  const has = (title, text) =>
+    `document.title == "${title}" && document.body.textContent == "${text}"`;
+  const first = await open();
+  await first.until(has("syncs", "No mail"));
+  const second = await open();
+  await second.evaluate(`void (fetch = async () => new Response("Mail"))`);
+  await first.until(has("follows", "Mail"));
+  await second.close();
+  await first.until(has("syncs", "No mail"));
 });
 
 const FRAMEWORKS = {

@@ -1,7 +1,25 @@
 // Follows the first steps of a page of the manual, with a `baton dev` of its own.
-import { spawn } from "node:child_process";
+import { execFile, spawn } from "node:child_process";
 import { mkdirSync, readFileSync, writeFileSync } from "node:fs";
 import path from "node:path";
+import { promisify } from "node:util";
+
+/** The page's first block of code in that language. */
+export const blockOf = (page, language) =>
+  new RegExp(`^\`\`\`${language}\n(.*?)^\`\`\``, "ms").exec(
+    readFileSync(page, "utf8"),
+  )[1];
+
+/** The data folder of the `baton dev` that has printed this. */
+export const dataOf = (said) => /\. (\S+)\/env /.exec(said)[1];
+
+/** Runs the page's first shell block against that `baton dev`, for its output. */
+export async function runShell(lab, page, said) {
+  const script = `. ${dataOf(said)}/env\n${blockOf(page, "sh")}`;
+  const env = { PATH: path.resolve(lab.env.DEV_BIN) };
+  return (await promisify(execFile)("/bin/sh", ["-ec", script], { env }))
+    .stdout;
+}
 
 /**
  * Runs `baton dev` with free ports, and calls `act` with its output and the URL
@@ -34,10 +52,7 @@ export async function withBatonDev(lab, options, act) {
  * `act` also gets that file's path and text, which has the actual ports.
  */
 export async function followManual(lab, page, act) {
-  const block = (language) =>
-    new RegExp(`^\`\`\`${language}\n(.*?)^\`\`\``, "ms").exec(
-      readFileSync(page, "utf8"),
-    )[1];
+  const block = (language) => blockOf(page, language);
   const folder = path.join(lab.folder(), "hello");
   const file = path.join(folder, "index.html");
   const [, serves] = /^\$ baton dev( --demo hello)?$/m.exec(block("console"));

@@ -1,5 +1,5 @@
 """Installs the libraries of sdk/ outside the checkout, by the commands of their
-READMEs, and runs the examples there. Then follows docs/build/servers.md, and
+READMEs, and runs the examples there. Then follows the guides for servers, and
 the jobs of the main README."""
 import concurrent.futures
 import contextlib
@@ -21,6 +21,8 @@ from manual_blocks import ROOT, blocks
 STARTS = {'node': 'npm init --yes', 'go': 'go mod init example',
           'python': '/usr/bin/python3 -m venv --without-pip '
                     '--system-site-packages venv'}
+# In the order of the guides' tabs.
+LANGUAGES = ('js', 'python', 'go')
 RUNS = {'.mjs': 'node %s', '.py': 'python3 -X dev %s', '.go': 'go run %s'}
 
 
@@ -30,6 +32,8 @@ class Desk:
 
     def __init__(self, lab):
         self.lab = lab
+        # It's noon there, so the date doesn't change during the test.
+        self.zone = 'NOON%+d' % (time.gmtime().tm_hour - 12)
         self.logs = itertools.count()
         self.folder = pathlib.Path(lab.folder)
         self.repository = self.folder / 'repository'
@@ -54,6 +58,8 @@ class Desk:
             'BATON_ENDPOINTS': self.cluster.endpoints(),
             'PATH': '%s/venv/bin:%s:%s' % (folder, BIN,
                                            clean_environment()['PATH']),
+            'BATON_CLI': '%s/baton' % pathlib.Path(BIN).resolve(),
+            'TZ': self.zone,
             'GIT_CONFIG_GLOBAL': '%s.gitconfig' % folder,
             # Go would read GIT_ALLOW_PROTOCOL before git has replaced the URL.
             'GIT_CONFIG_COUNT': '2',
@@ -107,44 +113,63 @@ def guide(section, kind):
 
 
 def install_for_guide(desk, name):
-    """Returns a new folder. Express and pip come from the machine."""
+    """Returns a new folder with the libraries and the guides' programs. Express
+    and pip come from the machine."""
     folder = desk.folder / name
     folder.mkdir()
-    desk.shell(folder, '\n'.join([
-        guide('Start Baton', 'sh').splitlines()[-1].replace(' express', ''),
-        'ln -s %s/examples/chat/node_modules/express node_modules/' % ROOT,
-        STARTS['python'], blocks('sdk/python/README.md', 'sh')[0]]))
+    script = ''.join(blocks('docs/build/setup.md#Install a library', 'sh'))
+    script = re.sub(r'(~|\$HOME)/baton/share/baton', '$BATON/build', script)
+    desk.shell(folder, script.replace('python3 -m venv venv', STARTS['python']))
+    (folder / 'node_modules/express').symlink_to(
+        ROOT / 'examples/chat/node_modules/express')
+    for page in ('nightly-job.md', 'migration.md#Lock, check, migrate',
+                 'consumers.md', 'testing.md#Kill the leader'):
+        for text in blocks('docs/build/' + page, *LANGUAGES):
+            (folder / text.split()[1]).write_text(text)
     return folder
 
 
 def follow_jobs(desk, folder):
     """Each example runs on three replicas at once, and then on a late one."""
     page = 'README.md#Run a job once on many servers'
-    (folder / 'report.py').write_text(guide('Run a job once', 'python'))
     (folder / 'readme.py').write_text(
         'from datetime import date\nimport baton\n'
         'def report(fence): print("under epoch", fence)\n'
         + blocks(page, 'python')[0])
-    (folder / 'report').write_text('#!/bin/sh\necho under epoch $BATON_EPOCH')
-    (folder / 'report').chmod(0o755)
-    crontab, = blocks(page, 'crontab')
-    equal('crontab', blocks('docs/build/workers.md', 'crontab'), [crontab])
-    # It's noon in this zone, so the date doesn't change during the test.
-    noon = 'export TZ=NOON%+d\n' % (time.gmtime().tm_hour - 12)
-    for command in ('python3 readme.py', crontab.split(maxsplit=5)[5].strip()):
-        made = desk.shell(folder, noon + (
+    (folder / 'report.sh').write_text('#!/bin/sh\necho under epoch $BATON_EPOCH')
+    (folder / 'report.sh').chmod(0o755)
+    crontab, = blocks('docs/build/workers.md', 'crontab')
+    line = crontab.split(maxsplit=5)[5].strip()
+    assert line in (ROOT / 'README.md').read_text(), line
+    for command in ('python3 readme.py', line + '.sh'):
+        made = desk.shell(folder, (
             'for n in 1 2 3; do {0} & pids+=($!); done\n'
             'for pid in ${{pids[@]}}; do wait $pid; done; {0}').format(command))
         assert re.fullmatch(r'under epoch [1-9]\d*\n', made.stdout), made
-    made = desk.shell(folder, noon + guide('Run a job once', 'sh'))
-    equal('reports', made.stdout.count('the report of'), 1)
-    assert re.search(r'^(acme/)?report .*finished', made.stdout, re.M), made
-    assert 'Traceback' not in made.stderr, made
     sys.stdout.write('ok jobs\n')
 
 
+def follow_nightly(desk, folder):
+    *starts, show = blocks('docs/build/nightly-job.md', 'sh')
+    for start in starts:
+        made = desk.shell(folder, start + start + show)
+        equal(start, re.findall(r'page (\d) under', made.stdout), list('01234'))
+        assert re.search(r'^(acme/)?report .*finished', made.stdout, re.M), made
+        assert not re.search('Traceback|Error', made.stderr), made
+    sys.stdout.write('ok nightly\n')
+    # These come afterwards, because one builds the same program.
+    with concurrent.futures.ThreadPoolExecutor() as pool:
+        list(pool.map(lambda start: desk.shell(folder, start),
+                      blocks('docs/build/testing.md', 'sh')))
+    sys.stdout.write('ok failover\n')
+
+
 def follow_lock(desk, folder):
-    (folder / 'lock.py').write_text(guide('Take a lock', 'python'))
+    page = 'docs/build/migration.md'
+    for start in blocks(page, 'sh'):
+        made = desk.shell(folder, start + 'rm schema-v2')
+        equal(start, made.stdout.split(), ['migrating'] + ['serving'] * 3)
+    (folder / 'lock.py').write_text(blocks(page, 'python')[-1])
     made = desk.shell(folder, 'python3 lock.py\n'
                       'baton elect acme/reindex -- python3 lock.py')
     assert re.fullmatch(r'reindexing under epoch \d+\nanother replica .*\n',
@@ -177,12 +202,13 @@ def follow_elector(desk, folder):
 
 
 def follow_progress(desk, folder):
-    """The first attempt kills itself in the work of its fourth batch."""
+    """The first attempt kills itself in the work of its fourth page."""
     (folder / 'batches.py').write_text(
-        'import os\n' + guide('Work that takes its time', 'python').replace(
-            'time.sleep', '(run.attempt, batch) == (1, 3) and os._exit'))
+        'import os\n' + (folder / 'report.py').read_text().replace(
+            'report', 'import').replace(
+            'time.sleep', '(run.attempt, page) == (1, 3) and os._exit'))
     made = desk.shell(folder, 'python3 batches.py || python3 batches.py')
-    equal('batches', ''.join(re.findall(r'\d', made.stdout)), '01233456789')
+    equal('pages', ''.join(re.findall(r'page (\d)', made.stdout)), '012334')
     sys.stdout.write('ok progress\n')
 
 
@@ -229,16 +255,12 @@ def follow_manual(desk, folder):
 
 
 def follow_partitions(desk):
-    """The manual's last programs, in a namespace with a short grace."""
-    page, folder = 'docs/build/servers.md', desk.folder / 'mail'
-    *_, install, steps = blocks(page, 'sh')
-    build, *starts = [line.partition(' &')[0] for line in steps.splitlines()]
-    folder.mkdir()
-    (folder / 'mail.py').write_text(blocks(page, 'python')[-1])
-    (folder / 'mail.go').write_text(blocks(page, 'go')[-1])
-    desk.shell(folder, '\n'.join([
-        STARTS['python'], blocks('sdk/python/README.md', 'sh')[0],
-        *install.splitlines()[2:], build]))
+    """The consumers, in a namespace with a short grace."""
+    folder = install_for_guide(desk, 'mail')
+    node, python, build, go = re.findall(
+        r'^([^#\n].*?)(?: &)?$',
+        ''.join(blocks('docs/build/consumers.md', 'sh')), re.M)
+    desk.shell(folder, build)
     desk.lab.baton(desk.cluster, 'policy', 'set', 'mail', '-',
                    stdin='{"holder_grace_ms": 100, "yield_ms": 30000}')
 
@@ -249,27 +271,34 @@ def follow_partitions(desk):
             return len(found) >= n and sorted(found[n - 4:n])
         return until('%d partitions are taken' % n, lines, 60)
 
-    first = desk.start(folder, starts[0])
+    first = desk.start(folder, python)
     taken(first, 8)
-    second = desk.start(folder, starts[1])
+    second = desk.start(folder, go)
     moved = taken(second, 4)
     second.signal(signal.SIGTERM)
     equal('handed back', taken(first, 12), moved)
-    second = desk.start(folder, starts[1])
+    second = desk.start(folder, go)
     moved = taken(second, 4)
     second.kill()
     equal('taken over', taken(first, 16), moved)
+    third = desk.start(folder, node)
+    taken(third, 4)
+    first.signal(signal.SIGTERM)
+    taken(third, 8)
+    third.signal(signal.SIGTERM)
+    equal('exit codes', [first.ended(60), third.ended(60)], [0, 0])
     sys.stdout.write('ok partitions\n')
 
 
 def from_empty_folders(lab):
     desk = Desk(lab)
     folder = install_for_guide(desk, 'acme')
-    with concurrent.futures.ThreadPoolExecutor(2) as pool:
+    with concurrent.futures.ThreadPoolExecutor(3) as pool:
         for done in [pool.submit(follow_partitions, desk)] + [
                 pool.submit(follow, desk, folder)
-                for follow in (follow_manual, follow_jobs, follow_lock,
-                               follow_elector, follow_progress)] + [
+                for follow in (follow_nightly, follow_manual, follow_jobs,
+                               follow_lock, follow_elector,
+                               follow_progress)] + [
                 pool.submit(follow_readme, desk, name, way)
                 for name in STARTS for way in (0, 1)]:
             done.result()

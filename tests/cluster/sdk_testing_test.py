@@ -8,12 +8,11 @@ import subprocess
 import sys
 
 from lab import BIN, clean_environment, equal, run, until
+from manual_blocks import ROOT, blocks
 
-ROOT = pathlib.Path(__file__).resolve().parents[2]
 BATON = os.path.abspath(os.path.join(BIN, 'baton'))
-BLOCKS = dict(re.findall(r'^```(\w+)\n(.*?)^```',
-                         (ROOT / 'docs/build/testing.md').read_text(),
-                         re.M | re.S))
+BLOCKS = {kind: blocks('docs/build/testing.md#Pages and data', kind)[0]
+          for kind in ('js', 'python', 'go')}
 GO_HEAD = '''package app
 import ("context"; "fmt"; "os"; "testing")
 import baton "baton.example/baton.git/sdk/go"

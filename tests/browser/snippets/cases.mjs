@@ -12,6 +12,12 @@
 /** The snippets that need more than a page, and the files that run them. */
 export const ELSEWHERE = {
   "docs/build/web.md: Your first leading tab": "tests/apps/frameworks.mjs",
+  "docs/build/web.md: Sync in one tab, show in all":
+    "tests/apps/frameworks.mjs",
+  "docs/build/ring.md: Ring and answer":
+    "tests/browser/scenarios/17d-ring-manual.mjs",
+  "docs/build/encryption.md: The page":
+    "tests/browser/scenarios/17e-encryption-manual.mjs",
   "docs/build/frameworks.md: Vue": "tests/apps/frameworks.mjs",
   "docs/build/frameworks.md: Vue (2)": "tests/apps/frameworks.mjs",
   "docs/build/frameworks.md: Svelte": "tests/apps/frameworks.mjs",
@@ -21,7 +27,8 @@ export const ELSEWHERE = {
   "docs/build/sqlite.md: Own SQLite in one tab": "tests/apps/sqlite.mjs",
   "docs/build/sqlite.md: Own SQLite in one tab (2)": "tests/apps/sqlite.mjs",
   "docs/build/web.md: Across devices": "tests/browser/scenarios/17-readme.mjs",
-  "docs/build/rooms.md: Rooms": "tests/browser/scenarios/27c-rooms-manual.mjs",
+  "docs/build/rooms.md: A room for several users":
+    "tests/browser/scenarios/27c-rooms-manual.mjs",
   "docs/build/socket-io.md: A chat with one ringing tab":
     "examples/chat/test.mjs",
   "docs/reference/browsers.md: Extensions":
@@ -76,19 +83,19 @@ export const CASES = {
     before: `globalThis.search = (text) => [text];`,
     holds: `calls.sync[0].epoch >= 1 && rows[0] == "unread"`,
   },
-  "docs/build/web.md: Messages": {
+  "docs/build/ring.md: Messages": {
     after: `await phone.send("all", "hi");`,
     holds: `calls.notify && calls.log.includes("phone says hi") &&
       phone.heard[0].open == 42 && phone.heard[1] == "ring"`,
   },
-  "docs/build/web.md: Messages (2)": {
+  "docs/build/ring.md: Messages (2)": {
     before: `phone.respond((data) => data + " back");
       await new Promise((leads) => phone.lead("user", leads));
       await new Promise((known) => baton.on("leader", ({ holder }) => /^phone/.test(holder) && known()));`,
     after: `const mine = await phone.request({ device: baton.device, tab: baton.tab }, "hi");`,
     holds: `answer == "hello back" && mine == "phone said hi"`,
   },
-  "docs/build/web.md: Presence and status": {
+  "docs/build/ring.md: Presence and status": {
     after: `phone.lead("user", () => {});`,
     holds: `calls.log.includes("online") && /user phone\\S+ false/.test(calls.log) && ${PHONE_TYPES}`,
   },
@@ -147,9 +154,6 @@ export const CASES = {
   },
   "docs/reference/web-api.md: Leading (2)": {
     holds: `Number.isInteger(calls.sync[0].slot)`,
-  },
-  "docs/reference/web-api.md: Messages": {
-    holds: `calls.notify && phone.heard[1] == "ring" && ${PHONE_TYPES}`,
   },
   "docs/reference/web-api.md: Only the newest": {
     holds: `phone.heard[0].y == 20`,

@@ -250,6 +250,7 @@ test("the examples in the docs type-check", () => {
   const pages = [
     "README.md",
     "docs/operate/relays.md",
+    "docs/build/ring.md",
     "docs/build/rooms.md",
     "docs/build/state.md",
     "docs/build/web.md",
