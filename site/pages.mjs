@@ -53,7 +53,9 @@ function redirect(token, from) {
   const [target, anchor = ""] = link.split(/(?=#)/);
   const file = path.join(path.dirname(from), target).replace(/\/$/, "");
   if (file.startsWith("..") || !existsSync(file)) {
-    throw new Error(`${from} links to ${link}: no such file`);
+    // A draft still builds; test.mjs refuses it.
+    console.warn(`${from} links to ${link}: no such file`);
+    return undefined;
   }
   const url = path.relative(path.dirname(urlOf(from)), urlOf(file));
   token.attrSet(name, url + anchor);
