@@ -41,6 +41,9 @@ static void print_member(const struct cli *c, struct json_writer *w,
         (void)printf("added node %u as a learner: when it has caught up, run "
                      "baton member promote %u\n",
                      node, node);
+        (void)printf("Connected clients learn its address. Add it to the "
+                     "endpoints of all others:\nbaton setup sync does that in "
+                     "the folders of baton init.\n");
     } else if (promoted) {
         (void)printf("promoted node %u: it votes now\n", node);
     } else {

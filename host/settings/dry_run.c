@@ -52,17 +52,27 @@ void dry_run_set_settings(const struct settings *s,
 
 /* --- files ---------------------------------------------------------------- */
 
-/* Returns "" for a setting that is no path, or isn't set. */
-static const char *path_of(const struct setting *s)
-{
-    return s->kind == SETTING_PATH ? (const char *)run.target.values + s->offset
-                                   : "";
-}
-
 static bool ends_with(const char *name, const char *end)
 {
     const size_t n = strlen(name);
     return n >= strlen(end) && strcmp(name + n - strlen(end), end) == 0;
+}
+
+/* Returns "" for a setting that is no path, isn't set, or has only the copy of
+ * settings_merge_certificate(). */
+static const char *path_of(const struct setting *s)
+{
+    const char *values = run.target.values;
+    if (ends_with(s->name, "-cert-key")) {
+        char name[64];
+        (void)snprintf(name, sizeof name, "%.*s",
+                       (int)(strlen(s->name) - strlen("-key")), s->name);
+        const struct setting *cert = settings_find(run.s, name);
+        if (cert != NULL && values[cert->offset] != '\0') {
+            return "";
+        }
+    }
+    return s->kind == SETTING_PATH ? values + s->offset : "";
 }
 
 /* The settings' names tell their kinds, so that a new one needs no list. */

@@ -150,10 +150,18 @@ static bool read_certificate(struct http_guard *g, struct http_guard_fault *out)
     _Static_assert(sizeof out->why >= TLS_WHY_BYTES, "room for the sentence");
     const struct http_guard_files *f = &g->files;
     const bool apart = f->key[0] != 0;
-    out->setting = apart ? "http-tls-cert" : "http-tls-cert-key";
     g->cert_key_stamp = certificate_stamp(f);
-    return http_certificate_read(&g->certificate, f->cert_key,
-                                 apart ? f->key : f->cert_key, out->why);
+    if (http_certificate_read(&g->certificate, f->cert_key,
+                              apart ? f->key : f->cert_key, out->why)) {
+        return true;
+    }
+    /* The sentence begins with the file at fault. */
+    const size_t n = strlen(f->key);
+    const bool of_key = strncmp(out->why, f->key, n) == 0 && out->why[n] == ':';
+    out->setting = !apart   ? "http-tls-cert-key"
+                   : of_key ? "http-tls-key"
+                            : "http-tls-cert";
+    return false;
 }
 
 struct tls_public *const *http_guard_certificate(const struct http_guard *g)
