@@ -14,7 +14,8 @@ void node_backup_request(struct node *n, uint64_t conn, Pb__GetSnapshot *get)
     request.get_snapshot = get;
     n->backups.conn = conn;
     node_access_admit_own(n, conn);
-    if (n->quarantined || n->stopping) {
+    /* A snapshot without the first identities would admit nobody. */
+    if (n->quarantined || n->stopping || node_access_is_closed(n)) {
         answer_refuse(n, conn, 0,
                       (struct refusal){BATON_UNAVAILABLE, REASON_NONE, 0});
     } else if (get->confirm) {

@@ -17,6 +17,10 @@
 #define TELL_MS   10000u
 #define DEPTH_MAX 8 /* descriptors for nftw() */
 #define SETTINGS  "--config=batond.conf"
+/* With first-admin, the folder's nodes admit nobody to data without rules. A
+ * restored cluster never takes the hash itself. */
+#define NO_HASH                                                                \
+    "ffffffffffffffffffffffffffffffffffffffffffffffffffffffffffffffff"
 
 /* --- the directory -------------------------------------------------------- */
 
@@ -63,6 +67,7 @@ static void write_settings(struct trial_node *t)
               "data-key-file = authority/data.key\n"
               "secret-file = authority/secret\n"
               "tls-ca = authority/ca.pem\ntls-cert-key = node.pem\n"
+              "first-admin = " NO_HASH "\n"
               "election-ms = 300\nreserve-mb = 0\n",
               t->site->cluster, hold_port(s, &t->ports[SITE_PEER]),
               t->endpoint);

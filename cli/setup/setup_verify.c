@@ -228,7 +228,7 @@ static void check_nodes(struct folder_proof *p)
     }
     if (p->faults_n == 0) {
         tell(p, true, "folders",
-             "each node's has that key, the secret and a valid certificate");
+             "all nodes have that key, the secret and a valid certificate");
     }
 }
 

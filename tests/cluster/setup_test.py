@@ -137,6 +137,9 @@ def the_folder_keeps_working_tokens(lab: Lab) -> None:
          'refuses stale/admin/admin.token',
          'refuses stale/authority/relay.token')
     says(verify(lab, 'old.snap', code=4), 'accepts cluster/admin/admin.token.1')
+    lab.baton(lab.cluster(1, cluster='shop'), 'snapshot', 'save',
+              lab.folder + '/no-rules.snap')
+    says(verify(lab, 'no-rules.snap', code=4), 'refuses cluster/admin')
 
     node.kill()
     shutil.rmtree(node.data)
