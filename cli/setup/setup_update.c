@@ -121,7 +121,7 @@ static void update_node(struct site *site, const struct site_machine *m)
     const struct setup_path path = site_file(site, folder.text, "batond.conf");
     if (!site_has_folder(site, folder.text)) {
         site_write_node(site, m, true);
-        site->changed = true;
+        site->changed |= !site->s.failed;
         return;
     }
     bool changed = copy_keys(site, folder.text);
