@@ -136,7 +136,8 @@ def follow_jobs(desk, folder):
         'from datetime import date\nimport baton\n'
         'def report(fence): print("under epoch", fence)\n'
         + blocks(page, 'python')[0])
-    (folder / 'report.sh').write_text('#!/bin/sh\necho under epoch $BATON_EPOCH')
+    (folder / 'report.sh').write_text(
+        '#!/bin/sh\necho under epoch $BATON_EPOCH')
     (folder / 'report.sh').chmod(0o755)
     crontab, = blocks('docs/build/workers.md', 'crontab')
     line = crontab.split(maxsplit=5)[5].strip()
@@ -293,7 +294,7 @@ def follow_partitions(desk):
 def from_empty_folders(lab):
     desk = Desk(lab)
     folder = install_for_guide(desk, 'acme')
-    with concurrent.futures.ThreadPoolExecutor(3) as pool:
+    with concurrent.futures.ThreadPoolExecutor(2) as pool:
         for done in [pool.submit(follow_partitions, desk)] + [
                 pool.submit(follow, desk, folder)
                 for follow in (follow_nightly, follow_manual, follow_jobs,
