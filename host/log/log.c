@@ -18,6 +18,8 @@ static const char *const names[] = {"error", "warn", "info", "debug"};
 /* JSON can double an event's 2,048 bytes, and take six for one of `who`. */
 #define LINE_BYTES    5632u
 #define WAITING_BYTES ((size_t)256 << 10)
+/* The access log leaves the rest of the buffer to other lines. */
+#define ACCESS_BYTES (WAITING_BYTES / 8 * 7)
 
 /* The loop fills one buffer while the thread writes the other. */
 static struct {
@@ -26,7 +28,9 @@ static struct {
     char buffers[2][WAITING_BYTES];
     uint32_t fill;
     size_t n; /* length of the buffer being filled */
-    uint64_t dropped;
+    uint64_t dropped; /* since the last report */
+    uint64_t dropped_total;
+    bool is_full; /* also for lines other than the access log's */
     bool writing;
     bool started;
 } waiting;
@@ -141,6 +145,7 @@ static void *write_lines(void *arg)
         waiting.fill ^= 1U;
         waiting.n = 0;
         waiting.dropped = 0;
+        waiting.is_full = false;
         waiting.writing = true;
         (void)pthread_mutex_unlock(&waiting.lock);
         write_all(bytes, n);
@@ -154,13 +159,16 @@ static void *write_lines(void *arg)
     return NULL;
 }
 
-static void hand_over(const char *line, size_t n)
+static void hand_over(const char *line, size_t n, bool is_access)
 {
     (void)pthread_mutex_lock(&waiting.lock);
-    /* After a dropped line, drop all others until the loss is reported, so that
+    /* After a dropped line, drop all of its kind until the loss is reported, so that
      * the log shows where lines are missing. */
-    if (waiting.dropped > 0 || n > WAITING_BYTES - waiting.n) {
+    if (is_access ? waiting.dropped > 0 || waiting.n + n > ACCESS_BYTES
+                  : waiting.is_full || waiting.n + n > WAITING_BYTES) {
+        waiting.is_full = waiting.is_full || !is_access;
         waiting.dropped++;
+        waiting.dropped_total++;
     } else {
         memcpy(waiting.buffers[waiting.fill] + waiting.n, line, n);
         waiting.n += n;
@@ -218,23 +226,38 @@ void log_flush(uint32_t timeout_ms)
 
 /* --- one line ------------------------------------------------------------- */
 
-void log_line(void *arg, int level, const char *line)
+static void put_line(int level, const char *line, bool is_access)
 {
     char shown[2048];
     char whole[LINE_BYTES];
-    (void)arg;
-    if (level > (int)log_level_now) {
-        return;
-    }
     /* The line may contain text from other programs. */
     utf8_show((struct bytes){(const uint8_t *)line, strlen(line)}, shown,
               sizeof shown);
     size_t n = format_line(whole, level, shown);
     if (waiting.started) {
-        hand_over(whole, n);
+        hand_over(whole, n, is_access);
     } else {
         (void)fwrite(whole, 1, n, stderr);
     }
+}
+
+void log_line(void *arg, int level, const char *line)
+{
+    (void)arg;
+    if (level <= (int)log_level_now) {
+        put_line(level, line, false);
+    }
+}
+
+void log_access(const char *line)
+{
+    put_line(LOG_INFO, line, true);
+}
+
+/* The writing thread never touches this count, so it needs no lock. */
+uint64_t log_dropped(void)
+{
+    return waiting.dropped_total;
 }
 
 void log_write(enum log_level level, const char *format, ...)

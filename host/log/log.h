@@ -5,8 +5,8 @@
  *
  * With LOG_JSON, each line is an object instead (log_json.h).
  *
- * It never contains payloads, or names of groups and devices, which identify
- * people. For the loop's thread only. */
+ * It never contains payloads. Only log_access() has names of groups and
+ * devices, which identify people. For the loop's thread only. */
 #ifndef HOST_LOG_LOG_H
 #define HOST_LOG_LOG_H
 
@@ -35,6 +35,11 @@ void log_set_format(enum log_format format);
 void log_line(void *arg, int level, const char *line);
 void log_write(enum log_level level, const char *format, ...)
     __attribute__((format(printf, 2, 3)));
+/* Writes a line of the access log, whatever the level is. If the reader is
+ * slow, these lines are dropped first, so that they displace no warning. */
+void log_access(const char *line);
+/* Returns the number of all lines dropped so far. */
+uint64_t log_dropped(void);
 /* For a line that strangers can cause, or that would repeat in each turn. True
  * at most once in 10 s. *next_ms begins as 0. */
 static inline bool log_is_due(uint64_t *next_ms, uint64_t now_ms)

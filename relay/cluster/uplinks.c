@@ -146,6 +146,7 @@ static bool open_hub(const struct uplink_opening *k)
         .upcall_wait_ms = (uint32_t)c->backend_timeout_ms,
         .reports_kept = c->webhook_url[0] != '\0',
         .reports_steps = c->level == LOG_DEBUG,
+        .reports_access = c->access_log != 0,
         .probes = true,
         .seed = k->o->seed + k->at,
     };

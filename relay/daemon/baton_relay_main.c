@@ -430,6 +430,7 @@ static bool open_edge(struct relay *r, char *error)
         .metrics = &r->metrics,
         .guard = r->guard,
         .open_metrics = c->http_open_metrics != 0,
+        .access_log = c->access_log != 0,
     };
     r->edge = edge_open(&o, error, ERROR_BYTES);
     if (r->edge == NULL) {

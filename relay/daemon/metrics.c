@@ -6,6 +6,7 @@
 #include <stdio.h>
 #include <string.h>
 
+#include "host/log/log.h"
 #include "host/process_use.h"
 #include "relay/cluster/uplinks.h"
 #include "relay/edge/edge.h"
@@ -214,6 +215,11 @@ static void put_edge(struct exposition *x, const struct edge *edge)
          c.refused_busy},
         {"refused_token_total", "Connections closed because of their token.",
          c.refused_token},
+        {"unproven_total",
+         "Valid tokens refused because they came without their device's key.",
+         c.unproven},
+        {"log_dropped_total", "Lines dropped because the log's reader is slow.",
+         log_dropped()},
         {"revoked_total",
          "Connections and requests refused because their token was revoked.",
          c.revoked},

@@ -106,6 +106,7 @@ static const struct setting table[] = {
     {"cluster-token-file", SET_PATH(cluster_token_file), "", "File with the token of this relay's identity, for a cluster with access control. Read again every second."},
     {"log-level", SET_TEXT(log_level), "info", "error, warn, info or debug."},
     {"log-format", SET_TEXT(log_format), "text", "text, or json: one object a line."},
+    {"access-log", SET_SWITCH(access_log, 1), "0", "Log each connection, refusal and direct message, with users and addresses, at any log-level."},
 };
 /* clang-format on */
 

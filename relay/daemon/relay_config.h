@@ -88,6 +88,7 @@ struct relay_config {
     uint64_t webhook_recheck_ms;
     char log_level[SETTINGS_PATH_BYTES];
     char log_format[SETTINGS_PATH_BYTES];
+    uint64_t access_log;
 
     /* Derived from the settings above. */
     enum log_level level;

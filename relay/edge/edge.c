@@ -214,6 +214,7 @@ void edge_flush(struct edge *e)
     for (uint32_t i = 0; i < e->o.uplinks->n; i++) {
         e->output_waits =
             flush_hub(e, i, began_us - e->input_us) || e->output_waits;
+        access_log_hub(e->o.uplinks->all[i].hub);
     }
     e->flush_us = host_now_us() - began_us;
 }

@@ -30,6 +30,7 @@
  *   edge_api.c      the backend's POSTs
  *   edge_stream.c   the server-sent events of /v1/watch
  *   edge_revoke.c   refuses revoked tokens
+ *   access_log.h    logs connections, refusals and direct messages
  *   edge_queue.h, window.h, forwarded.h, json_in.h: stand-alone utilities
  *
  * The relay's loop sleeps in the edge. One pass of that loop is a turn:
@@ -98,6 +99,7 @@ struct edge_options {
     /* Checks the bearer token for /metrics and for the details of /readyz. */
     struct http_guard *guard;
     bool open_metrics; /* /metrics needs no token */
+    bool access_log;   /* see access_log.h */
 };
 
 /* Returns how many descriptors the process needs for so many connections. */
@@ -156,6 +158,7 @@ struct edge_counts {
     uint64_t accepted, refused_origin, refused_rate, refused_busy;
     uint64_t refused_token, malformed, pages;
     uint64_t revoked; /* connections and requests with a revoked token */
+    uint64_t unproven; /* tokens that came without their device's key */
     uint64_t delayed; /* messages that went to the backlog */
     uint64_t requests, requests_failed; /* of the backend's API */
     uint64_t streams;                   /* open streams of /v1/watch */

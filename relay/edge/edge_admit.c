@@ -2,6 +2,8 @@
  * by the rate limits of its address and user. It also logs refusals, at a
  * limited rate, because any stranger can cause them. edge.h tells the story. */
 #include <ctype.h>
+#include <netdb.h>
+#include <netinet/in.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
@@ -39,8 +41,12 @@ static void log_refused_origin(struct edge *e, char *origin)
               origin);
 }
 
-void edge_log_refused_token(struct edge *e, const struct token_refusal *why)
+void edge_note_refused_token(struct edge *e, struct access_record *access,
+                             const struct token_refusal *why)
 {
+    e->counts.refused_token++;
+    e->counts.unproven += why->verdict == TOKEN_UNPROVEN;
+    access_log_token_refused(access, why);
     if (!log_is_due(&e->token_log_ms, client_now_ms())) {
         return;
     }
@@ -92,20 +98,62 @@ bool edge_admit_origin(struct edge *e, const struct http_request *r,
     return false;
 }
 
-/* --- rate limits ---------------------------------------------------------- */
+/* --- addresses ------------------------------------------------------------ */
 
-uint32_t edge_address(const struct edge *e, const struct http_event *incoming)
+/* False: no proxy of ours has passed the client's address on. */
+static bool forwarded_address(const struct edge *e,
+                              const struct http_event *incoming,
+                              struct bytes *out)
 {
     const char *const *headers = incoming->request->headers;
     const char *list = headers[HEADER_X_FORWARDED_FOR][0] != 0
                            ? headers[HEADER_X_FORWARDED_FOR]
                            : headers[HEADER_FORWARDED];
     if (e->o.forwarded == 0 || list[0] == 0) {
-        return http_peer(incoming->conn);
+        return false;
     }
-    return http_address_text_hash(
-        forwarded_client(codec_text(list), e->o.forwarded), e->o.seed);
+    *out = forwarded_client(codec_text(list), e->o.forwarded);
+    return true;
 }
+
+uint32_t edge_address(const struct edge *e, const struct http_event *incoming)
+{
+    struct bytes address;
+    return forwarded_address(e, incoming, &address)
+               ? http_address_text_hash(address, e->o.seed)
+               : http_peer(incoming->conn);
+}
+
+/* Returns a view of `out`, which is empty if the client has gone already. */
+static struct bytes peer_address(const struct http_conn *c,
+                                 char out[INET6_ADDRSTRLEN])
+{
+    struct sockaddr_storage peer;
+    socklen_t n = sizeof peer;
+    const bool known =
+        getpeername(http_socket(c), (struct sockaddr *)&peer, &n) == 0 &&
+        getnameinfo((struct sockaddr *)&peer, n, out, INET6_ADDRSTRLEN, NULL, 0,
+                    NI_NUMERICHOST) == 0;
+    return codec_text(known ? out : "");
+}
+
+struct access_record *edge_access_record(struct edge *e,
+                                         const struct http_event *incoming,
+                                         const char *via)
+{
+    char text[INET6_ADDRSTRLEN];
+    struct bytes address;
+    if (!e->o.access_log) {
+        return NULL;
+    }
+    if (!forwarded_address(e, incoming, &address)) {
+        address = peer_address(incoming->conn, text);
+    }
+    e->access_n++;
+    return access_log_begin(e->access_n, via, address);
+}
+
+/* --- rate limits ---------------------------------------------------------- */
 
 /* Charges one action to the rate limit of the address or user with this hash.
  * Returns false if the limit is exceeded.

@@ -50,6 +50,7 @@ struct edge_call {
      * is that long. */
     char encoding[64];
     struct token_grant grant;
+    struct access_record *access; /* NULL without the access log */
     struct backend_job *job; /* NULL until the API has the request */
     struct share_hold descriptor;
     struct list_node in_waiting; /* in e->waiting_calls */
@@ -78,6 +79,7 @@ static void end_call(struct edge *e, struct edge_call *call)
     }
     e->calls_n -= call->path != PATH_NONE;
     free(call->origin);
+    free(call->access);
     free(call->body);
     free(call);
 }
@@ -102,6 +104,11 @@ static void answer(struct edge *e, struct edge_call *call, uint32_t status,
 static bool refuse(struct edge *e, struct edge_call *call,
                    struct edge_verdict v)
 {
+    /* A call that has started is refused only for its token. Its other ends are
+     * those of a wait. */
+    if (call->job == NULL || v.status == BATON_NOT_ALLOWED) {
+        access_log_end(call->access, v.code, v.text);
+    }
     answer(e, call, v.code, backend_error(v.status, v.text));
     return false;
 }
@@ -123,8 +130,7 @@ static bool refuse_token(struct edge *e, struct edge_call *call,
         why->verdict == TOKEN_BAD_CLAIMS) {
         memcpy(text + strlen(text), advice, sizeof advice);
     }
-    e->counts.refused_token++;
-    edge_log_refused_token(e, why);
+    edge_note_refused_token(e, call->access, why);
     const uint32_t code = why->verdict == TOKEN_RESERVED ? 403 : 401;
     return refuse(e, call, VERDICT(code, BATON_NOT_ALLOWED, text));
 }
@@ -149,6 +155,7 @@ static bool check_token(struct edge *e, struct edge_call *call,
         NULL,    false};
     if (token_source_verify(e->o.source, &question, &call->grant, &why) ==
         TOKEN_OK) {
+        access_log_identify(call->access, &call->grant, "");
         return (call->grant.scopes & TOKEN_SCOPE_BACKEND) != 0 ||
                refuse(e, call,
                       VERDICT(
@@ -209,6 +216,7 @@ void edge_api_request(struct edge *e, const struct http_event *incoming,
         .kind = EDGE_CALL, .conn = incoming->conn, .path = path};
     memcpy(call->encoding, encoding,
            strnlen(encoding, sizeof call->encoding - 1));
+    call->access = edge_access_record(e, incoming, path == PATH_NONE ? "goodbye" : "api");
     http_set_user(call->conn, call);
     if (path == PATH_NONE) {
         if (admit_goodbye(e, call, incoming)) {
@@ -232,6 +240,7 @@ void edge_api_watch(struct edge *e, const struct http_event *incoming)
      * no route, but PATH_NONE would mean a goodbye, so it gets PATH_END. */
     *call = (struct edge_call){
         .kind = EDGE_CALL, .conn = incoming->conn, .path = PATH_END};
+    call->access = edge_access_record(e, incoming, "api");
     e->counts.requests++;
     e->calls_n++;
     if (admit(e, call, incoming)) {
@@ -335,9 +344,12 @@ static void take_request(struct edge *e, struct edge_call *call,
 static void take_goodbye(struct edge *e, struct edge_call *call,
                          struct bytes body)
 {
-    const struct edge_verdict v = edge_goodbye(e, call->origin, body);
-    char *json =
-        v.status == BATON_OK ? strdup("{}") : backend_error(v.status, v.text);
+    const struct edge_verdict v = edge_goodbye(e, call->origin, body, call->access);
+    if (v.status != BATON_OK) {
+        (void)refuse(e, call, v);
+        return;
+    }
+    char *json = strdup("{}");
     ASSERT(json != NULL);
     answer(e, call, v.code, json);
 }

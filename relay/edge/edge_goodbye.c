@@ -140,7 +140,7 @@ static bool check_token(struct edge *e, const struct goodbye *g,
 }
 
 struct edge_verdict edge_goodbye(struct edge *e, const char *origin,
-                                 struct bytes body)
+                                 struct bytes body, struct access_record *access)
 {
     struct goodbye g;
     if (!read_goodbye(e, body, &g)) {
@@ -152,8 +152,7 @@ struct edge_verdict edge_goodbye(struct edge *e, const char *origin,
     struct token_grant grant;
     struct token_refusal why;
     if (!check_token(e, &g, origin, &grant, &why)) {
-        e->counts.refused_token++;
-        edge_log_refused_token(e, &why);
+        edge_note_refused_token(e, access, &why);
         return (struct edge_verdict){403, BATON_NOT_ALLOWED,
                                      why.verdict == TOKEN_REVOKED ||
                                              why.verdict == TOKEN_UNPROVEN ||
@@ -162,6 +161,7 @@ struct edge_verdict edge_goodbye(struct edge *e, const char *origin,
                                          : "the hello's token is refused: "
                                            "baton-token check says why"};
     }
+    access_log_identify(access, &grant, g.hello->hello->device);
     if (!edge_admit_user(e, &grant)) {
         e->counts.refused_rate++;
         return (struct edge_verdict){429, BATON_BUSY,

@@ -14,6 +14,7 @@
 #include "proto/rate.h"
 #include "relay/common/fair.h"
 #include "relay/common/resource.h"
+#include "relay/edge/access_log.h"
 #include "relay/edge/edge.h"
 #include "relay/edge/edge_queue.h"
 #include "relay/token/token_rooms.h"
@@ -76,6 +77,7 @@ struct socket {
     /* Messages that wait until a token can be checked (edge_message.c). */
     struct token_wait *token_wait;
     struct send_window *window; /* NULL while the client gets little output */
+    struct access_record *access; /* NULL without the access log */
 };
 
 static inline Pb__Transport edge_socket_transport(const struct socket *s)
@@ -113,6 +115,7 @@ struct edge {
     uint32_t connections;     /* connections known to the hubs */
     uint32_t silent;          /* connections without a hello so far */
     uint32_t connections_max; /* limited by the available descriptors */
+    uint64_t access_n;        /* the number of the access log's last record */
     uint64_t origin_log_ms;   /* earliest time to log a refused Origin */
     uint64_t token_log_ms;    /* earliest time to log a refused token */
     /* True once the log has warned that a token lacked the claim named by the
@@ -218,8 +221,14 @@ MUST_USE bool edge_admit_origin(struct edge *e, const struct http_request *r,
 uint32_t edge_address(const struct edge *e, const struct http_event *incoming);
 /* Logs now and then that the server has refused too long headers. */
 void edge_log_large_headers(struct edge *e);
-/* Logs now and then why a token was refused, without names of users. */
-void edge_log_refused_token(struct edge *e, const struct token_refusal *why);
+/* Begins a client's record for the access log; NULL: that log is off. */
+struct access_record *edge_access_record(struct edge *e,
+                                         const struct http_event *incoming,
+                                         const char *via);
+/* Counts a refused token, and notes it in the client's record. Logs now and
+ * then why, without names of users. */
+void edge_note_refused_token(struct edge *e, struct access_record *access,
+                             const struct token_refusal *why);
 /* Charge a rate limit. False: over the limit. */
 MUST_USE bool edge_admit_address(struct edge *e, uint32_t address);
 MUST_USE bool edge_admit_user(struct edge *e, const struct token_grant *grant);
@@ -251,8 +260,9 @@ void edge_socket_send(const struct socket *s, struct bytes message);
 void edge_socket_pause(const struct socket *s, bool pause);
 void edge_socket_trust(const struct socket *s);
 /* Reports that the client is gone. Frees the socket, unless it has a
- * backlog. */
-void edge_socket_disconnected(struct edge *e, struct socket *s);
+ * backlog. `how` counts unless the hub has closed the connection. */
+void edge_socket_disconnected(struct edge *e, struct socket *s,
+                              enum websocket_ending how);
 /* Moves a connection to another uplink's hub, before its hello. */
 void edge_socket_move(struct edge *e, struct socket *s, uint32_t uplink);
 /* Writes the hub's waiting frames, and closes the connection if the hub says
@@ -359,6 +369,6 @@ bool edge_is_goodbye(const char *target);
 /* Acts on a goodbye's body. `origin` has passed edge_admit_origin(), and is
  * NULL if the client is no browser. */
 struct edge_verdict edge_goodbye(struct edge *e, const char *origin,
-                                 struct bytes body);
+                                 struct bytes body, struct access_record *access);
 
 #endif

@@ -296,7 +296,8 @@ static void end_socket(struct edge *e, struct http_link *l)
     e->links.closed_n++;
     l->closed_ms = client_now_ms();
     l->socket = NULL;
-    edge_socket_disconnected(e, s);
+    /* A link can't break: unless its client closes it, the hub does. */
+    edge_socket_disconnected(e, s, WEBSOCKET_CLOSED);
 }
 
 void edge_link_end(struct edge *e, struct http_link *l)

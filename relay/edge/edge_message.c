@@ -176,8 +176,7 @@ static void refuse_token(struct edge *e, const struct socket *s,
 {
     char reason[WEBSOCKET_REASON_BYTES];
     token_refusal_text(why, reason, sizeof reason);
-    e->counts.refused_token++;
-    edge_log_refused_token(e, why);
+    edge_note_refused_token(e, s->access, why);
     if (why->verdict == TOKEN_EXPIRED || why->verdict == TOKEN_REVOKED) {
         hub_note_end(edge_hub(e, s), s->conn,
                      why->verdict == TOKEN_EXPIRED ? END_REASON(TOKEN_EXPIRED)
@@ -283,6 +282,7 @@ static bool verify(struct edge *e, struct socket *s,
         *out_waits = waits_for_key(e, s, message, &why);
         return false;
     }
+    access_log_identify(s->access, out, hello ? message->frame->hello->device : "");
     /* A hello waits only once for the list of revoked tokens. With long turns,
      * that list could be out of date again at each retry. */
     *out_waits = hello && !message->arrival.has_waited &&
@@ -468,6 +468,7 @@ static void handle(struct edge *e, struct socket *s,
                   has_token(message->frame) ? &grant : NULL, client_now_ms());
         if (message->frame->op_case == PB__TAB_FRAME__OP_HELLO &&
             is_open(e, s)) {
+            access_log_connected(s->access, s->origin);
             /* The webhook can then name this device if a later message finds it
              * absent. */
             backend_seen(e->o.backend, &grant, message->frame->hello->device);

@@ -86,9 +86,12 @@ struct socket *edge_socket_admit(struct edge *e,
     *s = (struct socket){.kind = EDGE_SOCKET,
                          .uplink = CLUSTER_MAP_DEFAULT,
                          .address = edge_address(e, incoming)};
+    s->access = edge_access_record(e, incoming, edge_is_link_request(incoming->request) ? "http" : "websocket");
     out->code = admit(e, s, incoming->request, &out->why);
     e->counts.accepted++;
     if (out->code != PB__CLOSE_CODE__CLOSE_NONE) {
+        access_log_end(s->access, (uint32_t)out->code, out->why);
+        free(s->access);
         free(s->origin);
         free(s);
         return NULL;
@@ -117,14 +120,23 @@ static void attach_websocket(struct edge *e, const struct http_event *incoming,
     http_set_user(s->transport, s);
 }
 
+static void refuse_upgrade(struct edge *e, const struct http_event *incoming,
+                           uint32_t status, const char *why)
+{
+    struct access_record *access = edge_access_record(e, incoming, "websocket");
+    access_log_end(access, status, why);
+    free(access);
+    http_refuse(incoming->conn, status, why);
+}
+
 void edge_socket_open(struct edge *e, const struct http_event *incoming)
 {
     struct websocket_terms terms;
     if (e->draining) {
-        http_refuse(incoming->conn, 503,
+        refuse_upgrade(e, incoming, 503,
                     "this relay is stopping: try another one");
     } else if (!choose_subprotocol(incoming->request, &terms)) {
-        http_refuse(incoming->conn, 400,
+        refuse_upgrade(e, incoming, 400,
                     "expected the subprotocol baton.v1 or baton.v1.json");
     } else if (websocket_accept(incoming->conn, incoming->request, &terms)) {
         attach_websocket(e, incoming, terms.text);
@@ -174,11 +186,39 @@ void edge_socket_end(struct edge *e, struct socket *s)
     e->silent -= s->token_s == 0;
     hub_disconnect(edge_hub(e, s), s->conn, client_now_ms());
     free(s->window);
+    free(s->access);
     free(s->origin);
     free(s);
 }
 
-void edge_socket_disconnected(struct edge *e, struct socket *s)
+/* Returns why the hub closes the connection; CLOSE_NONE: it doesn't. */
+static struct edge_close closing_of(const struct edge *e, const struct socket *s)
+{
+    struct edge_close how;
+    how.code = hub_closing(edge_hub(e, s), s->conn, &how.why);
+    /* The hello did arrive, but waits in the edge for the check of its token.
+     * The hub's reason, that no hello came, would mislead. */
+    if (how.code == PB__CLOSE_CODE__CLOSE_NO_HELLO && s->token_wait != NULL) {
+        how.why  = edge_message_wait_reason(s);
+    }
+    return how;
+}
+
+static void log_end(const struct edge *e, const struct socket *s,
+                    enum websocket_ending how)
+{
+    static const char *const reasons[] = {[WEBSOCKET_BROKEN] = "disconnected",
+                                          [WEBSOCKET_CLOSED] = "closed",
+                                          [WEBSOCKET_REFUSED] = "protocol"};
+    const struct edge_close closing = closing_of(e, s);
+    if (closing.code == PB__CLOSE_CODE__CLOSE_NONE) {
+        access_log_blame(s->access, reasons[how]);
+    }
+    access_log_end(s->access, (uint32_t)closing.code, closing.why);
+}
+
+void edge_socket_disconnected(struct edge *e, struct socket *s,
+                              enum websocket_ending how)
 {
     s->transport = NULL;
     /* A queued hello is handled now. Otherwise the device could reconnect and
@@ -187,6 +227,7 @@ void edge_socket_disconnected(struct edge *e, struct socket *s)
     if (s->token_s == 0) {
         edge_backlog_finish(e, s);
     }
+    log_end(e, s, how);
     edge_message_drop(e, s);
     if (s->backlog == NULL) {
         edge_socket_end(e, s);
@@ -260,7 +301,7 @@ void edge_socket_event(struct edge *e, const struct http_event *event)
         edge_socket_flush(e, s);
         break;
     case HTTP_GONE:
-        edge_socket_disconnected(e, s);
+        edge_socket_disconnected(e, s, websocket_ending(event->conn));
         break;
     case HTTP_ASKED:
     case HTTP_BODY:
@@ -340,11 +381,6 @@ static void close_transport(struct edge *e, const struct socket *s,
                             struct edge_close how)
 {
     struct bytes message;
-    /* The hello did arrive, but waits in the edge for the check of its token.
-     * The hub's reason, that no hello came, would mislead. */
-    if (how.code == PB__CLOSE_CODE__CLOSE_NO_HELLO && s->token_wait != NULL) {
-        how.why = edge_message_wait_reason(s);
-    }
     while (take_message(e, s, &message)) {
         edge_socket_send(s, message);
     }
@@ -357,12 +393,11 @@ static void close_transport(struct edge *e, const struct socket *s,
 
 void edge_socket_flush(struct edge *e, struct socket *s)
 {
-    struct edge_close how;
     if (s->transport == NULL) {
         return;
     }
     const bool more = send_messages(e, s);
-    how.code = hub_closing(edge_hub(e, s), s->conn, &how.why);
+    const struct edge_close how = closing_of(e, s);
     if (how.code != PB__CLOSE_CODE__CLOSE_NONE) {
         close_transport(e, s, how);
     } else if (s->by_http) {

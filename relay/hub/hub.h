@@ -120,6 +120,8 @@ struct hub_options {
     bool reports_kept;
     /* True if the caller fetches reports with hub_next_step_report(). */
     bool reports_steps;
+    /* True if the caller fetches reports with hub_next_access_report(). */
+    bool reports_access;
     /* True if the caller tests the cluster whenever hub_wants_probe() asks. */
     bool probes;
     /* A random number that seeds the hub's hashes and ids. */
@@ -201,6 +203,28 @@ void hub_note_transport(struct hub *h, hub_conn id, Pb__Transport transport);
  * that time. Returns how many connections are affected. */
 uint32_t hub_keys(struct hub *h, const uint64_t *keys, size_t n,
                   uint64_t now_ms);
+
+/* For the access log: a direct message, a refused message, or a room that
+ * refuses a device. Names that don't apply are empty. */
+struct hub_access_report {
+    char namespace_name[NAME_BYTES_MAX + 1];
+    char user[NAME_BYTES_MAX + 1];
+    char room[NAME_BYTES_MAX + 1];
+    char device[NAME_BYTES_MAX + 1];
+    char tab[NAME_BYTES_MAX + 1];
+    bool from_backend;
+    /* The message's address, as its sender gave it, and its data's size. */
+    Pb__Target target;
+    char to_device[NAME_BYTES_MAX + 1];
+    char to_tab[NAME_BYTES_MAX + 1];
+    char to_role[NAME_BYTES_MAX + 1];
+    uint64_t bytes;
+    enum baton_status status; /* of a message */
+    Pb__CloseCode closed;     /* of a room; CLOSE_NONE: it is a message */
+    char why[NAME_BYTES_MAX + 1];
+};
+/* False: there is none. Fetch all reports after each round of inputs. */
+bool hub_next_access_report(struct hub *h, struct hub_access_report *out);
 
 /* --- time ----------------------------------------------------------------- */
 /* Does a limited part of the work that is due. Returns the latest time for the

@@ -291,6 +291,10 @@ enum token_verdict token_verify_rooms(const struct token_question *question,
     json_decref(claims);
     if (verdict == TOKEN_OK) {
         *out = grant;
+    } else {
+        memcpy(why->namespace_name, grant.namespace_name,
+               sizeof why->namespace_name);
+        memcpy(why->user, grant.user, sizeof why->user);
     }
     return verdict;
 }

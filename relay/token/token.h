@@ -144,6 +144,10 @@ struct token_refusal {
     char expected[2 * TOKEN_FOUND_BYTES];
     bool personal;  /* `found` names a user or device: keep it out of logs */
     bool newer_key; /* a key that we don't have yet may make the token valid */
+    /* Whose token it is, for the access log. Both are empty unless the
+     * signature is good, and the check came as far as these claims. */
+    char namespace_name[NAME_BYTES_MAX + 1];
+    char user[NAME_BYTES_MAX + 1];
 };
 
 /* Loads the keys of a JWKS file and of a file with one secret (one line of

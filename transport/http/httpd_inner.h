@@ -105,6 +105,7 @@ struct http_conn {
     /* Of the WebSocket. */
     bool text : 1, deflates : 1;
     bool skips : 1; /* the owner wants no more messages */
+    bool peer_closed : 1; /* the client has sent a valid close frame */
 };
 
 struct httpd {

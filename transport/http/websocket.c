@@ -93,6 +93,13 @@ void websocket_close(struct http_conn *c, uint16_t code, const char *reason)
     http_conn_enter(c, PHASE_CLOSING);
 }
 
+enum websocket_ending websocket_ending(const struct http_conn *c)
+{
+    return c->peer_closed ? WEBSOCKET_CLOSED
+           : c->skips     ? WEBSOCKET_REFUSED
+                          : WEBSOCKET_BROKEN;
+}
+
 /* Closes without waiting for further frames. Returns false. */
 static bool end(struct http_conn *c, uint16_t code, const char *reason)
 {
@@ -207,6 +214,7 @@ static void take_close(struct http_conn *c, struct bytes payload)
         (void)end(c, WSLAY_CODE_INVALID_FRAME_PAYLOAD_DATA,
                   "the reason isn't UTF-8");
     } else {
+        c->peer_closed = !c->lost;
         (void)end(c, code, "");
     }
 }

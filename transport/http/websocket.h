@@ -37,4 +37,12 @@ void websocket_close(struct http_conn *c, uint16_t code, const char *reason);
 #define WEBSOCKET_ACCEPT_BYTES 32
 void websocket_accept_value(const char *key, char out[WEBSOCKET_ACCEPT_BYTES]);
 
+enum websocket_ending {
+    WEBSOCKET_BROKEN,  /* without a close frame */
+    WEBSOCKET_CLOSED,  /* by the client */
+    WEBSOCKET_REFUSED, /* by the owner, or by the server for a bad frame */
+};
+/* Call it for HTTP_GONE. */
+enum websocket_ending websocket_ending(const struct http_conn *c);
+
 #endif

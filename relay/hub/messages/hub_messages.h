@@ -107,6 +107,8 @@ struct hub_messages {
     struct queued_report *reports_first;
     struct queued_report *reports_last;
     struct step_queue steps;
+    struct queued_access *access_first;
+    struct queued_access *access_last;
     /* The backend calls of hub_upcall.c. */
     struct {
         struct map users;      /* by the address of their hub_group */
@@ -181,5 +183,16 @@ void hub_reports_fini(struct hub *h);
  * `what` must be a string constant. */
 void hub_report_step(struct hub *h, const char *what, const Pb__Delivery *d,
                      uint64_t revision);
+
+/* These three are for the access log. The first reports a tab's direct message,
+ * or with a status other than OK the refusal of any message. */
+void hub_report_send(struct hub *h, const struct browser_conn *c,
+                     const Pb__TabSend *send, enum baton_status status,
+                     const char *why);
+void hub_report_backend_send(struct hub *h, const struct hub_group *g,
+                             const Pb__KeptMessage *m);
+/* Reports that the hub refuses a join, or ends a membership. */
+void hub_report_room(struct hub *h, const struct browser_conn *outer,
+                     const char *room, Pb__CloseCode code, const char *why);
 
 #endif

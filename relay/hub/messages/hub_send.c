@@ -349,6 +349,11 @@ void hub_message_route(struct hub *h, struct browser_conn *c,
     }
     enum baton_status status;
     const char *error = message_error(h, c, send, &status);
+    if (error != NULL) {
+        hub_report_send(h, c, send, status, error);
+    } else if (!is_kept(send)) {
+        hub_report_send(h, c, send, BATON_OK, "");
+    }
     if (error == NULL) {
         route(h, c, send, re);
     } else if (status == BATON_INVALID && send->data.len > h->o.message_bytes) {

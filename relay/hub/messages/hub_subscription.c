@@ -85,6 +85,7 @@ void hub_subscription_send(struct hub *h, struct hub_subscription *sub,
     sub->is_request = is_request;
     sub->awaited_n = 1;
     hub_report_step(h, "sent", &d, 0);
+    hub_report_backend_send(h, sub->group, &m);
     hub_send_direct(h, sub->group, &m,
                     (struct reply_address){.subscription = sub->number});
 }

@@ -77,8 +77,10 @@ void hub_member_close(struct hub *h, struct membership *m)
         (void)hub_send_packet(h, m->outer, HUB_CONTROL, p);
         hub_packet_drop(p);
     }
-    send_closed(h, m->outer, m->number, (Pb__CloseCode)c->closing,
-                c->close_reason == NULL ? "" : c->close_reason);
+    const Pb__CloseCode code = (Pb__CloseCode)c->closing;
+    const char *why = c->close_reason == NULL ? "" : c->close_reason;
+    hub_report_room(h, m->outer, room_of_group(m->group), code, why);
+    send_closed(h, m->outer, m->number, code, why);
     end_membership(h, m);
 }
 
@@ -247,6 +249,7 @@ static struct membership *join(struct hub *h, struct browser_conn *outer,
     const char *why = "";
     const Pb__CloseCode code = refusal(h, outer, room->join, group, &why);
     if (code != PB__CLOSE_CODE__CLOSE_NONE) {
+        hub_report_room(h, outer, room->join, code, why);
         send_closed(h, outer, room->number, code, why);
         return NULL;
     }

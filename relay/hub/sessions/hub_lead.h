@@ -60,6 +60,8 @@ struct lead {
     uint32_t stop_ping;
     /* An enum baton_role. */
     uint8_t role;
+    /* The Pb__EndReason of the hand-off, while yield_ms isn't 0. */
+    uint8_t yield_reason;
     /* The tab has been without work for the scope, so this epoch gives it no
      * right to work (Grant.idle). */
     bool epoch_is_idle;
