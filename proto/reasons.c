@@ -1,5 +1,7 @@
 #include "proto/reasons.h"
 
+#include <string.h>
+
 static const struct {
     char name[16];
     char text[72];
@@ -52,6 +54,29 @@ const char *end_reason_name(Pb__EndReason reason)
 {
     return (size_t)reason < countof(end_reasons) ? end_reasons[reason].name
                                                  : "unknown";
+}
+
+Pb__EndReason end_reason_find(const char *name)
+{
+    for (size_t i = 0; name != NULL && i < countof(end_reasons); i++) {
+        if (strcmp(end_reasons[i].name, name) == 0) {
+            return (Pb__EndReason)i;
+        }
+    }
+    return END_REASON(NONE);
+}
+
+Pb__EndReason end_reason_of_grant(Pb__GrantReason reason)
+{
+    static const Pb__EndReason ends[] = {
+        [PB__GRANT_REASON__GRANT_RESIGNED] = END_REASON(RESIGNED),
+        [PB__GRANT_REASON__GRANT_HANDOFF] = END_REASON(HANDOFF),
+        [PB__GRANT_REASON__GRANT_BETTER] = END_REASON(OUTRANKED),
+        [PB__GRANT_REASON__GRANT_ROTATION] = END_REASON(ROTATION),
+        [PB__GRANT_REASON__GRANT_DEMOTION] = END_REASON(DEMOTED),
+        [PB__GRANT_REASON__GRANT_IDLE] = END_REASON(IDLE),
+    };
+    return (size_t)reason < countof(ends) ? ends[reason] : END_REASON(NONE);
 }
 
 const char *end_reason_text(Pb__EndReason reason)

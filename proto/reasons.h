@@ -15,6 +15,11 @@
 
 /* "token_revoked" */
 const char *end_reason_name(Pb__EndReason reason);
+/* The inverse; END_NONE for any other text, or NULL. */
+Pb__EndReason end_reason_find(const char *name);
+/* Why such a grant ends the term of a living holder; END_NONE: the grant alone
+ * doesn't tell. */
+Pb__EndReason end_reason_of_grant(Pb__GrantReason reason);
 /* A clause about the session: "its token was revoked". */
 const char *end_reason_text(Pb__EndReason reason);
 /* "only_candidate" */

@@ -3,6 +3,7 @@
 #include "client/client.h"
 #include "client/names/slot_names.h"
 #include "client/system.h"
+#include "proto/reasons.h"
 
 /* FNV-1a over the names with their NULs. If two scopes have the same hash, one
  * of two backups won't learn that it isn't the backup any more. */
@@ -61,6 +62,11 @@ struct event_node *news_event(enum baton_event_type type,
     n->event.state_bytes = news->state_bytes;
     if (type == BATON_GRANTED && r->idle) {
         n->event.kind = "IDLE";
+    }
+    if (news->end_reason != END_REASON(NONE) &&
+        (type == BATON_YIELD || type == BATON_LOST ||
+         type == BATON_SESSION_CLOSED)) {
+        event_set_message(n, end_reason_name(news->end_reason));
     }
     if (news->left_ms != 0) {
         n->wall_deadline_ms = client_now_ms() + news->left_ms;

@@ -14,7 +14,8 @@ struct news {
     uint64_t previous_session;
     uint64_t left_ms; /* until its deadline */
     uint32_t state_bytes;
-    bool idle; /* of a grant */
+    Pb__EndReason end_reason; /* of a loss, a yield or a close */
+    bool idle;                /* of a grant */
     /* a grant waits for the former holder; a loss is waited for */
     bool waits;
 };

@@ -2,6 +2,7 @@
 
 #include "client/client.h"
 #include "proto/partition.h"
+#include "proto/reasons.h"
 
 static void lose(struct baton *b, struct own_session *worker,
                  struct own_session *partition, struct news news)
@@ -31,6 +32,7 @@ static void hold(struct baton *b, struct own_session *worker, uint32_t number,
     news_apply(b, partition, grant);
     if (news.left_ms != 0) {
         news.what = ROLE_NEWS_YIELD;
+        news.end_reason = END_REASON(HANDOFF);
         news_apply(b, partition, news);
     }
 }
@@ -93,6 +95,7 @@ void own_partitions_event(struct baton *b, const Pb__Event *e)
     struct news news = {.epoch = e->epoch,
                         .revision = e->revision,
                         .previous_session = e->previous_session,
+                        .end_reason = e->end_reason,
                         .waits = e->waits};
     struct own_session *loser = worker_for(b, e->previous_session, e);
     struct own_session *lost =

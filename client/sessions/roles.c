@@ -4,6 +4,7 @@
 #include "client/names/names.h"
 #include "client/sessions/news.h"
 #include "client/sessions/own_partitions.h"
+#include "proto/reasons.h"
 
 /* A later session's answer came first, and released this one's events. The
  * program didn't know the session then, so it gets the grants again. */
@@ -207,6 +208,7 @@ static void session_event(struct baton *b, const Pb__Event *e)
     struct own_session *m = own_session_find(&b->own, e->session);
     bool ours = e->lease == b->lease.id;
     const struct news closed = {.revision = e->revision,
+                                .end_reason = e->end_reason,
                                 .waits =
                                     e->cause == PB__CAUSE__CAUSE_FORGOTTEN};
     if (e->kind == PB__EVENT_KIND__SESSION_CLOSED) {
@@ -273,6 +275,8 @@ static void about(struct baton *b, uint64_t session, const Pb__Event *e,
         .left_ms =
             e->deadline_ms > e->time_ms ? e->deadline_ms - e->time_ms : 0,
         .state_bytes = e->state_bytes,
+        .end_reason = what == ROLE_NEWS_YIELD ? end_reason_of_grant(e->reason)
+                                              : e->end_reason,
         .idle = e->idle,
         .waits = e->waits,
     };

@@ -27,7 +27,7 @@ static struct {
     pthread_cond_t changed;
     char buffers[2][WAITING_BYTES];
     uint32_t fill;
-    size_t n; /* length of the buffer being filled */
+    size_t n;         /* length of the buffer being filled */
     uint64_t dropped; /* since the last report */
     uint64_t dropped_total;
     bool is_full; /* also for lines other than the access log's */
@@ -162,8 +162,8 @@ static void *write_lines(void *arg)
 static void hand_over(const char *line, size_t n, bool is_access)
 {
     (void)pthread_mutex_lock(&waiting.lock);
-    /* After a dropped line, drop all of its kind until the loss is reported, so that
-     * the log shows where lines are missing. */
+    /* After a dropped line, drop all of its kind until the loss is reported, so
+     * that the log shows where lines are missing. */
     if (is_access ? waiting.dropped > 0 || waiting.n + n > ACCESS_BYTES
                   : waiting.is_full || waiting.n + n > WAITING_BYTES) {
         waiting.is_full = waiting.is_full || !is_access;

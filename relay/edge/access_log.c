@@ -78,12 +78,11 @@ static void put_quoted(struct access_line *l, const char *key, const char *text)
     }
 }
 
-/* Writes CLOSE_NO_HELLO as no_hello, and nothing for 0 or an unknown value. */
-static void put_enum(struct access_line *l, const char *key,
-                     const ProtobufCEnumDescriptor *type, int value)
+/* Writes TARGET_LEADER as leader, and nothing for 0 or an unknown value. */
+static void put_target(struct access_line *l, Pb__Target value)
 {
-    const ProtobufCEnumValue *known =
-        protobuf_c_enum_descriptor_get_value(type, value);
+    const ProtobufCEnumValue *known = protobuf_c_enum_descriptor_get_value(
+        &pb__target__descriptor, (int)value);
     char word[WORD_BYTES] = "";
     if (known != NULL && value != 0) {
         const char *name = known->name + strcspn(known->name, "_") + 1;
@@ -91,7 +90,7 @@ static void put_enum(struct access_line *l, const char *key,
             word[i] = (char)tolower((unsigned char)name[i]);
         }
     }
-    put_word(l, key, word);
+    put_word(l, "to", word);
 }
 
 /* --- connections ---------------------------------------------------------- */
@@ -125,9 +124,12 @@ void access_log_token_refused(struct access_record *r,
         (void)stpcpy(r->namespace_name, why->namespace_name);
         (void)stpcpy(r->user, why->user);
     }
-    access_log_blame(r, why->verdict == TOKEN_UNPROVEN  ? "unproven"
-                        : why->verdict == TOKEN_REVOKED ? "revoked"
-                                                        : "token");
+    access_log_blame(r, why->verdict == TOKEN_UNPROVEN ? "unproven"
+                        : why->verdict == TOKEN_REVOKED
+                            ? end_reason_name(END_REASON(TOKEN_REVOKED))
+                        : why->verdict == TOKEN_EXPIRED
+                            ? end_reason_name(END_REASON(TOKEN_EXPIRED))
+                            : "token_invalid");
 }
 
 void access_log_blame(struct access_record *r, const char *reason)
@@ -147,13 +149,15 @@ static void put_client(struct access_line *l, const struct access_record *r)
     put_quoted(l, "device", r->device);
 }
 
-void access_log_connected(struct access_record *r, const char *origin)
+void access_log_connected(struct access_record *r, Pb__Transport via,
+                          const char *origin)
 {
     struct access_line l;
     if (r == NULL) {
         return;
     }
     r->connected = true;
+    r->via = session_transport_name(via);
     begin_line(&l, "connected");
     put_client(&l, r);
     put_quoted(&l, "origin", origin != NULL ? origin : "");
@@ -172,11 +176,7 @@ void access_log_end(const struct access_record *r, uint32_t code,
     begin_line(&l, r->connected || code == 0 ? "disconnected" : "refused");
     put_client(&l, r);
     put_count(&l, "duration_ms", client_now_ms() - r->began_ms);
-    if (r->reason != NULL) {
-        put_word(&l, "reason", r->reason);
-    } else {
-        put_enum(&l, "reason", &pb__close_code__descriptor, (int)code);
-    }
+    put_word(&l, "reason", r->reason != NULL ? r->reason : "");
     if (code != 0) {
         put_count(&l, "code", code);
     }
@@ -190,8 +190,9 @@ static void put_message(struct access_line *l,
                         const struct hub_access_report *r)
 {
     put_quoted(l, "tab", r->tab);
-    put_enum(l, "to", &pb__target__descriptor, (int)r->target);
-    put_quoted(l, r->target == PB__TARGET__TARGET_USER ? "to_user" : "to_device",
+    put_target(l, r->target);
+    put_quoted(l,
+               r->target == PB__TARGET__TARGET_USER ? "to_user" : "to_device",
                r->to_device);
     put_quoted(l, "to_tab", r->to_tab);
     put_quoted(l, "to_role", r->to_role);
@@ -208,7 +209,7 @@ void access_log_hub(struct hub *h)
         begin_line(&l, !is_message            ? "room_refused"
                        : r.status == BATON_OK ? "direct_message"
                                               : "message_refused");
-        put_word(&l, "via", r.from_backend ? "api" : "");
+        put_word(&l, "via", r.from_backend ? "http_api" : "");
         put_quoted(&l, "namespace", r.namespace_name);
         put_quoted(&l, "user", r.user);
         put_quoted(&l, "device", r.device);
@@ -216,7 +217,8 @@ void access_log_hub(struct hub *h)
         if (is_message) {
             put_message(&l, &r);
         } else {
-            put_enum(&l, "reason", &pb__close_code__descriptor, (int)r.closed);
+            put_word(&l, "reason",
+                     end_reason_name(hub_end_reason_of_close(r.closed)));
             put_count(&l, "code", (uint64_t)r.closed);
         }
         put_quoted(&l, "why", r.why);

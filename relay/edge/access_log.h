@@ -33,7 +33,8 @@ void access_log_token_refused(struct access_record *r,
 void access_log_blame(struct access_record *r, const char *reason);
 
 /* `origin` is NULL for a client that isn't a browser. */
-void access_log_connected(struct access_record *r, const char *origin);
+void access_log_connected(struct access_record *r, Pb__Transport via,
+                          const char *origin);
 /* `code` is the relay's close code or the HTTP status, and `why` the sentence
  * that went with it; 0 and "": the relay didn't end the connection. */
 void access_log_end(const struct access_record *r, uint32_t code,

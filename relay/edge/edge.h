@@ -157,9 +157,9 @@ bool edge_is_empty(const struct edge *e);
 struct edge_counts {
     uint64_t accepted, refused_origin, refused_rate, refused_busy;
     uint64_t refused_token, malformed, pages;
-    uint64_t revoked; /* connections and requests with a revoked token */
+    uint64_t revoked;  /* connections and requests with a revoked token */
     uint64_t unproven; /* tokens that came without their device's key */
-    uint64_t delayed; /* messages that went to the backlog */
+    uint64_t delayed;  /* messages that went to the backlog */
     uint64_t requests, requests_failed; /* of the backend's API */
     uint64_t streams;                   /* open streams of /v1/watch */
     uint64_t stream_events;

@@ -51,7 +51,7 @@ struct edge_call {
     char encoding[64];
     struct token_grant grant;
     struct access_record *access; /* NULL without the access log */
-    struct backend_job *job; /* NULL until the API has the request */
+    struct backend_job *job;      /* NULL until the API has the request */
     struct share_hold descriptor;
     struct list_node in_waiting; /* in e->waiting_calls */
     /* The revocations' version (read_n) when the token was last checked. */
@@ -216,7 +216,8 @@ void edge_api_request(struct edge *e, const struct http_event *incoming,
         .kind = EDGE_CALL, .conn = incoming->conn, .path = path};
     memcpy(call->encoding, encoding,
            strnlen(encoding, sizeof call->encoding - 1));
-    call->access = edge_access_record(e, incoming, path == PATH_NONE ? "goodbye" : "api");
+    call->access = edge_access_record(
+        e, incoming, path == PATH_NONE ? "goodbye" : "http_api");
     http_set_user(call->conn, call);
     if (path == PATH_NONE) {
         if (admit_goodbye(e, call, incoming)) {
@@ -240,7 +241,7 @@ void edge_api_watch(struct edge *e, const struct http_event *incoming)
      * no route, but PATH_NONE would mean a goodbye, so it gets PATH_END. */
     *call = (struct edge_call){
         .kind = EDGE_CALL, .conn = incoming->conn, .path = PATH_END};
-    call->access = edge_access_record(e, incoming, "api");
+    call->access = edge_access_record(e, incoming, "http_api");
     e->counts.requests++;
     e->calls_n++;
     if (admit(e, call, incoming)) {
@@ -344,7 +345,8 @@ static void take_request(struct edge *e, struct edge_call *call,
 static void take_goodbye(struct edge *e, struct edge_call *call,
                          struct bytes body)
 {
-    const struct edge_verdict v = edge_goodbye(e, call->origin, body, call->access);
+    const struct edge_verdict v =
+        edge_goodbye(e, call->origin, body, call->access);
     if (v.status != BATON_OK) {
         (void)refuse(e, call, v);
         return;

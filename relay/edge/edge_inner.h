@@ -76,7 +76,7 @@ struct socket {
     struct edge_backlog *backlog; /* messages that wait for a later turn */
     /* Messages that wait until a token can be checked (edge_message.c). */
     struct token_wait *token_wait;
-    struct send_window *window; /* NULL while the client gets little output */
+    struct send_window *window;   /* NULL while the client gets little output */
     struct access_record *access; /* NULL without the access log */
 };
 
@@ -369,6 +369,7 @@ bool edge_is_goodbye(const char *target);
 /* Acts on a goodbye's body. `origin` has passed edge_admit_origin(), and is
  * NULL if the client is no browser. */
 struct edge_verdict edge_goodbye(struct edge *e, const char *origin,
-                                 struct bytes body, struct access_record *access);
+                                 struct bytes body,
+                                 struct access_record *access);
 
 #endif

@@ -282,7 +282,8 @@ static bool verify(struct edge *e, struct socket *s,
         *out_waits = waits_for_key(e, s, message, &why);
         return false;
     }
-    access_log_identify(s->access, out, hello ? message->frame->hello->device : "");
+    access_log_identify(s->access, out,
+                        hello ? message->frame->hello->device : "");
     /* A hello waits only once for the list of revoked tokens. With long turns,
      * that list could be out of date again at each retry. */
     *out_waits = hello && !message->arrival.has_waited &&
@@ -468,7 +469,8 @@ static void handle(struct edge *e, struct socket *s,
                   has_token(message->frame) ? &grant : NULL, client_now_ms());
         if (message->frame->op_case == PB__TAB_FRAME__OP_HELLO &&
             is_open(e, s)) {
-            access_log_connected(s->access, s->origin);
+            access_log_connected(s->access, edge_socket_transport(s),
+                                 s->origin);
             /* The webhook can then name this device if a later message finds it
              * absent. */
             backend_seen(e->o.backend, &grant, message->frame->hello->device);

@@ -189,7 +189,6 @@ static void judge_socket(struct edge *e, struct socket *s, struct sweep *sweep)
     char reason[WEBSOCKET_REASON_BYTES];
     refuse(e, &s->stamp, judgement, &why);
     token_refusal_text(&why, reason, sizeof reason);
-    access_log_token_refused(s->access, &why);
     hub_revoke_connection(edge_hub(e, s), s->conn, reason);
     sweep->closed_n++;
 }

@@ -86,10 +86,14 @@ struct socket *edge_socket_admit(struct edge *e,
     *s = (struct socket){.kind = EDGE_SOCKET,
                          .uplink = CLUSTER_MAP_DEFAULT,
                          .address = edge_address(e, incoming)};
-    s->access = edge_access_record(e, incoming, edge_is_link_request(incoming->request) ? "http" : "websocket");
+    s->access = edge_access_record(
+        e, incoming,
+        edge_is_link_request(incoming->request) ? "http" : "websocket");
     out->code = admit(e, s, incoming->request, &out->why);
     e->counts.accepted++;
     if (out->code != PB__CLOSE_CODE__CLOSE_NONE) {
+        access_log_blame(s->access,
+                         end_reason_name(hub_end_reason_of_close(out->code)));
         access_log_end(s->access, (uint32_t)out->code, out->why);
         free(s->access);
         free(s->origin);
@@ -134,10 +138,10 @@ void edge_socket_open(struct edge *e, const struct http_event *incoming)
     struct websocket_terms terms;
     if (e->draining) {
         refuse_upgrade(e, incoming, 503,
-                    "this relay is stopping: try another one");
+                       "this relay is stopping: try another one");
     } else if (!choose_subprotocol(incoming->request, &terms)) {
         refuse_upgrade(e, incoming, 400,
-                    "expected the subprotocol baton.v1 or baton.v1.json");
+                       "expected the subprotocol baton.v1 or baton.v1.json");
     } else if (websocket_accept(incoming->conn, incoming->request, &terms)) {
         attach_websocket(e, incoming, terms.text);
     }
@@ -192,14 +196,15 @@ void edge_socket_end(struct edge *e, struct socket *s)
 }
 
 /* Returns why the hub closes the connection; CLOSE_NONE: it doesn't. */
-static struct edge_close closing_of(const struct edge *e, const struct socket *s)
+static struct edge_close closing_of(const struct edge *e,
+                                    const struct socket *s)
 {
     struct edge_close how;
     how.code = hub_closing(edge_hub(e, s), s->conn, &how.why);
     /* The hello did arrive, but waits in the edge for the check of its token.
      * The hub's reason, that no hello came, would mislead. */
     if (how.code == PB__CLOSE_CODE__CLOSE_NO_HELLO && s->token_wait != NULL) {
-        how.why  = edge_message_wait_reason(s);
+        how.why = edge_message_wait_reason(s);
     }
     return how;
 }
@@ -207,13 +212,13 @@ static struct edge_close closing_of(const struct edge *e, const struct socket *s
 static void log_end(const struct edge *e, const struct socket *s,
                     enum websocket_ending how)
 {
-    static const char *const reasons[] = {[WEBSOCKET_BROKEN] = "disconnected",
-                                          [WEBSOCKET_CLOSED] = "closed",
-                                          [WEBSOCKET_REFUSED] = "protocol"};
     const struct edge_close closing = closing_of(e, s);
-    if (closing.code == PB__CLOSE_CODE__CLOSE_NONE) {
-        access_log_blame(s->access, reasons[how]);
+    Pb__EndReason reason = hub_end_reason(edge_hub(e, s), s->conn);
+    if (reason == END_REASON(DISCONNECTED) && how != WEBSOCKET_BROKEN) {
+        reason =
+            how == WEBSOCKET_CLOSED ? END_REASON(CLOSED) : END_REASON(REFUSED);
     }
+    access_log_blame(s->access, end_reason_name(reason));
     access_log_end(s->access, (uint32_t)closing.code, closing.why);
 }
 

@@ -198,6 +198,10 @@ void hub_revoke_connection(struct hub *h, hub_conn id, const char *reason);
  * hello. */
 void hub_note_end(struct hub *h, hub_conn id, Pb__EndReason reason);
 void hub_note_transport(struct hub *h, hub_conn id, Pb__Transport transport);
+/* The reason for which a connection ends, and the usual one for a close code.
+ */
+Pb__EndReason hub_end_reason(const struct hub *h, hub_conn id);
+Pb__EndReason hub_end_reason_of_close(Pb__CloseCode code);
 /* Sets the valid signing keys (token_grant.key). A connection with another key
  * is closed within 5 s unless it sends a new token; the closes are spread over
  * that time. Returns how many connections are affected. */

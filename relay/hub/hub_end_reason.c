@@ -39,8 +39,25 @@ Pb__EndReason hub_conn_end_reason(const struct hub *h,
     if (!conn_is_closing(c) && h->drain_ms != 0) {
         return END_REASON(RELAY_STOPPED);
     }
+    return hub_end_reason_of_close((Pb__CloseCode)c->closing);
+}
+
+Pb__EndReason hub_end_reason(const struct hub *h, hub_conn id)
+{
+    return hub_conn_end_reason(h, hub_conn_of(h, id));
+}
+
+char *hub_conn_why(const struct browser_conn *c, Pb__EndReason reason)
+{
+    return (char *)(conn_has_feature(c, PB__FEATURE__FEATURE_WHY)
+                        ? end_reason_name(reason)
+                        : "");
+}
+
+Pb__EndReason hub_end_reason_of_close(Pb__CloseCode code)
+{
     for (size_t i = 0; i < countof(reasons); i++) {
-        if (reasons[i].code == c->closing) {
+        if (reasons[i].code == code) {
             return reasons[i].reason;
         }
     }

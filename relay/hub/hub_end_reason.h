@@ -15,5 +15,7 @@ struct browser_conn;
 void hub_conn_note_end(struct browser_conn *c, Pb__EndReason reason);
 Pb__EndReason hub_conn_end_reason(const struct hub *h,
                                   const struct browser_conn *c);
+/* Returns RelayFrame.why for that client. The result is static. */
+char *hub_conn_why(const struct browser_conn *c, Pb__EndReason reason);
 
 #endif

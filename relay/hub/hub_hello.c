@@ -18,11 +18,11 @@
  * form. */
 #define SPELLING_BYTES_MAX 1024
 /* The bits of enum Feature that a connection keeps from its hello: all up to
- * FEATURE_ROOMS, FEATURE_MARKS and FEATURE_ROLES. Twice a bit, less 1, is that
- * bit with all lower bits. */
+ * FEATURE_ROOMS, FEATURE_MARKS, FEATURE_ROLES and FEATURE_WHY. Twice a bit,
+ * less 1, is that bit with all lower bits. */
 #define FEATURES                                                               \
     ((2u * PB__FEATURE__FEATURE_ROOMS - 1) | PB__FEATURE__FEATURE_MARKS |      \
-     PB__FEATURE__FEATURE_ROLES)
+     PB__FEATURE__FEATURE_ROLES | PB__FEATURE__FEATURE_WHY)
 /* Limits the messages in a hello, and so the work that one frame can cause. */
 #define HELLO_SENDS_MAX 100
 /* The parts of a hello have no frame id of their own for an answer. */

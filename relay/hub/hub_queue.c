@@ -497,12 +497,26 @@ struct packet *hub_queue_take(struct hub *h, struct browser_conn *c,
 
 /* --- closing -------------------------------------------------------------- */
 
+/* A close ends no term, since the tabs may reconnect. If they don't, this last
+ * frame has told them why their rights run out. It passes the queue's limits.
+ */
+static void send_why(struct hub *h, struct browser_conn *c)
+{
+    Pb__RelayFrame frame = PB__RELAY_FRAME__INIT;
+    frame.why = hub_conn_why(c, hub_conn_end_reason(h, c));
+    if (frame.why[0] != '\0' && c->tabs != NULL) {
+        c->out = with_space(c->out);
+        push_frame(c->out, HUB_CONTROL, hub_packet(&frame.base));
+    }
+}
+
 static void close_one(struct hub *h, struct browser_conn *c, Pb__CloseCode code,
                       const char *why)
 {
     if (!conn_is_closing(c)) {
         c->closing = (uint16_t)code;
         c->close_reason = strdup(why);
+        send_why(h, c);
         heap_drop(&h->timers, &c->timer);
         hub_make_ready(h, c);
     }

@@ -261,7 +261,7 @@ func (s *candidate) startRenewals(term *Term, grant *role) (stop func()) {
 func (s *candidate) keep(ctx context.Context, term *Term, last *role, wait time.Duration) {
 	for !s.leaving.Load() && term.left() > 0 {
 		if last.YieldMs > 0 {
-			term.end(ErrHandoff)
+			term.endFor(ErrHandoff, last.EndReason)
 		}
 		answer, sent := &role{}, now()
 		body := fields{"op": "renew", "session": last.Session, "seen": last.Seen}
@@ -269,7 +269,7 @@ func (s *candidate) keep(ctx context.Context, term *Term, last *role, wait time.
 		s.moved.Store(err == nil && answer.Epoch != term.Epoch)
 		switch {
 		case s.leaving.Load(), asError(err).hasCode(410), s.moved.Load():
-			term.end(ErrLost)
+			term.endFor(ErrLost, answer.EndReason)
 			return
 		case err != nil:
 			// The right outlasts any error, and another relay may renew it.

@@ -21,8 +21,9 @@ type role struct {
 	Slot, Partition      int
 	Leads, Crowded       bool
 	Epoch                uint64
-	LeadsMs              int64 `json:"leads_ms"`
-	YieldMs              int64 `json:"yield_ms"`
+	LeadsMs              int64  `json:"leads_ms"`
+	YieldMs              int64  `json:"yield_ms"`
+	EndReason            string `json:"end_reason"`
 	State                json.RawMessage
 	StateBase64          []byte `json:"state_base64"`
 	StateBytes           int    `json:"state_bytes"`

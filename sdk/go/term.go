@@ -44,6 +44,7 @@ type Term struct {
 	state  atomic.Pointer[Payload]
 	ending sync.Once
 	reason error
+	why    string // as a relay explains the reason
 
 	hadState atomic.Bool // it began with a state or has saved one
 }
@@ -70,6 +71,25 @@ func (t *Term) Check() error {
 		return nil
 	}
 	return t.end(ErrExpired)
+}
+
+// Why returns "" while the term lasts, and then the word that baton why has for
+// its end, such as "demoted" or "outranked".
+func (t *Term) Why() string {
+	switch reason := t.Check(); {
+	case reason == nil:
+		return ""
+	case t.why != "":
+		return t.why
+	case errors.Is(reason, ErrHandoff):
+		return "handoff"
+	case errors.Is(reason, ErrLost):
+		return "unknown"
+	case errors.Is(reason, ErrExpired):
+		return "silent"
+	default:
+		return "closed"
+	}
 }
 
 // Right returns for how long no other worker can lead, or 0 after the end.
@@ -175,10 +195,12 @@ func (t *Term) extend(until time.Duration) {
 }
 
 // end returns the first reason, which may be the end of the caller's context.
-func (t *Term) end(reason error) error {
+func (t *Term) end(reason error) error { return t.endFor(reason, "") }
+
+func (t *Term) endFor(reason error, why string) error {
 	t.ending.Do(func() {
 		if t.reason = t.ctx.Err(); t.reason == nil {
-			t.reason = reason
+			t.reason, t.why = reason, why
 		}
 		t.cancel()
 	})

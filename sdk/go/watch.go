@@ -36,6 +36,10 @@ type Event struct {
 	MessageID    string `json:"message_id"`
 	DeviceKey    string `json:"device_key"`
 	Reason       string `json:"reason"`
+	// EndReason says why the previous term ended, or why a tab is away or offline.
+	// WinReason says why the new holder won. Both are words of baton why, or empty.
+	EndReason string `json:"end_reason"`
+	WinReason string `json:"win_reason"`
 	// Partition is its number if Device names a partition, and else nil.
 	Partition *int `json:"partition"`
 	// ID lets another watch go on after this event.

@@ -66,26 +66,9 @@ static Pb__EndReason term_end(const struct apply *a, slot session,
     if ((s->object.flags & FLAG_OBSERVER) != 0) {
         return END_REASON(IDLE);
     }
-    switch (g->reason) {
-    case GRANT_RESIGNED:
-        return END_REASON(RESIGNED);
-    case GRANT_HANDOFF:
-        return END_REASON(HANDOFF);
-    case GRANT_BETTER:
-        return END_REASON(OUTRANKED);
-    case GRANT_ROTATION:
-        return END_REASON(ROTATION);
-    case GRANT_DEMOTION:
-        return END_REASON(DEMOTED);
-    case GRANT_IDLE:
-        return END_REASON(IDLE);
-    case GRANT_NONE:
-    case GRANT_FIRST:
-    case GRANT_SUCCESSION:
-    case GRANT_DEVICE:
-        break;
-    }
-    return delegate_end(a, session);
+    const Pb__EndReason reason =
+        end_reason_of_grant((Pb__GrantReason)g->reason);
+    return reason != END_REASON(NONE) ? reason : delegate_end(a, session);
 }
 
 /* --- wins ----------------------------------------------------------------- */

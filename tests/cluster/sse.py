@@ -14,11 +14,12 @@ Table = dict[tuple[str, ...], Event]
 
 
 def table_of(events: list[Event]) -> Table:
-    """Applies events as the reference says. The rows lack `revision`, which
-    depends on when a relay loaded them."""
+    """Applies events as the reference says. The rows lack `revision` and the
+    reasons, which depend on when a relay loaded them."""
     table: Table = {}
     for one in events:
-        row = {name: one[name] for name in one if name != 'revision'}
+        row = {name: one[name] for name in one
+               if name not in ('revision', 'end_reason', 'win_reason')}
         if one['type'] == 'reset':
             table.clear()
             continue

@@ -104,7 +104,7 @@ struct http_conn {
     bool takes_body : 1; /* the owner waits for HTTP_BODY */
     /* Of the WebSocket. */
     bool text : 1, deflates : 1;
-    bool skips : 1; /* the owner wants no more messages */
+    bool skips : 1;       /* the owner wants no more messages */
     bool peer_closed : 1; /* the client has sent a valid close frame */
 };
 

@@ -27,7 +27,7 @@ export interface Term<State = unknown> {
   readonly local?: boolean;
   /**
    * Aborts before another tab can lead: after a hand-off, a freeze or a lost
-   * connection.
+   * connection. Then `signal.reason.why` is an EndReason.
    */
   readonly signal: AbortSignal;
   /**
@@ -605,3 +605,26 @@ export interface BackendError extends RequestError {
   /** The body of a refusal, read like an answer. */
   data?: unknown;
 }
+
+/**
+ * Why a term has ended, in the words of `baton why`. These are the common ones;
+ * a relay may send others.
+ */
+export type EndReason =
+  | "closed"
+  | "demoted"
+  | "disconnected"
+  | "failed"
+  | "frozen"
+  | "handoff"
+  | "idle"
+  | "outranked"
+  | "relay_lost"
+  | "removed"
+  | "resigned"
+  | "rotation"
+  | "silent"
+  | "token_expired"
+  | "token_revoked"
+  | "unknown"
+  | (string & {});

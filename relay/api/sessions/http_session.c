@@ -660,6 +660,9 @@ static void take_offer(struct http_session *s, const struct baton_event *e)
 static void set_epoch(struct http_session *s, struct http_role *role,
                       uint64_t epoch)
 {
+    if (epoch > role->lost_epoch && epoch != role->epoch) {
+        role->end_reason = END_REASON(NONE);
+    }
     /* A lost epoch stays lost, because our confirmation lets a successor
      * lead. */
     role->epoch = epoch > role->lost_epoch ? epoch : 0;
@@ -819,6 +822,9 @@ static void take_role_event(struct http_session *s, const struct baton_event *e)
     }
     if (role->epoch != 0 && role->epoch <= role->lost_epoch) {
         set_epoch(s, role, 0);
+    }
+    if (e->type != BATON_GRANTED && e->epoch >= role->epoch) {
+        role->end_reason = end_reason_find(e->message);
     }
     if (e->revision == 0) {
         s->invalidations++;

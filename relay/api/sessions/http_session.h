@@ -73,6 +73,8 @@ struct http_role {
     uint64_t yield_until_ms;
     /* The size of the state that the predecessor has left in the cluster. */
     uint32_t state_bytes;
+    /* Why the latest term ends, once an event has said so. */
+    Pb__EndReason end_reason;
     /* For a partition: the last epoch whose state one of our answers had. */
     uint64_t fetched_epoch;
     /* The newest epoch that the session has lost, and for which the relay tells

@@ -15,6 +15,7 @@
 #include <xxhash.h>
 
 #include "client/system.h"
+#include "proto/reasons.h"
 #include "proto/role_state.h"
 #include "relay/api/sessions/session_op.h"
 #include "relay/common/json_scan.h"
@@ -24,7 +25,7 @@
 #define CERTAIN_PERCENT 98
 /* Upper bounds for the JSON of one session and of one partition, without states
  * and error messages. */
-#define SESSION_BYTES   512
+#define SESSION_BYTES   576
 #define PARTITION_BYTES 112
 
 /* --- rights --------------------------------------------------------------- */
@@ -193,6 +194,21 @@ static bool is_detailed(const struct session_op *op)
            op->request->job->request.sessions.detailed;
 }
 
+/* Says why the caller must yield, or has lost the baton. Only events tell that,
+ * so a relay that has only read the session says nothing. */
+static void put_end_reason(struct json_writer *w, const struct http_session *s,
+                           enum session_baton baton)
+{
+    const struct http_role *role = &s->roles[baton];
+    if (role->epoch != 0 && role->yield_until_ms == 0) {
+        role = &s->roles[OF_DEVICE]; /* as in yield_until_ms() */
+    }
+    const bool ends = s->roles[baton].epoch == 0 || role->yield_until_ms != 0;
+    if (ends && role->end_reason != END_REASON(NONE)) {
+        json_put_text(w, "end_reason", end_reason_name(role->end_reason));
+    }
+}
+
 /* Gives the right to one baton, and writes the role's fields. */
 static void put_role(struct json_writer *w, const struct session_op *op,
                      enum session_baton baton, struct seen_roles *seen)
@@ -215,6 +231,9 @@ static void put_role(struct json_writer *w, const struct session_op *op,
     json_put_number(w, "leads_ms", leads_ms);
     if (is_detailed(op) && (seen->yields & (1u << baton)) != 0) {
         put_yield(w, yield_until_ms(op->watch.session, baton));
+    }
+    if (is_detailed(op)) {
+        put_end_reason(w, op->watch.session, baton);
     }
     if (state->n > 0 && state->epoch == epoch) {
         const struct bytes stored = {state->data, state->n};

@@ -19,6 +19,7 @@
 
 #include "client/names/slot_names.h"
 #include "proto/partition.h"
+#include "proto/reasons.h"
 #include "proto/room.h"
 #include "proto/text/json.h"
 #include "relay/api/watch/change_stream.h"
@@ -310,6 +311,17 @@ static bool draft_event(struct draft *d, const Pb__Event *e)
     }
 }
 
+/* An older cluster records no reasons. */
+static void put_reasons(struct draft *d, const Pb__Event *e)
+{
+    if (e->end_reason != END_REASON(NONE)) {
+        json_put_text(&d->w, "end_reason", end_reason_name(e->end_reason));
+    }
+    if (e->win_reason != WIN_REASON(NONE)) {
+        json_put_text(&d->w, "win_reason", win_reason_name(e->win_reason));
+    }
+}
+
 /* --- events and rows of the cluster --------------------------------------- */
 
 /* True for the group of a user or a room; false for a slot's group, or an
@@ -329,7 +341,11 @@ struct stream_change *change_of_event(const Pb__Event *e,
                                       struct event_cursor cursor)
 {
     struct draft d;
-    return is_user(e->group) && draft_event(&d, e) ? finish(&d, cursor) : NULL;
+    if (!is_user(e->group) || !draft_event(&d, e)) {
+        return NULL;
+    }
+    put_reasons(&d, e);
+    return finish(&d, cursor);
 }
 
 struct stream_change *change_of_session(const Pb__SessionInfo *row,

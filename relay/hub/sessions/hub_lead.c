@@ -195,7 +195,8 @@ static void settle(struct hub *h, struct tab *t)
     }
 }
 
-static void send_revoke(struct hub *h, const struct tab *t, Pb__Revoke *revoke)
+static void send_revoke(struct hub *h, const struct tab *t, Pb__Revoke *revoke,
+                        Pb__EndReason reason)
 {
     if (t->conn == NULL) {
         return;
@@ -204,12 +205,13 @@ static void send_revoke(struct hub *h, const struct tab *t, Pb__Revoke *revoke)
     Pb__RelayFrame frame = PB__RELAY_FRAME__INIT;
     frame.body_case = PB__RELAY_FRAME__BODY_REVOKE;
     frame.revoke = revoke;
+    frame.why = hub_conn_why(t->conn, reason);
     (void)hub_send(h, t->conn, HUB_CONTROL, &frame);
 }
 
 /* Makes the client stop leading the group, because the tab is giving up its
  * device. The epoch stays until the cluster reports the group's loss. */
-static void stop_group(struct hub *h, struct tab *t)
+static void stop_group(struct hub *h, struct tab *t, Pb__EndReason reason)
 {
     struct lead *group = hub_lead_of(t, PB__LEVEL__LEVEL_GROUP);
     if (group->announced) {
@@ -217,14 +219,15 @@ static void stop_group(struct hub *h, struct tab *t)
         over.level = PB__LEVEL__LEVEL_GROUP;
         over.epoch = group->epoch;
         over.reason = (char *)"the tab doesn't lead its device any more";
-        send_revoke(h, t, &over);
+        send_revoke(h, t, &over, reason);
         group->announced = false;
     }
 }
 
 /* Ends the tab's epoch at `level`, and revokes the Grant if the client has
  * one. */
-static void lose(struct hub *h, struct tab *t, Pb__Level level, const char *why)
+static void lose(struct hub *h, struct tab *t, Pb__Level level, const char *why,
+                 Pb__EndReason reason)
 {
     struct lead *l = hub_lead_of(t, level);
     /* Losing the device ends the work for the group, too. The exception is a
@@ -234,7 +237,7 @@ static void lose(struct hub *h, struct tab *t, Pb__Level level, const char *why)
         level == PB__LEVEL__LEVEL_DEVICE && l->epoch != 0 &&
         (!l->epoch_is_idle || l->given_up || l->yield_ms != 0);
     if (ends_group && t->lead[HUB_GROUP].epoch != 0) {
-        stop_group(h, t);
+        stop_group(h, t, reason);
         settle(h, t);
         t->lead[HUB_GROUP].stopped = l->given_up;
     }
@@ -243,16 +246,17 @@ static void lose(struct hub *h, struct tab *t, Pb__Level level, const char *why)
         over.level = level;
         over.epoch = l->epoch;
         over.reason = (char *)why;
-        send_revoke(h, t, &over);
+        send_revoke(h, t, &over, reason);
     }
     *l = (struct lead){.resign = l->resign,
                        .lost_epoch = max_u64(l->lost_epoch, l->epoch)};
 }
 
-void hub_lead_drop(struct hub *h, struct tab *t, const char *why)
+void hub_lead_drop(struct hub *h, struct tab *t, const char *why,
+                   Pb__EndReason reason)
 {
-    lose(h, t, PB__LEVEL__LEVEL_GROUP, why);
-    lose(h, t, PB__LEVEL__LEVEL_DEVICE, why);
+    lose(h, t, PB__LEVEL__LEVEL_GROUP, why, reason);
+    lose(h, t, PB__LEVEL__LEVEL_DEVICE, why, reason);
 }
 
 /* --- events of the cluster ------------------------------------------------ */
@@ -310,9 +314,9 @@ static void ask_to_yield(struct hub *h, struct tab *t, Pb__Level level)
     ask.deadline_ms =
         (uint32_t)min_u64(max_u64(left_ms - left_ms / 4, 1), UINT32_MAX);
     ask.reason = (char *)"the next one is ready";
-    send_revoke(h, t, &ask);
+    send_revoke(h, t, &ask, (Pb__EndReason)l->yield_reason);
     if (level == PB__LEVEL__LEVEL_DEVICE) {
-        stop_group(h, t);
+        stop_group(h, t, (Pb__EndReason)l->yield_reason);
     }
 }
 
@@ -393,7 +397,9 @@ static void asked_to_yield(struct hub *h, struct tab *t,
                            const struct baton_event *e)
 {
     const Pb__Level level = level_of(e);
-    hub_lead_of(t, level)->yield_ms = h->now_ms + e->deadline_ms;
+    struct lead *l = hub_lead_of(t, level);
+    l->yield_ms = h->now_ms + e->deadline_ms;
+    l->yield_reason = (uint8_t)end_reason_find(e->message);
     if (t->conn == NULL) {
         /* A parked tab can't yield. Its session closes as soon as its right has
          * run out, which passes the baton on. */
@@ -407,18 +413,23 @@ static void asked_to_yield(struct hub *h, struct tab *t,
     hub_conn_schedule(h, t->conn); /* for hub_handoff_lapsed() */
 }
 
-/* Returns the reason for a Revoke. An event without a role means that the right
- * of the relay's lease has run out, or else that the session has left this
- * relay. The lease's end tells the two apart; RIGHT_STEP_MS allows for
+/* Ends the epoch for the event's reason. An event without a role means that the
+ * right of the relay's lease has run out, or else that the session has left
+ * this relay. The lease's end tells the two apart; RIGHT_STEP_MS allows for
  * rounding. */
-static const char *why_lost(const struct hub *h, const struct baton_event *e)
+static void lose_by_event(struct hub *h, struct tab *t,
+                          const struct baton_event *e)
 {
+    const Pb__EndReason reason = end_reason_find(e->message);
     if (e->role != BATON_ROLE_NONE) {
-        return "somebody else leads";
+        lose(h, t, level_of(e), "somebody else leads", reason);
+    } else if (h->now_ms + RIGHT_STEP_MS < h->right_until_ms) {
+        lose(h, t, level_of(e), "the tab's session has left this relay",
+             reason);
+    } else {
+        lose(h, t, level_of(e), "the relay hasn't reached the cluster in time",
+             END_REASON(RELAY_LOST));
     }
-    return h->now_ms + RIGHT_STEP_MS < h->right_until_ms
-               ? "the tab's session has left this relay"
-               : "the relay hasn't reached the cluster in time";
 }
 
 /* True if a successor waits until the hub confirms that the tab has stopped
@@ -442,7 +453,7 @@ static void lost(struct hub *h, struct tab *t, const struct baton_event *e)
     /* If only the lease's right has run out, the same epoch may be granted
      * again. So a baton that the client has given up stays on record. */
     if (l->epoch != 0 && (!l->given_up || e->role != BATON_ROLE_NONE)) {
-        lose(h, t, level_of(e), why_lost(h, e));
+        lose_by_event(h, t, e);
     }
     l->role = (uint8_t)e->role;
     if (awaited) {
@@ -481,7 +492,7 @@ bool hub_lead_event(struct hub *h, struct tab *t, const struct baton_event *e)
     case BATON_ROLE:
         if (l->epoch != 0) {
             /* The baton has moved without a BATON_LOST for this relay. */
-            lose(h, t, level_of(e), "somebody else leads");
+            lose(h, t, level_of(e), "somebody else leads", END_REASON(NONE));
         }
         l->role = (uint8_t)e->role;
         return true;
@@ -521,7 +532,7 @@ static void give_up_refused(struct hub *h, struct tab *t,
         l->role != BATON_ROLE_LEADER) {
         /* The tab doesn't lead any more. The event can arrive after this answer
          * if the library watches through another node. */
-        lose(h, t, call->level, "somebody else leads");
+        lose(h, t, call->level, "somebody else leads", END_REASON(NONE));
         return;
     }
     if (l->yield_ms != 0 && call->state.n > 0 && why != BATON_CONFLICT) {
@@ -599,7 +610,7 @@ void hub_lead_done(struct hub *h, const struct pending_call *call,
 void hub_give_up(struct hub *h, struct tab *t, Pb__Level level)
 {
     if (level == PB__LEVEL__LEVEL_DEVICE) {
-        stop_group(h, t);
+        stop_group(h, t, END_REASON(RESIGNED));
     }
     t->lead[level - 1].announced = false;
     t->lead[level - 1].given_up = true;

@@ -102,7 +102,8 @@ void hub_handoff_lapsed(struct hub *h, struct tab *t);
 /* Sends the grants that the tab hasn't got yet. */
 void hub_lead_begin(struct hub *h, struct tab *t);
 /* Ends the tab's leadership of both scopes, and sends its client the reason. */
-void hub_lead_drop(struct hub *h, struct tab *t, const char *why);
+void hub_lead_drop(struct hub *h, struct tab *t, const char *why,
+                   Pb__EndReason reason);
 /* Records that the client has stopped leading at `level`. The caller makes the
  * call that reports this to the cluster. */
 void hub_give_up(struct hub *h, struct tab *t, Pb__Level level);

@@ -54,6 +54,10 @@ void hub_ping(struct hub *h, struct browser_conn *c)
     Pb__RelayFrame frame = PB__RELAY_FRAME__INIT;
     frame.body_case = PB__RELAY_FRAME__BODY_PING;
     frame.ping = &ping;
+    /* A healthy lease has two thirds of its time left. No right outlasts it. */
+    if (h->right_until_ms < h->now_ms + h->o.ttl_ms / 2) {
+        frame.why = hub_conn_why(c, END_REASON(RELAY_LOST));
+    }
     (void)hub_send(h, c, HUB_CONTROL, &frame);
     hub_conn_schedule(h, c);
 }

@@ -53,7 +53,8 @@ static void attach_session(struct hub *h, struct tab *t, uint64_t session)
     if (other != NULL) {
         /* Both tabs have the session's secret, so they are for the same
          * page. */
-        hub_lead_drop(h, other, "another tab took over the session");
+        hub_lead_drop(h, other, "another tab took over the session",
+                      END_REASON(REPLACED));
         detach_session(h, other);
         tab_state_forget_session(&other->state);
         if (tab_is_open(&other->state)) {
@@ -462,7 +463,7 @@ static void session_ended(struct hub *h, struct tab *t,
         hub_tab_free_if_idle(h, t);
         return;
     }
-    hub_lead_drop(h, t, "the session has ended");
+    hub_lead_drop(h, t, "the session has ended", end_reason_find(e->message));
     if (e->type == BATON_SESSION_TAKEN && t->conn != NULL &&
         (t->attachment.since == 0 || t->attachment.since > e->revision)) {
         /* The tab may have moved from relay A to this relay, and A's delayed

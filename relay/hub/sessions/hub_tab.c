@@ -123,7 +123,7 @@ void hub_tab_leave(struct hub *h, struct tab *t, Pb__EndReason reason,
 
 /* Sends a TabState without a session, which means that the tab isn't open. */
 static void send_ended(struct hub *h, struct browser_conn *c, uint32_t number,
-                       const struct hub_refusal *r)
+                       const struct hub_refusal *r, Pb__EndReason reason)
 {
     Pb__TabState state = PB__TAB_STATE__INIT;
     state.tab = number;
@@ -131,6 +131,7 @@ static void send_ended(struct hub *h, struct browser_conn *c, uint32_t number,
     frame.re = r->re;
     frame.status = (Pb__Status)r->status;
     frame.message = (char *)r->message;
+    frame.why = hub_conn_why(c, reason);
     frame.body_case = PB__RELAY_FRAME__BODY_STATE;
     frame.state = &state;
     (void)hub_send(h, c, HUB_CONTROL, &frame);
@@ -141,7 +142,7 @@ void hub_tab_end(struct hub *h, struct tab *t, Pb__EndReason reason,
 {
     if (t->conn != NULL) {
         const struct hub_refusal r = {t->re, status, message};
-        send_ended(h, t->conn, t->number, &r);
+        send_ended(h, t->conn, t->number, &r, reason);
     }
     hub_tab_leave(h, t, reason, (struct bytes){0});
 }
@@ -292,7 +293,7 @@ static void take_over(struct hub *h, struct browser_conn *c, struct tab *t,
     } else if (old != NULL) {
         const struct hub_refusal r = {0, BATON_CONFLICT,
                                       "the tab moved to another connection"};
-        send_ended(h, old, t->number, &r);
+        send_ended(h, old, t->number, &r, reason);
         leave_conn(h, t);
         if (old->tabs == NULL && !c->only_leaves) {
             hub_conn_close(h, old, PB__CLOSE_CODE__CLOSE_REPLACED,
@@ -446,7 +447,7 @@ bool hub_tab_open(struct hub *h, struct browser_conn *c,
     struct hub_refusal r = {.re = re};
     r.message = request_error(h, c, open, &r.status);
     if (r.message != NULL) {
-        send_ended(h, c, open->tab, &r);
+        send_ended(h, c, open->tab, &r, END_REASON(NONE));
         return false;
     }
     char hash[NAME_BYTES_MAX + 1];
@@ -459,7 +460,7 @@ bool hub_tab_open(struct hub *h, struct browser_conn *c,
     struct tab *t = find_by_name(d, name);
     r.message = admission_error(h, c, t, open, &r.status);
     if (r.message != NULL) {
-        send_ended(h, c, open->tab, &r);
+        send_ended(h, c, open->tab, &r, END_REASON(NONE));
         hub_device_trim(h, d);
         return false;
     }

@@ -72,11 +72,24 @@ const REASONS = {
   closed: "the work has returned",
 };
 
+/** For an end that no relay has explained. */
+const USUAL_WHY = {
+  handoff: "handoff",
+  lost: "unknown",
+  expired: "silent",
+  stopped: "closed",
+  closed: "closed",
+};
+
 /** The reason of a term's signal. */
 export class TermEnded extends Error {
   override name = "TermEnded";
 
-  constructor(readonly reason: keyof typeof REASONS) {
+  constructor(
+    readonly reason: keyof typeof REASONS,
+    /** In the words of `baton why`, such as `demoted` or `outranked`. */
+    readonly why: string = USUAL_WHY[reason],
+  ) {
     super(`the term has ended: ${REASONS[reason]}`);
   }
 }

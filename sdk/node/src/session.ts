@@ -46,6 +46,7 @@ export interface Role extends Grant {
   partitions?: Grant[];
   seen: string;
   crowded?: boolean;
+  endReason?: string;
 }
 
 /** A baton or partition under one epoch, from its grant until it is passed on. */
@@ -86,6 +87,8 @@ export abstract class Session implements Holder, Exiting {
   /** Ends a pause or the waiting renewal. */
   #wake = new AbortController();
   #seen?: string;
+  /** Why the term ends, by the last answer. */
+  #why?: string;
   /** The last answer had no news, so the next renewal may wait. */
   #calm = false;
   #timer?: NodeJS.Timeout;
@@ -230,6 +233,7 @@ export abstract class Session implements Holder, Exiting {
     this.session = answer.session;
     this.#calm = answer.seen == this.#seen;
     this.#seen = answer.seen;
+    this.#why = answer.endReason;
     // The right counts from the request, and leaves a margin for late timers.
     const until = sent + answer.leadsMs - this.#ttlMs / 100;
     this.until = Math.max(this.until, until);
@@ -260,12 +264,12 @@ export abstract class Session implements Holder, Exiting {
       part.term?.extend(until);
       const idle = !(part.term || part.unread || part.done || part.over);
       if (grant.yieldMs) {
-        end(part, "handoff");
+        end(part, "handoff", this.#why);
       } else if (idle && fresh && !this.leaving) {
         part.returned = this.#begin(part, until);
       }
     }
-    gone.forEach((part) => end(part, "lost"));
+    gone.forEach((part) => end(part, "lost", this.#why));
   }
 
   async #begin(part: Part, until: number): Promise<void> {
@@ -359,9 +363,9 @@ export abstract class Session implements Holder, Exiting {
   }
 }
 
-function end(part: Part, reason: "handoff" | "lost"): void {
+function end(part: Part, reason: "handoff" | "lost", why?: string): void {
   if (part.over != reason) {
     part.over = reason;
-    part.term?.end(new TermEnded(reason));
+    part.term?.end(new TermEnded(reason, why));
   }
 }

@@ -356,15 +356,26 @@ interface KeptBy {
   deviceKey?: string;
 }
 
+/** The reasons are words of `baton why`. A picture's events may lack them. */
+interface OfHolder extends OfScope {
+  session: number;
+  /** Why the previous term ended. */
+  endReason?: string;
+  /** Why this session won. */
+  winReason?: string;
+}
+
 /** Later relays may send further types. */
 export type Change =
-  | (OfScope & { type: "leader"; session: number; partition?: number })
-  | (OfScope & { type: "role"; role: string; session: number })
+  | (OfHolder & { type: "leader"; partition?: number })
+  | (OfHolder & { type: "role"; role: string })
   | (OfScope & { type: "false_claim"; currentEpoch: number })
   | (OfGroup &
       Tab & {
         type: "presence";
         status: "online" | "away" | "offline";
+        /** Why the tab is away or offline. */
+        endReason?: string;
         deviceKey?: string;
       })
   | (OfGroup & KeptBy & { type: "message"; kind: string; messageId: string })

@@ -184,7 +184,8 @@ class Candidate(Session, Turn[AsyncTerm]):
                 self._moved = True
                 break
             part.follow(self._last, self._until())
-        part.end('lost' if term._left() else 'expired')
+        part.end('lost' if term._left() else 'expired',
+                 self._last.get('end_reason', ''))
 
     async def _close_all_but(self, slot: int | None) -> Exception | None:
         """Passes on each granted state. A session is closed even if its state

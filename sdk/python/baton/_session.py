@@ -54,10 +54,10 @@ class Part:
         """A yield or close without a state would leave the saved one."""
         return self.had_state and is_empty(self.state)
 
-    def end(self, reason: Reason) -> None:
+    def end(self, reason: Reason, why: str = '') -> None:
         self.over = self.over or reason in ('handoff', 'lost')
         if self.term:
-            self.term._end(reason)
+            self.term._end(reason, why)
         if self.cancel:
             self.cancel()
             self.cancel = None
@@ -68,7 +68,7 @@ class Part:
             # An earlier right holds even if a later answer gives less.
             self.term._until = max(self.term._until, until)
         if 'yield_ms' in role:
-            self.end('handoff')
+            self.end('handoff', role.get('end_reason', ''))
 
 
 class Session:

@@ -50,6 +50,7 @@ class AsyncTerm:
         self._had_state = state is not None  # so the cluster may have saved one
         self._end_seen = False  # the work may have stopped early
         self._reasons: list[Reason] = []  # if threads race, the first counts
+        self._whys: dict[Reason, str] = {}  # as a relay explains them
         self._ended = threading.Event()
 
     def right(self) -> float:
@@ -113,10 +114,12 @@ class AsyncTerm:
         return self.state
 
     def _error(self) -> TermEnded:
-        return TermEnded(self._reasons[0])
+        reason = self._reasons[0]
+        return TermEnded(reason, why=self._whys.get(reason, ''))
 
-    def _end(self, reason: Reason) -> None:
+    def _end(self, reason: Reason, why: str = '') -> None:
         if not self._reasons:
+            self._whys[reason] = why
             self._reasons.append(reason)
             self._ended.set()
 

@@ -63,8 +63,14 @@ def describe(error: BaseException) -> str:
 
 @dataclasses.dataclass(eq=False)
 class TermEnded(Exception):
-    """The work must stop."""
+    """The work must stop. `why` is the word of `baton why`, such as `demoted`
+    or `outranked`."""
     reason: Reason
+    why: str = dataclasses.field(default='', repr=False)
+
+    def __post_init__(self) -> None:
+        usual = {'lost': 'unknown', 'expired': 'silent', 'stopped': 'closed'}
+        self.why = self.why or usual.get(self.reason, self.reason)
 
     def __str__(self) -> str:
         return {'handoff': 'a successor waits',
@@ -191,3 +197,5 @@ class Event(TypedDict, total=False):
     message_id: str
     device_key: str
     reason: str
+    end_reason: str  # of the previous term, or of the session
+    win_reason: str

@@ -457,6 +457,8 @@ export class Host implements ConnectionOwner {
         wills: this.#deadTabs.wills(),
         at: connection.at,
       });
+    } else if (frame.why && !tab) {
+      this.postToAll({ frame });
     }
     if (tab) {
       if (state) {

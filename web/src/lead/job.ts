@@ -3,7 +3,7 @@
  * failure in a row, it rests during the pause, so that another tab can lead. */
 import { isListener, toJson } from "../arguments.js";
 import type { Lead } from "./lead.js";
-import type { Handler, Responder, Term } from "../types.js";
+import type { EndReason, Handler, Responder, Term } from "../types.js";
 
 export type Run = (term: Term & Responder) => unknown;
 
@@ -60,15 +60,15 @@ export class Job {
     }
   }
 
-  stop(reason?: unknown): void {
+  stop(why?: EndReason, error = AbortSignal.abort().reason as Error): void {
     this.term = this.prepares = undefined;
-    this.#abort?.abort(reason);
+    this.#abort?.abort(Object.assign(error, { why: why || "unknown" }));
   }
 
   /** Stops for good. */
   end(): void {
     clearTimeout(this.#again);
-    this.stop();
+    this.stop("idle");
   }
 
   #begin(): Term & Responder {
@@ -146,7 +146,7 @@ export class Job {
         Math.min(FIRST_MS * 2 ** (this.#failures - 1), LONGEST_MS),
       );
     }
-    this.stop();
+    this.stop("failed");
     owner.failed(error);
     if (this.rests) {
       owner.rested(lead.scope);

@@ -15,7 +15,13 @@ import { parseJson, toUtf8 } from "../bytes.js";
 import type { Ask } from "../host/protocol.js";
 import { Job, type Run } from "./job.js";
 import { failure } from "../errors.js";
-import type { BatonError, Handler, LeadOptions, Scope } from "../types.js";
+import type {
+  BatonError,
+  EndReason,
+  Handler,
+  LeadOptions,
+  Scope,
+} from "../types.js";
 import { describeLoss } from "../values.js";
 import {
   INVALID,
@@ -37,8 +43,8 @@ export interface Owner {
   readonly hasLateTimers: boolean;
   /** With the option `encrypt`, a goodbye needs term.state in advance. */
   readonly cipher?: { prepare(): void };
-  /** Why a right runs out, if no relay renews it. */
-  readonly whyLapsed?: string;
+  /** Why a right runs out if nothing renews it, as for Lead.end(). */
+  readonly lapse: [string, EndReason];
   ask(frame: Ask): Promise<unknown>;
   /** Calls user code only after the caller has finished. */
   changed(why: string): void;
@@ -193,7 +199,7 @@ export class Lead {
     this.#idle = idle && knows;
     if (this.#idle) {
       this.hold();
-      this.end("it has no work");
+      this.end("it has no work", "idle");
     }
     return idle;
   }
@@ -275,34 +281,37 @@ export class Lead {
   }
 
   /** Ends the offer or term for good. */
-  drop(why: string): void {
+  drop(sentence: string, why?: EndReason): void {
     this.hold();
     this.held = this.#offer = 0;
-    this.end(why);
-    this.#jobs.forEach((job) => job.stop()); // also ends waiting warm code
+    this.end(sentence, why);
+    this.#jobs.forEach((job) => job.stop(why)); // also ends waiting warm code
   }
 
   /** Ends the term, whatever the user's code is doing. */
-  end(why: string): void {
+  end(sentence: string, why?: EndReason): void {
     if (this.leads) {
       this.leads = false;
-      const text = `doesn't lead ${this.name} any more: ${why}`;
+      const text = `doesn't lead ${this.name} any more: ${sentence}`;
       const reason = new DOMException(`this tab ${text}`, "AbortError");
-      this.#jobs.forEach((job) => job.stop(reason));
+      this.#jobs.forEach((job) => job.stop(why, reason));
       this.owner.changed(text);
     }
   }
 
-  async revoke({
-    epoch,
-    deadline_ms,
-    reason,
-  }: Pick<Revoke, "epoch" | "deadline_ms" | "reason">): Promise<void> {
+  async revoke(
+    {
+      epoch,
+      deadline_ms,
+      reason,
+    }: Pick<Revoke, "epoch" | "deadline_ms" | "reason">,
+    why?: EndReason,
+  ): Promise<void> {
     if (epoch != this.held) {
       return;
     }
     if (deadline_ms) {
-      const above = this.#dropAll(reason);
+      const above = this.#dropAll(reason, why);
       const jobs = [...this.#jobs, ...(above ? above.#jobs : [])];
       // Gives cleanup after the signal some time.
       let timer: ReturnType<typeof setTimeout> | undefined;
@@ -315,7 +324,7 @@ export class Lead {
       this.ignoreHarmless(this.#give(epoch, { yielded }));
     } else {
       // The tab may keep the user; if not, the relay revokes that, too.
-      this.drop(reason);
+      this.drop(reason, why);
       this.owner.report();
     }
   }
@@ -330,7 +339,9 @@ export class Lead {
         await this.owner.ask({ resign: { level, epoch, to_device, reason } });
         return;
       }
-      const state = this.#packed(this.#dropAll(reason || "resigned"));
+      const state = this.#packed(
+        this.#dropAll(reason || "resigned", "resigned"),
+      );
       await this.#give(epoch, { resign: { level, epoch, reason, state } });
     }
   }
@@ -348,10 +359,10 @@ export class Lead {
   }
 
   /** Returns the scope above if this tab held it. */
-  #dropAll(why: string): Lead | undefined {
+  #dropAll(sentence: string, why?: EndReason): Lead | undefined {
     const above = this.#above?.held ? this.#above : undefined;
-    above?.drop(why);
-    this.drop(why);
+    above?.drop(sentence, why);
+    this.drop(sentence, why);
     return above;
   }
 
@@ -397,7 +408,7 @@ export class Lead {
   check(leeway = this.owner.leeway()): number {
     const left = this.#left(leeway);
     if (left <= 0) {
-      this.end(this.owner.whyLapsed ?? "the relay doesn't answer");
+      this.end(...this.owner.lapse);
     }
     return this.leads ? left : Infinity;
   }

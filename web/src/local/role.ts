@@ -11,7 +11,7 @@ import type { Ask } from "../host/protocol.js";
 import type { Run } from "../lead/job.js";
 import { Lead, pack, type Owner } from "../lead/lead.js";
 import { clock } from "../tab/clock.js";
-import type { RoleOptions, Scope } from "../types.js";
+import type { EndReason, RoleOptions, Scope } from "../types.js";
 import { LEVEL_DEVICE } from "../wire/wire.js";
 import type { Epochs } from "./epochs.js";
 import type { LastTerms } from "./last-terms.js";
@@ -84,7 +84,10 @@ interface Work {
 export class Role implements Owner {
   readonly lead: Lead;
   readonly hasLateTimers = false;
-  readonly whyLapsed = "it was blocked or asleep for too long";
+  readonly lapse: Owner["lapse"] = [
+    "it was blocked or asleep for too long",
+    "silent",
+  ];
   readonly #key: RoleKey;
   readonly #owner: RoleOwner;
   readonly #works = new Set<Work>();
@@ -167,7 +170,7 @@ export class Role implements Owner {
       this.#cooldownEnd = 0;
     }
     if (reading?.wasEvicted && this.holds) {
-      this.#reset("another tab has taken over");
+      this.#reset("another tab has taken over", "silent");
     }
     if (reading && this.#state == "claiming") {
       this.#claim(table, rivals, reading);
@@ -180,9 +183,9 @@ export class Role implements Owner {
   }
 
   /** The page closes or freezes. Returns the state for a successor. */
-  leave(why: string): TermNote | undefined {
+  leave(sentence: string, why: EndReason): TermNote | undefined {
     const epoch = this.#epoch;
-    this.#reset(why);
+    this.#reset(sentence, why);
     if (epoch && !this.#owner.isFallback) {
       this.#keep(epoch, pack({ [this.lead.scope]: this.lead.state }, this));
     }
@@ -205,10 +208,10 @@ export class Role implements Owner {
     this.#works.forEach(({ off }) => off?.());
   }
 
-  #reset(why: string): void {
+  #reset(sentence: string, why?: EndReason): void {
     this.#state = "following";
     this.#epoch = this.#challenge = this.#claimAt = undefined;
-    this.lead.drop(why);
+    this.lead.drop(sentence, why);
   }
 
   #keep(epoch: number, state?: Uint8Array): void {
@@ -238,7 +241,7 @@ export class Role implements Owner {
     const now = performance.now();
     const score = this.#score;
     if (score == undefined) {
-      this.#reset("it can't lead");
+      this.#reset("it can't lead", "idle");
       return this.#cooldownEnd || Infinity;
     }
     const { epoch } = this.#owner.lastTerms.get(this.#key);
@@ -371,10 +374,15 @@ export class Role implements Owner {
       score == undefined ||
       rivals.some((one) => one.readyFor == this.#epoch && one.score! > score)
     ) {
-      const reason =
-        score == undefined ? "it has no work" : "a better tab takes over";
+      const [reason, why] =
+        score == undefined
+          ? ["it has no work", "idle"]
+          : ["a better tab takes over", "outranked"];
       this.#state = "yielding";
-      void lead.revoke({ epoch: lead.held, deadline_ms: YIELD_MS, reason });
+      void lead.revoke(
+        { epoch: lead.held, deadline_ms: YIELD_MS, reason },
+        why,
+      );
     } else {
       // No other tab has led, so a lapse that the app hasn't noticed ends nothing.
       lead.until = until;

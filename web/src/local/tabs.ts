@@ -12,6 +12,7 @@ import { follow, hidden } from "../tab/lifecycle.js";
 import type {
   AnyTerm,
   Capabilities,
+  EndReason,
   Handler,
   Leader,
   Message,
@@ -129,7 +130,10 @@ export class LocalTabs implements TableOwner, RoleOwner {
     this.ready = this.#join();
     const life = {
       leave: (frozen: boolean) =>
-        this.#leave(frozen ? "the page freezes" : "the page closes"),
+        this.#leave(
+          frozen ? "the page freezes" : "the page closes",
+          frozen ? "frozen" : "closed",
+        ),
       // WebKit drops the lock requests of a page that is closing.
       warn: () => isWebKit() && this.#hasState && this.table?.announceGoodbye(),
       restored: () => void this.#join(),
@@ -140,6 +144,7 @@ export class LocalTabs implements TableOwner, RoleOwner {
     closed.addEventListener("abort", () => {
       this.#leave(
         this.isFallback ? "the local election is over" : "the client is closed",
+        this.isFallback ? "replaced" : "closed",
       );
       this.#roles.forEach((role) => role.close());
     });
@@ -422,7 +427,7 @@ export class LocalTabs implements TableOwner, RoleOwner {
   }
 
   broken(error?: unknown): void {
-    this.#leave("the browser has taken its locks");
+    this.#leave("the browser has taken its locks", "frozen");
     if (!error) {
       void this.#join();
       return;
@@ -457,12 +462,12 @@ export class LocalTabs implements TableOwner, RoleOwner {
     return this.refresh();
   }
 
-  #leave(why: string): void {
+  #leave(sentence: string, why: EndReason): void {
     const { table } = this;
     if (table) {
       // The app's listeners for the abort may still send.
       const terms = [...this.#roles.values()].flatMap(
-        (role) => role.leave(why) ?? [],
+        (role) => role.leave(sentence, why) ?? [],
       );
       if (terms.length) {
         table.announceGoodbye();

@@ -26,7 +26,7 @@ import { Lead, pack, type Owner } from "../lead/lead.js";
 import { subjectOf } from "../storage/claims.js";
 import { storeGoodbye, takeGoodbyes } from "../storage/goodbyes.js";
 import { Store } from "../storage/store.js";
-import type { Options, Scope, Transport } from "../types.js";
+import type { EndReason, Options, Scope, Transport } from "../types.js";
 import {
   CLOSE_FORGOTTEN,
   CLOSE_TOKEN,
@@ -124,6 +124,8 @@ export abstract class Session implements Owner {
   #openedAt = 0;
   #wasObserver = false; // before this connection
   #tries = 0;
+  /** The relay's word for an end that it foresees. It holds until the next ping. */
+  #notice?: EndReason;
   #retry?: ReturnType<typeof setTimeout>;
 
   /** The times of the answered pings, by their numbers. */
@@ -314,7 +316,12 @@ export abstract class Session implements Owner {
     this.events.emit("leave", () => frozen);
     this.#state = "leaving";
     const held = this.leads.filter((lead) => lead.held);
-    this.leads.forEach((lead) => lead.drop(frozen ? "frozen" : "closed"));
+    const why = frozen ? "frozen" : "closed";
+    // The relay may have ended this tab's membership in a room.
+    this.#dropLeads(
+      why,
+      (this.status.state == "closed" && this.#notice) || why,
+    );
     // Listeners of the signal may have set a state.
     const will = this.#will(frozen, held);
     const unsent = this.#link.post({
@@ -452,13 +459,16 @@ export abstract class Session implements Owner {
   }
 
   #onFrame(frame: RelayFrame, counted: number): void {
-    const { re, ping, state, offer, grant, revoke } = frame;
+    const { re, ping, state, offer, grant, revoke, why } = frame;
     const lead = this.leads[((offer ?? grant ?? revoke)?.level ?? 0) - 1];
     // The right starts when we sent the last answer that the relay has counted.
     // A frame that has crossed our open counts from an answer that we forgot.
     const hasCrossed = this.#state == "opening";
     const from =
       this.#answered.get(counted) ?? (hasCrossed ? -Infinity : this.#openedAt);
+    if (ping || (why && !revoke)) {
+      this.#notice = why;
+    }
     if (ping) {
       this.pings++;
       this.#answered.set(ping.seq, clock());
@@ -496,7 +506,7 @@ export abstract class Session implements Owner {
       this.#check();
     }
     if (revoke) {
-      void lead?.revoke(revoke);
+      void lead?.revoke(revoke, why);
     }
     if (re) {
       this.requests.answer(frame);
@@ -509,7 +519,7 @@ export abstract class Session implements Owner {
     if (state == "closed") {
       this.startup.fail(Object.assign(failure(NOT_ALLOWED, reason), { code }));
       if (code == CLOSE_FORGOTTEN) {
-        this.leads.forEach((lead) => lead.drop(reason)); // its session is gone
+        this.#dropLeads(reason, "forgotten"); // its session is gone
       }
       if (code == CLOSE_TOKEN && typeof this.options.token == "function") {
         this.#openIn(TOKEN_MS * (1 + Math.random()));
@@ -532,7 +542,7 @@ export abstract class Session implements Owner {
   #onSession({ session, resumed, device_role, group_role }: TabState): void {
     const isNew = session != this.session;
     if (isNew) {
-      this.leads.forEach((lead) => lead.drop("its session has ended"));
+      this.#dropLeads("its session has ended", this.#notice);
       this.leads.forEach((lead) => lead.forgetResignation());
       this.changed(resumed ? "session resumed" : "session opened");
       this.inCooldown = false;
@@ -559,7 +569,7 @@ export abstract class Session implements Owner {
   #onRefusal({ status = 0, message = "", retry_ms }: RelayFrame): void {
     this.#state = "detached";
     this.session = 0;
-    this.leads.forEach((lead) => lead.drop(message));
+    this.#dropLeads(message, this.#notice);
     this.changed(`no session: ${message}`);
     if (status == NOT_ALLOWED || status == INVALID) {
       this.startup.fail(failure(status, message));
@@ -582,6 +592,15 @@ export abstract class Session implements Owner {
   }
 
   // --- leading ---
+
+  #dropLeads(sentence: string, why?: EndReason): void {
+    this.leads.forEach((lead) => lead.drop(sentence, why));
+  }
+
+  get lapse(): Owner["lapse"] {
+    const seen = this.status.state == "online" ? "silent" : "disconnected";
+    return ["the relay doesn't answer", this.#notice || seen];
+  }
 
   get hasLateTimers(): boolean {
     return hidden() && this.transport != "worker" && !this.#alarm.works;

@@ -3,7 +3,7 @@
 import { decode, encode } from "./codec.js";
 import {
   BUSY,
-  FEATURE_ROLES,
+  FEATURE_WHY,
   NO_QUORUM,
   UNAVAILABLE,
   UNKNOWN,
@@ -28,7 +28,7 @@ export const CLOSE_TOKENS = 4100;
 export const CLOSE_FINAL = 4200;
 
 /** All bits of enum Feature up to the newest that this library uses. */
-export const KNOWN_FEATURES = 2 * FEATURE_ROLES - 1;
+export const KNOWN_FEATURES = 2 * FEATURE_WHY - 1;
 
 export const isUnanswered = (status = 0): boolean =>
   status == NOT_SENT || status == LOST;

@@ -170,7 +170,7 @@ struct kit *shelf_open(const struct hub_options *o)
     k->shelf = calloc(1, sizeof *k->shelf);
     ASSERT(k->shelf != NULL);
     k->on_call = on_call;
-    k->features = UINT64_MAX;
+    k->features = ~(uint64_t)PB__FEATURE__FEATURE_WHY;
     k->kept = &none;
     ((struct say *)k->arg)->quiet = true;
     say_two(k);

@@ -1,0 +1,86 @@
+// Pages without a browser. Each loses its term in another way, and must get the
+// same word as /v1/watch.
+//
+//   node reasons_pages.mjs RELAY TOKENS_AS_JSON NODE_PID
+import assert from "node:assert/strict";
+import { setTimeout as sleep } from "node:timers/promises";
+
+import { connect } from "../../build/web/node.js";
+
+const [relay, json, node] = process.argv.slice(2);
+const tokens = JSON.parse(json);
+const headers = { authorization: `Bearer ${tokens.backend}` };
+
+async function post(path, fields) {
+  const request = { method: "POST", headers, body: JSON.stringify(fields) };
+  const answer = await fetch(`http://${relay}/v1/${path}`, request);
+  return answer.json();
+}
+
+async function until(condition) {
+  while (!(await condition())) {
+    await sleep(20);
+  }
+}
+
+const open = (user, device = "laptop", more = {}) =>
+  connect(`ws://${relay}`, { token: tokens[user], device, ...more });
+
+/** Leads, calls `act`, and checks the reason of the term's end. */
+async function ends(why, client, name, act) {
+  let off;
+  const term = await new Promise((begun) => (off = client.lead(name, begun)));
+  await act({ epoch: term.epoch, off });
+  await until(() => term.signal.aborted);
+  assert.equal(term.signal.reason.name, "AbortError");
+  assert.equal(term.signal.reason.why, why);
+}
+
+async function handOff(user, role, epoch) {
+  (await open(user, "phone")).lead(role ?? "user", () => {});
+  const fields = { user, role, epoch };
+  await until(async () => !(await post("handoff", fields)).error);
+}
+
+/* Each user has the name of the reason. */
+const WAYS = {
+  closed: (baton) => baton.close(),
+  resigned: (baton) => baton.resign("user"),
+  idle: (_, { off }) => off(),
+  handoff: (_, { epoch }) => handOff("handoff", undefined, epoch),
+  demoted: (_, { epoch }) =>
+    post("demote", { user: "demoted", epoch, reason: "a test" }),
+  outranked: async () => {
+    const capabilities = { priority: 100 };
+    (await open("outranked", "phone", { capabilities })).lead("user", () => {});
+  },
+  token_revoked: () => post("revoke", { user: "token_revoked" }),
+};
+
+await Promise.all(
+  Object.entries(WAYS).map(async ([why, act]) => {
+    const baton = await open(why);
+    await ends(why, baton, "user", (term) => act(baton, term));
+  }),
+);
+
+const ann = await open("ann");
+await ends("handoff", ann, "sync", ({ epoch }) =>
+  handOff("ann", "sync", epoch),
+);
+await ends("removed", await ann.join("board"), "room", () =>
+  post("remove", { room: "board", user: "ann" }),
+);
+
+const local = await connect();
+await ends("resigned", local, "one", () => local.resign("one"));
+await ends("closed", local, "two", () => local.close());
+
+// The test reads the stream first, and then sends SIGUSR2.
+await new Promise((resume) => {
+  process.once("SIGUSR2", resume);
+  console.log("ended");
+});
+await ends("relay_lost", ann, "user", () => process.kill(+node, "SIGSTOP"));
+process.kill(+node, "SIGCONT");
+process.exit();
