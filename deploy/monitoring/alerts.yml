@@ -391,6 +391,15 @@ groups:
           summary: '{{ $labels.instance }} refuses the tokens of {{ $value | humanizePercentage }} of its connections.'
           runbook_url: file:///usr/share/doc/baton/docs/operate/runbook.md#batonrelaytokensrefused
 
+      - alert: BatonRelayTokenWithoutKey
+        expr: |
+          increase(baton_relay_unproven_total[10m]) > 0
+        labels:
+          severity: warning
+        annotations:
+          summary: '{{ $labels.instance }} refused a valid token that came without the key of its device.'
+          runbook_url: file:///usr/share/doc/baton/docs/operate/runbook.md#batonrelaytokenwithoutkey
+
       - alert: BatonRelayKeysOld
         expr: |
           baton_relay_keys_age_seconds > 7200

@@ -84,6 +84,8 @@ def operators(crew, language, group):
          status='STALE_EPOCH', code=409)
     equal('epoch', one.call('demote', group, 'slow'), third.leads()['epoch'])
     equal('reason', second.ends(), 'lost')
+    part(first.has('result')[0]['error'], why='handoff')
+    part(second.has('result')[0]['error'], why='demoted')
     one.call('forget', group)
     equal('reason', third.ends(), 'lost')
 

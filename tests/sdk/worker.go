@@ -551,7 +551,11 @@ func main() {
 		}
 		go func() {
 			if value, err := o.obey(context.Background()); err != nil {
-				o.note("result", record{"error": described(err)})
+				failure := described(err)
+				if term, ok := terms.Load([2]int{o.N, 0}); ok {
+					failure["why"] = term.(*baton.Term).Why()
+				}
+				o.note("result", record{"error": failure})
 			} else {
 				o.note("result", record{"value": value})
 			}

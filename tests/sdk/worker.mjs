@@ -198,10 +198,11 @@ async function obey(line) {
   try {
     note("result", order.n, { value: await orders[order.do](order) });
   } catch (error) {
-    const { status, reason, code, revision, message } = error;
+    const { status, reason, why, code, revision, message } = error;
     const said = {
       status:
         error instanceof HeldError ? "held" : (status ?? reason ?? "other"),
+      why,
       code,
       revision,
       message,

@@ -83,7 +83,7 @@ def result(order):
     except baton.BatonError as error:
         found['error'] = vars(error)
     except baton.TermEnded as error:
-        found['error'] = {'status': error.reason}
+        found['error'] = {'status': error.reason, 'why': error.why}
     except CANCELLED:
         found['error'] = {'status': 'cancelled'}
     except Exception as error:
