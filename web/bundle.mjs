@@ -73,14 +73,15 @@ export async function bundle(source, file, { external, ...more } = {}) {
  * A random search found this one, which saves 1 KB.
  */
 const ORDER = `
-  wire/fields host/http errors host/renewal lead/alarm state/steps rooms/names
-  host/connection host/host tab/beacon crypt/sequencer crypt/keystreams
-  tab/tokens tab/link tab/advice crypt/keyring crypt/contexts crypt/identity
-  local/register crypt/outgoing crypt/crypt state/write storage/records
-  storage/erase messages/stored-queue tab/report state/losses state/journal
-  local/slots local/state state/state messages/duplicates
-  messages/reservations messages/send-queue messages/listener-budget
-  messages/inbox messages/messages local/claims tab/tab local/connect`;
+  wire/fields wire/relay host/http errors host/renewal state/steps rooms/names
+  host/connection crypt/keystreams rooms/socket messages/listener-budget
+  host/host tab/beacon crypt/sequencer tab/tokens crypt/keyring tab/link
+  tab/advice lead/alarm crypt/contexts crypt/handoff crypt/identity
+  crypt/unreadable local/role local/register crypt/outgoing crypt/crypt
+  storage/records storage/erase messages/stored-queue tab/report state/journal
+  state/losses local/slots local/state state/state messages/duplicates
+  messages/reservations messages/send-queue messages/inbox messages/messages
+  local/presence local/claims tab/tab local/connect`;
 
 /** Builds client.ts as `file`, in that order. */
 function bundleClient(file, more) {

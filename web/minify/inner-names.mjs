@@ -28,11 +28,14 @@ const isFunction = (member) =>
   !member.questionToken &&
   [member, member.type, member.initializer].some(ts.isFunctionLike);
 
+const isTagged = (type) =>
+  ts.getJSDocTags(type).some(({ tagName }) => tagName.text == "inner");
+
 const isInner = ({ parent: type }) =>
   !isOuter(type.getSourceFile()) &&
   (ts.isClassLike(type) ||
     (type.members ?? type.properties)?.some(isFunction) ||
-    ts.getJSDocTags(type).some(({ tagName }) => tagName.text == "inner"));
+    isTagged(type));
 
 const reads = (node) =>
   ts.isPropertyAccessExpression(node) ||
@@ -40,7 +43,9 @@ const reads = (node) =>
 
 /** An assignment doesn't count: the object may be the browser's. */
 const defines = (node) =>
-  ts.isClassLike(node.parent) || ts.isObjectLiteralExpression(node.parent);
+  ts.isClassLike(node.parent) ||
+  ts.isObjectLiteralExpression(node.parent) ||
+  (ts.isTypeElement(node) && isTagged(node.parent));
 
 /** Returns the declarations of the property that `node` names. */
 function declarationsOf(node, name, checker) {

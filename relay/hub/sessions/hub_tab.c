@@ -293,7 +293,7 @@ static void take_over(struct hub *h, struct browser_conn *c, struct tab *t,
     } else if (old != NULL) {
         const struct hub_refusal r = {0, BATON_CONFLICT,
                                       "the tab moved to another connection"};
-        send_ended(h, old, t->number, &r, reason);
+        send_ended(h, old, t->number, &r, END_REASON(REPLACED));
         leave_conn(h, t);
         if (old->tabs == NULL && !c->only_leaves) {
             hub_conn_close(h, old, PB__CLOSE_CODE__CLOSE_REPLACED,
