@@ -73,12 +73,12 @@ export async function bundle(source, file, { external, ...more } = {}) {
  * A random search found this one, which saves 1 KB.
  */
 const ORDER = `
-  wire/fields wire/relay host/http errors host/renewal state/steps rooms/names
-  host/connection crypt/keystreams rooms/socket messages/listener-budget
-  host/host tab/beacon crypt/sequencer tab/tokens crypt/keyring tab/link
-  tab/advice lead/alarm crypt/contexts crypt/handoff crypt/identity
-  crypt/unreadable local/role local/register crypt/outgoing crypt/crypt
-  storage/records storage/erase messages/stored-queue tab/report state/journal
+  wire/relay wire/fields crypt/contexts state/time host/http errors
+  host/renewal state/steps rooms/names host/connection crypt/keystreams
+  rooms/socket host/echoes messages/listener-budget host/host tab/beacon
+  crypt/sequencer crypt/identity tab/tokens crypt/incoming tab/link tab/advice
+  local/role local/register crypt/outgoing crypt/crypt storage/records
+  storage/erase lead/alarm messages/stored-queue tab/report state/journal
   state/losses local/slots local/state state/state messages/duplicates
   messages/reservations messages/send-queue messages/inbox messages/messages
   local/presence local/claims tab/tab local/connect`;

@@ -268,6 +268,8 @@ static void about(struct baton *b, uint64_t session, const Pb__Event *e,
     }
     struct news news = {
         .what = what,
+        .end_reason = what == ROLE_NEWS_YIELD ? end_reason_of_grant(e->reason)
+                                              : e->end_reason,
         .group = e->group_scope,
         .epoch = what == ROLE_NEWS_OFFERED ? e->revision : e->epoch,
         .revision = e->revision,
@@ -275,8 +277,6 @@ static void about(struct baton *b, uint64_t session, const Pb__Event *e,
         .left_ms =
             e->deadline_ms > e->time_ms ? e->deadline_ms - e->time_ms : 0,
         .state_bytes = e->state_bytes,
-        .end_reason = what == ROLE_NEWS_YIELD ? end_reason_of_grant(e->reason)
-                                              : e->end_reason,
         .idle = e->idle,
         .waits = e->waits,
     };

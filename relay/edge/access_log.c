@@ -17,7 +17,7 @@
 #define ADDRESS_BYTES 64
 #define WORD_BYTES    32
 
-struct access_record {
+struct access_client {
     uint64_t number;
     uint64_t began_ms;
     const char *via;
@@ -95,18 +95,18 @@ static void put_target(struct access_line *l, Pb__Target value)
 
 /* --- connections ---------------------------------------------------------- */
 
-struct access_record *access_log_begin(uint64_t number, const char *via,
+struct access_client *access_log_begin(uint64_t number, const char *via,
                                        struct bytes address)
 {
-    struct access_record *r = malloc(sizeof *r);
+    struct access_client *r = malloc(sizeof *r);
     ASSERT(r != NULL);
-    *r = (struct access_record){
+    *r = (struct access_client){
         .number = number, .began_ms = client_now_ms(), .via = via};
     utf8_show(address, r->address, sizeof r->address);
     return r;
 }
 
-void access_log_identify(struct access_record *r,
+void access_log_identify(struct access_client *r,
                          const struct token_grant *grant, const char *device)
 {
     if (r != NULL && !r->connected) {
@@ -117,7 +117,7 @@ void access_log_identify(struct access_record *r,
     }
 }
 
-void access_log_token_refused(struct access_record *r,
+void access_log_token_refused(struct access_client *r,
                               const struct token_refusal *why)
 {
     if (r != NULL && r->user[0] == '\0') {
@@ -132,14 +132,14 @@ void access_log_token_refused(struct access_record *r,
                             : "token_invalid");
 }
 
-void access_log_blame(struct access_record *r, const char *reason)
+void access_log_blame(struct access_client *r, const char *reason)
 {
     if (r != NULL && r->reason == NULL) {
         r->reason = reason;
     }
 }
 
-static void put_client(struct access_line *l, const struct access_record *r)
+static void put_client(struct access_line *l, const struct access_client *r)
 {
     put_count(l, "connection", r->number);
     put_word(l, "via", r->via);
@@ -149,7 +149,7 @@ static void put_client(struct access_line *l, const struct access_record *r)
     put_quoted(l, "device", r->device);
 }
 
-void access_log_connected(struct access_record *r, Pb__Transport via,
+void access_log_connected(struct access_client *r, Pb__Transport via,
                           const char *origin)
 {
     struct access_line l;
@@ -165,7 +165,7 @@ void access_log_connected(struct access_record *r, Pb__Transport via,
     log_access(l.text);
 }
 
-void access_log_end(const struct access_record *r, uint32_t code,
+void access_log_end(const struct access_client *r, uint32_t code,
                     const char *why)
 {
     struct access_line l;

@@ -17,27 +17,27 @@
 #include "relay/hub/hub.h"
 
 /* What is known of one connection or request. */
-struct access_record;
+struct access_client;
 
 /* `via` must be a string constant. */
-struct access_record *access_log_begin(uint64_t number, const char *via,
+struct access_client *access_log_begin(uint64_t number, const char *via,
                                        struct bytes address);
 /* These two take the user from a token whose signature is good. A connection
  * keeps the user of its hello. */
-void access_log_identify(struct access_record *r,
+void access_log_identify(struct access_client *r,
                          const struct token_grant *grant, const char *device);
-void access_log_token_refused(struct access_record *r,
+void access_log_token_refused(struct access_client *r,
                               const struct token_refusal *why);
 /* Notes the word for the connection's end, a string constant. The first one
  * counts. */
-void access_log_blame(struct access_record *r, const char *reason);
+void access_log_blame(struct access_client *r, const char *reason);
 
 /* `origin` is NULL for a client that isn't a browser. */
-void access_log_connected(struct access_record *r, Pb__Transport via,
+void access_log_connected(struct access_client *r, Pb__Transport via,
                           const char *origin);
 /* `code` is the relay's close code or the HTTP status, and `why` the sentence
  * that went with it; 0 and "": the relay didn't end the connection. */
-void access_log_end(const struct access_record *r, uint32_t code,
+void access_log_end(const struct access_client *r, uint32_t code,
                     const char *why);
 /* Logs the hub's waiting reports. */
 void access_log_hub(struct hub *h);

@@ -41,7 +41,7 @@ static void log_refused_origin(struct edge *e, char *origin)
               origin);
 }
 
-void edge_note_refused_token(struct edge *e, struct access_record *access,
+void edge_note_refused_token(struct edge *e, struct access_client *access,
                              const struct token_refusal *why)
 {
     e->counts.refused_token++;
@@ -137,7 +137,7 @@ static struct bytes peer_address(const struct http_conn *c,
     return codec_text(known ? out : "");
 }
 
-struct access_record *edge_access_record(struct edge *e,
+struct access_client *edge_access_record(struct edge *e,
                                          const struct http_event *incoming,
                                          const char *via)
 {

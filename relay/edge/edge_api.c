@@ -50,7 +50,7 @@ struct edge_call {
      * is that long. */
     char encoding[64];
     struct token_grant grant;
-    struct access_record *access; /* NULL without the access log */
+    struct access_client *access; /* NULL without the access log */
     struct backend_job *job;      /* NULL until the API has the request */
     struct share_hold descriptor;
     struct list_node in_waiting; /* in e->waiting_calls */

@@ -141,7 +141,7 @@ static bool check_token(struct edge *e, const struct goodbye *g,
 
 struct edge_verdict edge_goodbye(struct edge *e, const char *origin,
                                  struct bytes body,
-                                 struct access_record *access)
+                                 struct access_client *access)
 {
     struct goodbye g;
     if (!read_goodbye(e, body, &g)) {

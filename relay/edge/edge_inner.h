@@ -77,7 +77,7 @@ struct socket {
     /* Messages that wait until a token can be checked (edge_message.c). */
     struct token_wait *token_wait;
     struct send_window *window;   /* NULL while the client gets little output */
-    struct access_record *access; /* NULL without the access log */
+    struct access_client *access; /* NULL without the access log */
 };
 
 static inline Pb__Transport edge_socket_transport(const struct socket *s)
@@ -222,12 +222,12 @@ uint32_t edge_address(const struct edge *e, const struct http_event *incoming);
 /* Logs now and then that the server has refused too long headers. */
 void edge_log_large_headers(struct edge *e);
 /* Begins a client's record for the access log; NULL: that log is off. */
-struct access_record *edge_access_record(struct edge *e,
+struct access_client *edge_access_record(struct edge *e,
                                          const struct http_event *incoming,
                                          const char *via);
 /* Counts a refused token, and notes it in the client's record. Logs now and
  * then why, without names of users. */
-void edge_note_refused_token(struct edge *e, struct access_record *access,
+void edge_note_refused_token(struct edge *e, struct access_client *access,
                              const struct token_refusal *why);
 /* Charge a rate limit. False: over the limit. */
 MUST_USE bool edge_admit_address(struct edge *e, uint32_t address);
@@ -370,6 +370,6 @@ bool edge_is_goodbye(const char *target);
  * NULL if the client is no browser. */
 struct edge_verdict edge_goodbye(struct edge *e, const char *origin,
                                  struct bytes body,
-                                 struct access_record *access);
+                                 struct access_client *access);
 
 #endif

@@ -127,7 +127,7 @@ static void attach_websocket(struct edge *e, const struct http_event *incoming,
 static void refuse_upgrade(struct edge *e, const struct http_event *incoming,
                            uint32_t status, const char *why)
 {
-    struct access_record *access = edge_access_record(e, incoming, "websocket");
+    struct access_client *access = edge_access_record(e, incoming, "websocket");
     access_log_end(access, status, why);
     free(access);
     http_refuse(incoming->conn, status, why);

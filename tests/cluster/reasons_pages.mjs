@@ -34,6 +34,14 @@ async function ends(why, client, name, act) {
   await until(() => term.signal.aborted);
   assert.equal(term.signal.reason.name, "AbortError");
   assert.equal(term.signal.reason.why, why);
+  console.log(name, why);
+}
+
+/** Without a rival, a demoted or idle tab keeps its baton. */
+async function addRival(user) {
+  const rival = await open(user, "phone");
+  rival.lead("user", () => {});
+  await new Promise((begun) => rival.lead("device", begun));
 }
 
 async function handOff(user, role, epoch) {
@@ -46,10 +54,12 @@ async function handOff(user, role, epoch) {
 const WAYS = {
   closed: (baton) => baton.close(),
   resigned: (baton) => baton.resign("user"),
-  idle: (_, { off }) => off(),
+  idle: (_, { off }) => addRival("idle").then(off),
   handoff: (_, { epoch }) => handOff("handoff", undefined, epoch),
-  demoted: (_, { epoch }) =>
-    post("demote", { user: "demoted", epoch, reason: "a test" }),
+  demoted: async (_, { epoch }) => {
+    await addRival("demoted");
+    await post("demote", { user: "demoted", epoch, reason: "a test" });
+  },
   outranked: async () => {
     const capabilities = { priority: 100 };
     (await open("outranked", "phone", { capabilities })).lead("user", () => {});
@@ -68,8 +78,18 @@ const ann = await open("ann");
 await ends("handoff", ann, "sync", ({ epoch }) =>
   handOff("ann", "sync", epoch),
 );
-await ends("removed", await ann.join("board"), "room", () =>
+await ends("removed", await ann.join("board"), "editor", () =>
   post("remove", { room: "board", user: "ann" }),
+);
+
+const hall = await ann.join("hall");
+await ends("removed", { lead: (_, run) => hall.lead(run) }, "room", () =>
+  post("remove", { room: "hall", user: "ann" }),
+);
+
+const bob = await open("bob");
+await ends("token_revoked", await bob.join("board"), "judge", () =>
+  post("revoke", { user: "bob" }),
 );
 
 const local = await connect();

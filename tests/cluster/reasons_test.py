@@ -27,14 +27,14 @@ def pages_and_backends_learn_why(lab: Lab) -> None:
     stream = Stream(relay.address, '?types=leader,presence,role')
     stream.until('synced')
     tokens = {user: ws.token(SECRET, user, baton_rooms=ANY)
-              for user in (*WORDS, 'ann')}
+              for user in (*WORDS, 'ann', 'bob')}
     tokens['backend'] = ws.token(
         SECRET, baton_scope='baton:backend baton:handoff baton:demote')
     pages = lab.spawn('pages', [
         'node', PAGES, relay.address, json.dumps(tokens),
         str(cluster.leader().process.pid)], os.path.join(lab.folder, 'pages'))
     until('the terms end',
-          lambda: 'ended\n' in pages.said() or not pages.running())
+          lambda: 'ended\n' in pages.said() or not pages.running(), 60)
     assert pages.running(), pages.said()
 
     for word in WORDS:
@@ -43,7 +43,7 @@ def pages_and_backends_learn_why(lab: Lab) -> None:
         find(stream, 'presence', user=word, status='offline', end_reason=word)
     find(stream, 'leader', end_reason='outranked', win_reason='score')
     find(stream, 'role', end_reason='handoff', win_reason='handoff')
-    find(stream, 'leader', room='board', end_reason='removed')
+    find(stream, 'leader', room='hall', end_reason='removed')
     pages.signal(signal.SIGUSR2)
     code = pages.ended()
     equal(pages.said(), code, 0)

@@ -35,7 +35,7 @@ def leader(relay: Gateway, user: str, **options: Any) -> ws.Device:
 def connections(relay: Gateway) -> None:
     leader(relay, 'closes').socket.close()
     leader(relay, 'breaks').socket.abort()
-    leader(relay, 'polls', way=Link).socket.close()
+    leader(relay, 'polls', way=Link).close()
     garbling, revoked = leader(relay, 'garbles'), leader(relay, 'revoked')
     garbling.socket.send_raw(ws.frame(15, b''))
     relay.ok('/v1/revoke', user='revoked')

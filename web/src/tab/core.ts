@@ -5,7 +5,14 @@ import type { Group } from "../host/group.js";
 import type { Ask, HostStatus, ToHost, ToTab, Will } from "../host/protocol.js";
 import type { Roles } from "../lead/roles.js";
 import type { Store } from "../storage/store.js";
-import type { Baton, Counts, Events, Options, Transport } from "../types.js";
+import type {
+  Baton,
+  Counts,
+  EndReason,
+  Events,
+  Options,
+  Transport,
+} from "../types.js";
 import type { RelayFrame } from "../wire/wire.js";
 import type { Emitter } from "./events.js";
 import type { LinkOptions } from "./link.js";
@@ -58,6 +65,10 @@ export interface Core extends Baton {
   /** Of the tab's first token (storage/claims.ts); empty until it has one. */
   readonly claims: string;
   readonly subject: string;
+  /** Why the tab ends its session, while it does so. */
+  readonly departure?: EndReason;
+  /** Why rights on its connection run out: a sentence, and the word. */
+  readonly lapse: [string, EndReason];
   /** The tab's user for good; empty until a relay has named it. */
   readonly user: string;
 

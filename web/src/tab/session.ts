@@ -107,7 +107,7 @@ export abstract class Session implements Owner {
   protected pings = 0;
 
   #state: State = "starting";
-  #isDeparting = false;
+  departure?: EndReason;
   #link!: Link;
   readonly #closed = new AbortController();
   readonly closed = this.#closed.signal;
@@ -238,7 +238,7 @@ export abstract class Session implements Owner {
 
   /** The tab has a session, and isn't about to end it. */
   get isPresent(): boolean {
-    return !!this.session && !this.#isDeparting && !this.closed.aborted;
+    return !!this.session && !this.departure && !this.closed.aborted;
   }
 
   get #hasHost(): boolean {
@@ -312,16 +312,16 @@ export abstract class Session implements Owner {
     if (!this.#hasHost) {
       return;
     }
-    this.#isDeparting = true;
+    const how = frozen ? "frozen" : "closed";
+    // A contender leaves with its page, which the relay may have removed from a room.
+    this.departure =
+      this.linkOptions.page?.departure ||
+      (this.status.state == "closed" && this.#notice) ||
+      how;
     this.events.emit("leave", () => frozen);
     this.#state = "leaving";
     const held = this.leads.filter((lead) => lead.held);
-    const why = frozen ? "frozen" : "closed";
-    // The relay may have ended this tab's membership in a room.
-    this.#dropLeads(
-      why,
-      (this.status.state == "closed" && this.#notice) || why,
-    );
+    this.#dropLeads(how, this.departure);
     // Listeners of the signal may have set a state.
     const will = this.#will(frozen, held);
     const unsent = this.#link.post({
@@ -335,7 +335,7 @@ export abstract class Session implements Owner {
     this.#link.close();
     this.#liveness.release();
     this.session = 0;
-    this.#isDeparting = false;
+    this.departure = undefined;
     // If another tab thinks that this one crashed, it can close only the old
     // session, not the next one.
     this.#secret = randomBytes(16);
@@ -599,7 +599,12 @@ export abstract class Session implements Owner {
 
   get lapse(): Owner["lapse"] {
     const seen = this.status.state == "online" ? "silent" : "disconnected";
-    return ["the relay doesn't answer", this.#notice || seen];
+    return (
+      this.linkOptions.page?.lapse ?? [
+        "the relay doesn't answer",
+        this.#notice || seen,
+      ]
+    );
   }
 
   get hasLateTimers(): boolean {
