@@ -1,4 +1,4 @@
-"""`baton probe` passes at a working address, and names each fault of a proxy."""
+"""`baton probe` passes at a working address, and names a proxy's faults."""
 import contextlib
 import os
 import select
@@ -51,7 +51,8 @@ def broken_proxy(relay: Gateway, fault: Fault) -> Iterator[str]:
                     return
                 with socket.create_connection((host, int(port))) as upstream:
                     upstream.sendall(b''.join(
-                        one for one in lines if not one.startswith(fault.drops)))
+                        one for one in lines
+                        if not one.startswith(fault.drops)))
                     carry(self.request, upstream, fault)
     with socketserver.ThreadingTCPServer(('127.0.0.1', 0), Handler) as server:
         threading.Thread(target=server.serve_forever, args=(0.01,)).start()
@@ -112,7 +113,8 @@ def checks_its_token(site: Site) -> None:
               for one in ('state_writes', 'opened')]
     site.fails('hello', 'the user alice', site.url, '--token-file', path)
     equal('a real user is left alone', before, [
-        site.relay.metric(one + '_total') for one in ('state_writes', 'opened')])
+        site.relay.metric(one + '_total')
+        for one in ('state_writes', 'opened')])
     site.probe(site.url, '--token-file', path, '--user', 'alice')
     site.fails('hello', 'refuses the token', site.url, '--token',
                ws.token(b'x' * 40))

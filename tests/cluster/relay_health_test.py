@@ -3,7 +3,6 @@ cluster has them all at once."""
 import json
 import os
 import signal
-import time
 from typing import Any
 
 from authority import Authority
@@ -48,7 +47,6 @@ class Site:
 
     def await_findings(self, wanted: set[str]) -> None:
         def found() -> bool:
-            time.sleep(0.2)  # reports come only every 2 s
             return wanted == {one['name'] for one in self.verdict()['findings']
                               if one['name'].startswith('relay_')}
         until(str(wanted), found, 60)
