@@ -18,7 +18,7 @@ static void examine_past(const Pb__Overview *o, struct findings *f)
     }
     if (failovers_n > FAILOVERS_MAX) {
         findings_add(f, FINDING_ELECTIONS, 0,
-                     "The Raft leader was lost %u times in the last hour.",
+                     "The cluster had %u failovers in the last hour.",
                      failovers_n);
     }
     if (o->n_claims > 0 && o->wall_ms < o->claims[0]->wall_ms + CLAIM_MS) {

@@ -45,8 +45,8 @@ PATCHES = os.path.join(ROOT, 'tests/mutants')
 WORK = os.path.join(ROOT, 'build/mutants')
 TREE = os.path.join(WORK, 'tree')
 # The folders whose names a patch may use.
-FOLDERS = ('client', 'host', 'node', 'proto', 'raft', 'relay', 'session',
-           'sim', 'store', 'transport')
+FOLDERS = ('client', 'health', 'host', 'node', 'proto', 'raft', 'relay',
+           'session', 'sim', 'store', 'transport')
 TARGET = 'build/release/sim/baton-sim'
 REAL_STORE = 'build/release/sim/baton-sim-lmdb'
 # A single run takes at most a second, so one that never ends is a finding,
