@@ -27,8 +27,9 @@ from stage import Relay, Stage  # noqa: E402
 LANES = 6
 PATIENCE_S = 90
 LOOK_S = 0.5
-# A relay takes fewer silent connections for one user's lost network.
-PAGES = 3
+# Each has two connections. A relay takes fewer than three silent ones for one
+# user's lost network.
+PAGES = 2
 
 
 class Site:
@@ -41,6 +42,7 @@ class Site:
         stage = self.stage = Stage(lab, hosts.Space(), lab.folder, options)
         self.user = SimpleNamespace(name='user', host=stage.host())
         self.user.host.mount(stage.dns.files)
+        # Next to the nodes, as in a whole run.
         stage.space.numbers = iter(range(4, 7))
         stage.relays = [Relay(stage, number, stage.host(), fast=False)
                         for number in range(3)]
@@ -73,6 +75,18 @@ class Site:
         process = self.probe(relay, '--timeout', '60s', '--hold', '10m')
         look_until('the probe holds', deletions, lambda all: len(all) > before)
         return process
+
+    def mail(self):
+        """Sends a message between two relays. An idle link shows no cut."""
+        one, two = [relay.device('carol', relay.name)
+                    for relay in self.stage.relays[:2]]
+        two.grant()
+        one.grant()
+        one.knows('the other', lambda: 'r1' in one.group)
+        one.answer(send={'target': 'TARGET_TAB', 'name': 'one', 'tab': 1,
+                         'device': 'r1', 'data': b'1'})
+        one.close()
+        two.close()
 
     def calm(self):
         def look():
@@ -116,7 +130,7 @@ def check_finding(site, kind, victims):
     others = [one for one in site.stage.cluster if one not in victims.nodes]
 
     def look():
-        # Only work shows a disk's fault. This also needs the database.
+        # Only work shows a disk's fault, and an erasure needs the database.
         site.ask('state', 'set', 'acme/bob', 'key', 1, nodes=others)
         if kind == 'hung-database':
             site.ask('forget', 'acme/bob', nodes=others)
@@ -155,6 +169,8 @@ def play(site, kind):
     held = [site.hold(victims.relays[0]) for _ in range(pages_n)]
     steps = KINDS[kind].begin(stage, victims)
     next(steps)
+    if kind == 'relay-relay':
+        site.mail()
     began = time.monotonic()
     said = check_finding(site, kind, victims) if isinstance(cause, Finding) \
         else check_probe(site, kind, held)

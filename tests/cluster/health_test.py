@@ -166,6 +166,9 @@ def older_nodes(lab):
         node.programs = new
         node.start(compatible_with='0.3.0')
     survives(lab, cluster)
+    until('a page judges by the leader',
+          lambda: on_page(cluster.nodes[1])['health'] == 'healthy')
+    assert 'peer_frame_refused' not in cluster.nodes[3].said()
     found = names(asked(lab, cluster, 'doctor', '--skip', 'clock_rate'))
     equal('findings', [found[name] for name in (
         'versions', 'upgrade_open', 'not_examined')], [[1, 2, 3], [1, 2], [3]])

@@ -71,6 +71,18 @@ def forgotten_names_go(lab):
         until('the pass', lambda: 'history_erased' in node.said())
 
 
+def a_restart_makes_no_spike(lab):
+    cluster = lab.cluster(size=1)
+    node = cluster.leader()
+    claim_falsely(cluster, 'acme/alice/laptop', 'tab')
+    node.kill()
+    cluster.start()
+    until('the replay', lambda: node.metrics()['baton_grants_total'] > 0)
+    before = overview(node)['samples']
+    until('a sample', lambda: len(overview(node)['samples']) > len(before))
+    equal('grants', sum(one['grants'] for one in overview(node)['samples']), 0)
+
+
 def the_page(lab):
     tokens = os.path.join(lab.folder, 'tokens')
     with open(tokens, 'w', encoding='utf-8') as file:
@@ -243,4 +255,5 @@ def top_on_a_terminal(lab):
 
 if __name__ == '__main__':
     run([a_follower_knows_what_the_leader_does, forgotten_names_go, the_page,
+         a_restart_makes_no_spike,
          a_namespace_opens, top_without_a_terminal, top_on_a_terminal])

@@ -22,6 +22,8 @@ HANGS = Finding(('disk_hangs',))
 CRAWLS = Finding(('disk_slow', 'disk_hangs'))
 VANISHED = Finding(('relay_vanished',))
 NO_NODE = Finding(('relay_no_node',))
+# The second name server or address answers, so nothing may report a fault.
+BRIDGED = Probe('', '')
 
 CAUSES: dict[str, Finding | Probe] = {
     'hung-leader': HANGS,
@@ -41,7 +43,7 @@ CAUSES: dict[str, Finding | Probe] = {
     'relay-client': Finding(('relay_no_pages',)),
     'forgotten': Probe('hold', 'NAT'),
     'all-forgotten': Probe('hold', 'NAT'),
-    'silent-dns': Probe('connect', 'DNS'),
+    'silent-dns': BRIDGED,
     'slow-dns': Probe('connect', 'DNS'),
-    'silent-address': Probe('', ''),
+    'silent-address': BRIDGED,
 }
