@@ -15,7 +15,7 @@
 /* A node that has heard no leader for so long may lack the newest events. */
 #define OLD_VIEW_MS 3000u
 
-struct inquiry {
+struct why_question {
     struct cli *c;
     struct cli_scope scope;
     struct why_range at; /* in ms; zeros: no --at */
@@ -26,7 +26,7 @@ struct inquiry {
 
 /* --- reading -------------------------------------------------------------- */
 
-static void take_result(struct inquiry *q, const Pb__ClientMessage *m)
+static void take_result(struct why_question *q, const Pb__ClientMessage *m)
 {
     if (m->result_case == PB__CLIENT_MESSAGE__RESULT_EVENTS) {
         why_search_take(&q->search, m->events);
@@ -45,7 +45,7 @@ static void take_result(struct inquiry *q, const Pb__ClientMessage *m)
 
 /* Unlike for cli_ask(), a compacted history is no failure, nor is a cluster
  * that is too old for jobs. */
-static int fetch(struct inquiry *q, ProtobufCMessage *op,
+static int fetch(struct why_question *q, ProtobufCMessage *op,
                  Pb__ClientMessage__ResultCase want)
 {
     const Pb__ClientRequest request = request_of(op);
@@ -74,7 +74,7 @@ static int fetch(struct inquiry *q, ProtobufCMessage *op,
 }
 
 /* All reads are stale ones, because people also ask why during an outage. */
-static int read_present(struct inquiry *q)
+static int read_present(struct why_question *q)
 {
     int rc = CLI_DONE;
     Pb__GetSessions sessions = PB__GET_SESSIONS__INIT;
@@ -95,7 +95,7 @@ static int read_present(struct inquiry *q)
                : fetch(q, &jobs.base, PB__CLIENT_MESSAGE__RESULT_JOBS);
 }
 
-static int read_history(struct inquiry *q)
+static int read_history(struct why_question *q)
 {
     int rc = CLI_DONE;
     struct why_range range;
@@ -131,7 +131,8 @@ static void print_edge(const char *word, uint64_t wall_ms, uint64_t asked_ms,
                  why);
 }
 
-static void print_term(const struct inquiry *q, const struct story_span *term)
+static void print_term(const struct why_question *q,
+                       const struct story_span *term)
 {
     const uint64_t asked_ms = q->at.from != 0 ? q->at.from : q->search.now_ms;
     (void)printf("  %s %s %s (session %llu, epoch %llu)\n", term->who,
@@ -149,12 +150,13 @@ static void print_term(const struct inquiry *q, const struct story_span *term)
     }
 }
 
-static struct why_range moment_of(const struct inquiry *q)
+static struct why_range moment_of(const struct why_question *q)
 {
     return q->at.from != 0 ? q->at : (struct why_range){UINT64_MAX, UINT64_MAX};
 }
 
-static void print_leaders(const struct inquiry *q, const struct story *story)
+static void print_leaders(const struct why_question *q,
+                          const struct story *story)
 {
     static const enum fact_level order[] = {FACT_OF_GROUP, FACT_OF_ROLE,
                                             FACT_OF_PARTITION, FACT_OF_DEVICE};
@@ -185,7 +187,7 @@ static void print_leaders(const struct inquiry *q, const struct story *story)
     }
 }
 
-static void print_text(const struct inquiry *q, const struct story *story)
+static void print_text(const struct why_question *q, const struct story *story)
 {
     for (size_t i = 0; i < story->lines_n; i++) {
         const struct story_line *line = &story->lines[i];
@@ -209,7 +211,7 @@ static void print_text(const struct inquiry *q, const struct story *story)
 }
 
 /* A story can exceed the buffer of cli_json_begin(). */
-static void print_json(const struct inquiry *q, const struct story *story)
+static void print_json(const struct why_question *q, const struct story *story)
 {
     const size_t bytes = 2 * story_json_bytes(story);
     char *text = malloc(bytes);
@@ -227,7 +229,7 @@ static void print_json(const struct inquiry *q, const struct story *story)
     free(text);
 }
 
-static int print_story(const struct inquiry *q, const struct story *story)
+static int print_story(const struct why_question *q, const struct story *story)
 {
     char gap[200] = "";
     const struct time_text from = cli_time_local(story->from_ms, TIME_FULL);
@@ -266,7 +268,7 @@ static int print_story(const struct inquiry *q, const struct story *story)
 
 /* --- arguments ------------------------------------------------------------ */
 
-static int take_time(struct inquiry *q, const char *text, bool is_moment)
+static int take_time(struct why_question *q, const char *text, bool is_moment)
 {
     const char *flag = is_moment ? "--at" : "--since";
     struct typed_time time;
@@ -290,7 +292,7 @@ static int take_time(struct inquiry *q, const char *text, bool is_moment)
     return CLI_DONE;
 }
 
-static int take_args(struct inquiry *q)
+static int take_args(struct why_question *q)
 {
     const char *at = NULL;
     const char *since = NULL;
@@ -316,9 +318,10 @@ static int take_args(struct inquiry *q)
 
 int cli_why(struct cli *c)
 {
-    struct inquiry q = {.c = c,
-                        .search = {.now_ms = system_clock_ms(CLOCK_REALTIME),
-                                   .events_max = STORY_EVENTS_MAX}};
+    struct why_question q = {
+        .c = c,
+        .search = {.now_ms = system_clock_ms(CLOCK_REALTIME),
+                   .events_max = STORY_EVENTS_MAX}};
     int rc = take_args(&q);
     rc = rc == CLI_DONE ? cli_connect(c, NULL) : rc;
     rc = rc == CLI_DONE ? read_present(&q) : rc;

@@ -6,7 +6,7 @@
 
 #define UNRECORDED "an older release recorded no reason"
 
-__attribute__((format(printf, 2, 3))) static void say(struct sentence *s,
+__attribute__((format(printf, 2, 3))) static void say(struct why_sentence *s,
                                                       const char *format, ...)
 {
     const size_t n = strlen(s->text);
@@ -33,7 +33,7 @@ static const char *advantage(Pb__CapabilityKey key)
     return (size_t)key < countof(texts) ? texts[key] : "capabilities";
 }
 
-struct sentence sentence_why_won(const struct fact *grant)
+struct why_sentence sentence_why_won(const struct fact *grant)
 {
     static const char *const texts[] = {
         [WIN_REASON(NONE)] = UNRECORDED,
@@ -44,7 +44,7 @@ struct sentence sentence_why_won(const struct fact *grant)
         [WIN_REASON(ROTATION)] = "it was next in turn",
         [WIN_REASON(SAME_DEVICE)] = "its device kept the baton",
     };
-    struct sentence s = {""};
+    struct why_sentence s = {""};
     if (grant->level == FACT_OF_PARTITION) {
         say(&s, "it had less than its share");
     } else if (grant->win_reason == WIN_REASON(SCORE)) {
@@ -74,7 +74,7 @@ const char *sentence_why_ended(const struct fact *end)
     return UNRECORDED;
 }
 
-static void say_origin(struct sentence *s, const struct fact *f)
+static void say_origin(struct why_sentence *s, const struct fact *f)
 {
     static const char *const ways[] = {
         [PB__TRANSPORT__TRANSPORT_NONE] = "",
@@ -95,7 +95,7 @@ static void say_origin(struct sentence *s, const struct fact *f)
     say(s, "%s.", f->observer ? ", as an observer" : "");
 }
 
-static void say_grant(struct sentence *s, const struct fact *f)
+static void say_grant(struct why_sentence *s, const struct fact *f)
 {
     const bool as_backup = f->level != FACT_OF_PARTITION &&
                            (f->reason == PB__GRANT_REASON__GRANT_SUCCESSION ||
@@ -119,9 +119,9 @@ static const char *why_refused(Pb__Cause cause)
                                           : "another change came first";
 }
 
-struct sentence sentence_of_fact(const struct fact *f, const char *who)
+struct why_sentence sentence_of_fact(const struct fact *f, const char *who)
 {
-    struct sentence s = {""};
+    struct why_sentence s = {""};
     say(&s, "%s", who);
     switch (f->kind) {
     case FACT_OPENED:
@@ -166,10 +166,10 @@ struct sentence sentence_of_fact(const struct fact *f, const char *who)
     return s;
 }
 
-struct sentence sentence_of_loss(const struct fact *f, const char *who,
-                                 bool follows)
+struct why_sentence sentence_of_loss(const struct fact *f, const char *who,
+                                     bool follows)
 {
-    struct sentence s = {""};
+    struct why_sentence s = {""};
     say(&s, "%s%s stopped leading %s", follows ? "So " : "", who, f->baton);
     if (!follows) {
         say(&s, ": %s", sentence_why_ended(f));

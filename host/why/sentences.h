@@ -5,19 +5,19 @@
 
 #include "host/why/facts.h"
 
-struct sentence {
+struct why_sentence {
     char text[1024];
 };
 
 /* Tells a fact about `who`. For FACT_BATON, that's the grant. */
-struct sentence sentence_of_fact(const struct fact *f, const char *who);
+struct why_sentence sentence_of_fact(const struct fact *f, const char *who);
 /* Tells the term that a FACT_BATON ends. `follows`: the sentence before has
  * given the reason. */
-struct sentence sentence_of_loss(const struct fact *f, const char *who,
-                                 bool follows);
+struct why_sentence sentence_of_loss(const struct fact *f, const char *who,
+                                     bool follows);
 
 /* Clauses: "it was the only candidate", "its token was revoked". */
-struct sentence sentence_why_won(const struct fact *grant);
+struct why_sentence sentence_why_won(const struct fact *grant);
 const char *sentence_why_ended(const struct fact *end);
 
 #endif

@@ -324,7 +324,7 @@ static bool lasts(const char *name)
            strcmp(name, "lock.mdb") != 0;
 }
 
-enum outcome {
+enum call_outcome {
     HAPPENS,
     FAILS,
     FAILS_BY_HALF, /* a write is partly in the cache */
@@ -359,7 +359,7 @@ static bool is_hit(enum calls_fault fault, enum file_call call)
     return true;
 }
 
-static enum outcome decide(struct calls_disk *d, enum file_call call)
+static enum call_outcome decide(struct calls_disk *d, enum file_call call)
 {
     const bool data_write = call == CALL_PAGES || call == CALL_META;
     d->made++;
@@ -385,9 +385,9 @@ static ssize_t write_at(int fd, struct open_file *f, const void *bytes,
                         size_t n, off_t offset)
 {
     int code = 0;
-    enum outcome outcome = decide(f->disk, !f->data     ? CALL_OTHER
-                                           : f->durable ? CALL_META
-                                                        : CALL_PAGES);
+    enum call_outcome outcome = decide(f->disk, !f->data     ? CALL_OTHER
+                                                : f->durable ? CALL_META
+                                                             : CALL_PAGES);
     code = errno;
     size_t part = outcome == HAPPENS ? n : n / 2;
     /* A failed synchronous write may be in the cache, but isn't durable. */

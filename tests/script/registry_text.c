@@ -237,7 +237,7 @@ static void text_event(FILE *f, const struct event *e)
     word(f, "text", e->text);
     if (e->kind == EVENT_ROLE_CHANGED) {
         word(f, e->contender.is_role ? "role" : "pool", e->contender.pool);
-    } else {
+    } else if (e->kind == EVENT_CLAIM_REJECTED) {
         text_claims(f, e->claims);
     }
     (void)fprintf(f, "%s\n", e->waits ? " waits" : "");

@@ -12,7 +12,8 @@
 /* Fields that scripts leave out: versions, sentences, wall clocks, and values
  * that the line has already shown. */
 static const char *const left_out[] = {
-    "version", "message", "id", "status", "wall_ms", "time_ms", "batches",
+    "version", "message", "id",      "status",
+    "wall_ms", "time_ms", "batches", "from_wall_ms",
 };
 
 static bool is_left_out(const char *name, bool top)

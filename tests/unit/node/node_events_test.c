@@ -46,6 +46,7 @@ static struct event full_event(enum event_kind kind)
         .reason = GRANT_ROTATION,
         .cause = CAUSE_LAPSED,
         .role = ROLE_BACKUP,
+        .outcome = {21, 22, 6, 8},
         .group_scope = true,
         .namespace_name = text("ns"),
         .group = text("group"),
@@ -94,6 +95,10 @@ static void assert_full(const Pb__Event *e, enum event_kind kind)
     assert_int_equal(e->reason, GRANT_ROTATION);
     assert_int_equal(e->cause, CAUSE_LAPSED);
     assert_int_equal(e->role, ROLE_BACKUP);
+    assert_int_equal(e->end_reason, 21);
+    assert_int_equal(e->win_points, 22);
+    assert_int_equal(e->win_reason, 6);
+    assert_int_equal(e->win_capability, 8);
     assert_true(e->group_scope);
     assert_string_equal(e->namespace_, "ns");
     assert_string_equal(e->group, "group");
@@ -144,6 +149,12 @@ static void test_every_kind(void **state)
     (void)state;
     for (int k = EVENT_SESSION_OPENED; k <= EVENT_NODE_SEEN; k++) {
         struct event e = full_event((enum event_kind)k);
+        const bool arrives =
+            k == EVENT_SESSION_OPENED || k == EVENT_SESSION_ATTACHED;
+        if (arrives) {
+            e.origin.via = text("west");
+            e.origin.transport = 2;
+        }
         arena_reset(&arena);
         Pb__EventBatch *batch = events_to_batch(&e, 1, stamp, &arena);
         assert_non_null(batch);
@@ -159,6 +170,8 @@ static void test_every_kind(void **state)
         assert_non_null(again);
         assert_full(again->events[0], e.kind);
         assert_claims(again->events[0]);
+        assert_string_equal(again->events[0]->via, arrives ? "west" : "");
+        assert_int_equal(again->events[0]->transport, arrives ? 2 : 0);
     }
 }
 

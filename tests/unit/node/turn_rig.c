@@ -15,7 +15,7 @@ static uint64_t sequence; /* all leases share one count */
 
 static void answered(void *arg, raft_id node, uint64_t conn, struct bytes body)
 {
-    static uint8_t memory[1 << 20];
+    static uint8_t memory[2 << 20];
     struct arena arena;
     (void)arg;
     (void)node;

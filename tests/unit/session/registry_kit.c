@@ -538,6 +538,26 @@ static bool same_numbers(const struct event *x, const struct event *y)
            (x->group_slot == 0) == (y->group_slot == 0);
 }
 
+static bool same_outcome(struct outcome x, struct outcome y)
+{
+    return x.end_reason == y.end_reason && x.win_reason == y.win_reason &&
+           x.win_points == y.win_points && x.win_capability == y.win_capability;
+}
+
+static bool same_by_kind(const struct event *x, const struct event *y)
+{
+    if (x->kind == EVENT_ROLE_CHANGED) {
+        return same_text(x->contender.pool, y->contender.pool) &&
+               x->contender.is_role == y->contender.is_role;
+    }
+    if (x->kind == EVENT_SESSION_OPENED || x->kind == EVENT_SESSION_ATTACHED) {
+        return same_text(x->origin.via, y->origin.via) &&
+               x->origin.transport == y->origin.transport;
+    }
+    return same_claim(&x->claims[0], &y->claims[0]) &&
+           same_claim(&x->claims[1], &y->claims[1]);
+}
+
 static bool same_event(const struct event *x, const struct event *y)
 {
     return same_numbers(x, y) &&
@@ -545,11 +565,7 @@ static bool same_event(const struct event *x, const struct event *y)
            same_text(x->group, y->group) && same_text(x->device, y->device) &&
            same_text(x->tab, y->tab) && same_text(x->text, y->text) &&
            same_text(x->vacated, y->vacated) && same_caps(&x->caps, &y->caps) &&
-           (x->kind == EVENT_ROLE_CHANGED
-                ? same_text(x->contender.pool, y->contender.pool) &&
-                      x->contender.is_role == y->contender.is_role
-                : same_claim(&x->claims[0], &y->claims[0]) &&
-                      same_claim(&x->claims[1], &y->claims[1]));
+           same_outcome(x->outcome, y->outcome) && same_by_kind(x, y);
 }
 
 static bool same_reply(const struct reply *x, const struct reply *y)
