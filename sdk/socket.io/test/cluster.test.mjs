@@ -176,9 +176,10 @@ describe("with a cluster", { concurrency: true }, () => {
       const user = `hands over ${++users}`;
       const laptop = await open(t, app, user);
       const { epoch } = await laptop.leads();
-      let [last, overlap] = [];
+      let [last, overlap, why] = [];
       laptop.client.lead("user", async ({ signal }) => {
         await once(signal, "abort");
+        why = signal.reason.why;
         last = await save(laptop, epoch);
       });
       const began = ({ scope }) =>
@@ -192,7 +193,7 @@ describe("with a cluster", { concurrency: true }, () => {
       assert.ok(last == "saved" || lapsed(), last);
       assert.equal(overlap, undefined);
       assert.equal(await save(laptop, epoch), "STALE_EPOCH");
-      return last == "saved";
+      return last == "saved" && why == "handoff";
     });
   });
 
