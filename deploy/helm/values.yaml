@@ -38,7 +38,8 @@ nodes:
   storageClass: ""
   # No limit of CPU: a throttled leader misses its heartbeats.
   # limits.memory is 4Gi, or the request or memory-mb if that is more; "": none.
-  # A node refuses data that wouldn't fit into it.
+  # A node refuses data that wouldn't fit into it. `helm upgrade` adds no limit
+  # to nodes or relays that run without one.
   resources:
     requests: { cpu: 500m, memory: 1Gi }
   nodeSelector: {}

@@ -301,6 +301,8 @@ def check_values(server):
             ('podSecurityContext.runAsUser=1000680000', ': 1000680000'),
             ('securityContext.readOnlyRootFilesystem=false', 'system: false'),
             ('nodes.settings.memory-mb=9000', 'memory: 9000Mi'),
+            ('nodes.resources.requests.memory=7.5Gi',
+             'limits:\n              memory: 7.5Gi'),
             ('serviceMonitor.enabled=true', 'key: relay-http.token')):
         assert expected in server.must(template + value), value
     assert 'fsGroup:' not in server.must(
@@ -326,6 +328,9 @@ def check_upgrades(server):
         server.must('helm install baton ./released --set folders=%s,'
                     'nodes.resources.requests.memory=7.5Gi' % folders)
         server.must(upgrade)
+        equal('new limits', server.must(
+            'kubectl get statefulset/baton deployment/baton-relay '
+            "--output 'jsonpath={..limits.memory}'").strip(), '')
         before = pod_templates(server)
         server.must(upgrade + " --set 'nodes.replicas=4,nodes.ids={1,2,3,4}'")
         equal('pods', pod_templates(server), before)

@@ -45,7 +45,7 @@ env:
   {{- end }}
   {{- include "baton.items" $nodes.extraEnv }}
 resources:
-  {{- include "baton.resources" (list $nodes (max 4096 (get ($nodes.settings | default dict) "memory-mb"))) | nindent 2 }}
+  {{- include "baton.resources" (list $nodes (lookup "apps/v1" "StatefulSet" .Release.Namespace "baton") (max 4096 (get ($nodes.settings | default dict) "memory-mb"))) | nindent 2 }}
 volumeMounts:
   - { name: data, mountPath: /var/lib/baton }
   {{- if $folders }}

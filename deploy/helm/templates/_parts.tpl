@@ -121,11 +121,17 @@ securityContext:
   {{- include "baton.overlay" (list "baton.security" .Values.securityContext) | nindent 2 }}
 {{- end }}
 
-{{/* Resources with a limit of memory. Takes (list VALUES-OF-ITS-KIND MIB). The
-default limit is MIB, but Kubernetes refuses one below the request. */}}
+{{/* Resources with a limit of memory. Takes (list VALUES-OF-ITS-KIND RUNNING MIB).
+The default limit is MIB, but Kubernetes refuses one below the request. A RUNNING
+workload without a limit gets none, because it may need more. */}}
 {{- define "baton.resources" }}
 {{- $all := deepCopy ((first .).resources | default dict) }}
 {{- $limits := $all.limits | default dict }}
+{{- with (index . 1).spec }}
+{{- if not (or (hasKey $limits "memory") (dig "resources" "limits" "memory" "" (first .template.spec.containers))) }}
+{{- $_ := set $limits "memory" "" }}
+{{- end }}
+{{- end }}
 {{- if not (hasKey $limits "memory") }}
 {{- $request := ($all.requests).memory | default 0 }}
 {{- $unit := regexFind "[a-zA-Z]*$" (toString $request) }}

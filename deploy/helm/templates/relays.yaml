@@ -116,7 +116,7 @@ spec:
               exec:
                 command: [sleep, "5"]
           resources:
-            {{- include "baton.resources" (list $relays 2048) | nindent 12 }}
+            {{- include "baton.resources" (list $relays (lookup "apps/v1" "Deployment" .Release.Namespace "baton-relay") 2048) | nindent 12 }}
           volumeMounts:
             {{- if $folders }}
             - { name: secrets, mountPath: /etc/baton, readOnly: true }
