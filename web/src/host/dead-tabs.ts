@@ -41,6 +41,7 @@ export class DeadTabs {
       .request(lock, { signal }, async () => {
         // a round trip: the tab's goodbye may arrive after its lock
         await navigator.locks.query();
+        const crashed = !waits; // a closing tab steals its closing lock
         while (tab.deposit ?? waits--) {
           await new Promise((done) => setTimeout(done, BYE_MS));
           if (tab.deposit) {
@@ -51,7 +52,7 @@ export class DeadTabs {
           // Their goodbyes may still arrive, and the last page ends the host.
           const contenders = Object.values(tab.contenders);
           await Promise.all(contenders.map((one) => one.lock && one.watched));
-          this.#host.leave(tab, tab.deposit);
+          this.#host.leave(tab, tab.deposit ?? { crashed });
         }
       })
       .catch(() => undefined);

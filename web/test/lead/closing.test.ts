@@ -127,7 +127,7 @@ async function end(tab: { end(): void }): Promise<void> {
 test("a crash is reported without a timer", async () => {
   const { tab } = await hostWithTab();
   await end(tab);
-  assert.ok(relay.line.last("leave"));
+  assert.ok(relay.line.last("leave")!.crashed);
 });
 
 test("the host waits for a state that a tab has announced", async () => {
@@ -147,7 +147,7 @@ test("that wait has an end", async () => {
   tab.ring();
   await end(tab);
   await pass((CLOSING_WAITS + 1) * BYE_MS, BYE_MS);
-  assert.ok(relay.line.last("leave"));
+  assert.ok(!relay.line.last("leave")!.crashed);
 });
 
 /** The goodbyes of a page with a token and a state of those lengths. */
