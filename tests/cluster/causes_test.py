@@ -102,7 +102,8 @@ def look_until(what, look, test):
     seen = []
 
     def passes():
-        time.sleep(LOOK_S if seen else 0)
+        pause_s = LOOK_S if seen else 0
+        time.sleep(pause_s)  # tidy: sleeps, because each look starts programs
         seen.append(look())
         return test(seen[-1])
     try:
@@ -163,7 +164,8 @@ def check_probe(site, kind, held):
 
 def play(site, kind):
     stage, cause, dice = site.stage, CAUSES[kind], random.Random(kind)
-    victims = Victims([dice.choice(list(stage.cluster))], stage.relays[1:], dice)
+    victims = Victims([dice.choice(list(stage.cluster))], stage.relays[1:],
+                      dice)
     site.calm()
     pages_n = PAGES if kind == 'relay-client' else cause[0] == 'hold'
     held = [site.hold(victims.relays[0]) for _ in range(pages_n)]

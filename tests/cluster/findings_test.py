@@ -199,7 +199,8 @@ def authorities_and_revocation_lists(lab):
                 '-out', base + '.crl')
         append(trusted, base + '.crl')
         until(words, lambda words=words: words in doctor(
-            lab, cluster, {'certificate': [1]}, (*OPEN, *MACHINE, 'few_voters')))
+            lab, cluster, {'certificate': [1]},
+            (*OPEN, *MACHINE, 'few_voters')))
 
 
 def each_has_a_test_and_a_row(_lab):
