@@ -23,6 +23,8 @@ PATIENT = '{"offer_ms": 60000, "yield_ms": 60000, "session_grace_ms": 600000}'
 DIFFERS = [(re.compile(pattern), new) for pattern, new in (
     (r'\s+', ' '),
     (r'^\d+ ', 'N '),
+    (r' ready \S+ ', ' ready V '),                        # a relay's version
+    (r'\bnode \d\b', 'node N'),
     (r'^leader \d+ ', 'leader N '),
     (r'Node \d+ leads in term \d+', 'Node N leads in term N'),
     (r'\b([Ss]ession|revision|epoch|backup|from|to|current|sessions|leases|'
