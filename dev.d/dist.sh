@@ -239,7 +239,7 @@ dist() {
     done
     # The libraries are installed with the Node.js of the plain Debians, too.
     PATH=$PORTABLE/node/node_modules/.bin:$PATH NATIVE_ONLY=$native \
-        python3 -B tests/deploy/dist_test.py
+        BATON_BIN=$PORTABLE/$(uname -m)/bin python3 -B tests/deploy/dist_test.py
 }
 
 # rename [KIND NAME]

@@ -25,7 +25,7 @@ import installs
 import ws
 from chromium import PATIENCE, Page
 from dist import NPM_CPU, file_names, package_name, tarball_name
-from lab import Skip, equal, run, until
+from lab import BIN, Skip, equal, run, until
 from manual_blocks import blocks
 from owned_names import NAMES
 
@@ -284,9 +284,9 @@ def baton_dev_runs_in_podman(lab):
     equal('published at', set(re.findall(r'-> (\S+):', output(
         'podman', 'port', 'baton', env=env))), {'127.0.0.1'})
     for url in re.search(r'http +(\S+)', screen)[1].split(','):
-        urllib.request.urlopen(url, timeout=PATIENCE).close()
-    output('%s/build/portable/%s/bin/baton' % (ROOT, NATIVE), 'status', '--wait',
-           '60s', '--endpoints', re.search(r'clients +(\S+)', screen)[1])
+        urllib.request.urlopen(url + '/metrics', timeout=PATIENCE).close()
+    output(BIN + '/baton', 'status', '--wait', '60s',
+           '--endpoints', re.search(r'clients +(\S+)', screen)[1])
     installs.follow(lab, screen, env)
     open_pages(lab, Page(lab), screen)
     dev.signal(signal.SIGINT)

@@ -42,8 +42,11 @@ def one_node(lab, programs, **settings):
     return cluster.start()
 
 
-def is_small_and_has_its_licences(_lab):
+def is_small(_lab):
     assert os.path.getsize(TARBALL) < BYTES_MAX, os.path.getsize(TARBALL)
+
+
+def has_its_licences(_lab):
     top = 'baton-%s/share/' % VERSION
     with tarfile.open(TARBALL) as archive:
         names = set(archive.getnames())
@@ -162,6 +165,6 @@ def printed_commands_install_the_libraries(lab):
 
 if __name__ == '__main__':
     enter_network()
-    run([is_small_and_has_its_licences, each_program_runs,
+    run([is_small, has_its_licences, each_program_runs,
          names_and_authorities_are_the_systems, programs_start_each_other,
          baton_dev_serves_a_device, printed_commands_install_the_libraries])
