@@ -35,6 +35,7 @@ DIFFERS = [(re.compile(pattern), new) for pattern, new in (
     (r'\d+ ((at|de)tached)$', r'N \1'),                   # the lease
     (r'^(acme/\S+ \S+) \d+ T$', r'\1 N T'),               # the epoch
     (r'\d+ \d{4}-\S+Z', 'N T'),                           # a key's version
+    (r'at \d{4}-\S+ \S+ UTC', 'at T'),
     (r'\bn\d\b', 'nN'))]
 NUMBERS = re.compile(r'\b(?:session|epoch|is set, revision) +(\d+)')
 
