@@ -81,7 +81,8 @@ static void probe_again(struct probe_command *p, struct probe_result *last)
         cli_say(p->c, error);
     }
     probe_run(&p->plan, last);
-    if (last->steps_n != before.steps_n || last->cause != before.cause) {
+    if (last->steps_n != before.steps_n || last->cause != before.cause ||
+        (last->warning[0] == '\0') != (before.warning[0] == '\0')) {
         probe_print(last, p->c->json);
     }
 }

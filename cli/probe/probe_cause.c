@@ -1,5 +1,7 @@
 #include "cli/probe/probe_cause.h"
 
+#include <inttypes.h>
+#include <stdio.h>
 #include <string.h>
 
 #include "baton/v1/relay.pb-c.h"
@@ -146,4 +148,22 @@ const char *probe_cause(const struct probe_socket *s)
                                : "The proxy buffers or drops the frames of a "
                                  "WebSocket, or the relay still waits for its "
                                  "cluster or its keys: see baton status.";
+}
+
+void probe_warning(const struct probe_socket *s, char *out, size_t bytes)
+{
+    out[0] = '\0';
+    if (s->silent_host[0] != '\0') {
+        (void)snprintf(out, bytes,
+                       "The name's address %s is silent, so each connection "
+                       "waits before it tries the next. Repair that machine, "
+                       "or remove its DNS record.",
+                       s->silent_host);
+    } else if (!s->unresolved &&
+               s->resolved_ms >= s->dialed_ms + NAMES_LATE_MS) {
+        (void)snprintf(out, bytes,
+                       "DNS took %" PRIu64 " ms: the first name server in this "
+                       "machine's /etc/resolv.conf is silent or slow.",
+                       s->resolved_ms - s->dialed_ms);
+    }
 }

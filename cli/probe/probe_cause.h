@@ -7,5 +7,7 @@
 
 /* A socket without an error has been silent until the deadline. Static. */
 const char *probe_cause(const struct probe_socket *s);
+/* Names a fault that has only delayed the connection; empty: there was none. */
+void probe_warning(const struct probe_socket *s, char *out, size_t bytes);
 
 #endif

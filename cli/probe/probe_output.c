@@ -36,6 +36,9 @@ static void print_json(const struct probe_result *r)
         json_put_text(w, "message", r->error);
         json_put_text(w, "likely_cause", r->cause);
     }
+    if (r->warning[0] != '\0') {
+        json_put_text(w, "warning", r->warning);
+    }
     cli_json_end();
 }
 
@@ -53,6 +56,9 @@ void probe_print(const struct probe_result *r, bool json)
     }
     if (r->cause != NULL) {
         (void)printf("\nError: %s\nLikely cause: %s\n", r->error, r->cause);
+    }
+    if (r->warning[0] != '\0') {
+        (void)printf("\nWarning: %s\n", r->warning);
     }
     (void)fflush(stdout);
 }

@@ -428,6 +428,7 @@ void probe_run(const struct probe_plan *plan, struct probe_result *out)
         take_step(p, (enum probe_step)out->steps_n);
         out->took_us[out->steps_n++] = host_now_us() - began_us;
     }
+    probe_warning(&p->writer.socket, out->warning, sizeof out->warning);
     leave(&p->writer);
     close_both(p);
     if (probe_sockets_end(&p->env)) {

@@ -41,6 +41,7 @@ struct probe_result {
     char relays[2][NAME_BYTES_MAX + 1]; /* of the writer and the reader */
     const char *cause;                  /* static; NULL: all went well */
     char error[640];
+    char warning[256]; /* also if all went well; empty: none */
 };
 
 void probe_run(const struct probe_plan *plan, struct probe_result *out);

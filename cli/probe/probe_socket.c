@@ -256,10 +256,21 @@ static void take_input(struct probe_socket *s)
     }
 }
 
+static void note_detours(struct net_dialer *d)
+{
+    struct probe_socket *s = d->user;
+    if (s != NULL && net_dial_resolved(d, &s->resolved_ms)) {
+        const char *silent = net_dial_silent_host(d);
+        (void)snprintf(s->silent_host, sizeof s->silent_host, "%s",
+                       silent != NULL ? silent : "");
+    }
+}
+
 static void take_dial(struct stream_env *env, struct net_dialer *d)
 {
     nng_stream *nng = NULL;
     int error = 0;
+    note_detours(d);
     struct probe_socket *s = net_dialed(d, &nng, &error);
     if (s == NULL) {
         return;
@@ -288,6 +299,7 @@ void probe_socket_dial(struct probe_socket *s, struct stream_env *env,
         .address = peer->url->address, .limit_ms = DIAL_MS, .user = s};
     s->peer = *peer;
     s->phase = PROBE_DIALING;
+    s->dialed_ms = host_now_ms();
     s->dialer = net_dial(&env->inbox, &o);
 }
 

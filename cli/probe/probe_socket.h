@@ -9,6 +9,7 @@
 #define CLI_PROBE_PROBE_SOCKET_H
 
 #include "cli/probe/probe_url.h"
+#include "transport/stream/names.h"
 #include "transport/stream/net.h"
 #include "transport/stream/stream.h"
 
@@ -36,6 +37,9 @@ struct probe_socket {
     enum probe_phase phase;
     char error[512]; /* why it has failed; empty: it hasn't */
     bool unresolved; /* the host's name has no address */
+    uint64_t dialed_ms;
+    uint64_t resolved_ms; /* 0: the URL has an address, or the dial goes on */
+    char silent_host[NAMES_HOST_BYTES]; /* that the dial has passed over */
     bool tls_refused;
     uint32_t status;     /* of the answer to the upgrade; 0: none */
     uint32_t close_code; /* 0: no close frame has come */

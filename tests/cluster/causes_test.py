@@ -156,10 +156,10 @@ def check_probe(site, kind, held):
         site.stage.relays[0], '--timeout', '2s' if cause.step else '60s')
     until('the probe ends', lambda: not process.running(), PATIENCE_S)
     result = json.loads(process.said().splitlines()[0])
-    assert result.get('failed', '') == cause.step \
-        and cause.words in result.get('likely_cause', ''), result
+    said = result.get('likely_cause') or result.get('warning', '')
+    assert result.get('failed', '') == cause.step and cause.words in said, result
     site.calm()
-    return result.get('likely_cause', 'the probe passes')
+    return said
 
 
 def play(site, kind):

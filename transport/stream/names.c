@@ -13,10 +13,6 @@
 #include "host/system_clock.h"
 #include "proto/text/address.h"
 
-/* A working name server answers sooner, and two such waits fit into the second
- * that a client gives a lookup. */
-#define LATE_MS 400
-
 /* One name being resolved. The last of its threads frees it. */
 struct name_search {
     struct name_search *next;
@@ -255,7 +251,8 @@ static void *search(void *arg)
 static void *search_at_next_server(void *arg)
 {
     struct name_search *s = arg;
-    const struct timespec until = system_clock_in(CLOCK_MONOTONIC, LATE_MS);
+    const struct timespec until =
+        system_clock_in(CLOCK_MONOTONIC, NAMES_LATE_MS);
     take_lock();
     for (int late = 0; !s->settled && late == 0;) {
         late = pthread_cond_clockwait(&s->settling, &lock, CLOCK_MONOTONIC,

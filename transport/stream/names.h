@@ -29,6 +29,9 @@
 #define NAMES_MAX 16
 /* The longest address, with its brackets. */
 #define NAMES_HOST_BYTES 64
+/* A working name server answers sooner, and two such waits fit into the second
+ * that a client gives a lookup. */
+#define NAMES_LATE_MS 400
 /* Addresses count as recent for this long, as in libcurl's cache. */
 #define NAMES_KEPT_MS 60000
 

@@ -109,6 +109,9 @@ MUST_USE struct net_dialer *net_dial(struct inbox *inbox,
 /* False: the lookup of its name still runs. *out_at_ms is when that ended, or
  * 0. */
 MUST_USE bool net_dial_resolved(struct net_dialer *d, uint64_t *out_at_ms);
+/* Returns an earlier address that was still silent when a later one connected;
+ * NULL: none, or the dial is direct. Valid until net_dialed(). */
+const char *net_dial_silent_host(struct net_dialer *d);
 /* Call it before net_dialed() to take the result of a direct dial. NULL: it
  * failed, was cancelled, or is of another kind. */
 MUST_USE struct direct *net_dialed_direct(struct net_dialer *d);

@@ -59,6 +59,7 @@ struct dial {
     size_t repeats_n;
     size_t repeated; /* the last attempt that was repeated */
     uint64_t resolved_ms;
+    const char *silent; /* see net_dial_silent_host(); part of `to` */
     bool looking;
     bool pausing;
     bool over;   /* no new attempts */
@@ -250,6 +251,16 @@ static bool repeat(struct dial *d, const struct attempt *a)
     return begin(d, a->host);
 }
 
+static void note_silent(struct dial *d, const struct attempt *connected)
+{
+    for (size_t i = 0; i < d->attempts_n && d->silent == NULL; i++) {
+        const struct attempt *a = &d->attempts[i];
+        if (!d->over && a->running && a->host < connected->host) {
+            d->silent = d->to.hosts[a->host];
+        }
+    }
+}
+
 static void on_attempt(void *arg)
 {
     struct attempt *a = arg;
@@ -267,6 +278,7 @@ static void on_attempt(void *arg)
         rv = NNG_ETIMEDOUT;
     }
     if (rv == 0) {
+        note_silent(d, a);
         end(d);
     } else if (!a->premature || !repeat(d, a)) {
         note_error(d, rv);
@@ -408,6 +420,15 @@ bool net_dial_resolved(struct net_dialer *dialer, uint64_t *out_at_ms)
     *out_at_ms = d->resolved_ms;
     give_lock(d);
     return resolved;
+}
+
+const char *net_dial_silent_host(struct net_dialer *dialer)
+{
+    struct dial *d = (struct dial *)(void *)dialer;
+    take_lock(d);
+    const char *silent = d->silent;
+    give_lock(d);
+    return silent;
 }
 
 struct direct *net_dialed_direct(struct net_dialer *dialer)

@@ -14,7 +14,7 @@ class Finding(NamedTuple):
 
 class Probe(NamedTuple):
     step: str  # that fails; '': the fault costs no connection
-    words: str  # in its likely cause
+    words: str  # in its likely cause, or else its warning
 
 
 HANGS = Finding(('disk_hangs',))
@@ -22,8 +22,6 @@ HANGS = Finding(('disk_hangs',))
 CRAWLS = Finding(('disk_slow', 'disk_hangs'))
 VANISHED = Finding(('relay_vanished',))
 NO_NODE = Finding(('relay_no_node',))
-# The second name server or address answers, so nothing may report a fault.
-BRIDGED = Probe('', '')
 
 CAUSES: dict[str, Finding | Probe] = {
     'hung-leader': HANGS,
@@ -43,7 +41,7 @@ CAUSES: dict[str, Finding | Probe] = {
     'relay-client': Finding(('relay_no_pages',)),
     'forgotten': Probe('hold', 'NAT'),
     'all-forgotten': Probe('hold', 'NAT'),
-    'silent-dns': BRIDGED,
+    'silent-dns': Probe('', 'first name server'),
     'slow-dns': Probe('connect', 'DNS'),
-    'silent-address': BRIDGED,
+    'silent-address': Probe('', "name's address"),
 }
