@@ -186,7 +186,7 @@ def whole_tree(machine: str, files: list[str]) -> Tree:
     if 'share/baton/web/client.js' not in tree:
         raise OSError("the browser's library is missing: run ./dev web first")
     if 'share/baton/sdk/INSTALL' not in tree:
-        raise OSError("the libraries' packages are missing: run ./dev sdk first")
+        raise OSError("the libraries' packages are missing: run ./dev sdk")
     return tree
 
 

@@ -3,7 +3,7 @@
     owned_names.py [KIND NAME]
 
 deploy/names.json has them. Imports and manifests can't refer to that file, so
-`./dev rename` rewrites them, and the test check/names finds those left behind."""
+`./dev rename` rewrites them, and check/names finds those left behind."""
 import json
 import pathlib
 import re
@@ -36,7 +36,8 @@ KINDS = {
     # A wheel's name has no hyphen. PyPI takes it and the underscore as equal.
     'python': Kind('baton', r'[a-z0-9]+(_[a-z0-9]+)*', 'acme_baton',
                    'sdk/python/pyproject.toml'),
-    'image': Kind('baton', r'([a-z0-9.-]+(:\d+)?/)?([a-z0-9._-]+/)*[a-z0-9._-]+',
+    'image': Kind('baton',
+                  r'([a-z0-9.-]+(:\d+)?/)?([a-z0-9._-]+/)*[a-z0-9._-]+',
                   'registry.example/acme/baton', 'deploy/helm/values.yaml'),
     'site': Kind('https://baton.example/manual', r'https://[\w.-]+(/[\w.-]+)*',
                  'https://acme.example/baton', 'sdk/python/pyproject.toml'),
@@ -47,7 +48,7 @@ KINDS = {
 
 def spellings(kind: str, name: str) -> list[tuple[str, str]]:
     """Returns each text that the name leads to, after a pattern in which %s
-    stands for it. The patterns keep a name such as `baton` from the program's."""
+    stands for it. The patterns skip other uses of a word such as `baton`."""
     repository = name.removesuffix('/sdk/go').removesuffix('.git')
     return {
         'go': [(r'(?<![\w.-])%s', name),

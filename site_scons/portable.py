@@ -1,7 +1,7 @@
 """Links programs that run on any Linux, and has dist.py pack them.
 
-They are compiled and linked statically with the root that dev.d/dist.sh has made
-for their machine. Only the compiler is this machine's."""
+They are compiled and linked statically with the root that dev.d/dist.sh has
+made for their machine. Only the compiler is this machine's."""
 import glob
 import pathlib
 import platform
@@ -42,7 +42,8 @@ def use_root(env: Any, machine: str) -> None:
                 OBJCOPY=prefix + 'objcopy --strip-all',
                 MACHINE=machine, LLHTTP_PATH=[])
     # SCons doesn't scan the root's headers, so a new root changes the command.
-    env.Append(CPPDEFINES={'BATON_ROOT': version.hash_of([root + '/../made-of'])})
+    env.Append(
+        CPPDEFINES={'BATON_ROOT': version.hash_of([root + '/../made-of'])})
 
 
 def static_program(env: Any, path: str, dynamic: Any) -> Any:
@@ -101,5 +102,6 @@ def rules(environments: list[Any]) -> None:
             program_rules(env, '#build/portable/%s/bin' % env['MACHINE'])
             + its_maps + shared + packer, Action(pack, '  PACK    $TARGET')))
     Alias('dist', native.Command(
-        '#build/dist/' + dist.package_name('cli'), ['#' + dist.LAUNCHER] + packer,
+        '#build/dist/' + dist.package_name('cli'),
+        ['#' + dist.LAUNCHER] + packer,
         Action(pack_launcher, '  PACK    $TARGET')))

@@ -1,6 +1,6 @@
 """The files of build/dist/, as their users run them. ./dev dist --test prepares
-the plain Debians, Node.js and qemu, and starts this as root. With NATIVE_ONLY=1,
-there are only this machine's files."""
+the plain Debians, Node.js and qemu, and starts this as root. With
+NATIVE_ONLY=1, there are only this machine's files."""
 import base64
 import glob
 import hashlib
@@ -184,7 +184,7 @@ def leads_a_tab(lab, suite, script):
     until('baton dev', lambda: '</script>' in process.said()
           or not process.running(), PATIENCE)
     open_pages(lab, page, process.said())
-    print('    a tab and the demo ran after %.1f s' % (time.monotonic() - began))
+    print('    both pages ran after %.1f s' % (time.monotonic() - began))
     os.killpg(process.pid, signal.SIGINT)
     process.ended()
     until('the ports close', lambda: ':7401' not in output('ss', '-Hltn'))
@@ -275,7 +275,8 @@ def baton_dev_runs_in_podman(lab):
     env = load_images(lab)
     text = blocks('docs/operate/install.md#macOS and Windows', 'sh')[0]
     words = shlex.split(text.splitlines()[-1])[1:]
-    dev = lab.spawn('baton dev', ['podman', *words], lab.folder + '/screen', env)
+    dev = lab.spawn('baton dev', ['podman', *words],
+                    lab.folder + '/screen', env)
     lab.undo.append(lambda: output('podman', 'rm', '--force', '--all', env=env))
     until('baton dev', lambda: '</script>' in dev.said() or not dev.running(),
           PATIENCE)

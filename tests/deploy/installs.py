@@ -1,5 +1,5 @@
-"""Runs the commands that `baton dev` prints for the libraries, and then a program
-with each library. The tools have empty caches, and no registry."""
+"""Runs the commands that `baton dev` prints for the libraries, and then a
+program with each library. The tools have empty caches, and no registry."""
 import os
 import pathlib
 import re
@@ -45,8 +45,8 @@ def start_app(folder, title):
 
 
 def follow(lab, screen, env=None):
-    """`screen` is the output of a running `baton dev`. `env` is for the commands
-    that copy files out of its container."""
+    """`screen` is the output of a running `baton dev`. `env` is for the
+    commands that copy files out of its container."""
     apps = {'browser': PAGE, 'Node.js': example('node', 'js'),
             'Socket.IO': SOCKETS, 'Python': example('python', 'python'),
             'Go': example('go', 'go')}
