@@ -59,7 +59,8 @@ const char *end_reason_name(Pb__EndReason reason)
 Pb__EndReason end_reason_find(const char *name)
 {
     for (size_t i = 0; name != NULL && i < countof(end_reasons); i++) {
-        if (strcmp(end_reasons[i].name, name) == 0) {
+        const size_t n = strlen(end_reasons[i].name);
+        if (strlen(name) == n && memcmp(end_reasons[i].name, name, n) == 0) {
             return (Pb__EndReason)i;
         }
     }
