@@ -73,6 +73,7 @@ static void name_baton(struct fact *f, const Pb__Event *e)
     const Pb__Contender *c = e->contender;
     if (c != NULL) {
         f->level = FACT_OF_ROLE;
+        f->announced = c->per_device;
         set(&f->baton, "%s %s%s%s", c->is_role ? "the role" : "slot 0 of",
             c->pool, c->per_device ? " on " : "",
             c->per_device ? c->device : "");

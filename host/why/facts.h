@@ -54,6 +54,8 @@ struct fact {
     Pb__Transport transport;
     bool observer;
     bool waits;
+    /* A device's role: its browser elects, and only announces the holder. */
+    bool announced;
     /* The texts are printable, and never NULL. */
     char *who;   /* "laptop/mail" */
     char *baton; /* "acme/alice", "the device laptop", "the role sync" */

@@ -42,11 +42,13 @@ struct why_sentence sentence_why_won(const struct fact *grant)
         [WIN_REASON(READY)] = "the others were idle or demoted",
         [WIN_REASON(HANDOFF)] = "the baton was handed to it",
         [WIN_REASON(ROTATION)] = "it was next in turn",
-        [WIN_REASON(SAME_DEVICE)] = "its device kept the baton",
+        [WIN_REASON(SAME_DEVICE)] = "it was next on the same device",
     };
     struct why_sentence s = {""};
     if (grant->level == FACT_OF_PARTITION) {
         say(&s, "it had less than its share");
+    } else if (grant->announced) {
+        say(&s, "its browser elected it");
     } else if (grant->win_reason == WIN_REASON(SCORE)) {
         say(&s, "its score was higher by %u, mostly for its %s",
             grant->win_points, advantage(grant->win_capability));
@@ -61,6 +63,11 @@ struct why_sentence sentence_why_won(const struct fact *grant)
 
 const char *sentence_why_ended(const struct fact *end)
 {
+    /* A role has a session of its own, which a tab also closes to withdraw. */
+    if (end->level == FACT_OF_ROLE && end->end_reason == END_REASON(CLOSED)) {
+        return end->announced ? "its browser ended the term"
+                              : "it was closed, or withdrew";
+    }
     if (end->end_reason != END_REASON(NONE)) {
         return end_reason_text(end->end_reason);
     }
@@ -97,7 +104,7 @@ static void say_origin(struct why_sentence *s, const struct fact *f)
 
 static void say_grant(struct why_sentence *s, const struct fact *f)
 {
-    const bool as_backup = f->level != FACT_OF_PARTITION &&
+    const bool as_backup = f->level != FACT_OF_PARTITION && !f->announced &&
                            (f->reason == PB__GRANT_REASON__GRANT_SUCCESSION ||
                             f->reason == PB__GRANT_REASON__GRANT_RESIGNED);
     say(s, "%s began to lead %s: %s.", as_backup ? ", the backup," : "",
@@ -166,6 +173,12 @@ struct why_sentence sentence_of_fact(const struct fact *f, const char *who)
     return s;
 }
 
+static bool is_goodbye(Pb__EndReason reason)
+{
+    return reason == END_REASON(CLOSED) || reason == END_REASON(FROZEN) ||
+           reason == END_REASON(CRASHED);
+}
+
 struct why_sentence sentence_of_loss(const struct fact *f, const char *who,
                                      bool follows)
 {
@@ -177,6 +190,11 @@ struct why_sentence sentence_of_loss(const struct fact *f, const char *who,
     if (f->cause == PB__CAUSE__CAUSE_LAPSED) {
         say(&s, ", and it didn't yield in time");
     }
-    say(&s, ".%s", f->session == 0 ? " No candidate was left." : "");
+    say(&s, ".");
+    if (!f->announced) {
+        say(&s, "%s", f->session == 0 ? " No candidate was left." : "");
+    } else if (!is_goodbye(f->end_reason)) {
+        say(&s, " It may have gone on offline.");
+    }
     return s;
 }

@@ -7,6 +7,9 @@
 #include "host/why/sentences.h"
 #include "proto/order.h"
 
+/* A goodbye follows its attach after one round trip and one commit. */
+#define GOODBYE_MS 2000
+
 /* The state while a story is made. */
 struct narrator {
     struct story *story;
@@ -235,6 +238,19 @@ static void take_loss(struct narrator *n, const struct fact *f)
     tell_loss(n, f);
 }
 
+/* To report a crash, another tab first resumes the dead tab's session. */
+static bool reports_crash(const struct narrator *n, const struct fact *attach)
+{
+    const struct fact *end = n->facts->all + n->facts->n;
+    for (const struct fact *f = attach + 1;
+         f < end && f->wall_ms <= attach->wall_ms + GOODBYE_MS; f++) {
+        if (f->kind <= FACT_CLOSED && f->session == attach->session) {
+            return f->end_reason == END_REASON(CRASHED);
+        }
+    }
+    return false;
+}
+
 static void take_session(struct narrator *n, const struct fact *f)
 {
     struct story_span *span = session_of(n, f);
@@ -249,7 +265,7 @@ static void take_session(struct narrator *n, const struct fact *f)
         span->end = f;
         span->to_ms = f->wall_ms;
     }
-    if (!is_routine) {
+    if (!is_routine && !(f->kind == FACT_ATTACHED && reports_crash(n, f))) {
         tell(n, f);
     }
 }

@@ -312,6 +312,10 @@ const CAUSES = {
 const scopeOf = (e) => name(e.namespace, e.group, !e.group_scope && e.device);
 const groupOf = (e) => name(e.namespace, e.group);
 const whoOf = (e) => (e.tab ? name(e.device, e.tab) : `session ${e.session}`);
+/** The word of `baton why`, unless the rest of the line says the same. */
+const endOf = ({ end_reason = "END_NONE" }) =>
+  !/^END_(NONE|CLOSED|LEASE_EXPIRED|REPLACED)$/.test(end_reason) &&
+  end_reason.replace("END_", "").replaceAll("_", " ").toLowerCase();
 const inGroup = (e) => [whoOf(e), " in ", groupOf(e)];
 
 // For each kind: its colour, a word, and the subject.
@@ -355,6 +359,7 @@ function event(e, nowMs) {
     (e.kind === "GRANTED" || (e.contender && e.session !== "0")) &&
       `epoch ${e.epoch}`,
     CAUSES[e.cause] ?? CAUSES[e.reason],
+    /^SESSION_/.test(e.kind) && endOf(e),
     e.actor && ["by ", name(e.actor)],
   ].filter(Boolean);
   return h(

@@ -78,6 +78,7 @@ const ann = await open("ann");
 await ends("handoff", ann, "sync", ({ epoch }) =>
   handOff("ann", "sync", epoch),
 );
+await ends("idle", ann, "mail", ({ off }) => off());
 await ends("removed", await ann.join("board"), "editor", () =>
   post("remove", { room: "board", user: "ann" }),
 );
@@ -90,6 +91,20 @@ await ends("removed", { lead: (_, run) => hall.lead(run) }, "room", () =>
 const bob = await open("bob");
 await ends("token_revoked", await bob.join("board"), "judge", () =>
   post("revoke", { user: "bob" }),
+);
+
+await ends("forgotten", await (await open("dan")).join("yard"), "judge", () =>
+  post("forget", { user: "dan" }),
+);
+
+// Only this client listens to the document.
+const page = (globalThis.document = new EventTarget());
+const cat = await open("cat");
+delete globalThis.document;
+await ends("frozen", cat, "sync", async () =>
+  ends("frozen", await cat.join("attic"), "judge", () =>
+    page.dispatchEvent(new Event("freeze")),
+  ),
 );
 
 const local = await connect();

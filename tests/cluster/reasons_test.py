@@ -27,9 +27,10 @@ def pages_and_backends_learn_why(lab: Lab) -> None:
     stream = Stream(relay.address, '?types=leader,presence,role')
     stream.until('synced')
     tokens = {user: ws.token(SECRET, user, baton_rooms=ANY)
-              for user in (*WORDS, 'ann', 'bob')}
+              for user in (*WORDS, 'ann', 'bob', 'cat', 'dan')}
     tokens['backend'] = ws.token(
-        SECRET, baton_scope='baton:backend baton:handoff baton:demote')
+        SECRET, baton_scope='baton:backend baton:handoff baton:demote '
+        'baton:forget')
     pages = lab.spawn('pages', [
         'node', PAGES, relay.address, json.dumps(tokens),
         str(cluster.leader().process.pid)], os.path.join(lab.folder, 'pages'))
@@ -44,6 +45,8 @@ def pages_and_backends_learn_why(lab: Lab) -> None:
     find(stream, 'leader', end_reason='outranked', win_reason='score')
     find(stream, 'role', end_reason='handoff', win_reason='handoff')
     find(stream, 'leader', room='hall', end_reason='removed')
+    find(stream, 'role', user='cat', end_reason='frozen')
+    find(stream, 'role', room='attic', end_reason='frozen')
     pages.signal(signal.SIGUSR2)
     code = pages.ended()
     equal(pages.said(), code, 0)

@@ -1,4 +1,5 @@
 """`baton why` and /v1/why tell who led, and why that changed."""
+import hashlib
 import json
 import time
 from typing import Any
@@ -26,6 +27,18 @@ def says(text: str, *parts: str) -> None:
         at = text.index(part, at) + len(part)
 
 
+def announce(relay: Relay, device: str) -> Any:
+    """Opens the session by which a browser shows the holder of its role."""
+    def digest(text: str) -> str:
+        return hashlib.sha256(text.encode()).hexdigest()[:32]
+    slot = digest('bob/\x01' + digest(device + '/sound/0'))
+    return relay.open(
+        'acme/#slot-%s/slot' % slot, '#' + digest(device), parent='bob',
+        transport='TRANSPORT_HTTP',
+        contender={'pool': 'sound', 'device': device, 'tab': 'app',
+                   'is_role': True, 'per_device': True}).id
+
+
 def a_relay_gives_each_reason(lab: Lab) -> None:
     cluster = lab.cluster(size=1)
     relay = Gateway(lab, cluster, 'west').start()
@@ -39,7 +52,8 @@ def a_relay_gives_each_reason(lab: Lab) -> None:
         return tab
     leader('closed').send(leave={'tab': 1})
     leader('frozen').send(leave={'tab': 1, 'frozen': True})
-    leader('crashed', protocol='baton.v1, baton.socket.io').send(
+    dead = leader('crashed', protocol='baton.v1, baton.socket.io')
+    leader('crashed', sessions=dead.sessions, secret=dead.secret).send(
         leave={'tab': 1, 'crashed': True})
     leader('disconnected').close()
     leader('refused').send(hello={'version': 1})
@@ -60,6 +74,8 @@ def a_relay_gives_each_reason(lab: Lab) -> None:
                       ('worker', 'the HTTP API')):
         says(lab.plain(cluster, 'why', 'acme/' + user)[0],
              'connected by %s to the relay west' % way, 'Nobody leads.')
+    crash = lab.plain(cluster, 'why', 'acme/crashed')[0]
+    assert 'reconnected' not in crash, crash
     room = ('acme', '--room', 'board')
     ended(lab, cluster, *room)
     says(lab.plain(cluster, 'why', *room)[0], 'alice@', 'by WebSocket',
@@ -92,6 +108,10 @@ def successors_roles_and_jobs(lab: Lab) -> None:
                                         'end_reason': 'END_SLOW'})
     lab.baton(cluster, 'resign', 'acme/alice',
               lab.baton(cluster, 'leader', 'acme/alice')['epoch'])
+    relay.command('close_session', {
+        'session': announce(relay, 'a'),
+        'end_reason': 'END_CLOSED'})
+    announce(relay, 'b')
     relay.command('close_lease', {})
     lab.plain(cluster, 'elect', 'acme/alice', '--role', 'sync', '--', 'true')
     lab.plain(cluster, 'once', 'jobs/report', '--key', 'may', '--', 'false',
@@ -107,6 +127,10 @@ def successors_roles_and_jobs(lab: Lab) -> None:
          'c/app left: its relay was stopped.', 'No candidate was left.',
          'began to lead the role sync',
          'stopped leading the role sync: its command finished.')
+    says(lab.plain(cluster, 'why', 'acme/bob')[0],
+         'the role sound on a: its browser elected it.',
+         'the role sound on a: its browser ended the term.\n',
+         'its relay was stopped. It may have gone on offline.')
     says(lab.plain(cluster, 'why', 'jobs/report')[0],
          'connected by libbaton (baton once)', 'began to lead jobs/report',
          'The run may began', 'The run may failed', 'its command failed')

@@ -297,7 +297,11 @@ export abstract class Session implements Owner {
     );
     const will = {
       open: { ...this.#lastOpen, session: this.session },
-      bye: { frozen, state: pack({ device, user }, this) },
+      bye: {
+        // A page that freezes closes its contenders.
+        frozen: frozen || this.departure == "frozen",
+        state: pack({ device, user }, this),
+      },
       user: this.user,
     };
     if (held.length) {
@@ -314,8 +318,10 @@ export abstract class Session implements Owner {
     }
     const how = frozen ? "frozen" : "closed";
     // A contender leaves with its page, which the relay may have removed from a room.
+    // An erased user's connection closes before its rooms get their notices.
     this.departure =
       this.linkOptions.page?.departure ||
+      (this.status.code == CLOSE_FORGOTTEN && "forgotten") ||
       (this.status.state == "closed" && this.#notice) ||
       how;
     this.events.emit("leave", () => frozen);
