@@ -1,6 +1,7 @@
 #include "cli/probe/probe_cause.h"
 
 #include <inttypes.h>
+#include <resolv.h>
 #include <stdio.h>
 #include <string.h>
 
@@ -156,14 +157,17 @@ void probe_warning(const struct probe_socket *s, char *out, size_t bytes)
     if (s->silent_host[0] != '\0') {
         (void)snprintf(out, bytes,
                        "The name's address %s is silent, so each connection "
-                       "waits before it tries the next. Repair that machine, "
-                       "or remove its DNS record.",
+                       "waits before it tries the next. Repair that machine "
+                       "or the way to it, or remove its DNS record.",
                        s->silent_host);
     } else if (!s->unresolved &&
                s->resolved_ms >= s->dialed_ms + NAMES_LATE_MS) {
+        const uint64_t took_ms = s->resolved_ms - s->dialed_ms;
+        /* By then, each server has had its turn, and time to answer. */
+        const bool all = took_ms >= (uint64_t)(MAXNS + 2) * NAMES_LATE_MS;
         (void)snprintf(out, bytes,
-                       "DNS took %" PRIu64 " ms: the first name server in this "
+                       "DNS took %" PRIu64 " ms: %s name server in this "
                        "machine's /etc/resolv.conf is silent or slow.",
-                       s->resolved_ms - s->dialed_ms);
+                       took_ms, all ? "every" : "the first");
     }
 }
