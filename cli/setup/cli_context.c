@@ -138,6 +138,43 @@ static void read_path(struct setup *s, const char *path, struct context *out)
                    "%s" MEMBERS_SUFFIX, folder ? inner.text : path);
 }
 
+static int is_context(const struct dirent *entry)
+{
+    const char *dot = strrchr(entry->d_name, '.');
+    return dot != NULL && dot != entry->d_name && strcmp(dot, SUFFIX) == 0;
+}
+
+static bool is_copy(const char *path, const struct context *of)
+{
+    struct context x = {0};
+    struct setup s = {0};
+    read_path(&s, path, &x);
+    return !s.failed &&
+           strcmp(x.values[CONTEXT_ENDPOINTS], of->values[CONTEXT_ENDPOINTS]) ==
+               0 &&
+           setup_same(x.values[CONTEXT_CA], of->values[CONTEXT_CA]);
+}
+
+void context_each_copy(const char *path,
+                       void (*visit)(const char *file, void *arg), void *arg)
+{
+    struct context original = {0};
+    struct setup s = {0};
+    struct dirent **all = NULL;
+    const struct setup_path folder = home_of(&s, "contexts");
+    read_path(&s, path, &original);
+    const int n = scandir(folder.text, &all, is_context, alphasort);
+    for (int i = 0; i < n; i++) {
+        const struct setup_path file =
+            setup_join(&s, folder.text, all[i]->d_name);
+        if (!s.failed && is_copy(file.text, &original)) {
+            visit(file.text, arg);
+        }
+        free(all[i]);
+    }
+    free((void *)all);
+}
+
 /* --- the settings in effect ----------------------------------------------- */
 
 static const char **place_of(struct cli *c, enum context_setting which)
@@ -334,12 +371,6 @@ bool context_advise(const struct cli *c, const char *message, char *out,
 }
 
 /* --- the verb ------------------------------------------------------------- */
-
-static int is_context(const struct dirent *entry)
-{
-    const char *dot = strrchr(entry->d_name, '.');
-    return dot != NULL && dot != entry->d_name && strcmp(dot, SUFFIX) == 0;
-}
 
 static void list_one(const struct cli *c, struct cli_table *t, const char *name,
                      bool chosen)

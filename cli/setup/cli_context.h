@@ -26,6 +26,10 @@ const char *context_certificate(const struct cli *c);
 /* Returns the file for the cluster's members; NULL: the endpoints aren't those
  * of a context. */
 const char *context_members_file(const struct cli *c);
+/* Visits the files of the stored contexts that have the endpoints and the
+ * authority of the context at `path`. */
+void context_each_copy(const char *path,
+                       void (*visit)(const char *file, void *arg), void *arg);
 /* Like cli_fail(), for a client that didn't open. Names the setting if a file
  * for TLS is the cause. */
 int context_fail_to_open(const struct cli *c, enum baton_status status,

@@ -133,6 +133,20 @@ static void update_node(struct site *site, const struct site_machine *m)
     report(site, folder.text, changed);
 }
 
+/* A stored context learns members only while it is used, and its next use may
+ * come after its only node has failed. */
+static void update_stored(const char *file, void *arg)
+{
+    struct site *site = arg;
+    const struct setup before = site->s;
+    if (set_nodes(site, file, "endpoints", SITE_CLIENT)) {
+        site_say(site, "%s has the new endpoints", file);
+    } else if (site->s.failed && !before.failed) {
+        site_say(site, "a context keeps its old endpoints: %s", site->s.error);
+        site->s = before;
+    }
+}
+
 static void update_client(struct site *site, const char *folder, void *unused)
 {
     const struct setup_path relay = site_file(site, folder, "baton-relay.conf");
@@ -143,6 +157,7 @@ static void update_client(struct site *site, const char *folder, void *unused)
         changed = set_nodes(site, relay.text, "endpoints", SITE_CLIENT);
         changed |= site_update_script(site, folder);
     } else if (setup_exists(context.text)) {
+        context_each_copy(context.text, update_stored, site);
         changed = set_nodes(site, context.text, "endpoints", SITE_CLIENT);
     }
     report(site, folder, changed);

@@ -39,6 +39,8 @@ def growing_can_be_repeated(lab: Lab) -> None:
     shutil.copytree(site.dir, lab.folder + '/stale')
     new = [Node(lab, number, first.folder) for number in (2, 3)]
     grow = ('setup', 'grow', ','.join(map(machine_of, new)))
+    baton(lab, 'context', 'add', 'copy', 'cluster/admin')
+    baton(lab, 'context', 'add', 'other', '--endpoints', first.client)
     says(baton(lab, 'setup', 'grow', 'a.example', code=4), 'Move a node')
     says(baton(lab, *grow), 'baton setup join 2 3')
     shutil.rmtree(site.path('node3'))
@@ -58,6 +60,9 @@ def growing_can_be_repeated(lab: Lab) -> None:
     for name in ('admin/baton.conf', 'relay1/baton-relay.conf',
                  'node1/batond.conf'):
         says(read(site.path(name)), new[1].client)
+    stored = lab.folder + '/.config/baton/contexts/%s.conf'
+    says(read(stored % 'copy'), new[1].client)
+    assert new[1].client not in read(stored % 'other')
 
     save(site, 'three.snap')
     says(verify(lab, 'three.snap', '--dir', 'stale', code=4), 'node 3 has none')
