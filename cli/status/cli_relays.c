@@ -1,8 +1,10 @@
 #include "cli/status/cli_relays.h"
 
 #include "cli/cli.h"
+#include "proto/text/span.h"
 
 #define COLUMNS 8
+#define DAY_MS  ((uint64_t)86400000)
 /* On a terminal, the charts need the rest of the screen. */
 #define DRAWN_MAX 6u
 
@@ -13,6 +15,16 @@ static const char *const heads[COLUMNS] = {"RELAY",       "STATE",   "VERSION",
 struct relay_cells {
     char text[COLUMNS][NAME_BYTES_MAX + 1];
 };
+
+static struct span_text long_span(uint64_t ms)
+{
+    struct span_text out = span_text(ms);
+    if (ms >= 2 * DAY_MS) {
+        (void)snprintf(out.text, sizeof out.text, "%llu days",
+                       (unsigned long long)(ms / DAY_MS));
+    }
+    return out;
+}
 
 static struct relay_cells cells_of(const struct relay_rows *rows, uint32_t at)
 {
@@ -30,11 +42,11 @@ static struct relay_cells cells_of(const struct relay_rows *rows, uint32_t at)
         (void)snprintf(c.text[3], n, "%u", r->connections);
         (void)snprintf(c.text[4], n, "%s", cli_span(r->lag_ms));
         (void)snprintf(c.text[5], n, "%u/%u", r->peers_connected, r->peers);
-        (void)snprintf(c.text[6], n, "%s", cli_span(r->uptime_ms));
+        (void)snprintf(c.text[6], n, "%s", long_span(r->uptime_ms).text);
     }
     if (ends_ms > rows->wall_ms) {
         (void)snprintf(c.text[7], n, "in %s",
-                       cli_span(ends_ms - rows->wall_ms));
+                       long_span(ends_ms - rows->wall_ms).text);
     } else if (ends_ms != 0) {
         (void)snprintf(c.text[7], n, "ended");
     }
