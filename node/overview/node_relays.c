@@ -16,6 +16,13 @@ void node_relays_fini(struct node *n)
     relay_table_fini(&n->known_relays.table);
 }
 
+/* A relay without a backplane and reservations only reads the relays'
+ * namespaces. It isn't listed then, but has no fault either. */
+static bool serves_pages(const Pb__RelayReport *r)
+{
+    return r->refusal[0] == '\0' && r->not_ready[0] == '\0';
+}
+
 void node_relays_report(struct node *n, uint64_t conn,
                         const Pb__ClientRequest *request)
 {
@@ -26,7 +33,7 @@ void node_relays_report(struct node *n, uint64_t conn,
     turn_charge(n, WORK_LOOK, t->n);
     if (report->instance == 0) {
         status = BATON_INVALID;
-    } else if (status == BATON_NOT_ALLOWED) {
+    } else if (status == BATON_NOT_ALLOWED && !serves_pages(report)) {
         Pb__RefusedRelay refused = PB__REFUSED_RELAY__INIT;
         struct relay_name name = relay_report_name(report);
         refused.name = name.text;
@@ -129,7 +136,10 @@ void node_relays_tick(struct node *n)
         return;
     }
     k->look_ms = n->now_ms + LOOK_MS;
-    search_registry(n);
+    /* While a node replays its log, it has leases that ended long ago. */
+    if (n->trend.caught_up) {
+        search_registry(n);
+    }
     read_leases(n);
     read_handshakes(n);
     relay_table_expire(&k->table, n->now_ms);

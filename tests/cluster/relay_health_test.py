@@ -22,7 +22,9 @@ class Site:
         lab.flags = ['--tls-ca', self.authority.certificate,
                      '--tls-cert-key', self.pem]
         self.baton('auth', 'role', 'tenant', '--allow', 'acme=read,register')
-        for name in ('admin', 'tenant'):
+        self.baton('auth', 'role', 'modest', '--allow', 'acme=read,register',
+                   '--allow', 'baton-claims=read')
+        for name in ('admin', 'tenant', 'modest'):
             self.baton('auth', 'add', name, '--role', name, '--out',
                        self.token(name))
         lab.flags += ['--token-file', self.token('admin')]
@@ -74,6 +76,9 @@ def each_fault_is_named(lab: Lab) -> None:
     site.relay('good')
     site.relay('walled', advertise='127.0.0.1:%d' % free_port())
     site.relay('tenant', cluster_token_file=site.token('tenant'))
+    # It works, so it isn't refused, although it may not report.
+    site.relay('modest', backplane='none',
+               cluster_token_file=site.token('modest'))
     site.relay('keyless', backplane='none', secret_file='', audience='app',
                keys_url='http://127.0.0.1:%d/keys' % free_port())
     stops = site.relay('stops', backplane='none')
