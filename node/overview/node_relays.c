@@ -137,7 +137,7 @@ void node_relays_tick(struct node *n)
     }
     k->look_ms = n->now_ms + LOOK_MS;
     /* While a node replays its log, it has leases that ended long ago. */
-    if (n->trend.caught_up) {
+    if (node_is_level(n)) {
         search_registry(n);
     }
     read_leases(n);
