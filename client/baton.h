@@ -626,7 +626,7 @@ struct baton_event {
      * such as "GRANTED". BATON_GRANTED: "IDLE" if the session has no work for
      * the scope. BATON_LOST: "AWAITED" if a successor waits for it to stop. */
     const char *kind;
-    const char *json;    /* BATON_WATCH_*: all fields */
+    const char *json; /* BATON_WATCH_*: all fields */
     /* Text for people; may be empty. BATON_YIELD, BATON_LOST and
      * BATON_SESSION_CLOSED: the reason, in one word of `baton why`. */
     const char *message;

@@ -83,8 +83,10 @@ class Site:
         two.grant()
         one.grant()
         one.knows('the other', lambda: 'r1' in one.group)
-        one.answer(send={'target': 'TARGET_TAB', 'name': 'one', 'tab': 1,
-                         'device': 'r1', 'data': b'1'})
+        # Its answer would come from the other relay, over the cut link.
+        one.send(send={'target': 'TARGET_TAB', 'name': 'one', 'tab': 1,
+                       'device': 'r1', 'data': b'1'})
+        one.answer(leave={'tab': 1})
         one.close()
         two.close()
 
@@ -157,7 +159,8 @@ def check_probe(site, kind, held):
     until('the probe ends', lambda: not process.running(), PATIENCE_S)
     result = json.loads(process.said().splitlines()[0])
     said = result.get('likely_cause') or result.get('warning', '')
-    assert result.get('failed', '') == cause.step and cause.words in said, result
+    assert result.get('failed', '') == cause.step, result
+    assert cause.words in said, result
     site.calm()
     return said
 

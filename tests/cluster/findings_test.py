@@ -215,9 +215,12 @@ def each_has_a_test_and_a_row(_lab):
     units = glob.glob(os.path.join(wire.ROOT, 'tests/unit/health/*.c'))
     tests = (read(os.path.abspath(__file__)) + ''.join(map(read, units))
              + read('tests', 'cluster', 'health_test.py'))
-    equal('without a test', [name for name, _ in kinds
-                             if not re.search(r'([\'"]|; )%s\b' % name,
-                                              tests)], [])
+    # That test expects FINDING:RELAY.
+    of_relays = re.findall(r'(relay_\w+):\w',
+                           read('tests', 'unit', 'node', 'relay_table_test.c'))
+    equal('without a test', [name for name, _ in kinds if name not in of_relays
+                             and not re.search(r'([\'"]|; )%s\b' % name,
+                                               tests)], [])
 
 
 if __name__ == '__main__':

@@ -136,6 +136,7 @@ static void test_a_whole_message(void **state)
              "\"parent\":\"\",\"parent_namespace\":\"\","
              "\"partitions\":0,\"weight\":0,\"stop_ms\":0,\"in_order\":false,"
              "\"if_vacant\":false,\"process\":0,\"long_right_ms\":0,"
+             "\"transport\":\"TRANSPORT_NONE\","
              "\"device_key\":\"\"}}");
     assert_true(json_write(&command.base, JSON_SKIP_DEFAULTS, out, sizeof out) >
                 0);
