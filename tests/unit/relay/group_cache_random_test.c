@@ -46,8 +46,9 @@ struct grants {
 };
 
 struct client {
-    uint32_t relay; /* AWAY: not connected */
-    uint32_t at;    /* in `groups` */
+    uint32_t relay;    /* AWAY: not connected */
+    uint32_t shown_by; /* the relay of its last view */
+    uint32_t at;       /* in `groups` */
     const char *group_name;
     struct grants *grants;
     struct cached_group *group;
@@ -252,18 +253,22 @@ static void take(struct client *c, const Pb__View *view)
     }
 }
 
-/* Sends all views that the client needs after its last one. */
+/* Sends all views that the client needs after its last one. A hub takes each
+ * new connection's cursor for foreign. Here only those that are foreign count,
+ * so that the others test the replay of mere changes. */
 static void show(struct run *run, struct client *c)
 {
     struct group_cache *v = run->relays[c->relay].views;
     struct view_cursor at = {.stream = c->model->stream,
-                             .revision = c->model->revision};
+                             .revision = c->model->revision,
+                             .may_be_foreign = c->shown_by != c->relay};
     const uint64_t led = c->led;
     const Pb__View *view = NULL;
     bool whole = false;
     bool complete = false;
     bool recovered = false;
     c->seen = 0;
+    c->shown_by = c->relay;
     while (group_cache_since(v, c->group, &at, &view)) {
         assert_false(complete);
         whole = whole || view->whole;

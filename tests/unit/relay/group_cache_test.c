@@ -337,6 +337,28 @@ static void test_a_device_that_another_relay_hid_returns(void **state)
     end(&r[1]);
 }
 
+/* The first relay never saw the device attached, so it shows AWAY. The second
+ * shows ACTIVE throughout, and so records no change. */
+static void test_a_device_that_another_relay_showed_away(void **state)
+{
+    (void)state;
+    struct scene r[2];
+    begin(&r[0], 0);
+    begin(&r[1], 0);
+    event(&r[1], PB__EVENT_KIND__SESSION_OPENED, 11, "tv", false);
+    event(&r[1], PB__EVENT_KIND__GRANTED, 11, "tv", false);
+    r[0].revision = r[1].revision;
+    event_at_both(r, PB__EVENT_KIND__SESSION_DETACHED, 11, "tv");
+    (void)drain(&r[0]);
+    assert_int_equal(presence(&r[0], "tv"), PB__PRESENCE__PRESENCE_AWAY);
+
+    event(&r[1], PB__EVENT_KIND__SESSION_ATTACHED, 11, "tv", false);
+    move_client(&r[0], &r[1]);
+    assert_int_equal(presence(&r[1], "tv"), PB__PRESENCE__PRESENCE_ACTIVE);
+    end(&r[0]);
+    end(&r[1]);
+}
+
 /* The watch was refused and opened again, without a reset before its state. */
 static void test_repeated_state(void **state)
 {
@@ -673,6 +695,7 @@ int main(void)
         cmocka_unit_test(test_frozen_devices_are_few),
         cmocka_unit_test(test_cursors),
         cmocka_unit_test(test_a_device_that_another_relay_hid_returns),
+        cmocka_unit_test(test_a_device_that_another_relay_showed_away),
         cmocka_unit_test(test_repeated_state),
         cmocka_unit_test(test_state_of_another_cluster),
         cmocka_unit_test(test_missed_leaders),
