@@ -93,7 +93,9 @@ static void check_past(const struct cached_group *g)
     for (const struct past_holder *p = g->past; p != NULL; p = p->older) {
         ASSERT(p->group == g);
         ASSERT_IMPLIES(p->older != NULL, p->older->epoch < p->epoch);
-        ASSERT(list_is_in(&p->in_past));
+        ASSERT_IMPLIES(!g->unsent.leader &&
+                           p->epoch <= g->unsent.holders_sent_to,
+                       list_is_in(&p->in_past));
     }
 }
 

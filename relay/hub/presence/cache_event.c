@@ -256,6 +256,7 @@ static void state_end(struct cached_group *g, const Pb__GroupMark *mark,
     }
     past_begin(g, mark);
     g->unsent.holders_sent_to = revision;
+    past_release_sent(g);
     g->whole_up_to = revision;
     g->phase = GROUP_READY;
     /* Clients from other relays may show devices that this state lacks. So for

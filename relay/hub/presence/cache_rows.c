@@ -444,9 +444,11 @@ static void forget_oldest(struct cached_group *g)
     struct past_holder *p = *at;
     *at = NULL;
     g->recoverable_from = max_u64(g->recoverable_from, p->epoch);
-    list_remove(&p->in_past);
-    ASSERT(g->ns->cache->past_n > 0);
-    g->ns->cache->past_n--;
+    if (list_is_in(&p->in_past)) {
+        list_remove(&p->in_past);
+        ASSERT(g->ns->cache->past_n > 0);
+        g->ns->cache->past_n--;
+    }
     free(p);
 }
 
@@ -459,9 +461,25 @@ static uint32_t count_past(const struct cached_group *g)
     return n;
 }
 
-static void push_past(struct cached_group *g, const Pb__PastHolder *holder)
+void past_release_sent(struct cached_group *g)
 {
     struct group_cache *cache = g->ns->cache;
+    for (struct past_holder *p = g->past; p != NULL && !list_is_in(&p->in_past);
+         p = p->older) {
+        if (p->epoch <= g->unsent.holders_sent_to) {
+            list_append(&cache->past, &p->in_past);
+            cache->past_n++;
+        }
+    }
+    while (cache->past_n > cache->options.past_max) {
+        forget_oldest(
+            LIST_OWNER(list_first(&cache->past), struct past_holder, in_past)
+                ->group);
+    }
+}
+
+static void push_past(struct cached_group *g, const Pb__PastHolder *holder)
+{
     const size_t device_n = strlen(holder->device) + 1;
     const size_t tab_n = strlen(holder->tab) + 1;
     struct past_holder *p = group_cache_alloc(
@@ -473,16 +491,10 @@ static void push_past(struct cached_group *g, const Pb__PastHolder *holder)
     p->epoch = holder->epoch;
     p->older = g->past;
     g->past = p;
-    list_append(&cache->past, &p->in_past);
-    cache->past_n++;
     if (count_past(g) > PAST_PER_GROUP_MAX) {
         forget_oldest(g);
     }
-    if (cache->past_n > cache->options.past_max) {
-        forget_oldest(
-            LIST_OWNER(list_first(&cache->past), struct past_holder, in_past)
-                ->group);
-    }
+    past_release_sent(g);
 }
 
 /* The end of a session and the change of its scope may both report one holder;

@@ -174,7 +174,7 @@ struct absence_queue {
 struct past_holder {
     /* The previous holder of the same group. */
     struct past_holder *older;
-    /* Links the holder into the cache's list over all groups. */
+    /* Links the holder into the cache's list over all groups, once sent. */
     struct list_node in_past;
     struct cached_group *group;
     uint64_t session;
@@ -459,6 +459,9 @@ void past_add(struct cached_group *g);
 /* Returns the oldest past holder with a higher epoch; NULL: none. */
 const struct past_holder *past_after(const struct cached_group *g,
                                      uint64_t epoch);
+/* Lets past_max evict the holders that a View has shown. It spares the others,
+ * because connected clients would miss them without notice. */
+void past_release_sent(struct cached_group *g);
 void past_clear(struct cached_group *g);
 /* Takes the past holders that come with the end of the group's state, and sets
  * recoverable_from. */

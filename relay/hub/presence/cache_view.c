@@ -181,6 +181,7 @@ static void build_changes(struct group_cache *cache, struct cached_group *g)
         add_leader(cache, g);
         u->leader = false;
         u->holders_sent_to = group_revision(g);
+        past_release_sent(g);
     }
     while (u->devices_n > 0 &&
            cache->buffer.view.n_devices < VIEW_DEVICES_MAX) {

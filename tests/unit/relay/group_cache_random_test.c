@@ -649,10 +649,11 @@ static void test_random(void **state)
 }
 
 /* In these, a relay misses a short session, gets a presence before the events
- * that led to it, or ends a grace later than the others. */
+ * that led to it, or ends a grace later than the others. In the last, past_max
+ * is reached while holders are unsent. */
 static void test_relays_that_see_different_things(void **state)
 {
-    static const uint64_t seeds[] = {50, 53, 62, 71, 106, 139};
+    static const uint64_t seeds[] = {50, 53, 62, 71, 106, 139, 2164050838};
     for (size_t i = 0; getenv("SEED") == NULL && i < countof(seeds); i++) {
         print_message("SEED=%llu\n", (unsigned long long)seeds[i]);
         assert_true(random_run(state, seeds[i]));
