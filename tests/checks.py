@@ -11,6 +11,7 @@ import tempfile
 import time
 
 import tidy
+from commands import pass_priority_on
 from tidy import catalog
 
 import version  # of site_scons/, which tidy puts into the path
@@ -126,14 +127,17 @@ def tidy_one(entry, settings):
     if os.path.exists(stamp):
         os.utime(stamp)
         return ''
-    made = subprocess.run(
-        ['clang-tidy', '--quiet', '-p', ROOT, entry['file']], cwd=ROOT,
-        stdout=subprocess.PIPE, stderr=subprocess.PIPE, text=True, check=False)
+    with subprocess.Popen(
+            ['clang-tidy', '--quiet', '-p', ROOT, entry['file']], cwd=ROOT,
+            stdout=subprocess.PIPE, stderr=subprocess.PIPE, text=True,
+            start_new_session=True) as made:
+        pass_priority_on(made.pid)
+        findings, errors = made.communicate()
     if made.returncode == 0:
         with open(stamp, 'w', encoding='utf-8') as file:
             file.write(entry['file'] + '\n')
         return ''
-    return made.stdout or made.stderr
+    return findings or errors
 
 
 def forget_old():
