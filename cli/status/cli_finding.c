@@ -28,6 +28,13 @@ static void print_wrapped(FILE *to, const char *lead, const char *text)
     (void)fprintf(to, "\n");
 }
 
+static void print_upper(FILE *to, const char *text)
+{
+    for (const char *c = text; *c != '\0'; c++) {
+        (void)fputc(toupper((unsigned char)*c), to);
+    }
+}
+
 void findings_print(const struct findings *f, FILE *to)
 {
     for (uint32_t i = 0; i < f->n; i++) {
@@ -36,9 +43,7 @@ void findings_print(const struct findings *f, FILE *to)
         char shown[1024];
         utf8_show(codec_text(title.text), shown, sizeof shown);
         (void)fputc('\n', to);
-        for (const char *c = finding_type(one->kind)->level; *c != '\0'; c++) {
-            (void)fputc(toupper((unsigned char)*c), to);
-        }
+        print_upper(to, finding_type(one->kind)->level);
         (void)fprintf(to, "  %s\n", shown);
         print_wrapped(to, "", one->text);
         print_wrapped(to, "To do:", finding_action(one));

@@ -84,11 +84,11 @@ static void put_target(struct access_line *l, Pb__Target value)
     const ProtobufCEnumValue *known = protobuf_c_enum_descriptor_get_value(
         &pb__target__descriptor, (int)value);
     char word[WORD_BYTES] = "";
-    if (known != NULL && value != 0) {
-        const char *name = known->name + strcspn(known->name, "_") + 1;
-        for (size_t i = 0; name[i] != '\0' && i + 1 < sizeof word; i++) {
-            word[i] = (char)tolower((unsigned char)name[i]);
-        }
+    const char *name = known != NULL && value != 0
+                           ? known->name + strcspn(known->name, "_") + 1
+                           : "";
+    for (size_t i = 0; name[i] != '\0' && i + 1 < sizeof word; i++) {
+        word[i] = (char)tolower((unsigned char)name[i]);
     }
     put_word(l, "to", word);
 }
