@@ -31,7 +31,7 @@ static void print_wrapped(FILE *to, const char *lead, const char *text)
 static void print_upper(FILE *to, const char *text)
 {
     for (const char *c = text; *c != '\0'; c++) {
-        (void)fputc(toupper((unsigned char)*c), to);
+        (void)fputc((toupper)((unsigned char)*c), to);
     }
 }
 

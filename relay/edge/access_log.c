@@ -88,7 +88,7 @@ static void put_target(struct access_line *l, Pb__Target value)
                            ? known->name + strcspn(known->name, "_") + 1
                            : "";
     for (size_t i = 0; name[i] != '\0' && i + 1 < sizeof word; i++) {
-        word[i] = (char)tolower((unsigned char)name[i]);
+        word[i] = (char)(tolower)((unsigned char)name[i]);
     }
     put_word(l, "to", word);
 }

@@ -437,6 +437,7 @@ void device_unqueue(struct cached_device *d)
  * every holder that it has missed. */
 static void forget_oldest(struct cached_group *g)
 {
+    ASSERT(g->past != NULL);
     struct past_holder **at = &g->past;
     while ((*at)->older != NULL) {
         at = &(*at)->older;
