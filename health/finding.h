@@ -75,7 +75,7 @@ enum finding_kind {
     FINDING_KINDS,
 };
 
-/* What a kind means for the verdict, and so which reports have it. */
+/* A kind's effect on the verdict decides which reports have it. */
 enum finding_effect {
     EFFECT_ALARMS = 1,   /* NEEDS ATTENTION */
     EFFECT_DEGRADES = 2, /* DEGRADED */

@@ -214,7 +214,7 @@ void rules_node(const struct status_node *n, struct findings *f)
 static void add_alarm(struct findings *f, uint32_t node, const char *text,
                       Pb__AlarmKind kind)
 {
-    /* What the alarms don't say themselves. */
+    /* Only facts that the alarms lack. */
     static const char *const actions[] = {
         [PB__ALARM_KIND__ALARM_TWO_LEADERS] =
             "Stop all writers, and replace the node that was wiped, copied or "

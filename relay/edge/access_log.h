@@ -16,7 +16,7 @@
 
 #include "relay/hub/hub.h"
 
-/* What is known of one connection or request. */
+/* The known facts of one connection or request. */
 struct access_client;
 
 /* `via` must be a string constant. */
