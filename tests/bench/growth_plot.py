@@ -97,6 +97,16 @@ def dot(x: float, y: float, kind: str) -> str:
     return '<circle cx="%.1f" cy="%.1f" r="3.5" class="%s"/>' % (x, y, kind)
 
 
+def picture(title: str, size: tuple[int, int], parts: list[str]) -> str:
+    return '\n'.join([
+        '<svg xmlns="http://www.w3.org/2000/svg" width="%d" height="%d" '
+        'viewBox="0 0 %d %d" role="img">' % (*size, *size),
+        '<title>%s</title>' % escape(title),
+        '<style>%s%s\n@media (prefers-color-scheme:dark){%s}\n</style>'
+        % (LAYOUT, colours(LIGHT), colours(DARK)),
+        box(0, 0, size, 'page', 12), *parts, '</svg>\n'])
+
+
 def figure(value: float) -> str:
     return '%.*f' % (1 if value < 10 else 0, value)
 
@@ -216,10 +226,5 @@ def draw(rows: dict[str, Rows]) -> str:
     cards = [card(i % 3, i // 3, 1, cost_panel(name, rows[name]))
              for i, name in enumerate(AXES)]
     cards.append(card(1, 2, 2, waits_panel(rows['waits'])))
-    return '\n'.join([
-        '<svg xmlns="http://www.w3.org/2000/svg" width="%d" height="%d" '
-        'viewBox="0 0 %d %d" role="img">' % (WIDTH, HEIGHT, WIDTH, HEIGHT),
-        '<title>The cost of an operation as Baton grows</title>',
-        '<style>%s%s\n@media (prefers-color-scheme:dark){%s}\n</style>'
-        % (LAYOUT, colours(LIGHT), colours(DARK)),
-        box(0, 0, (WIDTH, HEIGHT), 'page', 12), *heading(), *cards, '</svg>\n'])
+    return picture('The cost of an operation as Baton grows', (WIDTH, HEIGHT),
+                   heading() + cards)

@@ -13,6 +13,7 @@ import pages
 import servers
 from contestants import Sizes, output_of, own_counters
 from lab import BIN, Lab, equal, free_port, run
+from wire import ROOT
 
 
 # No figure counts here, so these groups run at the same time. They leave out
@@ -47,7 +48,8 @@ def processes_share_no_port(_):
 def compares_with_redis(lab):
     with ThreadPoolExecutor() as pool:
         parts = pool.map(lambda works: run_briefly(lab, works), GROUPS)
-    rows = compare.merged([], [one for part in parts for one in part])
+    rows = sorted((one for part in parts for one in part),
+                  key=lambda one: list(compare.ROWS).index(one['row']))
     found = [(one['row'], one['peer']) for one in rows]
     # A folder in memory writes to no disk.
     if own_counters(lab.folder):
@@ -147,52 +149,26 @@ def fewer_sessions_meet_no_limit(_lab: Lab) -> None:
     equal('goal', (found['target'], found['met']), (1, None))
 
 
-def keeps_other_results(_lab: Lab) -> None:
-    """A run with some peers replaces only their results, and Baton's own."""
-    old = compare.compare([{'Baton': {'one': 1.0, 'restart': 2.0},
-                            'etcd': {'restart': 4.0}}])
-    new = compare.compare([{'Baton': {'one': 2.0, 'restart': 0.5},
-                            'Redis': {'one': 1.0}}])
-    equal('rows', [(one['row'], one['peer'], one['baton'])
-                   for one in compare.merged(old, new)],
-          [('one', 'Redis', 2.0), ('restart', None, 0.5),
-           ('restart', 'etcd', 2.0)])
+def pages_refuse_a_part_of_a_run(lab: Lab) -> None:
+    path = os.path.join(lab.folder, 'part.json')
+    compare.save(path, compare.compare([{'Baton': {'open': 1.0}}]))
+    try:
+        compare.write_table(path)
+    except SystemExit as refusal:
+        assert 'lacks bytes, one' in str(refusal), refusal
+    else:
+        raise AssertionError('the pages were written')
 
 
-def replaces_only_measured_works(_lab: Lab) -> None:
-    """A quote says which of its rows are still from a run without TLS."""
-    old = compare.table(compare.compare([
-        {'Baton': {'open': 1.0, 'bytes': 2.0, 'one': 3.0},
-         'etcd': {'open': 4.0, 'one': 5.0}}])).replace('` |', '`, without TLS |')
-    new = compare.table(compare.compare([
-        {'Baton': {'open': 6.0}, 'NATS': {'open': 7.0}}], Sizes.of(0.5)))
-    both = pages.updated(old, new, ['open', 'one'])
-    equal('lines', both.splitlines(), new.splitlines() + old.splitlines()[-1:])
-    assert '`--only open --percent 50`' in both, both
-    equal('quote', pages.quote(both, {'open': 'many', 'one': 'one', 'kill': ''},
+def quotes_name_the_versions(_lab: Lab) -> None:
+    table = compare.table([dict(one, version='3.5') for one in compare.compare([
+        {'Baton': {'open': 1, 'one': 2}, 'etcd': {'one': 3},
+         'Redis': {'open': 4}, compare.PLAIN: {'open': 5}}])])
+    equal('quote', pages.quote(table, {'open': 'many', 'one': 'one'},
                                compare.titles()).splitlines(),
-          ['| work | Baton | etcd | NATS |', '| --- | --- | --- | --- |',
-           '| many | 6/s |  | 7/s |',
-           '| one (without TLS) | 3.00 ms | 5.00 ms |  |'])
-
-
-def figures_keep_their_versions(_lab: Lab) -> None:
-    """A run beside a newer etcd relabels no figure, and drops no other peer."""
-    def table(version: str, figures: dict[str, dict[str, float]]) -> str:
-        return compare.table([dict(one, version=version)
-                              for one in compare.compare([figures])])
-    old = table('3.4', {'Baton': {'open': 1, 'one': 2},
-                        'etcd': {'open': 3, 'one': 4}, 'NATS': {'open': 5}})
-    new = table('3.5', {'Baton': {'open': 6}, 'etcd': {'open': 7}})
-    both = pages.updated(old, new, ['open', 'one'])
-    equal('lines', [pages.cells_of(line)[1:4] for line in both.splitlines()[2:]],
-          [['6/s', 'etcd 3.5', '7/s'], ['1/s', 'NATS 3.4', '5/s'],
-           ['2.00 ms', 'etcd 3.4', '4.00 ms']])
-    equal('again', pages.updated(both, new, ['open', 'one']), both)
-    equal('quote', pages.quote(both, {'open': 'many', 'one': 'one'},
-                               compare.titles()).splitlines(),
-          ['| work | Baton | etcd 3.5 |', '| --- | --- | --- |',
-           '| many | 6/s | 7/s |', '| one | 2.00 ms | 4.00 ms (etcd 3.4) |'])
+          ['| work | Baton | etcd 3.5 | Redis 3.5, one node |',
+           '| --- | --- | --- | --- |', '| many | 1/s |  | 4/s |',
+           '| one | 2.00 ms | 3.00 ms |  |'])
 
 
 def judges_an_apps_calls(_lab: Lab) -> None:
@@ -213,6 +189,8 @@ def quotes_are_current(_lab: Lab) -> None:
     for path, words in pages.QUOTES.items():
         equal(path, pages.parts(path)[1],
               pages.quote(table, words, compare.titles()))
+    with open(os.path.join(ROOT, pages.CHART), encoding='utf-8') as file:
+        equal('chart', file.read(), pages.chart_of(table, compare.titles()))
 
 
 if __name__ == '__main__':
@@ -220,5 +198,5 @@ if __name__ == '__main__':
          servers_face_etcds_faster_way, counts_rounds,
          more_can_be_better, judges_limits,
          leaves_out_unusable_figures, fewer_sessions_meet_no_limit,
-         keeps_other_results, replaces_only_measured_works,
-         figures_keep_their_versions, judges_an_apps_calls, quotes_are_current])
+         pages_refuse_a_part_of_a_run, quotes_name_the_versions,
+         judges_an_apps_calls, quotes_are_current])

@@ -8,7 +8,7 @@ other, in several rounds.
     ./dev bench peers network       the works that depend on TLS and HTTP, shorter
     ./dev bench peers --only open,leader --beside etcd
     ./dev bench peers --out FILE    writes the figures there, as JSON
-    ./dev bench peers --table       writes the last figures to tests/bench/README.md
+    ./dev bench peers --table       writes the last run to tests/bench/README.md
                                     and the pages that quote it
     ./dev bench peers --docs        measures, and then does the same
 
@@ -270,7 +270,7 @@ def table(results: list[Result]) -> str:
 
 
 def load(path):
-    """Returns the last figures of each row."""
+    """Returns the figures of the last run."""
     if not os.path.exists(path):
         return []
     with open(path, encoding='utf-8') as file:
@@ -283,28 +283,19 @@ def save(path, results):
         json.dump({'rows': results}, file, indent=2)
 
 
-def merged(old, new):
-    """Replaces old results, in the order of the table."""
-    rows = {one['row'] for one in new}
-    old = [one for one in old if one['peer'] or one['row'] not in rows]
-    all_ = {(one['row'], one['peer']): one for one in old + new}
-    names = [None] + [peer.name for peer in PEERS]
-    return sorted(all_.values(), key=lambda one: (
-        list(ROWS).index(one['row']), names.index(one['peer'])))
-
-
 def titles() -> dict[str, str]:
     return {key: work_of(row, FULL) for key, row in ROWS.items()}
 
 
 def write_table(path: str) -> None:
-    """Leaves out quick runs, and older ones without TLS, which lack `words`."""
-    results = [one for one in load(path)
-               if 'quick' not in one.get('words', 'quick')]
-    if not results:
-        sys.exit('no figures yet: ./dev bench peers')
-    order = list(dict.fromkeys(WORK_OF.get(key, key) for key in ROWS))
-    pages.write_all(table(results), order, titles())
+    """The pages never join figures of several runs."""
+    results = load(path)
+    found = {one['row'] for one in results if 'quick' not in one['words']}
+    missing = [key for key in ROWS if key not in found]
+    if missing:
+        sys.exit('the pages need one whole run, but the last one lacks %s: '
+                 './dev bench peers --docs' % ', '.join(missing))
+    pages.write_all(table(results), titles())
 
 
 def some(allowed):
@@ -341,7 +332,10 @@ def options_of(arguments):
                         help='the figures as JSON, build/bench/peers.json')
     parser.add_argument('--table', action='store_true',
                         help='write the last figures to the pages')
-    return parser.parse_args(arguments)
+    options = parser.parse_args(arguments)
+    if options.docs and (options.kind or options.only):
+        parser.error('--docs needs all works; --percent shortens them')
+    return options
 
 
 def lacks(one: type[contestants.Entrant], folder: str | None) -> str | None:
@@ -389,7 +383,7 @@ def main(options):
         works = [work for work in works if work not in contestants.STORING]
     results = [dict(one, version=versions.get(one['peer'], ''))
                for one in compare(rounds, sizes)]
-    save(options.out, merged(load(options.out), results))
+    save(options.out, results)
     print(table(results))
     if failed:
         sys.exit('these failed, so the table lacks their rounds, and no page '
