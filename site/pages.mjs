@@ -36,8 +36,16 @@ function listing(folder) {
     .join("\n");
 }
 
+/** A library's README names paths, because links would be dead in its package. */
+function withLinks(readme) {
+  return readme.replace(/`((?:docs|sdk)\/[^`]+)`/g, "[$&](../../$1)");
+}
+
 function markdownOf(file) {
   if (file in LIBRARIES) return signaturesOf(LIBRARIES[file]);
+  if (/^sdk\/[^/]+\/README\.md$/.test(file)) {
+    return withLinks(readFileSync(file, "utf8"));
+  }
   if (file.endsWith(".md")) return readFileSync(file, "utf8");
   const body = statSync(file).isDirectory()
     ? listing(file)

@@ -314,6 +314,21 @@ def rule_links(sources):
                     yield source.path, number, 'links to %s: no such heading' % target
 
 
+def rule_readmes(sources):
+    """A library's README is installed without the repository, also by git. So
+    it names files by their paths, which site/pages.mjs turns into links."""
+    for source in sources:
+        if not re.fullmatch(r'sdk/[^/]+/README\.md', source.path):
+            continue
+        for number, line in enumerate(source.lines, 1):
+            if re.search(r'\]\((?![a-z]+:|#)', line):
+                yield source.path, number, ('this link is dead once '
+                                            'installed; write `docs/PAGE.md`')
+            for path in re.findall(r'`((?:docs|sdk)/[^`]+)`', line):
+                if not os.path.exists(os.path.join(ROOT, path)):
+                    yield source.path, number, 'names %s: no such file' % path
+
+
 def rules_named(sources, pattern):
     """Yields (rule, file, line) wherever the sources cite a rule such as
     R7."""
@@ -460,7 +475,7 @@ def pure():
 
 RULES = (rule_text, rule_length, rule_guards, rule_includes, rule_parts,
          rule_tags, rule_banned, rule_sleeps, rule_words, rule_links,
-         rule_invariants, rule_map, rule_stories, rule_recipes)
+         rule_readmes, rule_invariants, rule_map, rule_stories, rule_recipes)
 
 
 def main():
