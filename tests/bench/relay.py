@@ -128,12 +128,13 @@ def restart(lab):
 
 class Relays:
     """One or two baton-relay processes. `certificate`: a file with it and its
-    key, for TLS. `settings` go to Gateway."""
+    key, for TLS. `settings` go to Gateway; None leaves one out."""
 
     def __init__(self, lab, number=1, certificate=None, cluster=None,
                  **settings):
         cluster = cluster or lab.cluster(**DEFAULTS)
-        settings.update(NO_LIMITS)
+        settings = {name: value for name, value
+                    in {**NO_LIMITS, **settings}.items() if value is not None}
         if certificate:
             settings.update(tls_cert=certificate, tls_key=certificate)
         self.relays = [Gateway(lab, cluster, 'r%d' % at, **settings).start()

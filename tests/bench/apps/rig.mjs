@@ -118,17 +118,23 @@ export async function proxy(roundTripMs) {
   return way;
 }
 
-/** Returns the nanoseconds of each thread. A browser's threads come and go. */
+/** A browser's processes and threads come and go. */
+function unlessEnded(read) {
+  try {
+    return read();
+  } catch (error) {
+    assert(["ENOENT", "ESRCH"].includes(error.code), error);
+  }
+}
+
+/** Returns the nanoseconds of each thread. */
 function threadTimes(pids) {
   const times = new Map();
   for (const pid of pids) {
-    for (const id of readdirSync(`/proc/${pid}/task`)) {
-      try {
-        const file = `/proc/${pid}/task/${id}/schedstat`;
-        times.set(id, parseInt(readFileSync(file, "ascii")));
-      } catch (error) {
-        assert(["ENOENT", "ESRCH"].includes(error.code), error);
-      }
+    const folder = `/proc/${pid}/task`;
+    for (const id of unlessEnded(() => readdirSync(folder)) ?? []) {
+      const file = `${folder}/${id}/schedstat`;
+      unlessEnded(() => times.set(id, parseInt(readFileSync(file, "ascii"))));
     }
   }
   return times;

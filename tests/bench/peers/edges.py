@@ -120,6 +120,10 @@ class Release(Api):
     name = 'release def7b1d'
     works = ('state', 'idle')
 
+    def serve(self, tls: bool, **settings: Any) -> relay.Relays:
+        """That release has no limit for rooms."""
+        return super().serve(tls, room_messages_per_second=None, **settings)
+
 
 class Nginx(Http):
     """One worker, whose fixed text is about as long as a node's answer."""
