@@ -41,8 +41,10 @@ def at_once(client, op, all_fields):
 
 
 def put_all(client, writes):
-    """`writes`: (group, bytes of its value)."""
-    for at in range(0, len(writes), 100):
+    """`writes`: (group, bytes of its value). Only the first may be repeated: a
+    new cluster answers BUSY until it has logged its nodes' versions."""
+    ok(put(client, writes[0][0], value=bytes(writes[0][1])))
+    for at in range(1, len(writes), 100):
         for answer in at_once(client, 'put_key', [
                 {'group': path_of(group), 'key': 'k', 'value': bytes(size)}
                 for group, size in writes[at:at + 100]]):
