@@ -1,4 +1,4 @@
-/* room.h - the cluster's limits in force.
+/* capacity.h - the cluster's limits in force.
  *
  *   SetLimits (the operator) ----.
  *                                +--> the lower one: capacity_max()
