@@ -18,6 +18,11 @@ _Static_assert(JOBS_ATTEMPTS_MAX <= ENTRY_ATTEMPT, "an attempt fits an entry");
 /* This covers the hour of daylight saving time, and further attempts. */
 #define GRACE_MAX_MS (2 * PERIOD_HOUR_MS)
 
+/* The most that a finish adds to a record: an error, and four fields of up to
+ * 11 bytes. A begin reserves that, because a full namespace still accepts a
+ * write that doesn't grow. Otherwise finished work would run again. */
+#define OUTCOME_BYTES_MAX (JOBS_ERROR_BYTES_MAX + 4 * 11)
+
 #define DAMAGED                                                                \
     "the group's key " JOBS_RECORD_KEY " isn't a job's record: retire the job"
 
@@ -293,6 +298,7 @@ static enum baton_status finish(const struct deciding *d)
                       "this run was lost: a later attempt has begun");
     }
     run->ended = true;
+    run->padding.len = 0;
     run->error = (char *)(uintptr_t)d->call->error;
     run->took_ms = since(run->began_ms, d->wall_ms);
     if (has_finished(run)) {
@@ -406,6 +412,7 @@ static void archive_run(const struct deciding *d, Pb__JobRecord *next,
 static enum baton_status add_run(const struct deciding *d,
                                  enum period_order order)
 {
+    static const uint8_t padding[OUTCOME_BYTES_MAX] = {0};
     const struct jobs_call *call = d->call;
     uint8_t entries[JOBS_PAGE_BYTES];
     Pb__JobRecord next = *d->record;
@@ -416,6 +423,7 @@ static enum baton_status add_run(const struct deciding *d,
     run.epoch = call->epoch;
     run.device = (char *)(uintptr_t)call->device;
     run.began_ms = d->wall_ms;
+    run.padding = codec_binary((struct bytes){padding, sizeof padding});
     if (next.n_runs == JOBS_RUNS_MAX) {
         archive_run(d, &next, entries);
     }

@@ -391,6 +391,9 @@ def all_tests():
             swarm('sim', 'bin', 'build/bin/baton-sim', 'bin', 51, 200),
             # Two opens are answered out of order, with a grant between them.
             swarm('sim', 'kept', 'build/bin/baton-sim', 'bin', 1539, 1539),
+            # A namespace fills up while a job runs.
+            swarm('sim', 'full', 'build/bin/baton-sim', 'bin', 98857969052,
+                  98857969052),
             # A command waits in a queue while commits are slow.
             swarm('sim', 'queued', 'build/bin/baton-sim', 'bin', 912008,
                   912008),

@@ -71,6 +71,13 @@ static void ask(struct once_caller *c)
     relay_route_ask(&c->route, ROUTE_PATIENCE_MS);
 }
 
+/* HTTP has no number for the kind of limit. */
+static bool lacks_space(const json_t *answer)
+{
+    return strcmp(relay_route_text(answer, "error"), "LIMIT") == 0 &&
+           strstr(relay_route_text(answer, "message"), "delete some") != NULL;
+}
+
 void once_caller_take(struct once_caller *c, const struct process_input *in)
 {
     struct sim_process *p = c->route.process;
@@ -79,7 +86,9 @@ void once_caller_take(struct once_caller *c, const struct process_input *in)
         return;
     }
     const char *status = relay_route_text(answer.json, "status");
-    if (answer.status != ROUTE_OK) {
+    if (lacks_space(answer.json)) {
+        once_oracle_no_space(oracle_of(c), &c->run, c->phase != ONCE_BEGINS);
+    } else if (answer.status != ROUTE_OK) {
         p->world->coverage.once_fenced += answer.status == ROUTE_CONFLICT;
     } else if (c->phase == ONCE_BEGINS) {
         once_oracle_answered(oracle_of(c), &c->run, status,

@@ -15,6 +15,7 @@ struct key_record {
     uint32_t asked_n;               /* holders that may have used an attempt */
     bool worked;                    /* a run has succeeded */
     bool failed;                    /* an answer has said so */
+    bool no_space;                  /* the last holder couldn't begin */
 };
 
 struct once_oracle {
@@ -86,6 +87,7 @@ static void on_begun(struct once_oracle *o, const struct once_run *run,
         return;
     }
     k->epochs[attempt - 1] = run->epoch;
+    k->no_space = false;
     o->world->coverage.once_retries += attempt > 1;
     check_last(o, run->key);
 }
@@ -140,12 +142,24 @@ void once_oracle_recorded(struct once_oracle *o, const struct once_run *run)
     }
 }
 
+void once_oracle_no_space(struct once_oracle *o, const struct once_run *run,
+                          bool has_begun)
+{
+    if (has_begun) {
+        sim_world_fail(o->world, SIM_NOT_LIVE, "W16",
+                       "key %u has run under epoch %llu, but there is no space "
+                       "for its outcome",
+                       run->key, (unsigned long long)run->epoch);
+    }
+    o->keys[run->key].no_space = o->world->options.shared_tight;
+}
+
 bool once_oracle_converged(struct once_oracle *o, bool last)
 {
     const struct key_record *k = &o->keys[o->key];
     const bool ended = !o->world->options.jobs ||
                        server_libraries_n(o->world) == 0 ||
-                       k->finished_us != 0 || k->failed;
+                       k->finished_us != 0 || k->failed || k->no_space;
     if (!ended && last) {
         sim_world_fail(o->world, SIM_NOT_LIVE, "W16",
                        "key %u has neither finished nor failed, after %u "

@@ -34,8 +34,12 @@ void once_oracle_answered(struct once_oracle *o, const struct once_run *run,
 void once_oracle_worked(struct once_oracle *o, const struct once_run *run);
 /* That `finish` is acknowledged. */
 void once_oracle_recorded(struct once_oracle *o, const struct once_run *run);
-/* W16: true if a caller knows that the last key has finished or failed. With
- * `last`, anything else fails the run. */
+/* The run's `begin` or `finish` is refused, because the shared data are full.
+ */
+void once_oracle_no_space(struct once_oracle *o, const struct once_run *run,
+                          bool has_begun);
+/* W16: true if a caller knows that the last key has finished or failed, or that
+ * there is no space to begin it. With `last`, anything else fails the run. */
 bool once_oracle_converged(struct once_oracle *o, bool last);
 
 #endif

@@ -122,7 +122,11 @@ static const char *finish(struct jobs_call call, const char *error)
     if (error != NULL) {
         jobs_set_error(&call, codec_text(error));
     }
-    return decide(call);
+    const size_t reserved = group.info.record.len;
+    const char *result = decide(call);
+    /* A full namespace refuses a write that grows. */
+    assert_true(group.info.record.len <= reserved);
+    return result;
 }
 
 static void run(struct jobs_call call, const char *error)
