@@ -22,6 +22,10 @@ SHARE = ROOT + '/build/portable/share/'
 LAUNCHER = 'deploy/npm/baton.cjs'
 LICENSES = 'share/doc/baton/licenses/'
 
+# In the tarball and the image, these are one file: see deploy/multicall.c. npm
+# installs no links, so its packages have each of them alone.
+MULTICALL = ('baton', 'baton-relay', 'baton-token')
+
 # Each machine's name in npm, and in images.
 NPM_CPU = {'x86_64': 'x64', 'aarch64': 'arm64'}
 IMAGE_CPU = {'x86_64': 'amd64', 'aarch64': 'arm64'}
@@ -82,13 +86,15 @@ def tar(tree: Tree, prefix: str = '') -> bytes:
             info.size = len(entry.data)
             info.mode, info.type = entry.mode, entry.kind
             info.linkname, info.mtime = entry.target, version.source_time()
+            if entry.kind == tarfile.LNKTYPE:
+                info.linkname = os.path.join(os.path.dirname(path), entry.target)
             info.uid = info.gid = entry.owner
             archive.addfile(info, io.BytesIO(entry.data))
     return out.getvalue()
 
 
 def compressed(data: bytes) -> bytes:
-    return gzip.compress(data, compresslevel=6, mtime=0)
+    return gzip.compress(data, mtime=0)
 
 
 def write(path: str, tree: Tree, prefix: str = '') -> None:
@@ -197,12 +203,20 @@ def small_tree(machine: str, files: list[str]) -> Tree:
             and not path.startswith(('bin/baton-sim', 'share/baton/scenarios'))}
 
 
+def multicall_tree(machine: str) -> Tree:
+    first, *others = sorted(MULTICALL)
+    link = Entry(b'', 0o755, tarfile.LNKTYPE, first)
+    return {'bin/' + first: read(folder_of(machine) + '/multicall', 0o755),
+            **{'bin/' + name: link for name in others}}
+
+
 def tarball_name(machine: str) -> str:
     return 'baton-%s-linux-%s.tar.gz' % (VERSION, machine)
 
 
 def write_tarball(machine: str, files: list[str], out: str) -> None:
-    write(os.path.join(out, tarball_name(machine)), whole_tree(machine, files),
+    write(os.path.join(out, tarball_name(machine)),
+          {**whole_tree(machine, files), **multicall_tree(machine)},
           'baton-%s/' % VERSION)
 
 
@@ -241,7 +255,7 @@ def image_layer(machine: str, files: list[str]) -> Tree:
     """BusyBox gives the manifests and operators a shell."""
     root = folder_of(machine) + '/root'
     tree = {'usr/' + path: entry for path, entry in {
-        **small_tree(machine, files),
+        **small_tree(machine, files), **multicall_tree(machine),
         **licenses(machine, linked_packages(machine, files)
                    | IMAGE_PACKAGES)}.items()}
     busybox, = (glob.glob(root + '/bin/busybox')

@@ -11,7 +11,8 @@ import dist
 import owned_names
 import version
 from baton_build import files_under, program_rules, share_rules
-from baton_build import whole_env, without
+from baton_build import linked, whole_env, without
+from catalog import USES
 from SCons.Script import Action, Alias, File
 
 NATIVE = platform.machine()
@@ -46,18 +47,19 @@ def use_root(env: Any, machine: str) -> None:
         CPPDEFINES={'BATON_ROOT': version.hash_of([root + '/../made-of'])})
 
 
-def static_program(env: Any, path: str, dynamic: Any) -> Any:
-    """Links the objects of the program `dynamic`. Beside the result, the
-    linker's map names the archives that it has used. Its warnings about
-    getaddrinfo() and dlopen() go to a log: see transport/portable.c."""
+def static_program(env: Any, name: str, objects: list[Any],
+                   libraries: list[Any]) -> Any:
+    """Beside the result, the linker's map names the archives that it has used.
+    Its warnings about getaddrinfo() and dlopen() go to a log: see
+    transport/portable.c."""
+    path = '#build/portable/%s/debug/%s' % (env['MACHINE'], name)
     root = root_of(env['MACHINE'])
     folder = '%s/usr/lib/%s-linux-gnu' % (root, env['MACHINE'])
     runtime, = glob.glob(root + '/usr/lib/gcc/*/*')
-    libraries = dynamic.get_build_env()['LIBS']
     ours = [one for one in libraries if one in env['LIBRARIES'].values()]
     others = [one for one in libraries if isinstance(one, str)]
     made = env.Program(
-        [path, path + '.map'], dynamic.sources,
+        [path, path + '.map'], objects,
         LIBS=ours + others + ['llhttp'] + BELOW, LIBPATH=['#' + folder],
         LIBSUFFIXES=['.a'],
         LINKCOM=env['LINKCOM'] + ' 2>${TARGET}.log || ! cat ${TARGET}.log',
@@ -69,14 +71,32 @@ def static_program(env: Any, path: str, dynamic: Any) -> Any:
     return made
 
 
+def multicall_program(env: Any) -> Any:
+    """Links the programs of dist.MULTICALL as one."""
+    objects = env.Object('$OUT/multicall/main', '#deploy/multicall.c')
+    for name in dist.MULTICALL:
+        objects += env.Command(
+            '$OUT/multicall/%s.o' % name, env['PROGRAMS'][name].sources,
+            Action('${MACHINE}-linux-gnu-objcopy --redefine-sym main=%s_main '
+                   '$SOURCE $TARGET' % name.replace('-', '_'),
+                   '  RENAME  $TARGET'))
+    return static_program(env, 'multicall', objects, linked(
+        env, ['cli', 'relay'] + USES['cli'] + USES['relay']))[0]
+
+
 def static_programs(env: Any) -> list[Any]:
-    """Replaces the environment's programs. Returns the linker's maps."""
-    linked = {name: static_program(
-        whole_env(env) if name == 'batond' else env,
-        '#build/portable/%s/debug/%s' % (env['MACHINE'], name), program)
+    """Replaces the environment's programs. Returns the files for dist.py: their
+    stamped copies, and the linker's maps."""
+    folder = '#build/portable/' + env['MACHINE']
+    multicall = env.Clone(PROGRAMS={'multicall': multicall_program(env)})
+    made = {name: static_program(
+        whole_env(env) if name == 'batond' else env, name, program.sources,
+        program.get_build_env()['LIBS'])
         for name, program in env['PROGRAMS'].items()}
-    env['PROGRAMS'] = {name: made[0] for name, made in linked.items()}
-    return [made[1] for made in linked.values()]
+    env['PROGRAMS'] = {name: files[0] for name, files in made.items()}
+    return [*program_rules(env, folder + '/bin'),
+            *program_rules(multicall, folder),
+            *(files[1] for files in made.values())]
 
 
 def pack(target: list[Any], source: list[Any], env: Any) -> None:
@@ -90,17 +110,16 @@ def pack_launcher(target: list[Any], source: list[Any], env: Any) -> None:
 
 def rules(environments: list[Any]) -> None:
     """The target `dist`, for one environment of each of machines()."""
-    maps = [static_programs(env) for env in environments]
+    programs = [static_programs(env) for env in environments]
     native = environments[0]
     packer = [File(dist.__file__), File(owned_names.FILE)]
     shared = share_rules(native, dist.SHARE) + [
         native.InstallAs(dist.SHARE + place + path.removeprefix(folder), path)
         for folder, place in SHIPPED.items() for path in files_under(folder)]
-    for env, its_maps in zip(environments, maps):
+    for env, its_programs in zip(environments, programs):
         Alias('dist', env.Command(
             ['#build/dist/' + name for name in dist.file_names(env['MACHINE'])],
-            program_rules(env, '#build/portable/%s/bin' % env['MACHINE'])
-            + its_maps + shared + packer, Action(pack, '  PACK    $TARGET')))
+            its_programs + shared + packer, Action(pack, '  PACK    $TARGET')))
     Alias('dist', native.Command(
         '#build/dist/' + dist.package_name('cli'),
         ['#' + dist.LAUNCHER] + packer,
