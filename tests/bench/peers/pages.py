@@ -13,10 +13,6 @@ COLUMNS = ('Baton', 'etcd', 'ZooKeeper', 'NATS', 'Redis', 'Valkey')
 ONE_NODE = ('Redis', 'Valkey')
 # The rows that each page quotes, with its words for them.
 QUOTES = {
-    'README.md': {
-        'open': 'durable writes, 1,000 in flight',
-        'leader': 'linearizable reads, 1,000 in flight',
-        'one': 'a single write'},
     'docs/start/performance.md': {
         'open': 'durable writes, 1,000 in flight',
         'one': 'a single write, median',
