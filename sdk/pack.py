@@ -47,6 +47,9 @@ def pack_socket_io(_scratch: pathlib.Path, out: pathlib.Path) -> str:
 def pack_node(scratch: pathlib.Path, out: pathlib.Path) -> str:
     folder = copy_of('node', scratch)
     (folder / 'node_modules').symlink_to(SDK / 'node' / 'node_modules')
+    # npm warns of `prepare` as an install script, but only a clone needs it.
+    about = folder / 'package.json'
+    about.write_text(about.read_text().replace('"prepare"', '"prepack"'))
     return pack_npm(folder, out, 'server')
 
 
@@ -55,7 +58,8 @@ def pack_python(scratch: pathlib.Path, out: pathlib.Path) -> str:
                     '--no-build-isolation', '--wheel-dir', out,
                     copy_of('python', scratch)], check=True)
     wheel, = out.glob('*.whl')
-    return f'python3 -m venv venv && venv/bin/pip install $SDK/{wheel.name}'
+    return ('python3 -m venv venv && . venv/bin/activate && '
+            f'pip install $SDK/{wheel.name}')
 
 
 def pack_go(scratch: pathlib.Path, out: pathlib.Path) -> str:

@@ -23,7 +23,7 @@ import { attach } from "@baton/socket.io";
 import { connect } from "@baton/socket.io/client";
 console.log(typeof attach, typeof connect);
 '''
-RUNS = {'.mjs': 'node', '.py': 'venv/bin/python', '.go': 'go run'}
+RUNS = {'.mjs': 'node', '.py': 'python3', '.go': 'go run'}
 
 
 def example(library, kind):
