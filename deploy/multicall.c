@@ -1,4 +1,4 @@
-/* The main() of one file that is baton, baton-relay and baton-token, so that a
+/* The main() of one file that has all programs but batond, so that a
  * release has their libraries only once (ADR 54). site_scons/portable.py
  * renames each program's main(), and links them with this. */
 #include <errno.h>
@@ -8,6 +8,7 @@
 
 int baton_main(int argc, char **argv);
 int baton_relay_main(int argc, char **argv);
+int baton_sim_main(int argc, char **argv);
 int baton_token_main(int argc, char **argv);
 
 /* The file's own name decides, so a symbolic link may have any name. A part of
@@ -20,6 +21,9 @@ int main(int argc, char **argv)
                            : program_invocation_short_name;
     if (strstr(name, "relay") != NULL) {
         return baton_relay_main(argc, argv);
+    }
+    if (strstr(name, "sim") != NULL) {
+        return baton_sim_main(argc, argv);
     }
     if (strstr(name, "token") != NULL) {
         return baton_token_main(argc, argv);

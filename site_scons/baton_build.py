@@ -256,7 +256,7 @@ def link_name(target, source, env):
 
 def stamped_program(target, source, env):
     version.stamp(str(source[0]), str(target[0]), source[1].read(),
-                  env.get('OBJCOPY', 'objcopy'))
+                  env.get('OBJCOPY', 'objcopy'), env.get('STAMPS_N', 1))
 
 
 def program_rules(env, folder):

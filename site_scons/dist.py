@@ -24,7 +24,7 @@ LICENSES = 'share/doc/baton/licenses/'
 
 # In the tarball and the image, these are one file: see deploy/multicall.c. npm
 # installs no links, so its packages have each of them alone.
-MULTICALL = ('baton', 'baton-relay', 'baton-token')
+MULTICALL = ('baton', 'baton-relay', 'baton-sim', 'baton-token')
 
 # Each machine's name in npm, and in images.
 NPM_CPU = {'x86_64': 'x64', 'aarch64': 'arm64'}
@@ -203,11 +203,11 @@ def small_tree(machine: str, files: list[str]) -> Tree:
             and not path.startswith(('bin/baton-sim', 'share/baton/scenarios'))}
 
 
-def multicall_tree(machine: str) -> Tree:
-    first, *others = sorted(MULTICALL)
+def with_multicall(machine: str, tree: Tree) -> Tree:
+    first, *others = (name for name in sorted(MULTICALL) if 'bin/' + name in tree)
     link = Entry(b'', 0o755, tarfile.LNKTYPE, first)
-    return {'bin/' + first: read(folder_of(machine) + '/multicall', 0o755),
-            **{'bin/' + name: link for name in others}}
+    return {**tree, **{'bin/' + name: link for name in others},
+            'bin/' + first: read(folder_of(machine) + '/multicall', 0o755)}
 
 
 def tarball_name(machine: str) -> str:
@@ -216,7 +216,7 @@ def tarball_name(machine: str) -> str:
 
 def write_tarball(machine: str, files: list[str], out: str) -> None:
     write(os.path.join(out, tarball_name(machine)),
-          {**whole_tree(machine, files), **multicall_tree(machine)},
+          with_multicall(machine, whole_tree(machine, files)),
           'baton-%s/' % VERSION)
 
 
@@ -255,7 +255,7 @@ def image_layer(machine: str, files: list[str]) -> Tree:
     """BusyBox gives the manifests and operators a shell."""
     root = folder_of(machine) + '/root'
     tree = {'usr/' + path: entry for path, entry in {
-        **small_tree(machine, files), **multicall_tree(machine),
+        **with_multicall(machine, small_tree(machine, files)),
         **licenses(machine, linked_packages(machine, files)
                    | IMAGE_PACKAGES)}.items()}
     busybox, = (glob.glob(root + '/bin/busybox')

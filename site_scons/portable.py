@@ -47,6 +47,10 @@ def use_root(env: Any, machine: str) -> None:
         CPPDEFINES={'BATON_ROOT': version.hash_of([root + '/../made-of'])})
 
 
+def own_libraries(env: Any, libraries: list[Any]) -> list[Any]:
+    return [one for one in libraries if one in env['LIBRARIES'].values()]
+
+
 def static_program(env: Any, name: str, objects: list[Any],
                    libraries: list[Any]) -> Any:
     """Beside the result, the linker's map names the archives that it has used.
@@ -56,7 +60,7 @@ def static_program(env: Any, name: str, objects: list[Any],
     root = root_of(env['MACHINE'])
     folder = '%s/usr/lib/%s-linux-gnu' % (root, env['MACHINE'])
     runtime, = glob.glob(root + '/usr/lib/gcc/*/*')
-    ours = [one for one in libraries if one in env['LIBRARIES'].values()]
+    ours = own_libraries(env, libraries)
     others = [one for one in libraries if isinstance(one, str)]
     made = env.Program(
         [path, path + '.map'], objects,
@@ -71,24 +75,32 @@ def static_program(env: Any, name: str, objects: list[Any],
     return made
 
 
+def program_object(env: Any, name: str) -> Any:
+    """Links a program's own code into one object, whose only global symbol is
+    NAME_main. So the simulator's replacements reach no other program."""
+    program, main = env['PROGRAMS'][name], name.replace('-', '_') + '_main'
+    ours = own_libraries(env, program.get_build_env()['LIBS'])
+    return env.Command(
+        '$OUT/multicall/%s.o' % name, program.sources + ours,
+        Action('$CC -r -nostdlib -fno-lto -o $TARGET $SOURCES && '
+               '${MACHINE}-linux-gnu-objcopy --redefine-sym main=$MAIN '
+               '--keep-global-symbol $MAIN --remove-section ".gnu.lto_*" '
+               '$TARGET', '$LINKCOMSTR'), MAIN=main)
+
+
 def multicall_program(env: Any) -> Any:
-    """Links the programs of dist.MULTICALL as one."""
-    objects = env.Object('$OUT/multicall/main', '#deploy/multicall.c')
-    for name in dist.MULTICALL:
-        objects += env.Command(
-            '$OUT/multicall/%s.o' % name, env['PROGRAMS'][name].sources,
-            Action('${MACHINE}-linux-gnu-objcopy --redefine-sym main=%s_main '
-                   '$SOURCE $TARGET' % name.replace('-', '_'),
-                   '  RENAME  $TARGET'))
-    return static_program(env, 'multicall', objects, linked(
-        env, ['cli', 'relay'] + USES['cli'] + USES['relay']))[0]
+    objects = [env.Object('$OUT/multicall/main', '#deploy/multicall.c'),
+               *(program_object(env, name) for name in dist.MULTICALL)]
+    return static_program(env, 'multicall', objects,
+                          linked(env, ['client'] + USES['client']))[0]
 
 
 def static_programs(env: Any) -> list[Any]:
     """Replaces the environment's programs. Returns the files for dist.py: their
     stamped copies, and the linker's maps."""
     folder = '#build/portable/' + env['MACHINE']
-    multicall = env.Clone(PROGRAMS={'multicall': multicall_program(env)})
+    multicall = env.Clone(PROGRAMS={'multicall': multicall_program(env)},
+                          STAMPS_N=len(dist.MULTICALL))
     made = {name: static_program(
         whole_env(env) if name == 'batond' else env, name, program.sources,
         program.get_build_env()['LIBS'])

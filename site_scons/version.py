@@ -79,12 +79,12 @@ def time_text(form: str) -> str:
 
 
 def stamp(program: str, copy: str, word: str,
-          objcopy: str = 'objcopy') -> None:
+          objcopy: str = 'objcopy', stamps_n: int = 1) -> None:
     """Copies a program, with `word` as its build. `objcopy` may have
-    options."""
+    options. A file of several programs has a stamp for each."""
     assert len(word) < SECTION_BYTES
     with tempfile.NamedTemporaryFile() as section:
-        section.write(word.encode().ljust(SECTION_BYTES, b'\0'))
+        section.write(word.encode().ljust(SECTION_BYTES, b'\0') * stamps_n)
         section.flush()
         subprocess.run([*objcopy.split(), '--update-section',
                         SECTION + '=' + section.name, program, copy],
