@@ -85,13 +85,12 @@ export const CASES = {
   },
   "docs/build/ring.md: Messages": {
     after: `await phone.send("all", "hi");`,
-    holds: `calls.notify && calls.log.includes("phone says hi") &&
+    holds: `calls.log.includes("New mail") && calls.log.includes("phone says hi") &&
       phone.heard[0].open == 42 && phone.heard[1] == "ring"`,
   },
   "docs/build/ring.md: Messages (2)": {
     before: `phone.respond((data) => data + " back");
-      await new Promise((leads) => phone.lead("user", leads));
-      await new Promise((known) => baton.on("leader", ({ holder }) => /^phone/.test(holder) && known()));`,
+      await new Promise((leads) => phone.lead("ring", leads));`,
     after: `const mine = await phone.request({ device: baton.device, tab: baton.tab }, "hi");`,
     holds: `answer == "hello back" && mine == "phone said hi"`,
   },
