@@ -13,6 +13,7 @@
 
 #define REFRESH_MS 500
 #define RETRY_MS   100
+#define SILENT_MS  3000       /* enough for a node to start */
 #define NO_WAIT    UINT32_MAX /* above all durations */
 
 int cli_status_exit(const struct cli *c, const struct cluster_status *cs)
@@ -65,17 +66,24 @@ static bool survives(const struct health *h)
     return h->spare_n > 0;
 }
 
-/* Asks until the cluster is good enough, or wait_ms have passed. */
+/* Asks until the cluster is good enough, or wait_ms have passed. Says once why
+ * no node answers, because a wrong context would look like a slow start. */
 static void take_until(struct cli *c, bool (*enough)(const struct health *),
                        uint32_t wait_ms, struct cluster_status *out)
 {
     const uint64_t until_ms = client_now_ms() + wait_ms;
+    uint64_t hint_ms = c->json ? UINT64_MAX : client_now_ms() + SILENT_MS;
     for (;;) {
         take(c, c->timeout_ms, out);
         const struct health h = health_judge(out);
         if (enough(&h) || h.level == HEALTH_REFUSED ||
             client_now_ms() >= until_ms) {
             return;
+        }
+        if (out->reached_n == 0 && client_now_ms() >= hint_ms) {
+            hint_ms = UINT64_MAX;
+            (void)fprintf(stderr, "waiting: no node answers yet (%s)\n",
+                          out->nodes[0].why);
         }
         cluster_status_free(out);
         client_sleep_ms(RETRY_MS);

@@ -60,6 +60,11 @@ def from_one_node_to_five(lab):
     for node in cluster.running():
         node.kill()
     equal('no answer', asked(lab, cluster, 'health')['code'], 3)
+    command = lab.command(cluster, ['health', '--wait'], timeout='500ms')
+    command.remove('--json')
+    waiting = lab.spawn('baton health', command, lab.folder + '/waiting.log')
+    until('it says why', lambda: 'no node answers yet (' in waiting.said())
+    waiting.kill()
 
 
 def networks(lab):
