@@ -19,21 +19,26 @@ older_package() {
     rm -r "$unpacked"
 }
 
-# test_services FOLDER: boots the Debian without a network. It runs
-# tests/deploy/in_debian.sh, and ends with its exit code.
+# test_services FOLDER|TARBALL: boots the Debian without a network. It runs
+# tests/deploy/in_debian.sh with these packages, and ends with its exit code.
 test_services() {
     local package code=0 own_unit=()
-    mkdir -p "$DEB_ROOT"/srv/{new,old}
-    for package in "$1"/*.deb; do
-        cp "$package" "$DEB_ROOT/srv/new/"
-        older_package "$package" "$DEB_ROOT/srv/old"
-    done
+    if [[ -d $1 ]]; then
+        mkdir -p "$DEB_ROOT"/srv/{new,old}
+        for package in "$1"/*.deb; do
+            cp "$package" "$DEB_ROOT/srv/new/"
+            older_package "$package" "$DEB_ROOT/srv/old"
+        done
+    else
+        cp "$1" "$DEB_ROOT/srv/baton.tar.gz"
+    fi
     cp tests/deploy/in_debian.sh "$DEB_ROOT/srv/"
     cp tests/deploy/in_debian.service "$DEB_ROOT/etc/systemd/system/"
     in_debian "$DEB_ROOT" env DEBIAN_FRONTEND=noninteractive sh -ec '
         apt-get -qq update
         apt-get -qq install --no-install-recommends systemd
-        apt-get -qq install --no-install-recommends --download-only /srv/new/*
+        [ ! -d /srv/new ] ||
+            apt-get -qq install --no-install-recommends --download-only /srv/new/*
     ' >/dev/null
     [[ -d /run/systemd/system ]] || own_unit=(--keep-unit)
     timeout 900 systemd-nspawn --quiet --directory "$DEB_ROOT" --register no \
@@ -43,6 +48,7 @@ test_services() {
     cat "$DEB_ROOT/srv/output" || cat "$DEB_ROOT/srv/console"
     ((code == 0)) ||
         fail "failed in the Debian that stays in ${DEB_ROOT#"$PWD/"}/"
+    rm -rf --one-file-system "$DEB_ROOT"
 }
 
 # build_in SUITE FOLDER: builds the last commit's packages on a separate Debian.
@@ -73,7 +79,6 @@ test_packages() {
     say 'ok lintian'
     copy_debian "$1" "$DEB_ROOT"
     test_services "$2"
-    rm -rf --one-file-system "$DEB_ROOT"
     say "dev: the packages passed on a plain Debian $1"
 }
 

@@ -26,6 +26,7 @@ readonly PORTABLE_CFLAGS=(-O2 -fPIE -D_FORTIFY_SOURCE=2 -fstack-protector-strong
 readonly PORTABLE_PACKAGES=(cmake dpkg-dev)
 readonly DIST_TEST_PACKAGES=(
     openssl podman runc podman-compose iptables netavark aardvark-dns
+    systemd-container
 )
 
 # apt_for MACHINE ARGUMENT...: apt-get on a Debian that has no package yet.
@@ -234,6 +235,8 @@ dist() {
             --no-audit --no-fund --loglevel=error "node@$NODE_INSTALLED" npm@10
     fi
     as_root dist "$@" --test-built
+    copy_debian trixie "$DEB_ROOT"
+    test_services build/dist/baton-*-linux-"$(uname -m)".tar.gz
     for release in bookworm trixie; do
         copy_debian "$release" "$PWD/build/fresh/dist-$release"
     done

@@ -20,10 +20,13 @@ from version import VERSION
 
 SHARE = ROOT + '/build/portable/share/'
 LAUNCHER = 'deploy/npm/baton.cjs'
+INSTALLER = 'deploy/tarball/install.sh'
+UNITS = {'batond.service': 'deploy/debian/baton.batond.service',
+         'baton-relay.service': 'deploy/debian/baton-relay.service'}
 LICENSES = 'share/doc/baton/licenses/'
 
-# In the tarball and the image, these are one file: see deploy/multicall.c. npm
-# installs no links, so its packages have each of them alone.
+# In the tarball and the image, these are one file (deploy/tarball/multicall.c).
+# npm installs no links, so its packages have each of them alone.
 MULTICALL = ('baton', 'baton-relay', 'baton-sim', 'baton-token')
 
 # Each machine's name in npm, and in images.
@@ -210,13 +213,22 @@ def with_multicall(machine: str, tree: Tree) -> Tree:
             'bin/' + first: read(folder_of(machine) + '/multicall', 0o755)}
 
 
+def services_tree() -> Tree:
+    """The installer, and the packages' units for /usr/local."""
+    tree = {'install.sh': read(os.path.join(ROOT, INSTALLER), 0o755)}
+    for name, path in UNITS.items():
+        tree['lib/systemd/system/' + name] = Entry(read(
+            os.path.join(ROOT, path)).data.replace(b'/usr/', b'/usr/local/'))
+    return tree
+
+
 def tarball_name(machine: str) -> str:
     return 'baton-%s-linux-%s.tar.gz' % (VERSION, machine)
 
 
 def write_tarball(machine: str, files: list[str], out: str) -> None:
     write(os.path.join(out, tarball_name(machine)),
-          with_multicall(machine, whole_tree(machine, files)),
+          with_multicall(machine, whole_tree(machine, files)) | services_tree(),
           'baton-%s/' % VERSION)
 
 

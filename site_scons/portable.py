@@ -89,7 +89,7 @@ def program_object(env: Any, name: str) -> Any:
 
 
 def multicall_program(env: Any) -> Any:
-    objects = [env.Object('$OUT/multicall/main', '#deploy/multicall.c'),
+    objects = [env.Object('$OUT/multicall/main', '#deploy/tarball/multicall.c'),
                *(program_object(env, name) for name in dist.MULTICALL)]
     return static_program(env, 'multicall', objects,
                           linked(env, ['client'] + USES['client']))[0]
@@ -128,6 +128,7 @@ def rules(environments: list[Any]) -> None:
     shared = share_rules(native, dist.SHARE) + [
         native.InstallAs(dist.SHARE + place + path.removeprefix(folder), path)
         for folder, place in SHIPPED.items() for path in files_under(folder)]
+    shared += ['#' + path for path in (dist.INSTALLER, *dist.UNITS.values())]
     for env, its_programs in zip(environments, programs):
         Alias('dist', env.Command(
             ['#build/dist/' + name for name in dist.file_names(env['MACHINE'])],

@@ -1,5 +1,5 @@
 #!/bin/sh
-# Installs this folder for the unit of Debian's package. Run it as root.
+# Installs this folder for Baton's systemd unit. Run it as root.
 # If the machine has the folder already, it replaces only the certificates.
 #
 #   --update  also replaces a node's data keys, or a relay's token and endpoints
@@ -99,7 +99,8 @@ for option; do
     esac
 done
 [ -w /etc/baton ] ||
-    refuse "Install the package $group, and run this script as root."
+    refuse "Install the package $group, or run the tarball's install.sh." \
+        'Then run this script as root.'
 
 if grep -qsxF "$(head -n 1 $settings)" /etc/baton/$settings; then
     if $update && [ $unit = batond ]; then

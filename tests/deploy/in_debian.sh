@@ -1,6 +1,7 @@
 #!/usr/bin/env bash
 # The life of the packages on a Debian with systemd (./dev deb --test). /srv/old/
 # and /srv/new/ have them. Node 1 is the service; nodes 2 and 3 run beside it.
+# ./dev dist --test gives /srv/baton.tar.gz instead.
 set -Eeuo pipefail
 export DEBIAN_FRONTEND=noninteractive
 export BATON_ENDPOINTS=127.0.0.1:7201 BATON_TLS_CA=/etc/baton/ca.pem
@@ -187,6 +188,7 @@ certify() {
     mkdir -p $top/{archive,live}/app $top/renewal-hooks/deploy
     openssl req -x509 -newkey ec -pkeyopt ec_paramgen_curve:P-256 -nodes \
         -subj "/CN=app$1" -keyout "$top/archive/app/privkey$1.pem" \
+        -addext subjectAltName=IP:127.0.0.1 \
         -out "$top/archive/app/fullchain$1.pem" 2>/srv/last.log
     for name in fullchain privkey; do
         ln -sf "../../archive/app/$name$1.pem" "$top/live/app/$name.pem"
@@ -204,7 +206,7 @@ relay_is_ready_with_the_newest_certificate() {
 folders_of_init_run_as_services() {
     unset BATON_ENDPOINTS BATON_TLS_CA BATON_TLS_CERT_KEY
     export XDG_CONFIG_HOME=/srv/config
-    packages install /srv/new/*.deb
+    [[ -f /srv/baton.tar.gz ]] || packages install /srv/new/*.deb
     cd /srv
     certify 1
     {
@@ -220,6 +222,9 @@ folders_of_init_run_as_services() {
     shows batond UnitFileState enabled
     shows baton-relay UnitFileState enabled
     soon relay_is_ready_with_the_newest_certificate
+    baton probe wss://127.0.0.1:7401/ws --origin https://app.example \
+        --secret-file cluster/authority/relay-users.secret \
+        --tls-ca /etc/letsencrypt/live/app/fullchain.pem >/srv/last.log 2>&1
     certify 2
     soon relay_is_ready_with_the_newest_certificate
     if runuser -u baton -- test -r /etc/baton/relay-wss.pem; then false; fi
@@ -246,17 +251,48 @@ one_machine_changes_its_key_and_grows() {
     done
     baton setup join 2 3 --wait 2m >/srv/last.log 2>&1
     baton setup verify /var/backups/baton >/srv/last.log 2>&1
+}
+
+purge_removes_the_hook_of_certbot() {
     packages purge baton-relay
     [[ ! -L /etc/letsencrypt/renewal-hooks/deploy/baton-relay ]]
 }
 
-for step in installation_starts_nothing failing_start_is_never_given_up \
-    services_start_without_a_majority cluster_works_in_the_sandbox \
-    watchdog_restarts_a_hung_node upgrade_restarts_only_the_relay \
-    service_starts_after_a_recovery_by_root \
-    removal_stops_the_services_and_keeps_the_settings \
-    purge_keeps_data_and_keys purge_of_an_unused_installation_leaves_no_folder \
-    folders_of_init_run_as_services one_machine_changes_its_key_and_grows; do
+tarball_installs_despite_a_strict_umask() (
+    umask 077
+    cd /root
+    tar --no-same-permissions -xf /srv/baton.tar.gz
+    sh baton-*/install.sh >/srv/last.log 2>&1
+    rm -r baton-*
+    runuser -u baton-relay -- test -r /usr/local/share/baton/web/client.js
+)
+
+tarball_upgrades_without_a_restart() {
+    local node relay
+    node=$(pid_of batond) relay=$(pid_of baton-relay)
+    tarball_installs_despite_a_strict_umask
+    shows batond MainPID "$node"
+    shows baton-relay MainPID "$relay"
+    systemctl try-restart batond baton-relay
+    runs_but_not_as batond "$node"
+    soon relay_is_ready_with_the_newest_certificate
+}
+
+steps=(
+    installation_starts_nothing failing_start_is_never_given_up
+    services_start_without_a_majority cluster_works_in_the_sandbox
+    watchdog_restarts_a_hung_node upgrade_restarts_only_the_relay
+    service_starts_after_a_recovery_by_root
+    removal_stops_the_services_and_keeps_the_settings
+    purge_keeps_data_and_keys purge_of_an_unused_installation_leaves_no_folder
+    folders_of_init_run_as_services one_machine_changes_its_key_and_grows
+    purge_removes_the_hook_of_certbot
+)
+[[ ! -f /srv/baton.tar.gz ]] || steps=(
+    tarball_installs_despite_a_strict_umask folders_of_init_run_as_services
+    tarball_upgrades_without_a_restart one_machine_changes_its_key_and_grows
+)
+for step in "${steps[@]}"; do
     "$step"
     echo "ok $step"
 done

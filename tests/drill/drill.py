@@ -320,9 +320,7 @@ def next_backup(machine):
 def lose_all_data(site):
     """Only sessions from after the snapshot may be lost."""
     acknowledged = site.work.opener.acknowledged
-    site.variables['BATON_DATA_KEY_FILE'] = 'cluster/authority/data.key'
     site.follow(RECOVERY + 'Save a snapshot')
-    del site.variables['BATON_DATA_KEY_FILE']
     saved_n = len(acknowledged)
     shutil.copy(next_backup(site.machines[2]), site.desk.root + '/baton.snap')
     for machine in site.machines.values():
