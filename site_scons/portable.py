@@ -11,8 +11,7 @@ import dist
 import owned_names
 import version
 from baton_build import files_under, program_rules, share_rules
-from baton_build import linked, whole_env, without
-from catalog import USES
+from baton_build import whole_env, without
 from SCons.Script import Action, Alias, File
 
 NATIVE = platform.machine()
@@ -91,8 +90,10 @@ def program_object(env: Any, name: str) -> Any:
 def multicall_program(env: Any) -> Any:
     objects = [env.Object('$OUT/multicall/main', '#deploy/tarball/multicall.c'),
                *(program_object(env, name) for name in dist.MULTICALL)]
+    # For transport/portable.c, and its assertion.
+    ours = [env['LIBRARIES'][name] for name in ('transport', 'client')]
     return static_program(env, 'multicall', objects,
-                          linked(env, ['client'] + USES['client']))[0]
+                          ours + env['SYSTEM_LIBS'])[0]
 
 
 def static_programs(env: Any) -> list[Any]:
