@@ -37,8 +37,8 @@ test_services() {
     in_debian "$DEB_ROOT" env DEBIAN_FRONTEND=noninteractive sh -ec '
         apt-get -qq update
         apt-get -qq install --no-install-recommends systemd
-        [ ! -d /srv/new ] ||
-            apt-get -qq install --no-install-recommends --download-only /srv/new/*
+        [ -d /srv/new ] || exec apt-get -qq install openssl
+        apt-get -qq install --no-install-recommends --download-only /srv/new/*
     ' >/dev/null
     [[ -d /run/systemd/system ]] || own_unit=(--keep-unit)
     timeout 900 systemd-nspawn --quiet --directory "$DEB_ROOT" --register no \
