@@ -370,8 +370,7 @@ void site_print_start(const struct site *site, const struct site_machine *m,
     } else {
         (void)printf("  scp -r %s/%s%u %s:\n", site->dir, kind, m->id, m->host);
     }
-    (void)printf(
-        "    with Debian's package:  sudo sh %s/%s%u/install.sh --start\n"
-        "    or by hand:             %s --config %s/%s%u/%s.conf\n",
-        dir, kind, m->id, program, dir, kind, m->id, program);
+    (void)printf("    as a service:  sudo sh %s/%s%u/install.sh --start\n"
+                 "    or by hand:    %s --config %s/%s%u/%s.conf\n",
+                 dir, kind, m->id, program, dir, kind, m->id, program);
 }

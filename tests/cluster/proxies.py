@@ -36,8 +36,8 @@ class Proxy:
         self.address = '127.0.0.1:%d' % self.port
         authority = Authority(lab.folder, 'authority')
         self.tls = ssl.create_default_context(cafile=authority.certificate)
-        self.places = {'10.0.0.5:7401': relays[0].address,
-                       '10.0.0.6:7401': relays[1].address,
+        self.places = {'10.0.0.1:7401': relays[0].address,
+                       '10.0.0.2:7401': relays[1].address,
                        '/etc/ssl/private/app.pem': authority.issue('app')}
 
     def recipe(self, heading: str, port: str) -> str:

@@ -122,7 +122,7 @@ def haproxy_keeps_a_link_at_its_relay(lab: Lab) -> None:
 def a_link_leaves_a_relay_that_ends(lab: Lab) -> None:
     relays = start_relays(lab, 3)
     proxy = Stripping(lab, relays)
-    proxy.places['10.0.0.6:7401'] += '\n    server r3 ' + relays[2].address
+    proxy.places['10.0.0.2:7401'] += '\n    server r3 ' + relays[2].address
     start_haproxy(proxy)
     for relay in relays:
         until('it knows the others', lambda r=relay: r.metric('peers') == 2)
