@@ -56,6 +56,7 @@ async function follow(stage, origin, { said, url }) {
   await second.until(`${$("textarea")}.value == "door 4711"`);
   const third = await device("wrong");
   await third.until(`${$("pre")}.textContent == "UNREADABLE"`);
+  await third.until(`${$("textarea")}.disabled`);
   const stored = await runShell(lab, PAGE, said);
   stage.expect(/"value_hex": ?"b1/.test(stored), `the cluster has ${stored}`);
   const copied = await third.evaluate(`(async () => {
