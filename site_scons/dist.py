@@ -90,7 +90,7 @@ def tar(tree: Tree, prefix: str = '') -> bytes:
             info.mode, info.type = entry.mode, entry.kind
             info.linkname, info.mtime = entry.target, version.source_time()
             if entry.kind == tarfile.LNKTYPE:
-                info.linkname = os.path.join(os.path.dirname(path), entry.target)
+                info.linkname = os.path.dirname(path) + '/' + entry.target
             info.uid = info.gid = entry.owner
             archive.addfile(info, io.BytesIO(entry.data))
     return out.getvalue()
@@ -207,7 +207,7 @@ def small_tree(machine: str, files: list[str]) -> Tree:
 
 
 def with_multicall(machine: str, tree: Tree) -> Tree:
-    first, *others = (name for name in sorted(MULTICALL) if 'bin/' + name in tree)
+    first, *others = sorted(name for name in MULTICALL if 'bin/' + name in tree)
     link = Entry(b'', 0o755, tarfile.LNKTYPE, first)
     return {**tree, **{'bin/' + name: link for name in others},
             'bin/' + first: read(folder_of(machine) + '/multicall', 0o755)}
