@@ -391,6 +391,9 @@ def all_tests():
             swarm('sim', 'bin', 'build/bin/baton-sim', 'bin', 51, 200),
             # Two opens are answered out of order, with a grant between them.
             swarm('sim', 'kept', 'build/bin/baton-sim', 'bin', 1539, 1539),
+            # A dead client's requests are retransmitted after the healing.
+            swarm('lmdb', 'late', lmdb % 'release', lmdb % 'release',
+                  98871898969, 98871898969),
             # A namespace fills up while a job runs.
             swarm('sim', 'full', 'build/bin/baton-sim', 'bin', 98857969052,
                   98857969052),

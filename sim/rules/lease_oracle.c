@@ -101,6 +101,10 @@ static bool is_silent(const struct sim_world *w, const struct lease_seen *l,
     /* A running client gives up a lease whose heartbeats are refused. */
     *out_since_us = max_u64(max_u64(l->opened_us, c->changed_us),
                             c->up ? w->refused_us : 0);
+    /* The kernel still retransmits what an ended process has sent. */
+    if (l->opened_us < c->changed_us) {
+        *out_since_us = max_u64(*out_since_us, l->arrived_us);
+    }
     return true;
 }
 
@@ -128,6 +132,7 @@ void oracle_lease_heard(struct sim_world *w, uint64_t lease)
     struct lease_seen *l = find(w->sessions, lease);
     if (l != NULL) {
         l->heard_us = w->sessions->served.us;
+        l->arrived_us = w->now_us;
     }
 }
 

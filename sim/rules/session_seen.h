@@ -82,6 +82,7 @@ struct lease_seen {
     uint64_t heard_us;
     uint32_t client; /* that opened it */
     bool ended;
+    uint64_t arrived_us; /* when a node last got one of its requests */
 };
 
 /* The total time with a leader that could commit. */
