@@ -139,7 +139,8 @@ def programs_check_themselves(lab: Lab) -> None:
     site = Site(lab)
     for words in ('mistakes', 'values', 'callbacks', 'the_end_of_a_loop',
                   'a_forked_elector', 'a_forked_elector gevent',
-                  'a_loop_for_each_task', 'time_zones'):
+                  'a_signal_in_the_loop gevent', 'a_loop_for_each_task',
+                  'time_zones'):
         ends_well(site.program(*words.split()))
 
 

@@ -60,5 +60,12 @@ class Loop(asyncio.SelectorEventLoop):
                 earlier(event, between)
 
         earlier = greenlet.settrace(on_switch)
-        asyncio._set_running_loop(None)
-        super().run_forever()
+        while True:
+            asyncio._set_running_loop(None)
+            try:
+                return super().run_forever()
+            except (SystemExit, KeyboardInterrupt) as error:
+                # A signal's handler runs in any greenlet. Its exit is for the
+                # main one, which needs this loop to hand over.
+                sys.modules['gevent'].get_hub().handle_system_error(
+                    type(error), error)

@@ -22,6 +22,7 @@ import warnings
 from unittest import mock
 
 import baton
+from baton import _background
 from baton._route import Route
 
 GROUP = os.environ['GROUP']
@@ -93,6 +94,15 @@ def daemons():
     for _ in range(3):
         began.acquire()
     serve()
+
+
+def a_signal_in_the_loop():
+    signal.signal(signal.SIGTERM, lambda *_: sys.exit())
+    with baton.Client() as client:
+        with check.assertRaises(SystemExit), client.lead(GROUP, **LONG) as term:
+            _background.call_soon(lambda: signal.raise_signal(signal.SIGTERM))
+            term.sleep()
+        check.assertFalse(client.verify(GROUP, term.epoch))
 
 
 def deaf_work():
