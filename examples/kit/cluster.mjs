@@ -1,6 +1,7 @@
 // A cluster with two relays and the demo's routes: ./dev up, with ports and data
 // of its own. The examples and the browser's scenarios run on it.
 import { execFile, spawn } from "node:child_process";
+import { randomInt } from "node:crypto";
 import {
   mkdirSync,
   mkdtempSync,
@@ -19,16 +20,39 @@ import { eventually } from "./wait.mjs";
 export const ROOT = fileURLToPath(new URL("../..", import.meta.url));
 const run = promisify(execFile);
 
-/** Returns the port if it's free, else 0. Port 0 selects any free port. */
-export function freePort(port = 0) {
+/* A port stays claimed while its server starts, or is down. */
+const claimed = new Set();
+
+/**
+ * Returns true if the port is free, and only once for each port.
+ * @param {number} port
+ * @returns {Promise<boolean>}
+ */
+async function claim(port) {
+  if (claimed.has(port)) {
+    return false;
+  }
+  claimed.add(port);
   return new Promise((done) => {
     const probe = net.createServer();
-    probe.on("error", () => done(0));
-    probe.listen(port, "127.0.0.1", () => {
-      const found = probe.address().port;
-      probe.close(() => done(found));
-    });
+    probe.on("error", () => done(false));
+    probe.listen(port, "127.0.0.1", () => probe.close(() => done(true)));
   });
+}
+
+/**
+ * Returns a port for another process. It is below the ephemeral ports, which the
+ * kernel could give away meanwhile, and above all that browsers block.
+ * @returns {Promise<number>}
+ */
+export async function freePort() {
+  for (let tries = 0; tries < 200; tries++) {
+    const port = randomInt(10100, 32768);
+    if (await claim(port)) {
+      return port;
+    }
+  }
+  throw new Error("no free port");
 }
 
 /** Returns DEV_PORT_OFFSET if its ports are free, else a random offset. */
@@ -42,9 +66,7 @@ async function freeOffset() {
       base + 2,
       base + 3,
     ]);
-    const free = await Promise.all(
-      ports.map((port) => freePort(port + offset)),
-    );
+    const free = await Promise.all(ports.map((port) => claim(port + offset)));
     if (free.every(Boolean)) {
       return offset;
     }
@@ -55,6 +77,7 @@ async function freeOffset() {
 /** An additional relay with its own settings. */
 class Relay {
   #log;
+  #logFile;
   #pidFile;
   #command;
   #process;
@@ -62,7 +85,8 @@ class Relay {
   constructor(name, url, folder, { program, file }) {
     this.name = name;
     this.url = url;
-    this.#log = openSync(path.join(folder, "log"), "a");
+    this.#logFile = path.join(folder, "log");
+    this.#log = openSync(this.#logFile, "a");
     this.#pidFile = path.join(folder, "pid");
     this.#command = [program, ["--config", file]];
   }
@@ -79,7 +103,9 @@ class Relay {
         (answer) => answer.ok,
         () => false,
       );
-    await eventually(`relay ${this.name} is ready`, ready);
+    const log = () =>
+      readFileSync(this.#logFile, "utf8").split("\n").slice(-3).join(" ");
+    await eventually(() => `relay ${this.name} is ready: ${log()}`, ready);
   }
 
   async connections() {
