@@ -228,7 +228,7 @@ def lines_test(kind, name, arguments, seconds, targets, env=None):
 # ports (tests/cluster/lab.py). These need the cores, or measure waits.
 ALONE = ('faults_run_test', 'growth_test', 'heal_test', 'overview_test',
          'peers_test', 'drill_test', 'upgrade_test', 'dev_test', 'tour_test',
-         'causes_test')
+         'causes_test', 'sdk_test')
 # These always run the programs that have the sanitizers.
 SANITIZED = ('wrong_files_test',)
 LANES = 4

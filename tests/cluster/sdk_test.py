@@ -59,9 +59,11 @@ def rights_never_overlap(lab):
              + in_each_language(progress.EACH)),
             (12, [(scenarios.python_rules,), (scenarios.go_rules,)]
              + in_each_language(scenarios.ERASING))):
+        chosen = [one for one in plays if is_chosen(*one)]
+        if good and chosen:
+            crew.replace_workers()
         with concurrent.futures.ThreadPoolExecutor(threads) as pool:
-            good += pool.map(lambda one: play(crew, *one), [
-                one for one in plays if is_chosen(*one)])
+            good += pool.map(lambda one: play(crew, *one), chosen)
     crew.judge()
     assert all(good), 'a scenario has failed'
 

@@ -294,6 +294,14 @@ class Crew:
         self.secure = self.new_relay(tls_cert=own, tls_key=own)
         self.secure.url = 'https://' + self.secure.address
         self.hiring = threading.Semaphore(2)
+        self.replace_workers()
+
+    def replace_workers(self):
+        """Scenarios leave their work running. Over a whole test, that would
+        take the processor from the later ones."""
+        for worker in self.workers:
+            if worker.process.running():
+                self.kill(worker)
         # For scenarios that neither harm a worker nor need special settings.
         self.regulars = {name: self.hire(name) for name in LANGUAGES}
         # These have little time to yield, and are nine hours ahead of UTC.
