@@ -106,6 +106,20 @@ def reason_of_each(_):
          result.failed)
 
 
+def reason_of_a_file(_):
+    """A file of Node's tests fails before its tests, after them, or dies."""
+    path = os.path.join(summary.FOLDER, 'x.test.mjs')
+    for source, reason in (
+            ('await 0; throw new TypeError("early")', 'TypeError: early'),
+            ('test(() => void setTimeout(() => late))', 'late is not defined'),
+            ('process.kill(process.pid, "SIGKILL")', 'SIGKILL')):
+        with open(path, 'w', encoding='utf-8') as file:
+            file.write('import test from "node:test"; ' + source)
+        _, output = commands.command(
+            ['node', '--test', '--test-reporter=tap', path], 30)
+        must(reason in str(summary.tap_errors(output)), output)
+
+
 def end_fits_a_screen(_):
     """The summary fits on a screen for any number of failures. Each test
     has its command or is counted at the end."""
@@ -204,7 +218,7 @@ if __name__ == '__main__':
     with tempfile.TemporaryDirectory(prefix='baton-test-') as folder:
         summary.FOLDER = folder
         sys.exit(run_with(None, failed_subtests_alone, other_lines_stay,
-                          reason_of_each, end_fits_a_screen,
+                          reason_of_each, reason_of_a_file, end_fits_a_screen,
                           whole_output_is_kept, comments_need_no_clang_tidy,
                           quick_tier_names_tests, a_starved_test_keeps_its_time,
                           quick_tier_builds_one_variant,

@@ -39,6 +39,15 @@ def clue(output):
     return lines[-1] if lines else ''
 
 
+def file_error(before: str, details: str) -> str:
+    """For an error outside of a file's tests, Node.js says only "test failed".
+    The error itself is in a comment before that."""
+    thrown = re.findall(r'^# (\w*Error\b.*)$', before, re.MULTILINE)
+    ended = re.findall(r'^ *((?:exitCode|signal): [^~]+?)$', details,
+                       re.MULTILINE)
+    return (thrown or ended or ['test failed'])[-1]
+
+
 def tap_errors(output):
     """Returns {line: (name, error)} for each `not ok N - NAME` of a TAP
     output. If a subtest failed, its error is the reason."""
@@ -52,6 +61,8 @@ def tap_errors(output):
         error = said.group(1).strip(' \'"') if said else 'failed'
         if re.fullmatch(r'\d+ subtests? failed', error) and inner:
             error = inner
+        elif error == 'test failed':
+            error = file_error(output[:found.start()], details)
         if indent:
             inner = '%s: %s' % (name, error)
         else:
