@@ -84,8 +84,8 @@ static const struct status_message by_status[] = {
      "result is no longer known: read the state, and continue with a new "
      "sequence."},
     {BATON_BUSY, REASON_NONE,
-     "This node's queues are full, and nothing was done: try again after the "
-     "time that the answer names."},
+     "This node can't take the request right now, and nothing was done: try "
+     "again after the time that the answer names."},
     {BATON_UNSUPPORTED, REASON_NONE,
      "This node doesn't speak that version or doesn't know that request: use "
      "client and nodes of versions that go together."},

@@ -30,7 +30,7 @@ enum baton_status {
     BATON_COMPACTED = 11,  /* the revision is no longer kept */
     /* older than the client's window: the result is no longer known */
     BATON_WINDOW = 12,
-    BATON_BUSY = 13, /* the node's queues are full */
+    BATON_BUSY = 13, /* the node can't take it now */
     /* the node doesn't know the version or the request */
     BATON_UNSUPPORTED = 14,
     BATON_UNAVAILABLE = 15, /* starting, stopping, quarantined or behind */
