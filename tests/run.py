@@ -394,6 +394,9 @@ def all_tests():
             # A dead client's requests are retransmitted after the healing.
             swarm('lmdb', 'late', lmdb % 'release', lmdb % 'release',
                   98871898969, 98871898969),
+            # A restarted follower gets the answer to its last start's request.
+            swarm('sim', 'ticket', 'build/bin/baton-sim', 'bin', 98881308825,
+                  98881308825),
             # A namespace fills up while a job runs.
             swarm('sim', 'full', 'build/bin/baton-sim', 'bin', 98857969052,
                   98857969052),

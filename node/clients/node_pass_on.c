@@ -3,6 +3,7 @@
  * (docs/internals/adr/0020-passed-on-requests.md). */
 #include <stdlib.h>
 #include <string.h>
+#include <xxhash.h>
 
 #include "node/node_state.h"
 
@@ -463,11 +464,12 @@ void node_passed_on_serve(struct node *n)
 void node_passed_on_init(struct node *n, const struct peer_self *me)
 {
     /* Far from the tickets of earlier starts: an answer to one of those may
-     * still arrive. */
-    n->passed_on.ticket = me->lineage.own * 0x9E3779B97F4A7C15u;
-    /* The product must not wrap to 0. */
-    const uint64_t range = 1 + me->boot % (UINT64_MAX / INDEX_TICKETS);
-    n->passed_on.index_base = n->passed_on.ticket + range * INDEX_TICKETS;
+     * still arrive. Starts can share their lineage, and copies of a disk also
+     * their count of starts. */
+    const uint64_t start[] = {me->lineage.own, me->boot};
+    n->passed_on.ticket =
+        XXH3_64bits_withSeed(start, sizeof start, n->options.seed);
+    n->passed_on.index_base = n->passed_on.ticket + INDEX_TICKETS;
 }
 
 void node_passed_on_fini(struct node *n)
