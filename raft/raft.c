@@ -187,9 +187,10 @@ static void on_stale_leader(struct raft *r, const struct raft_in *in,
         reply.hint_index = m->index;
         break;
     case RAFT_HEARTBEAT:
+        /* Without the round: the sender may lead our term after a restart, and
+         * would take it for one of its new rounds. */
         reply.type = RAFT_HEARTBEAT_REPLY;
         reply.index = r->durable.stored;
-        reply.round = m->round;
         break;
     default:
         return;
