@@ -429,6 +429,16 @@ def rule_recipes(sources: list[Source]) -> Iterator[tuple[str, int, str]]:
             yield MAP_PAGE, 1, 'lacks the decision ' + path[1:]
 
 
+def rule_locks(sources: list[Source]) -> Iterator[tuple[str, int, str]]:
+    """npm's lock files have no extraneous package. That mark replaces
+    "optional", so Debian's npm would refuse a package for another system."""
+    for source in sources:
+        if source.path.endswith('package-lock.json'):
+            for number, line in enumerate(source.raw.splitlines(), 1):
+                if b'"extraneous"' in line:
+                    yield source.path, number, 'has an extraneous package'
+
+
 def symbols(archive):
     """Yields (member, name, section) of each symbol. The section is *UND*
     for a needed symbol and None for a name that others may use."""
@@ -475,7 +485,8 @@ def pure():
 
 RULES = (rule_text, rule_length, rule_guards, rule_includes, rule_parts,
          rule_tags, rule_banned, rule_sleeps, rule_words, rule_links,
-         rule_readmes, rule_invariants, rule_map, rule_stories, rule_recipes)
+         rule_readmes, rule_invariants, rule_map, rule_stories, rule_recipes,
+         rule_locks)
 
 
 def main():
