@@ -70,12 +70,12 @@ def claims() -> int:
 
 
 def free_port():
-    """Returns a port below the range for outgoing connections, because it
-    must still be free when the node restarts. Tests that run at once take
-    ports with different remainders."""
-    while True:
+    """Returns a port that is still free when the node restarts. So it's above
+    the range for outgoing connections; `baton dev` takes those below. Tests
+    that run at once take ports with different remainders."""
+    for _ in range(10000):
         port = random.randrange(
-            10000 + int(os.environ.get('TEST_LANE', 0)), 30000,
+            61000 + int(os.environ.get('TEST_LANE', 0)), 65400,
             int(os.environ.get('TEST_LANES', 1)))
         if port in TAKEN:
             continue
@@ -88,6 +88,7 @@ def free_port():
                 continue
         TAKEN.add(port)
         return port
+    raise AssertionError('no port is free')
 
 
 def clean_environment(extra=None):

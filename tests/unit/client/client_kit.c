@@ -21,8 +21,11 @@ static void quiet(void *arg, int level, const char *line)
     (void)line;
 }
 
+/* The socket stays bound, so that the kernel gives its port to no other while
+ * the fake node is down. SO_REUSEADDR lets that node listen there. */
 static uint16_t free_port(void)
 {
+    const int on = 1;
     int fd = socket(AF_INET, SOCK_STREAM | SOCK_CLOEXEC, 0);
     assert_true(fd >= 0);
     struct sockaddr_in sa = {.sin_family = AF_INET};
@@ -30,7 +33,8 @@ static uint16_t free_port(void)
     socklen_t n = sizeof sa;
     assert_int_equal(bind(fd, (struct sockaddr *)&sa, n), 0);
     assert_int_equal(getsockname(fd, (struct sockaddr *)&sa, &n), 0);
-    assert_int_equal(close(fd), 0);
+    assert_int_equal(setsockopt(fd, SOL_SOCKET, SO_REUSEADDR, &on, sizeof on),
+                     0);
     return ntohs(sa.sin_port);
 }
 
