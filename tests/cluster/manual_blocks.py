@@ -1,4 +1,4 @@
-"""Finds the blocks of code in the manual's pages."""
+"""Finds the blocks of code in the manual's pages, and reads their output."""
 import pathlib
 import re
 
@@ -14,3 +14,9 @@ def blocks(page: str, *kinds: str) -> list[str]:
         text = text.split('\n## %s\n' % heading)[1].split('\n## ')[0]
     return [code for kind, code in re.findall(
         r'^ *```(\w+)\n(.*?)^ *```', text, re.M | re.S) if kind in kinds]
+
+
+def without_delays(output: str) -> str:
+    """Python's blocks run with -X dev. Then asyncio warns whenever a busy
+    machine delays it by 100 ms. This removes only those lines."""
+    return re.sub(r'(?m)^Executing <.*> took [\d.]+ seconds\n', '', output)

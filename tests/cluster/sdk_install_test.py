@@ -16,7 +16,7 @@ import time
 
 from gateway import Gateway, backend_token
 from lab import BIN, clean_environment, equal, free_port, run, until
-from manual_blocks import ROOT, blocks
+from manual_blocks import ROOT, blocks, without_delays
 
 STARTS = {'node': 'npm init --yes', 'go': 'go mod init example',
           'python': '/usr/bin/python3 -m venv --without-pip '
@@ -99,7 +99,7 @@ def follow_readme(desk, name, way):
         made = desk.shell(folder, RUNS[file.suffix] % file.name)
         equal('steps', re.findall(r'step (\d) under epoch [1-9]', made.stdout),
               ['0', '1', '2'])
-        equal('warnings', made.stderr, '')
+        equal('warnings', without_delays(made.stderr), '')
     if name == 'node':
         desk.shell(folder, 'node -e \'new (require("@baton/server").Baton)\'; '
                    'test -f node_modules/@baton/server/dist/index.d.ts')

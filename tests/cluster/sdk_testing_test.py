@@ -8,7 +8,7 @@ import subprocess
 import sys
 
 from lab import BIN, clean_environment, equal, run, until
-from manual_blocks import ROOT, blocks
+from manual_blocks import ROOT, blocks, without_delays
 
 BATON = os.path.abspath(os.path.join(BIN, 'baton'))
 BLOCKS = {kind: blocks('docs/build/testing.md#Pages and data', kind)[0]
@@ -53,7 +53,7 @@ class App:
         return list((self.folder / 'tmp').glob('baton-dev-*'))
 
     def passes(self, **env):
-        said = self.run(**env)
+        said = without_delays(self.run(**env))
         assert re.fullmatch(r'http://[\d.:]+ eyJ\S+\n(PASS\n)?', said), said
         equal('left over', self.leftovers(), [])
 
