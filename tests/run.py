@@ -397,6 +397,9 @@ def all_tests():
             # A restarted follower gets the answer to its last start's request.
             swarm('sim', 'ticket', 'build/bin/baton-sim', 'bin', 98881308825,
                   98881308825),
+            # The last worker closes, and its states don't fit into shared data.
+            swarm('sim', 'last', 'build/bin/baton-sim', 'bin', 98887265624,
+                  98887265624),
             # A namespace fills up while a job runs.
             swarm('sim', 'full', 'build/bin/baton-sim', 'bin', 98857969052,
                   98857969052),

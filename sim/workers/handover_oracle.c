@@ -296,13 +296,15 @@ static void check_hang_up(struct handover_oracle *o, uint64_t session)
     }
 }
 
-/* The partitions end with their last worker. Only left states remain. */
+/* The partitions end with their last worker. Only left states remain, and only
+ * those that fit into shared data. The close reports the others. */
 static void on_closed(struct handover_oracle *o, const Pb__Event *e)
 {
     check_hang_up(o, e->session);
     o->workers_n -= e->partitions > 0;
     for (uint32_t i = 0; o->workers_n == 0 && i < WORKER_SLOT(0); i++) {
         o->grants[i].session = 0;
+        o->grants[i].is_owed &= !o->world->options.shared_tight;
     }
 }
 
