@@ -49,6 +49,14 @@ not ok 3 - outer
 # measured 7 ms
 1..3
 """
+FILE_TAP = """# Subtest: x.test.mjs
+not ok 1 - x.test.mjs
+  ---
+  exitCode: %s
+  signal: %s
+  error: 'test failed'
+  ...
+"""
 
 
 # Output of cmocka.
@@ -108,16 +116,14 @@ def reason_of_each(_):
 
 def reason_of_a_file(_):
     """A file of Node's tests fails before its tests, after them, or dies."""
-    path = os.path.join(summary.FOLDER, 'x.test.mjs')
-    for source, reason in (
-            ('await 0; throw new TypeError("early")', 'TypeError: early'),
-            ('test(() => void setTimeout(() => late))', 'late is not defined'),
-            ('process.kill(process.pid, "SIGKILL")', 'SIGKILL')):
-        with open(path, 'w', encoding='utf-8') as file:
-            file.write('import test from "node:test"; ' + source)
-        _, output = commands.command(
-            ['node', '--test', '--test-reporter=tap', path], 30)
-        must(reason in str(summary.tap_errors(output)), output)
+    early = 'TypeError: early'
+    late = 'Error: Test "x" generated asynchronous activity'
+    for comments, code, signal, reason in (
+            ('# %s\n# Node.js v20.20.2\n' % early, 1, '~', early),
+            ('ok 1 - x\n# %s\n' % late, 1, '~', late),
+            ('', '~', "'SIGKILL'", "signal: 'SIGKILL'")):
+        _, result = ran(comments + FILE_TAP % (code, signal))
+        must(result.failed == [('x.test.mjs', reason)], result.failed)
 
 
 def end_fits_a_screen(_):
