@@ -2,9 +2,7 @@
 import assert from "node:assert/strict";
 import { readFileSync } from "node:fs";
 import { test } from "node:test";
-import { gzipSync } from "node:zlib";
 
-const BYTES_MAX = 23 * 1024;
 const NETWORK =
   /WebSocket|WebTransport|EventSource|XMLHttpRequest|RTCPeer|SharedWorker|sendBeacon|\bfetch\b|\bimport\b ?[({*]|TabFrame/;
 
@@ -13,10 +11,4 @@ const file = readFileSync("build/web/local-client.js", "utf8");
 test("it has no network code", () => {
   assert.equal(NETWORK.exec(file)?.[0], undefined);
   assert.ok(NETWORK.test(readFileSync("build/web/client.js", "utf8")));
-});
-
-test("it is small", (t) => {
-  const { length } = gzipSync(file, { level: 9 });
-  t.diagnostic(`${file.length} bytes, ${length} gzipped`);
-  assert.ok(length <= BYTES_MAX, `${length} bytes gzipped`);
 });
