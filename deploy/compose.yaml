@@ -1,7 +1,7 @@
 # Three nodes and a relay on one machine, to develop against. They have no TLS
 # and no secret, and fail together with the machine.
 #
-#   docker load --input baton-0.5.0-image-x86_64.tar
+#   docker load --input baton-0.6.0-image-x86_64.tar
 #   docker compose --file deploy/compose.yaml up --detach
 #   docker compose --file deploy/compose.yaml exec node1 baton status
 #   docker compose --file deploy/compose.yaml exec relay \
@@ -10,7 +10,7 @@
 # Tested with Podman, not with Docker (docs/reference/packages.md).
 
 x-service: &service
-  image: baton:0.5.0
+  image: baton:0.6.0
   restart: unless-stopped
   read_only: true
   cap_drop: [ALL]

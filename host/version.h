@@ -10,7 +10,7 @@
  * "source-HASH" outside git, or "unknown" in a program that wasn't copied. */
 const char *version_build(void);
 
-/* Answers --version: "batond 0.5.0 build 1a2b3c4d5e6f". */
+/* Answers --version: "batond 0.6.0 build 1a2b3c4d5e6f". */
 void version_print(const char *program);
 
 #endif

@@ -62,7 +62,7 @@ static inline bool bytes_same(struct bytes a, struct bytes b)
 /* Versions of the wire protocol and of the commands in the log. They change
  * independently. */
 #define PROTOCOL_VERSION 1
-#define COMMAND_VERSION  11
+#define COMMAND_VERSION  12
 /* The first command version with: */
 /* EndGrace.wanted. Without it, a detached session keeps its name for its whole
  * grace. */
@@ -115,6 +115,8 @@ static inline bool bytes_same(struct bytes a, struct bytes b)
 #define COMMAND_VERSION_WORK 11
 /* The pipeline of a write or message. */
 #define COMMAND_VERSION_PIPELINES 11
+/* Finished work leaves no state for a later holder. */
+#define COMMAND_VERSION_FINISHED 12
 /* An upgraded node in the simulator: a new version number with the same
  * commands. */
 #define COMMAND_VERSION_NEXT (COMMAND_VERSION + 1)

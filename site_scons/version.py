@@ -11,7 +11,7 @@ from catalog import ROOT, USES
 
 # Raise it with each release. The test check/version names the files that must
 # repeat it.
-VERSION = '0.5.0'
+VERSION = '0.6.0'
 
 # As in host/version.c.
 SECTION = '.baton_build'

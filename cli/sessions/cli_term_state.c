@@ -10,6 +10,7 @@
 #include "client/system.h"
 #include "host/system_clock.h"
 #include "proto/backoff.h"
+#include "proto/reasons.h"
 #include "proto/role_state.h"
 
 #define FILE_NAME "state"
@@ -230,6 +231,7 @@ void term_state_leave(struct term_state *s, const struct cli *c,
     struct baton_reply r = {0};
     Pb__CloseSession op = PB__CLOSE_SESSION__INIT;
     op.end_reason = c->b->end_reason;
+    op.finished = op.end_reason == END_REASON(FINISHED);
     op.session = held->session;
     op.state = codec_binary(state);
     if (ops_command(c->b, NULL, &op.base, &r) != BATON_OK) {

@@ -48,6 +48,7 @@ struct partition {
     uint64_t given_up; /* the last epoch that we were asked to yield */
     uint64_t granted;  /* the last epoch that we got */
     uint64_t filed;    /* the epoch to which the state's file belongs */
+    uint64_t finished; /* the epoch under which COMMAND ran to completion */
     bool has_state;    /* `granted` came with one */
     bool asking;       /* a call to fetch or yield a state is under way */
     bool owes_yield;
@@ -341,6 +342,7 @@ static void look_at_guard(struct working *w, struct partition *p)
         if (w->o->retry && end.code != 0 && !w->leaving) {
             retry_later(w, p, guard_end_text(end));
         } else {
+            p->finished = end.code == 0 && w->signals_n == 0 ? p->epoch : 0;
             leave(w, end.code);
         }
     }
@@ -570,6 +572,7 @@ static bool leave_state(struct working *w, const struct partition *p)
     op.epoch = p->epoch;
     op.state = codec_binary((struct bytes){state, n});
     op.stopped = true;
+    op.finished = p->finished == p->epoch;
     enum baton_status status = BATON_OK;
     if (n > 0) {
         status = ops_command(w->c->b, NULL, &op.base, &r);

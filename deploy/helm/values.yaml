@@ -3,7 +3,7 @@
 
 # A whole name, or some of the fields registry, repository, tag, digest and
 # pullPolicy. The default is
-#   image: baton:0.5.0
+#   image: baton:0.6.0
 image:
 imagePullSecrets: []
 

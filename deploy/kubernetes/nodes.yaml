@@ -137,7 +137,7 @@ spec:
               app.kubernetes.io/name: baton
       containers:
         - name: batond
-          image: baton:0.5.0
+          image: baton:0.6.0
           securityContext:
             allowPrivilegeEscalation: false
             capabilities:

@@ -103,7 +103,7 @@ spec:
               app.kubernetes.io/name: baton-relay
       containers:
         - name: baton-relay
-          image: baton:0.5.0
+          image: baton:0.6.0
           securityContext:
             allowPrivilegeEscalation: false
             capabilities:

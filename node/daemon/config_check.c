@@ -382,8 +382,8 @@ static bool take_release(const struct checking *k)
     static const struct {
         const char *name;
         uint32_t commands;
-    } releases[] = {
-        {"0.4.0", 9}, {"0.3.0", 6}, {"def7b1d", 6}, {"0.2.0", 5}, {"0.1.0", 1}};
+    } releases[] = {{"0.5.0", 11},  {"0.4.0", 9}, {"0.3.0", 6},
+                    {"def7b1d", 6}, {"0.2.0", 5}, {"0.1.0", 1}};
     struct config *c = k->c;
     for (size_t i = 0; i < countof(releases); i++) {
         if (strcmp(c->compatible_with, releases[i].name) == 0) {

@@ -35,7 +35,7 @@ static const struct setting table[] = {
     {"join", SET_SWITCH(join, 1), "0", "Start empty, and wait for baton member add."},
     {"joined-file", SET_PATH(joined_file), "", "File outside `data` that the node writes once it is in a cluster. From then on, it implies join."},
     {"generation", SET_NUMBER(generation, 0, GENERATION_MAX), "0", "The number that batond recover or restore printed. Implies join. A node with data of a later one uses that."},
-    {"compatible-with", SET_TEXT(compatible_with), "", "An older release, such as 0.4.0, to which the cluster can return while this is set. Newer features wait."},
+    {"compatible-with", SET_TEXT(compatible_with), "", "An older release, such as 0.5.0, to which the cluster can return while this is set. Newer features wait."},
     {"backup-dir", SET_PATH(backup_dir), "", "Existing directory, outside `data`, in which this node saves snapshots. Empty: it saves none."},
     {"backup-every", SET_TEXT(backup_every), "1h", "Time between those snapshots, with a unit: s, m, h or d."},
     {"backup-keep", SET_NUMBER(backup_keep, 1, 10000), "24", "How many of them stay. The node deletes its older ones."},

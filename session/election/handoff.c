@@ -583,6 +583,14 @@ void election_count_lost(struct apply *a, slot session)
     }
 }
 
+/* True if the last state is of no use to a holder that starts later. An
+ * application that saves its progress has asked to keep it. */
+static bool is_final(const struct apply *a, struct scope_ref ref, bool finished)
+{
+    return finished && a->version >= COMMAND_VERSION_FINISHED &&
+           !progress_is_saved(a->r, ref);
+}
+
 void handoff_end_term(struct apply *a, struct scope_ref ref,
                       const struct grant *g)
 {
@@ -594,6 +602,9 @@ void handoff_end_term(struct apply *a, struct scope_ref ref,
     if (state.n != 0) {
         /* A slot's two scopes share a key, which this entry may have set. */
         progress_use_up(a, ref, a->index - 1);
+        if (a->close != NULL && is_final(a, ref, a->close->finished)) {
+            return;
+        }
     } else if (!unseen && !scope->idle && !has_detached(r, ref)) {
         progress_use_up(a, ref, scope->epoch);
     } else if (unseen && !is_partition) {
@@ -639,7 +650,7 @@ static void leave_state(struct apply *a, struct scope_ref ref,
     scope_schedule(a->r, ref);
 }
 
-/* The saved progress is newer than the state that the holder began with. */
+/* Drops the state that the holder began with, once its work has moved on. */
 static void drop_outdated(struct registry *r, struct scope_ref ref)
 {
     struct scope *scope = scope_at(r, ref);
@@ -664,6 +675,16 @@ static bool has_left(const struct registry *r, struct scope_ref ref)
            e->state_epoch == 0;
 }
 
+/* True if the partition of a stopping worker is about to move. A worker that
+ * keeps its weight means to restart, and hands nothing over. */
+static bool is_awaited(const struct registry *r, struct scope_ref ref)
+{
+    const struct scope *scope = scope_at(r, ref);
+    return scope->phase == PHASE_YIELDING ||
+           (session_worker(r, session_at(r, scope->holder)).weight == 0 &&
+            partition_has_successor(r, ref));
+}
+
 void election_save(struct apply *a, const Pb__Command *command)
 {
     const Pb__SaveState *c = command->save_state;
@@ -681,6 +702,10 @@ void election_save(struct apply *a, const Pb__Command *command)
     const uint32_t max = policy_of(a->r, ref.group)->state_bytes_max;
     if (c->state.len > max) {
         apply_refuse(a, BATON_INVALID, REASON_STATE_BYTES, max);
+    } else if (c->stopped && scope_is_partition(a->r, ref) &&
+               is_final(a, ref, c->finished) && !is_awaited(a->r, ref)) {
+        progress_use_up(a, ref, a->index);
+        drop_outdated(a->r, ref);
     } else if (c->stopped) {
         leave_state(a, ref, (struct bytes){c->state.data, c->state.len});
     } else if (has_left(a->r, ref)) {

@@ -112,6 +112,12 @@ static bool is_left(const struct registry *r, slot version)
     return origin_of(r, version, "").is_left;
 }
 
+bool progress_is_saved(const struct registry *r, struct scope_ref ref)
+{
+    const slot s = find_version(r, ref);
+    return s != 0 && !is_left(r, s);
+}
+
 static uint32_t value_bytes(const struct shared_item *item)
 {
     return (uint32_t)item->blob_n - item->key_n - item->writer_n;
@@ -187,8 +193,7 @@ void progress_replace(struct apply *a, struct scope_ref ref, struct bytes state)
         scope_at(r, ref)->holder_session) {
         ref = group;
     }
-    const slot s = find_version(r, ref);
-    if (s == 0 || is_left(r, s)) {
+    if (!progress_is_saved(r, ref)) {
         return;
     }
     const struct reply reply = a->out->reply;

@@ -16,7 +16,8 @@
  * Without saved progress, the key may have a left state: the last state of a
  * holder with stop_ms that had no successor, or that held a partition. Its
  * writer begins with "left:". It lasts for one term of work, so it doesn't
- * return after a crash. */
+ * return after a crash. Finished work leaves no state, because the next run of
+ * the same job would take it for progress and skip its own work. */
 #ifndef SESSION_SHARED_PROGRESS_H
 #define SESSION_SHARED_PROGRESS_H
 
@@ -30,6 +31,8 @@ uint32_t progress_state_bytes(const struct registry *r, struct scope_ref ref);
 MUST_USE enum baton_status progress_get(const struct registry *r,
                                         struct scope_ref ref,
                                         struct arena *arena, struct bytes *out);
+/* True if the held scope has saved progress. A left state doesn't count. */
+bool progress_is_saved(const struct registry *r, struct scope_ref ref);
 /* Writes the progress of a held scope, and sets the reply as PutKey does. */
 void progress_save(struct apply *a, struct scope_ref ref,
                    const Pb__SaveState *c);

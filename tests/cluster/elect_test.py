@@ -124,11 +124,11 @@ def a_failing_partition_is_retried_and_shown(lab: Lab) -> None:
     sh.allow('repaired')
     sh.noted('old 1')
     worker = 'elect jobs/a --partitions 1 --repartition --tab t'
-    new = sh.start(worker, 'note new; echo 8 > "$BATON_STATE_FILE"')
+    new = sh.start(worker, 'note new; echo 8 > "$BATON_STATE_FILE"; exit 9')
     until('it waits', lambda: 'another number' in new.said())
     equal('starts', sh.notes(), ['old 0', 'old 1'])
     old.signal(signal.SIGTERM)
-    equal('the new numbering', new.ended(), 0)
+    equal('the new numbering', new.ended(), 9)
     equal('its state after a restart',
           sh.start(worker, 'exit $(cat "$BATON_STATE_FILE")').ended(), 8)
 
@@ -289,13 +289,36 @@ def a_last_state_without_space_is_reported(lab: Lab) -> None:
               stdin='{"value_bytes_max": 100}')
     for i, more in enumerate(('', '--slots 1', '--partitions 1')):
         holder = sh.start(f'elect jobs/{i} {more} --stop-timeout 1m',
-                          'seq 100 > "$BATON_STATE_FILE"')
-        equal(more, holder.ended(), 0)
+                          'seq 100 > "$BATON_STATE_FILE"; exit 9')
+        equal(more, holder.ended(), 9)
         assert 'without a successor: 1;' in holder.said(), holder.said()
     # A named worker's state waits for its restart.
     named = 'elect jobs/named --partitions 1 --tab a --stop-timeout 1m'
-    sh.start(named, 'printf %0200d 7 > "$BATON_STATE_FILE"').ended()
+    sh.start(named, 'printf %0200d 7 > "$BATON_STATE_FILE"; exit 9').ended()
     equal('its restart', sh.start(named, EXIT_WITH_STATE).ended(), 7)
+
+
+def only_unfinished_work_is_resumed(lab: Lab) -> None:
+    sh = Commands(lab, lab.cluster(1))
+    write = 'echo 7 > "$BATON_STATE_FILE"; '
+    for i, more in enumerate(('', '--slots 1', '--role sync', '--partitions 1',
+                              '--partitions 1 --tab a')):
+        lock = f'elect jobs/{i} {more} --stop-timeout 1m'
+        stopped = sh.start(
+            lock, f"trap 'exit 0' TERM; {write} note {i}; sleep 600 & wait")
+        sh.noted(str(i))
+        stopped.signal(signal.SIGTERM)
+        stopped.ended()
+        for what, script, code in (
+                ('after a signal', EXIT_WITH_STATE, 7),
+                ('after a failure', EXIT_WITH_STATE, 7),
+                ('it finishes', write + 'true', 0),
+                ('after a success', 'test ! -s "$BATON_STATE_FILE"', 0),
+                ('it saves and finishes', SAVE + 'true', 0),
+                ('after a save', EXIT_WITH_STATE, 7)):
+            command = sh.start(lock, script)
+            equal(f'{lock}: {what}', command.ended(), code)
+            assert 'lost' not in command.said(), command.said()
 
 
 if __name__ == '__main__':
@@ -310,4 +333,5 @@ if __name__ == '__main__':
          a_kill_at_a_hand_off_is_explained,
          a_lock_in_a_partition_saves_nothing,
          a_last_state_without_space_is_reported,
+         only_unfinished_work_is_resumed,
          a_killed_waiter_passes_the_state_on])

@@ -9,7 +9,8 @@ import wire
 from lab import Skip
 
 # The commit of each release that must keep working.
-COMMITS = {'0.1.0': 'd8ca49f', '0.3.0': 'def7b1d', '0.4.0': 'e231f8b7'}
+COMMITS = {'0.1.0': 'd8ca49f', '0.3.0': 'def7b1d', '0.4.0': 'e231f8b7',
+           '0.5.0': 'ac6df19c'}
 FIRST, *_, LAST = COMMITS
 PROGRAMS = ('batond', 'baton', 'baton-relay')
 

@@ -13,18 +13,19 @@ import wire
 from any_node_test import answer_of, ask, tabs_in_parts
 from gateway import Gateway, backend_token
 from http_guard_test import OLD, put
-from lab import BIN, PATIENCE, Lab, Relay, Session, equal, run, until
+from lab import BIN, PATIENCE, Lab, Relay, Session, equal, path_of, run, until
 from load import Load
 from tenants import Tenants
 
 CHECKPOINT = 32
 GROUP = {'namespace': 'acme', 'group': 'g'}
 # For each release: a command that it doesn't know, and its words for data that
-# a finished upgrade has written.
+# a finished upgrade has written. 0.5.0 knows all commands, but not all fields.
 NEWER = {'0.1.0': ('put_key', {'group': GROUP, 'key': 'k', 'value': b'v'}),
          '0.3.0': ('revoke', {'whose': GROUP}),
          '0.4.0': ('revoke', {'whose': GROUP, 'lift': True, 'keep_ms': 1})}
-TOO_NEW = {'0.1.0': 'format', '0.3.0': 'version', '0.4.0': 'version'}
+TOO_NEW = {'0.1.0': 'format', '0.3.0': 'version', '0.4.0': 'version',
+           '0.5.0': 'version'}
 
 
 class Rivals(threading.Thread):
@@ -121,6 +122,21 @@ class Upgrade:
         relay.close()
         return answer
 
+    def drops_finished_state(self) -> bool:
+        """0.5.0 ignores `finished`, so newer nodes beside it must do the same."""
+        relay = Relay(self.cluster)
+        group = 'jobs/%d' % relay.lease
+        first = relay.open(group + '/d', 'first', stop_ms=1000).id
+        equal('closing', relay.command('close_session', {
+            'session': first, 'state': b'3', 'finished': True}).status, 'OK')
+        second = relay.open(group + '/d', 'second').id
+        dropped = relay.ask(get_state={
+            'scope': path_of(group), 'session': second,
+            'epoch': relay.leader(group).epoch}).status == 'NOT_FOUND'
+        relay.command('close_lease', {})
+        relay.close()
+        return dropped
+
     def check(self):
         self.load.finish()
         self.rivals.finish()
@@ -134,22 +150,26 @@ class Upgrade:
             assert 'differs' not in node.said(), node.said()
 
 
-def from_each_release(case):
+def from_each_release(case, since=release.FIRST):
     """Returns one case for each release."""
     def from_one(version):
         def made(lab):
             case(lab, version)
         made.__name__ = '%s_%s' % (case.__name__, version)
         return made
-    return [from_one(version) for version in release.COMMITS]
+    versions = list(release.COMMITS)
+    return [from_one(version) for version in versions[versions.index(since):]]
 
 
 def upgrade_and_back(lab, version):
     up = Upgrade(lab, version)
     up.roll(BIN, **up.hold)
-    refusal = up.newer()
-    equal('a newer command', refusal.status, 'UNSUPPORTED')
-    assert 'compatible-with' in refusal.message, refusal.message
+    if version in NEWER:
+        refusal = up.newer()
+        equal('a newer command', refusal.status, 'UNSUPPORTED')
+        assert 'compatible-with' in refusal.message, refusal.message
+    else:
+        assert not up.drops_finished_state()
     for node in up.cluster:
         assert 'way back' in node.status().self.note
 
@@ -180,7 +200,8 @@ def finished_upgrade_is_final(lab, version):
     up = Upgrade(lab, version)
     up.roll(BIN, **up.hold)
     up.roll(BIN)
-    until('newer commands work', lambda: up.newer().status == 'OK')
+    until('newer commands work', lambda: up.newer().status == 'OK'
+          if version in NEWER else up.drops_finished_state())
     node = up.cluster.followers()[0]
     mark = up.cluster.leader().status().self.commit
     until('a checkpoint', lambda: node.status().self.checkpoint > mark)
@@ -245,13 +266,14 @@ def relays_change_between_the_rounds(lab, version):
     pass_message(phone, laptop, keep=True)
 
 
-def libraries_and_relays_mix(lab: Lab) -> None:
+def libraries_and_relays_mix(lab: Lab, version: str) -> None:
     """Python stands for the three libraries, because it needs no build."""
-    cluster = lab.cluster(size=1, compatible_with=release.LAST)
+    cluster = lab.cluster(size=1, compatible_with=version)
     old, new = (Gateway(lab, cluster, name) for name in ('old', 'new'))
-    old.program = release.programs(release.LAST) + '/baton-relay'
-    release.unpack(release.COMMITS[release.LAST], lab.folder, 'sdk/python')
-    code = 'import baton\nwith baton.lead("job") as term: print(term.epoch)'
+    old.program = release.programs(version) + '/baton-relay'
+    release.unpack(release.COMMITS[version], lab.folder, 'sdk/python')
+    code = ('import baton\n'
+            'with baton.lead("job") as term: term.state = 1; print(term.epoch)')
     epochs = [int(release.must([sys.executable, '-Bc', code], env={
         'PYTHONPATH': root + '/sdk/python',
         'BATON_RELAYS': 'http://' + relay.start().address,
@@ -271,4 +293,5 @@ if __name__ == '__main__':
         + from_each_release(finished_upgrade_is_final)
         + from_each_release(relays_change_between_the_rounds)
         + from_each_release(http_beside_an_old_leader)
-        + [libraries_and_relays_mix, unknown_release_is_refused])
+        + from_each_release(libraries_and_relays_mix, since='0.4.0')
+        + [unknown_release_is_refused])

@@ -21,7 +21,7 @@ from deploy_test import SLOW, Pod, network, write
 from lab import BIN, clean_environment, equal, free_port, run, until
 
 # Their manifests must take today's as an update.
-RELEASED = ('def7b1d', 'e231f8b7')
+RELEASED = ('def7b1d', 'e231f8b7', 'ac6df19c')
 KINDS = 'configmap,secret,statefulset,deployment,networkpolicy,job'
 
 
@@ -319,18 +319,23 @@ def check_values(server):
         'baton.image=a/b:1')
 
 
-def check_upgrades(server):
+def memory_limits(server):
+    return server.must('kubectl get statefulset/baton deployment/baton-relay '
+                       "--output 'jsonpath={..limits.memory}'").strip()
+
+
+def check_upgrades(server, commit):
     """The released chart's values work, and more nodes restart no pod."""
-    server.must('mkdir released; git -C %s archive %s:deploy/helm | '
-                'tar -xC released' % (ROOT, RELEASED[-1]))
+    server.must('rm -rf released; mkdir released; '
+                'git -C %s archive %s:deploy/helm | tar -xC released'
+                % (ROOT, commit))
     upgrade = 'helm upgrade baton deploy/helm --reuse-values'
     for folders in ('true', 'false'):
         server.must('helm install baton ./released --set folders=%s,'
                     'nodes.resources.requests.memory=7.5Gi' % folders)
+        limits = memory_limits(server)
         server.must(upgrade)
-        equal('new limits', server.must(
-            'kubectl get statefulset/baton deployment/baton-relay '
-            "--output 'jsonpath={..limits.memory}'").strip(), '')
+        equal('limits', memory_limits(server), limits)
         before = pod_templates(server)
         server.must(upgrade + " --set 'nodes.replicas=4,nodes.ids={1,2,3,4}'")
         equal('pods', pod_templates(server), before)
@@ -341,7 +346,8 @@ def other_values_and_the_manifests_are_accepted(lab):
     server = Server(lab)
     server.must('helm lint --strict deploy/helm')
     check_values(server)
-    check_upgrades(server)
+    for commit in RELEASED[1:]:  # the first one had no chart
+        check_upgrades(server, commit)
     server.restrict('other')
     for values in (
             'admin=false,relays.replicas=0,backups.enabled=false,'

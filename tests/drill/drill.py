@@ -34,8 +34,9 @@ SECURITY = 'operate/security.md#'
 TLS = 'operate/tls.md#'
 UPGRADES = 'operate/upgrades.md#'
 RECOVERY = 'operate/recovery.md#'
-# The last release doesn't know this command.
-NEWER = 'baton revoke kept/nobody --lift'
+# Prints the state that it inherits, and leaves one.
+JOB = ('baton elect kept/job --stop-timeout 1m -- sh -c '
+       """'cat "$BATON_STATE_FILE"; echo inherited >"$BATON_STATE_FILE"'""")
 
 
 def healthy(site):
@@ -200,13 +201,19 @@ def versions(site):
     return {node.status().self.version for node in site.cluster}
 
 
+def has_new_commands(site: Site) -> bool:
+    """The last release keeps the state of a finished job for its next run."""
+    runs = [site.shell(site.desk, JOB, 0) for _ in range(2)]
+    assert all(run.returncode == 0 for run in runs), runs
+    return 'inherited' not in runs[1].stdout
+
+
 def upgrade(site):
     site.old_versions = versions(site)
     each_node(site, 'Install the new version')
     assert not versions(site) & site.old_versions, versions(site)
     status_says(site, 'keeps the way back open')
-    refused = site.shell(site.desk, NEWER, 0)
-    assert 'compatible-with' in refused.stdout, refused.stdout
+    assert not has_new_commands(site)
 
 
 def go_back(site):
@@ -217,8 +224,7 @@ def go_back(site):
 def upgrade_for_good(site):
     each_node(site, 'Install the new version')
     each_node(site, 'Finish the upgrade')
-    until('the new commands work', lambda: site.shell(
-        site.desk, NEWER, 0).returncode == 0)
+    until('the new commands work', lambda: has_new_commands(site))
 
 
 # --- certificates ------------------------------------------------------------

@@ -15,6 +15,7 @@
  *   open lease=1 path=ns/g//worker partitions=8 weight=1 [replace=1]
  *   update lease=1 session=2 attachment=1 battery=20 observer=0 weight=2
  *   close lease=1 session=2 attachment=1 state=TEXT [detach=1] [unseen=3]
+ *        [finished=1]
  *   attach lease=4 session=2 secret=7 attachment=1 [reopens=1] [to_close=1]
  *        [long_right=MS]
  *   end-grace session=2 attachment=1
@@ -22,6 +23,7 @@
  *   answer lease=1 scope=ns/g session=5 offer=6 accept=1
  *   yield lease=1 scope=ns/g session=2 epoch=3 state=TEXT
  *   save lease=1 scope=ns/g epoch=3 state=TEXT [number=N] [stopped=1]
+ *        [finished=1]
  *   resign lease=1 scope=ns/g epoch=3 state=TEXT
  *   demote lease=1 scope=ns/g epoch=3 text=slow
  *   stopped lease=1 scope=ns/g session=2 epoch=3
@@ -307,6 +309,7 @@ static void run_close(struct world *w, struct build *b, FILE *f)
     m.state = state_of(b);
     m.detach = num(b, "detach") != 0;
     m.unseen_from = num(b, "unseen");
+    m.finished = num(b, "finished") != 0;
     b->command.op_case = PB__COMMAND__OP_CLOSE_SESSION;
     b->command.close_session = &m;
     from_client(w, b, f);
@@ -382,6 +385,7 @@ static void run_save(struct world *w, struct build *b, FILE *f)
     m.state = state_of(b);
     m.sequence = num(b, "number");
     m.stopped = num(b, "stopped") != 0;
+    m.finished = num(b, "finished") != 0;
     b->command.op_case = PB__COMMAND__OP_SAVE_STATE;
     b->command.save_state = &m;
     from_client(w, b, f);

@@ -59,6 +59,9 @@ const PARTS = {
   "trust.js": [only("0.4.0", "keyed")],
 };
 
+/* Pages of later releases speak today's PROTOCOL, so they use today's worker. */
+const WORKERS = ["0.1.0", "0.3.0", "0.4.0"];
+
 /** @type {(code: string) => string} */
 const withoutMap = (code) => code.replace(/^\/\/# sourceMappingURL=.*/m, "");
 
@@ -97,9 +100,9 @@ export async function releasedParts(out) {
       logLevel: "warning",
     });
   }
-  const workers = Object.entries(released).map(([version, files]) => {
+  const workers = WORKERS.map((version) => {
     const name = `worker-${version}.js`;
-    writeFileSync(join(out, name), withoutMap(files["client.js"]));
+    writeFileSync(join(out, name), withoutMap(released[version]["client.js"]));
     return name;
   });
   return [...Object.keys(PARTS), ...workers];

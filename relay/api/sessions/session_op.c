@@ -633,6 +633,7 @@ static enum baton_status send_close(const struct session_op *op,
     Pb__CloseSession command = PB__CLOSE_SESSION__INIT;
     command.session = op->key.id;
     command.detach = r->sessions.detach;
+    command.finished = r->sessions.finished;
     command.end_reason = END_REASON(CLOSED);
     if (!command.detach) {
         command.state = codec_binary(r->data);

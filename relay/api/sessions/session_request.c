@@ -453,6 +453,7 @@ static bool read_worker_fields(const struct request_fields *in,
         is_worker |= (s->named[i].key.traits & TRAIT_WORKER) != 0;
     }
     if (!field_flag(in, F_DETACH, &s->detach) ||
+        !field_flag(in, F_FINISHED, &s->finished) ||
         !read_u32(in, F_PARTITION, &s->partition)) {
         return false;
     }
@@ -489,6 +490,9 @@ static bool read_term_write(const struct request_fields *in,
     if (r->epoch == 0) {
         return fields_refuse(in,
                              "epoch: expected the epoch of a leader, not 0");
+    }
+    if (s->finished && !s->stopped) {
+        return fields_refuse(in, "finished needs stopped");
     }
     if (r->op == OP_SAVE) {
         return is_worker || !s->stopped ||

@@ -110,8 +110,9 @@ struct session_request {
     uint64_t device_epoch; /* the epoch of the device's baton in a yield */
     uint32_t partition;
     char partition_name[BATON_PARTITION_NAME_BYTES]; /* "": no `partition` */
-    bool detach;  /* the close keeps a worker's partitions for its restart */
-    bool stopped; /* the save is the last one of a partition's work */
+    bool detach;   /* the close keeps a worker's partitions for its restart */
+    bool stopped;  /* the save is the last one of a partition's work */
+    bool finished; /* the work ran to completion, and wasn't interrupted */
     /* For each of BATON_PARTITIONS_MAX partitions, the last epoch under which a
      * closing worker has worked, or 0. NULL: the request doesn't say. */
     uint64_t *begun;

@@ -18,6 +18,7 @@ static void save(struct backend_job *job)
     op.epoch = job->request.epoch;
     op.state = codec_binary(job->request.data);
     op.stopped = job->request.sessions.stopped;
+    op.finished = job->request.sessions.finished;
     op.sequence = job->request.sequence;
     const struct baton_call call = job_call(job, on_saved);
     waiter_submitted(&job->waiter,

@@ -4,6 +4,8 @@ import { ONLINE } from "../app.mjs";
 import { forAll, PREFS, SESSION, startReleases } from "../releases.mjs";
 import { join } from "../rooms.mjs";
 
+/** The releases with rooms, device keys and encryption. */
+const SINCE_ROOMS = ["0.4.0", "0.5.0"];
 const QUEUE = { queue: "indexeddb" };
 const TRANSPORT = "baton.debug.snapshot().status.transport";
 /** @type {(scope: string, options?: object) => string} */
@@ -19,7 +21,7 @@ const lead = (scope, options = {}) =>
 
 /** @type {(app: App, release: Release) => Promise<void>} */
 async function connectLate({ start, same }, { name, user, early, late }) {
-  const own = name == "0.4.0" && {
+  const own = SINCE_ROOMS.includes(name) && {
     deviceKey: true,
     encrypt: Array(32).fill(7),
   };
@@ -63,7 +65,7 @@ async function firstCalls({ same }, { name, user, early, late }) {
   await early.until("leads_uploads");
   const request = 'baton.request({ device: "worker" }, 1)';
   same(`${name}: an answer`, await early.evaluate(request), 2);
-  if (name == "0.4.0") {
+  if (SINCE_ROOMS.includes(name)) {
     await early.evaluate(join(user));
     await late.evaluate(join(user));
     await early.evaluate('room.state("board").set("colour", "red")');
@@ -76,7 +78,7 @@ export default {
   /** @param {import("../stage.mjs").Stage} stage */
   run: async (stage) => {
     const app = await startReleases(stage);
-    const releases = ["0.1.0", "0.3.0", "0.4.0"].map((name) => ({
+    const releases = ["0.1.0", "0.3.0", ...SINCE_ROOMS].map((name) => ({
       name,
       user: `${stage.user}-${name}`,
     }));

@@ -14,6 +14,8 @@ const PAIRS = [
   [TODAY, "0.3.0"],
   [TODAY, "0.4.0"],
   ["0.4.0", TODAY],
+  [TODAY, "0.5.0"],
+  ["0.5.0", TODAY],
 ];
 
 /**
@@ -81,7 +83,7 @@ export default {
       await share(same, first, second, !pair.includes("0.1.0"));
       await share(same, second, first, !pair.includes("0.1.0"));
       same("errors", await both("errors"), [[], []]);
-      if (pair.includes("0.4.0")) {
+      if (pair.includes("0.4.0") || pair.includes("0.5.0")) {
         await first.evaluate("baton.signOut()");
         await second.until(CLOSED);
         let left;

@@ -40,6 +40,13 @@ const CASES = {
     options: { encrypt: KEY, deviceKey: true },
   },
   worker: { version: "0.4.0", list: "same", inWorker: true },
+  "0.5.0-moved": { version: "0.5.0", list: "other" },
+  "0.5.0-room": { version: "0.5.0", list: "same", inRoom: true },
+  "0.5.0-keys": {
+    version: "0.5.0",
+    list: "longer",
+    options: { encrypt: KEY, deviceKey: true },
+  },
 };
 
 /** A browser's profile on its way through the upgrade, and its user's phone. */
