@@ -75,6 +75,7 @@ type candidate struct {
 	whileHeld func(context.Context) error
 	began     time.Duration // by now()
 	roles     map[int]*role // the last one of each slot's session
+	ofJob     bool          // it takes the lock for Once
 	leaving   atomic.Bool
 	moved     atomic.Bool // another may have led, so the term's state is outdated
 }
@@ -136,7 +137,9 @@ func (s *candidate) handOver(term *Term) error {
 		_ = s.close(fields{"sessions": []fields{{"session": term.handle, "seen": "0.0.0"}}})
 		return nil
 	}
-	return s.leave(term.handle, stateWithKey(state, term.runKey))
+	// If no run was due, the state still belongs to another key's unfinished run.
+	finished := term.finished.Load() && (!s.ofJob || term.runKey != "")
+	return s.leave(term.handle, stateWithKey(state, term.runKey), finished)
 }
 
 // pollWait returns for how long a waiter's next renewal may wait for news.
@@ -287,9 +290,10 @@ func (s *candidate) keep(ctx context.Context, term *Term, last *role, wait time.
 }
 
 // leave closes a session, even if its state is refused.
-func (s *candidate) leave(session string, state Payload) (refused error) {
+func (s *candidate) leave(session string, state Payload, finished bool) (refused error) {
 	if len(state) > 0 {
-		if refused = s.close(fields{"session": session, "state_base64": state}); refused == nil {
+		body := fields{"session": session, "state_base64": state}
+		if refused = s.close(body.with(fields{"finished": finished})); refused == nil {
 			return nil
 		}
 	}
@@ -308,7 +312,7 @@ func (s *candidate) closeOthers(kept *role) {
 		}
 		delete(s.roles, slot)
 		if r.state() != nil {
-			_ = s.leave(r.Session, r.state())
+			_ = s.leave(r.Session, r.state(), false)
 		} else {
 			// A grant may have come since the last answer. Its state stays, as unseen.
 			rest = append(rest, fields{"session": r.Session, "seen": "0.0.0"})

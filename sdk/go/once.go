@@ -180,6 +180,7 @@ func (j *onceCall) takeTurn(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
+	s.ofJob = true
 	if o.Skip {
 		s.whileHeld = j.lookAgain
 	}

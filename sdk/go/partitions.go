@@ -251,7 +251,11 @@ func (w *worker) next() (fields, *part) {
 		}
 		return body, due
 	case leaving && !busy && unsaved != nil && (w.justListed || now()-w.listed < w.wait):
-		return unsaved.saveRequest(unsaved.State()).with(fields{"stopped": !unsaved.mustErase()}), unsaved
+		body := unsaved.saveRequest(unsaved.State())
+		if !unsaved.mustErase() {
+			body.with(fields{"stopped": true, "finished": unsaved.finished.Load()})
+		}
+		return body, unsaved
 	case unread != nil:
 		return fields{"op": "renew", "session": w.handle, "partition": unread.Partition}, unread
 	}
@@ -277,6 +281,8 @@ func (w *worker) saveStopped(body fields, p *part) {
 	w.calm, w.justListed = false, false
 	switch err := w.post(ctx, sessionsPath, body, a, &struct{}{}); {
 	case err != nil && w.retry(ctx, err) == nil:
+	case body["finished"] != nil && asError(err).hasCode(400):
+		p.finished.Store(false) // relays before 0.6.0 refuse the field
 	case err == nil || p.mustErase():
 		p.saved, w.stalledSince = true, 0
 		p.hadState.Store(false)

@@ -119,8 +119,10 @@ func (s *session) close(body fields) error {
 	if err == nil || asError(err).passes() {
 		return nil
 	}
-	if body["begun"] != nil && asError(err).hasCode(400) { // as by a relay of 0.4.0
+	// Relays refuse "begun" before 0.5.0, and "finished" before 0.6.0.
+	if (body["begun"] != nil || body["finished"] != nil) && asError(err).hasCode(400) {
 		delete(body, "begun")
+		delete(body, "finished")
 		return s.close(body)
 	}
 	c.report(err)

@@ -47,6 +47,8 @@ type Term struct {
 	why    string // as a relay explains the reason
 
 	hadState atomic.Bool // it began with a state or has saved one
+	// The work ran to completion, so a later run must not inherit its state.
+	finished atomic.Bool
 }
 
 // Work runs for one term. Its context ends before another worker can lead.
@@ -217,7 +219,9 @@ func (t *Term) run(work Work) (reason, err error) {
 	}()
 	defer t.end(ErrClosed)
 	err = work(termContext{t.ctx, t}, t)
-	return t.Check(), t.explain(err)
+	reason = t.Check()
+	t.finished.Store(reason == nil && err == nil)
+	return reason, t.explain(err)
 }
 
 // explain replaces the error of the term's context by the reason of its end.

@@ -29,7 +29,7 @@ OF_THE_WORK = ('state', 'date', 'hold_ms', 'stop_ms', 'returns', 'fails',
                'failures')
 # A relay of 0.4.0 refuses these fields of /v1/sessions.
 NEWER = {'stop_ms', 'in_order', 'process', 'try', 'repartition', 'sequence',
-         'stopped', 'value', 'begun'}
+         'stopped', 'value', 'begun', 'finished'}
 
 
 def token(user='server', **claims):
@@ -212,6 +212,8 @@ class Forwarding(http.server.BaseHTTPRequestHandler):
         elif place == '/older' and path == 'sessions' and any(
                 json.loads(asked).get(name) is not None for name in NEWER):
             self.refuse(400, 'INVALID', 'a field is unknown')
+        elif place == '/0.5.0' and json.loads(asked).get('finished'):
+            self.refuse(400, 'INVALID', 'a field is unknown')
         else:
             self.forward(place, path, asked)
 
@@ -255,6 +257,7 @@ class Proxy(http.server.ThreadingHTTPServer):
     /loses                loses the answers
     /stutters/NAME        loses the first answer to each request about jobs
     /older                refuses what a relay of 0.4.0 doesn't know
+    /0.5.0                does the same for that release
     a path in `closed`    answers with 503
     a path in `forgets`   shows no partitions until a yield, as if the relay had
                           lost the cluster"""

@@ -124,6 +124,28 @@ for (const actor of [
   });
 }
 
+for (const [GROUP, order, state] of [
+  ["node-interrupted", "exit in a lock", "last"],
+  ["node-finished", "exit in a lock without handlers", undefined],
+]) {
+  test(`the next run's state after an ${order}`, async () => {
+    const worker = cluster.fork({ GROUP });
+    await leaderOf(GROUP);
+    assert.equal(await end(worker, () => worker.send(order)), "");
+    assert.equal(await inherited(`${GROUP}-lock`), state);
+  });
+}
+
+test("work that returns after its signal leaves its state", async () => {
+  const stopping = new AbortController();
+  const work = (term) => {
+    term.state = "half";
+    stopping.abort();
+  };
+  await baton.lead("node-aborted", work, { ttlMs, signal: stopping.signal });
+  assert.equal(await inherited("node-aborted"), "half");
+});
+
 test("an exit records a job's end, after the app's listeners", async () => {
   const worker = cluster.fork({ GROUP: "node-end" });
   await leaderOf("node-end");

@@ -64,6 +64,17 @@ const orders = {
     process.removeAllListeners("SIGTERM");
     orders.exit();
   },
+  "exit in a lock"() {
+    const exit = async (term) => {
+      term.state = "last";
+      process.exit(await 0);
+    };
+    return baton.lead(`${GROUP}-lock`, exit, { ttlMs });
+  },
+  "exit in a lock without handlers"() {
+    process.removeAllListeners("SIGTERM");
+    orders["exit in a lock"]();
+  },
   job: () => baton.once(`${GROUP}-job`, returnAndExit, { key: "k", ttlMs }),
 };
 process.on("message", (order) => orders[order]());

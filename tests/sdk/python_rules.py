@@ -102,6 +102,31 @@ def exits(client):
             client.lead_partitions(GROUP + '-parts', 2, work, **LONG)
 
 
+def last_states(client: baton.Client) -> None:
+    """Only an interrupted block leaves its state for the next run."""
+    async def catches_cancellation() -> None:
+        async with baton.AsyncClient() as own, own.lead(group, **LONG) as term:
+            term.state = 'caught'
+            asyncio.current_task().cancel()
+            with raises(asyncio.CancelledError):
+                await asyncio.Event().wait()
+
+    def inherited() -> object:
+        with client.lead(group, **LONG) as term:
+            return term.state
+
+    group = GROUP + '-states'
+    for error, state in ((SystemExit(0), None), (SystemExit(1), 'last'),
+                         (KeyboardInterrupt(), 'last')):
+        with raises(type(error)), client.lead(group, **LONG) as term:
+            term.state = 'last'
+            raise error
+        assert inherited() == state, error
+    if sys.version_info >= (3, 11):
+        asyncio.run(catches_cancellation())
+        assert inherited() == 'caught'
+
+
 async def abandons(tidied):
     """The loop's end cancels all tasks, in any order. Each work still gets to
     tidy up, and each session is closed."""
@@ -145,6 +170,7 @@ with baton.Client() as shared:
     threads(shared)
     forks(shared)
     exits(shared)
+    last_states(shared)
     ends = []
     asyncio.run(abandons(ends))
     assert len(ends) == 3 * len(ABANDONED), len(ends)

@@ -449,6 +449,8 @@ BUSY = (a_hundred_scopes, succession, slots, questions, state, signatures,
         values.values_of_others, values.states_at_their_size,
         values.deep_values, values.saved_secrets, jobs_once.once_with_progress,
         jobs_once.once_in_local_time, slow_work.states_without_a_waiter,
+        slow_work.finished_work, slow_work.finished_partitions,
+        slow_work.finished_at_an_older_relay,
         roles.roles_of_a_user, roles.roles_of_a_room)
 WAITING = (a_short_pause, a_long_pause, a_killed_worker,
            partitions.lost_workers, partitions.restarts,

@@ -125,13 +125,14 @@ def saved_progress(crew: Crew, language: str, group: str) -> None:
 
 
 def states_without_a_waiter(crew: Crew, language: str, group: str) -> None:
+    """Work that was stopped or has failed resumes in its next run."""
     one, two = crew.pair(language)
     elector = one.elect(group, state=1)
     run = one.once(group + '-job', key='a', state=2, fails=True)
-    lead = one.lead(group + '-lead', state=3)
-    slot = one.lead(group + '-pool', slots=1, state=4)
-    for holder, error in ((elector, None), (run, 'other'), (lead, None),
-                          (slot, None)):
+    lead = one.lead(group + '-lead', state=3, fails=True)
+    slot = one.lead(group + '-pool', slots=1, state=4, fails=True)
+    for holder, error in ((elector, None), (run, 'other'), (lead, 'other'),
+                          (slot, 'other')):
         holder.leads()
         equal('its end', holder.end().ends(), error)
     part(two.lead(group).leads(), state=1)
@@ -141,6 +142,58 @@ def states_without_a_waiter(crew: Crew, language: str, group: str) -> None:
     part(run.leads(), state=2)
     equal('its end', run.end().ends(), None)
     part(one.once(group + '-job', key='b').leads(), state=None)
+
+
+def finished_work(crew: Crew, language: str, group: str) -> None:
+    """The next run starts afresh, even if the finished one had resumed."""
+    worker = crew.regulars[language]
+    kinds: list[dict[str, object]] = [{}, {'slots': 1}, {'role': 'sync'}]
+    for kind in kinds:
+        for fails, inherited in ((True, None), (False, 1), (False, None)):
+            run = worker.lead(group, state=1, fails=fails, **kind)
+            part(run.leads(), state=inherited)
+            equal('its end', run.end().ends(), 'other' if fails else None)
+        run = worker.lead(group, **kind)
+        part(run.leads(), state=None)
+        run.use('save', value=2)
+        equal('its end', run.end(state=3).ends(), None)
+        part(worker.lead(group, **kind).leads(), state=3)
+
+
+def finish_partitions(worker: Hand, group: str,
+                      **options: object) -> list[object]:
+    """Runs two partitions to completion. Returns their inherited states."""
+    share = worker.share(group, 2, state='done', returns=True, **options)
+    until('both rest', lambda: len(share.has('right_ends')) == 2)
+    for number in (0, 1):
+        until('its term has ended',
+              lambda: not share.use('right', partition=number))
+    share.stop()
+    return [term.get('state') for term in share.has('takes')]
+
+
+def finished_partitions(crew: Crew, language: str, group: str) -> None:
+    worker = crew.hire(language, REPORTS='1')
+    interrupted = worker.share(group, 2, state='half')
+    settle([interrupted], [2])
+    interrupted.stop()
+    for keep, inherited in ((False, 'half'), (True, None), (False, None)):
+        equal('states', finish_partitions(worker, group, name='it', keep=keep),
+              [inherited] * 2)
+    equal('reported losses', [one for one in worker.records('report')
+                              if 'states' in one['message']], [])
+
+
+def finished_at_an_older_relay(crew: Crew, language: str, group: str) -> None:
+    """The relay refuses `finished`, which must not cost a successor its state."""
+    worker = crew.hire(language, crew.proxy.url + '/0.5.0')
+    holder = worker.lead(group, state=1)
+    holder.leads()
+    equal('its end', holder.end().ends(), None)
+    part(worker.lead(group).leads(), state=1)
+    for inherited in (None, 'done'):
+        equal('states', finish_partitions(worker, group + '-parts'),
+              [inherited] * 2)
 
 
 def a_state_after_a_loss(crew: Crew, language: str, group: str) -> None:

@@ -176,7 +176,12 @@ func (o order) lead(ctx context.Context) error {
 		lead = client.TryLead
 	}
 	for {
-		err := lead(ctx, o.Group, o.leadOptions(), o.work)
+		err := lead(ctx, o.Group, o.leadOptions(), func(ctx context.Context, term *baton.Term) error {
+			if err := o.work(ctx, term); err != nil || !o.Fails {
+				return err
+			}
+			return errWork
+		})
 		if o.HoldMs == 0 || err != nil && !errors.Is(err, baton.ErrTermEnded) {
 			return err
 		}
@@ -246,6 +251,8 @@ func (o order) useTerm(ctx context.Context) (any, error) {
 		return nil, term.Save(ctx, taken(o.Value))
 	case "publish":
 		return nil, term.Publish(ctx, o.Value)
+	case "right":
+		return term.Right(), nil
 	case "verify":
 		return term.Verify(ctx)
 	case "set_state":

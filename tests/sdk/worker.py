@@ -108,6 +108,9 @@ def plain(order):
 def use_term(client, order):
     """With asyncio, it returns an awaitable."""
     term = terms[order['of'], order.get('partition', 0)]
+    if order['name'] == 'right':
+        return (term.right() if isinstance(term, baton.Term)
+                else asyncio.sleep(0, term.right()))
     if order['name'] == 'verify':
         return term.verify()
     if order['name'] == 'set_state':

@@ -8,7 +8,7 @@ ms.
     do       fields
     lead     group, options. It sets `state` when it begins. With `hold_ms`, it
              leaves after that time, and contends again. If its term ends, the
-             work goes on for `stop_ms`
+             work goes on for `stop_ms`. `fails` is as for a once
     once     job, options. Its work is that of a lead whose group is the job,
              but returns for good after `hold_ms` (1 or more), and with `fails`
              throws "the work fails" at its end. `date` (2027-01-31) is the key,
@@ -24,8 +24,8 @@ ms.
     end      ends the order `of`, whether that waits or leads; optional: `state`
     term     uses the latest term of the order `of` (a share's: on `partition`),
              also after its end. `name` is `save` or `publish`, with `value`;
-             `verify`; or `set_state`, with `group`, `key` and `value`, which
-             the term fences
+             `verify`; `right`; or `set_state`, with `group`, `key` and `value`,
+             which the term fences
     leading  the value is whether the elector of the order `of` leads
     observe  group. Records `observed` for each leader, with `epoch` (0 for
              none) and `value` (null or absent for none)

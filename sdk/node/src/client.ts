@@ -3,7 +3,7 @@ import { randomUUID } from "node:crypto";
 import { BackgroundElector } from "./elector.js";
 import { BatonError, TermEnded } from "./errors.js";
 import { fieldOf, type Group, type Room } from "./group.js";
-import { lead } from "./lead.js";
+import { lead, toCompletion } from "./lead.js";
 import { observe } from "./observe.js";
 import { Once } from "./once.js";
 import { Worker } from "./partitions.js";
@@ -45,7 +45,11 @@ export class Baton {
     work: t.Work<State, T | Promise<T>>,
     options: t.LeadOptions = {},
   ): Promise<T> {
-    const job = { ...options, ...fieldOf(group), work: work as t.Work };
+    const job = {
+      ...options,
+      ...fieldOf(group),
+      work: toCompletion(work as t.Work),
+    };
     return (await lead(this.#relays, job)) as T;
   }
 

@@ -21,7 +21,13 @@ export interface LastRequests {
   token?: string;
   agent?: http.Agent;
   timeoutMs: number;
-  requests: { path: string; body: string; mayFail: boolean }[];
+  /** `olderBody` is for a relay that refuses a field of `body`. */
+  requests: {
+    path: string;
+    body: string;
+    olderBody?: string;
+    mayFail: boolean;
+  }[];
 }
 
 export interface Exiting {
@@ -43,11 +49,14 @@ const post = (url, options, body) => new Promise((resolve) => {
 });
 async function send({ urls, options, requests }) {
   let accepted = true;
-  for (const { path, body, mayFail } of requests) {
+  for (const { path, body, olderBody, mayFail } of requests) {
     let code;
     while (urls.length) {
       const timeout = urls.length > 1 ? 1500 : 0;
       code = await post(urls[0] + path, { ...options, timeout }, body);
+      if (code == 400 && olderBody) {
+        code = await post(urls[0] + path, { ...options, timeout }, olderBody);
+      }
       if (code < 500) break;
       urls.shift();
     }
@@ -64,7 +73,8 @@ Promise.allSettled(safe.map(send)).then((each) => {
 const sessions = new Set<Exiting>();
 /** The runs that can succeed by an exit. */
 const runs = new Set<object>();
-const context = new AsyncLocalStorage<{ succeed(): void }>();
+/** Work may take further locks, so a context can be inside several runs. */
+const context = new AsyncLocalStorage<{ succeed(): void }[]>();
 
 /** Node itself listens for a terminal's new size. */
 const isSignal = (event: string | symbol) =>
@@ -98,7 +108,7 @@ export async function withOwnExit<T>(
   }
   runs.add(run);
   try {
-    return await context.run(run, work);
+    return await context.run([...enclosingRuns(), run], work);
   } finally {
     runs.delete(run);
     if (!runs.size) {
@@ -106,6 +116,9 @@ export async function withOwnExit<T>(
     }
   }
 }
+
+const enclosingRuns = () =>
+  context.getStore()?.filter((run) => runs.has(run)) ?? [];
 
 function noteListener(event: string | symbol, listener: unknown): void {
   if (isSignal(event)) {
@@ -121,9 +134,8 @@ function noteListener(event: string | symbol, listener: unknown): void {
 }
 
 function closeAll(code: number): void {
-  const run = context.getStore();
-  if (code == 0 && run && runs.has(run)) {
-    run.succeed();
+  if (code == 0) {
+    enclosingRuns().forEach((run) => run.succeed());
   }
   // Packages such as signal-exit wrap `emit`, to run after all listeners.
   const isLast =

@@ -1,6 +1,7 @@
 // A candidate is a session with one part, which ends with its first term.
 import { now } from "./clock.js";
 import { HeldError, TermEnded } from "./errors.js";
+import { withOwnExit } from "./exit.js";
 import { describeScope } from "./group.js";
 import { WaitLimit } from "./limit.js";
 import type { Relays } from "./relays.js";
@@ -26,6 +27,16 @@ export async function lead<T>(
     outcome = await new Candidate(relays, job, limit).run(job.signal);
   }
   return outcome.value as T;
+}
+
+/** Wraps work whose success completes the job, unlike an elector's callback. */
+export function toCompletion<T>(work: Job<T>["work"]): Job<T>["work"] {
+  return async (term) => {
+    const succeed = () => term.noteSuccess();
+    const value = await withOwnExit(() => work(term), succeed);
+    succeed();
+    return value;
+  };
 }
 
 class Candidate extends Session {
@@ -200,8 +211,11 @@ class Candidate extends Session {
     if (this.#hasMoved) {
       return closesOf([{ session }]);
     }
+    const state = this.#term?.storedState;
+    const finished =
+      (state != undefined && this.#term?.isFinished) || undefined;
     return this.#term
-      ? [{ session, state: this.#term.storedState }]
+      ? [{ session, state, finished }]
       : closesOf([{ ...this.parts.get(0), session }, ...this.#contenders]);
   }
 

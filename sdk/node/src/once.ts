@@ -197,6 +197,9 @@ export class Once<T> {
     const { epoch } = term;
     const fields = { op: "finish", job: this.#job, epoch, ...outcome };
     term.finish = { fields, hasReturned };
+    if (outcome.error == undefined) {
+      term.noteSuccess();
+    }
     return fields;
   }
 

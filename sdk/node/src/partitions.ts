@@ -130,6 +130,11 @@ export class Worker extends Session {
       if (!isRefusal(refusal)) {
         throw refusal;
       }
+      if (part.isFinished && hasCode(refusal, 400)) {
+        // Relays before 0.6.0 refuse `finished`, so the next attempt omits it.
+        part.isFinished = false;
+        return;
+      }
       // Older relays and clusters have nothing to erase.
       part.left = mustErase(part) ? {} : { refusal };
     }
@@ -139,7 +144,8 @@ export class Worker extends Session {
 
   #lastSave(part: Part): Fields {
     const { partition, epoch, state } = part;
-    const left = mustErase(part) ? {} : { state, stopped: true };
+    const finished = part.isFinished || undefined;
+    const left = mustErase(part) ? {} : { state, stopped: true, finished };
     return this.numbered({ op: "save", partition, epoch, ...left });
   }
 
@@ -169,6 +175,7 @@ export class Worker extends Session {
     do {
       try {
         await this.work(term);
+        term.noteSuccess();
         return;
       } catch (error) {
         if (term.signal.aborted) {

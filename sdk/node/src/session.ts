@@ -58,6 +58,8 @@ export interface Part extends Grant {
   unread?: boolean;
   /** The work has returned, and not because its right ran out. */
   done?: boolean;
+  /** The work has succeeded while its term lasted. */
+  isFinished?: boolean;
   /** The outcome of leaving its state in the cluster, when the worker stops. */
   left?: { refusal?: unknown };
   /** Asked for, or gone. */
@@ -156,7 +158,9 @@ export abstract class Session implements Holder, Exiting {
       try {
         const path = fields.op == "finish" ? JOBS_PATH : PATH;
         const mayFail = fields.op == "save" && !fields.stopped; // as in saveLast()
-        return { path, body: encodeSync(fields, warn), mayFail };
+        const { finished, ...older } = fields;
+        const olderBody = finished ? encodeSync(older, () => {}) : undefined;
+        return { path, body: encodeSync(fields, warn), olderBody, mayFail };
       } catch (error) {
         warn(`a state is lost at the exit: ${error}`);
         return [];
@@ -277,8 +281,8 @@ export abstract class Session implements Holder, Exiting {
     await this.serve(term);
     part.done = term.signal.reason?.reason != "expired";
     term.end(new TermEnded("closed"));
-    const { state, hadState } = term;
-    Object.assign(part, { term: undefined, state, hadState });
+    const { state, hadState, isFinished } = term;
+    Object.assign(part, { term: undefined, state, hadState, isFinished });
     this.#wake.abort();
   }
 
@@ -350,9 +354,10 @@ export abstract class Session implements Holder, Exiting {
       if (passes(error)) {
         return;
       }
-      if (fields.begun && hasCode(error, 400)) {
-        // Relays of 0.4.0 refuse that field.
-        return this.close({ ...fields, begun: undefined }, mostMs);
+      const { begun, finished, ...older } = fields;
+      if ((begun || finished) && hasCode(error, 400)) {
+        // Relays refuse `begun` before 0.5.0, and `finished` before 0.6.0.
+        return this.close(older, mostMs);
       }
       route.relays.report(error);
       if (fields.state != undefined) {

@@ -34,6 +34,8 @@ export class HeldTerm implements Term {
   state: unknown;
   /** It began with a state or has saved one, which the cluster may still have. */
   hadState: boolean;
+  /** The work ran to completion, so a later run must not inherit its state. */
+  isFinished = false;
   /** Records a run's end. Work that hasn't returned has exited the process. */
   finish?: { fields: Fields; hasReturned: boolean };
   readonly #holder: Holder;
@@ -131,6 +133,11 @@ export class HeldTerm implements Term {
   /** Unlike `right`, it stays true while the work stops. */
   get isHeld(): boolean {
     return now() < this.#until;
+  }
+
+  /** Work that returns after its term has ended may have stopped early. */
+  noteSuccess(): void {
+    this.isFinished = this.right() > 0;
   }
 
   /** An earlier right holds even if a later answer gives less. */

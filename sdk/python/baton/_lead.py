@@ -81,6 +81,7 @@ class Candidate(Session, Turn[AsyncTerm]):
                 role.update(state=None, seen=NEVER_LED)
             else:
                 role['state'] = self.part.state = self._term._stored()
+                role['finished'] = self._term._finished or None
                 self.part.had_state = self._term._had_state
         try:
             if self.part:
@@ -195,7 +196,8 @@ class Candidate(Session, Turn[AsyncTerm]):
         for n, role in others.items():
             if role.get('state') is not None:
                 refused = await self._close(session=role['session'],
-                                            state=role['state'])
+                                            state=role['state'],
+                                            finished=role.get('finished'))
                 if not refused:
                     del self._roles[n]
         if rest := [role for n, role in self._roles.items() if n != slot]:

@@ -8,6 +8,7 @@ import secrets
 import socket
 from typing import Any, Callable
 
+from . import _exit
 from ._relays import LOG, Relays
 from ._route import code_of, passes
 from ._session import Part, Session, process_name
@@ -57,7 +58,7 @@ class Worker(Session):
         self._route.relays.prefetch()
         self._guard()
         # Nothing but the loop's end cancels this task.
-        witness = start(asyncio.Event().wait())
+        self._witness = witness = start(asyncio.Event().wait())
         try:
             while not self._leaving:
                 await self._serve()
@@ -141,6 +142,9 @@ class Worker(Session):
                     or code_of(error) == 401):
                 return await self._survives(
                     error, None if fields.get('state') is None else part)
+            if fields.get('finished') and code_of(error) == 400:
+                part.finished = False  # relays before 0.6.0 refuse the field
+                return True
             if not part.must_erase():
                 self._route.relays.report(error)
                 part.save_refused = True
@@ -219,6 +223,7 @@ class Worker(Session):
             return dict(self._save(part), partition=part.number), part
         return {'op': 'save', 'partition': part.number, 'epoch': part.epoch,
                 'state': part.state, 'stopped': True,
+                'finished': part.finished or None,
                 'sequence': next(self._sequence)}, part
 
     async def _survives(self, error: Exception, carrier: Part | None) -> bool:
@@ -273,6 +278,9 @@ class Worker(Session):
             part.term = part.cancel = None
             part.had_state |= term._had_state
             part.state, part.done = term.state, term._reasons[0] != 'expired'
+            # At the loop's end, work may catch its cancellation and return.
+            part.finished = lasted and not self._witness.done() and (
+                error is None or _exit.is_success(error))
             if isinstance(error, Exception) and lasted and self._retry:
                 self._retry_later(part, error)
             elif error and lasted:

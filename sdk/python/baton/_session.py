@@ -42,6 +42,7 @@ class Part:
     term: AsyncTerm | None = None  # while the work runs
     cancel: Callable[[], object] | None = None  # interrupts the work, once
     done: bool = False  # the work has returned, and not because it expired
+    finished: bool = False  # the work has succeeded while its term lasted
     over: bool = False  # asked for or gone, so a yield is due
     task: asyncio.Task[Any] | None = None  # runs a candidate's block
     backoff: Backoff = dataclasses.field(default_factory=Backoff)
@@ -175,9 +176,10 @@ class Session:
                             "raise the policy's keys_max, shared_bytes_max or "
                             'value_bytes_max', self.group, lost)
         except Exception as error:
-            if 'begun' in fields and code_of(error) == 400:
-                del fields['begun']  # relays of 0.4.0 refuse it
-                return await self._close(**fields)
+            # Relays refuse `begun` before 0.5.0, and `finished` before 0.6.0.
+            for name in ('begun', 'finished'):
+                if code_of(error) == 400 and fields.pop(name, None) is not None:
+                    return await self._close(**fields)
             if not passes(error):
                 relays.report(error)
                 return error

@@ -49,6 +49,8 @@ class AsyncTerm:
         self._until = until
         self._had_state = state is not None  # so the cluster may have saved one
         self._end_seen = False  # the work may have stopped early
+        # The work ran to completion, so a later run must not inherit its state.
+        self._finished = False
         self._reasons: list[Reason] = []  # if threads race, the first counts
         self._whys: dict[Reason, str] = {}  # as a relay explains them
         self._ended = threading.Event()

@@ -68,8 +68,13 @@ class Turn(abc.ABC, Generic[T]):
                         _: object) -> None:
         self.spare_block()
         ours = self._cancelled
+        # The block may have caught its cancellation, and returned early.
+        interrupted = False
         if sys.version_info >= (3, 11):
             ours = ours and self._task.uncancel() <= self._others
+            interrupted = self._task.cancelling() > self._others
+        if not interrupted:
+            self._note_outcome(failure)
         if ours and kind is asyncio.CancelledError:
             ended = self._entered._error()
             await self.leave(ended)
@@ -95,9 +100,16 @@ class Turn(abc.ABC, Generic[T]):
             finally:
                 self._working = False
                 if os.getpid() == owner and not sys.is_finalizing():
+                    self._note_outcome(failure)
                     refused = _background.submit(self._leave(failure)).result()
         if refused:
             raise refused
+
+    def _note_outcome(self, failure: BaseException | None) -> None:
+        """Work has finished if it succeeds before anything ends its term."""
+        if self.part and (term := self.part.term):
+            term._finished = term._left() > 0 and (
+                failure is None or _exit.is_success(failure))
 
     async def _enter(self, kind: type[U]) -> U:
         if self._stopped:
