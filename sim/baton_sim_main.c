@@ -16,6 +16,7 @@
 #include "sim/report/report.h"
 #include "sim/scenario/scenario_find.h"
 #include "sim/scenario/shrink.h"
+#include "sim/sweep/sweep.h"
 
 enum {
     EXIT_PASS = 0,
@@ -167,6 +168,33 @@ static int run(const struct arguments *a)
     tally_alone(&scenario, &r);
     report_run(&r, a->what, json);
     return exit_code(r.failure.verdict);
+}
+
+static int sweep(const struct arguments *a)
+{
+    enum sim_verdict worst = SIM_PASS;
+    bool found = false;
+    if ((a->log || a->requests) && !a->has_at) {
+        return bad_use(a, "--log needs one latency: --at MS");
+    }
+    for (size_t i = 0; i < sweep_table_n; i++) {
+        if (sweep_is_selected(&sweep_table[i], a->what)) {
+            const enum sim_verdict verdict = sweep_run(&sweep_table[i], a);
+            worst =
+                worst == SIM_PASS || verdict == SIM_UNSAFE ? verdict : worst;
+            found = true;
+        }
+    }
+    if (found) {
+        return exit_code(worst);
+    }
+    (void)fprintf(stderr,
+                  "baton-sim: there is no sweep \"%.60s\"; these exist:\n",
+                  a->what);
+    for (size_t i = 0; i < sweep_table_n; i++) {
+        (void)fprintf(stderr, "  %s\n", sweep_table[i].name);
+    }
+    return EXIT_BAD_USE;
 }
 
 /* Creates the first free name, to keep older files. */
@@ -410,6 +438,9 @@ static const struct sim_command verbs[] = {
     {"swarm", "--seeds --seconds --jobs --json --covered ", swarm,
      "swarm [--seeds A..B] [--seconds N] [--jobs J] [--covered] [--json]",
      "runs many seeds, each with a random cluster, load and faults"},
+    {"sweep", "WHAT --seed --at --json --log --requests ", sweep,
+     "sweep [NAME] [--seed N] [--at MS] [--log] [--json]",
+     "measures the completed work at latencies from 0 to 10 s"},
     {"replay", "WHAT --json --log --requests ", replay,
      "replay SEED [--log] [--json]", "runs one seed of a swarm again"},
     {"shrink", "WHAT -o --seconds --seed ", shrink,

@@ -576,6 +576,7 @@ void sim_run(const struct sim_plan *plan, struct sim_result *out)
     const struct scenario *told = plan->scenario;
     struct telling *telling = told == NULL ? NULL : telling_new(w, told);
     struct drawn d = {0};
+    struct work_meter meter;
     w->log = plan->log ? say : NULL;
     w->requests = plan->requests;
     w->record = plan->record;
@@ -583,6 +584,7 @@ void sim_run(const struct sim_plan *plan, struct sim_result *out)
     result = out;
     w->disaster = disaster_new(w);
     start_all(w);
+    work_meter_start(&meter, w, &plan->work, &out->work);
     if (told != NULL || sim_world_run(w, SIM_BOOT_US)) {
         d.chaos = chaos_start(w, told == NULL || told->swarm);
         ambush_start(&d.ambush, w, told == NULL || told->swarm);

@@ -5,6 +5,7 @@
 #define SIM_RUN_H
 
 #include "sim/scenario/scenario.h"
+#include "sim/sweep/work_meter.h"
 
 /* time without faults at the start of a drawn run */
 #define SIM_BOOT_US (3 * SIM_S)
@@ -21,6 +22,7 @@ struct sim_result {
     uint64_t unavailable_ms;
     uint64_t unavailable_from_us;
     uint64_t commits;
+    struct work_done work;
     /* the first scenario steps without effect */
     struct step_idle idle[STEP_IDLE_MAX];
     uint32_t idle_n;
@@ -31,6 +33,7 @@ struct sim_plan {
     const struct scenario *scenario; /* NULL: draw everything from the seed */
     struct sim_record *record;       /* records all actions; NULL: not needed */
     struct sim_trace *trace; /* for a drawing (trace.h); NULL: not needed */
+    struct work_plan work;   /* what a sweep measures */
     bool log;                /* print the nodes' logs to stderr */
     bool requests;           /* print each request as well */
 };

@@ -20,6 +20,7 @@ Each patch begins with fields, an empty line, and optional remarks.
     Seeds: how many may be needed
     Core: yes or no
     Scenario: runs this scenario's seeds, because a swarm rarely has the case
+    Sweep: runs this sweep instead; a missed expectation is the invariant SWEEP
     Store: real, if only baton-sim-lmdb shows the bug
     Waits-for: what the simulator still lacks to show the bug
     Noticed-with: for a disabled oracle: a mutant that must now survive at the
@@ -93,6 +94,7 @@ class Mutant:
         self.target = REAL_STORE if fields.get('Store') == 'real' else TARGET
         self.seeds = int(fields.get('Seeds', '0'))
         self.scenario = fields.get('Scenario')
+        self.sweep = fields.get('Sweep')
         self.waits = fields.get('Waits-for')
         self.noticed_with = fields.get('Noticed-with')
         self.counter = fields.get('Noticed-by-counter')
@@ -311,6 +313,18 @@ def first_death(program, seeds, jobs, scenario=None, rules=()):
     return None
 
 
+def sweep_death(program: str, sweep: str,
+                seeds: int) -> tuple[int, str, str] | None:
+    """Like first_death(), for the first latency at which a sweep fails."""
+    for seed in range(1, seeds + 1):
+        rows = output_of([program, 'sweep', sweep, '--seed', str(seed),
+                          '--json'])
+        for point in map(json.loads, rows.splitlines()):
+            if point['verdict'] != 'pass':
+                return seed, point['invariant'], point['text']
+    return None
+
+
 def counters(program, jobs):
     """Returns the summary of a swarm."""
     return json.loads(output_of(
@@ -337,8 +351,10 @@ class Judge:
         if mutant.name not in self.deaths:
             program = build(mutant.name, [mutant], self.options.jobs)
             seeds = WAITING_SEEDS if mutant.waits else self.bound(mutant)
-            self.deaths[mutant.name] = first_death(
-                program, seeds, self.options.jobs, mutant.scenario)
+            self.deaths[mutant.name] = (
+                sweep_death(program, mutant.sweep, seeds) if mutant.sweep else
+                first_death(program, seeds, self.options.jobs,
+                            mutant.scenario))
             self.late[mutant.name] = [
                 first_death(program, seeds, self.options.jobs,
                             mutant.scenario, rules)
@@ -430,10 +446,14 @@ def chosen(mutants, names):
                                 for name in names)]
 
 
-def run_sound(judge):
+def run_sound(judge, sweeps):
     program = build('sound', [], judge.options.jobs)
     judge.sound = counters(program, judge.options.jobs)
+    swept = {sweep: sweep_death(program, sweep, 1) for sweep in sweeps}
     os.remove(program)
+    for sweep, death in swept.items():
+        if death:
+            raise Broken('the product as it is fails baton-sim sweep ' + sweep)
     if judge.sound['verdict'] != 'pass':
         raise Broken('the product as it is fails in its first %d seeds: '
                      'baton-sim swarm --seeds 1..%d shows where'
@@ -454,7 +474,7 @@ def main():
         mutants = chosen(everything, options.names)
         judge = Judge(everything, options)
         os.makedirs(TREE, exist_ok=True)
-        run_sound(judge)
+        run_sound(judge, {mutant.sweep for mutant in mutants if mutant.sweep})
     except Broken as why:
         print(why)
         return 1

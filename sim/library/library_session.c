@@ -126,6 +126,10 @@ void library_session_init(struct library_session *s,
     s->id = (uint32_t)sim_random(random);
     s->ttl_ms = sim_chance(random, 600) ? DEFAULT_TTL_MS : SHORT_TTL_MS;
     s->priority = (int)sim_below(random, 3) * 100 - 100;
+    if (process_of(s)->world->options.plain_apps) {
+        s->ttl_ms = DEFAULT_TTL_MS;
+        s->priority = 0;
+    }
     s->leave_ms = process_sometime_ms(process_of(s), RUN_MEAN_MS);
     memset(&holder->tasks[s->first], 0,
            (s->end - s->first) * sizeof holder->tasks[0]);

@@ -257,7 +257,7 @@ static void take_offer(struct browser *b, const Pb__Offer *offer)
     ready.tab = offer->tab;
     ready.level = offer->level;
     ready.offer = offer->offer;
-    ready.accept = sim_chance(&b->random, 750);
+    ready.accept = b->accepts_all || sim_chance(&b->random, 750);
     Pb__TabFrame f = PB__TAB_FRAME__INIT;
     f.op_case = PB__TAB_FRAME__OP_READY;
     f.ready = &ready;

@@ -52,6 +52,7 @@ struct browser {
     uint64_t now_ms;      /* before each call */
     bool renews;          /* a tab's secret changes with each goodbye */
     bool contends;        /* its last tab is a contender for BROWSER_ROLE */
+    bool accepts_all;     /* otherwise it declines some offers */
     struct sim_random random;
     void (*say)(void *arg, const Pb__TabFrame *frame);
     void *arg;

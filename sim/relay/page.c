@@ -162,12 +162,14 @@ static void begin(struct sim_page *p, uint32_t user)
     struct sim_process *process = &p->process;
     const uint32_t host = process->client->host;
     const int32_t priority = (int32_t)sim_below(random_of(p), 3) * 100 - 100;
+    const bool plain = process->world->options.plain_apps;
     p->user = user;
     p->old = process->number % 3 == 2 && !relay_is_room(user);
     p->author = page_oracle_author(page_oracle_of(p), host, user);
     p->browser = (struct browser){
         .life = p->author.id,
-        .priority = priority,
+        .priority = plain ? 0 : priority,
+        .accepts_all = plain,
         .failover_ms = p->old || process->number % 4 == 3
                            ? 0
                            : process->world->options.failover_s * 1000,

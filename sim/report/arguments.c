@@ -39,6 +39,7 @@ enum {
     ARG_SEED,
     ARG_SECONDS,
     ARG_JOBS,
+    ARG_AT,
     ARG_OUT,
 };
 
@@ -66,6 +67,11 @@ static const char *take_value(int type, const char *value,
         return decimal_read(value, SWARM_JOBS_MAX, &out->jobs) && out->jobs > 0
                    ? NULL
                    : "a number, 1 to 64";
+    case ARG_AT:
+        out->has_at = true;
+        return decimal_read(value, 60000, &out->at_ms)
+                   ? NULL
+                   : "milliseconds, 0 to 60000";
     case ARG_OUT:
         out->out = value;
         return value[0] != 0 ? NULL : "a file to write";
@@ -82,6 +88,7 @@ bool arguments_read(int argc, char **argv, const char *taken,
         {"--seed", ARG_SEED, NULL},
         {"--seconds", ARG_SECONDS, NULL},
         {"--jobs", ARG_JOBS, NULL},
+        {"--at", ARG_AT, NULL},
         {"-o", ARG_OUT, NULL},
         {"--json", OPTION_FLAG, &out->json},
         {"--log", OPTION_FLAG, &out->log},

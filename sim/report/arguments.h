@@ -16,6 +16,8 @@ struct arguments {
     uint64_t seed_to;
     uint64_t seconds; /* 0: not given */
     uint64_t jobs;
+    bool has_at;
+    uint64_t at_ms;  /* the only latency of a sweep */
     const char *out; /* file name */
     char error[256]; /* error message */
 };

@@ -117,6 +117,8 @@ struct sim_options {
     /* all nodes draw the same numbers, so equal waits end in simultaneous
      * campaigns */
     bool same_chance;
+    /* Pages and libraries use the default options, and accept all offers. */
+    bool plain_apps;
     bool linear; /* histories are always checked */
 };
 
