@@ -157,7 +157,7 @@ const struct verb cli_verbs[] = {
      "\n"
      "  baton explain acme/alice laptop\n",
      cli_explain},
-    {"why", "NS/G [--at TIME | --since TIME]",
+    {"why", "NS/G [--role NAME] [--at TIME | --since TIME]",
      "tells who led, and why that changed",
      "Tells the past of a user, job or room: who connected and how, who led, "
      "why each\n"
@@ -169,6 +169,7 @@ const struct verb cli_verbs[] = {
      "  --at TIME      who led then, and the changes within five minutes of "
      "it\n"
      "  --since TIME   all changes from then on; default 1h\n"
+     "  --role NAME    only the leaders of this named role\n"
      "\n"
      "TIME is like 14:02, \"yesterday 9:30\", 2027-01-31T14:02:07Z, or an age: "
      "90m, 2d.\n"
@@ -577,7 +578,7 @@ const struct verb cli_verbs[] = {
     {"admin",
      "status | metrics [--deprecated] | log-level [LEVEL] [--socket PATH]",
      "asks the node on this machine, by its admin socket",
-     "  status             this node's part of baton status\n"
+     "  status             this node's state, and the cluster's health\n"
      "  metrics            its metrics for Prometheus\n"
      "  log-level [LEVEL]  prints the level, or sets it until the node "
      "restarts:\n"

@@ -65,6 +65,9 @@ void rules_members(const struct cluster_status *cs, const struct health *h,
                      "running and connected.",
                      cluster_status_has_data(cs) ? "more than half of" : "all");
     }
+    if (cs->overview == NULL && cs->asked_by != 0) {
+        return; /* an older node's admin socket never lists the members */
+    }
     if (cs->overview == NULL) {
         /* Nodes before 0.3.0 never do, so their answers decide the verdict. */
         const uint32_t effects = out->effects;

@@ -3,6 +3,7 @@
 
 #include "node/node_metrics.h"
 #include "node/node_state.h"
+#include "node/overview/node_health.h"
 #include "proto/contender.h"
 #include "proto/older_texts.h"
 #include "session/shared/read.h"
@@ -333,6 +334,9 @@ void status_admin(struct node *n, uint64_t conn, struct bytes body)
     } else if (request->op_case == PB__ADMIN_REQUEST__OP_STATUS) {
         status_fill(n, &n->answer, &status);
         reply.status_result = &status;
+        if (request->status->overview) {
+            node_health_admin(n, &reply);
+        }
     } else if (request->op_case == PB__ADMIN_REQUEST__OP_METRICS) {
         reply.metrics = arena_alloc(&n->answer, NODE_METRICS_BYTES);
         ASSERT(reply.metrics != NULL);

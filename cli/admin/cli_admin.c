@@ -16,6 +16,7 @@
 #define DEFAULT_DATA "/var/lib/baton"
 #define SOCKET_NAME  "/admin.sock"
 #define BUSY_MS      20
+#define PEERS_MS     100
 #define REPLY_BYTES  (4 * (size_t)FRAME_CLIENT_BYTES_MAX)
 
 struct admin_call {
@@ -167,12 +168,51 @@ int cli_admin_request(const struct cli *c, const char *place,
 
 /* --- the verbs ------------------------------------------------------------ */
 
+static void collect_statuses(const Pb__AdminReply *reply,
+                             struct cluster_status *out)
+{
+    Pb__StatusResult *own = reply->status_result;
+    *out = (struct cluster_status){
+        .nodes_n = 1, .overview = own->overview, .asked_by = own->node};
+    out->nodes[0] = (struct status_node){.status = own,
+                                         .id = own->node,
+                                         .asked_ms = reply->now_ms,
+                                         .answered_ms = reply->now_ms};
+    (void)snprintf(out->nodes[0].address, sizeof out->nodes[0].address, "%s",
+                   own->self->endpoint);
+    for (size_t i = 0; i < min_u64(reply->n_peers, STATUS_NODES_MAX - 1); i++) {
+        const Pb__AdminPeer *peer = reply->peers[i];
+        if (peer->status != NULL && peer->status->self != NULL) {
+            out->nodes[out->nodes_n++] =
+                (struct status_node){.status = peer->status,
+                                     .id = peer->status->node,
+                                     .asked_ms = peer->asked_ms,
+                                     .answered_ms = peer->answered_ms};
+        }
+    }
+    cluster_status_settle(out);
+}
+
+/* The first request makes the node ask its peers, so wait for their answers. */
+static int ask_until_complete(struct admin_call *a)
+{
+    const uint64_t end_ms = host_now_ms() + a->c->timeout_ms;
+    int rc = ask(a);
+    while (rc == CLI_DONE && a->reply->awaits_peers && host_now_ms() < end_ms) {
+        (void)poll(NULL, 0, PEERS_MS);
+        arena_reset(&a->arena);
+        rc = ask(a);
+    }
+    return rc;
+}
+
 static int admin_status(struct admin_call *a)
 {
     Pb__GetStatus op = PB__GET_STATUS__INIT;
     a->request.op_case = PB__ADMIN_REQUEST__OP_STATUS;
     a->request.status = &op;
-    const int rc = ask(a);
+    op.overview = true;
+    const int rc = ask_until_complete(a);
     if (rc != CLI_DONE) {
         return rc;
     }
@@ -180,12 +220,8 @@ static int admin_status(struct admin_call *a)
     if (s == NULL || s->self == NULL) {
         return unreachable(a, "the answer has no status");
     }
-    struct cluster_status cs = {
-        .nodes_n = 1, .reached_n = 1, .best = s, .leader = s->leader};
-    cs.nodes[0].status = s;
-    cs.nodes[0].id = s->node;
-    (void)snprintf(cs.nodes[0].address, sizeof cs.nodes[0].address, "%s",
-                   s->self->endpoint);
+    struct cluster_status cs;
+    collect_statuses(a->reply, &cs);
     if (a->c->json) {
         cluster_status_print_json(&cs);
         return CLI_DONE;
@@ -198,6 +234,7 @@ static int admin_status(struct admin_call *a)
                      cli_span(s->self->disk_ms));
     }
     (void)printf("\n");
+    cs.best = s; /* the figures above are this node's */
     if (cluster_status_age(&cs).kind != CLI_AGE_UNTOLD) {
         cli_one_view(a->c, cluster_status_age(&cs));
     }

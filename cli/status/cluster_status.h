@@ -36,8 +36,9 @@ void cluster_status_free(struct cluster_status *cs);
 /* cli_status.c: returns CLI_DONE if the cluster has a leader. Otherwise it says
  * why not, and returns the exit code. */
 int cli_status_exit(const struct cli *c, const struct cluster_status *cs);
-/* cluster_status_print.c */
-void cluster_status_print(const struct cluster_status *cs, FILE *to);
-void cluster_status_print_json(const struct cluster_status *cs);
+/* cluster_status_print.c. If a node has collected the statuses (`asked_by`),
+ * these list only that node, with the verdict about the whole cluster. */
+void cluster_status_print(const struct cluster_status *all, FILE *to);
+void cluster_status_print_json(const struct cluster_status *all);
 
 #endif

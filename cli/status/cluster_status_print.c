@@ -104,13 +104,13 @@ static bool has_alarm(const Pb__StatusResult *s, const char *text)
     return false;
 }
 
-/* Prints the alarms of a node that neither `best` nor an earlier one has. */
-static void print_own_alarms(const struct cluster_status *cs, size_t at,
-                             FILE *to)
+/* Prints the alarms of a node that neither `shown` nor an earlier one has. */
+static void print_own_alarms(const struct cluster_status *cs,
+                             const Pb__StatusResult *shown, size_t at, FILE *to)
 {
     const Pb__StatusResult *s = cs->nodes[at].status;
     for (size_t i = 0; s != NULL && i < s->n_alarms; i++) {
-        bool told = has_alarm(cs->best, s->alarms[i]);
+        bool told = has_alarm(shown, s->alarms[i]);
         for (size_t j = 0; j < at; j++) {
             told |= has_alarm(cs->nodes[j].status, s->alarms[i]);
         }
@@ -153,10 +153,25 @@ static void print_data_keys(const struct cluster_status *cs, FILE *to)
     (void)fprintf(to, "\n");
 }
 
-void cluster_status_print(const struct cluster_status *cs, FILE *to)
+/* Returns the part of the cluster whose rows and figures are printed. */
+static struct cluster_status listed_part(const struct cluster_status *all)
 {
+    struct cluster_status part = *all;
+    if (all->asked_by != 0) {
+        ASSERT(all->nodes[0].id == all->asked_by);
+        part.nodes_n = 1;
+        part.best = all->nodes[0].status;
+        part.leader = part.best->leader;
+    }
+    return part;
+}
+
+void cluster_status_print(const struct cluster_status *all, FILE *to)
+{
+    const struct cluster_status part = listed_part(all);
+    const struct cluster_status *cs = &part;
     print_nodes(cs, to);
-    relays_print(cs, to);
+    relays_print(all, to);
     if (cs->best == NULL) {
         return;
     }
@@ -165,7 +180,7 @@ void cluster_status_print(const struct cluster_status *cs, FILE *to)
     struct findings findings = {
         .wanted = FINDINGS_OF_STATUS,
         .skipped = {[FINDING_ALARM] = true, [FINDING_QUOTA] = true}};
-    const struct health health = health_examine(cs, &findings);
+    const struct health health = health_examine(all, &findings);
     (void)fprintf(to, "\n%s  %s\n", health.word, health.text);
     if (cs->leader != 0) {
         (void)fprintf(to, "leader %u", cs->leader);
@@ -179,8 +194,8 @@ void cluster_status_print(const struct cluster_status *cs, FILE *to)
     for (size_t i = 0; i < s->n_alarms; i++) {
         (void)fprintf(to, "ALARM: %s\n", s->alarms[i]);
     }
-    for (size_t i = 0; i < cs->nodes_n; i++) {
-        print_own_alarms(cs, i, to);
+    for (size_t i = 0; i < all->nodes_n; i++) {
+        print_own_alarms(all, s, i, to);
     }
     for (size_t i = 0; i < cs->nodes_n; i++) {
         print_backup(cs->nodes[i].hidden ? NULL : cs->nodes[i].status, to);
@@ -292,8 +307,10 @@ static void json_summary(struct json_writer *w, const Pb__StatusResult *s)
     json_put_number(w, "batons_more", s->batons_more);
 }
 
-void cluster_status_print_json(const struct cluster_status *cs)
+void cluster_status_print_json(const struct cluster_status *all)
 {
+    const struct cluster_status part = listed_part(all);
+    const struct cluster_status *cs = &part;
     struct json_writer *w = cli_json_begin();
     json_key(w, "nodes");
     json_array_begin(w);
@@ -305,9 +322,9 @@ void cluster_status_print_json(const struct cluster_status *cs)
     json_array_end(w);
     json_put_id(w, "leader", cs->leader);
     struct findings findings = {.wanted = FINDINGS_OF_STATUS};
-    const struct health health = health_examine(cs, &findings);
+    const struct health health = health_examine(all, &findings);
     health_json(w, &health);
-    health_relays_json(w, cs);
+    health_relays_json(w, all);
     findings_json(w, &findings);
     static const Pb__StatusResult none = PB__STATUS_RESULT__INIT;
     json_summary(w, cs->best != NULL ? cs->best : &none);

@@ -61,6 +61,35 @@ void node_health_json(struct node *n, bool names, struct json_writer *w)
     json_object_end(w);
 }
 
+void node_health_admin(struct node *n, Pb__AdminReply *reply)
+{
+    struct arena *a = &n->answer;
+    struct cluster_status all = {.nodes_n = 0};
+    peer_status_want(n);
+    node_overview(n, (struct overview_question){.names = true}, a,
+                  reply->status_result);
+    reply->awaits_peers = !peer_status_collect(n, a, &all);
+    reply->now_ms = n->now_ms;
+    reply->status_result->checkup = all.nodes[0].status->checkup;
+    reply->status_result->relays = all.nodes[0].status->relays;
+    reply->peers = arena_alloc(a, all.nodes_n * sizeof(void *));
+    ASSERT(reply->peers != NULL);
+    for (size_t i = 1; i < all.nodes_n; i++) {
+        Pb__AdminPeer *peer = arena_alloc(a, sizeof *peer);
+        ASSERT(peer != NULL);
+        pb__admin_peer__init(peer);
+        peer->status = all.nodes[i].status;
+        peer->asked_ms = all.nodes[i].asked_ms;
+        peer->answered_ms = all.nodes[i].answered_ms;
+        reply->peers[reply->n_peers++] = peer;
+    }
+    /* Each status lists every relay. The rules tolerate a missing peer. */
+    while (reply->n_peers > 0 &&
+           codec_encode(&reply->base, n->frame, FRAME_CLIENT_BYTES_MAX) == 0) {
+        reply->n_peers--;
+    }
+}
+
 /* --- metrics -------------------------------------------------------------- */
 
 static bool is_exported(enum finding_kind kind)

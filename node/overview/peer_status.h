@@ -1,9 +1,9 @@
 /* peer_status.h - the other members' statuses, so that this node can judge the
  * cluster from the same facts as `baton status`.
  *
- * A node asks only while its page or its metrics are being read. The frames
- * (PEER_STATUS) bypass Raft and have no term, so a node whose disk hangs still
- * asks and answers.
+ * A node asks only while its page, its metrics or its admin status are being
+ * read. The frames (PEER_STATUS) bypass Raft and have no term, so a node whose
+ * disk hangs still asks and answers.
  *
  * Owner of `struct peer_statuses`. */
 #ifndef NODE_OVERVIEW_PEER_STATUS_H

@@ -5,7 +5,7 @@ import signal
 import subprocess
 
 from gateway import Gateway
-from lab import BIN, Relay, clean_environment, equal, run, until
+from lab import BIN, Lab, Relay, clean_environment, equal, run, until
 
 
 def admin(place, *arguments, code=0, variable=None):
@@ -38,6 +38,50 @@ def a_node_answers_without_a_majority(lab):
     metrics = admin(node.data, 'metrics')
     assert '\nbaton_sessions 1\n' in metrics and 'microseconds' not in metrics
     assert 'microseconds' in admin(node.data, 'metrics', '--deprecated')
+
+
+def every_report_is_clean_on_a_healthy_cluster(lab: Lab) -> None:
+    for size in (1, 3, 5):
+        cluster = lab.cluster(size)
+        lab.baton(cluster, 'status', '--wait', '60s')
+        expected = {'health': 'healthy', 'voters': size, 'voters_up': size,
+                    'may_fail': size // 2, 'findings': []}
+        reports = [lab.baton(cluster, 'status')]
+        if size > 1:
+            reports.append(lab.baton(cluster, 'health'))
+        else:  # `health` asks whether the cluster can spare a node
+            report = lab.baton(cluster, 'health', code=4)[0]
+            equal('the verdict', report['health'], 'healthy')
+            equal('findings', [one['name'] for one in report['findings']],
+                  ['few_voters'])
+        # `doctor` also lists risks in the setup, such as the lack of backups.
+        doctor = lab.baton(cluster, 'doctor', '--skip', 'clock_rate', code=4)
+        equal('the verdict of doctor', doctor['health'], 'healthy')
+        texts = [lab.plain(cluster, verb)[0] for verb in ('status', 'top')]
+        for node in cluster:
+            reports.append(json.loads(admin(node.data, 'status', '--json')))
+            equal('the listed nodes',
+                  [one['endpoint'] for one in reports[-1]['nodes']],
+                  [node.client])
+            reports.append(json.loads(node.get('/overview')[2])['verdict'])
+            texts.append(admin(node.data, 'status'))
+        for report in reports:
+            equal(report, {key: report[key] for key in expected}, expected)
+        for text in texts:
+            assert 'HEALTHY' in text and 'CRITICAL' not in text, text
+        for node in cluster:
+            node.kill()
+
+
+def the_status_reports_a_lost_peer(lab: Lab) -> None:
+    cluster = lab.cluster()
+    lost, follower = cluster.followers()
+    survivors = (cluster.leader(), follower)
+    lost.kill()
+    for node in survivors:
+        until('two voters', lambda: 'Voters up: 2 of 3; none may fail'
+              in admin(node.data, 'status'))
+        assert 'HEALTHY' not in admin(node.data, 'status')
 
 
 def the_log_level_changes_until_a_restart(lab):
@@ -149,5 +193,6 @@ def logs_are_json_from_the_first_line(lab):
 
 
 run([a_node_answers_without_a_majority, the_log_level_changes_until_a_restart,
+     every_report_is_clean_on_a_healthy_cluster, the_status_reports_a_lost_peer,
      each_failure_says_what_to_do, policies_are_listed,
      a_long_list_has_each_policy_once, logs_are_json_from_the_first_line])
