@@ -4,6 +4,7 @@
 #include "session/check.h"
 #include "session/election/settle.h"
 #include "session/emit.h"
+#include "session/named_roles.h"
 #include "session/table/extras.h"
 #include "session/table/find.h"
 
@@ -88,6 +89,7 @@ static void put_on_record(struct apply *a, struct scope_ref ref,
     e->previous_epoch = c->stale->epoch;
     e->reason = GRANT_NONE;
     describe_claimant(r, e);
+    named_roles_claim_rejected(a, ref, e);
 }
 
 void election_record_claim(struct apply *a, const Pb__Command *command)

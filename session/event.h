@@ -170,6 +170,9 @@ struct event {
     bool group_scope;
     bool idle;
     bool waits;
+    /* CLAIM_REJECTED: this is the copy for a named role's parent. It contains
+     * `contender`, and shares the `claims` of the event before it. */
+    bool of_role;
     struct bytes namespace_name;
     struct bytes group;
     struct bytes device;
@@ -196,7 +199,7 @@ struct event {
     uint32_t group_slot;
     union {
         struct claim claims[2];           /* CLAIM_REJECTED: stale, valid */
-        struct contender_names contender; /* ROLE_CHANGED */
+        struct contender_names contender; /* ROLE_CHANGED, of_role */
         struct {
             struct bytes via;
             uint32_t transport;

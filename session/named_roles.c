@@ -5,6 +5,10 @@
 #include "session/table/find.h"
 #include "session/table/spelling.h"
 
+/* Older entries emit no false claim in a role's parent, so that nodes of
+ * different releases keep the same history. */
+#define COMMAND_VERSION_ROLE_CLAIMS 12
+
 static bool contends_for_role(const struct registry *r, slot session)
 {
     if (session == 0 || session_at(r, session)->extra == 0) {
@@ -135,5 +139,38 @@ void named_roles_joined(struct apply *a, slot session)
     const struct device *d = device_at(a->r, session_at(a->r, session)->device);
     if (adopt(a->r, session)) {
         (void)emit_role(a, d->scope.holder);
+    }
+}
+
+void named_roles_claim_rejected(struct apply *a, struct scope_ref ref,
+                                const struct event *claim)
+{
+    const struct registry *r = a->r;
+    if (a->version < COMMAND_VERSION_ROLE_CLAIMS || ref.device == 0 ||
+        !bytes_same(claim->device, check_bytes(SLOT_DEVICE))) {
+        return;
+    }
+    const slot claimant = find_session(r, claim->session);
+    const bool contends = contends_for_role(r, claimant) &&
+                          session_at(r, claimant)->device == ref.device;
+    const slot named = contends ? claimant : find_named(a, ref.device);
+    if (named == 0) {
+        return;
+    }
+    struct event *e = emit_role(a, named);
+    ASSERT(e == claim + 1);
+    e->kind = EVENT_CLAIM_REJECTED;
+    e->of_role = true;
+    e->reason = GRANT_NONE;
+    e->cause = claim->cause;
+    e->session = claim->session;
+    e->previous_session = claim->previous_session;
+    e->previous_epoch = claim->previous_epoch;
+    if (!contends) {
+        /* Another contender supplied the role's name. Don't blame its tab. */
+        e->tab = e->contender.tab = check_bytes("");
+        if (e->group_scope) {
+            e->device = e->contender.device = check_bytes("");
+        }
     }
 }

@@ -19,5 +19,9 @@ void named_roles_follow(struct apply *a, struct scope_ref ref, slot was,
                         const struct event *change);
 /* A contender with names has opened, and has been through its election. */
 void named_roles_joined(struct apply *a, slot session);
+/* If the scope is a role, repeats the CLAIM_REJECTED that was just emitted in
+ * the role's parent, with readable names. */
+void named_roles_claim_rejected(struct apply *a, struct scope_ref ref,
+                                const struct event *claim);
 
 #endif

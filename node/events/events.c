@@ -84,7 +84,7 @@ static bool event_to_message(const struct event *e, struct arena *a,
         m->transport = (Pb__Transport)e->origin.transport;
         m->via = answer_text(e->origin.via);
     }
-    if (e->kind == EVENT_ROLE_CHANGED) {
+    if (e->kind == EVENT_ROLE_CHANGED || e->of_role) {
         m->contender = answer_contender(&e->contender, a);
         return m->contender != NULL;
     }
@@ -104,6 +104,11 @@ Pb__EventBatch *events_to_batch(const struct event *events, uint32_t n,
     for (uint32_t i = 0; i < n; i++) {
         if (!event_to_message(&events[i], a, &all[i])) {
             return NULL;
+        }
+        if (events[i].of_role) {
+            ASSERT(i > 0);
+            all[i].claims = all[i - 1].claims;
+            all[i].n_claims = all[i - 1].n_claims;
         }
         all[i].revision = stamp.revision;
         all[i].time_ms = stamp.time_ms;

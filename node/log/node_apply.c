@@ -113,8 +113,10 @@ static uint64_t count_events(struct node *n)
         kinds |= RECENT_KIND(kind);
         n->counters.grants +=
             kind == EVENT_GRANTED || kind == EVENT_PARTITION_GRANTED;
-        n->counters.claims_rejected += kind == EVENT_CLAIM_REJECTED;
     }
+    /* An entry records one claim, even if a role's parent gets an event too. */
+    n->counters.claims_rejected +=
+        (kinds & RECENT_KIND(EVENT_CLAIM_REJECTED)) != 0;
     return kinds;
 }
 

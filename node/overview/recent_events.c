@@ -40,13 +40,23 @@ static void forget_claims(struct node *n, const Pb__Event *record)
     }
 }
 
+/* True for a slot's false claim that the next event repeats with the name of
+ * its role. */
+static bool has_named_copy(const Pb__EventBatch *batch, size_t i)
+{
+    return i + 1 < batch->n_events &&
+           batch->events[i + 1]->kind == PB__EVENT_KIND__CLAIM_REJECTED &&
+           batch->events[i + 1]->contender != NULL;
+}
+
 /* Not inlined, so that other entries don't pay for its registers. */
 __attribute__((noinline)) static void follow_claims(struct node *n,
                                                     const Pb__EventBatch *batch)
 {
     for (size_t i = 0; i < batch->n_events; i++) {
         const Pb__Event *e = batch->events[i];
-        if (e->kind == PB__EVENT_KIND__CLAIM_REJECTED) {
+        if (e->kind == PB__EVENT_KIND__CLAIM_REJECTED &&
+            !has_named_copy(batch, i)) {
             keep_claim(&n->recent, e);
         } else if (erasures_is_record(e)) {
             forget_claims(n, e);
@@ -83,7 +93,8 @@ static void add_batch(const struct node *n, struct bytes encoded,
     for (size_t i = batch->n_events; i > 0 && out->n_events < RECENT_EVENTS_MAX;
          i--) {
         Pb__Event *e = batch->events[i - 1];
-        if ((shown & RECENT_KIND(e->kind)) != 0 && !erasures_is_erased(e)) {
+        if ((shown & RECENT_KIND(e->kind)) != 0 && !erasures_is_erased(e) &&
+            !has_named_copy(batch, i - 1)) {
             out->events[out->n_events++] = e;
         }
     }

@@ -252,14 +252,37 @@ function roles({ sessions = [], next = "0" }) {
   ];
 }
 
+/** For example "leads its device, leads sync, backup for ring". */
+function rolesOfTab(s, contenders) {
+  const named = contenders
+    .filter(({ contender: c }) => c.device === s.device && c.tab === s.tab)
+    .map(({ role, contender }) => [
+      role === "leader" ? "leads " : `${role} for `,
+      name(contender.pool),
+    ]);
+  const builtIn = s.group_leader
+    ? "leads the group"
+    : s.role === "leader"
+      ? "leads its device"
+      : s.role;
+  return [
+    (builtIn !== "observer" || named.length === 0) && builtIn,
+    ...named,
+    s.state === "detached" && "detached",
+  ]
+    .filter(Boolean)
+    .flatMap((part, i) => (i === 0 ? part : [", ", part].flat()));
+}
+
 /** Shows the answers of /v1/leader and /v1/sessions about one group. */
 export function found(group, leader, list, contenders) {
   if (list.error) {
     return h("div.found", h("p", list.message));
   }
+  const named = (contenders.sessions ?? []).filter((s) => s.contender?.is_role);
   const rows = list.sessions.map((s) => [
     name(s.device, s.tab),
-    `${s.group_leader ? "leads the group" : s.role === "leader" ? "leads its device" : s.role}${s.state === "detached" ? ", detached" : ""}`,
+    rolesOfTab(s, named),
     s.session,
     s.score,
   ]);
@@ -270,7 +293,11 @@ export function found(group, leader, list, contenders) {
       leader.error
         ? [
             h("b", name(group)),
-            rows.length ? " has no leader." : " has no sessions.",
+            named.length
+              ? " elects its leaders by named roles."
+              : rows.length
+                ? " has no leader."
+                : " has no sessions.",
           ]
         : [
             h("b", name(leader.device, leader.tab)),
@@ -317,6 +344,7 @@ const endOf = ({ end_reason = "END_NONE" }) =>
   !/^END_(NONE|CLOSED|LEASE_EXPIRED|REPLACED)$/.test(end_reason) &&
   end_reason.replace("END_", "").replaceAll("_", " ").toLowerCase();
 const inGroup = (e) => [whoOf(e), " in ", groupOf(e)];
+const roleOf = (e) => [name(slotOf(e.contender)), " of ", scopeOf(e)];
 
 // For each kind: its colour, a word, and the subject.
 const KINDS = {
@@ -329,12 +357,7 @@ const KINDS = {
   ROLE_CHANGED: [
     "gold",
     "role",
-    (e) => [
-      name(slotOf(e.contender)),
-      " of ",
-      scopeOf(e),
-      e.session === "0" ? " is vacant" : [" → ", whoOf(e)],
-    ],
+    (e) => [...roleOf(e), e.session === "0" ? " is vacant" : [" → ", whoOf(e)]],
   ],
   SESSION_OPENED: ["good", "opened", inGroup],
   SESSION_ATTACHED: ["good", "returned", inGroup],
@@ -342,7 +365,11 @@ const KINDS = {
   SESSION_CLOSED: ["plain", "closed", inGroup],
   HANDOFF_FAILED: ["warn", "not passed", scopeOf],
   DEMOTED: ["warn", "demoted", inGroup],
-  CLAIM_REJECTED: ["bad", "false claim", inGroup],
+  CLAIM_REJECTED: [
+    "bad",
+    "false claim",
+    (e) => (e.contender ? [whoOf(e), " for ", ...roleOf(e)] : inGroup(e)),
+  ],
   POLICY_SET: ["plain", "policy", (e) => name(e.namespace)],
   ACCESS_CHANGED: ["plain", "access", (e) => name(e.text)],
   LIMITS_SET: [
@@ -356,7 +383,8 @@ const KINDS = {
 function event(e, nowMs) {
   const [level, word, subject] = KINDS[e.kind];
   const notes = [
-    (e.kind === "GRANTED" || (e.contender && e.session !== "0")) &&
+    (e.kind === "GRANTED" ||
+      (e.kind === "ROLE_CHANGED" && e.session !== "0")) &&
       `epoch ${e.epoch}`,
     CAUSES[e.cause] ?? CAUSES[e.reason],
     /^SESSION_/.test(e.kind) && endOf(e),
@@ -443,7 +471,7 @@ function claim(e, nowMs) {
       " ",
       h("b", whoOf(e)),
       " claimed ",
-      h("b", scopeOf(e)),
+      h("b", e.contender ? roleOf(e) : scopeOf(e)),
       `: ${CAUSES[e.cause] ?? "refused"}.`,
     ),
     table(

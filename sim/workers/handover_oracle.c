@@ -322,8 +322,7 @@ void handover_oracle_committed(struct handover_oracle *o, const Pb__Event *e)
         on_closed(o, e);
     } else if (e->kind == PB__EVENT_KIND__SESSION_ATTACHED) {
         record_of(o, e->session)->has_moved = true;
-    } else if (scope < WORKER_SCOPES &&
-               e->kind != PB__EVENT_KIND__ROLE_CHANGED) {
+    } else if (scope < WORKER_SCOPES && e->contender == NULL) {
         on_scope(o, scope, e);
     } else if (!e->group_scope) {
         on_device(o, e);

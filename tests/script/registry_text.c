@@ -235,7 +235,7 @@ static void text_event(FILE *f, const struct event *e)
         before = ",";
     }
     word(f, "text", e->text);
-    if (e->kind == EVENT_ROLE_CHANGED) {
+    if (e->kind == EVENT_ROLE_CHANGED || e->of_role) {
         word(f, e->contender.is_role ? "role" : "pool", e->contender.pool);
     } else if (e->kind == EVENT_CLAIM_REJECTED) {
         text_claims(f, e->claims);

@@ -249,6 +249,9 @@ static void draft_claim(struct draft *d, struct change_subject who,
                         const Pb__Event *e)
 {
     begin(d, CHANGE_FALSE_CLAIM, who.user);
+    if (e->contender != NULL) {
+        json_put_text(&d->w, "role", e->contender->pool);
+    }
     put_scope(d, who);
     json_put_number(&d->w, "epoch", e->previous_epoch);
     json_put_number(&d->w, "current_epoch",

@@ -546,7 +546,7 @@ static bool same_outcome(struct outcome x, struct outcome y)
 
 static bool same_by_kind(const struct event *x, const struct event *y)
 {
-    if (x->kind == EVENT_ROLE_CHANGED) {
+    if (x->kind == EVENT_ROLE_CHANGED || x->of_role) {
         return same_text(x->contender.pool, y->contender.pool) &&
                x->contender.is_role == y->contender.is_role;
     }
