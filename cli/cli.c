@@ -2,6 +2,7 @@
 
 #include <stdlib.h>
 
+#include "cli/cli_roles.h"
 #include "cli/setup/cli_context.h"
 #include "client/calls/calls.h"
 #include "client/calls/locate.h"
@@ -183,15 +184,12 @@ Pb__ClientMessage *cli_ask(struct cli *c, ProtobufCMessage *op,
     Pb__ClientMessage *m = answer_decode(&answer, out_memory);
     bool one_view = m != NULL && is_one_view(&request, &ask, m);
     *out_exit = CLI_DONE;
-    if (status == BATON_NOT_FOUND && c->role.name != NULL) {
-        /* The node would speak of the slot's group. */
-        (void)snprintf(answer.message, sizeof answer.message,
-                       "no session holds the role %s", c->role.name);
-    }
+    const char *message = cli_roles_refusal(
+        c, m != NULL ? m->reason : REASON_NONE, answer.message);
     if (status == BATON_NOT_FOUND && one_view) {
-        *out_exit = cli_fail_one_view(c, status, answer.message, age_of(m));
+        *out_exit = cli_fail_one_view(c, status, message, age_of(m));
     } else if (status != BATON_OK) {
-        *out_exit = cli_fail(c, status, answer.message);
+        *out_exit = cli_fail(c, status, message);
     } else if (m == NULL || m->result_case != want) {
         *out_exit = cli_fail(c, BATON_UNSUPPORTED,
                              "the node's answer has an unexpected type");

@@ -35,6 +35,8 @@ struct cli_named_role {
     uint8_t form[NAME_BYTES_MAX + 1];
     bool per_device;
     struct contender_text text;
+    /* The user's or room's group in the arguments, even without --role. */
+    char parent[NAME_BYTES_MAX + 1];
 };
 
 struct cli {

@@ -562,7 +562,7 @@ static const struct status_message by_reason[] = {
      "give each new write a higher sequence."},
     {BATON_NOT_ALLOWED, REASON_LEADERS_KEY,
      "The key belongs to the group's leader: write it under the group's "
-     "current epoch."},
+     "current epoch. A named role can fence writes only to other keys."},
     {BATON_BUSY, REASON_EXPIRING,
      "A key's time to live is over, and its expiry isn't logged yet: try again "
      "shortly."},

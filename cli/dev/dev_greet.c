@@ -76,7 +76,7 @@ static void print_page(const struct dev_greeting *g)
         "  const baton = await connect(\"%s\", { token });\n"
         "  const show = (text) => (document.body.textContent = text);\n"
         "  show(\"This tab follows\");\n"
-        "  baton.lead(\"user\", (term) => {\n"
+        "  baton.lead(\"sync\", (term) => {\n"
         "    show(`This tab leads, epoch ${term.epoch}`);\n"
         "    term.signal.onabort = () => show(\"This tab follows\");\n"
         "  });\n"

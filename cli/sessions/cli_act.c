@@ -28,7 +28,10 @@ static int connect_moving(struct cli *c)
 static int finish(struct cli *c, enum baton_status status,
                   struct baton_reply *r)
 {
-    int code = status == BATON_OK ? CLI_DONE : cli_fail(c, status, r->message);
+    int code =
+        status == BATON_OK
+            ? CLI_DONE
+            : cli_fail(c, status, cli_roles_refusal(c, r->reason, r->message));
     baton_reply_free(r);
     return code;
 }
@@ -137,6 +140,32 @@ static int handoff_wait(struct cli *c, const struct cli_scope *s, uint64_t to,
     }
 }
 
+/* A tab contends for a role with a session of its own. Returns that session if
+ * `session` is the tab's, which is the one that `baton sessions` lists. */
+static uint64_t contender_of(struct cli *c, uint64_t session)
+{
+    const struct baton_query q = {
+        .scope = {c->namespace_name, c->role.parent, NULL}, .session = session};
+    struct baton_reply r = {0};
+    if (baton_sessions(c->b, NULL, &q, &r) == BATON_OK && r.sessions_n == 1 &&
+        names_same(r.sessions[0].namespace_name, c->namespace_name) &&
+        names_same(r.sessions[0].group, c->role.parent)) {
+        struct cli_contenders all;
+        cli_roles_read(c, PB__CONSISTENCY__LINEARIZABLE, &all);
+        for (size_t i = 0; i < all.n; i++) {
+            const Pb__Contender *names = all.sessions[i]->contender;
+            if (cli_roles_wants(c, names) && !names->per_device &&
+                names_same(names->device, r.sessions[0].device) &&
+                names_same(names->tab, r.sessions[0].tab)) {
+                session = all.sessions[i]->session;
+            }
+        }
+        cli_roles_free(&all);
+    }
+    baton_reply_free(&r);
+    return session;
+}
+
 int cli_handoff(struct cli *c)
 {
     uint64_t to = 0;
@@ -156,6 +185,7 @@ int cli_handoff(struct cli *c)
     if (rc != CLI_DONE) {
         return rc;
     }
+    to = c->role.name != NULL ? contender_of(c, to) : to;
     struct baton_scope scope = cli_scope_view(&target.scope);
     struct baton_reply r = {0};
     enum baton_status status = baton_handoff(c->b, NULL, &scope, to, &r);

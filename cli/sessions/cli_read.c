@@ -5,6 +5,7 @@
 #include "cli/cli_roles.h"
 #include "client/calls/calls.h"
 #include "client/events.h"
+#include "client/names/names.h"
 #include "client/names/slot_names.h"
 #include "proto/backoff.h"
 #include "proto/feature.h"
@@ -237,6 +238,9 @@ int cli_verify(struct cli *c)
                      v->valid ? "valid" : "stale", (unsigned long long)op.epoch,
                      (unsigned long long)v->current);
     }
+    if (!v->valid) {
+        cli_roles_advise(c);
+    }
     rc = v->valid ? CLI_DONE : CLI_REFUSED;
     free(memory);
     return rc;
@@ -244,9 +248,45 @@ int cli_verify(struct cli *c)
 
 /* --- sessions ------------------------------------------------------------- */
 
+static bool contends_for_tab(const Pb__SessionInfo *contender,
+                             const Pb__SessionInfo *tab)
+{
+    return strcmp(contender->contender->tab, tab->tab) == 0 &&
+           strcmp(contender->contender->device, tab->device) == 0 &&
+           strcmp(contender->parent, tab->group) == 0 &&
+           strcmp(contender->namespace_, tab->namespace_) == 0;
+}
+
+/* Writes nothing for a tab without named roles. */
+static void named_roles_json(struct json_writer *w, const Pb__SessionInfo *tab,
+                             const struct cli_contenders *contenders)
+{
+    size_t n = 0;
+    for (size_t i = 0; i < contenders->n; i++) {
+        const Pb__SessionInfo *s = contenders->sessions[i];
+        if (!contends_for_tab(s, tab)) {
+            continue;
+        }
+        if (n++ == 0) {
+            json_key(w, "named_roles");
+            json_array_begin(w);
+        }
+        json_object_begin(w);
+        json_put_text(w, "name", s->contender->pool);
+        json_put_flag(w, "per_device", s->contender->per_device);
+        json_put_text(w, "role", cli_role((int)s->role));
+        json_put_id(w, "epoch", s->device_epoch);
+        json_object_end(w);
+    }
+    if (n > 0) {
+        json_array_end(w);
+    }
+}
+
 /* Linearizable answers have no age. */
-static void session_json(const Pb__SessionInfo *s, uint64_t revision,
-                         struct cli_age age)
+static void session_json(const Pb__SessionInfo *s,
+                         const struct cli_contenders *contenders,
+                         uint64_t revision, struct cli_age age)
 {
     char group[SCOPE_BYTES];
     (void)snprintf(group, sizeof group, "%s/%s", s->namespace_, s->group);
@@ -261,6 +301,7 @@ static void session_json(const Pb__SessionInfo *s, uint64_t revision,
         cli_roles_json(w, s->contender);
     }
     json_put_text(w, "role", cli_role((int)s->role));
+    named_roles_json(w, s, contenders);
     json_put_flag(w, "group_leader", s->group_leader);
     json_put_flag(w, "group_backup", s->group_backup);
     json_key(w, "score");
@@ -304,7 +345,38 @@ static bool has_features(const Pb__SessionsResult *page)
     return false;
 }
 
-static void session_row(struct cli_table *t, const Pb__SessionInfo *s)
+/* Prints for example "leader, group backup" or "sync leader, ring backup". */
+static void role_cell(struct cli_table *t, const Pb__SessionInfo *tab,
+                      const struct cli_contenders *contenders)
+{
+    char named[2 * NAME_BYTES_MAX] = "";
+    for (size_t i = 0; i < contenders->n; i++) {
+        const Pb__SessionInfo *s = contenders->sessions[i];
+        if (!contends_for_tab(s, tab)) {
+            continue;
+        }
+        const size_t n = strlen(named);
+        if (n + strlen(s->contender->pool) + sizeof ",  candidate, ..." >
+            sizeof named) {
+            (void)snprintf(named + n, sizeof named - n, ", ...");
+            break;
+        }
+        (void)snprintf(named + n, sizeof named - n, ", %s %s",
+                       s->contender->pool, cli_role((int)s->role));
+    }
+    if (tab->role == PB__ROLE__ROLE_OBSERVER && named[0] != '\0') {
+        cli_table_add(t, "%s", named + strlen(", "));
+        return;
+    }
+    cli_table_add(t, "%s%s%s", cli_role((int)tab->role),
+                  tab->group_leader   ? ", group leader"
+                  : tab->group_backup ? ", group backup"
+                                      : "",
+                  named);
+}
+
+static void session_row(struct cli_table *t, const Pb__SessionInfo *s,
+                        const struct cli_contenders *contenders)
 {
     cli_table_add(t, "%llu", (unsigned long long)s->session);
     const Pb__Contender *real = s->contender;
@@ -318,62 +390,78 @@ static void session_row(struct cli_table *t, const Pb__SessionInfo *s)
         cli_table_add(t, "%s/%s", s->namespace_, s->group);
         cli_table_add(t, "%s", s->device);
         cli_table_add(t, "%s", s->tab);
-        cli_table_add(t, "%s%s", cli_role((int)s->role),
-                      s->group_leader   ? ", group leader"
-                      : s->group_backup ? ", group backup"
-                                        : "");
+        role_cell(t, s, contenders);
     }
     cli_table_add(t, "%d", s->score);
     cli_table_add(t, "%llu", (unsigned long long)s->lease);
     cli_table_add(t, "%s", s->detached ? "detached" : "attached");
 }
 
-/* Prints each page as it arrives. */
-static int list_pages(struct cli *c, Pb__GetSessions *op)
+static void print_page(const struct cli *c, const Pb__GetSessions *op,
+                       const Pb__ClientMessage *m,
+                       const struct cli_contenders *contenders)
 {
     static const char *const heads[] = {"SESSION", "GROUP", "DEVICE",
                                         "TAB",     "ROLE",  "SCORE",
                                         "LEASE",   "STATE", "FEATURES"};
-    const bool stale = op->consistency == PB__CONSISTENCY__STALE;
+    const Pb__SessionsResult *s = m->sessions;
+    struct cli_age age = {.kind = CLI_AGE_UNTOLD};
+    if (op->consistency == PB__CONSISTENCY__STALE) {
+        age = cli_age(s->age_ms, s->age_unknown);
+    }
+    const bool features = has_features(s);
+    struct cli_table *t =
+        cli_table_make(heads, (int)countof(heads) - (features ? 0 : 1));
+    for (size_t i = 0; i < s->n_sessions; i++) {
+        /* An older node ignores `contenders`, and lists the group's own
+         * sessions. */
+        if (!cli_roles_wants(c, s->sessions[i]->contender) ||
+            (op->contenders && s->sessions[i]->parent[0] == '\0')) {
+            continue;
+        }
+        if (c->json) {
+            session_json(s->sessions[i], contenders, m->revision, age);
+            continue;
+        }
+        session_row(t, s->sessions[i], contenders);
+        if (features) {
+            features_cell(t, s->sessions[i]);
+        }
+    }
+    if (!c->json && (s->n_sessions > 0 || op->cursor == 0)) {
+        cli_table_print(t, stdout);
+    }
+    cli_table_free(t);
+}
+
+/* Prints each page as it arrives. A group's list lacks its contenders, so they
+ * take another read. A wider list contains them as rows. */
+static int list_pages(struct cli *c, Pb__GetSessions *op)
+{
+    struct cli_contenders contenders = {.n = 0};
     int rc = CLI_DONE;
     do {
         void *memory = NULL;
         const Pb__ClientMessage *m = cli_ask(
             c, &op->base, PB__CLIENT_MESSAGE__RESULT_SESSIONS, &memory, &rc);
         if (m == NULL) {
-            return rc;
+            break;
         }
-        const Pb__SessionsResult *s = m->sessions;
-        struct cli_age age = {.kind = CLI_AGE_UNTOLD};
-        if (stale) {
-            age = cli_age(s->age_ms, s->age_unknown);
+        if (op->group[0] != '\0' && !op->contenders && op->cursor == 0) {
+            cli_roles_read(c, op->consistency, &contenders);
+        } else if (op->group[0] == '\0' && !c->json) {
+            cli_roles_free(&contenders);
+            cli_roles_add(&contenders, m->sessions);
         }
-        const bool features = has_features(s);
-        struct cli_table *t =
-            cli_table_make(heads, (int)countof(heads) - (features ? 0 : 1));
-        for (size_t i = 0; i < s->n_sessions; i++) {
-            /* An older node ignores `contenders`, and lists the group's own
-             * sessions. */
-            if (!cli_roles_wants(c, s->sessions[i]->contender) ||
-                (op->contenders && s->sessions[i]->parent[0] == '\0')) {
-                continue;
-            }
-            if (c->json) {
-                session_json(s->sessions[i], m->revision, age);
-                continue;
-            }
-            session_row(t, s->sessions[i]);
-            if (features) {
-                features_cell(t, s->sessions[i]);
-            }
-        }
-        if (!c->json && (s->n_sessions > 0 || op->cursor == 0)) {
-            cli_table_print(t, stdout);
-        }
-        cli_table_free(t);
-        op->cursor = s->next;
+        print_page(c, op, m, &contenders);
+        op->cursor = m->sessions->next;
         free(memory);
     } while (op->cursor != 0);
+    if (rc == CLI_DONE && !c->json &&
+        (contenders.n > 0 || c->role.name != NULL)) {
+        cli_roles_advise(c);
+    }
+    cli_roles_free(&contenders);
     return rc;
 }
 
@@ -403,6 +491,7 @@ int cli_sessions(struct cli *c)
     op.contenders =
         contenders || (c->role.name != NULL && scope.group[0] != '\0');
     op.consistency = cli_consistency(stale);
+    names_form(scope.group, c->role.parent);
     return list_pages(c, &op);
 }
 
@@ -556,6 +645,9 @@ int cli_explain(struct cli *c)
                      q.consistency == PB__CONSISTENCY__STALE);
     } else {
         explain_text(c, m->explain);
+    }
+    if (m->explain->session == 0 || !c->json) {
+        cli_roles_advise(c);
     }
     free(names);
     free(memory);

@@ -47,6 +47,7 @@ static int take_fence(struct cli *c, const char *text, uint64_t epoch,
                    : cli_usage(c, "--role needs --epoch, and takes no --fence");
     }
     if (text == NULL) {
+        cli_roles_resolve(c, &args->scope);
         return CLI_DONE;
     }
     const int rc = cli_parse_scope(&parsing, text, NULL, 2, &fence);
@@ -111,7 +112,12 @@ static int write_key(struct cli *c, const struct cli_key_arguments *args,
         .order = &order, .fence = args->fence.group[0] != '\0' ? &fence : NULL};
     const enum baton_status status =
         (deletes ? ops_delete : ops_set)(c->b, how, w, &r);
-    const int rc = status == BATON_OK ? CLI_DONE : cli_fail_shared(c, &r);
+    int rc = CLI_DONE;
+    if (status == BATON_STALE_EPOCH) {
+        rc = cli_fail(c, status, cli_roles_refusal(c, r.reason, r.message));
+    } else if (status != BATON_OK) {
+        rc = cli_fail_shared(c, &r);
+    }
     if (rc == CLI_DONE && c->json) {
         struct json_writer *json = cli_json_begin();
         json_put_text(json, "group", cli_scope_text(&args->scope));

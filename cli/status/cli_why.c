@@ -4,8 +4,10 @@
 #include <string.h>
 
 #include "cli/cli.h"
+#include "cli/cli_roles.h"
 #include "cli/cli_time.h"
 #include "client/calls/calls.h"
+#include "client/names/names.h"
 #include "host/system_clock.h"
 #include "host/why/sentences.h"
 #include "host/why/story.h"
@@ -184,6 +186,9 @@ static void print_leaders(const struct why_question *q,
     if (n == 0) {
         (void)printf(q->at.from != 0 ? "  The history shows no leader.\n"
                                      : "  Nobody leads.\n");
+        if (q->c->role.name != NULL) {
+            cli_roles_advise(q->c);
+        }
     }
 }
 
@@ -296,9 +301,11 @@ static int take_args(struct why_question *q)
 {
     const char *at = NULL;
     const char *since = NULL;
-    const struct option_row options[] = {{"--at", OPTION_TEXT, &at},
-                                         {"--since", OPTION_TEXT, &since},
-                                         {NULL, OPTION_FLAG, NULL}};
+    const struct option_row options[] = {
+        {"--at", OPTION_TEXT, &at},
+        {"--since", OPTION_TEXT, &since},
+        {"--role", OPTION_TEXT, &q->c->role.name},
+        {NULL, OPTION_FLAG, NULL}};
     const char *args[CLI_POSITIONAL_MAX] = {NULL};
     int n = 0;
     int rc = cli_parse(q->c, options, 1, args, &n);
@@ -309,6 +316,8 @@ static int take_args(struct why_question *q)
     if (rc != CLI_DONE) {
         return rc;
     }
+    q->search.facts.role = q->c->role.name;
+    names_form(q->scope.group, q->c->role.parent);
     if (at != NULL) {
         return since != NULL ? cli_usage(q->c, "give --at or --since, not both")
                              : take_time(q, at, true);

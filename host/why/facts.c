@@ -144,10 +144,17 @@ static bool ends_term(const Pb__Event *e)
                               : e->reason != PB__GRANT_REASON__GRANT_FIRST;
 }
 
+static bool is_wanted(const struct facts *list, const Pb__Event *e)
+{
+    return list->role == NULL || e->epoch == 0 ||
+           (e->contender != NULL &&
+            strcmp(e->contender->pool, list->role) == 0);
+}
+
 void facts_add_event(struct facts *list, const Pb__Event *e)
 {
     enum fact_kind kind;
-    if (!kind_of(e, &kind)) {
+    if (!kind_of(e, &kind) || !is_wanted(list, e)) {
         return;
     }
     struct fact *f = add_about(list, kind, e);
@@ -175,7 +182,7 @@ void facts_add_event(struct facts *list, const Pb__Event *e)
 static void add_lead(struct facts *list, Pb__Event *e, uint64_t epoch)
 {
     e->epoch = epoch;
-    if (epoch != 0) {
+    if (epoch != 0 && is_wanted(list, e)) {
         (void)add_about(list, FACT_LEADS, e);
     }
 }

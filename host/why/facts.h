@@ -68,6 +68,8 @@ struct facts {
     size_t n;
     size_t size;
     uint64_t serial;
+    /* If set, the list skips the facts about all batons but this named role. */
+    const char *role;
 };
 
 /* These three skip whatever a story doesn't tell, such as writes. */

@@ -352,10 +352,24 @@ static int compare_lines(const void *left, const void *right)
     return (x->place > y->place) - (x->place < y->place);
 }
 
+/* A tab that contends only for named roles observes the built-in ones. The
+ * history doesn't record who contends, so no tab is called an observer then. */
+static void hide_observers_beside_roles(struct facts *facts)
+{
+    bool has_roles = facts->role != NULL;
+    for (size_t i = 0; i < facts->n; i++) {
+        has_roles |= facts->all[i].level == FACT_OF_ROLE;
+    }
+    for (size_t i = 0; has_roles && i < facts->n; i++) {
+        facts->all[i].observer = false;
+    }
+}
+
 void story_init(struct story *story, struct why_search *search)
 {
     ASSERT(search->extent != WHY_SEARCHING);
     facts_sort(&search->facts);
+    hide_observers_beside_roles(&search->facts);
     /* A fact can end one term and begin another. */
     const size_t most = 2 * search->facts.n + 1;
     *story = (struct story){

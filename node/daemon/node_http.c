@@ -4,8 +4,10 @@
 #include "host/why/story.h"
 #include "node/node_metrics.h"
 #include "node/node_state.h"
+#include "proto/text/canon.h"
 #include "proto/text/digits.h"
 #include "proto/text/json.h"
+#include "session/table/slot_contenders.h"
 
 /* The HTTP API. It is read-only; linearizable reads wait for a round, at any
  * node (node/reads/node_read.h).
@@ -310,6 +312,19 @@ static bool set_contenders(struct bytes text, struct read *read)
     return read->contenders || same(text, "0");
 }
 
+static bool set_role(struct bytes text, struct read *read)
+{
+    read->of_role = true;
+    return text.n > 0;
+}
+
+/* What a query contains besides the fields of its read. */
+struct http_query {
+    uint32_t seen; /* a bit for each of `parameters` */
+    struct bytes role;
+    char why[WHY_BYTES]; /* it was refused */
+};
+
 static const struct parameter {
     const char *name;
     bool (*set)(struct bytes text, struct read *read);
@@ -326,6 +341,7 @@ static const struct parameter {
     {"limit", set_limit, "a whole number up to 4294967295",
      1u << READ_SESSIONS},
     {"contenders", set_contenders, "0 or 1", 1u << READ_SESSIONS},
+    {"role", set_role, "the name of a role", 1u << READ_LEADER},
     {"since", set_since, "a revision", 1u << READ_SHARED},
     {"prefix", set_prefix, "0 or 1", 1u << READ_SHARED},
     {"versions", set_versions, "0 or 1", 1u << READ_SHARED},
@@ -337,7 +353,8 @@ static const struct http_route {
     size_t parts_max;
     const char *parameters;
 } routes[] = {
-    [READ_LEADER] = {"leader/NAMESPACE/GROUP[/DEVICE]", 2, 3, "consistency"},
+    [READ_LEADER] = {"leader/NAMESPACE/GROUP[/DEVICE]", 2, 3,
+                     "consistency or role"},
     [READ_SESSIONS] = {"sessions/NAMESPACE[/GROUP]", 1, 2,
                        "consistency, cursor, limit or contenders"},
     [READ_SHARED] = {"state/NAMESPACE/GROUP[/KEY]", 2, 2,
@@ -348,8 +365,9 @@ static const struct http_route {
 
 /* Reads NAME=VALUE or NAME. On failure returns false and a message. */
 static bool take_parameter(struct node *n, struct bytes text, struct read *read,
-                           uint32_t *seen, char why[WHY_BYTES])
+                           struct http_query *q)
 {
+    char *why = q->why;
     const uint8_t *equals = memchr(text.data, '=', text.n);
     size_t len = equals == NULL ? text.n : (size_t)(equals - text.data);
     struct bytes name = decode(n, (struct bytes){text.data, len});
@@ -368,12 +386,13 @@ static bool take_parameter(struct node *n, struct bytes text, struct read *read,
         if (!same(name, p->name) || (p->kinds & 1u << read->kind) == 0) {
             continue;
         }
-        if ((*seen & 1u << i) != 0) {
+        if ((q->seen & 1u << i) != 0) {
             (void)snprintf(why, WHY_BYTES,
                            "%s is given twice: expected it once", p->name);
             return false;
         }
-        *seen |= 1u << i;
+        q->seen |= 1u << i;
+        q->role = p->set == set_role ? value : q->role;
         if (!p->set(value, read)) {
             (void)snprintf(why, WHY_BYTES, "%s: expected %s, got \"%.*s\"",
                            p->name, p->expected, (int)min_u64(value.n, 64),
@@ -390,16 +409,14 @@ static bool take_parameter(struct node *n, struct bytes text, struct read *read,
 }
 
 static bool take_query(struct node *n, struct bytes query, struct read *read,
-                       char why[WHY_BYTES])
+                       struct http_query *q)
 {
-    uint32_t seen = 0;
     size_t at = 0;
     while (at < query.n) {
         const uint8_t *from = query.data + at;
         const uint8_t *mark = memchr(from, '&', query.n - at);
         size_t len = mark == NULL ? query.n - at : (size_t)(mark - from);
-        if (len > 0 &&
-            !take_parameter(n, (struct bytes){from, len}, read, &seen, why)) {
+        if (len > 0 && !take_parameter(n, (struct bytes){from, len}, read, q)) {
             return false;
         }
         at += len + 1;
@@ -442,6 +459,26 @@ static const char *cut_key(struct node *n, struct bytes *path)
     return "";
 }
 
+/* Replaces the path of a group or device by the path of its role, which then
+ * points into `group`. False: a name is malformed. */
+static bool resolve_role(struct bytes role, Pb__Path *path,
+                         char group[NAME_BYTES_MAX + 1])
+{
+    uint8_t forms[3][NAME_BYTES_MAX + 1];
+    struct canon_fault fault;
+    Pb__Contender names = PB__CONTENDER__INIT;
+    names.pool = answer_text(canon_text(
+        role, (struct canon_room){forms[0], sizeof forms[0]}, &fault));
+    names.device =
+        answer_text(spelling_key(codec_text(path->device), forms[1]));
+    names.per_device = names.device[0] != '\0';
+    const char *parent =
+        answer_text(spelling_key(codec_text(path->group), forms[2]));
+    path->group = group;
+    path->device = answer_text(codec_text(SLOT_DEVICE));
+    return slot_contender_group(&names, parent, group);
+}
+
 static void api(struct node *n, uint64_t ticket, enum read_kind kind,
                 struct bytes rest, struct bytes query)
 {
@@ -473,14 +510,20 @@ static void api(struct node *n, uint64_t ticket, enum read_kind kind,
         refuse(n, ticket, BATON_INVALID, why);
         return;
     }
-    if (!take_query(n, query, &read, why)) {
-        refuse(n, ticket, BATON_INVALID, why);
+    struct http_query q = {.seen = 0};
+    if (!take_query(n, query, &read, &q)) {
+        refuse(n, ticket, BATON_INVALID, q.why);
         return;
     }
     path.namespace_ = parts[0];
     path.group = len > 1 ? parts[1] : path.group;
     path.device = len > 2 ? parts[2] : path.device;
-    if (kind == READ_SHARED) {
+    char slot_group[NAME_BYTES_MAX + 1];
+    if (read.of_role && !resolve_role(q.role, &path, slot_group)) {
+        refuse(n, ticket, BATON_INVALID,
+               "role: expected a name of 1 to 124 bytes of UTF-8, and a valid "
+               "group and device");
+    } else if (kind == READ_SHARED) {
         read.keys = true;
         read.limit = STATE_PAGE_BYTES;
         node_read_shared(n, &read, &path, key);

@@ -84,6 +84,7 @@ struct read {
     bool prefix;
     bool versions;
     bool contenders; /* SESSIONS: see GetSessions */
+    bool of_role;    /* LEADER over HTTP: name the tab behind the contender */
 };
 
 /* A backup's READ_REVISION waits like an HTTP request, but on a connection. */

@@ -1,10 +1,12 @@
 #include "node/reads/node_result.h"
 
+#include <stdio.h>
 #include <string.h>
 
 #include "node/node_state.h"
 #include "node/reads/node_policies.h"
 #include "node/reads/node_usage.h"
+#include "proto/role_hint.h"
 #include "session/access/revoked.h"
 #include "session/namespaces.h"
 #include "session/shared/jobs.h"
@@ -56,6 +58,13 @@ static enum baton_status build_leader(struct node *n, const struct read *read,
     }
     scope.group_scope = b->path.device[0] == '\0';
     answer_scope(&scope, node_cluster_ms(n), &b->result.leader, &b->scope_path);
+    struct session_view holder;
+    if (read->of_role && status == BATON_OK &&
+        registry_session(n->registry, scope.session, &holder) == BATON_OK &&
+        holder.contender.pool.n > 0) {
+        b->result.leader.device = answer_text(holder.contender.device);
+        b->result.leader.tab = answer_text(holder.contender.tab);
+    }
     b->result.leader.scope = &b->path;
     b->result.leader.consistency = (Pb__Consistency)read->consistency;
     b->result.leader.age_ms = age_ms_of(n, read);
@@ -63,6 +72,35 @@ static enum baton_status build_leader(struct node *n, const struct read *read,
     b->message.result_case = PB__CLIENT_MESSAGE__RESULT_LEADER_RESULT;
     b->message.leader_result = &b->result.leader;
     return status;
+}
+
+/* Rewrites the message for a vacant scope, if named roles explain it better. */
+static void point_to_roles(struct node *n, const struct read *read,
+                           struct building *b)
+{
+    if (read->of_role) {
+        (void)snprintf(
+            b->text, sizeof b->text,
+            "No session holds this role. "
+            "/v1/sessions/NAMESPACE/GROUP?contenders=1 lists the roles.");
+        return;
+    }
+    struct role_hint hint = {.names_n = 0};
+    struct contender_walk walk = {0};
+    struct session_view s;
+    for (uint32_t i = 0; i < ROLE_HINT_CONTENDERS_MAX &&
+                         registry_contender(n->registry, &b->path, &walk, &s);
+         i++) {
+        turn_charge(n, WORK_ROW, 1);
+        if (s.contender.is_role) {
+            role_hint_add(&hint, answer_text(s.contender.pool),
+                          s.contender.per_device);
+        }
+    }
+    if (hint.names_n > 0) {
+        (void)snprintf(b->text, sizeof b->text, ROLE_HINT_VACANT " %s",
+                       role_hint_text(&hint, "?role=NAME").text);
+    }
 }
 
 static enum baton_status build_sessions(struct node *n, const struct read *read,
@@ -353,6 +391,8 @@ struct refusal node_result_send(struct node *n, struct named_read *named)
         b.message.message = b.text;
         if (status != BATON_NOT_FOUND || read->kind != READ_LEADER) {
             b.message.result_case = PB__CLIENT_MESSAGE__RESULT__NOT_SET;
+        } else if (read->http) {
+            point_to_roles(n, read, &b);
         }
     }
     if (read_is_answered_by_http(read)) {

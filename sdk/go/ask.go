@@ -64,6 +64,8 @@ type Leader struct {
 	Epoch       uint64 `json:"epoch"`
 	SinceMs     int64  `json:"since_ms"`
 	HandingOver bool   `json:"handing_over"`
+	// Hint lists the group's named roles, if a call without a role finds no holder.
+	Hint string `json:"hint,omitempty"`
 	// Only stale answers have these.
 	AgeMs      int64 `json:"age_ms"`
 	AgeUnknown bool  `json:"age_unknown"`

@@ -56,12 +56,11 @@ static struct bytes slot_name(const Pb__Contender *m,
     return (struct bytes){buffer + at, NAME_BYTES_MAX - at};
 }
 
-bool slot_contender_is_valid(const Pb__Contender *m, const Pb__Path *path,
-                             const char *parent)
+bool slot_contender_group(const Pb__Contender *m, const char *parent,
+                          char group[NAME_BYTES_MAX + 1])
 {
     uint8_t buffer[NAME_BYTES_MAX];
     char of_device[1 + DIGEST_TEXT_BYTES] = "\x01";
-    char group[sizeof GROUP_PREFIX + DIGEST_TEXT_BYTES] = GROUP_PREFIX;
     struct bytes name = slot_name(m, buffer);
     if (name.n == 0 || !check_name(parent) ||
         ((m->is_role || m->per_device) && m->slot != 0) ||
@@ -73,10 +72,19 @@ bool slot_contender_is_valid(const Pb__Contender *m, const Pb__Path *path,
         digest_group_text(check_bytes(m->device), name, of_device + 1);
         name = (struct bytes){(const uint8_t *)of_device, 1 + HASH_DIGITS};
     }
+    memcpy(group, GROUP_PREFIX, sizeof GROUP_PREFIX);
     char *const hash = group + sizeof GROUP_PREFIX - 1;
     digest_group_text(check_bytes(parent), name, hash);
     hash[HASH_DIGITS] = '\0';
-    return bytes_same(check_bytes(path->group), check_bytes(group)) &&
+    return true;
+}
+
+bool slot_contender_is_valid(const Pb__Contender *m, const Pb__Path *path,
+                             const char *parent)
+{
+    char group[NAME_BYTES_MAX + 1];
+    return slot_contender_group(m, parent, group) &&
+           bytes_same(check_bytes(path->group), check_bytes(group)) &&
            bytes_same(check_bytes(path->device), check_bytes(SLOT_DEVICE));
 }
 

@@ -31,6 +31,10 @@ struct slot_contenders {
 /* Convert without copying the names. */
 struct contender_names slot_contender_of_message(const Pb__Contender *m);
 Pb__Contender slot_contender_to_message(const struct contender_names *names);
+/* Writes the name of the group that contains the slot. False: the names are
+ * malformed. */
+bool slot_contender_group(const Pb__Contender *m, const char *parent,
+                          char group[NAME_BYTES_MAX + 1]);
 /* True if the names are well-formed, and the path is their slot's. So no two
  * scopes claim one role. client/names/slot_names.h makes such paths. */
 bool slot_contender_is_valid(const Pb__Contender *m, const Pb__Path *path,

@@ -85,13 +85,14 @@ class Handler(http.server.BaseHTTPRequestHandler):
 class Page:
     """The real library, in Node.js."""
 
-    def __init__(self, lab, relay, device, user='alice'):
+    def __init__(self, lab, relay, device, user='alice', role='user'):
         self.file = os.path.join(lab.folder, device + '.calls')
         self.numbers = 0
         open(self.file, 'w').close()
         self.process = lab.spawn('page', [
             'node', os.path.join(HERE, 'calling_page.mjs'),
-            'ws://' + relay.address, ws.token(SECRET, user), device, self.file],
+            'ws://' + relay.address, ws.token(SECRET, user), device, self.file,
+            role],
             os.path.join(lab.folder, device + '.log'))
         self.first('ready')
 

@@ -1,14 +1,14 @@
 // A page without a browser that calls send(), request() and lead(). It takes
 // each call as a line of JSON from a file, and prints the outcome as another.
 //
-//   node calling_page.mjs RELAY TOKEN DEVICE FILE
+//   node calling_page.mjs RELAY TOKEN DEVICE FILE [ROLE]
 import { readFileSync } from "node:fs";
 
 import { connect } from "../../build/web/node.js";
 
 const LOOK_MS = 10;
 
-const [relay, token, device, file] = process.argv.slice(2);
+const [relay, token, device, file, firstRole = "user"] = process.argv.slice(2);
 const say = (line) => console.log(JSON.stringify(line));
 const baton = await connect(relay, { token, device, tab: "one" });
 let term;
@@ -52,8 +52,11 @@ async function call({ number, verb, to, data, bytes, as_leader, ...options }) {
 }
 
 baton.on("message", ({ data }) => say({ heard: data }));
-baton.lead("user", (given) => {
+baton.lead(firstRole, (given) => {
   term = given;
+  if (firstRole != "user") {
+    term.respond((data) => [firstRole, data]);
+  }
   say({ epoch: term.epoch });
 });
 await baton.update({ activity: "calling" });

@@ -10,6 +10,7 @@
 
 #include "client/events.h"
 #include "relay/api/leader/leader_value.h"
+#include "relay/api/leader/role_advice.h"
 
 /* A result has up to eight names, and JSON's escape for a byte takes up to 6
  * bytes. */
@@ -113,6 +114,31 @@ static void on_holder_names(struct waiter *w, const struct baton_reply *reply)
     }
 }
 
+static void on_contenders(struct waiter *w, const struct baton_reply *reply)
+{
+    struct leader_read *read = LIST_OWNER(w, struct leader_read, waiter);
+    const struct role_hint_text hint = role_advice_take(read->client, reply);
+    if (hint.text[0] != 0) {
+        read->hint = strdup(hint.text);
+        ASSERT(read->hint != NULL);
+    }
+    end_read(read, &(struct baton_reply){.status = BATON_OK});
+}
+
+static void end_without_holder(struct leader_read *read,
+                               const struct baton_reply *reply)
+{
+    read->holder.session = 0;
+    if (reply->status != BATON_NOT_FOUND || read->parent[0] != 0 ||
+        (read->in_list && reply->reason != REASON_NO_HOLDER)) {
+        end_read(read, reply);
+        return;
+    }
+    const struct baton_call call = waiter_call(&read->waiter, on_contenders);
+    waiter_submitted(&read->waiter,
+                     role_advice_ask(read->client, &call, read->scope));
+}
+
 static void on_holder(struct waiter *w, const struct baton_reply *reply)
 {
     struct leader_read *read = LIST_OWNER(w, struct leader_read, waiter);
@@ -124,8 +150,7 @@ static void on_holder(struct waiter *w, const struct baton_reply *reply)
     read->handing_over = has_holder && reply->handing_over;
     read->backup_session = reply->backup;
     if (!has_holder) {
-        read->holder.session = 0;
-        end_read(read, reply);
+        end_without_holder(read, reply);
     } else if (read->of_role) {
         set_session(&read->holder, reply->session, "", reply->tab);
         read_names(read, reply->session, on_holder_names);
@@ -184,6 +209,8 @@ void leader_read_fini(struct leader_read *read)
 {
     free(read->value);
     read->value = NULL;
+    free(read->hint);
+    read->hint = NULL;
 }
 
 /* --- JSON ----------------------------------------------------------------- */
@@ -221,6 +248,9 @@ char *leader_read_json(const struct leader_read *read,
     put_session(job, &w, "backup", &read->backup);
     json_put_number(&w, "since_ms", read->since_ms);
     json_put_flag(&w, "handing_over", read->handing_over);
+    if (read->hint != NULL) {
+        json_put_text(&w, "hint", read->hint);
+    }
     if (read->consistency == BATON_STALE) {
         json_put_number(&w, "age_ms", read->age_ms);
         json_put_flag(&w, "age_unknown", read->age_unknown);

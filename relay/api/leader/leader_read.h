@@ -3,7 +3,8 @@
  *
  *   the published value --> the holder --> the backup's names --> done()
  *
- * A role takes one more call, for the names of its holder's real tab.
+ * A role takes one more call, for the names of its holder's real tab. So does a
+ * vacant baton, for a hint at the named roles of its group.
  *
  * The value comes first, so that the result is true for one moment. If the
  * holder has the value's epoch, it already led when we read the value.
@@ -30,6 +31,9 @@ struct leader_read {
     /* The slot is a named role, so the result has the names of the tabs behind
      * its contenders. */
     bool of_role;
+    /* The read is one of many. Most unknown users are simply offline, so they
+     * aren't worth another call for a hint. */
+    bool in_list;
     /* Runs once, perhaps within leader_read_start(). `failure` is NULL after a
      * success, also for a scope without a holder. */
     void (*done)(struct leader_read *read, const struct baton_reply *failure);
@@ -46,6 +50,7 @@ struct leader_read {
     bool handing_over;
     char *value; /* as JSON; NULL: none */
     uint64_t value_epoch;
+    char *hint; /* see role_advice.h; NULL: none */
     /* Stands for the holder, the epoch and the value, alike at all relays. */
     char seen[REQUEST_SEEN_BYTES];
 };
@@ -55,7 +60,7 @@ void leader_read_start(struct leader_read *read);
  * user or room that the job has asked about. */
 char *leader_read_json(const struct leader_read *read,
                        const struct backend_job *job, const char *group);
-/* Frees the value, in or after `done`. */
+/* Frees the value and the hint, in or after `done`. */
 void leader_read_fini(struct leader_read *read);
 
 #endif

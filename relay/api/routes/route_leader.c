@@ -163,6 +163,7 @@ static void take_next_user(struct user_reader *reader,
                      job->request.stale ? BATON_STALE : BATON_LINEARIZABLE,
                  .with_value = job->request.with_value,
                  .of_role = job->request.role.name[0] != 0,
+                 .in_list = job->request.users != NULL,
                  .done = end_user},
         .lookup = lookup,
         .user_index = lookup->begun_n++};

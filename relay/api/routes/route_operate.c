@@ -9,6 +9,7 @@
 
 #include "client/calls/calls.h"
 #include "client/system.h"
+#include "relay/api/leader/role_advice.h"
 #include "relay/api/routes/routes.h"
 
 /* The pause between two reads of the work's progress. */
@@ -161,7 +162,7 @@ static bool poll_handoff(struct backend_job *job, uint64_t now_ms)
 static void on_offered(struct waiter *w, const struct baton_reply *reply)
 {
     struct backend_job *job = job_of(w);
-    if (!job_refused(job, reply)) {
+    if (!role_advice_refused(job, reply)) {
         job->poll.revision = reply->id;
         job->poll.until_ms = client_now_ms() + WAIT_TIMEOUT_MS;
         wait_for(job, poll_handoff, 0);
@@ -195,7 +196,7 @@ bool route_demote_read(const struct request_fields *in, struct api_request *r)
 static void on_demoted(struct waiter *w, const struct baton_reply *reply)
 {
     struct backend_job *job = job_of(w);
-    if (!job_refused(job, reply)) {
+    if (!role_advice_refused(job, reply)) {
         struct json_writer out = answer_begin(0);
         json_put_number(&out, "session", reply->id);
         json_put_number(&out, "epoch", reply->epoch);

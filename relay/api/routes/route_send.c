@@ -434,9 +434,13 @@ static void record_id(struct backend_job *job)
 static void find_tab(struct backend_job *job)
 {
     Pb__Delivery d;
-    if (!hub_subscription_reaches(wait_hub(job), job->wait.subscription,
-                                  direct_message(job, &d), is_request(job))) {
-        job_fail(job, BATON_NOT_FOUND, "no recipient is connected");
+    const Pb__KeptMessage m = direct_message(job, &d);
+    if (!hub_subscription_reaches(wait_hub(job), job->wait.subscription, m,
+                                  is_request(job))) {
+        char why[BATON_MESSAGE_BYTES];
+        hub_explain_absence(hub_subscription_group(job->wait.subscription), &m,
+                            why);
+        job_fail(job, BATON_NOT_FOUND, why);
     } else if (job->send.caller_gave_id) {
         record_id(job);
     } else {

@@ -13,6 +13,7 @@
 #include <xxhash.h>
 
 #include "client/calls/calls.h"
+#include "relay/api/leader/role_advice.h"
 #include "relay/api/routes/routes.h"
 #include "relay/common/json_scan.h"
 
@@ -53,7 +54,8 @@ static bool read_key_and_conditions(const struct request_fields *in,
     if (r->device[0] != 0 && (r->epoch == 0 || r->leader_only)) {
         return fields_refuse(
             in, r->role.name[0] != 0
-                    ? "role needs epoch, and takes no leader_only"
+                    ? "role needs epoch, and takes no leader_only: the epoch "
+                      "alone fences the write"
                     : "partition and slot need epoch, and take no leader_only");
     }
     return !r->leader_only || r->epoch != 0 ||
@@ -74,7 +76,7 @@ bool route_state_read(const struct request_fields *in, struct api_request *r)
  * cluster had applied this write before. */
 static void on_written(struct backend_job *job, const struct baton_reply *reply)
 {
-    if (!job_refused(job, reply)) {
+    if (!role_advice_refused(job, reply)) {
         job->backend->counts.writes++;
         struct json_writer w = answer_begin(0);
         json_put_number(&w, "revision", reply->id);

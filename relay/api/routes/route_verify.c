@@ -7,8 +7,14 @@
  * that once had the epoch, so the relay looks it up first:
  *
  *   on_verified() --false--> on_history() --> on_claimed() --> answer()
+ *
+ * If the request names no role, a refusal also lists the group's named roles.
  */
+#include <string.h>
+
 #include "client/calls/calls.h"
+#include "client/names/slot_names.h"
+#include "relay/api/leader/role_advice.h"
 #include "relay/api/routes/routes.h"
 
 /* The session id for an unknown claimant. It can't be 0, because the cluster
@@ -21,40 +27,67 @@ bool route_verify_read(const struct request_fields *in, struct api_request *r)
     return field_number(in, F_EPOCH, &r->epoch) && fields_read_scope(in, r);
 }
 
-static void answer(struct backend_job *job, bool valid)
+static void answer(struct backend_job *job, bool valid, const char *hint)
 {
-    struct json_writer w = answer_begin(0);
+    struct json_writer w = answer_begin(2 * strlen(hint));
     json_put_flag(&w, "valid", valid);
     json_put_number(&w, "epoch", job->verify.current_epoch);
+    if (hint[0] != 0) {
+        json_put_text(&w, "hint", hint);
+    }
     job_answer(job, &w);
+}
+
+static void on_contenders(struct waiter *w, const struct baton_reply *reply)
+{
+    struct backend_job *job = job_of(w);
+    answer(job, false, role_advice_take(job->client, reply).text);
 }
 
 /* The answer is the same whether or not the cluster has recorded the claim. */
 static void on_claimed(struct waiter *w, const struct baton_reply *reply)
 {
+    struct backend_job *job = job_of(w);
     (void)reply;
-    answer(job_of(w), false);
+    if (job->request.slot_group[0] != 0) {
+        answer(job, false, "");
+        return;
+    }
+    const struct baton_call call = job_call(job, on_contenders);
+    waiter_submitted(w, role_advice_ask(job->client, &call, job_group(job)));
 }
 
 /* This avoids baton_claim(), whose record would name this relay's lease as the
  * claimant's. */
-static void report_false_claim(struct backend_job *job, uint64_t session)
+static void report_claim(struct backend_job *job, const Pb__Event *grant)
 {
-    const struct baton_scope scope = job_scope(job);
+    struct baton_scope scope = job_scope(job);
+    char group[BATON_SLOT_GROUP_BYTES];
+    if (grant != NULL && grant->contender != NULL) {
+        /* The caller has omitted the role. That is no split brain, unless the
+         * epoch is outdated for the role, too. */
+        slot_names_of_role((struct slot_role){.group = scope.group,
+                                              .name = grant->contender->pool},
+                           group);
+        scope.group = group;
+        scope.device = SLOT_DEVICE;
+    }
     Pb__Path path = path_of(&scope);
     Pb__Claim op = PB__CLAIM__INIT;
     op.scope = &path;
-    op.session = session;
+    op.session = grant != NULL ? grant->session : NOBODY;
     op.epoch = job->request.epoch;
     const struct baton_call call = job_call(job, on_claimed);
     waiter_submitted(&job->waiter,
                      ops_query(job->client->baton, &call, &op.base, NULL));
 }
 
-/* Returns the session that was granted the request's epoch. */
-static uint64_t holder_in(const struct backend_job *job,
-                          const Pb__EventsResult *history)
+/* Returns the event that granted the request's epoch, in the request's scope or
+ * else for a named role of its group. NULL: there is none. */
+static const Pb__Event *grant_in(const struct backend_job *job,
+                                 const Pb__EventsResult *history)
 {
+    const Pb__Event *of_role = NULL;
     for (size_t i = 0; i < history->n_batches; i++) {
         for (size_t j = 0; j < history->batches[i]->n_events; j++) {
             const Pb__Event *e = history->batches[i]->events[j];
@@ -62,19 +95,24 @@ static uint64_t holder_in(const struct backend_job *job,
                  e->kind == PB__EVENT_KIND__PARTITION_GRANTED) &&
                 scope_matches_event(job_scope(job), e) &&
                 e->epoch == job->request.epoch) {
-                return e->session;
+                return e;
+            }
+            if (e->kind == PB__EVENT_KIND__ROLE_CHANGED &&
+                e->contender != NULL && e->group_scope && e->session != 0 &&
+                e->epoch == job->request.epoch) {
+                of_role = e;
             }
         }
     }
-    return NOBODY;
+    return of_role;
 }
 
 static void on_history(struct waiter *w, const struct baton_reply *reply)
 {
     struct backend_job *job = job_of(w);
-    report_false_claim(job, reply->status == BATON_OK
-                                ? holder_in(job, job_reply_events(job))
-                                : NOBODY);
+    report_claim(job, reply->status == BATON_OK
+                          ? grant_in(job, job_reply_events(job))
+                          : NULL);
 }
 
 static void on_verified(struct waiter *w, const struct baton_reply *reply)
@@ -89,9 +127,9 @@ static void on_verified(struct waiter *w, const struct baton_reply *reply)
      * the history has the holder there, unless that revision is still to
      * come. */
     if (reply->valid || epoch == 0) {
-        answer(job, reply->valid);
+        answer(job, reply->valid, "");
     } else if (epoch > reply->revision) {
-        report_false_claim(job, NOBODY);
+        report_claim(job, NULL);
     } else {
         const struct baton_query q = {
             .scope = {job->namespace_name, job_scope(job).group, NULL},

@@ -19,15 +19,19 @@
  * an answer, and the answer repeats that number in `answers`. */
 #include "relay/hub/messages/hub_delivery.h"
 
+#include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
 
+#include "proto/role_hint.h"
 #include "relay/hub/hub_inner.h"
 #include "relay/hub/messages/hub_subscription.h"
 
 /* A mail with this many sessions and the longest message fits into one message
  * of the backplane. */
 #define MAIL_SESSIONS_MAX 900
+
+#define NO_RECIPIENT "no recipient is connected"
 
 /* --- mail to other relays ------------------------------------------------- */
 
@@ -466,7 +470,7 @@ static void answer_unkept(struct hub *h, struct browser_conn *c, uint32_t re)
 /* Returns why no tab got the message. Errors that a retry may cure come
  * first. */
 static const char *error_of(const struct delivery_counts *counts,
-                            enum baton_status *status)
+                            const char *absent, enum baton_status *status)
 {
     if (counts->busy > 0) {
         *status = BATON_BUSY;
@@ -485,10 +489,27 @@ static const char *error_of(const struct delivery_counts *counts,
                  "no backplane"
            : counts->too_old > 0
                ? "the recipient's client is too old for requests"
-               : "no recipient is connected";
+               : absent;
 }
 
-static void answer_sender(struct hub *h, const struct receipt *r)
+void hub_explain_absence(const struct cached_group *g, const Pb__KeptMessage *m,
+                         char out[BATON_MESSAGE_BYTES])
+{
+    struct role_hint hint = {.names_n = 0};
+    const struct role_name role = {m->delivery->role, m->to_device};
+    if ((m->target == PB__TARGET__TARGET_LEADER ||
+         m->target == PB__TARGET__TARGET_BACKUP) &&
+        group_role(g, role) == NULL) {
+        group_list_roles(g, &hint);
+    }
+    (void)snprintf(out, BATON_MESSAGE_BYTES, NO_RECIPIENT "%s%s",
+                   hint.names_n > 0 ? ". " : "",
+                   role_hint_text(&hint, "{\"role\": NAME}").text);
+}
+
+/* `absent` is the error text for a message that has no receiver. */
+static void answer_sender(struct hub *h, const struct receipt *r,
+                          const char *absent)
 {
     const struct delivery_counts *counts = &r->counts;
     const uint32_t re = r->reply_to.re;
@@ -498,7 +519,7 @@ static void answer_sender(struct hub *h, const struct receipt *r)
     const bool succeeded =
         counts->sent > 0 || (r->to_all && !lost && counts->too_old == 0);
     enum baton_status status = BATON_OK;
-    const char *message = succeeded ? "" : error_of(counts, &status);
+    const char *message = succeeded ? "" : error_of(counts, absent, &status);
     if (r->reply_to.subscription != 0) {
         hub_subscription_sent(h, r->reply_to.subscription, status, message);
         return;
@@ -538,7 +559,7 @@ static void mail_done(struct hub *h, struct mail *m, enum baton_status status)
     r->counts.no_backplane += status == BATON_NOT_FOUND;
     /* This mail still counts as pending, so 1 means that it was the last. */
     if (r->pending_n == 1) {
-        answer_sender(h, r);
+        answer_sender(h, r, NO_RECIPIENT);
     }
     drop_receipt(r);
 }
@@ -611,9 +632,15 @@ void hub_send_direct(struct hub *h, struct hub_group *g,
         m->delivery->per_device = m->to_device[0] != '\0';
     }
     hub_find_receivers(h, g, m);
+    char explained[BATON_MESSAGE_BYTES];
+    const char *absent = NO_RECIPIENT;
+    if (h->messages.receivers_n == 0 && !receipt->to_all) {
+        hub_explain_absence(g->cached, m, explained);
+        absent = explained;
+    }
     send_to_receivers(h, g, m->delivery, receipt);
     if (receipt->pending_n == 1) {
-        answer_sender(h, receipt);
+        answer_sender(h, receipt, absent);
     }
     drop_receipt(receipt);
 }

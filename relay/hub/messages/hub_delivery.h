@@ -162,4 +162,10 @@ void hub_mail_link_result(struct hub *h, uint64_t lease,
                           enum baton_status status);
 void hub_mail_fini(struct hub *h);
 
+struct cached_group;
+/* Writes the error text for a direct message that has no receiver. If it was
+ * meant for a leader, the text lists the named roles that do have a holder. */
+void hub_explain_absence(const struct cached_group *g, const Pb__KeptMessage *m,
+                         char out[BATON_MESSAGE_BYTES]);
+
 #endif

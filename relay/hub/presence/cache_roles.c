@@ -5,6 +5,7 @@
 #include <string.h>
 #include <xxhash.h>
 
+#include "proto/role_hint.h"
 #include "relay/hub/presence/cache_state.h"
 
 static uint64_t key_of(const struct cached_group *g, struct role_name name)
@@ -39,6 +40,19 @@ const Pb__RoleView *group_role(const struct cached_group *g,
 {
     const struct cached_role *r = find(g, name);
     return r == NULL || r->view.epoch == 0 ? NULL : &r->view;
+}
+
+void group_list_roles(const struct cached_group *g, struct role_hint *hint)
+{
+    struct list_node *n = g->roles == NULL ? NULL : list_first(&g->roles->held);
+    for (uint32_t i = 0; n != NULL && i < ROLE_HINT_CONTENDERS_MAX; i++) {
+        const Pb__RoleView *v =
+            &LIST_OWNER(n, struct cached_role, in_held)->view;
+        if (v->is_role) {
+            role_hint_add(hint, v->name, v->per_device);
+        }
+        n = list_after(&g->roles->held, n);
+    }
 }
 
 uint32_t group_roles_n(const struct cached_group *g)

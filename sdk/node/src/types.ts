@@ -212,6 +212,8 @@ export interface Leader<Value = unknown> {
   epoch: number;
   sinceMs: number;
   handingOver: boolean;
+  /** Lists the named roles, if a call without `role` finds no holder. */
+  hint?: string;
   /** What the holder has published in this term, if you asked for it. */
   value?: Value;
   /** Only stale answers have these. */
@@ -369,7 +371,7 @@ interface OfHolder extends OfScope {
 export type Change =
   | (OfHolder & { type: "leader"; partition?: number })
   | (OfHolder & { type: "role"; role: string })
-  | (OfScope & { type: "false_claim"; currentEpoch: number })
+  | (OfScope & { type: "false_claim"; currentEpoch: number; role?: string })
   | (OfGroup &
       Tab & {
         type: "presence";

@@ -94,6 +94,7 @@ class _Optional(TypedDict, total=False):
     user: str  # one of these two names the group
     room: str
     role: str
+    hint: str  # lists the named roles, if a call without one finds no holder
     age_ms: int  # only stale answers have these two
     age_unknown: bool
     value: Any  # if it was asked for, and the holder has published one

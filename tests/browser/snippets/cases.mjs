@@ -56,7 +56,7 @@ export const CASES = {
     holds: `calls.sync[0].headers["X-Fence"] > 0`,
   },
   "docs/build/backend.md: Hear from pages": {
-    holds: `order.kind == "buy" && order.data.item == 7`,
+    holds: `['"kind":"buy"', '"item":7', '"role":"sync"'].every((part) => String(calls.log).includes(part))`,
   },
   "docs/build/rooms.md: In a room": {
     before: BOB_JOINS,

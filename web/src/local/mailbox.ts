@@ -350,8 +350,22 @@ export class Mailbox {
         call.resolve(undefined);
       }
     } else if (address == "absent" && call.isChecked) {
-      call.reject(requestError(NOT_FOUND, "this browser has no such receiver"));
+      call.reject(requestError(NOT_FOUND, this.#explainAbsence(call.to)));
     }
+  }
+
+  /** "leader" means the built-in role, which an app with named roles lacks. */
+  #explainAbsence(to: Target): string {
+    const text = "this browser has no such receiver";
+    const isForRole =
+      typeof to == "object" ? "role" in to : to == "leader" || to == "backup";
+    const targets = this.#tabs
+      .leaders()
+      .filter(({ role, holder }) => role && holder)
+      .map(({ role }) => `{ role: ${JSON.stringify(role)} }`);
+    return isForRole && targets.length
+      ? `${text}. Named roles are elected separately: send to ${targets.join(" or ")}`
+      : text;
   }
 
   #addressOf({ to, mail: { isRequest } }: Call): Address {

@@ -453,7 +453,10 @@ export class View {
     this.#check(
       !leaderOnly || (term?.scope == "user" && !slotOf(term)),
       INVALID,
-      'leaderOnly needs the term of lead("user")',
+      'leaderOnly needs the term of lead("user")' +
+        (term && slotOf(term)
+          ? `: to fence the write by the role "${term.scope}", pass only { term }`
+          : ""),
     );
     if (!term) {
       return;

@@ -167,6 +167,19 @@ for (const place of ["memory", "IndexedDB"]) {
     assert.deepEqual([doc(a).get("255"), doc(a).get("256")], [255, undefined]);
   });
 
+  check("calls for the built-in role point to the named one", async (a, b) => {
+    const term = await termOf(a, "sync");
+    await assert.rejects(doc(a).set("n", 1, { term, leaderOnly: true }), {
+      status: "INVALID",
+      message: /role "sync", pass only \{ term \}/,
+    });
+    await settle();
+    await assert.rejects(b.request("leader", 1), {
+      status: "NOT_FOUND",
+      message: /send to \{ role: "sync" \}/,
+    });
+  });
+
   check("a term fences writes", async (a, b) => {
     const term = await termOf(a, "user");
     await doc(a).set("n", 1, { term, leaderOnly: true });
