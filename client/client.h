@@ -77,6 +77,8 @@ struct baton {
     struct client_link links[ROUTE_ENDPOINTS_MAX];
     route_set links_lost; /* closed, but calls and watches don't know yet */
     uint64_t cluster;     /* the cluster of the nodes; 0: no link was up yet */
+    struct bootstrap bootstrap; /* of that cluster */
+    uint32_t recreations;       /* see client_recreations() */
     struct calls calls;
     struct client_window window;
     struct client_lease lease;
@@ -171,6 +173,11 @@ void client_share(struct baton *b);
 /* The id of the nodes' cluster; 0: none has answered. Any thread may call
  * it. */
 uint64_t client_cluster(struct baton *b);
+/* Likewise, but it also differs between bootstraps (bootstrap_stream()). */
+uint64_t client_stream(struct baton *b);
+/* Counts the moves to a cluster that reuses session ids and epochs. A recovery
+ * doesn't count. Any thread may call it. */
+uint32_t client_recreations(struct baton *b);
 
 /* --- policy.c ------------------------------------------------------------- */
 /* The policy, in memory that the caller frees (*out_memory). On an error: NULL,

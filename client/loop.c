@@ -3,12 +3,12 @@
 #include "client/calls/attempts.h"
 #include "client/calls/members.h"
 #include "client/client.h"
+#include "client/logic/logic_cluster.h"
 #include "client/sessions/leases.h"
 #include "client/sessions/roles.h"
 #include "client/system.h"
 #include "client/watches/watches.h"
 #include "proto/frame.h"
-#include "proto/generation.h"
 
 /* Returns the id of the session that the call opened or attached; 0: none. */
 static uint64_t opened(const struct call *c)
@@ -110,6 +110,112 @@ static const Pb__ClientMessage *decode(struct baton *b, struct bytes body)
     }
 }
 
+/* Forgets the old cluster, and keeps only the link `at`. */
+static void start_over(struct baton *b, uint32_t at, uint64_t now_ms)
+{
+    static const char why[] = "another cluster has replaced ours";
+    ASSERT(!b->links[at].up);
+    for (uint32_t i = 0; i < b->route.endpoints_n; i++) {
+        if (b->links[i].up) {
+            links_drop(b, i, why, now_ms);
+        }
+    }
+    settle(b, now_ms);
+    lease_gone(b, why);
+    attempts_other_cluster(b, why);
+    settle(b, now_ms);
+    b->own.answered_max = 0;
+    b->recreations +=
+        !generation_follows(link_peer(b->links[at].link)->cluster, b->cluster);
+    watches_other_cluster(b);
+}
+
+static enum cluster_verdict judge_link(const struct baton *b, uint32_t at)
+{
+    const struct link_peer *peer = link_peer(b->links[at].link);
+    struct cluster_meeting m = {
+        .our_cluster = b->cluster,
+        .their_cluster = peer->cluster,
+        .ours = b->bootstrap,
+        .theirs = b->links[at].bootstrap,
+    };
+    for (uint32_t i = 0; i < b->route.endpoints_n; i++) {
+        const struct client_link *other = &b->links[i];
+        if (i != at && other->up) {
+            m.connected = true;
+            m.has_leader |= !other->bootstrap.leaderless;
+        }
+    }
+    return cluster_judge(&m);
+}
+
+static void adopt_cluster(struct baton *b, const struct client_link *l)
+{
+    b->bootstrap = l->bootstrap;
+    b->cluster = link_peer(l->link)->cluster;
+}
+
+/* Acts on a link's first Hello. Returns true if the client may use the node. */
+static bool is_of_our_cluster(struct baton *b, uint32_t at, uint64_t now_ms)
+{
+    struct client_link *l = &b->links[at];
+    l->bootstrap = link_peer(l->link)->bootstrap;
+    switch (judge_link(b, at)) {
+    case CLUSTER_SAME:
+        break;
+    case CLUSTER_REPLACED:
+        start_over(b, at, now_ms);
+        break;
+    case CLUSTER_OBSOLETE:
+        links_drop(b, at,
+                   "it's of the cluster before a recovery: stop it, and "
+                   "start it empty with the new `generation`",
+                   now_ms);
+        return false;
+    case CLUSTER_OTHER:
+        links_drop(b, at, "it's of another cluster than the others", now_ms);
+        return false;
+    case CLUSTER_OUTSIDER:
+        l->outsider = true;
+        b->calls.changed = true;
+        return false;
+    }
+    adopt_cluster(b, l);
+    return true;
+}
+
+/* If the node turns out to be in another cluster, the next connection decides
+ * whether the client follows it. */
+static void take_later_hello(struct baton *b, uint32_t at, const Pb__Hello *m,
+                             uint64_t now_ms)
+{
+    struct client_link *l = &b->links[at];
+    l->bootstrap = (struct bootstrap){m->bootstrap_id, m->bootstrap_pending,
+                                      m->leaderless};
+    if (!l->up || l->bootstrap.pending) {
+        return;
+    }
+    if (judge_link(b, at) == CLUSTER_SAME) {
+        adopt_cluster(b, l);
+    } else {
+        links_drop(b, at, "it has joined another cluster", now_ms);
+    }
+}
+
+static void drop_outsiders(struct baton *b, uint64_t now_ms)
+{
+    for (uint32_t at = 0; at < b->route.endpoints_n; at++) {
+        const struct client_link *l = &b->links[at];
+        if (l->outsider && !attempts_need_node(b, at)) {
+            links_drop(b, at,
+                       l->bootstrap.pending
+                           ? "it has no data, and hasn't joined a cluster yet"
+                           : "it belongs to another cluster with the same name",
+                       now_ms);
+        }
+    }
+}
+
 static void take_frame(struct baton *b, uint32_t from, struct bytes body,
                        uint64_t now_ms)
 {
@@ -123,7 +229,11 @@ static void take_frame(struct baton *b, uint32_t from, struct bytes body,
         route_no_leader(&b->route, from);
         links_drop(b, from, m->goodbye->reason, now_ms);
     } else if (m->result_case == PB__CLIENT_MESSAGE__RESULT_MEMBERS) {
-        members_take(b, m->members);
+        if (b->links[from].up) {
+            members_take(b, m->members);
+        }
+    } else if (m->result_case == PB__CLIENT_MESSAGE__RESULT_HELLO) {
+        take_later_hello(b, from, m->hello, now_ms);
     } else if (m->id < STREAM_ID_FIRST) {
         if (attempts_answer(b, from, m, body)) {
             lease_gone(b, m->message);
@@ -136,51 +246,6 @@ static void take_frame(struct baton *b, uint32_t from, struct bytes body,
             lease_gone(b, ended);
         }
     }
-}
-
-static void drop_all_up(struct baton *b, const char *why, uint64_t now_ms)
-{
-    for (uint32_t i = 0; i < b->route.endpoints_n; i++) {
-        if (b->links[i].up) {
-            links_drop(b, i, why, now_ms);
-        }
-    }
-}
-
-/* In another cluster, the ids of this client's lease and sessions, and the
- * revisions of its watches, mean something else. A later generation replaces
- * ours at once, and an earlier one never does, because its epochs are lower.
- * Any other cluster has replaced ours if no link to ours is left; otherwise
- * the endpoints are misconfigured. Returns false if the link was dropped. */
-static bool is_of_our_cluster(struct baton *b, uint32_t at, uint64_t cluster,
-                              uint64_t now_ms)
-{
-    static const char why[] = "another cluster has replaced ours";
-    if (b->cluster != 0 && b->cluster != cluster) {
-        if (generation_follows(b->cluster, cluster)) {
-            links_drop(b, at,
-                       "it's of the cluster before a recovery: stop it, and "
-                       "start it empty with the new `generation`",
-                       now_ms);
-            return false;
-        }
-        if (generation_follows(cluster, b->cluster)) {
-            drop_all_up(b, why, now_ms);
-            settle(b, now_ms);
-        }
-        if (links_any_up(b)) {
-            links_drop(b, at, "it's of another cluster than the others",
-                       now_ms);
-            return false;
-        }
-        lease_gone(b, why);
-        attempts_other_cluster(b, why);
-        settle(b, now_ms);
-        b->own.answered_max = 0;
-        watches_other_cluster(b);
-    }
-    b->cluster = cluster;
-    return true;
 }
 
 static void take_event(struct baton *b, const struct link_event *e,
@@ -197,7 +262,7 @@ static void take_event(struct baton *b, const struct link_event *e,
                        now_ms);
             break;
         }
-        if (!is_of_our_cluster(b, at, link_peer(e->link)->cluster, now_ms)) {
+        if (!is_of_our_cluster(b, at, now_ms)) {
             break;
         }
         l->up = true;
@@ -246,6 +311,7 @@ int loop_work(struct baton *b)
     token_step(b, now_ms);
     locate_step(b);
     attempts_step(b, now_ms);
+    drop_outsiders(b, now_ms);
     settle(b, now_ms);
     lease_step(b, now_ms);
     settle(b, now_ms);

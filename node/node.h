@@ -20,6 +20,7 @@
 #ifndef NODE_NODE_H
 #define NODE_NODE_H
 
+#include "proto/bootstrap.h"
 #include "raft/raft.h"
 #include "session/registry.h"
 #include "store/store.h"
@@ -50,6 +51,9 @@ struct node_first {
 struct node_options {
     raft_id id;
     uint64_t cluster;
+    /* Random bits for the bootstrap id, in case this node becomes the first
+     * leader; 0: the cluster uses no such id. */
+    uint64_t bootstrap_random;
     /* Revisions up to this one are from before a recovery (generation_floor());
      * 0: there was none. */
     raft_index floor;
@@ -195,6 +199,8 @@ bool node_stopped(const struct node *n);
 /* True if the cluster has a cluster map. Its clients learn that by the Hello.
  */
 bool node_is_mapped(const struct node *n);
+/* Cheap enough for each turn. */
+struct bootstrap node_bootstrap(const struct node *n);
 /* Lists the members for clients. Cheap enough for each turn. */
 struct member_list;
 void node_list_members(const struct node *n, struct member_list *out);

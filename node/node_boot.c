@@ -227,6 +227,24 @@ const struct tail_seen *node_tail_seen(const struct node *n, raft_id node)
     return NULL;
 }
 
+struct bootstrap node_bootstrap(const struct node *n)
+{
+    struct node_past record = {.incarnation = 0};
+    bool pending = false;
+    if (n->applied >= BOOTSTRAP_INDEX) {
+        (void)registry_node(n->registry, BOOTSTRAP_NODE, &record);
+    } else if (n->tail.last >= BOOTSTRAP_INDEX) {
+        /* A restarted node applies nothing until it hears a leader. */
+        const struct tail_seen *logged = node_tail_seen(n, BOOTSTRAP_NODE);
+        record = logged != NULL ? logged->past : record;
+    } else {
+        pending = n->options.bootstrap_random != 0 && n->options.floor == 0;
+    }
+    return (struct bootstrap){.id = record.incarnation,
+                              .pending = pending,
+                              .leaderless = raft_leader(n->raft) == 0};
+}
+
 static void remember_members(struct node *n, const struct raft_config *config)
 {
     for (uint32_t i = 0; i < n->tail.n; i++) {

@@ -18,7 +18,7 @@ struct tail_seen {
 };
 
 struct log_tail {
-    struct tail_seen seen[2 * RAFT_NODES_MAX];
+    struct tail_seen seen[2 * RAFT_NODES_MAX + 1]; /* and BOOTSTRAP_NODE */
     uint32_t n;
     raft_index last; /* last entry of the log at our start */
 };

@@ -20,6 +20,9 @@
 #define CLAIMS_MS   4000u
 #define CLAIMS_WAYS 4u /* places for a scope's count */
 
+/* Nodes that know this version also report a bootstrap id. */
+#define COMMAND_VERSION_BOOTSTRAP_ID 12
+
 bool node_duties_init(struct node *n)
 {
     return reserve_arena(&n->duties.arena, ARENA_DUTY_BYTES);
@@ -171,6 +174,33 @@ static void propose_node_seen(struct node *n, raft_id node,
     node_record_peer(n, node, self);
 }
 
+/* An older node wouldn't report the id, so clients would take it for a node of
+ * another cluster. The first election needs all founders, so each has sent its
+ * Hello. With compatible-with, a node counts as older. */
+static bool founders_report_id(const struct node *n)
+{
+    for (uint32_t i = 0; i < countof(n->catchups); i++) {
+        const struct catchup *c = &n->catchups[i];
+        if (c->node != 0 && c->node != n->options.id &&
+            node_is_member(n, c->node) &&
+            c->self.commands < COMMAND_VERSION_BOOTSTRAP_ID) {
+            return false;
+        }
+    }
+    return n->me.commands >= COMMAND_VERSION_BOOTSTRAP_ID;
+}
+
+static void propose_bootstrap_id(struct node *n)
+{
+    const struct node_options *o = &n->options;
+    if (raft_last(n->raft) + 1 == BOOTSTRAP_INDEX && o->bootstrap_random != 0 &&
+        founders_report_id(n)) {
+        const struct peer_self record = {
+            .incarnation = bootstrap_draw(n->wall_ms, o->bootstrap_random)};
+        node_record_peer(n, BOOTSTRAP_NODE, &record);
+    }
+}
+
 static void begin_term(struct node *n)
 {
     Pb__TermStart start = PB__TERM_START__INIT;
@@ -188,6 +218,7 @@ static void begin_term(struct node *n)
     n->duties.expire_more = false;
     n->counters.elections++;
     deadlines_takeover(n->deadlines, n->now_ms, node_cluster_ms(n));
+    propose_bootstrap_id(n);
     enum baton_status status =
         node_propose_command(n, &command, &n->duties.term_index);
     if (status != BATON_OK) {

@@ -256,6 +256,9 @@ void status_fill(struct node *n, struct arena *a, Pb__StatusResult *out)
     transport_stats(n->transport, &stats);
     pb__status_result__init(out);
     out->cluster = n->options.cluster;
+    const struct bootstrap bootstrap = node_bootstrap(n);
+    out->bootstrap_id = bootstrap.id;
+    out->bootstrap_pending = bootstrap.pending;
     out->cluster_name = n->options.cluster_name;
     out->node = n->options.id;
     out->leader = raft_leader(n->raft);

@@ -1,5 +1,6 @@
 #include "session/recovery.h"
 
+#include "proto/bootstrap.h"
 #include "session/apply.h"
 #include "session/commands.h"
 #include "session/election/election.h"
@@ -81,7 +82,10 @@ uint64_t registry_recovery_span(const struct registry *r)
 
 uint32_t registry_node_at(const struct registry *r, uint32_t i)
 {
-    return i < r->nodes_n ? r->nodes[i].node : 0;
+    /* BOOTSTRAP_NODE sorts last. */
+    return i < r->nodes_n && r->nodes[i].node != BOOTSTRAP_NODE
+               ? r->nodes[i].node
+               : 0;
 }
 
 void registry_recover(struct registry *r, struct registry_jump jump,

@@ -1,5 +1,6 @@
 #include <string.h>
 
+#include "proto/bootstrap.h"
 #include "proto/policy.h"
 #include "session/apply.h"
 #include "session/check.h"
@@ -59,6 +60,9 @@ void settings_node_seen(struct apply *a, const Pb__Command *command)
         past->commands = c->commands;
     }
     r->cluster_dirty = true;
+    if (c->node == BOOTSTRAP_NODE) {
+        return; /* no node has started */
+    }
     struct event *e = emit_session(a, EVENT_NODE_SEEN, 0);
     e->attachment = c->node;
     e->epoch = past->record.boot;

@@ -591,6 +591,7 @@ void conn_sweep(struct conn *c, uint64_t now_ms)
         return;
     }
     reassure(c, now_ms);
+    greet_update(c);
     conn_send_members(c);
     uint64_t limit_ms = c->t->o.stall_ms;
     if (c->kind != CONN_PEER_OUT) {

@@ -189,6 +189,7 @@ static void send_hello(struct link *l)
         .cluster = l->cluster,
         .frame_bytes_max = FRAME_CLIENT_BYTES_MAX,
         .wants_members = l->loop->o.wants_members,
+        .wants_updates = l->loop->o.wants_updates,
     };
     if (!hello_nonce(h.nonce)) {
         end(l, BATON_UNAVAILABLE, "the system has no randomness");
@@ -306,6 +307,7 @@ static void greet(struct link *l, struct bytes body)
     }
     l->peer = (struct link_peer){
         .cluster = h.cluster,
+        .bootstrap = h.bootstrap,
         .node = h.node,
         .incarnation = h.incarnation,
         .boot = h.boot,

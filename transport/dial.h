@@ -28,6 +28,7 @@
 #define TRANSPORT_DIAL_H
 
 #include "proto/base.h"
+#include "proto/bootstrap.h"
 
 struct link_loop;
 struct link;
@@ -44,6 +45,7 @@ struct link_loop_options {
     /* Uses no NNG (direct.h), and can't reach admin sockets. */
     bool direct;
     bool wants_members; /* nodes send a MemberList, also after each change */
+    bool wants_updates; /* further Hellos arrive as frames */
 };
 
 struct link_options {
@@ -72,6 +74,7 @@ struct link_event {
 /* The node, as described in its Hello. */
 struct link_peer {
     uint64_t cluster;
+    struct bootstrap bootstrap;
     uint32_t node;
     uint64_t incarnation;
     uint64_t boot;

@@ -224,6 +224,32 @@ static bool is_kin(struct conn *c, struct hello_frame *f)
     return true;
 }
 
+static bool send_client_hello(struct conn *c, const struct hello_frame *f)
+{
+    struct hello self = c->t->self;
+    self.frame_bytes_max = FRAME_CLIENT_BYTES_MAX;
+    memcpy(self.nonce, c->nonce, sizeof self.nonce);
+    uint8_t body[HELLO_BODY_MAX];
+    size_t n = hello_encode_message(&self, f, body);
+    if (!stream_send(&c->stream, (struct bytes){body, n})) {
+        return false;
+    }
+    c->bootstrap = self.bootstrap;
+    return true;
+}
+
+/* If the queue is full, the next sweep retries. */
+void greet_update(struct conn *c)
+{
+    const struct bootstrap *now = &c->t->self.bootstrap;
+    if (c->kind == CONN_CLIENT && c->state == CONN_OPEN &&
+        c->them.wants_updates &&
+        (c->bootstrap.id != now->id || c->bootstrap.pending != now->pending ||
+         c->bootstrap.leaderless != now->leaderless)) {
+        (void)send_client_hello(c, &(struct hello_frame){0});
+    }
+}
+
 static void greet_client(struct conn *c, struct hello_frame *f)
 {
     if (!is_kin(c, f)) {
@@ -234,13 +260,8 @@ static void greet_client(struct conn *c, struct hello_frame *f)
         conn_close(c);
         return;
     }
-    struct hello self = c->t->self;
-    self.frame_bytes_max = FRAME_CLIENT_BYTES_MAX;
-    memcpy(self.nonce, c->nonce, sizeof self.nonce);
-    uint8_t body[HELLO_BODY_MAX];
-    size_t n = hello_encode_message(&self, f, body);
     become_open(c);
-    if (stream_send(&c->stream, (struct bytes){body, n})) {
+    if (send_client_hello(c, f)) {
         conn_send_members(c);
         stream_flush(&c->stream);
     }

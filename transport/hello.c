@@ -167,6 +167,10 @@ static void to_message(const struct hello *h, Pb__Hello *out)
     out->checks = h->checks;
     out->mapped = h->mapped;
     out->wants_members = h->wants_members;
+    out->wants_updates = h->wants_updates;
+    out->bootstrap_id = h->bootstrap.id;
+    out->bootstrap_pending = h->bootstrap.pending;
+    out->leaderless = h->bootstrap.leaderless;
 }
 
 static size_t encode(const ProtobufCMessage *m, uint8_t *out)
@@ -298,6 +302,8 @@ static bool from_message(const Pb__Hello *m, struct hello *out)
         .checks = m->checks,
         .mapped = m->mapped,
         .wants_members = m->wants_members,
+        .wants_updates = m->wants_updates,
+        .bootstrap = {m->bootstrap_id, m->bootstrap_pending, m->leaderless},
     };
     for (size_t i = 0; i < m->n_before; i++) {
         out->lineage.before[i] = m->before[i];

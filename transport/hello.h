@@ -22,6 +22,7 @@
 
 #include "proto/arena.h"
 #include "proto/base.h"
+#include "proto/bootstrap.h"
 #include "proto/lineage.h"
 #include "proto/status.h"
 
@@ -53,6 +54,8 @@ struct hello {
     bool checks; /* it knows checksums behind frames */
     bool mapped; /* its cluster has a cluster map */
     bool wants_members;
+    bool wants_updates;
+    struct bootstrap bootstrap;
     char endpoint[128];
     char http[128];
     char settings[HELLO_SETTINGS_BYTES];

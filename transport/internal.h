@@ -99,7 +99,8 @@ struct conn {
     bool refusing;     /* exceeds the limit for clients */
     struct hello them; /* peers: set by their Hello */
     uint8_t nonce[HELLO_NONCE_BYTES];
-    uint32_t members_version; /* of the last list that the client got */
+    uint32_t members_version;   /* of the last list that the client got */
+    struct bootstrap bootstrap; /* in the last Hello that the client got */
 };
 
 struct peer {
@@ -267,6 +268,8 @@ void greet_frame(struct conn *c, struct bytes body);
 void greet_send_away(struct conn *c, const char *reason);
 /* Refuses a client because there are too many. */
 void greet_full(struct conn *c);
+/* Sends another Hello to a client that wants updates and lacks the latest. */
+void greet_update(struct conn *c);
 
 /* --- peers.c */
 struct peer *peer_find(struct transport *t, uint32_t node);

@@ -397,6 +397,24 @@ void transport_set_mapped(struct transport *t, bool mapped)
     t->self.mapped = mapped;
 }
 
+static void for_all(struct transport *t, void (*act)(struct conn *c))
+{
+    struct list_node *next = NULL;
+    for (struct list_node *n = list_first(&t->all); n != NULL; n = next) {
+        next = list_after(&t->all, n);
+        act(LIST_OWNER(n, struct conn, in_all));
+    }
+}
+
+void transport_set_bootstrap(struct transport *t, struct bootstrap bootstrap)
+{
+    const bool is_new = bootstrap.id != t->self.bootstrap.id;
+    t->self.bootstrap = bootstrap;
+    if (is_new) {
+        for_all(t, greet_update);
+    }
+}
+
 void transport_set_members(struct transport *t, const struct member_list *list)
 {
     if (!member_list_equal(&t->members, list)) {
@@ -524,15 +542,6 @@ static void close_listeners(struct transport *t)
         if (all[i]->places_n > 0) {
             net_listener_close(all[i]);
         }
-    }
-}
-
-static void for_all(struct transport *t, void (*act)(struct conn *c))
-{
-    struct list_node *next = NULL;
-    for (struct list_node *n = list_first(&t->all); n != NULL; n = next) {
-        next = list_after(&t->all, n);
-        act(LIST_OWNER(n, struct conn, in_all));
     }
 }
 

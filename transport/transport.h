@@ -23,6 +23,7 @@
 #define TRANSPORT_TRANSPORT_H
 
 #include "proto/base.h"
+#include "proto/bootstrap.h"
 #include "proto/lineage.h"
 
 struct transport;
@@ -147,6 +148,9 @@ void transport_set_peers(struct transport *t,
 
 /* Sets Hello.mapped for new clients. */
 void transport_set_mapped(struct transport *t, bool mapped);
+/* Sets these fields of the Hello. Clients with Hello.wants_updates learn a new
+ * id at once, and other changes soon. */
+void transport_set_bootstrap(struct transport *t, struct bootstrap bootstrap);
 /* Sets the list for clients with Hello.wants_members. They get it after the
  * Hello, and soon after each change. */
 struct member_list;

@@ -26,6 +26,7 @@ struct save {
     struct snapshot_writer writer;
     uint32_t begins_n;
     uint64_t cluster;
+    uint64_t stream; /* client_stream() */
     uint64_t revision;
     uint32_t endpoint; /* that sends the rows */
     /* The last answer; its message is NULL unless a node sent it. */
@@ -143,6 +144,14 @@ static bool is_better(const struct save *s, const Pb__StatusResult *x,
     return x->self->applied > y->self->applied;
 }
 
+/* A node of another bootstrap answers questions about itself, too. Older
+ * releases report no bootstrap id. */
+static bool is_outsider(const struct save *s, const Pb__StatusResult *node)
+{
+    return node->bootstrap_id != 0 &&
+           bootstrap_stream(node->cluster, node->bootstrap_id) != s->stream;
+}
+
 /* Returns the best endpoint that isn't in `tried`; STATUS_NODES_MAX: none. */
 static uint32_t choose(const struct save *s, const struct cluster_status *cs,
                        const bool tried[STATUS_NODES_MAX])
@@ -151,6 +160,7 @@ static uint32_t choose(const struct save *s, const struct cluster_status *cs,
     for (uint32_t i = 0; i < cs->nodes_n; i++) {
         const Pb__StatusResult *node = cs->nodes[i].status;
         if (node != NULL && !tried[i] && !node->self->quarantined &&
+            !is_outsider(s, node) &&
             (best == STATUS_NODES_MAX ||
              is_better(s, node, cs->nodes[best].status))) {
             best = i;
@@ -168,6 +178,7 @@ static bool try_nodes(struct save *s, uint32_t status_ms)
     s->needs_key = s->file.keys == NULL && cluster_status_is_encrypted(&cs);
     if (s->stale) {
         s->cluster = client_cluster(s->c->b);
+        s->stream = client_stream(s->c->b);
     }
     answer_set(&s->answer, BATON_NO_QUORUM,
                "no node answered: is the cluster running, and are the "
@@ -215,6 +226,7 @@ static bool confirm(struct save *s)
     }
     s->seen = s->m->revision;
     s->cluster = client_cluster(s->c->b);
+    s->stream = client_stream(s->c->b);
     return true;
 }
 
@@ -267,7 +279,7 @@ bool cli_save(struct cli *c, struct cli_save_file file, bool stale,
                                       (struct snapshot_source){next_page, &s},
                                       s.revision) &&
                 goes_on(&s);
-    if (done && client_cluster(c->b) != s.cluster) {
+    if (done && client_stream(c->b) != s.stream) {
         answer_set(&s.answer, BATON_CONFLICT,
                    "another cluster has replaced ours meanwhile");
         done = false;

@@ -278,6 +278,7 @@ static void json_summary(struct json_writer *w, const Pb__StatusResult *s)
 {
     json_put_id(w, "cluster", s->cluster);
     json_put_text(w, "cluster_name", s->cluster_name);
+    json_put_id(w, "bootstrap_id", s->bootstrap_id);
     json_put_number(w, "sessions", s->sessions);
     json_put_number(w, "leases", s->leases);
     json_put_number(w, "scopes", s->scopes);

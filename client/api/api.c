@@ -103,6 +103,7 @@ static bool start(struct baton *b, const char *tls_key_file, char *error,
         .tls_cert_key_file = b->options.tls_cert_key_file,
         .tls_key_file = tls_key_file,
         .wants_members = true,
+        .wants_updates = true,
         .dial_ms = 1000,
         .hello_ms = 1500,
         .direct = b->forks_depth > 0,
@@ -288,6 +289,22 @@ uint64_t client_cluster(struct baton *b)
     const uint64_t cluster = b->cluster;
     (void)pthread_mutex_unlock(&b->lock);
     return cluster;
+}
+
+uint64_t client_stream(struct baton *b)
+{
+    (void)pthread_mutex_lock(&b->lock);
+    const uint64_t stream = bootstrap_stream(b->cluster, b->bootstrap.id);
+    (void)pthread_mutex_unlock(&b->lock);
+    return stream;
+}
+
+uint32_t client_recreations(struct baton *b)
+{
+    (void)pthread_mutex_lock(&b->lock);
+    const uint32_t recreations = b->recreations;
+    (void)pthread_mutex_unlock(&b->lock);
+    return recreations;
 }
 
 void client_share(struct baton *b)

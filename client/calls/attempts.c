@@ -88,6 +88,16 @@ void attempts_no_lease(struct baton *b, const struct answer *why)
     }
 }
 
+bool attempts_need_node(struct baton *b, uint32_t at)
+{
+    for (struct call *c = next_open(b, NULL); c != NULL; c = next_open(b, c)) {
+        if (c->place == PLACE_NODE && c->node == at) {
+            return true;
+        }
+    }
+    return false;
+}
+
 void attempts_other_cluster(struct baton *b, const char *why)
 {
     b->written_revision = 0;
@@ -174,7 +184,7 @@ static bool transmit(struct baton *b, struct call *c, uint32_t at,
     c->pass_on = c->place == PLACE_LEADER && route_passes_on(&b->route, at);
     size_t n = write_request(b, c, now_ms, out, bytes);
     ASSERT(n <= bytes);
-    bool sent = links_send(b, at, (struct bytes){out, n});
+    bool sent = link_send(b->links[at].link, (struct bytes){out, n});
     if (out != small) {
         free(out);
     }
@@ -213,7 +223,9 @@ static uint64_t try_send(struct baton *b, struct call *c, uint64_t now_ms)
     if (at == ROUTE_NONE) {
         return min_u64(c->state.deadline_ms, route_wake_ms(&b->route, now_ms));
     }
-    if (!links_ready(b, at, now_ms) || !transmit(b, c, at, now_ms)) {
+    const bool ready = links_ready(b, at, now_ms) ||
+                       (c->place == PLACE_NODE && b->links[at].outsider);
+    if (!ready || !transmit(b, c, at, now_ms)) {
         /* LINK_UP, LINK_ROOM or LINK_DOWN wakes the loop. */
         return c->state.deadline_ms;
     }
@@ -374,7 +386,7 @@ bool attempts_answer(struct baton *b, uint32_t from, const Pb__ClientMessage *m,
         return false; /* the call has ended meanwhile */
     }
     enum baton_status status = (enum baton_status)m->status;
-    bool hinted = take_hint(b, from, m);
+    bool hinted = !b->links[from].outsider && take_hint(b, from, m);
     if (status == BATON_UNAVAILABLE) {
         route_no_leader(&b->route, from);
     }

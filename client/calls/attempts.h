@@ -21,5 +21,7 @@ void attempts_no_lease(struct baton *b, const struct answer *why);
 /* The cluster is gone, and its lease with it. Calls numbered for that lease
  * mustn't go to another cluster: they end as call_orphaned() says. */
 void attempts_other_cluster(struct baton *b, const char *why);
+/* True if an open call can go only to the endpoint `at`. */
+bool attempts_need_node(struct baton *b, uint32_t at);
 
 #endif

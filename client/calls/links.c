@@ -54,12 +54,6 @@ bool links_any_up(const struct baton *b)
     return false;
 }
 
-bool links_send(struct baton *b, uint32_t at, struct bytes body)
-{
-    ASSERT(at < b->route.endpoints_n);
-    return b->links[at].up && link_send(b->links[at].link, body);
-}
-
 /* `why` may point into the link, so the link is closed last. */
 void links_drop(struct baton *b, uint32_t at, const char *why, uint64_t now_ms)
 {
@@ -74,6 +68,7 @@ void links_drop(struct baton *b, uint32_t at, const char *why, uint64_t now_ms)
     }
     (void)snprintf(l->why, sizeof l->why, "%s", why);
     l->up = false;
+    l->outsider = false;
     route_down(&b->route, at, now_ms, client_random(b));
     link_close(l->link);
     l->link = NULL;
@@ -146,7 +141,8 @@ bool links_request(struct baton *b, uint32_t at, Pb__ClientRequest *op,
     uint8_t *out = space <= sizeof small ? small : client_alloc(space);
     const size_t n = codec_encode(&op->base, out, space);
     ASSERT(n > 0);
-    const bool sent = links_send(b, at, (struct bytes){out, n});
+    const bool sent =
+        b->links[at].up && link_send(b->links[at].link, (struct bytes){out, n});
     free(out != small ? out : NULL);
     return sent;
 }

@@ -15,7 +15,11 @@ struct client_link {
     uint64_t pinged_ms;  /* > heard_ms: a ping is outstanding */
     struct probes probes;
     bool up;
-    char why[192]; /* it was closed last */
+    /* Connected, but not `up` (CLUSTER_OUTSIDER). The link carries only calls
+     * for this very node, such as `baton status`, and closes after them. */
+    bool outsider;
+    struct bootstrap bootstrap; /* from the node's last Hello */
+    char why[192];              /* it was closed last */
 };
 
 /* The node for a request that only the leader can answer, or ROUTE_NONE. If
@@ -24,7 +28,6 @@ uint32_t links_leader(struct baton *b, uint64_t now_ms);
 /* Returns true if a link to `at` is up; otherwise begins to connect. */
 bool links_ready(struct baton *b, uint32_t at, uint64_t now_ms);
 bool links_any_up(const struct baton *b);
-bool links_send(struct baton *b, uint32_t at, struct bytes body);
 /* Sends one of the client's own requests to an endpoint that is up; `op` has
  * everything but version and id. */
 bool links_request(struct baton *b, uint32_t at, Pb__ClientRequest *op,

@@ -95,6 +95,7 @@ static void change_cluster(struct baton *b, const char *endpoints)
     member_cache_close(b->members);
     b->members = member_cache_open(NULL, &route);
     b->cluster = 0;
+    b->bootstrap.id = 0;
     b->last_why[0] = '\0';
     if (b->map != NULL) {
         warn(b, "this program's own cluster map contradicts the stored one, "

@@ -211,6 +211,12 @@ static void open_stream(struct baton *b, struct watcher *w, uint64_t now_ms)
         w->not_before_ms = now_ms + 20;
         return;
     }
+    /* The watch's revisions would belong to a cluster that we can't name. */
+    if (b->links[at].bootstrap.pending) {
+        route_alone(&b->route, at, now_ms);
+        w->not_before_ms = now_ms + 20;
+        return;
+    }
     bool reset = false;
     Pb__Watch op = PB__WATCH__INIT;
     op.namespace_ = w->namespace_name;

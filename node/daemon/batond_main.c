@@ -267,6 +267,7 @@ static bool open_node(struct batond *b, char *error, size_t error_bytes)
     o.heartbeat_ms = c->heartbeat_ms;
     o.clock_drift_ppm = (uint32_t)c->clock_drift_ppm;
     o.seed = random_seed();
+    o.bootstrap_random = random_seed() | 1;
     memcpy(o.members, c->members, sizeof o.members);
     o.members_n = c->members_n;
     o.join = c->join != 0;
@@ -460,6 +461,7 @@ static void one_turn(struct batond *b)
     bool space = turn_has_space(b->node);
     transport_clients_pause(b->transport, !space);
     transport_set_mapped(b->transport, node_is_mapped(b->node));
+    transport_set_bootstrap(b->transport, node_bootstrap(b->node));
     node_list_members(b->node, &members);
     transport_set_members(b->transport, &members);
     while (turn_takes_more(b->node) && transport_next(b->transport, &input)) {

@@ -272,7 +272,8 @@ void node_peer_hello(struct node *n, const struct transport_input *input)
 void node_peer_seen(struct node *n, const Pb__NodeSeen *seen)
 {
     struct node_past past;
-    struct catchup *c = node_catchup(n, seen->node);
+    struct catchup *c =
+        seen->node == BOOTSTRAP_NODE ? NULL : node_catchup(n, seen->node);
     if (c != NULL && seen->incarnation == 0 &&
         registry_node(n->registry, seen->node, &past) &&
         c->self.incarnation == past.incarnation) {

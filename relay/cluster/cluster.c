@@ -11,6 +11,7 @@
 #include "client/baton.h"
 #include "client/calls/calls.h"
 #include "client/calls/token.h"
+#include "client/client.h"
 #include "client/events.h"
 #include "client/watches/watches.h"
 #include "host/log/log.h"
@@ -68,6 +69,7 @@ struct cluster {
     uint64_t right_until_ms;
     struct right_reading reading;
     bool claims_ready;          /* CLAIMS_NAMESPACE has its policy */
+    uint32_t recreations;       /* client_recreations() when that was checked */
     uint64_t next_policy_ms;    /* when to read that policy again */
     uint64_t next_probe_ms;     /* no probe is sent before */
     uint64_t next_refusal_ms;   /* no refusal is logged before */
@@ -403,6 +405,12 @@ static const struct baton_query claims_query = {
 static void poll_policy(struct cluster *c, uint64_t now_ms)
 {
     const struct baton_call call = {.tag = TAG_GET_POLICY};
+    const uint32_t recreations = client_recreations(c->o.baton);
+    if (recreations != c->recreations) {
+        c->recreations = recreations;
+        c->claims_ready = false;
+        c->next_policy_ms = now_ms;
+    }
     if (!c->claims_ready && now_ms >= c->next_policy_ms) {
         c->next_policy_ms = now_ms + CLAIMS_RETRY_MS;
         (void)baton_policy(c->o.baton, &call, &claims_query, NULL);

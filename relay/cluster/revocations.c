@@ -128,7 +128,7 @@ bool revocations_event(struct revocations *r, struct baton *b,
     if (e->status == BATON_OK && m != NULL &&
         m->result_case == PB__CLIENT_MESSAGE__RESULT_REVOCATIONS) {
         r->unsupported = false;
-        take_page(r, m->revocations, client_cluster(b));
+        take_page(r, m->revocations, client_stream(b));
     } else if (e->status == BATON_UNSUPPORTED ||
                e->reply->reason == REASON_VERB) {
         /* An old node with access control demands the permission admin for any

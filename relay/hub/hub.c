@@ -297,13 +297,19 @@ void hub_link_changed(struct hub *h, uint64_t lease, bool open, uint64_t now_ms)
     }
 }
 
+/* 0 is an unknown id. */
+static bool ids_differ(uint64_t a, uint64_t b)
+{
+    return a != 0 && b != 0 && a != b;
+}
+
 void hub_mail(struct hub *h, const Pb__RelayMail *mail, uint64_t now_ms)
 {
     h->now_ms = now_ms;
     const struct hub_group *g =
         hub_group_find(h, mail->namespace_, mail->group);
-    const bool other_cluster =
-        mail->cluster != 0 && h->cluster != 0 && mail->cluster != h->cluster;
+    const bool other_cluster = ids_differ(mail->cluster, h->cluster_id) ||
+                               ids_differ(mail->bootstrap_id, h->bootstrap_id);
     if (g == NULL || other_cluster) {
         return; /* this relay has no client that the mail is for */
     }

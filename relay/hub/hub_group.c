@@ -75,7 +75,8 @@ static struct hub_namespace *namespace_get(struct hub *h, const char *name)
     list_init(&ns->groups);
     ns->next = h->namespaces;
     h->namespaces = ns;
-    if (h->cluster == 0) {
+    /* Without a watch, nothing reported whether the cluster was replaced. */
+    if (h->cluster == 0 || ns->next == NULL) {
         hub_ask_cluster(h);
     }
     hub_namespace_watch(h, ns);

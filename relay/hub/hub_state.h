@@ -225,11 +225,14 @@ struct hub {
     /* Finds the thumbprint of a device's key by its connection's id; owned.
      * Most connections have no key, so a field in each would waste memory. */
     struct map device_keys;
-    /* The cluster's id, which cursors call their stream; 0: unknown. Revisions
+    /* The id of the cluster's log (bootstrap_stream()); 0: unknown. Revisions
      * of different clusters can't be compared. */
     uint64_t cluster;
     /* The tag of the call that asks for that id; 0: none. Views wait for it. */
     uint64_t cluster_call;
+    /* The two parts of that id, for mail. Older relays know only the first. */
+    uint64_t cluster_id;
+    uint64_t bootstrap_id;
     struct heap timers;
 
     /* The calls that wait for their answers, by tag (hub_call.h). */

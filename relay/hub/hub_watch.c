@@ -10,6 +10,7 @@
  */
 #include <string.h>
 
+#include "proto/bootstrap.h"
 #include "relay/hub/hub_inner.h"
 #include "relay/hub/messages/hub_subscription.h"
 #include "relay/hub/sessions/hub_reserve.h"
@@ -38,6 +39,22 @@ static void catch_up_some(struct hub *h)
     }
 }
 
+/* These revisions otherwise only rise, but a recreated cluster counts from the
+ * beginning. The cluster would refuse the connection's writes as late, and
+ * early copies would wait for revisions that are far away. */
+static void forget_revisions(struct browser_conn *c)
+{
+    c->order.since = 0;
+    c->order.ping_since = 0;
+    if (c->group != NULL) {
+        c->group->senders = (struct recent_senders){0};
+        c->group->kept_read_to = 0;
+    }
+    if (c->device != NULL) {
+        c->device->confirmed_revision = 0;
+    }
+}
+
 void hub_cluster_done(struct hub *h, const struct pending_call *call,
                       const struct baton_reply *r, const ProtobufCMessage *raw)
 {
@@ -46,17 +63,27 @@ void hub_cluster_done(struct hub *h, const struct pending_call *call,
         return; /* a newer request is pending */
     }
     if (r->status != BATON_OK || m == NULL ||
-        m->result_case != PB__CLIENT_MESSAGE__RESULT_STATUS_RESULT) {
+        m->result_case != PB__CLIENT_MESSAGE__RESULT_STATUS_RESULT ||
+        m->status_result->bootstrap_pending) {
         h->cluster_call = hub_call_again(h, call)->tag;
         return;
     }
-    const bool other_cluster = h->cluster != m->status_result->cluster;
-    h->cluster = m->status_result->cluster;
+    const bool revisions_continue =
+        h->cluster == 0 ||
+        generation_follows(m->status_result->cluster, h->cluster_id);
+    h->cluster_id = m->status_result->cluster;
+    h->bootstrap_id = m->status_result->bootstrap_id;
+    const uint64_t stream = bootstrap_stream(h->cluster_id, h->bootstrap_id);
+    const bool other_cluster = h->cluster != stream;
+    h->cluster = stream;
     h->cluster_call = 0;
     group_cache_set_stream(h->cache, h->cluster);
     for (hub_conn i = 1; other_cluster && i <= h->ids_n; i++) {
         if (h->conns[i] != NULL) {
             h->conns[i]->has_view = false;
+            if (!revisions_continue) {
+                forget_revisions(h->conns[i]);
+            }
         }
     }
     h->catch_up_next = 1;

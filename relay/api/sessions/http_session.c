@@ -17,6 +17,7 @@
 #include <string.h>
 
 #include "client/calls/calls.h"
+#include "client/client.h"
 #include "client/events.h"
 #include "client/system.h"
 #include "host/log/log.h"
@@ -860,11 +861,39 @@ static struct http_session *adopt(struct backend_client *c,
     return s;
 }
 
+/* A recreated cluster gives the same ids to other sessions. An old record would
+ * let its caller pass for the owner of such a session, and lock the real owner
+ * out. A record with an unanswered close gives no rights, and ends by itself.
+ */
+static void forget_old_cluster(struct backend_client *c)
+{
+    const uint32_t recreations = client_recreations(c->baton);
+    if (recreations == c->sessions.recreations) {
+        return;
+    }
+    c->sessions.recreations = recreations;
+    struct list_node *next = NULL;
+    for (struct list_node *n = list_first(&c->sessions.all); n != NULL;
+         n = next) {
+        struct http_session *s = LIST_OWNER(n, struct http_session, node);
+        next = list_after(&c->sessions.all, n);
+        s->may_have_value = false;
+        if (!close_is_unanswered(s)) {
+            free_record(s);
+        }
+    }
+    struct heap_item stop;
+    while (heap_take(&c->sessions.pending_stops, UINT64_MAX, &stop)) {
+        free(LIST_OWNER(stop.place, struct pending_stop, timer));
+    }
+}
+
 void sessions_event(struct backend_client *c, const struct baton_event *e)
 {
     if (e->type == BATON_LEASE_OPENED || e->type == BATON_LEASE_ENDED) {
         /* In these events, the field `session` has the lease's id. */
         c->lease = e->type == BATON_LEASE_OPENED ? e->session : 0;
+        forget_old_cluster(c);
         return;
     }
     struct http_session *s = http_session_find(c, e->session);

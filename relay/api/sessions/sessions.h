@@ -70,6 +70,7 @@ struct lease_sessions {
     /* True once the cluster has shown that it makes a successor wait for that
      * confirmation. session_op.c finds this out. */
     bool successors_wait;
+    uint32_t recreations; /* client_recreations() of these records */
 };
 
 /* The relay's unanswered requests to /v1/sessions, and the route's limits. */

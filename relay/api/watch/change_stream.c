@@ -396,7 +396,7 @@ static void take_event(struct change_stream *s, const struct baton_event *e)
         take_change(s, e, m);
         break;
     case BATON_WATCH_SYNCED:
-        s->cursor = (struct event_cursor){client_cluster(s->baton), e->revision,
+        s->cursor = (struct event_cursor){client_stream(s->baton), e->revision,
                                           CHANGE_WHOLE, 0};
         /* Erasures before the initial state are unknown, so assume one at its
          * revision. */

@@ -74,7 +74,8 @@ void hub_mail_send(struct hub *h, uint64_t lease, struct packet *p,
 Pb__RelayMail hub_mail_about(const struct hub *h, const struct hub_group *g)
 {
     Pb__RelayMail mail = PB__RELAY_MAIL__INIT;
-    mail.cluster = h->cluster;
+    mail.cluster = h->cluster_id;
+    mail.bootstrap_id = h->bootstrap_id;
     mail.namespace_ = g->ns->name;
     mail.group = (char *)group_name(g->cached);
     return mail;

@@ -259,6 +259,14 @@ void hub_lead_drop(struct hub *h, struct tab *t, const char *why,
     lose(h, t, PB__LEVEL__LEVEL_DEVICE, why, reason);
 }
 
+void hub_lead_forget_epochs(struct tab *t)
+{
+    for (int i = 0; i < HUB_LEVELS; i++) {
+        t->lead[i].lost_epoch = 0;
+        t->lead[i].stop_ping = 0;
+    }
+}
+
 /* --- events of the cluster ------------------------------------------------ */
 
 /* Handles BATON_GRANTED. If the client has resigned this epoch already, the

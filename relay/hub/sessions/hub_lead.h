@@ -104,6 +104,9 @@ void hub_lead_begin(struct hub *h, struct tab *t);
 /* Ends the tab's leadership of both scopes, and sends its client the reason. */
 void hub_lead_drop(struct hub *h, struct tab *t, const char *why,
                    Pb__EndReason reason);
+/* Call it when the tab's session is gone. If the cluster was recreated, the
+ * next session gets lower epochs. */
+void hub_lead_forget_epochs(struct tab *t);
 /* Records that the client has stopped leading at `level`. The caller makes the
  * call that reports this to the cluster. */
 void hub_give_up(struct hub *h, struct tab *t, Pb__Level level);

@@ -73,7 +73,8 @@ bool hub_owner_hello(const struct hub *h, const struct hub_group *group,
     if (other_name || other_mark) {
         return false;
     }
-    *out = (struct conn_owner){.named = named, .proven = by_name || by_mark};
+    *out = (struct conn_owner){
+        .named = named, .proven = by_name || by_mark, .stream = hello->stream};
     return true;
 }
 
@@ -148,6 +149,14 @@ bool hub_owner_learn(struct tab *t, const struct baton_reply *r)
     /* A new cluster reuses the old cluster's ids for unrelated tabs. So the
      * session reveals another user only if it also has this tab's name. */
     return s != NULL && !own && is_same_name(s->tab, t->name);
+}
+
+bool hub_owner_outlived_cluster(const struct hub *h,
+                                const struct browser_conn *c)
+{
+    return c != NULL && c->owner.proven && c->owner.stream != 0 &&
+           c->owner.stream != h->cluster &&
+           c->owner.stream != hub_owner_mark(c->group, h->cluster);
 }
 
 /* --- frames that wait ----------------------------------------------------- */

@@ -38,6 +38,7 @@ struct buffered_frame {
 
 /* The evidence that a connection's data belongs to its token's user. */
 struct conn_owner {
+    uint64_t stream;                 /* of the hello's cursor */
     struct buffered_frame *buffered; /* oldest first; owned */
     bool named;  /* the client names its user, so needs no mark */
     bool proven; /* the hello's name or mark has matched the token */
@@ -62,6 +63,10 @@ void hub_owner_unmark(const struct hub *h, struct browser_conn *c);
 bool hub_owner_unknown(const struct tab *t, uint64_t session);
 /* Takes the answer to HUB_SESSION. True: the session is another user's. */
 MUST_USE bool hub_owner_learn(struct tab *t, const struct baton_reply *r);
+/* True if the client has proven its user, and comes from another cluster. Its
+ * session ids may then be other users' by chance. Accepts NULL. */
+bool hub_owner_outlived_cluster(const struct hub *h,
+                                const struct browser_conn *c);
 
 /* True if the frame must wait for the check of a session. The frame is then
  * buffered, or refused if the buffer is full. Of a hello, only the messages

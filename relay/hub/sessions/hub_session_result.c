@@ -196,6 +196,7 @@ static void attach_done(struct hub *h, struct tab *t,
         /* The session is gone or was never ours: open a new one. */
         tab_state_forget_session(&t->state);
         tab_state_end_conflict(&t->state);
+        hub_lead_forget_epochs(t);
     }
 }
 
@@ -226,7 +227,8 @@ static void refuse_foreign(struct hub *h, struct tab *t)
 static void check_done(struct hub *h, struct tab *t,
                        const struct baton_reply *r)
 {
-    const bool foreign = hub_owner_learn(t, r);
+    const bool foreign =
+        hub_owner_learn(t, r) && !hub_owner_outlived_cluster(h, t->conn);
     if (!tab_is_open(&t->state)) {
         hub_tab_free_if_idle(h, t);
     } else if (foreign) {

@@ -7,6 +7,7 @@
 #include <cmocka.h>
 
 #include "client/logic/logic_call.h"
+#include "client/logic/logic_cluster.h"
 #include "client/logic/logic_lease.h"
 #include "client/logic/logic_role.h"
 #include "client/logic/logic_watch.h"
@@ -492,6 +493,47 @@ static void watch_with_nothing_to_tell(void **state)
     assert_int_equal(watch_start(&w, &reset), 201);
 }
 
+/* --- cluster -------------------------------------------------------------- */
+
+static void cluster_of_a_node(void **state)
+{
+    (void)state;
+    /* A bootstrap at 100 ms, a recovery at 200 ms, another bootstrap at 300. */
+    const uint64_t name = 1ull << 50;
+    const uint64_t recovered = name + 200;
+    const struct bootstrap first = {
+        .id = bootstrap_draw(GENERATION_ZERO_MS + 100, 0)};
+    const struct bootstrap second = {
+        .id = bootstrap_draw(GENERATION_ZERO_MS + 300, 0)};
+    const struct bootstrap leftover = {.id = first.id, .leaderless = true};
+    const struct bootstrap empty = {.pending = true};
+    const struct bootstrap none = {0};
+    const struct {
+        struct cluster_meeting m; /* ends with connected, has_leader */
+        enum cluster_verdict verdict;
+    } rows[] = {
+        {{0, name, none, empty, 0, 0}, CLUSTER_SAME},
+        {{name, name, empty, first, 1, 0}, CLUSTER_SAME},
+        {{name, name, first, leftover, 0, 0}, CLUSTER_SAME},
+        {{name, name, none, none, 0, 0}, CLUSTER_SAME},
+        {{name, name, none, first, 0, 0}, CLUSTER_REPLACED},
+        {{name, name, second, first, 0, 0}, CLUSTER_REPLACED},
+        {{name, name, first, second, 1, 0}, CLUSTER_REPLACED},
+        {{name, name, first, second, 1, 1}, CLUSTER_OUTSIDER},
+        {{name, name, second, leftover, 0, 0}, CLUSTER_OUTSIDER},
+        {{name, name, none, empty, 0, 0}, CLUSTER_OUTSIDER},
+        {{name, recovered, first, none, 1, 1}, CLUSTER_REPLACED},
+        {{recovered, name, none, first, 0, 0}, CLUSTER_OBSOLETE},
+        {{recovered, name, none, second, 0, 0}, CLUSTER_REPLACED},
+        {{name, recovered, second, none, 1, 1}, CLUSTER_OTHER},
+        {{name, 2 * name, first, second, 1, 0}, CLUSTER_OTHER},
+        {{name, 2 * name, first, empty, 0, 0}, CLUSTER_REPLACED},
+    };
+    for (size_t i = 0; i < countof(rows); i++) {
+        assert_int_equal(cluster_judge(&rows[i].m), rows[i].verdict);
+    }
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -521,6 +563,7 @@ int main(void)
         cmocka_unit_test(watch_compacted),
         cmocka_unit_test(watch_that_lags),
         cmocka_unit_test(watch_with_nothing_to_tell),
+        cmocka_unit_test(cluster_of_a_node),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

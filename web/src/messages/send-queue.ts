@@ -91,7 +91,11 @@ export class SendQueue {
       this.#storage = new StoredQueue(core);
     }
     core.events.add("poll", () => void this.#adopt(false));
-    core.events.add("cluster", () => void this.#adopt(false));
+    core.events.add("cluster", () => {
+      // A recreated cluster counts its revisions from the beginning.
+      this.#revision = this.#viaRelayRevision = 0;
+      void this.#adopt(false);
+    });
     core.on("status", () => this.#onStatus());
     core.closed.addEventListener("abort", () =>
       this.#waiting.forEach((message) => this.#end(message, core.whyClosed)),

@@ -93,6 +93,13 @@ export class Sender {
     this.#heard.clear();
   }
 
+  /** Another cluster may never reach the revisions that conflicts have named. */
+  forgetRevisions(): void {
+    for (const write of this.#owner.replica.writes) {
+      delete this.#attempts.get(write)?.awaits;
+    }
+  }
+
   heardOf({ page }: Write): void {
     this.#heard.set(page, steady());
   }

@@ -259,6 +259,7 @@ export class Sync implements Source, SenderOwner, JournalOwner {
     } else if (result == "current") {
       if (stream && !isSameStream(stream, replica.map.stream)) {
         replica.forgetRevisions();
+        this.#sender.forgetRevisions();
       }
       if (!this.live) {
         const { writes, confirmed } = replica;

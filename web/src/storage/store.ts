@@ -181,7 +181,7 @@ export class Store {
     return this.#clusterAt(urls) ?? cluster;
   }
 
-  /** Only this proves the cluster: two with one name have the same id. */
+  /** Only this proves the cluster: older clusters of one name share an id. */
   sharesRelay = ({ urls }: StoredRecord): boolean =>
     overlap(urls, this.location.urls);
 

@@ -453,6 +453,27 @@ test("a sibling sends what a page writes while it closes", async () => {
   assert.deepEqual(stored(), { draft: 1 });
 });
 
+test("an update that has met a conflict goes on in a recreated cluster", async () => {
+  const state = await prefs(phone);
+  await world.until(state.set("n", 1));
+  const cluster = world.cluster();
+  cluster.revision += 100;
+  cluster.put({ key: "prefs/n", value: Buffer.from("5") } as never, "other");
+  const { puts } = phone;
+  const updated = state.update("n", (n) => Number(n ?? 0) + 1);
+  // The page gets the refusal, but not the version that has caused it.
+  await turn();
+  const next = () => phone.queues.slice(0, -1).find((queue) => queue.length);
+  for (let queue; (queue = next());) {
+    await world.deliver(queue);
+  }
+  assert.equal(phone.puts, puts + 1);
+  Object.assign(cluster, { stream: Uint8Array.of(8), revision: 1, log: [] });
+  phone.connect();
+  await world.until(updated);
+  assert.deepEqual(state.all(), { n: 1 });
+});
+
 test("another cluster's map replaces the stored one", async () => {
   const state = await prefs(phone);
   await world.until(Promise.all([state.set("a", 1), state.set("b", 1)]));
