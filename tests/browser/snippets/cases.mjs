@@ -36,15 +36,15 @@ export const ELSEWHERE = {
 };
 
 const BOB_JOINS = `globalThis.bob = await listen(await (await device("bob", "bob")).join("board-7"));`;
-const SECOND_TAB = `globalThis.second = await connect();
+export const SECOND_TAB = `globalThis.second = await connect();
   second.on("message", ({ data }) => (globalThis.heard = data));`;
 const PHONE_TYPES = `phone.devices.some(({ activity }) => activity == "typing")`;
 
 /** @type {Record<string, Case>} */
 export const CASES = {
-  "README.md: Lead from a page": {
+  "README.md: Elect a leader tab": {
     before: SECOND_TAB,
-    holds: `calls.sync[0].fence > 0 && heard.open == 42 &&
+    holds: `!calls.sync[0].signal.aborted && heard.open == 42 &&
       second.state("prefs").get("theme") == "dark"`,
   },
   "web/README.md: @baton/client": {
