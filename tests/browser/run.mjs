@@ -127,7 +127,7 @@ async function runAll(lab, engine) {
   const results = new Map();
   const run = async (scenario) => {
     const name = `${engines.length > 1 ? `${engine}/` : ""}${scenario.name}`;
-    const lacks = BROWSERS[engine].lacks[scenario.needs];
+    const lacks = scenario.lacks || BROWSERS[engine].lacks[scenario.needs];
     if (lacks) {
       console.log(`skip ${name}: ${lacks}`);
       results.set(scenario, { ...summary(scenario, {}), skipped: true });

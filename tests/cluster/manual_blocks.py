@@ -12,6 +12,10 @@ def blocks(page: str, *kinds: str) -> list[str]:
     text = (ROOT / path).read_text()
     if heading:
         text = text.split('\n## %s\n' % heading)[1].split('\n## ')[0]
+    return blocks_in(text, *kinds)
+
+
+def blocks_in(text: str, *kinds: str) -> list[str]:
     return [code for kind, code in re.findall(
         r'^ *```(\w+)\n(.*?)^ *```', text, re.M | re.S) if kind in kinds]
 

@@ -7,10 +7,16 @@ import assert from "node:assert/strict";
 import { createHmac } from "node:crypto";
 import { once } from "node:events";
 import { readFileSync } from "node:fs";
+import { createServer } from "node:http";
 import { after, describe, it } from "node:test";
 
+import { attach } from "@baton/socket.io";
+import { connect } from "@baton/socket.io/client";
+import { Server } from "socket.io";
+
 import { Cluster } from "../../../examples/kit/cluster.mjs";
-import { cable, eventually, open, serve } from "./kit.mjs";
+import { lacksHistory, releasedFile } from "../../../web/released/archive.mjs";
+import { cable, eventually, listen, open, serve, socketTo } from "./kit.mjs";
 
 const lab = new Cluster();
 await lab.start();
@@ -107,7 +113,47 @@ async function successor(t, app, user, former, settings) {
 const relayOf = (page, among) =>
   among.find(({ name }) => name == page.client.debug.snapshot().status.relay);
 
+/** Runs one half of a README's example with these variables. Returns its `baton`. */
+function runExample(code, variables) {
+  const body = `${code.replace(/^import .*/gm, "")}; return baton`;
+  const AsyncFunction = (async () => {}).constructor;
+  return AsyncFunction(
+    ...Object.keys(variables),
+    body,
+  )(...Object.values(variables));
+}
+
 describe("with a cluster", { concurrency: true }, () => {
+  for (const version of ["0.4.0", "0.5.0"]) {
+    const skip = lacksHistory();
+    it(`the README example of ${version} works twice`, { skip }, async (t) => {
+      const [, ofServer, ofPage] = /```js\n(.*?)\/\/ the page(.*?)```/s.exec(
+        releasedFile(version, "sdk/socket.io/README.md"),
+      );
+      const user = `readme-${version}`;
+      for (const run of [1, 2]) {
+        const server = createServer();
+        const io = new Server(server).use((socket, next) => {
+          socket.data.user = user;
+          next();
+        });
+        t.after(() => void io.close());
+        const baton = await runExample(ofServer, { attach, io, ...usual });
+        const socket = socketTo(t, { port: await listen(server) }, user);
+        const done = new Set();
+        socket.on("ring", () => done.add("ring"));
+        const sync = () => done.add("sync");
+        const page = await runExample(ofPage, { connect, socket, sync });
+        t.after(() => page.close());
+        await eventually(`run ${run} syncs and rings`, () => {
+          baton.toLeader(user).emit("ring");
+          return done.size == 2;
+        });
+        await page.close();
+      }
+    });
+  }
+
   for (const transport of ["websocket", "polling"]) {
     const transports = [transport];
 

@@ -4,7 +4,12 @@ import { createRequire } from "node:module";
 import path from "node:path";
 
 const AROUND = readFileSync(new URL("around.js", import.meta.url), "utf8");
-const IMPORTS = { "@baton/client": "/baton/client.js" };
+const IMPORTS = {
+  "@baton/client": "/baton/client.js",
+  // As Vite resolves it.
+  "@baton/client/client.js?url":
+    "data:text/javascript,export default '/baton/client.js'",
+};
 
 /** @type {(element: string) => string} */
 const rendering = (element) => `
