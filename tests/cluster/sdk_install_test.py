@@ -133,7 +133,6 @@ def follow_jobs(desk, folder):
     """Each example runs on three replicas at once, and then on a late one."""
     page = 'README.md#Run a job once on many servers'
     (folder / 'readme.py').write_text(
-        'from datetime import date\nimport baton\n'
         'def report(fence): print("under epoch", fence)\n'
         + blocks(page, 'python')[0])
     (folder / 'report.sh').write_text(

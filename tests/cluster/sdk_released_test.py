@@ -92,7 +92,7 @@ def released_examples(commit: str) -> Iterator[Example]:
 
 
 def link_libraries(folder: pathlib.Path) -> None:
-    release.must([sys.executable, str(ROOT / 'sdk/pack.py'), str(folder), 'node'])
+    release.must([sys.executable, f'{ROOT}/sdk/pack.py', str(folder), 'node'])
     package = folder / 'node_modules/@baton/server'
     package.mkdir(parents=True)
     release.must(['tar', '-xf', str(*folder.glob('*.tgz')),

@@ -123,7 +123,7 @@ class Upgrade:
         return answer
 
     def drops_finished_state(self) -> bool:
-        """0.5.0 ignores `finished`, so newer nodes beside it must do the same."""
+        """0.5.0 ignores `finished`, so newer nodes beside it must, too."""
         relay = Relay(self.cluster)
         group = 'jobs/%d' % relay.lease
         first = relay.open(group + '/d', 'first', stop_ms=1000).id

@@ -41,7 +41,7 @@ def roles_of_a_user(crew, language, group):
 
 def roles_of_a_room(crew, language, group):
     worker, room = crew.regulars[language], {'room': group}
-    host = worker.lead(room, role='host')
+    host = worker.lead(room, role='host', fails=True)  # so it leaves its state
     epoch = host.leads()['epoch']
     part(crew.relay.ok('/v1/leader', **room, role='host'), epoch=epoch)
     assert host.use('verify')

@@ -185,7 +185,7 @@ def finished_partitions(crew: Crew, language: str, group: str) -> None:
 
 
 def finished_at_an_older_relay(crew: Crew, language: str, group: str) -> None:
-    """The relay refuses `finished`, which must not cost a successor its state."""
+    """The relay refuses `finished`, which must not lose the state."""
     worker = crew.hire(language, crew.proxy.url + '/0.5.0')
     holder = worker.lead(group, state=1)
     holder.leads()

@@ -168,20 +168,21 @@ func (o order) lead(ctx context.Context) error {
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
 	ends.Store(o.N, func(any) { cancel() })
+	work := func(ctx context.Context, term *baton.Term) error {
+		if err := o.work(ctx, term); err != nil || !o.Fails {
+			return err
+		}
+		return errWork
+	}
 	if o.inRoom {
-		return client.Room(o.Group).Lead(ctx, o.leadOptions(), o.work)
+		return client.Room(o.Group).Lead(ctx, o.leadOptions(), work)
 	}
 	lead := client.Lead
 	if o.tries() {
 		lead = client.TryLead
 	}
 	for {
-		err := lead(ctx, o.Group, o.leadOptions(), func(ctx context.Context, term *baton.Term) error {
-			if err := o.work(ctx, term); err != nil || !o.Fails {
-				return err
-			}
-			return errWork
-		})
+		err := lead(ctx, o.Group, o.leadOptions(), work)
 		if o.HoldMs == 0 || err != nil && !errors.Is(err, baton.ErrTermEnded) {
 			return err
 		}
