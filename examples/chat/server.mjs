@@ -40,11 +40,11 @@ io.on("connection", (socket) => {
     if (!areText(to, text)) return;
     const message = { id: crypto.randomUUID(), from: user, to, text };
     io.to([`user:${user}`, `user:${to}`]).emit("chat", message);
-    baton.toLeader(to).emit("ring", message);
+    baton.toLeader(to, { role: "ring" }).emit("ring", message);
   });
 
   // Only the leader can tell the sender that it has rung.
-  socket.use(baton.fence(socket, "rang"));
+  socket.use(baton.fence(socket, "rang", { role: "ring" }));
   socket.on("rang", (epoch, id, sender) => {
     if (areText(id, sender)) io.to(`user:${sender}`).emit("rang", id);
   });

@@ -227,7 +227,7 @@ export const STEPS = [
     id: "close",
     title: "Close the leader",
     text: "Only the crowned tab writes to the backend. Close it, and the next one continues.",
-    code: 'baton.lead("user", (term) => sync(term))',
+    code: 'baton.lead("sync", (term) => sync(term))',
     action: { label: "Close the leading tab", run: close },
   },
   {

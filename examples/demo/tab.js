@@ -1,10 +1,10 @@
-// One tab of the demo, as a page of your app could be. While it leads the user,
+// One tab of the demo, as a page of your app could be. While it leads,
 // it writes to the fenced counter.
 //
 //   ?device=&tab=&user=&server=&relays=
 //   optional: options= (JSON for connect()), token= (more parameters for
 //   tokens), link= (the name of a link that can be cut), every= (ms between writes), warm=
-//   (ms to prepare while another tab leads)
+//   (ms to prepare while another tab leads), role= (its name; default "user")
 //
 // Without relays it doesn't connect, and leads when it's told to.
 import { connect } from "/baton/client.js";
@@ -141,7 +141,9 @@ async function join() {
   baton.on("gap", () => note("gap"));
   baton.on("status", (status) => note("status", status));
   state.status = "ready";
-  baton.lead("user", warm ? getReady : leadUser, { warm: warm > 0 });
+  baton.lead(query.get("role") ?? "user", warm ? getReady : leadUser, {
+    warm: warm > 0,
+  });
   baton.lead("device", leadDevice);
   if (frameElement) {
     Object.assign(acts, share(baton, state, show));

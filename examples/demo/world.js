@@ -234,6 +234,7 @@ export class World extends EventTarget {
     const { capabilities } = device;
     return `/demo/tab.html?${new URLSearchParams({
       user: device.user,
+      role: "sync",
       device: device.name,
       link: device.link,
       tab: name,

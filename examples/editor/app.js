@@ -81,7 +81,7 @@ async function catchUp() {
 }
 
 // If this throws, Baton runs it again after a pause.
-baton.lead("user", async ({ epoch, signal }) => {
+baton.lead("save", async ({ epoch, signal }) => {
   await load(signal, epoch);
   while (!signal.aborted) {
     const changed = new Promise((done) => {

@@ -42,19 +42,20 @@ export class Overview {
 
   async #status() {
     const { name, user, env } = this.#site;
-    const answer = await fetch(`${env.BATON_HTTP}/v1/leader`, {
+    const answer = await fetch(`${env.BATON_HTTP}/v1/presence`, {
       method: "POST",
       headers: { Authorization: `Bearer ${env.BATON_BACKEND_TOKEN}` },
       body: JSON.stringify({ user }),
     });
-    const { holder, epoch } = await answer.json();
+    const { roles = [] } = await answer.json();
+    const holder = roles.find(({ scope }) => scope === "group");
     const panes = this.#panes.map(({ title, url, device }) => ({
       title,
       url,
       online: device?.isOnline,
       leads: Boolean(holder) && holder.device === device?.name,
     }));
-    return { name, panes, epoch };
+    return { name, panes, epoch: holder?.epoch ?? 0 };
   }
 
   async #answer({ method, url, headers }, response) {

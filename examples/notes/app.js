@@ -41,6 +41,6 @@ $("form").onsubmit = (event) => {
 };
 $("form").inert = false;
 baton.on("status", ({ state }) => ($("#state").textContent = state));
-baton.on("leader", ({ scope, isMe }) => {
-  if (scope === "user") $("#leads").hidden = !isMe;
+baton.on("leader", ({ role, isMe }) => {
+  if (role === "sync") $("#leads").hidden = !isMe;
 });

@@ -38,7 +38,7 @@ export async function open() {
 
   // One tab of one device writes to the backend. If this throws, Baton chooses
   // a leader again.
-  baton.lead("user", async ({ epoch, signal }) => {
+  baton.lead("sync", async ({ epoch, signal }) => {
     signal.onabort = () => wake?.();
     for (let stored; !signal.aborted;) {
       if (settled && json() !== stored) {

@@ -6,7 +6,7 @@ import { baton, call, pool } from "./common.mjs";
 // One slot for each 100 jobs, from 1 to 4.
 const slotsFor = (depth) => Math.min(Math.ceil(depth / 100) || 1, 4);
 
-baton.lead("user", async (term) => {
+baton.lead("scheduler", async (term) => {
   for (; !term.signal.aborted; await pause(200)) {
     const slots = slotsFor((await call("sweep", term)).depth);
     if (slots !== pool.get("slots")) await pool.set("slots", slots, { term });

@@ -35,7 +35,7 @@ socket.on("ring", ({ id, from }) => {
 const baton = await connect(socket);
 const quiet = () => ($("role").textContent = "This tab is quiet.");
 quiet();
-baton.lead("user", (mine) => {
+baton.lead("ring", (mine) => {
   term = mine;
   $("role").textContent = "This tab rings.";
   term.signal.onabort = quiet;

@@ -79,6 +79,13 @@ export class Page {
       .find(Boolean);
   }
 
+  /** The user's named roles that this page holds now. */
+  roles(): string[] {
+    return [...this.#tunnels.values()]
+      .flatMap(({ tunnel }) => tunnel.rights.held())
+      .flatMap(({ role, device }) => (role && device == undefined ? role : []));
+  }
+
   /** Ignores what is no message of talk.ts. */
   hear(said: unknown): void {
     const message = Object(said) as ToServer;

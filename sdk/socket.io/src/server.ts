@@ -128,7 +128,14 @@ export function attach<S extends object, To>(
           next();
           return;
         }
-        const message = `${event} needs the current epoch of the ${holder} as its first argument`;
+        const role = pages
+          .get(socket)
+          ?.roles()
+          .find((role) => pages.get(socket)?.term({ role })?.epoch === epoch);
+        const hint = role
+          ? `. This epoch belongs to another role: pass { role: ${JSON.stringify(role)} } to fence()`
+          : "";
+        const message = `${event} needs the current epoch of the ${holder} as its first argument${hint}`;
         const ack = [epoch, ...rest].at(-1);
         if (typeof ack == "function") {
           ack({ error: STALE, message });

@@ -386,6 +386,7 @@ describe("with a cluster", { concurrency: true }, () => {
     const ring = { role: "ring" };
     app.io.on("connection", (socket) => {
       socket.use(app.baton.fence(socket, "save", ring));
+      socket.use(app.baton.fence(socket, "without a role"));
       socket.on("save", (epoch, ack) => ack("saved"));
     });
     const laptop = await open(t, app, "roles", { device: "laptop" });
@@ -404,6 +405,14 @@ describe("with a cluster", { concurrency: true }, () => {
       async () => (await save(phone, term?.epoch)) == "saved",
     );
     assert.equal(await save(laptop, ofUser.epoch), "STALE_EPOCH");
+    await eventually("a fence without the role points to it", async () => {
+      const answer = await phone.socket.emitWithAck(
+        "without a role",
+        term.epoch,
+      );
+      assert.equal(answer.error, "STALE_EPOCH");
+      return answer.message.includes('pass { role: "ring" }');
+    });
     laptop.client.lead("ring", () => {
       overlap ??= app.baton.leads(phone.far(), ring);
     });

@@ -72,7 +72,7 @@ describe("the package", () => {
     const client = await connect(socket);
     t.after(() => client.close());
     let term;
-    client.lead("user", (mine) => (term = mine));
+    client.lead("ring", (mine) => (term = mine));
     await eventually("it leads", () => term);
     socket.on("ring", () => socket.emit("rang", term.epoch));
     // No tab rings while the right has lapsed, as it may on a busy machine.
