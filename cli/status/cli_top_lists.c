@@ -2,6 +2,7 @@
 
 #include "cli/cli_roles.h"
 #include "cli/status/cli_top.h"
+#include "client/names/slot_names.h"
 
 #define LABEL_COLUMNS 11
 #define VALUE_COLUMNS 9
@@ -277,6 +278,21 @@ static void draw_rare(struct screen *s, const Pb__Overview *o)
     }
 }
 
+/* A slot's own events contain only hashes. As on the node's page, the list
+ * omits its sessions, and the grants that a ROLE_CHANGED reports by name. */
+static bool is_slot_detail(const Pb__Overview *o, const Pb__Event *e)
+{
+    const bool moves = e->kind == PB__EVENT_KIND__GRANTED ||
+                       e->kind == PB__EVENT_KIND__VACATED;
+    bool is_detail = e->kind >= PB__EVENT_KIND__SESSION_OPENED &&
+                     e->kind <= PB__EVENT_KIND__SESSION_CLOSED;
+    for (size_t i = 0; moves && i < o->n_events; i++) {
+        is_detail |= o->events[i]->contender != NULL &&
+                     o->events[i]->revision == e->revision;
+    }
+    return is_detail && slot_names_is_group(e->group);
+}
+
 void top_draw_lists(struct screen *s, const struct top *t)
 {
     const Pb__Overview *o = t->cluster_status.overview;
@@ -290,7 +306,9 @@ void top_draw_lists(struct screen *s, const struct top *t)
         screen_put(s, STYLE_DIM, "AS IT HAPPENS");
         screen_line(s);
         for (size_t i = 0; i < o->n_events; i++) {
-            draw_event(s, o->events[i]);
+            if (!is_slot_detail(o, o->events[i])) {
+                draw_event(s, o->events[i]);
+            }
         }
     }
 }

@@ -72,9 +72,10 @@ def commands_point_to_the_role(lab: Lab) -> None:
          'epoch': str(app.epoch)}])
     for words, part in ((f'sessions {ALICE}', 'sync leader'),
                         ('sessions acme', 'sync backup'),
+                        ('top', 'acme/alice (role sync) laptop/one'),
                         (f'why {ALICE}', 'laptop/one leads the role sync')):
         text = app.text(*words.split())
-        assert part in text and 'observer' not in text, text
+        assert part in text and not re.search('observer|#slot-', text), text
 
     app.text('handoff', ALICE, '--role', 'sync', '--to', phone)
     app.phone.call('lead', to='ring')

@@ -6,7 +6,7 @@ import type { AddressInfo, Socket } from "node:net";
 
 import { decode, encode } from "../src/wire/codec.js";
 import { acceptKey, frame, Op, reader } from "../src/wire/frames.js";
-import type { TabOpen } from "../src/wire/wire.js";
+import { FEATURE_SLOTS, type TabOpen } from "../src/wire/wire.js";
 import type { Decoded, Incoming, Outgoing } from "./kit.js";
 
 const PING_MS = 500;
@@ -21,9 +21,9 @@ interface Seat extends Decoded<TabOpen> {
 }
 
 const isNamed =
-  (device: string, name: string) =>
+  (device: string, { name, slot }: Decoded<TabOpen>) =>
   (seat: Seat): boolean =>
-    seat.device == device && seat.name == name;
+    seat.device == device && seat.name == name && seat.slot == slot;
 
 class Line {
   readonly #socket: Socket;
@@ -192,7 +192,7 @@ export class FakeRelay {
       line.group = hello.token;
       line.say({
         welcome: {
-          features: 1,
+          features: 1 | FEATURE_SLOTS,
           namespace: "acme",
           group: hello.token,
           device: hello.device,
@@ -236,7 +236,7 @@ export class FakeRelay {
       this.relayed.push(new TextDecoder().decode(send.data));
       const from = this.#seat(line, send.tab)!;
       for (const seat of this.seats) {
-        if (seat != from && seat.line.group == line.group) {
+        if (seat != from && !seat.slot && seat.line.group == line.group) {
           const { device, name, session } = from;
           seat.line.say({
             delivery: {
@@ -261,7 +261,7 @@ export class FakeRelay {
     const old = this.seats.find(({ session }) => session == open.session);
     const session = open.session || ++this.#session;
     const resumed = !!old;
-    if (!old && this.seats.some(isNamed(line.device, open.name))) {
+    if (!old && this.seats.some(isNamed(line.device, open))) {
       const none = { session: 0, device_role: 0, group_role: 0 };
       line.say({ status: 7, state: { tab: open.tab, ...none, resumed } });
       return;
@@ -274,7 +274,7 @@ export class FakeRelay {
       this.seats.push({ ...seat, led: [0, 0] });
     }
     this.#note(`${open.name} ${resumed ? "resumed" : "opened"}`);
-    const roles = { device_role: 2, group_role: 2 };
+    const roles = { device_role: 2, group_role: 2, slot: !!open.slot };
     line.say({ state: { tab: open.tab, session, ...roles, resumed } });
     old?.led.forEach((epoch, at) => epoch && this.#grant(old, at, epoch));
     this.#elect();
@@ -304,7 +304,16 @@ export class FakeRelay {
 
   /** The token is the group's name. */
   #elect(): void {
-    const able = this.seats.filter(({ idle }) => !idle);
+    const contenders = this.seats.filter(({ idle, slot }) => !idle && slot);
+    for (const { slot, line } of contenders) {
+      const rivals = contenders.filter(
+        (seat) => seat.slot == slot && seat.line.group == line.group,
+      );
+      if (!rivals.some(({ led }) => led[0])) {
+        this.#grant(rivals[0], 0, ++this.#epoch);
+      }
+    }
+    const able = this.seats.filter(({ idle, slot }) => !idle && !slot);
     for (const { device, line } of able) {
       const own = able.filter(
         (seat) => seat.device == device && seat.line.group == line.group,
