@@ -215,6 +215,10 @@ func (s *candidate) win(ctx context.Context) (won *role, until time.Duration, er
 			if until = s.rightUntil(sent, won); until-now() > s.wait {
 				return won, until, nil
 			}
+			if s.isTooSlow() {
+				s.closeOthers(nil) // the grant is of no use here, so pass it on
+				s.opening["id"] = newID()
+			}
 			queued = false
 		}
 		if queued {

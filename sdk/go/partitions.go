@@ -125,9 +125,9 @@ type worker struct {
 	wake    atomic.Pointer[context.CancelFunc] // ends the waiting renewal
 
 	handle, seen  string
-	calm          bool // the last answer had no news, so the next renewal may wait
-	justListed    bool // a save doesn't renew, so renewals must come between the saves
-	weightless    bool
+	calm          bool          // the last answer had no news, so the next renewal may wait
+	justListed    bool          // a save doesn't renew, so renewals must come between the saves
+	toldWeight    any           // nil after an update without an answer
 	listed, until time.Duration // by now(): the last list's request, and the end of its right
 	stalledSince  time.Duration // by now(), while it leaves: since when no state has gone out
 	saveRefusal   error         // the last one
@@ -136,8 +136,16 @@ type worker struct {
 	begun         map[int]uint64 // likewise; the close passes on the states of all other grants
 }
 
+func (w *worker) ownWeight() any {
+	if weight, has := w.opening["weight"]; has {
+		return weight
+	}
+	return 1
+}
+
 func (w *worker) run() {
 	w.parts, w.yielded, w.begun = map[int]*part{}, map[int]uint64{}, map[int]uint64{}
+	w.toldWeight = w.ownWeight()
 	for w.step() {
 	}
 	for _, p := range w.parts {
@@ -189,7 +197,9 @@ func (w *worker) step() bool {
 	if err != nil {
 		return ctx.Err() != nil || w.survives(woken, err, body, p)
 	}
-	w.weightless = w.weightless || body["op"] == "update"
+	if body["op"] == "update" {
+		w.toldWeight = body["weight"]
+	}
 	if yields {
 		delete(w.parts, p.Partition)
 		w.yielded[p.Partition], w.stalledSince = p.Epoch, 0
@@ -235,13 +245,18 @@ func (w *worker) next() (fields, *part) {
 	} else if awaitsYield {
 		grace = leaveWait
 	}
+	weight := w.ownWeight()
+	if leaving && !w.keep || w.isTooSlow() {
+		weight = 0
+	}
 	switch {
 	case leaving && !busy && now() >= w.stalledSince+grace:
 		return nil, nil
 	case w.handle == "":
 		return w.opening, nil
-	case leaving && !w.keep && !w.weightless:
-		return fields{"op": "update", "session": w.handle, "weight": 0}, nil
+	case weight != w.toldWeight:
+		w.toldWeight = nil
+		return fields{"op": "update", "session": w.handle, "weight": weight}, nil
 	case due != nil && due.mustErase():
 		return due.saveRequest(nil), due
 	case due != nil:

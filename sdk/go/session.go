@@ -13,6 +13,8 @@ const (
 	sessionsPath       = "/v1/sessions"
 	defaultTTL         = 8 * time.Second
 	defaultStopTimeout = 5 * time.Minute
+	// One late answer may be due to a pause or an election.
+	lateAnswersMax = 2
 )
 
 // role is what a relay says about one session, or about one of its partitions.
@@ -46,6 +48,7 @@ type session struct {
 	// waits for a tenth of it. So the right never falls below the caller's TTL.
 	ttl, wait, patience time.Duration
 	sequence            atomic.Uint64 // of the last save or publish
+	lateAnswers         int           // since the last prompt answer
 }
 
 func checkTimes(ttl, stopTimeout time.Duration) error {
@@ -73,6 +76,26 @@ func (c *Client) newSession(group string, ttl, stopTimeout time.Duration, option
 	c.prefetched.Do(c.prefetch)
 	return s, nil
 }
+
+// post makes one attempt, and notes its latency. A right must last for two
+// requests: its own, and the next renewal.
+func (s *session) post(ctx context.Context, path string, body fields, a attempt, out any) error {
+	sent := now()
+	if err := s.route.post(ctx, path, body, a, out); err != nil {
+		return err
+	}
+	if took := now() - sent; took < s.ttl/3 {
+		s.lateAnswers = 0
+	} else if took > s.ttl/2 {
+		s.lateAnswers++
+		message := fmt.Sprintf("an answer took %d ms, too long to lead without interruption: raise the TTL", took.Milliseconds())
+		s.client.report(&Error{Status: "UNAVAILABLE", Message: message})
+	}
+	return nil
+}
+
+// isTooSlow reports whether answers take too long to renew a right before it expires.
+func (s *session) isTooSlow() bool { return s.lateAnswers >= lateAnswersMax }
 
 // open makes one attempt. Only its answer tells which sessions to close, so no
 // context can end it. Relays of 0.4.0 refuse the defaults, and get a repeat without.

@@ -4,6 +4,8 @@ from __future__ import annotations
 import contextlib
 import socket
 import threading
+import time
+from typing import Callable
 
 SILENCE = b''
 
@@ -20,9 +22,10 @@ class Stream:
     """One connection. With `says`, it gives that answer to each request."""
 
     def __init__(self, near: socket.socket, target: str,
-                 says: bytes | None) -> None:
+                 says: bytes | None, delay_s: Callable[[], float]) -> None:
         host, port = target.split(':')
         self.says = says
+        self.delay_s = delay_s
         self.was_reset = False
         self.last_request = b''
         self.ends = near, socket.create_connection((host, int(port)))
@@ -35,6 +38,8 @@ class Stream:
         with source, contextlib.suppress(OSError):
             while data := self.receive(source):
                 if self.says is None:
+                    if data.startswith((b'POST ', b'HTTP/')):
+                        time.sleep(self.delay_s())
                     sink.sendall(data)
                     if source is self.ends[0]:
                         self.last_request = data
@@ -60,6 +65,7 @@ class Balancer:
     def __init__(self, target: str, says: bytes | None = None,
                  address: tuple[str, int] = ('127.0.0.1', 0)) -> None:
         self.target, self.says = target, says
+        self.round_trip_s = 0.0  # added to each POST and its answer
         self.streams: list[Stream] = []
         self.lock = threading.Lock()
         self.listener = socket.create_server(address, backlog=128)
@@ -71,7 +77,8 @@ class Balancer:
         while True:
             near, _ = self.listener.accept()
             with self.lock, contextlib.suppress(OSError):
-                self.streams.append(Stream(near, self.target, self.says))
+                self.streams.append(Stream(near, self.target, self.says,
+                                           lambda: self.round_trip_s / 2))
 
     def spoil(self, says: bytes) -> list[Stream]:
         """The open connections say this for ever, and new ones work. Returns

@@ -8,7 +8,7 @@ import signal
 
 import partitions
 from balancer import SILENCE, UNAVAILABLE, Balancer, answer
-from crew import EXPIRY_S, Crew, Hand, token, until
+from crew import EXPIRY_S, SHORT_MS, Crew, Hand, token, until
 from lab import equal, free_port
 from net import Net
 from workers import HERE, LANGUAGES, now_us
@@ -222,6 +222,45 @@ def a_slow_cluster(crew: Crew) -> None:
         crew.kill(one)
 
 
+def a_slow_link(crew: Crew, language: str, group: str) -> None:
+    """The round trip exceeds the first timeouts, but the TTL allows it."""
+    link = Balancer(crew.relay.address)
+    link.round_trip_s = 2.5
+    worker = crew.hire(language, link.url)
+    holder = worker.lead(group, TTL_MS)
+    holder.leads(EXPIRY_S)
+    holder.lasts('until_us', now_us() + TTL_MS * 1375, EXPIRY_S)
+    crew.kill(worker)
+
+
+def grants_that_come_too_late(crew: Crew, language: str, group: str) -> None:
+    """The requests keep the session of 5 s alive, but no term can begin."""
+    link = Balancer(crew.relay.address)
+    link.round_trip_s = 4.4
+    slow = crew.hire(language, link.url)
+    slow.lead(group, SHORT_MS)
+    until('its session is open', lambda: crew.sessions(group), EXPIRY_S)
+    crew.pair(language)[1].lead(group).leads(EXPIRY_S)
+    crew.kill(slow)
+
+
+def a_link_too_slow_for_partitions(crew: Crew, language: str,
+                                   group: str) -> None:
+    """The session lasts, but each term expires before its renewal returns."""
+    link = Balancer(crew.relay.address)
+    slow = crew.hire(language, link.url, REPORTS='1')
+    shares = [slow.share(group, 3, SHORT_MS, weight=2),
+              crew.pair(language)[1].share(group, 3)]
+    partitions.settle(shares, [2, 1], EXPIRY_S)
+    link.round_trip_s = 2.7
+    partitions.settle(shares, [0, 3], EXPIRY_S)
+    reports(slow, 'too long to lead')
+    link.round_trip_s = 0
+    partitions.settle(shares, [2, 1], EXPIRY_S)
+    crew.kill(slow)
+
+
 EACH = (foreign_answers, failing_tokens, forgotten_connections,
-        abandoned_writes, a_bad_relay_behind_a_balancer, relays_that_stay_bad)
+        abandoned_writes, a_bad_relay_behind_a_balancer, relays_that_stay_bad,
+        a_slow_link, grants_that_come_too_late, a_link_too_slow_for_partitions)
 ALL = (a_slow_cluster, forgotten_with_http2, hasty_callers)

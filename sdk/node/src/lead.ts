@@ -92,6 +92,8 @@ class Candidate extends Session {
       this.#checkLimit(this.parts.size ? "a grant came too late" : undefined);
       if (!term && this.#term) {
         await this.pause(BRIEF_MS);
+      } else if (this.isTooSlow && this.parts.size && !this.#term) {
+        this.spent = true; // the grant is of no use here, so pass it on
       }
     }
   }

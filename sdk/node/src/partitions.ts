@@ -27,7 +27,8 @@ export class Worker extends Session {
   #hasYielded = false;
   /** When the last list of partitions arrived. */
   #listed = 0;
-  #weightless = false;
+  /** Undefined after an update without an answer. */
+  #weightless?: boolean = false;
   /** While it leaves: since when no state has gone out. */
   #stalled?: number;
 
@@ -54,12 +55,15 @@ export class Worker extends Session {
       parts.find(({ unread }) => unread);
     const hasStopped = this.leaving && !this.isWorking;
     const unasked = hasStopped && !part && parts.find(isToLeave);
+    const sheds = (this.leaving && !this.#keep) || this.isTooSlow;
     if (hasStopped && !this.#owes(parts)) {
       this.spent = true;
       this.#reportUnsaved(parts);
-    } else if (this.leaving && !this.#keep && !this.#weightless) {
-      await this.renew({ op: "update", weight: 0 });
-      this.#weightless = true;
+    } else if (sheds !== this.#weightless) {
+      const weight = sheds ? 0 : (this.opening.weight ?? 1);
+      this.#weightless = undefined;
+      await this.renew({ op: "update", weight });
+      this.#weightless = sheds;
     } else if (unasked) {
       await (this.#hasYielded ? this.renew() : this.#leaveState(unasked));
     } else if (!part || (part.unread && part.over != "lost")) {

@@ -17,6 +17,8 @@ const PATH = "/v1/sessions";
 export const JOBS_PATH = "/v1/jobs";
 /** Timers stand still while the machine sleeps, so we read the clock this often. */
 const LOOK_MS = 250;
+/** One late answer may be due to a pause or an election. */
+const LATE_ANSWERS = 2;
 const STOP_MS = { usual: 300_000, longest: 86_400_000 };
 
 export const processName = () => `${hostname()}-${process.pid}`;
@@ -86,6 +88,8 @@ export abstract class Session implements Holder, Exiting {
   /** Fields of the `open` that the caller didn't ask for, and an older relay refuses. */
   #optional?: Fields;
   #sequence = 0;
+  /** Since the last prompt answer. */
+  #lateAnswers = 0;
   /** Ends a pause or the waiting renewal. */
   #wake = new AbortController();
   #seen?: string;
@@ -130,6 +134,22 @@ export abstract class Session implements Holder, Exiting {
   /** For how long the next renewal may wait for news. */
   protected get longestWaitMs(): number {
     return Math.min(this.waitMs, this.leaving ? 1000 : Infinity);
+  }
+
+  /** True while answers take too long to renew a right before it expires. */
+  protected get isTooSlow(): boolean {
+    return this.#lateAnswers >= LATE_ANSWERS;
+  }
+
+  /** A right must last for two requests: its own, and the next renewal. */
+  #noteLatency(tookMs: number): void {
+    if (tookMs < this.#ttlMs / 3) {
+      this.#lateAnswers = 0;
+    } else if (tookMs > this.#ttlMs / 2) {
+      this.#lateAnswers++;
+      const message = `an answer took ${Math.round(tookMs)} ms, too long to lead without interruption: raise ttlMs`;
+      this.route.relays.report(new BatonError("UNAVAILABLE", message));
+    }
   }
 
   fork(signal?: AbortSignal): Route {
@@ -234,6 +254,7 @@ export abstract class Session implements Holder, Exiting {
     const base = this.session ? { op: "renew", seen } : this.opening;
     const sent = now();
     const answer = await this.post<Role>({ ...base, ...fields }, waits);
+    this.#noteLatency(now() - sent);
     this.session = answer.session;
     this.#calm = answer.seen == this.#seen;
     this.#seen = answer.seen;

@@ -4,6 +4,7 @@ from __future__ import annotations
 import asyncio
 import contextlib
 import math
+import secrets
 from typing import Any, TypeVar
 
 from . import _exit
@@ -138,6 +139,7 @@ class Candidate(Session, Turn[AsyncTerm]):
                 await self._route.retry(error)
                 self._check_deadline(error.message)
                 continue
+            self._note_latency(now() - self._sent)
             roles = answer['sessions']
             grants = [role for role in roles if role.get('leads')]
             if grants:
@@ -145,6 +147,10 @@ class Candidate(Session, Turn[AsyncTerm]):
                 await self._close_all_but(self._last['slot'])
                 if self._is_fresh() and now() < latest:
                     return
+                if self._is_too_slow():
+                    # The grant is of no use here, so pass it on.
+                    await self._close_all_but(None)
+                    self._opening['id'] = secrets.token_hex(16)
             complete = not grants and not any('error' in role for role in roles)
             if not complete:
                 self._check_deadline('no relay has given a right in time')

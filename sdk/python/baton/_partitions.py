@@ -46,7 +46,10 @@ class Worker(Session):
         # Likewise. The close passes on the states of all other grants.
         self._begun: dict[str, int] = {}
         self._unanswered = False  # a cancellation has cut a request short
-        self._weightless = False
+        weight = self._opening.get('weight')
+        self._weight: int = 1 if weight is None else weight
+        # None after an update without an answer.
+        self._told_weight: int | None = self._weight
         self._op = ''  # of the last request
         self._stalled: float | None = None  # since when no state has gone out
         self._failure: BaseException | None = None
@@ -109,6 +112,7 @@ class Worker(Session):
             await self._close(session=self._last['session'], begun=self._begun,
                               detach=self._keep and self._leaving)
         self._parts, self._yielded, self._begun, self._last = {}, {}, {}, {}
+        self._told_weight = self._weight
         self._opening['id'] = secrets.token_hex(16)
 
     async def _step(self) -> bool:
@@ -119,6 +123,8 @@ class Worker(Session):
             self._report_unsaved()
             return False
         self._op = fields['op']
+        if self._op == 'update':
+            self._told_weight = None
         waits = self._calm and fields['op'] == 'renew' and not part
         # Thousands of partitions in each answer would make later yields late.
         skips = fields['op'] == 'save' or (
@@ -149,7 +155,8 @@ class Worker(Session):
                 self._route.relays.report(error)
                 part.save_refused = True
                 return True
-        self._weightless |= fields['op'] == 'update'
+        if fields['op'] == 'update':
+            self._told_weight = fields['weight']
         if part and fields['op'] == 'yield':
             del self._parts[part.number]
             self._yielded[part.number], self._stalled = part.epoch, None
@@ -172,9 +179,11 @@ class Worker(Session):
         if not self._last:
             return self._opening, None
         # Without stop_ms, the hand-offs wouldn't wait for the work.
-        if (self._leaving and not self._keep and not self._weightless
-                and (stopped or self._has_defaults)):
-            return {'op': 'update', 'weight': 0}, None
+        leaves = (self._leaving and not self._keep
+                  and (stopped or self._has_defaults))
+        weight = 0 if leaves or self._is_too_slow() else self._weight
+        if weight != self._told_weight:
+            return {'op': 'update', 'weight': weight}, None
         due = ([part for part in parts if part.over and not part.term]
                or [part for part in parts if part.unread])
         if not due:

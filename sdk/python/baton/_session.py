@@ -26,6 +26,8 @@ EXPECTED = b'"session'
 LOOK = 0.25
 # By default, a hand-off waits this long for work that is stopping.
 STOP_TIMEOUT = 300.0
+# One late answer may be due to a pause or an election.
+LATE_ANSWERS = 2
 
 
 def process_name() -> str:
@@ -104,6 +106,7 @@ class Session:
         self._last: Fields = {}  # the last answer
         self._sent = 0.0  # its request's time
         self._calm = False  # it had no news, so a renewal may wait
+        self._late_answers = 0  # since the last prompt answer
         self._leaving = False
 
     async def _open(self, post: Callable[[Fields], Awaitable[T]]) -> T:
@@ -135,6 +138,20 @@ class Session:
         """True if that right is long enough to begin a term."""
         return self._until() - now() > self._wait
 
+    def _is_too_slow(self) -> bool:
+        """True while answers take too long to renew a right in time."""
+        return self._late_answers >= LATE_ANSWERS
+
+    def _note_latency(self, took: float) -> None:
+        """A right must last for two requests: its own, and the next renewal."""
+        if took < self._ttl / 3:
+            self._late_answers = 0
+        elif took > self._ttl / 2:
+            self._late_answers += 1
+            self._route.relays.report(BatonError(
+                'UNAVAILABLE', f'an answer took {milliseconds(took)} ms, too '
+                'long to lead without interruption: raise ttl'))
+
     def _guard(self) -> None:
         """Ends the terms in time, whatever the renewals wait for, until _timer
         is cancelled. It is no task, because the loop's end cancels those."""
@@ -160,6 +177,7 @@ class Session:
             PATH, fields, wait=wait, least=self._patience,
             deadline=self._until() if sent < self._until() else math.inf,
             expects=b'{' if fields['op'] == 'save' else EXPECTED, skips=skips)
+        self._note_latency(now() - sent)
         if not skips:
             self._calm = answer['seen'] == self._last.get('seen')
             self._last, self._sent = answer, sent
