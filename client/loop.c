@@ -265,9 +265,7 @@ static void take_event(struct baton *b, const struct link_event *e,
         if (!is_of_our_cluster(b, at, now_ms)) {
             break;
         }
-        l->up = true;
-        links_heard(l, now_ms);
-        route_up(&b->route, at, link_peer(e->link)->node);
+        links_connected(b, at, now_ms);
         locate_greeted(b, link_peer(e->link)->mapped);
         b->calls.changed = true;
         break;

@@ -24,6 +24,7 @@ run_sim() {
     local real=build/release/sim/baton-sim-lmdb
     build bin "$real"
     python3 tests/run.py --no-build --full sim/scenarios || swarm_status=$?
+    build/bin/baton-sim sweep || swarm_status=$?
     # Seeds that earlier runs have probably not used. Only those that end in 750
     # to 999 encrypt the real store, and a short run must reach some.
     from=$((($(date +%s) % 100000000) * 1000 + 950))

@@ -39,6 +39,8 @@ struct link {
     struct list_node in_ready;
     struct net_dialer *dialer;
     uint64_t deadline_ms;
+    uint32_t dial_ms;
+    uint32_t hello_ms;
     uint64_t cluster;
     bool admin;
     bool has_stream;
@@ -120,7 +122,7 @@ static void start_dial(struct link *l)
                          &(struct net_dial_options){.address = l->address,
                                                     .ipc = l->admin,
                                                     .direct = loop->o.direct,
-                                                    .limit_ms = loop->o.dial_ms,
+                                                    .limit_ms = l->dial_ms,
                                                     .user = l});
     l->deadline_ms = l->dialer->deadline_ms;
     loop->dials_n++;
@@ -144,6 +146,9 @@ struct link *link_open(struct link_loop *loop,
     l->admin = options->admin;
     l->cluster = options->cluster;
     l->user = options->user;
+    l->dial_ms = (uint32_t)max_u64(loop->o.dial_ms, options->round_trip_max_ms);
+    l->hello_ms =
+        (uint32_t)max_u64(loop->o.hello_ms, 3ull * options->round_trip_max_ms);
     list_append(&loop->all, &l->in_all);
     set_state(l, LINK_WAITING);
     if (strlen(options->address) >= sizeof l->address) {
@@ -228,7 +233,7 @@ static void dialed(struct link_loop *loop, struct net_dialer *d)
         end(l, BATON_UNAVAILABLE, "out of memory");
     } else {
         l->has_stream = true;
-        l->deadline_ms = host_now_ms() + loop->o.hello_ms;
+        l->deadline_ms = host_now_ms() + l->hello_ms;
         set_state(l, l->admin ? LINK_OPEN : LINK_HELLO);
         stream_read(&l->stream);
         make_ready(l);
@@ -377,7 +382,7 @@ static void expire(struct link *l, uint64_t now_ms)
     uint64_t resolved_ms = 0;
     if (l->dialer != NULL && !net_dial_resolved(l->dialer, &resolved_ms)) {
         end(l, BATON_UNAVAILABLE, "%s: " LINK_UNRESOLVED, l->address);
-    } else if (resolved_ms == 0 || now_ms >= resolved_ms + l->loop->o.dial_ms) {
+    } else if (resolved_ms == 0 || now_ms >= resolved_ms + l->dial_ms) {
         end(l, BATON_UNAVAILABLE, "%s didn't answer in time", l->address);
     }
 }

@@ -54,7 +54,10 @@ struct link_options {
      * Hello. */
     bool admin;
     uint64_t cluster; /* the node's cluster must match; 0: any */
-    void *user;       /* returned by link_user() */
+    /* Raises the loop's dial_ms to this, and its hello_ms to three times this,
+     * because TLS adds two round trips. */
+    uint32_t round_trip_max_ms;
+    void *user; /* returned by link_user() */
 };
 
 enum link_event_type {

@@ -104,7 +104,7 @@ static bool start(struct baton *b, const char *tls_key_file, char *error,
         .tls_key_file = tls_key_file,
         .wants_members = true,
         .wants_updates = true,
-        .dial_ms = 1000,
+        .dial_ms = LINKS_DIAL_MS,
         .hello_ms = 1500,
         .direct = b->forks_depth > 0,
     };

@@ -42,6 +42,16 @@ static void finish(struct baton *b, struct call *c)
     list_append(&b->calls.finished, &c->in_finished);
 }
 
+static bool has_slow_link(const struct baton *b)
+{
+    for (uint32_t i = 0; i < b->route.endpoints_n; i++) {
+        if (b->links[i].up && b->links[i].round_trip_ms >= CALL_ATTEMPT_MS) {
+            return true;
+        }
+    }
+    return false;
+}
+
 /* Ends a call that is past its deadline or mustn't be repeated. */
 static void give_up(struct baton *b, struct call *c)
 {
@@ -67,6 +77,11 @@ static void give_up(struct baton *b, struct call *c)
         (void)snprintf(text, sizeof text,
                        "no leader with a majority answered in time; nothing "
                        "was done: baton status shows which nodes run");
+    }
+    if (has_slow_link(b)) {
+        const size_t n = strlen(text);
+        (void)snprintf(text + n, sizeof text - n,
+                       "; the connection is slow, so try a longer timeout");
     }
     answer_set(&c->answer, status, text);
     finish(b, c);
@@ -230,6 +245,10 @@ static uint64_t try_send(struct baton *b, struct call *c, uint64_t now_ms)
         return c->state.deadline_ms;
     }
     call_sent(&c->state, at, now_ms);
+    c->state.attempt_ms = links_timeout_ms(b, at, CALL_ATTEMPT_MS);
+    if (b->links[at].round_trip_ms >= CALL_ATTEMPT_MS) {
+        probes_overdue(b, at); /* another node may offer a faster way */
+    }
     return call_wake_ms(&c->state);
 }
 
@@ -386,6 +405,11 @@ bool attempts_answer(struct baton *b, uint32_t from, const Pb__ClientMessage *m,
         return false; /* the call has ended meanwhile */
     }
     enum baton_status status = (enum baton_status)m->status;
+    /* After a retry, it is unknown which attempt this answers (Karn). */
+    if (c->state.attempts == 1) {
+        links_answered_within(&b->links[from],
+                              client_now_ms() - c->state.sent_ms);
+    }
     bool hinted = !b->links[from].outsider && take_hint(b, from, m);
     if (status == BATON_UNAVAILABLE) {
         route_no_leader(&b->route, from);

@@ -61,6 +61,7 @@ bool probes_take(struct baton *b, uint32_t from, const Pb__ClientMessage *m)
     p->refused =
         m->status != PB__STATUS__OK && m->status != PB__STATUS__UNSUPPORTED;
     const uint64_t left_ms = min_u64(m->id - PROBE_ID_FIRST, p->sent_ms);
+    links_answered_within(&b->links[from], client_now_ms() - left_ms);
     if (!p->refused) {
         p->proven_ms = max_u64(p->proven_ms, left_ms);
     }

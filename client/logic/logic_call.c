@@ -10,6 +10,7 @@ void call_init(struct call_state *c, enum call_kind kind, uint64_t deadline_ms)
     *c = (struct call_state){
         .kind = kind,
         .deadline_ms = deadline_ms,
+        .attempt_ms = CALL_ATTEMPT_MS,
         .endpoint = ROUTE_NONE,
     };
 }
@@ -87,7 +88,7 @@ enum call_verdict call_broken(struct call_state *c, uint64_t now_ms)
 bool call_stuck(const struct call_state *c, uint64_t now_ms)
 {
     return c->in_flight && c->kind != CALL_ONCE &&
-           now_ms >= c->sent_ms + CALL_ATTEMPT_MS;
+           now_ms >= c->sent_ms + c->attempt_ms;
 }
 
 enum baton_status call_outcome(const struct call_state *c)
@@ -108,7 +109,7 @@ uint64_t call_wake_ms(const struct call_state *c)
         return min_u64(wake, c->not_before_ms);
     }
     if (c->kind != CALL_ONCE) {
-        wake = min_u64(wake, c->sent_ms + CALL_ATTEMPT_MS);
+        wake = min_u64(wake, c->sent_ms + c->attempt_ms);
     }
     return wake;
 }

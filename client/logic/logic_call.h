@@ -31,6 +31,7 @@ struct call_state {
     uint64_t deadline_ms;
     uint64_t not_before_ms;
     uint64_t sent_ms;
+    uint64_t attempt_ms; /* CALL_ATTEMPT_MS, or more on a slow link */
     uint32_t attempts;
     uint32_t endpoint; /* of the last attempt */
     bool in_flight;
@@ -47,7 +48,7 @@ void call_sent(struct call_state *c, uint32_t endpoint, uint64_t now_ms);
 MUST_USE enum call_verdict call_answered(struct call_state *c,
                                          enum baton_status status, bool hinted,
                                          uint32_t retry_ms, uint64_t now_ms);
-/* The stream broke with the request pending, or CALL_ATTEMPT_MS passed. DONE:
+/* The stream broke with the request pending, or attempt_ms passed. DONE:
  * see call_outcome(). */
 MUST_USE enum call_verdict call_broken(struct call_state *c, uint64_t now_ms);
 /* True if the current attempt has waited too long for an answer. */

@@ -85,6 +85,15 @@ bool lease_renew_acked(struct client_lease *l, const struct client_ack *ack,
         l->deadline_ms =
             s->sent_ms + lease_usable_ms(l->ttl_ms, l->drift_permille);
     }
+    const uint64_t took_ms = now_ms - s->sent_ms;
+    const bool late =
+        2 * took_ms > lease_usable_ms(l->ttl_ms, l->drift_permille);
+    l->late_n = late ? l->late_n + 1 : 0;
+    /* A slow link uses up much of each right, so renewals keep the pace of the
+     * retries. */
+    if (took_ms > l->ttl_ms / 5) {
+        return true;
+    }
     /* Also counted from the sending time, and up to a tenth earlier, so that
      * leases opened together drift apart. At most half the TTL, so that one
      * lost message doesn't end the lease. */
@@ -106,6 +115,12 @@ void lease_ended(struct client_lease *l)
 bool lease_leads(const struct client_lease *l, uint64_t now_ms)
 {
     return l->phase == LEASE_LIVE && now_ms < l->deadline_ms;
+}
+
+bool lease_is_too_slow(const struct client_lease *l, uint64_t now_ms)
+{
+    /* A single pause or outage can delay up to LEASE_SENT_MAX answers. */
+    return l->late_n > LEASE_SENT_MAX && !lease_leads(l, now_ms);
 }
 
 uint64_t lease_wake_ms(const struct client_lease *l)

@@ -39,6 +39,8 @@ struct client_lease {
     uint64_t deadline_ms; /* end of the right to lead */
     uint64_t next_ms;     /* time of the next renewal */
     uint64_t number;      /* of the last renewal */
+    /* acknowledgements in a row that took more than half of the usable TTL */
+    uint32_t late_n;
     struct lease_sent sent[LEASE_SENT_MAX];
 };
 
@@ -71,6 +73,9 @@ bool lease_renew_acked(struct client_lease *l, const struct client_ack *ack,
 void lease_ended(struct client_lease *l);
 /* True if the lease's sessions may act as holders now. */
 bool lease_leads(const struct client_lease *l, uint64_t now_ms);
+/* True if the right has ended, and the link is too slow to regain it for long.
+ * That takes two round trips, because the roles must be read again. */
+bool lease_is_too_slow(const struct client_lease *l, uint64_t now_ms);
 /* Returns when the next renewal is due; UINT64_MAX: no lease. */
 uint64_t lease_wake_ms(const struct client_lease *l);
 

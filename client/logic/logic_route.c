@@ -14,7 +14,8 @@ static bool is_dormant(const struct route_endpoint *e)
 
 static bool is_backing_off(const struct route_endpoint *e, uint64_t now_ms)
 {
-    return is_dormant(e) || (!e->up && now_ms < e->not_before_ms);
+    return is_dormant(e) || e->dials_slowly ||
+           (!e->up && now_ms < e->not_before_ms);
 }
 
 static uint32_t find(const struct route *r, const char *address)
@@ -335,11 +336,19 @@ void route_is_leader(struct route *r, uint32_t from)
     r->endpoints[from].alone_until_ms = 0;
 }
 
+void route_dials_slowly(struct route *r, uint32_t at)
+{
+    ASSERT(at < r->endpoints_n);
+    ASSERT(!r->endpoints[at].up);
+    r->endpoints[at].dials_slowly = true;
+}
+
 void route_up(struct route *r, uint32_t at, uint32_t node)
 {
     ASSERT(at < r->endpoints_n);
     struct route_endpoint *e = &r->endpoints[at];
     e->up = true;
+    e->dials_slowly = false;
     e->silent_until_ms = 0;
     e->failures = 0;
     e->node = node;
@@ -360,6 +369,7 @@ void route_down(struct route *r, uint32_t at, uint64_t now_ms, uint32_t random)
     const struct backoff redial = {ROUTE_BACKOFF_MIN_MS, ROUTE_BACKOFF_MAX_MS};
     e->not_before_ms =
         now_ms + backoff_spread_ms(redial, ++e->failures, random);
+    e->dials_slowly = false;
     if (is_dormant(e)) {
         return; /* a failed dial must not cause the next one */
     }
@@ -387,7 +397,7 @@ uint64_t route_wake_ms(const struct route *r, uint64_t now_ms)
     uint64_t wake = UINT64_MAX;
     for (uint32_t i = 0; i < r->endpoints_n; i++) {
         const struct route_endpoint *e = &r->endpoints[i];
-        if (!e->learned && is_backing_off(e, now_ms)) {
+        if (!e->learned && !e->dials_slowly && is_backing_off(e, now_ms)) {
             wake = min_u64(wake, e->not_before_ms);
         }
     }

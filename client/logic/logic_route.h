@@ -32,6 +32,9 @@ struct route_endpoint {
     /* A learned address, which may be unreachable from here. It is chosen only
      * while it is up, so that no request waits for its dial. */
     bool learned;
+    /* A dial with an extended timeout is under way. The node may well be dead,
+     * so requests try the other endpoints meanwhile. */
+    bool dials_slowly;
 };
 
 /* If the leader is unreachable, any other node can pass requests on to it.
@@ -96,6 +99,8 @@ void route_passed_on(struct route *r, uint32_t from, uint32_t node,
  * came from it. */
 void route_silent(struct route *r, uint32_t at, uint64_t now_ms);
 void route_heard(struct route *r, uint32_t at);
+/* Sets `dials_slowly` until route_up() or route_down(). */
+void route_dials_slowly(struct route *r, uint32_t at);
 void route_up(struct route *r, uint32_t at, uint32_t node);
 /* A stream broke, didn't open or went silent. `random` is for jitter. */
 void route_down(struct route *r, uint32_t at, uint64_t now_ms, uint32_t random);

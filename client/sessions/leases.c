@@ -113,6 +113,16 @@ void lease_gone(struct baton *b, const char *why)
     event_push(b, n);
 }
 
+static bool renewals_timed_out(const struct baton *b, uint32_t at,
+                               uint64_t now_ms)
+{
+    const uint64_t n = min_u64(b->renew_unanswered, LEASE_SENT_MAX);
+    const struct lease_sent *oldest =
+        &b->lease.sent[(b->lease.number + 1 - n) % LEASE_SENT_MAX];
+    return n >= RENEW_UNANSWERED_MAX &&
+           now_ms >= oldest->sent_ms + links_timeout_ms(b, at, 0);
+}
+
 static void renew(struct baton *b, uint64_t now_ms)
 {
     b->renew_retry_ms = now_ms + RENEW_RETRY_MS;
@@ -125,8 +135,10 @@ static void renew(struct baton *b, uint64_t now_ms)
         return;
     }
     if (b->renew_unanswered >= RENEW_UNANSWERED_MAX) {
-        b->renew_unanswered = 0;
         probes_overdue(b, at);
+    }
+    if (renewals_timed_out(b, at, now_ms)) {
+        b->renew_unanswered = 0;
         links_unanswered(
             b, at, b->lease.sent[b->lease.number % LEASE_SENT_MAX].sent_ms,
             now_ms);
@@ -188,6 +200,14 @@ void lease_step(struct baton *b, uint64_t now_ms)
     }
     if (b->leads && !lease_leads(&b->lease, now_ms)) {
         proven(b, now_ms);
+    }
+    /* Further renewals would only keep the roles from other candidates. A relay
+     * needs its lease for writes too, and sends its clients elsewhere instead.
+     */
+    if (!b->shared && lease_is_too_slow(&b->lease, now_ms)) {
+        lease_gone(b, "the cluster's answers take more than half of the "
+                      "lease's TTL: raise the TTL");
+        return;
     }
     warn(b, now_ms);
     events_nudge(b, now_ms);
@@ -262,6 +282,7 @@ void lease_renew_answered(struct baton *b, uint32_t from,
         }
         /* A renewal overtaken by a newer one may come from a former leader. */
         if (b->lease.proven_ms > before_ms) {
+            links_measured(&b->links[from], now_ms - b->lease.proven_ms);
             if (m->leader != 0) {
                 route_passed_on(&b->route, from, m->leader, m->leader_endpoint);
             } else {

@@ -275,7 +275,9 @@ static uint64_t ping_due_ms(const struct baton *b, uint32_t at)
 {
     const struct client_link *l = &b->links[at];
     return l->pinged_ms > l->heard_ms
-               ? l->pinged_ms + links_patience_ms(b, PING_PARTS, PING_MAX_MS)
+               ? l->pinged_ms +
+                     links_timeout_ms(
+                         b, at, links_patience_ms(b, PING_PARTS, PING_MAX_MS))
                : l->heard_ms + links_patience_ms(b, QUIET_PARTS, QUIET_MAX_MS);
 }
 
@@ -298,7 +300,10 @@ static uint64_t unheard_ms(const struct baton *b, const struct watcher *w)
 {
     return w->question == 0
                ? UINT64_MAX
-               : w->opened_ms + links_patience_ms(b, QUIET_PARTS, QUIET_MAX_MS);
+               : w->opened_ms +
+                     links_timeout_ms(
+                         b, w->endpoint,
+                         links_patience_ms(b, QUIET_PARTS, QUIET_MAX_MS));
 }
 
 void watches_step(struct baton *b, uint64_t now_ms)

@@ -13,7 +13,10 @@
 #include "relay/cluster/cluster.h"
 
 #define TAG_READ (CLUSTER_TAG_OWN + 32)
-#define READ_MS  2000 /* the timeout of a read */
+/* The timeout of a read. It grows on a slow link, because the relay serves
+ * nobody until a read succeeds. */
+#define READ_MS     2000
+#define READ_MAX_MS 10000
 /* A page's token waits at most this long for an answer. */
 #define TOKEN_WAIT_MS 1000
 /* Old nodes count each read as a refusal, so they are polled less often. */
@@ -25,9 +28,15 @@ static bool was_paused(const struct revocations *r, uint64_t now_ms)
     return now_ms > r->turn_ms + REVOKE_FRESH_MS;
 }
 
+static uint32_t timeout_ms(const struct revocations *r)
+{
+    return (uint32_t)min_u64(max_u64(r->patience_ms, READ_MS), READ_MAX_MS);
+}
+
 static void send_read(struct revocations *r, struct baton *b, uint64_t now_ms)
 {
-    const struct baton_call call = {.tag = TAG_READ, .timeout_ms = READ_MS};
+    const struct baton_call call = {.tag = TAG_READ,
+                                    .timeout_ms = timeout_ms(r)};
     Pb__GetRevocations op = PB__GET_REVOCATIONS__INIT;
     op.since = r->since;
     op.with_map = true;
@@ -138,6 +147,7 @@ bool revocations_event(struct revocations *r, struct baton *b,
         /* A node without a majority may still know more than this relay. */
         r->linearizable = false;
     }
+    r->patience_ms = 2 * (r->turn_ms - min_u64(r->turn_ms, r->sent_ms));
     r->sent_ms = 0;
     return true;
 }

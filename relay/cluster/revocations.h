@@ -40,6 +40,8 @@ struct revocations {
     uint64_t cluster;
     uint64_t since;
     uint64_t sent_ms; /* when the pending read was sent; 0: none */
+    /* Twice the duration of the last read, whether it was answered or not. */
+    uint64_t patience_ms;
     /* When the next read is due. */
     uint64_t next_ms;
     /* When the last successful linearizable read was sent. The set has all

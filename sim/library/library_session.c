@@ -13,6 +13,7 @@
 /* as in the libraries */
 #define DEFAULT_TTL_MS 10000u
 #define LEAVE_MS       5000u
+#define LATE_ANSWERS   2u
 #define WAITS_A_TTL    10u
 /* Such a right is on the lease of plain sessions. */
 #define SHORT_TTL_MS 4000u
@@ -220,6 +221,9 @@ static void post(struct library_session *s, enum library_request request,
 {
     struct relay_route *r = &s->route;
     const uint64_t wait_ms = relay_route_number(body, "wait_ms");
+    const uint64_t patience_ms =
+        max_u64(max_u64(ROUTE_PATIENCE_MS, r->round_trip_ms * 3 / 2),
+                min_u64(6 * r->round_trip_ms, s->ttl_ms / 4));
     s->request = request;
     s->named = json_object_get(body, "partition") != NULL
                    ? (uint32_t)relay_route_number(body, "partition")
@@ -231,7 +235,7 @@ static void post(struct library_session *s, enum library_request request,
     if (process_chance(r->process, MOVE_PERMILLE)) {
         relay_route_retry(r);
     }
-    relay_route_ask(r, wait_ms + ROUTE_PATIENCE_MS);
+    relay_route_ask(r, wait_ms + patience_ms);
 }
 
 static void put_job_options(const struct library_session *s, json_t *body)
@@ -625,6 +629,27 @@ static void end_close(struct library_session *s)
     }
 }
 
+/* A candidate passes on a grant that keeps arriving too late for a term. */
+static void note_latency(struct library_session *s)
+{
+    const uint64_t took_ms = now_of(s) - s->route.sent_ms;
+    const uint64_t wait_ms = s->may_wait ? wait_ms_of(s) : 0;
+    const struct worker_task *t = &s->holder->tasks[s->first];
+    if (took_ms >= wait_ms) {
+        s->route.round_trip_ms =
+            (s->route.round_trip_ms + took_ms - wait_ms) / 2;
+    }
+    if (took_ms < s->ttl_ms / 3) {
+        s->late_answers_n = 0;
+    } else if (took_ms > s->ttl_ms / 2) {
+        s->late_answers_n++;
+    }
+    if (s->late_answers_n >= LATE_ANSWERS && s->job != LIBRARY_PARTITIONS &&
+        t->epoch != 0 && !t->leads) {
+        enter(s, LIBRARY_CLOSES);
+    }
+}
+
 static void take_answer(struct library_session *s, const json_t *answer)
 {
     switch (s->request) {
@@ -664,6 +689,7 @@ void library_session_take(struct library_session *s,
     (void)end_due_work(s);
     if (answer.status == ROUTE_OK) {
         take_answer(s, answer.json);
+        note_latency(s);
     } else if (answer.status == ROUTE_GONE) {
         enter(s, LIBRARY_CLOSES);
     } else if (json_is_true(json_object_get(answer.json, "held"))) {

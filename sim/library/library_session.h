@@ -81,6 +81,8 @@ struct library_session {
     uint64_t leave_ms;   /* the end of LIBRARY_RUNS, or of LIBRARY_LEAVES */
     uint64_t give_up_ms; /* of the close under way; 0: none is */
 
+    uint32_t late_answers_n; /* since the last prompt answer */
+
     enum library_request request; /* the last one */
     uint32_t named;               /* its partition; WORKER_SCOPES: none */
     uint64_t hang_up_ms; /* its caller goes away then; UINT64_MAX: never */

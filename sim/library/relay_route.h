@@ -22,8 +22,9 @@ struct relay_route {
     bool waits;                /* for an answer */
     char text[768];            /* the request, as sim/relay/relay_http.h says */
     uint64_t sent_ms;
-    uint64_t due_ms;     /* its timeout, or the time of the next request */
-    uint32_t timeouts_n; /* since the last frame */
+    uint64_t due_ms;        /* its timeout, or the time of the next request */
+    uint32_t timeouts_n;    /* since the last frame */
+    uint64_t round_trip_ms; /* an average; only sessions measure it */
     uint32_t relay;
 };
 

@@ -8,7 +8,7 @@ bool relay_words_line(struct sentence *p)
     static const char *const words[] = {"pages",     "servers", "users",
                                         "rooms",     "workers", "partitions",
                                         "libraries", "roles",   "failover"};
-    static const uint32_t least[] = {1, 0, 1, 0, 0, 1, 0, 0, 5};
+    static const uint32_t least[] = {0, 0, 1, 0, 0, 1, 0, 0, 5};
     static const uint32_t most[] = {SIM_PAGES_MAX,
                                     SIM_SERVERS_MAX,
                                     SIM_USERS_MAX,

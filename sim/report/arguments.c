@@ -94,6 +94,7 @@ bool arguments_read(int argc, char **argv, const char *taken,
         {"--log", OPTION_FLAG, &out->log},
         {"--requests", OPTION_FLAG, &out->requests},
         {"--covered", OPTION_FLAG, &out->covered},
+        {"--quick", OPTION_FLAG, &out->quick},
         {NULL, OPTION_FLAG, NULL},
     };
     struct option_reader r = {

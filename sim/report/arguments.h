@@ -11,6 +11,7 @@ struct arguments {
     bool log;
     bool requests;
     bool covered;
+    bool quick;
     bool has_seeds; /* from --seed or --seeds */
     uint64_t seed_from;
     uint64_t seed_to;

@@ -14,8 +14,10 @@
 #define COLD_ADJUST_MS 60000u
 #define MEASURE_MS     60000u
 /* Each run delays the onset by up to this, to meet the timers in any phase. */
-#define PHASE_MS  3000u
-#define JITTER_MS 700u
+#define PHASE_MS 3000u
+#define RAMP_MS  60000u
+/* A varying latency changes this often. */
+#define CHANGE_MS 700u
 
 #define TAKEOVER_MS 15000u
 
@@ -23,16 +25,17 @@
 #define FINE_STEP_MS   200u
 #define FINE_TO_MS     5000u
 #define COARSE_STEP_MS 500u
+#define QUICK_EVERY    4u
 
 struct sweep_point {
-    const struct sweep *sweep;
+    const struct sim_sweep *sweep;
     uint64_t seed;
     uint32_t latency_ms;
     struct work_done done;
     struct sim_failure failure;
 };
 
-bool sweep_is_selected(const struct sweep *s, const char *name)
+bool sweep_is_selected(const struct sim_sweep *s, const char *name)
 {
     const size_t n = name == NULL ? 0 : strlen(name);
     return name == NULL || (strncmp(s->name, name, n) == 0 &&
@@ -41,7 +44,8 @@ bool sweep_is_selected(const struct sweep *s, const char *name)
 
 /* --- one latency ---------------------------------------------------------- */
 
-static void write_fault(FILE *out, const struct sweep *s, uint32_t latency_ms)
+static void write_fault(FILE *out, const struct sim_sweep *s,
+                        uint32_t latency_ms)
 {
     if (s->links != NULL) {
         (void)fprintf(out, "clog %s by %uus\n", s->links,
@@ -55,11 +59,13 @@ static void write_fault(FILE *out, const struct sweep *s, uint32_t latency_ms)
 /* Returns what to measure in that scenario. */
 static struct work_plan write_scenario(FILE *out, const struct sweep_point *p)
 {
-    const struct sweep *s = p->sweep;
+    const struct sim_sweep *s = p->sweep;
     const bool cold = s->onset == SWEEP_FROM_START;
     struct sim_random random = {sim_mix(p->seed, p->latency_ms, 0)};
     const uint32_t onset_ms = ONSET_MS + (uint32_t)sim_below(&random, PHASE_MS);
-    const uint32_t tasks_ms = cold ? COLD_ADJUST_MS : onset_ms + ADJUST_MS;
+    const uint32_t ramp_ms = s->onset == SWEEP_GRADUAL ? RAMP_MS : 0;
+    const uint32_t tasks_ms =
+        cold ? COLD_ADJUST_MS : onset_ms + ramp_ms + ADJUST_MS;
     const uint32_t end_ms = tasks_ms + MEASURE_MS;
     (void)fprintf(out,
                   "clients 1 rate 0\n"
@@ -71,10 +77,14 @@ static struct work_plan write_scenario(FILE *out, const struct sweep_point *p)
         (void)fprintf(out, "at 0s crash %s for %ums\n", s->backup,
                       cold ? onset_ms : BACKUP_MS);
     }
-    (void)fprintf(out, "at %ums ", cold ? 0 : onset_ms);
+    for (uint32_t ms = 0; ms < ramp_ms; ms += CHANGE_MS) {
+        (void)fprintf(out, "at %ums ", onset_ms + ms);
+        write_fault(out, s, (uint32_t)((uint64_t)p->latency_ms * ms / ramp_ms));
+    }
+    (void)fprintf(out, "at %ums ", cold ? 0 : onset_ms + ramp_ms);
     write_fault(out, s, p->latency_ms);
-    for (uint32_t ms = onset_ms + JITTER_MS;
-         s->onset == SWEEP_JITTER && ms < end_ms; ms += JITTER_MS) {
+    for (uint32_t ms = onset_ms + CHANGE_MS;
+         s->onset == SWEEP_JITTER && ms < end_ms; ms += CHANGE_MS) {
         const uint32_t percent = (uint32_t)sim_between(&random, 50, 150);
         (void)fprintf(out, "at %ums ", ms);
         write_fault(out, s, p->latency_ms * percent / 100);
@@ -122,7 +132,7 @@ static uint32_t work_percent(const struct sweep_point *p)
 
 static void judge(struct sweep_point *p)
 {
-    const struct sweep *s = p->sweep;
+    const struct sim_sweep *s = p->sweep;
     struct sim_failure *f = &p->failure;
     if (f->verdict != SIM_PASS) {
         return;
@@ -185,19 +195,32 @@ static void print_row(const struct sweep_point *p)
 
 /* --- all latencies -------------------------------------------------------- */
 
-enum sim_verdict sweep_run(const struct sweep *s, const struct arguments *a)
+/* A quick sweep runs only every few of the latencies at which work is expected.
+ * Its neighbours in the table, which are about the same hop, run the others. */
+static bool is_quick_point(const struct sim_sweep *s, uint32_t ms,
+                           uint32_t number)
+{
+    return ms <= s->works_to_ms &&
+           (number + (size_t)(s - sweep_table)) % QUICK_EVERY == 0;
+}
+
+enum sim_verdict sweep_run(const struct sim_sweep *s, const struct arguments *a)
 {
     const uint64_t seed = a->has_seeds ? a->seed_from : 1;
     /* Other seeds try the latencies between those of seed 1. */
     const uint32_t shift_ms = (uint32_t)((seed - 1) * 77 % FINE_STEP_MS);
     const uint32_t last_ms = a->has_at ? (uint32_t)a->at_ms : SWEEP_MAX_MS;
     struct sweep_point worst = {0};
+    uint32_t number = 0;
     if (!a->json) {
         (void)printf("%s\n%10s  work  terms  takeover\n", s->name,
                      s->links != NULL ? "round trip" : "disk write");
     }
     for (uint32_t ms = a->has_at ? last_ms : shift_ms; ms <= last_ms;
          ms += ms < FINE_TO_MS ? FINE_STEP_MS : COARSE_STEP_MS) {
+        if (a->quick && !a->has_at && !is_quick_point(s, ms, number++)) {
+            continue;
+        }
         struct sweep_point p = {.sweep = s, .seed = seed, .latency_ms = ms};
         measure(&p, a);
         judge(&p);

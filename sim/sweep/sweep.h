@@ -16,10 +16,11 @@
 enum sweep_onset {
     SWEEP_SUDDEN,     /* the latency rises at once, while a leader works */
     SWEEP_FROM_START, /* even the first connection is slow */
+    SWEEP_GRADUAL,    /* it rises so slowly that connections stay open */
     SWEEP_JITTER,     /* sudden, then varying from 50% to 150% of its value */
 };
 
-struct sweep {
+struct sim_sweep {
     const char *name;
     const char *world; /* lines of a scenario */
     /* What is slow, as a scenario names it. A sweep has one of the two. */
@@ -37,13 +38,14 @@ struct sweep {
     uint32_t takeover_from_ms;
 };
 
-extern const struct sweep sweep_table[];
+extern const struct sim_sweep sweep_table[];
 extern const size_t sweep_table_n;
 
 /* True if `name` is the sweep's name, or the part of it before a slash. NULL
  * selects all sweeps. */
-bool sweep_is_selected(const struct sweep *s, const char *name);
+bool sweep_is_selected(const struct sim_sweep *s, const char *name);
 /* Runs the sweep and prints its results. Returns the worst verdict. */
-enum sim_verdict sweep_run(const struct sweep *s, const struct arguments *a);
+enum sim_verdict sweep_run(const struct sim_sweep *s,
+                           const struct arguments *a);
 
 #endif

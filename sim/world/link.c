@@ -201,7 +201,7 @@ struct link *link_open(struct link_loop *loop,
     ASSERT(node != 0);
     l->stream = sim_net_dial(w->net, SIM_CLIENT, loop->client->host, node, l);
     sim_world_later(
-        w, DIAL_US,
+        w, max_u64(DIAL_US, (uint64_t)options->round_trip_max_ms * SIM_MS),
         &(struct sim_event){.happen = give_up, .arg = w, .a = l->stream->id});
     return l;
 }

@@ -62,6 +62,16 @@ def holder_does_not_reach_the_leader(lab):
                if node is not leader) > 0
 
 
+def a_slow_link_gets_more_time(lab):
+    """The round trip exceeds the first timeouts of a dial and of a request."""
+    cluster = lab.cluster(size=1, start=False)
+    net = Net(cluster, 'client', {1: 0})
+    cluster.start()
+    net.delays[1] = 0.9
+    lab.baton(cluster, 'policy', 'get', 'acme', timeout='40s')
+    net.delays[1] = 0
+
+
 def watch_leaves_a_node_that_is_cut_off(lab):
     """A node that hears no leader can't report events, so the watch moves
     to another one."""
@@ -165,4 +175,4 @@ if __name__ == '__main__':
     run([members_come_from_the_leader, holder_does_not_reach_the_leader,
          watch_leaves_a_node_that_is_cut_off,
          watch_leaves_a_node_that_skipped_events, history_from_a_node_that_has_it,
-         writes_during_a_transfer])
+         writes_during_a_transfer, a_slow_link_gets_more_time])

@@ -123,6 +123,10 @@ static void lease_next_renewal(void **state)
     n = lease_renew_sent(&l, 9000);
     assert_true(acked(&l, n, 60000, 9001, 0));
     assert_int_equal(lease_wake_ms(&l), 9000 + 5000);
+    /* On a slow link, an answer doesn't postpone the next renewal. */
+    n = lease_renew_sent(&l, 14000);
+    assert_true(acked(&l, n, 3000, 16500, 0));
+    assert_true(lease_renew_due(&l, 16500));
 }
 
 static void lease_that_ended(void **state)
