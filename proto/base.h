@@ -117,6 +117,9 @@ static inline bool bytes_same(struct bytes a, struct bytes b)
 #define COMMAND_VERSION_PIPELINES 11
 /* Finished work leaves no state for a later holder. */
 #define COMMAND_VERSION_FINISHED 12
+/* A session's long right can change, and its hand-offs allow for its round
+ * trip. */
+#define COMMAND_VERSION_SLOW_LINKS 12
 /* An upgraded node in the simulator: a new version number with the same
  * commands. */
 #define COMMAND_VERSION_NEXT (COMMAND_VERSION + 1)

@@ -315,6 +315,12 @@ bool op_sets_weight(const Pb__Command *c)
            c->update_session->set_weight;
 }
 
+bool op_sets_long_right(const Pb__Command *c)
+{
+    return c->version >= COMMAND_VERSION_SLOW_LINKS &&
+           c->update_session->set_long_right;
+}
+
 static enum baton_status check_update_session(const Pb__Command *command,
                                               uint32_t *out_reason,
                                               int64_t *out_detail)
@@ -324,6 +330,10 @@ static enum baton_status check_update_session(const Pb__Command *command,
     if (op_sets_features(command) &&
         !features_are_valid(c->features, c->n_features)) {
         return invalid(REASON_FEATURES, out_reason);
+    }
+    if (op_sets_long_right(command) && c->long_right_ms > LONG_RIGHT_MAX_MS) {
+        *out_detail = LONG_RIGHT_MAX_MS;
+        return invalid(REASON_STOP_TIME, out_reason);
     }
     if (op_sets_weight(command) && c->weight > WORKER_WEIGHT_MAX) {
         return invalid(REASON_WEIGHT, out_reason);

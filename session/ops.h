@@ -66,5 +66,7 @@ bool op_has_parent(const Pb__Command *c);
 /* For an OpenSession of a worker, and an UpdateSession with a weight. */
 bool op_opens_worker(const Pb__Command *c);
 bool op_sets_weight(const Pb__Command *c);
+/* For an UpdateSession. */
+bool op_sets_long_right(const Pb__Command *c);
 
 #endif

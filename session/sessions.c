@@ -414,15 +414,18 @@ static uint32_t update_misfit(const struct session *s,
     if (!session_is_worker(s)) {
         return op_sets_weight(command) ? REASON_WEIGHT : REASON_NONE;
     }
-    return is_idle(caps) || (c->set_observer && c->observer) ? REASON_WORKER
-                                                             : REASON_NONE;
+    return is_idle(caps) || (c->set_observer && c->observer) ||
+                   op_sets_long_right(command)
+               ? REASON_WORKER
+               : REASON_NONE;
 }
 
 bool registry_update_is_noop(const struct registry *r,
                              const Pb__Command *command)
 {
     const Pb__UpdateSession *c = command->update_session;
-    if (command->op_case != PB__COMMAND__OP_UPDATE_SESSION || c == NULL) {
+    if (command->op_case != PB__COMMAND__OP_UPDATE_SESSION || c == NULL ||
+        op_sets_long_right(command)) {
         return false;
     }
     slot s = find_session(r, c->session);
@@ -468,6 +471,10 @@ void session_update(struct apply *a, const Pb__Command *command)
     }
     a->out->reply.id = session->id;
     a->out->reply.detail = session->attachment;
+    if (op_sets_long_right(command)) {
+        former_set_long_right(a, s, c->long_right_ms);
+        a->out->reply.epoch = SESSION_HAS_LONG_RIGHT;
+    }
     if (!update_changes(r, session, &caps, command)) {
         return;
     }

@@ -120,6 +120,24 @@ static uint32_t waiting_for(const struct registry *r, slot session,
     return n;
 }
 
+void former_set_long_right(struct apply *a, slot session, uint32_t long_ms)
+{
+    struct registry *r = a->r;
+    struct session *s = session_at(r, session);
+    const uint32_t old_ms = former_long_right_ms(r, s);
+    struct scope_ref refs[2];
+    const uint32_t n = long_ms > old_ms ? waiting_for(r, session, refs) : 0;
+    for (uint32_t i = 0; i < n; i++) {
+        struct former *f = former_of(r, refs[i]);
+        f->until_ms += long_ms - old_ms;
+        f->ttl_ms += f->ttl_ms != 0 ? long_ms - old_ms : 0;
+        scope_schedule(r, refs[i]);
+    }
+    dirty_mark(r, OBJECT_SESSION, session);
+    session_extra_need(r, s)->long_right_ms = (uint16_t)long_ms;
+    session_extra_trim(r, s);
+}
+
 uint64_t former_session_grace_ms(const struct registry *r, slot session)
 {
     const struct session *s = session_at(r, session);

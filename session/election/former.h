@@ -36,6 +36,10 @@ static inline uint32_t former_long_right_ms(const struct registry *r,
     return s->extra == 0 ? 0 : session_extra(r, s)->long_right_ms;
 }
 
+/* Replaces the long right of an attached session. An increase also lengthens
+ * the waits for it: its relay may not know yet that the baton has moved. */
+void former_set_long_right(struct apply *a, slot session, uint32_t long_ms);
+
 /* Returns how long a detached session stays. It outlasts its long right, or a
  * dead relay would leave so many remnants that other scopes had to wait. */
 uint64_t former_session_grace_ms(const struct registry *r, slot session);

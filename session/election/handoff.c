@@ -10,6 +10,9 @@
 #include "session/table/extras.h"
 #include "session/table/find.h"
 
+/* The policy's default deadlines leave enough time for shorter round trips. */
+#define SLOW_RTT_MS 1024
+
 bool handoff_is_sound(const struct registry *r, struct scope_ref ref)
 {
     const struct scope *scope = scope_at(r, ref);
@@ -42,6 +45,19 @@ static void emit_handoff(struct apply *a, enum event_kind kind,
     memset(&e->caps, 0, sizeof e->caps);
 }
 
+/* Returns the extra time that a page on a slow link gets for its step of a
+ * hand-off. Without it, each offer would lapse and each state would be lost.
+ * The capability is rounded down, so the round trip may be twice as long. */
+static uint64_t slow_link_ms(const struct apply *a, uint64_t session)
+{
+    const struct session *s = session_at(a->r, find_session(a->r, session));
+    if (a->version < COMMAND_VERSION_SLOW_LINKS ||
+        s->caps.rtt_ms < SLOW_RTT_MS) {
+        return 0;
+    }
+    return min_u64(2 * (uint64_t)s->caps.rtt_ms, former_long_right_ms(a->r, s));
+}
+
 void handoff_offer(struct apply *a, struct scope_ref ref, slot to,
                    enum grant_reason reason)
 {
@@ -55,7 +71,8 @@ void handoff_offer(struct apply *a, struct scope_ref ref, slot to,
     e->offer_to = to;
     e->offer_session = scope_session(r, ref, to);
     e->offer_reason = (uint8_t)reason;
-    e->deadline_ms = a->time_ms + policy_of(r, ref.group)->offer_ms;
+    e->deadline_ms = a->time_ms + policy_of(r, ref.group)->offer_ms +
+                     slow_link_ms(a, e->offer_session);
     ASSERT(handoff_is_sound(r, ref));
     dirty_scope(r, ref);
     emit_handoff(a, EVENT_OFFERED, ref, CAUSE_NONE);
@@ -358,7 +375,8 @@ void election_answer(struct apply *a, const Pb__Command *command)
     } else {
         scope->phase = PHASE_YIELDING;
         scope_extra_need(r, scope)->deadline_ms =
-            a->time_ms + handoff_yield_ms(r, ref);
+            a->time_ms + handoff_yield_ms(r, ref) +
+            slow_link_ms(a, scope->holder_session);
         dirty_scope(r, ref);
         emit_handoff(a, EVENT_ACCEPTED, ref, CAUSE_NONE);
         (void)settled_and_followed(a, ref);

@@ -14,6 +14,7 @@
  *        [pool=NAME [slot=N] [device=d] [tab=t] [role=1] [per_device=1]]
  *   open lease=1 path=ns/g//worker partitions=8 weight=1 [replace=1]
  *   update lease=1 session=2 attachment=1 battery=20 observer=0 weight=2
+ *        [long_right=MS]
  *   close lease=1 session=2 attachment=1 state=TEXT [detach=1] [unseen=3]
  *        [finished=1]
  *   attach lease=4 session=2 secret=7 attachment=1 [reopens=1] [to_close=1]
@@ -296,6 +297,8 @@ static void run_update(struct world *w, struct build *b, FILE *f)
     m.observer = num(b, "observer") != 0;
     m.set_weight = datadriven_value(b->text, "weight") != NULL;
     m.weight = (uint32_t)num(b, "weight");
+    m.set_long_right = datadriven_value(b->text, "long_right") != NULL;
+    m.long_right_ms = (uint32_t)num(b, "long_right");
     b->command.op_case = PB__COMMAND__OP_UPDATE_SESSION;
     b->command.update_session = &m;
     from_client(w, b, f);
