@@ -136,6 +136,7 @@ static bool is_command(enum hub_call_type type)
     case HUB_ATTACH:
     case HUB_UPDATE:
     case HUB_FEATURES:
+    case HUB_LONG_RIGHT:
     case HUB_CLOSE:
     case HUB_ANSWER:
     case HUB_YIELD:
@@ -246,6 +247,18 @@ static enum baton_status update_session(struct baton *b,
     return baton_session_update(b, call, request->session, &changes);
 }
 
+static enum baton_status set_long_right(struct baton *b,
+                                        const struct baton_call *call,
+                                        const struct hub_call *request)
+{
+    Pb__UpdateSession op = PB__UPDATE_SESSION__INIT;
+    op.session = request->session;
+    op.attachment = request->attachment;
+    op.set_long_right = true;
+    op.long_right_ms = request->long_right_ms;
+    return ops_command(b, call, &op.base, NULL);
+}
+
 /* Accepts or declines an offer to lead. libbaton expects the offer's event, so
  * that is rebuilt from the call. */
 static enum baton_status answer_offer(struct baton *b,
@@ -326,6 +339,8 @@ static enum baton_status start_call(struct baton *b,
         return ask_session(b, &call, request);
     case HUB_CLUSTER:
         return baton_cluster(b, &call, NULL);
+    case HUB_LONG_RIGHT:
+        return set_long_right(b, &call, request);
     case HUB_FEATURES:
         return baton_session_features(b, &call, request->session,
                                       request->features, request->features_n);

@@ -78,7 +78,7 @@ static const struct setting table[] = {
     {"payload-kb", SET_NUMBER(payload_kb, 1, 64), "64", "Longest data of a message, KiB. The policy limits shared values."},
     {"deflate-bytes", SET_NUMBER(deflate_bytes, 0, 1048576), "1024", "Shortest frame that is compressed for clients that offer permessage-deflate. 0: no compression in either direction."},
     {"queue-kb", SET_NUMBER(queue_kb, 16, 1048576), "256", "Data that may wait for one slow device, KiB."},
-    {"hello-ms", SET_NUMBER(hello_ms, 100, 600000), "5000", "Time for a new connection to send its hello."},
+    {"hello-ms", SET_NUMBER(hello_ms, 100, 600000), "10000", "Time for a new connection to send its hello."},
     {"drain-ms", SET_NUMBER(drain_ms, 0, 600000), "5000", "Time over which clients move to other relays after SIGTERM."},
     {"backend-url", SET_TEXT(backend_url), "", "Gets a POST for each message and request that a page sends to the backend. Needs webhook-secret-file. Empty: pages can't."},
     {"backend-timeout-ms", SET_NUMBER(backend_timeout_ms, 100, 600000), "10000", "Time for the response to such a POST. A message waits at most as long for its turn."},

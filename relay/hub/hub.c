@@ -42,7 +42,7 @@ static struct hub_options with_defaults(const struct hub_options *options)
     take_default(&o.connections_max, 65536);
     take_default(&o.tabs_per_connection, 64);
     take_default(&o.queue_bytes, 262144);
-    take_default(&o.hello_ms, 5000);
+    take_default(&o.hello_ms, 10000);
     take_default(&o.ping_ms, 1500);
     take_default(&o.idle_ping_ms, 10000);
     take_default(&o.timeout_ms, 2500);

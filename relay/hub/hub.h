@@ -70,7 +70,8 @@ struct hub_options {
     /* Sizes a connection's queue of outgoing frames (hub_queue.h); 0:
      * 262,144. */
     uint32_t queue_bytes;
-    /* A client must send its first frame, the hello, in this time; 0: 5,000. */
+    /* A client must send its first frame, the hello, in this time; 0: 10,000.
+     */
     uint32_t hello_ms;
     /* The time between pings to a device that leads or is next; 0: 1,500. */
     uint32_t ping_ms;

@@ -123,6 +123,8 @@ struct pending_call {
     /* The id of the client's frame, which the answer repeats in
      * RelayFrame.re. */
     uint32_t re;
+    /* The length that a HUB_LONG_RIGHT has asked for. */
+    uint16_t long_right_ms;
     /* In a HUB_ANSWER, true if the tab accepts the offer to lead. */
     bool accept;
     /* The value of AttachSession.reopens that a HUB_ATTACH has sent. */

@@ -106,7 +106,7 @@ static void fill_session_call(struct hub *h, struct pending_call *c,
     out->device_key = t->conn != NULL ? hub_device_key(h, t->conn->id) : NULL;
     out->transport = (Pb__Transport)(t->conn != NULL ? t->conn->transport : 0);
     out->secret = t->secret;
-    out->long_right_ms = t->liveness.long_right_ms;
+    out->long_right_ms = t->right.long_ms;
     out->observer = t->capabilities.observer;
     switch (c->type) {
     case HUB_OPEN:
@@ -128,6 +128,11 @@ static void fill_session_call(struct hub *h, struct pending_call *c,
     case HUB_UPDATE:
         out->set_observer = (t->capabilities.changed & HUB_OBSERVER) != 0;
         fill_capabilities(h, c, t->capabilities.changed, out);
+        break;
+    case HUB_LONG_RIGHT:
+        out->attachment = t->attachment.number;
+        out->long_right_ms = hub_long_right_change(h, t);
+        c->long_right_ms = (uint16_t)out->long_right_ms;
         break;
     case HUB_FEATURES:
         hub_features_fill(h, c, out);

@@ -314,6 +314,7 @@ static void enter_group(struct hub *h, struct browser_conn *c,
     take_cursors(c, hello);
     set_token(h, c, token);
     set_device_key(h, c, token);
+    hub_rtt_hello(h, c);
     hub_order_hello(c, hello);
     hub_activity_hello(h, c, hello);
 

@@ -37,9 +37,9 @@
 #include "relay/hub/sessions/hub_sessions.h"
 #include "relay/hub/state/hub_shared.h"
 
-/* A connection remembers when it sent this many pings, since an echo may arrive
- * after the next ping has left. */
-#define HUB_PINGS 2
+/* A connection remembers when it sent this many pings, since several are under
+ * way on a slow link. */
+#define HUB_PINGS 16
 /* An id for clients has at most the bits that a JavaScript number holds
  * exactly. */
 #define HUB_ID_BITS 53
@@ -82,8 +82,9 @@ struct browser_conn {
     uint32_t timer;
     /* When the last TabEcho came, or the connection began. */
     uint64_t heard_ms;
-    /* Ping number n was sent at ping_sent_ms[n % HUB_PINGS]. */
-    uint64_t ping_sent_ms[HUB_PINGS];
+    /* The low bits of the times of the last pings; see hub_ping_sent_ms(). */
+    uint32_t ping_times[HUB_PINGS];
+    struct latency latency;
     uint64_t next_ping_ms;
     /* The hub closes the connection at this time, unless a new token comes.
      * UINT64_MAX: never. */
@@ -130,6 +131,7 @@ struct browser_conn {
     /* These two count the Pings sent and the TabEchoes received. */
     uint32_t pings;
     uint32_t echoes;
+    uint32_t echoed; /* the newest ping that any tab has answered */
     /* The TOKEN_SCOPE_* bits, which say what the client may do. */
     uint32_t scopes;
     /* The Pb__Feature bits that both the client and this relay know. */

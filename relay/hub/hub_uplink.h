@@ -27,8 +27,9 @@ enum hub_call_type {
     HUB_SESSION,  /* session: reads its owner, or a reserved key's age */
     HUB_CLUSTER,  /* reads the cluster's id */
     HUB_FEATURES, /* session, features */
-    HUB_READ,     /* op: a GetShared */
-    HUB_WRITE,    /* op: a PutKey or PostMessage */
+    HUB_LONG_RIGHT, /* session, attachment, long_right_ms */
+    HUB_READ,       /* op: a GetShared */
+    HUB_WRITE,      /* op: a PutKey or PostMessage */
     /* Adds scope.group to a watch, and gets no answer. It uses `watch` and
      * `group_number`. */
     HUB_GROUP_SET,
@@ -57,8 +58,8 @@ struct hub_call {
     /* The watch repeats this number with the group's state. 0 removes the group
      * from the watch. */
     uint64_t group_number;
-    uint32_t long_right_ms;   /* for HUB_OPEN and HUB_ATTACH */
-    Pb__Transport transport;  /* likewise */
+    Pb__Transport transport;  /* for HUB_OPEN and HUB_ATTACH */
+    uint32_t long_right_ms;   /* likewise, and for HUB_LONG_RIGHT */
     Pb__EndReason end_reason; /* for HUB_CLOSE */
     /* These three go into the AttachSession fields of the same names. */
     uint32_t attachment;

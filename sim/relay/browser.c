@@ -11,7 +11,6 @@
 #define ID_OPEN 200u
 /* as in web/src/host/path.ts */
 #define ANSWERED_MS 1000u
-#define LOST_MS     8000u
 
 /* --- frames to the relay -------------------------------------------------- */
 
@@ -84,7 +83,6 @@ void browser_hang_up(struct browser *b)
     b->connected = false;
     b->echoes = 0;
     b->late_pings = 0;
-    b->echo_is_lost = false;
     for (uint32_t i = 0; i < BROWSER_TABS; i++) {
         b->tabs[i].seated = false;
     }
@@ -196,9 +194,13 @@ static void judge_path(struct browser *b, const Pb__Ping *ping)
     } else if (b->echoes == b->counted) {
         b->late_pings = 0;
     }
-    b->echo_is_lost =
-        b->echoes > b->counted &&
-        b->now_ms > b->echo[(b->counted + 1) % BROWSER_ECHOS].sent_ms + LOST_MS;
+}
+
+uint64_t browser_lag_ms(const struct browser *b)
+{
+    return b->echoes > b->counted
+               ? b->now_ms - b->echo[(b->counted + 1) % BROWSER_ECHOS].sent_ms
+               : 0;
 }
 
 static void take_ping(struct browser *b, const Pb__Ping *ping)

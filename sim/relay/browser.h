@@ -67,7 +67,6 @@ struct browser {
     uint64_t right_until_ms; /* by the last ping; 0: it gave no right */
     /* in a row, that came after that time or lacked an old echo */
     uint32_t late_pings;
-    bool echo_is_lost; /* the last ping lacked a much older echo */
     struct {
         uint64_t sent_ms;
         uint32_t tabs; /* as bits */
@@ -81,6 +80,8 @@ void browser_hang_up(struct browser *b);
 void browser_take(struct browser *b, const Pb__RelayFrame *f);
 /* True if the frame ends a tab for silence, although the tab has answered. */
 bool browser_is_unheard(const struct browser *b, const Pb__RelayFrame *f);
+/* Returns the age of the oldest echo that no ping has counted; 0: none. */
+uint64_t browser_lag_ms(const struct browser *b);
 /* Yields what is due. Returns the time of the next call. */
 uint64_t browser_step(struct browser *b);
 /* Does one random thing that a user or a browser does to a tab. */

@@ -7,13 +7,17 @@
 #include "sim/relay/relay_world.h"
 
 /* as in web/src/host/limits.ts */
-#define FIRST_MS   300u
-#define LONGEST_MS 5000u
-#define CONNECT_MS 4000u
-#define PROBE_MS   2000u
-#define RETRY_MS   500u
+#define FIRST_MS        300u
+#define LONGEST_MS      5000u
+#define CONNECT_MS      4000u
+#define SLOW_CONNECT_MS 10000u
+#define PROBE_MS        2000u
+#define RETRY_MS        500u
 /* as in web/src/host/path.ts */
 #define LATE_PINGS 5u
+#define LOST_MS    8000u
+/* as in web/src/host/failover.ts */
+#define STAY_MS 60000u
 /* the relay's default */
 #define LEADER_PING_MS 1500u
 /* the mean time between two steps of the load */
@@ -87,6 +91,12 @@ uint32_t page_ask(struct sim_page *p, Pb__TabFrame frame)
     return frame.id;
 }
 
+/* Lengthens a deadline to two round trips. */
+static uint64_t patience_ms(const struct sim_page *p, uint64_t usual_ms)
+{
+    return max_u64(usual_ms, 2 * p->rtt_ms);
+}
+
 static void greet(struct sim_page *p)
 {
     struct user_name token = relay_user_name(p->user);
@@ -109,7 +119,10 @@ static void greet(struct sim_page *p)
     process_log(&p->process, "greets r%u as %s",
                 p->stream->hosts[1] - SIM_HOST_OF_RELAY(0), token.word);
     page_mail_greet(p, hello);
-    p->quiet_ms = CONNECT_MS;
+    p->timeouts = 0;
+    p->rtt_ms = p->old ? 0 : p->process.now_ms - p->dialled_ms;
+    p->quiet_ms = patience_ms(p, CONNECT_MS);
+    p->watch_ms = p->process.now_ms + p->quiet_ms;
 }
 
 static void hang_up(struct sim_page *p)
@@ -118,6 +131,8 @@ static void hang_up(struct sim_page *p)
     browser_hang_up(&p->browser);
     p->online = false;
     p->probed = false;
+    p->trial = 0;
+    p->search_ms = 0;
     p->move_ms = UINT64_MAX;
 }
 
@@ -139,7 +154,13 @@ static void watch(struct sim_page *p)
     const uint64_t now_ms = p->process.now_ms;
     if (p->stream == NULL) {
         p->stream = process_dial_relay(&p->process, p->relay);
-        p->watch_ms = now_ms + CONNECT_MS;
+        p->dialled_ms = now_ms;
+        /* Once each relay has timed out, the library's attempts are long, and
+         * its prober ends those that hang. Here, only one of them is long. */
+        const bool slow =
+            !p->old && p->timeouts == p->process.world->options.relays_n;
+        p->watch_ms =
+            now_ms + (slow ? SLOW_CONNECT_MS : patience_ms(p, CONNECT_MS));
     } else if (p->browser.connected && !p->probed) {
         Pb__TabUpdate update = PB__TAB_UPDATE__INIT;
         Pb__TabFrame f = PB__TAB_FRAME__INIT;
@@ -148,8 +169,9 @@ static void watch(struct sim_page *p)
         f.update = &update;
         (void)page_ask(p, f);
         p->probed = true;
-        p->watch_ms = now_ms + PROBE_MS;
+        p->watch_ms = now_ms + patience_ms(p, PROBE_MS);
     } else {
+        p->timeouts += !p->browser.connected;
         lose(p);
     }
 }
@@ -245,6 +267,38 @@ static void take_close(struct sim_page *p, uint32_t code)
     }
 }
 
+/* Dials the next relay on trial, the present one last. */
+static void try_next(struct sim_page *p)
+{
+    process_close(&p->process, &p->next);
+    p->trial = (p->trial + 1) % (p->process.world->options.relays_n + 1);
+    p->move_ms = UINT64_MAX;
+    if (p->trial != 0) {
+        p->next = process_dial_relay(&p->process, p->relay + p->trial);
+        p->dialled_ms = p->process.now_ms;
+        p->move_ms = p->process.now_ms + p->trial_ms;
+    }
+}
+
+/* An old library leaves a slow path at once. A new one leaves it only for a
+ * relay that is twice as fast, or if the path is cut. */
+static void judge_path(struct sim_page *p, const Pb__RelayFrame *f)
+{
+    const uint64_t lag_ms = browser_lag_ms(&p->browser);
+    const bool pinged = f->body_case == PB__RELAY_FRAME__BODY_PING;
+    const bool slow = browser_is_unheard(&p->browser, f) ||
+                      (pinged && p->browser.late_pings >= LATE_PINGS &&
+                       p->process.world->options.relays_n > 1);
+    if ((slow && p->old) || (pinged && lag_ms > LOST_MS + 2 * p->rtt_ms)) {
+        lose(p);
+    } else if (slow && p->move_ms == UINT64_MAX &&
+               p->process.now_ms >= p->search_ms) {
+        p->search_ms = p->process.now_ms + STAY_MS;
+        p->trial_ms = max_u64(lag_ms, LEADER_PING_MS) / 2;
+        try_next(p);
+    }
+}
+
 static void take_frame(struct sim_page *p, const Pb__RelayFrame *f)
 {
     struct sim_coverage *coverage = &p->process.world->coverage;
@@ -254,11 +308,15 @@ static void take_frame(struct sim_page *p, const Pb__RelayFrame *f)
         page_state_welcome(p);
         page_view_welcome(p);
     } else if (body == PB__RELAY_FRAME__BODY_PING) {
-        p->quiet_ms = f->ping->next_ms + PROBE_MS;
+        p->quiet_ms = f->ping->next_ms + patience_ms(p, PROBE_MS);
         coverage->page_long_rights +=
             f->ping->right_ms != 0 && f->ping->next_ms > LEADER_PING_MS;
         p->failures = f->ping->echoes > 0 ? 0 : p->failures;
     } else if (body == PB__RELAY_FRAME__BODY_GO_AWAY) {
+        if (p->trial != 0) {
+            process_close(&p->process, &p->next);
+            p->trial = 0;
+        }
         p->move_ms = p->process.now_ms +
                      sim_below(random_of(p), f->go_away->window_ms + 1);
     } else if (body == PB__RELAY_FRAME__BODY_STATE && f->state->session != 0) {
@@ -269,7 +327,11 @@ static void take_frame(struct sim_page *p, const Pb__RelayFrame *f)
         p->browser.renamed[f->state->tab - 1] +=
             f->status == PB__STATUS__CONFLICT;
     }
+    const uint32_t counted = p->browser.counted;
     browser_take(&p->browser, f);
+    if (!p->old && p->browser.counted > counted) {
+        p->rtt_ms = browser_lag_ms(&p->browser);
+    }
     if (body == PB__RELAY_FRAME__BODY_GRANT ||
         body == PB__RELAY_FRAME__BODY_PING) {
         coverage->page_grants += body == PB__RELAY_FRAME__BODY_GRANT;
@@ -280,11 +342,7 @@ static void take_frame(struct sim_page *p, const Pb__RelayFrame *f)
     page_view_take(p, f);
     p->probed = false;
     p->watch_ms = p->process.now_ms + p->quiet_ms;
-    if (browser_is_unheard(&p->browser, f) ||
-        ((p->browser.late_pings >= LATE_PINGS || p->browser.echo_is_lost) &&
-         p->process.world->options.relays_n > 1)) {
-        lose(p);
-    }
+    judge_path(p, f);
 }
 
 static void take_bytes(struct sim_page *p, struct bytes body)
@@ -310,10 +368,10 @@ static void take_next(struct sim_page *p, enum process_input_type type)
         return;
     }
     p->process.world->coverage.page_moves++;
+    p->relay += p->trial;
     hang_up(p);
     p->stream = p->next;
     p->next = NULL;
-    p->watch_ms = p->process.now_ms + CONNECT_MS;
     greet(p);
 }
 
@@ -365,7 +423,10 @@ static uint64_t turn(struct sim_process *process)
     if (now_ms >= p->watch_ms) {
         watch(p);
     }
-    if (now_ms >= p->move_ms) {
+    if (now_ms >= p->move_ms && p->trial != 0) {
+        try_next(p);
+    } else if (now_ms >= p->move_ms) {
+        p->dialled_ms = now_ms;
         p->move_ms = UINT64_MAX;
         process_close(process, &p->next);
         p->next = process_dial_relay(process, ++p->relay);

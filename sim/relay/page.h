@@ -90,16 +90,23 @@ struct sim_page {
     struct page_view view;
 
     struct sim_stream *stream; /* NULL: none */
-    struct sim_stream *next;   /* to another relay, after a GoAway */
-    bool online;               /* it has the Welcome */
-    bool probed;               /* it has asked a silent relay */
-    uint32_t relay;            /* of the stream, or of the next dial */
-    uint32_t failures;         /* in a row */
+    struct sim_stream *next; /* to another relay, after a GoAway or on trial */
+    bool online;             /* it has the Welcome */
+    bool probed;             /* it has asked a silent relay */
+    uint32_t relay;          /* of the stream, or of the next dial */
+    uint32_t failures;       /* in a row */
     uint32_t ids;
     uint64_t joined_us; /* when it asked for its memberships */
     uint64_t quiet_ms;  /* how long the relay may be silent */
     uint64_t watch_ms;  /* with a stream: when it's silent; else when to dial */
     uint64_t move_ms;   /* when to dial `next`; UINT64_MAX: never */
+    uint64_t dialled_ms; /* when it last dialled */
+    uint64_t rtt_ms;     /* as far as the page knows; an old page doesn't */
+    uint32_t timeouts;   /* dials in a row that got no answer */
+    /* The search for a faster relay (web/src/host/failover.ts). */
+    uint32_t trial;     /* `next` is for relay + trial; 0: no search runs */
+    uint64_t trial_ms;  /* the time in which a relay must accept */
+    uint64_t search_ms; /* no search begins before this time */
     uint64_t act_ms;    /* the next step of the load */
 };
 

@@ -372,11 +372,7 @@ void hub_activity_echo(struct hub *h, struct browser_conn *c, uint32_t seq)
     struct conn_activity *a = &c->activity;
     const uint64_t before = a->since;
     const bool outlasted = a->ping != 0 && seq >= a->ping;
-    /* ping_sent_ms has the times of only the last HUB_PINGS pings. */
-    const bool ping_time_known = seq + HUB_PINGS > c->pings;
-    if (ping_time_known) {
-        a->used_ms = max_u64(a->used_ms, c->ping_sent_ms[seq % HUB_PINGS]);
-    }
+    a->used_ms = max_u64(a->used_ms, hub_ping_sent_ms(h, c, seq));
     /* The relay's own revision serves only as a first value (at least 1, since
      * 0 means unknown). If `since` followed it with each echo, the device's
      * next connection, at a relay that lags, might not reach it. */

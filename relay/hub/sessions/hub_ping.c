@@ -14,20 +14,17 @@
 
 /* A connection is closed after this many idle ping periods without any echo. */
 #define SILENT_PINGS 3
-/* The cluster assumes this round trip for a tab that has reported none. */
-#define RTT_NEUTRAL_MS 256
 /* A user's other devices must see within 10 s that a device is cut off. This is
  * that time, less a margin. */
 #define OFFLINE_SHOWN_MS 9500
 
-/* Returns the round trip of the last ping; 0: it is unknown, or the client
+/* Returns the last measured round trip; 0: it is unknown, or the client
  * doesn't know Ping.rtt_ms, which is part of FEATURE_MARKS. */
 static uint32_t last_rtt_ms(const struct browser_conn *c)
 {
-    const uint64_t sent_ms = c->ping_sent_ms[c->pings % HUB_PINGS];
-    const bool known = conn_has_feature(c, PB__FEATURE__FEATURE_MARKS) &&
-                       c->echoes > 0 && c->heard_ms >= sent_ms;
-    return known ? (uint32_t)max_u64(c->heard_ms - sent_ms, 1) : 0;
+    const bool known =
+        conn_has_feature(c, PB__FEATURE__FEATURE_MARKS) && c->echoes > 0;
+    return known ? (uint32_t)max_u64(c->latency.trips.current_ms, 1) : 0;
 }
 
 void hub_ping(struct hub *h, struct browser_conn *c)
@@ -37,7 +34,7 @@ void hub_ping(struct hub *h, struct browser_conn *c)
     /* The echo will also show that the connection's writes aren't outdated
      * (state/hub_order.h). */
     hub_order_ping(c);
-    c->ping_sent_ms[c->pings % HUB_PINGS] = h->now_ms;
+    c->ping_times[c->pings % HUB_PINGS] = (uint32_t)h->now_ms;
     const uint32_t period_ms = hub_ping_period_ms(h, c);
     c->next_ping_ms = hub_next_ping_ms(h, c, period_ms);
     for (struct tab *t = c->tabs; t != NULL; t = t->conn_next) {
@@ -62,71 +59,16 @@ void hub_ping(struct hub *h, struct browser_conn *c)
     hub_conn_schedule(h, c);
 }
 
-/* Adds a round trip to the metrics' histogram, and to the tab's moving average.
- * Bucket n is for times up to 2^n ms, and the last bucket also takes all longer
- * times. The average caps the new time at ten minutes, and gives it a weight of
- * one eighth. */
-static void count_echo(struct hub *h, struct tab *t, uint64_t took_ms)
-{
-    uint32_t bucket = 0;
-    while (bucket + 1 < countof(h->counts.echo_ms_le) &&
-           took_ms > (1ull << bucket)) {
-        bucket++;
-    }
-    h->counts.echo_ms_le[bucket]++;
-    h->counts.echo_ms += took_ms;
-    /* A long right forgives a pause, which few pings would average out
-     * slowly. */
-    const uint64_t most_ms =
-        t->liveness.long_right_ms != 0 ? hub_right_max_ms(h) : 600000;
-    uint32_t rtt_ms = (uint32_t)min_u64(took_ms, most_ms);
-    t->liveness.rtt_ms = t->liveness.rtt_ms == 0
-                             ? rtt_ms
-                             : (t->liveness.rtt_ms * 7 + rtt_ms) / 8;
-}
-
-/* Reports the tab's round trip as a capability, so that elections prefer
- * well-connected tabs. Each report costs an entry in the cluster's log. So the
- * value is a power of two from RTT_NEUTRAL_MS up, and changes only when the
- * average is well outside its step. For example, 512 stands for 512 to 1023 ms,
- * but stays while the average is between 384 (3/4) and 1280 (5/2). */
-static void report_rtt(struct hub *h, struct tab *t)
-{
-    /* BATON_RTT_MS is a capability's key, not a time. Keys count from 1, so
-     * `at` is the capability's index in `values` and its bit in the masks. */
-    const uint32_t at = BATON_RTT_MS - 1;
-    const bool known = (t->capabilities.known & (1u << at)) != 0;
-    const uint32_t reported_ms =
-        known ? (uint32_t)t->capabilities.values[at] : RTT_NEUTRAL_MS;
-    if (t->liveness.rtt_ms < reported_ms * 5 / 2 &&
-        t->liveness.rtt_ms * 4 > reported_ms * 3) {
-        return;
-    }
-    uint32_t step = RTT_NEUTRAL_MS;
-    while (step * 2 <= t->liveness.rtt_ms) {
-        step *= 2;
-    }
-    if (step != reported_ms) {
-        t->capabilities.values[at] = (int32_t)step;
-        t->capabilities.known |= (uint16_t)(1u << at);
-        t->capabilities.changed |= (uint16_t)(1u << at);
-        hub_session_schedule(h, t);
-    }
-}
-
 /* Handles one tab's echo of ping `seq`. */
-static void echoed(struct hub *h, const struct browser_conn *c, struct tab *t,
-                   uint32_t seq)
+static void echoed(struct hub *h, struct tab *t, uint32_t seq,
+                   const struct latency_sample *sample)
 {
+    const struct browser_conn *c = t->conn;
     t->liveness.heard_ms = h->now_ms;
     t->liveness.awaits_echo = false;
-    /* The echo shows that the tab was alive when the ping left. The connection
-     * remembers that time only for its last HUB_PINGS pings. */
-    const bool send_time_known = seq + HUB_PINGS > c->pings;
-    if (send_time_known) {
-        t->liveness.alive_ms =
-            max_u64(t->liveness.alive_ms, c->ping_sent_ms[seq % HUB_PINGS]);
-    }
+    /* The echo shows that the tab was alive when the ping left. */
+    t->liveness.alive_ms =
+        max_u64(t->liveness.alive_ms, hub_ping_sent_ms(h, c, seq));
     if (!tab_is_attached(&t->state) || t->attachment.since == 0 ||
         t->call.throttled) {
         /* The session isn't attached for this connection yet, or a quota has
@@ -141,17 +83,15 @@ static void echoed(struct hub *h, const struct browser_conn *c, struct tab *t,
     /* If the ping followed a Revoke, the echo proves that the tab has stopped
      * leading. */
     hub_stop_echoed(h, t, seq);
+    hub_long_right_review(h, t);
+    if (hub_rtt_tab_echoed(h, t, sample)) {
+        hub_session_schedule(h, t);
+    }
     if (seq == c->pings) {
-        count_echo(h, t, h->now_ms - c->ping_sent_ms[seq % HUB_PINGS]);
-        report_rtt(h, t);
         t->liveness.unanswered_ms = 0;
     } else if (t->liveness.unanswered_ms != 0) {
-        /* Later pings are still unanswered. The hub knows the send times of
-         * only the last two, so it may give the tab more time, but never
-         * less. */
-        uint32_t next = seq + 1 == c->pings ? c->pings : c->pings - 1;
         t->liveness.unanswered_ms = max_u64(t->liveness.unanswered_ms,
-                                            c->ping_sent_ms[next % HUB_PINGS]);
+                                            hub_ping_sent_by_ms(h, c, seq + 1));
     }
 }
 
@@ -163,6 +103,7 @@ void hub_echo(struct hub *h, struct browser_conn *c, const Pb__TabEcho *echo)
         return;
     }
     c->echoes++;
+    const struct latency_sample sample = hub_rtt_conn_echoed(h, c, echo->seq);
     /* The connection's queue of writes may wait for an echo (hub_order.h). */
     if (hub_order_echo(c, echo->seq)) {
         hub_writes_resume(h, c->writes, c->order.since);
@@ -177,7 +118,7 @@ void hub_echo(struct hub *h, struct browser_conn *c, const Pb__TabEcho *echo)
     for (size_t i = 0; conn_ordinary_tabs(c) > 0 && i < echo->n_tabs; i++) {
         struct tab *t = hub_tab_of(c, echo->tabs[i]);
         if (t != NULL) {
-            echoed(h, c, t, echo->seq);
+            echoed(h, t, echo->seq, &sample);
             /* Two kinds of Grant have no timer, so each echo checks whether
              * they are due: for a tab that has kept its baton after a failed
              * hand-off, and for a tab that holds the group's baton without the
@@ -197,12 +138,13 @@ void hub_echo(struct hub *h, struct browser_conn *c, const Pb__TabEcho *echo)
  * echo may be old, so a ping must have gone unanswered, too. */
 static bool is_silent(const struct hub *h, const struct browser_conn *c)
 {
-    const uint64_t asked_ms = c->ping_sent_ms[c->pings % HUB_PINGS];
+    const uint64_t asked_ms = hub_ping_sent_ms(h, c, c->pings);
     bool silent =
-        h->now_ms > c->heard_ms + (uint64_t)SILENT_PINGS * h->o.idle_ping_ms &&
+        h->now_ms > c->heard_ms + (uint64_t)SILENT_PINGS * h->o.idle_ping_ms +
+                        latency_allowance_ms(&c->latency) &&
         asked_ms > c->heard_ms && h->now_ms >= asked_ms + h->o.ping_ms;
     for (const struct tab *t = c->tabs; silent && t != NULL; t = t->conn_next) {
-        silent = t->liveness.long_right_ms == 0;
+        silent = t->right.asked_ms == 0;
     }
     return silent;
 }

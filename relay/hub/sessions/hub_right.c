@@ -18,6 +18,10 @@
  * With a *long right* (proto/long_right.h), the timeout is half of the tab's
  * failover, and the time between pings a little less.
  *
+ * On a slow connection (latency.h), a right must also cover a round trip: the
+ * echo's way to the relay, and the next ping's way back. The timeout covers
+ * two, because it counts from the oldest of the pings that are under way.
+ *
  * A *parked* tab has lost its connection, and waits for a reconnect. */
 #include "relay/hub/hub_inner.h"
 
@@ -30,6 +34,8 @@
  * is pinged every LATE_PING_MS. */
 #define LATE_MS      1500
 #define LATE_PING_MS 1000
+/* The part of LATE_MS that is left for the round trip. */
+#define LATE_ECHO_MS 300
 /* A user's other devices must see within 10 s that a device is cut off. That
  * takes this ping period, plus the timeout and the grace. */
 #define WATCHED_PING_MS 6000
@@ -87,27 +93,50 @@ uint64_t hub_right_max_ms(const struct hub *h)
     return timeout_ms(h, &longest);
 }
 
+/* A right outlasts the next ping by timeout_ms - ping_ms. The network may use
+ * half of that, and less if late timers need their share. */
+uint32_t hub_late_echo_ms(const struct hub *h, const struct browser_conn *c)
+{
+    uint64_t ms =
+        min_u64((h->o.timeout_ms - h->o.ping_ms) / 2, h->o.ping_ms * 3 / 4);
+    for (const struct tab *t = c->tabs; t != NULL; t = t->conn_next) {
+        ms = t->liveness.late_timers ? min_u64(ms, LATE_ECHO_MS) : ms;
+    }
+    return (uint32_t)ms;
+}
+
 uint32_t hub_silence_ms(const struct hub *h)
 {
     return (uint32_t)(h->o.idle_ping_ms + hub_right_max_ms(h) + h->grace_ms) +
            BUSY_MS;
 }
 
-/* Returns the tab's long right if it applies now, else 0. Until the session is
+/* Returns the long right that the hub may rely on now. Until the session is
  * attached for this connection, a late ATTACH could move it to a relay that
  * wouldn't wait for a right given here. */
-static uint32_t long_right_ms(const struct tab *t)
+static uint32_t confirmed_ms(const struct tab *t)
 {
     return t->long_right_confirmed && t->attachment.since != 0
-               ? t->liveness.long_right_ms
+               ? t->right.long_ms
                : 0;
+}
+
+/* Returns the long right for the tab's `failover` if it applies now, else 0. */
+static uint32_t long_right_ms(const struct tab *t)
+{
+    return (uint32_t)min_u64(t->right.asked_ms, confirmed_ms(t));
+}
+
+static uint64_t allowance_ms(const struct tab *t)
+{
+    return latency_allowance_ms(&t->conn->latency);
 }
 
 /* A long right outlasts the next ping by this time. The client counts it from
  * the previous echo, so the drift applies to two periods. */
 static uint64_t long_reserve_ms(const struct hub *h, const struct tab *t)
 {
-    return hub_right_max_ms(h) +
+    return hub_right_max_ms(h) + 2 * allowance_ms(t) +
            2 * (uint64_t)long_right_ms(t) * DRIFT_PERMILLE / 1000;
 }
 
@@ -115,7 +144,16 @@ static uint64_t long_reserve_ms(const struct hub *h, const struct tab *t)
 static uint64_t answer_due_ms(const struct hub *h, const struct tab *t,
                               uint64_t asked_ms)
 {
-    return asked_ms + max_u64(timeout_ms(h, t), long_right_ms(t));
+    return asked_ms +
+           max_u64(timeout_ms(h, t) + 2 * allowance_ms(t), long_right_ms(t));
+}
+
+/* Returns as much of the session's long right as the tab needs now. */
+static uint64_t used_long_ms(const struct hub *h, const struct tab *t)
+{
+    const uint64_t slow_ms =
+        allowance_ms(t) == 0 ? 0 : timeout_ms(h, t) + allowance_ms(t);
+    return min_u64(max_u64(slow_ms, t->right.asked_ms), confirmed_ms(t));
 }
 
 /* Returns the right that the tab may get now, counted from its last echo. It
@@ -127,11 +165,14 @@ static uint64_t possible_ms(const struct hub *h, const struct tab *t)
 {
     const uint64_t asked_ms =
         t->liveness.unanswered_ms != 0 ? t->liveness.unanswered_ms : h->now_ms;
+    const uint64_t long_ms = used_long_ms(h, t);
+    /* If the tab moves to another relay, that relay waits only this long. */
+    const uint64_t latest_ms = h->now_ms + max_u64(timeout_ms(h, t), long_ms);
     /* The end of a lease that has run out moves along with the clock. */
-    const uint64_t beyond_ms =
-        h->right_until_ms > h->now_ms ? long_right_ms(t) : 0;
+    const uint64_t beyond_ms = h->right_until_ms > h->now_ms ? long_ms : 0;
     const uint64_t until_ms =
-        min_u64(h->right_until_ms + beyond_ms, answer_due_ms(h, t, asked_ms));
+        min_u64(h->right_until_ms + beyond_ms,
+                min_u64(latest_ms, answer_due_ms(h, t, asked_ms)));
     return until_ms - min_u64(until_ms, t->liveness.heard_ms);
 }
 
@@ -150,6 +191,9 @@ static void record_right(struct tab *t, uint64_t right_ms)
 {
     t->right.until_ms =
         max_u64(t->right.until_ms, t->liveness.heard_ms + right_ms);
+    if (allowance_ms(t) != 0) {
+        t->right.stretched_until_ms = t->right.until_ms;
+    }
 }
 
 static uint32_t less_drift(uint64_t right_ms)
@@ -185,8 +229,7 @@ void hub_right_inherit(struct hub *h, struct tab *t, bool resumes)
 {
     /* The hub assumes that another relay grants no longer rights than this
      * one. */
-    const uint64_t longest_ms =
-        max_u64(hub_right_max_ms(h), t->liveness.long_right_ms);
+    const uint64_t longest_ms = max_u64(hub_right_max_ms(h), t->right.long_ms);
     const uint64_t foreign_ms = resumes ? h->now_ms + longest_ms : 0;
     t->right.inherited_until_ms = max_u64(hub_rights_end_ms(t), foreign_ms);
     /* An echo on this connection says nothing about an earlier Revoke. */
@@ -251,7 +294,8 @@ uint32_t hub_ping_period_ms(const struct hub *h, const struct browser_conn *c)
                                          : idle_ms;
         ms = min_u64(ms, max_u64(ordinary_ms, long_period_ms(h, t)));
     }
-    return (uint32_t)ms;
+    /* The hub must still know a ping's time when its echo arrives. */
+    return (uint32_t)max_u64(ms, latency_allowance_ms(&c->latency) / HUB_PINGS);
 }
 
 /* Waking up costs more than a ping, at both ends. So pings leave on a grid.

@@ -4,8 +4,8 @@
  *   An open tab
  *     UNCHECKED           SESSION, to learn whose the session is
  *     DETACHED, IN_DOUBT  ATTACH if the session's id is known, else OPEN
- *     ATTACHED            ATTACH after a reconnect, else UPDATE or FEATURES
- *                         if something has changed
+ *     ATTACHED            ATTACH after a reconnect, else LONG_RIGHT, UPDATE or
+ *                         FEATURES if something has changed
  *   A tab that has left
  *     ATTACHED            CLOSE
  *     IN_DOUBT            CLOSE if the id is known, else OPEN to learn it
@@ -61,9 +61,8 @@ void hub_session_ping_if_needed(struct hub *h, const struct tab *t)
         return;
     }
     /* A ping that is under way will do, unless it left before doubt_ms. */
-    const bool ping_under_way =
-        t->liveness.unanswered_ms != 0 &&
-        c->ping_sent_ms[c->pings % HUB_PINGS] >= doubt_ms;
+    const bool ping_under_way = t->liveness.unanswered_ms != 0 &&
+                                hub_ping_sent_ms(h, c, c->pings) >= doubt_ms;
     if (!ping_under_way) {
         c->next_ping_ms =
             min_u64(c->next_ping_ms, max_u64(h->now_ms, doubt_ms));
@@ -121,6 +120,11 @@ bool hub_session_next(const struct hub *h, const struct tab *t,
     if (tab_is_attached(&t->state) && t->attachment.since == 0 &&
         t->conn != NULL && has_sign_of_life(h, t)) {
         *out = HUB_ATTACH;
+        return true;
+    }
+    if (tab_is_attached(&t->state) && t->right.change_due && t->conn != NULL &&
+        t->attachment.since != 0) {
+        *out = HUB_LONG_RIGHT;
         return true;
     }
     if (tab_is_attached(&t->state)) {

@@ -168,6 +168,13 @@ static void attach_done(struct hub *h, struct tab *t,
         require_echo(h, t, (uint32_t)r->detail);
         return;
     }
+    if (r->status == BATON_NOT_ALLOWED && r->reason == REASON_LONG_RIGHT) {
+        /* The tab's link was slow at another relay. The next ATTACH names the
+         * right in `detail`. */
+        hub_long_right_adopt(h, t, (uint32_t)r->detail);
+        hub_rtt_replace(t);
+        return;
+    }
     /* The tab is attached already if the session's events came first, or if the
      * call was only for a new connection. */
     if (tab_is_attached(&t->state) && r->status != BATON_OK) {
@@ -239,18 +246,6 @@ static void check_done(struct hub *h, struct tab *t,
             /* The page's messages and writes may have waited for this check. */
             hub_op_buffered(h, t->conn);
         }
-    }
-}
-
-/* A session has no long right if an older relay or cluster has opened it. The
- * tab then keeps to the ordinary times, and its client learns that. */
-static void note_long_right(struct hub *h, struct tab *t,
-                            const struct baton_reply *r)
-{
-    t->long_right_confirmed = (r->epoch & SESSION_HAS_LONG_RIGHT) != 0;
-    if (!t->long_right_confirmed && t->liveness.long_right_ms != 0) {
-        t->liveness.long_right_ms = 0;
-        hub_tab_send_state(h, t);
     }
 }
 
@@ -332,10 +327,11 @@ static void close_done(struct hub *h, struct tab *t, enum baton_status status)
 }
 
 /* Moves the tab to its next state, and sets *out if the tab must end. */
-static void apply_answer(struct hub *h, struct tab *t, enum hub_call_type type,
+static void apply_answer(struct hub *h, struct tab *t,
+                         const struct pending_call *call,
                          const struct baton_reply *r, struct hub_refusal *out)
 {
-    switch (type) {
+    switch (call->type) {
     case HUB_FEATURES:
         break; /* hub_capabilities_done() has handled it */
     case HUB_OPEN:
@@ -350,6 +346,9 @@ static void apply_answer(struct hub *h, struct tab *t, enum hub_call_type type,
         if (status_is_temporary(r->status)) {
             t->capabilities.changed = t->capabilities.known;
         }
+        break;
+    case HUB_LONG_RIGHT:
+        hub_long_right_changed(h, call, r);
         break;
     case HUB_CLOSE:
         close_done(h, t, r->status);
@@ -376,13 +375,15 @@ void hub_session_done(struct hub *h, struct tab *t,
     }
     if (r->status == BATON_OK &&
         (call->type == HUB_OPEN || call->type == HUB_ATTACH)) {
-        note_long_right(h, t, r);
+        if (!hub_long_right_attached(t, r)) {
+            hub_tab_send_state(h, t);
+        }
         note_attachment(h, t, call, r);
     }
     struct hub_refusal refusal = {.re = t->re, .status = BATON_OK};
     const bool cluster_too_old = hub_capabilities_done(h, call, r);
     if (!cluster_too_old) {
-        apply_answer(h, t, call->type, r, &refusal);
+        apply_answer(h, t, call, r, &refusal);
     }
     if (refusal.status != BATON_OK) {
         tab_state_forget_session(&t->state);

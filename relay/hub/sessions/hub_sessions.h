@@ -28,8 +28,8 @@
  *
  * 4. Ping. Pings extend the right as long as the tab echoes them. No right
  * lasts beyond the relay's lease, or beyond the time when the hub would close
- * the session for silence. Only a *long right*, for a tab that has asked for a
- * slow failover, outlasts the lease (proto/long_right.h).
+ * the session for silence. Only a *long right*, for a tab on a slow link
+ * (latency.h) or with a slow failover, outlasts the lease (hub_long_right.c).
  *
  * 5. Hand-off. The cluster offers the baton to a better tab, and then asks the
  * holder to yield with a state for that successor (hub_lead.h).
@@ -73,6 +73,8 @@ struct hub_sessions {
     /* Until this time, calls omit the idle scopes and features that an older
      * cluster has refused. */
     uint64_t old_cluster_until_ms;
+    /* Likewise, no call tries to change a long right until this time. */
+    uint64_t fixed_rights_until_ms;
     /* Until this time, an event about an unknown session may belong to a tab
      * that is in doubt: the answer to its OPEN or ATTACH was lost. */
     uint64_t lost_answer_until_ms;
@@ -123,6 +125,23 @@ void hub_session_schedule(struct hub *h, struct tab *t);
  * waited for that. */
 void hub_slots_admit(struct hub *h, const struct browser_conn *c);
 
+/* --- hub_long_right.c ----------------------------------------------------- */
+/* Chooses the long right of a new tab, which must be on its connection. */
+void hub_long_right_init(const struct hub *h, struct tab *t,
+                         uint32_t failover_ms);
+/* After an echo: queues a HUB_LONG_RIGHT if the tab needs another length. */
+void hub_long_right_review(struct hub *h, struct tab *t);
+/* Begins that call, and returns the length to ask for. */
+uint32_t hub_long_right_change(const struct hub *h, struct tab *t);
+/* Takes the answer to that call. */
+void hub_long_right_changed(struct hub *h, const struct pending_call *call,
+                            const struct baton_reply *r);
+/* Takes the answer to a successful OPEN or ATTACH. False: the session lacks the
+ * long right that the tab has asked for, which its client must learn. */
+bool hub_long_right_attached(struct tab *t, const struct baton_reply *r);
+/* The session has this long right, so the tab may still lead that long. */
+void hub_long_right_adopt(struct hub *h, struct tab *t, uint32_t long_ms);
+
 /* --- hub_right.c ---------------------------------------------------------- */
 /* True if the client has a Grant for either scope, and so may believe that it
  * leads. */
@@ -137,6 +156,8 @@ uint32_t hub_right_extend(struct hub *h, struct tab *t);
 uint32_t hub_rights_extend(struct hub *h, const struct browser_conn *c);
 /* The longest ordinary right that a tab gets. */
 uint64_t hub_right_max_ms(const struct hub *h);
+/* From this round trip on, ordinary rights are too short for the connection. */
+uint32_t hub_late_echo_ms(const struct hub *h, const struct browser_conn *c);
 /* Returns when all rights that the tab has got so far have run out. */
 uint64_t hub_rights_end_ms(const struct tab *t);
 /* The earliest time to close the session of a tab that has left. */
@@ -145,7 +166,7 @@ uint64_t hub_close_at(const struct hub *h, const struct tab *t);
  * due. */
 uint64_t hub_silent_at(const struct hub *h, const struct tab *t);
 /* The longest time from a tab's last echo until its session is closed, unless
- * it has a long right. */
+ * it has a long right or a slow connection. */
 uint32_t hub_silence_ms(const struct hub *h);
 /* Returns the time between the connection's pings. It is shorter if a tab leads
  * or is a group's or role's backup, and if the group has tabs elsewhere, which
@@ -171,6 +192,30 @@ void hub_stop_awaited(struct hub *h, struct tab *t, const struct baton_event *e,
                       bool stopped);
 /* Confirms the stops that the tab's echo of ping `seq` proves. */
 void hub_stop_echoed(struct hub *h, struct tab *t, uint32_t seq);
+
+/* --- hub_rtt.c ------------------------------------------------------------ */
+/* Estimates a new connection's latency, before its tabs open. */
+void hub_rtt_hello(const struct hub *h, struct browser_conn *c);
+/* Returns when ping `seq` was sent; 0: it isn't among the last HUB_PINGS. */
+uint64_t hub_ping_sent_ms(const struct hub *h, const struct browser_conn *c,
+                          uint32_t seq);
+/* The same, but the oldest known ping stands in for older ones. So a tab may
+ * get more time than it is due, but never less. */
+uint64_t hub_ping_sent_by_ms(const struct hub *h, const struct browser_conn *c,
+                             uint32_t seq);
+/* Gives a new tab the round trip of its connection, or a contender that of its
+ * `page`, so that even the first election weighs it. */
+void hub_rtt_inherit(struct tab *t, const struct browser_conn *c,
+                     const struct tab *page);
+/* Takes an echo of ping `seq`, and returns the sample for the echo's tabs. */
+struct latency_sample hub_rtt_conn_echoed(struct hub *h, struct browser_conn *c,
+                                          uint32_t seq);
+/* Returns true if the tab's capability has changed. */
+bool hub_rtt_tab_echoed(struct hub *h, struct tab *t,
+                        const struct latency_sample *s);
+/* Makes sure that this relay's value replaces that of the tab's previous relay,
+ * which could otherwise keep the session demoted for ever. */
+void hub_rtt_replace(struct tab *t);
 
 /* --- hub_ping.c ----------------------------------------------------------- */
 /* Sends the next Ping, which extends the rights of the connection's leaders. */

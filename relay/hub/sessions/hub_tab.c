@@ -157,7 +157,7 @@ void hub_tab_park(struct hub *h, struct tab *t, Pb__EndReason reason)
     /* A long right keeps the session anyway, so the tab may return to it. */
     const uint64_t until_ms =
         max_u64(h->now_ms + h->o.idle_ping_ms,
-                t->liveness.long_right_ms != 0 ? hub_rights_end_ms(t) : 0);
+                t->right.long_ms != 0 ? hub_rights_end_ms(t) : 0);
     heap_put(&h->timers,
              (struct heap_item){until_ms, HUB_TIMER_TAB, &t->timer});
     hub_tab_shorten_parking(h, t);
@@ -256,7 +256,6 @@ static struct tab *make_tab(const struct browser_conn *c, struct hub_device *d,
     tab_state_init(&t->state, t->restricted && !needs_check ? 0 : open->session,
                    needs_check);
     t->attachment.number = HUB_FIRST_ATTACHMENT;
-    t->liveness.long_right_ms = (uint16_t)(open->failover_ms / 2);
     t->capabilities.known = HUB_OBSERVER;
     return t;
 }
@@ -369,19 +368,12 @@ static struct tab *find_by_name(const struct hub_device *d, const char *name)
     return t;
 }
 
-/* A new contender begins with its tab's round trip, so that even the first
- * election weighs it. */
-static void inherit_rtt(const struct browser_conn *c, struct tab *t)
+/* Returns the ordinary tab of a contender's page; NULL: there is none. */
+static const struct tab *page_of(const struct browser_conn *c,
+                                 const struct tab *t)
 {
-    const uint32_t at = BATON_RTT_MS - 1; /* keys count from 1 */
-    const struct tab *own =
-        tab_is_contender(t) ? find_by_name(c->device, t->contender->real.tab)
-                            : NULL;
-    if (own != NULL) {
-        t->liveness.rtt_ms = own->liveness.rtt_ms;
-        t->capabilities.values[at] = own->capabilities.values[at];
-        t->capabilities.known |= own->capabilities.known & (uint16_t)(1u << at);
-    }
+    return tab_is_contender(t) ? find_by_name(c->device, t->contender->real.tab)
+                               : NULL;
 }
 
 /* Taking over a tab needs its secret. A token that forbids leading must not get
@@ -476,8 +468,9 @@ bool hub_tab_open(struct hub *h, struct browser_conn *c,
         take_over(h, c, t, open);
     } else {
         t = make_tab(c, d, name, open);
-        inherit_rtt(c, t);
+        hub_rtt_inherit(t, c, page_of(c, t));
         join_conn(h, c, t, open->tab);
+        hub_long_right_init(h, t, open->failover_ms);
     }
     /* A returning tab may still lead by a right from its last connection. */
     hub_right_inherit(h, t, open->session != 0 || t->resumed);
@@ -535,7 +528,7 @@ void hub_tab_send_state(struct hub *h, struct tab *t)
     state.group_role = (Pb__Role)t->lead[HUB_GROUP].role;
     state.resumed = t->resumed;
     state.slot = tab_is_contender(t);
-    state.has_failover = t->liveness.long_right_ms != 0;
+    state.has_failover = t->right.asked_ms != 0;
     Pb__RelayFrame frame = PB__RELAY_FRAME__INIT;
     frame.re = t->re;
     frame.body_case = PB__RELAY_FRAME__BODY_STATE;

@@ -15,6 +15,7 @@
 
 #include "relay/hub/hub_call.h"
 #include "relay/hub/sessions/hub_lead.h"
+#include "relay/hub/sessions/latency.h"
 #include "relay/hub/sessions/tab_state.h"
 
 struct hub_device;
@@ -71,11 +72,8 @@ struct tab_liveness {
     uint64_t doubt_ms;
     /* When the hub sent the oldest unanswered ping; 0: all are answered. */
     uint64_t unanswered_ms;
-    uint32_t rtt_ms; /* the smoothed time from a ping to its echo */
-    /* The long right (proto/long_right.h) that the tab has asked for: half of
-     * TabOpen.failover_ms. 0: none, or the session has turned out to lack it.
-     */
-    uint16_t long_right_ms;
+    struct round_trips trips;
+    uint32_t rtt_ms;  /* the smoothed time from a ping to its echo */
     bool late_timers; /* the browser delays the page's timers (TabOpen.late) */
     /* The tab has come from another connection, and hasn't echoed a ping here
      * yet. Its frames may be late ones from before a reload of the page, so a
@@ -90,6 +88,14 @@ struct tab_right {
     /* The latest end of a right that the tab may have got over an earlier
      * connection, to this relay or another. */
     uint64_t inherited_until_ms;
+    /* The latest end of a right that was lengthened for a slow connection. */
+    uint64_t stretched_until_ms;
+    /* The long right (proto/long_right.h) that the tab has asked for: half of
+     * TabOpen.failover_ms. 0: none, or the session has turned out to lack it.
+     */
+    uint16_t asked_ms;
+    uint16_t long_ms; /* the session's long right (hub_long_right.c) */
+    bool change_due;  /* long_ms didn't suit the tab at its last echo */
 };
 
 /* The values that the tab reports about itself to the cluster

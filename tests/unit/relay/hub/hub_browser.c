@@ -18,7 +18,7 @@ static void post(struct kit *k, struct wire **to, const ProtobufCMessage *m)
     const size_t n = codec_size(m);
     struct wire *w = calloc(1, sizeof *w + n);
     ASSERT(w != NULL);
-    w->at_ms = k->now_ms + kit_random(k, all->latency_ms + 1);
+    w->at_ms = k->now_ms + all->delay_ms + kit_random(k, all->latency_ms + 1);
     w->n = n;
     ASSERT(codec_encode(m, w->data, n) == n);
     while (*to != NULL) {
@@ -131,6 +131,13 @@ static struct device *device_now(const struct kit *k, uint64_t i)
     struct browsers *all = k->arg;
     all->list[i].browser.now_ms = k->now_ms;
     return &all->list[i];
+}
+
+void browsers_dial(struct kit *k, uint32_t device)
+{
+    struct device *b = device_now(k, device);
+    hang_up(k, b);
+    dial(k, b);
 }
 
 void browsers_step(struct kit *k)

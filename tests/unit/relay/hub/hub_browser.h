@@ -2,8 +2,8 @@
  * the kit's hub, by a slow and unreliable network. They show which tabs believe
  * that they lead, and when.
  *
- * Each device has one connection at a time. Frames arrive in order, after up to
- * latency_ms. */
+ * Each device has one connection at a time. Frames arrive in order, after
+ * delay_ms and up to latency_ms more. */
 #ifndef TESTS_UNIT_RELAY_HUB_HUB_BROWSER_H
 #define TESTS_UNIT_RELAY_HUB_HUB_BROWSER_H
 
@@ -22,12 +22,15 @@ struct device {
 };
 struct browsers {
     struct device list[BROWSERS];
+    uint32_t delay_ms;
     uint32_t latency_ms;
     uint64_t overlaps;
 };
 
 void browsers_open(struct kit *k, struct browsers *b);
 void browsers_close(struct browsers *b);
+/* Gives the device a new connection, and ends its last one. */
+void browsers_dial(struct kit *k, uint32_t device);
 /* Delivers frames that are due and ends rights. */
 void browsers_step(struct kit *k);
 /* Performs a random action of a user, a browser or the network. */

@@ -325,9 +325,9 @@ static void refuse(struct baton_reply *r, enum baton_status status)
                    status_name(status));
 }
 
-static uint64_t long_right_bit(const struct kit *k, const struct hub_call *c)
+static uint64_t long_right_bit(const struct kit_session *s)
 {
-    return k->long_rights && c->long_right_ms != 0 ? SESSION_HAS_LONG_RIGHT : 0;
+    return s->long_right_ms != 0 ? SESSION_HAS_LONG_RIGHT : 0;
 }
 
 static void do_open(struct kit *k, const struct hub_call *c,
@@ -353,7 +353,8 @@ static void do_open(struct kit *k, const struct hub_call *c,
     }
     s->known = true;
     memcpy(s->secret, c->secret, sizeof s->secret);
-    r->epoch = long_right_bit(k, c);
+    s->long_right_ms = k->long_rights ? c->long_right_ms : 0;
+    r->epoch = long_right_bit(s);
     r->id = s->id;
     r->revision = k->revision;
     r->detail = s->attachment;
@@ -368,6 +369,11 @@ static void do_attach(struct kit *k, const struct hub_call *c,
         refuse(r, BATON_NOT_FOUND);
     } else if (memcmp(s->secret, c->secret, sizeof s->secret) != 0) {
         refuse(r, BATON_NOT_ALLOWED);
+    } else if (!c->to_close && s->long_right_ms != 0 &&
+               s->long_right_ms != c->long_right_ms) {
+        refuse(r, BATON_NOT_ALLOWED);
+        r->reason = REASON_LONG_RIGHT;
+        r->detail = s->long_right_ms;
     } else if ((c->attachment != 0 && c->attachment != s->attachment) ||
                (c->to_close && s->reopened)) {
         refuse(r, BATON_CONFLICT);
@@ -380,7 +386,7 @@ static void do_attach(struct kit *k, const struct hub_call *c,
         s->attachment++;
         s->known = true;
         s->reopened = s->reopened || c->reopens;
-        r->epoch = s->reopened | long_right_bit(k, c);
+        r->epoch = s->reopened | long_right_bit(s);
         r->id = s->id;
         r->revision = k->revision;
         r->detail = s->attachment;
@@ -411,6 +417,16 @@ static void do_update(struct kit *k, const struct hub_call *c,
         k->revision++;
         s->observer = c->observer;
         settle(k, s->group, s->device);
+    }
+}
+
+static void do_long_right(struct kit *k, const struct hub_call *c,
+                          struct baton_reply *r)
+{
+    struct kit_session *s = own(k, c->session, r);
+    if (s != NULL && k->long_rights) {
+        s->long_right_ms = c->long_right_ms;
+        r->epoch = SESSION_HAS_LONG_RIGHT;
     }
 }
 
@@ -502,6 +518,9 @@ static void carry_out(struct kit *k, const struct hub_call *c,
         break;
     case HUB_UPDATE:
         do_update(k, c, r);
+        break;
+    case HUB_LONG_RIGHT:
+        do_long_right(k, c, r);
         break;
     case HUB_CLOSE:
         s = own(k, c->session, r);

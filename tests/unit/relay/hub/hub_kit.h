@@ -32,6 +32,7 @@ struct kit_session {
     bool attached; /* its lease is valid */
     bool reopened;
     uint32_t attachment;
+    uint32_t long_right_ms;
     uint64_t opened_ms;
     Pb__Capability told[9];
     uint32_t told_n;

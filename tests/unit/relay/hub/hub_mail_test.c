@@ -570,7 +570,7 @@ static void no_hello(void **state)
 {
     struct kit *k = *state;
     (void)hub_connect(k->hub, k->now_ms);
-    kit_wait(k, 5100);
+    kit_wait(k, 10100);
     say_expect(k, "3: close 4007 no hello came in time\n");
 }
 
