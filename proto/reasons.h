@@ -34,4 +34,7 @@ static inline bool session_transport_is_relayed(Pb__Transport transport)
            transport <= PB__TRANSPORT__TRANSPORT_HTTP_API;
 }
 
+/* The text of the event DEMOTED if the session's round trip was too long. */
+#define DEMOTED_FOR_RTT "unresponsive"
+
 #endif

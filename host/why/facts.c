@@ -151,6 +151,21 @@ static bool is_wanted(const struct facts *list, const Pb__Event *e)
             strcmp(e->contender->pool, list->role) == 0);
 }
 
+/* Returns the round trip for which the cluster has demoted a session. 0: an
+ * operator has done it. */
+static uint32_t demoting_rtt_ms(const Pb__Event *e)
+{
+    if (e->actor[0] != '\0' || strcmp(e->text, DEMOTED_FOR_RTT) != 0) {
+        return 0;
+    }
+    for (size_t i = 0; i < e->n_capabilities; i++) {
+        if (e->capabilities[i]->key == PB__CAPABILITY_KEY__RTT_MS) {
+            return (uint32_t)e->capabilities[i]->value;
+        }
+    }
+    return 0;
+}
+
 void facts_add_event(struct facts *list, const Pb__Event *e)
 {
     enum fact_kind kind;
@@ -173,6 +188,7 @@ void facts_add_event(struct facts *list, const Pb__Event *e)
     f->transport = e->transport;
     f->observer = e->role == PB__ROLE__ROLE_OBSERVER;
     f->waits = e->waits;
+    f->rtt_ms = kind == FACT_DEMOTED ? demoting_rtt_ms(e) : 0;
     set(&f->text, "%s", kind == FACT_DEMOTED ? e->text : e->via);
     set(&f->actor, "%s", e->actor);
 }

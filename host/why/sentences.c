@@ -157,8 +157,13 @@ struct why_sentence sentence_of_fact(const struct fact *f, const char *who)
         say(&s, " was offered %s, but %s.", f->baton, why_refused(f->cause));
         break;
     case FACT_DEMOTED:
-        say(&s, " was demoted%s%s%s%s.", f->actor[0] != '\0' ? " by " : "",
+        say(&s, " was demoted%s%s%s%s", f->actor[0] != '\0' ? " by " : "",
             f->actor, f->text[0] != '\0' ? ": " : "", f->text);
+        if (f->rtt_ms != 0) {
+            say(&s, ", with a round-trip time (RTT) of about %u ms or more",
+                f->rtt_ms);
+        }
+        say(&s, ".");
         break;
     case FACT_FORGOTTEN:
         say(&s, "Everything before this was erased (baton forget).");

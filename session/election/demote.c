@@ -8,6 +8,7 @@
  * A demoted session ranks after all others. If it holds a baton, that moves at
  * once to a candidate that isn't demoted; without one, it stays. A slow session
  * stays demoted, at the cost of no entries. */
+#include "proto/reasons.h"
 #include "session/apply.h"
 #include "session/check.h"
 #include "session/due.h"
@@ -115,7 +116,7 @@ bool election_session_due(struct apply *a, slot session)
     }
     if (x->demoted_until_ms == 0 && slow && p->demote_after_ms != 0 &&
         x->slow_since_ms + p->demote_after_ms <= a->time_ms) {
-        static const char text[] = "unresponsive";
+        static const char text[] = DEMOTED_FOR_RTT;
         start_demotion(a, session,
                        (struct bytes){(const uint8_t *)text, sizeof text - 1});
     } else if (!slow && x->demoted_until_ms <= a->time_ms) {

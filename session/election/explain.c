@@ -276,6 +276,17 @@ static char *why_vacant(const struct scope *scope, struct arena *arena)
                   (unsigned long long)scope->previous_session, what);
 }
 
+/* Returns a phrase that follows "demoted"; empty if the session isn't slow. */
+static char *slowness_of(const struct registry *r, const struct session *s,
+                         struct arena *arena)
+{
+    const struct session_extra *e = session_extra(r, s);
+    return e != NULL && e->slow_since_ms != 0
+               ? format(arena, " for its round-trip time (rtt_ms %u)",
+                        s->caps.rtt_ms)
+               : (char *)(uintptr_t)"";
+}
+
 /* Describes what keeps the backup from getting the baton. */
 static char *why_not_backup(const struct registry *r, struct scope_ref ref,
                             struct arena *arena)
@@ -302,9 +313,10 @@ static char *why_not_backup(const struct registry *r, struct scope_ref ref,
         const bool idle =
             !scope->idle && contender_is_idle(r, ref, scope->backup);
         return format(arena,
-                      " Session %llu is next, but %s: it leads only if "
+                      " Session %llu is next, but %s%s: it leads only if "
                       "the holder can't continue.",
-                      (unsigned long long)b->id, idle ? "idle" : "demoted");
+                      (unsigned long long)b->id, idle ? "idle" : "demoted",
+                      idle ? "" : slowness_of(r, b, arena));
     }
     long long lead = (long long)b->score - h->score;
     const char *side = lead < 0 ? "behind" : "ahead of";
@@ -332,6 +344,19 @@ static char *why_not_backup(const struct registry *r, struct scope_ref ref,
         (unsigned long long)(max_u64(at_ms, r->time_ms) - r->time_ms));
 }
 
+/* Names the previous holder's round trip, if that is why it can't lead. Its
+ * relay may have closed it for silence first. Then it is back as a new session,
+ * and why_not_backup() describes it. */
+static char *why_previous(const struct registry *r, const struct scope *scope,
+                          struct arena *arena)
+{
+    const slot previous = scope->reason == GRANT_DEMOTION
+                              ? find_session(r, scope->previous_session)
+                              : 0;
+    return previous != 0 ? slowness_of(r, session_at(r, previous), arena)
+                         : (char *)(uintptr_t)"";
+}
+
 static char *why_of(const struct registry *r, struct scope_ref ref,
                     struct arena *arena)
 {
@@ -343,10 +368,10 @@ static char *why_of(const struct registry *r, struct scope_ref ref,
     if (scope->holder == 0) {
         return why_vacant(scope, arena);
     }
-    return format(arena, "Session %llu leads because %s.%s",
+    return format(arena, "Session %llu leads because %s%s.%s",
                   (unsigned long long)scope->holder_session,
                   reason_text((enum grant_reason)scope->reason),
-                  why_not_backup(r, ref, arena));
+                  why_previous(r, scope, arena), why_not_backup(r, ref, arena));
 }
 
 static void fill_path(const struct registry *r, struct scope_ref ref,
