@@ -2,12 +2,11 @@
 // visit over a slow link. A relay serves each FOLDER to Chromium.
 //
 //   node tests/browser/loading.mjs [FOLDER...]      the default is build/web
-import { once } from "node:events";
 import { statSync } from "node:fs";
-import net from "node:net";
 import path from "node:path";
 
-import { eventually, Lab, pause, quantile } from "./lab.mjs";
+import { eventually, Lab, quantile } from "./lab.mjs";
+import { startLink } from "./link.mjs";
 import { startProxy } from "./proxy.mjs";
 import { ALL_RIGHTS, sign } from "./rooms.mjs";
 
@@ -19,7 +18,6 @@ const LINKS = [
 const FAST = { kbits: Infinity, rtt_ms: 0 };
 /* A page has loaded everything if it asks for no file for so long. */
 const QUIET_MS = 3000;
-const PACKET_BYTES = 1460;
 
 const LEADS = `
   const baton = await connect("/", { token: TOKEN });
@@ -44,43 +42,18 @@ const USES_EVERYTHING = `
   other.lead("user", () => {});
   await baton.resign("user").catch(() => {});`;
 
-/**
- * A link before a port. Its connections share each direction's rate, and a new
- * one costs a round trip. Unlike DevTools' throttling, it also slows workers.
- * @param {number} port @param {{kbits: number, rtt_ms: number}} speed
- */
-async function startLink(port, { kbits, rtt_ms }) {
-  const link = { files: new Set(), asked: Date.now() };
-  const free = { up: 0, down: 0 };
-  function pass(from, to, way, opens) {
-    let last = Promise.resolve();
-    from.on("error", () => {}).on("close", () => last.then(() => to.end()));
-    from.on("data", (data) => {
-      for (let at = 0; at < data.length; at += PACKET_BYTES) {
-        const packet = data.subarray(at, at + PACKET_BYTES);
-        free[way] =
-          Math.max(free[way], Date.now()) + (packet.length * 8) / kbits;
-        const due = Math.max(free[way], opens) + rtt_ms / 2;
-        const delay = pause(due - Date.now());
-        last = last.then(() => delay).then(() => to.write(packet));
-      }
-    });
-  }
-  const server = net.createServer({ noDelay: true }, (near) => {
-    const far = net.connect({ host: "127.0.0.1", port, noDelay: true });
-    pass(near, far, "up", Date.now() + rtt_ms);
-    pass(far, near, "down", 0);
-    near.on("data", (data) => {
-      const [, file] = /^GET \/baton\/([^ ?]+)/.exec(data) ?? [];
-      if (file) {
-        link.files.add(file);
-        link.asked = Date.now();
-      }
-    });
+/** A slow link that notes which files of the library are requested, and when. */
+async function startWatchedLink(port, speed) {
+  const watched = { files: new Set(), asked: Date.now() };
+  const link = await startLink(port, speed, (data) => {
+    const [, file] = /^GET \/baton\/([^ ?]+)/.exec(data) ?? [];
+    if (file) {
+      watched.files.add(file);
+      watched.asked = Date.now();
+    }
   });
-  await once(server.listen(0, "127.0.0.1"), "listening");
-  link.url = `http://127.0.0.1:${server.address().port}/`;
-  return link;
+  watched.url = `http://127.0.0.1:${link.port}/`;
+  return watched;
 }
 
 let visits = 0;
@@ -103,7 +76,7 @@ async function visit(relay, code, speed) {
       sign(lab, { ...claims, cnf: { jkt: query.get("jkt") } }),
   });
   proxy.upgrades = true;
-  const link = await startLink(Number(new URL(proxy.url).port), speed);
+  const link = await startWatchedLink(Number(new URL(proxy.url).port), speed);
   const page = await browser.open(link.url);
   await page.until("globalThis.ms", 60000);
   const ms = Math.round(await page.evaluate("ms"));

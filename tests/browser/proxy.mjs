@@ -28,6 +28,7 @@ export async function startProxy(relay, buffers, pages = {}) {
       return whole ? response.end(Buffer.concat(whole)) : answer.pipe(response);
     });
   });
+  server.keepAliveTimeout = 75_000; // as in nginx
   server.on("upgrade", ({ url, headers }, near) => {
     sockets.push(near.on("error", () => near.destroy()));
     if (!proxy.upgrades) {

@@ -151,12 +151,22 @@ export function connect(
 ): Promise<Baton> {
   let user = "";
   let tokens = 0;
+  // On a slow link, each answer arrives after askUser() has given up.
+  const remember = (message: ToPage) => {
+    if (message.op == "user") {
+      socket.off(EVENT, remember);
+      user ||= message.user;
+    }
+  };
   return connectBy(ADDRESS, {
     ...options,
     // A stand-in without a signature, which the server replaces. The library
     // keeps users' stored data apart by `sub`, and renews only a changed token.
     async token() {
-      user ||= await askUser(socket);
+      if (!user) {
+        socket.off(EVENT, remember).on(EVENT, remember);
+        user = await askUser(socket);
+      }
       const claims = JSON.stringify({ sub: user, jti: ++tokens });
       return `.${toBase64(new TextEncoder().encode(claims))}.`;
     },

@@ -15,6 +15,7 @@ import { connect } from "@baton/socket.io/client";
 import { Server } from "socket.io";
 
 import { Cluster } from "../../../examples/kit/cluster.mjs";
+import { startLink } from "../../../tests/browser/link.mjs";
 import { lacksHistory, releasedFile } from "../../../web/released/archive.mjs";
 import { cable, eventually, listen, open, serve, socketTo } from "./kit.mjs";
 
@@ -151,6 +152,21 @@ describe("with a cluster", { concurrency: true }, () => {
         });
         await page.close();
       }
+    });
+  }
+
+  for (const rtt_ms of [1200, 2400, 3600, 5000]) {
+    it(`a page finishes its work at a round trip of ${rtt_ms} ms`, async (t) => {
+      const app = await serve(t, usual);
+      const link = await startLink(app.port, { rtt_ms, handshakes: 0 });
+      t.after(link.stop);
+      const page = await open(t, { ...app, port: link.port }, `slow ${rtt_ms}`);
+      let finished = false;
+      page.client.lead("sync", ({ signal }) => {
+        setTimeout(() => (finished ||= !signal.aborted), 5000);
+      });
+      await eventually("the work finishes", () => finished, 150_000);
+      await page.leads();
     });
   }
 

@@ -10,6 +10,7 @@
 import { refusalFrom } from "../wire/older-relays.js";
 import { Failover } from "./failover.js";
 import { Fallback } from "./fallback.js";
+import { HttpSocket } from "./http.js";
 import { Pace } from "./pace.js";
 import * as limits from "./limits.js";
 import { Renewal } from "./renewal.js";
@@ -61,7 +62,11 @@ export type ConnectionState =
   | "closed";
 
 /** A class for Node.js says that it takes the same way as its fetch(). */
-type SocketClass = WebSocketClass & { direct?: boolean; fetch?: Fetch };
+type SocketClass = WebSocketClass & {
+  direct?: boolean;
+  fetch?: Fetch;
+  isInner?: boolean;
+};
 
 export class Connection {
   /** The state as apps see it. */
@@ -84,6 +89,8 @@ export class Connection {
   readonly fallback?: Fallback;
   socket?: WebSocketLike;
   readonly urls: string[];
+  /** It runs inside the device's connection, as a room's does. */
+  readonly isInner: boolean;
   /** The fallback may replace it. */
   socketClass: WebSocketClass;
 
@@ -93,6 +100,12 @@ export class Connection {
   #state: ConnectionState = "idle";
   #next?: WebSocketLike; // to the relay that it moves to
   #failures = 0;
+  #timeouts = 0; // attempts in which no socket opened in time
+  /** How long the last socket took to open. */
+  #open_ms = 0;
+  /** Connections that were lost to silence lately, and when the last one was. */
+  #silences = 0;
+  #silentAt = -Infinity;
   #refusals = 0; // of tokens, in a row
   #retry?: ReturnType<typeof setTimeout>;
   #watch?: ReturnType<typeof setTimeout>;
@@ -110,6 +123,7 @@ export class Connection {
   ) {
     this.urls = urls;
     this.socketClass = socketClass;
+    this.isInner = !!socketClass.isInner;
     this.#host = host;
     this.at = at;
     this.renewal = new Renewal(this, host);
@@ -245,11 +259,33 @@ export class Connection {
     this.#host.postToAll({ status: this.status, stream: this.welcome?.stream });
   }
 
-  #authenticate(): void {
+  /** The deadline of an attempt to connect. It backs off, as in RFC 6298. */
+  get connect_ms(): number {
+    // Without the prober, nothing ends a hung attempt when the network returns.
+    const brief = this.urls.length + (this.#prober ? 0 : limits.HURRIED);
     const hurries = this.#failures && this.#failures < limits.HURRIED;
+    const usual = hurries ? limits.RECONNECT_MS : limits.CONNECT_MS;
+    return this.#timeouts >= brief
+      ? limits.SLOW_CONNECT_MS
+      : Math.min(Math.max(usual, 2 * this.#open_ms), limits.SLOW_CONNECT_MS);
+  }
+
+  get #probe_ms(): number {
+    // By HTTP, even receiving needs requests, so the device's own upload can
+    // silence the relay. If that keeps happening, the deadline backs off.
+    const backsOff =
+      this.socket instanceof HttpSocket &&
+      performance.now() < this.#silentAt + limits.BACKOFF_MS;
+    return Math.max(
+      limits.PROBE_MS * (backsOff ? 2 ** this.#silences : 1),
+      2 * this.pace.rtt,
+    );
+  }
+
+  #authenticate(): void {
     this.#state = "authenticating";
     this.#setStatus({ state: "connecting" });
-    this.#expect(hurries ? limits.RECONNECT_MS : limits.CONNECT_MS);
+    this.#expect(this.connect_ms);
     this.takeToken = (token) => this.#dial(token);
     if (!this.fallback?.giveToken()) {
       this.#host.askToken();
@@ -266,10 +302,15 @@ export class Connection {
       return;
     }
     this.#state = "dialing";
+    this.#expect(this.connect_ms); // the token may have crossed a slow link, too
     this.#next = undefined;
     this.socket = socket;
     socket.binaryType = "arraybuffer";
-    socket.onopen = () => this.#handshake(token);
+    const dialledAt = performance.now();
+    socket.onopen = () => {
+      this.#open_ms = performance.now() - dialledAt;
+      this.#handshake(token);
+    };
     socket.onmessage = ({ data }: { data: ArrayBuffer }) => {
       try {
         this.#receive(fromBytes(data));
@@ -290,6 +331,11 @@ export class Connection {
     this.#prober?.stop();
     this.fallback?.cancel();
     this.#state = "handshaking";
+    this.#timeouts = 0;
+    // The welcome needs a round trip, and opening has taken at least one.
+    if (this.#due < performance.now() + this.#open_ms) {
+      this.#expect(this.#open_ms);
+    }
     this.#host.postToAll({ answers: true });
     this.credentials = { url: this.#url, token };
     this.#host.sendHello(token, this.#user || "*");
@@ -299,8 +345,8 @@ export class Connection {
     return this.urls[this.at % this.urls.length];
   }
 
-  newSocket(): WebSocketLike {
-    return new this.socketClass(this.#url, ["baton.v1"]);
+  newSocket(at = this.at): WebSocketLike {
+    return new this.socketClass(this.urls[at % this.urls.length], ["baton.v1"]);
   }
 
   /** Keeps an open socket to another relay for the next hello. */
@@ -339,7 +385,7 @@ export class Connection {
       this.renewal.onWelcome();
     }
     if (ping) {
-      this.#quiet_ms = ping.next_ms + limits.PROBE_MS;
+      this.#quiet_ms = ping.next_ms + this.#probe_ms;
       if (ping.echoes) {
         this.#failures = this.#refusals = 0; // the connection has proved stable
       }
@@ -382,18 +428,32 @@ export class Connection {
   #probe(): void {
     clearTimeout(this.#watch);
     this.#due = 0;
+    this.#timeouts += this.#state == "dialing" ? 1 : 0;
     // After a sleep, messages may be there unread: an answer follows them.
     const asked = this.send({ id: ++this.ids, update: { tab: 1 } });
     this.#watch = setTimeout(
-      () =>
+      () => {
+        if (this.#state == "online") {
+          this.#countSilence();
+        }
         this.#lost(
           0,
           this.takeToken && !asked
             ? NO_TOKEN_SOURCE
             : "the relay doesn't answer",
-        ),
-      asked ? limits.PROBE_MS : 0,
+        );
+      },
+      asked ? this.#probe_ms : 0,
     );
+  }
+
+  #countSilence(): void {
+    const now = performance.now();
+    const repeats = now < this.#silentAt + limits.BACKOFF_MS;
+    this.#silences = repeats
+      ? Math.min(this.#silences + 1, limits.BACKOFFS)
+      : 0;
+    this.#silentAt = now;
   }
 
   #drop(): void {

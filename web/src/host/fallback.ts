@@ -177,7 +177,10 @@ export class Fallback {
     this.cancel();
     const socket = new way(urls[at % urls.length], ["baton.v1"]);
     this.#tried = socket;
-    this.#timer = setTimeout(() => fail({ code: 0, reason: "" }), CONNECT_MS);
+    this.#timer = setTimeout(
+      () => fail({ code: 0, reason: "" }),
+      Math.max(CONNECT_MS, this.#connection.connect_ms),
+    );
     socket.onopen = () => opened(socket);
     socket.onclose = fail;
   }

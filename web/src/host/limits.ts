@@ -16,8 +16,15 @@ export const RECONNECT_MS = 4_000;
 /* After so many failures, each attempt gets the longer one again, because any
  * relay may be the only one that works. */
 export const HURRIED = 3;
-/* Deadline for an answer on a connection that may be dead. */
+/* The deadline once attempts have timed out at each relay. TCP, TLS and HTTP
+ * take a round trip each, so it allows for round trips of more than 5 s. */
+export const SLOW_CONNECT_MS = 20_000;
+/* Deadline for an answer on a connection that may be dead. A slow link gets two
+ * round trips instead. */
 export const PROBE_MS = 2_000;
+/* How often that deadline may double, and for how long it stays so. */
+export const BACKOFFS = 3;
+export const BACKOFF_MS = 60_000;
 /* With more unsent bytes, the network is slow, so requests wait. */
 export const BUFFER_BYTES = 262_144;
 /* The relay accepts the messages of ten seconds at once. Half of that is kept

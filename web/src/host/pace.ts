@@ -68,6 +68,11 @@ export class Pace {
     this.#host = host;
   }
 
+  /** The smoothed round-trip time of the present or last connection; 0: unknown. */
+  get rtt(): number {
+    return this.#rtt;
+  }
+
   get #goal(): number {
     return 2 * this.#base + DELAY_MS;
   }

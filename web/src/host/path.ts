@@ -1,51 +1,58 @@
-/* Notices that the way to the relay is cut or too slow, although the relay's
- * frames still arrive. The sign is that the relay ends a tab's session for
- * silence, while the tab has answered. Or its pings keep leaving before the
- * last answer has arrived, or keep arriving after the right to lead has ended. */
+/* Notices that the path to the relay is cut or slow, although the relay's frames
+ * still arrive. Each ping says how many echoes the relay has received, so the
+ * age of the oldest missing echo is a lower bound of the round-trip time. */
 import { EXPIRED, type RelayFrame, type TabFrame } from "../wire/wire.js";
 
 /* A blocked page answers a ping just before it reads that its session has
  * ended. An older answer was given in time. */
 const ANSWERED_MS = 1_000;
-/* So many such pings in a row are more than a burst of traffic explains. */
+/* So many late pings in a row are more than a burst of traffic explains. */
 const LATE_PINGS = 5;
 /* Without a leader, pings are 10 s apart. Then one that lacks an echo must do. */
 const LOST_MS = 8_000;
-/* If no relay is better, the device's own network is slow, and each move would
- * interrupt its uploads. So after trying all relays, it stays for this long. */
-const STAY_MS = 60_000;
+
+/**
+ * slow: pings keep overtaking echoes, or arriving after the right has expired.
+ * unheard: the relay has ended a session for silence, although its tab answered.
+ * cut: an echo is missing for much longer than the link has needed so far.
+ */
+export type Trouble = "slow" | "unheard" | "cut";
 
 export class Path {
-  readonly #relays: number;
+  /** The round trip itself was long at the last ping or trouble. */
+  lags = false;
   /** The echoes that the relay hasn't counted yet, oldest first. */
   #sent: { tabs: number[]; at: number }[] = [];
   #counted = 0;
   #latePings = 0;
   /** The end of the right that the last ping gave. */
   #rightUntil = Infinity;
-  #moves = 0;
-  #movedAt = 0;
+  /** A session has ended for silence, and no echo has arrived since. */
+  #unheard = false;
+  readonly #hasChoice: boolean;
 
   constructor(relays: number) {
-    this.#relays = relays;
+    this.#hasChoice = relays > 1;
   }
 
   sent({ hello, echo }: TabFrame): void {
     if (hello) {
       this.#sent = [];
       this.#counted = this.#latePings = 0;
+      this.#unheard = false;
     }
     if (echo) {
       this.#sent.push({ tabs: echo.tabs ?? [], at: performance.now() });
     }
   }
 
-  /** Sees each frame of the relay. True: the device should try another one. */
-  isBroken({ ping, state, status }: RelayFrame): boolean {
+  /** Sees each frame of the relay. `rtt` is the link's usual round-trip time. */
+  judge({ ping, state, status }: RelayFrame, rtt: number): Trouble | undefined {
     const now = performance.now();
     if (ping) {
       const echo = this.#sent.splice(0, ping.echoes - this.#counted).pop();
       this.#counted = ping.echoes;
+      this.#unheard &&= !echo;
       const late =
         now > this.#rightUntil ||
         this.#sent.some(({ at }) => now - at > ANSWERED_MS);
@@ -56,24 +63,25 @@ export class Path {
         this.#latePings = late ? this.#latePings + 1 : 0;
       }
     }
-    const isLost = ping && this.#sent.some(({ at }) => now - at > LOST_MS);
-    const slow = this.#relays > 1 && (isLost || this.#latePings >= LATE_PINGS);
-    const unheard =
+    const missing_ms = now - (this.#sent[0]?.at ?? now);
+    const isLost = ping && missing_ms > LOST_MS + 2 * rtt;
+    if (ping) {
+      this.lags = Math.max(missing_ms, ping.rtt_ms || 0) > ANSWERED_MS;
+    }
+    if (isLost && (this.#hasChoice || this.#unheard)) {
+      return "cut";
+    }
+    if (
       status == EXPIRED &&
       this.#sent.some(
         ({ tabs, at }) =>
           state && tabs.includes(state.tab) && now - at > ANSWERED_MS,
-      );
-    if (now - this.#movedAt > STAY_MS) {
-      this.#moves = 0;
+      )
+    ) {
+      this.#unheard = this.lags = true;
+      return "unheard";
     }
-    if (!(unheard || slow) || this.#moves == this.#relays) {
-      return false;
-    }
-    this.#sent = []; // the device's other tabs end, too
-    this.#latePings = 0;
-    this.#moves++;
-    this.#movedAt = now;
-    return true;
+    const isSlow = ping && this.#hasChoice && this.#latePings >= LATE_PINGS;
+    return isSlow ? "slow" : undefined;
   }
 }

@@ -7,6 +7,8 @@ import type { Connection } from "./connection.js";
  * of a relay that returns arrive spread over this time. */
 const ROUND_MS = 1_500;
 const ANSWER_MS = 3_000;
+/* If an answer takes longer, an attempt to connect may be slow rather than hung. */
+const PROMPT_MS = 1_000;
 
 export type Fetch = (
   url: string,
@@ -71,6 +73,7 @@ export class Prober {
 
   async #round(): Promise<void> {
     const round = ++this.#begun;
+    const began = performance.now();
     this.#timer = undefined;
     this.start();
     const at = forbidden
@@ -85,7 +88,10 @@ export class Prober {
       this.#ended = round;
       this.down = at < 0;
       if (at >= 0 && (hangs || first)) {
-        this.#connection.found(at, hangs);
+        this.#connection.found(
+          at,
+          hangs && performance.now() - began < PROMPT_MS,
+        );
       }
     }
   }

@@ -89,7 +89,7 @@ class Membership {
     const host = new (RoomHost ??= defineRoomHost())(
       connection.urls,
       unnamedDevice(this.#user),
-      socket,
+      Object.assign(socket, { isInner: true }),
       shared,
     );
     host.ownName = ownName;

@@ -5,7 +5,7 @@ import { test, type TestContext } from "node:test";
 import { Path } from "../../src/host/path.js";
 import type { RelayFrame } from "../../src/wire/wire.js";
 
-/** Pings come at these times, and each echo takes `upMs`. True: the device moves. */
+/** Pings come at these times, and each echo takes `upMs`. True: the device looks for a faster relay. */
 function moves(t: TestContext, times: number[], upMs: number): boolean {
   const path = new Path(2);
   let now = 0;
@@ -13,9 +13,9 @@ function moves(t: TestContext, times: number[], upMs: number): boolean {
   return times.some((at) => {
     now = at;
     const echoes = times.filter((sent) => sent + upMs <= at).length;
-    const isBroken = path.isBroken({ ping: { echoes } } as RelayFrame);
+    const trouble = path.judge({ ping: { echoes } } as RelayFrame, 0);
     path.sent({ echo: { tabs: [1] } });
-    return isBroken;
+    return trouble == "slow";
   });
 }
 

@@ -230,9 +230,16 @@ test("on request, it moves to the other relay within the window, without a pause
   assert.equal(relay.line.last("hello")!.tabs[0].session, 101);
 });
 
+/** From now on, no frame of the present connection reaches the relay. */
+function deafen(): void {
+  const deaf = relay.line;
+  relay.on = (line) => line == deaf;
+}
+
 /** The relay pings, and after `ms` ends the tab's session for silence. */
 async function expireAfter(ms: number) {
   const line = relay.line;
+  deafen();
   line.say({ ping: { seq: 1, echoes: 0, right_ms: 0, next_ms: 10_000 } });
   await settle();
   await pass(ms);
@@ -265,6 +272,7 @@ test("it leaves a relay that doesn't hear its echoes, until it has tried all", a
 test("it leaves a relay whose pings keep overtaking its echoes", async () => {
   baton = await relay.connect();
   await settle();
+  deafen();
   for (let seq = 1; seq <= 6; seq++) {
     assert.equal(relay.lines.length, 1);
     const echoes = Math.max(seq - 2, 0);
@@ -273,6 +281,23 @@ test("it leaves a relay whose pings keep overtaking its echoes", async () => {
     await pass(1500);
   }
   assert.equal(relay.lines.length, 2);
+  assert.ok(relay.line.last("hello"));
+});
+
+test("it stays if no other relay answers sooner", async () => {
+  baton = await relay.connect();
+  await settle();
+  const [first] = relay.lines;
+  for (let seq = 1; seq <= 20; seq++) {
+    const echoes = Math.max(seq - 2, 0);
+    first.say({ ping: { seq, echoes, right_ms: 0, next_ms: 1500 } });
+    await settle();
+    await pass(1500);
+  }
+  assert.deepEqual(
+    relay.lines.map(({ ended }) => !!ended),
+    [false, true, true],
+  );
 });
 
 test("it leaves a relay whose next idle ping lacks its echo", async () => {
