@@ -30,7 +30,7 @@ const struct sim_sweep sweep_table[] = {
     {"browser/user/start", BROWSER("1 pages 1", WORK_OF_PAGES),
      .onset = SWEEP_FROM_START, .works_to_ms = 5000},
     {"browser/user/jitter", BROWSER("1 pages 1", WORK_OF_PAGES),
-     .onset = SWEEP_JITTER, .works_to_ms = 4000, .lost_percent = 30},
+     .onset = SWEEP_JITTER, .works_to_ms = 5000, .lost_percent = 30},
     {"browser/user/all-relays", BROWSER("2 pages 1", WORK_OF_PAGES),
      .works_to_ms = 5000},
     {"browser/user/one-relay", "nodes 1\nrelays 2 pages 1",
