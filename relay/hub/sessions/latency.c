@@ -41,10 +41,8 @@ void latency_add(struct latency *l, const struct latency_sample *s)
 {
     const bool new_round = round_trips_add(&l->trips, s);
     const uint16_t rtt_ms = capped_ms(s);
-    l->peak_ms =
-        rtt_ms >= l->peak_ms
-            ? rtt_ms
-            : (uint16_t)(l->peak_ms - (l->peak_ms - rtt_ms) / PEAK_DECAY);
+    const uint64_t peak_ms = max_u64(l->peak_ms, rtt_ms);
+    l->peak_ms = (uint16_t)(peak_ms - (peak_ms - rtt_ms) / PEAK_DECAY);
     if (rtt_ms >= s->late_ms) {
         l->late_at_ms = s->now_ms;
         if (l->state == LATENCY_PROMPT) {
