@@ -354,6 +354,24 @@ static void turned_down(struct apply *a, struct scope_ref ref, enum cause cause)
     (void)settled_and_followed(a, ref);
 }
 
+static bool is_slow(const struct registry *r, uint64_t session)
+{
+    const struct session_extra *e =
+        session_extra(r, session_at(r, find_session(r, session)));
+    return e != NULL && e->slow_since_ms != 0;
+}
+
+/* True if a challenger's link has turned out to be too slow. Its demotion would
+ * return the baton at once, so the holder shouldn't be interrupted. */
+static bool challenger_is_slow(const struct apply *a, const struct scope *scope)
+{
+    const struct scope_extra *e = scope_extra(a->r, scope);
+    return e->offer_reason == GRANT_BETTER &&
+           slow_link_ms(a, e->offer_session) != 0 &&
+           is_slow(a->r, e->offer_session) &&
+           !is_slow(a->r, scope->holder_session);
+}
+
 void election_answer(struct apply *a, const Pb__Command *command)
 {
     const Pb__AnswerOffer *c = command->answer_offer;
@@ -372,6 +390,9 @@ void election_answer(struct apply *a, const Pb__Command *command)
     }
     if (!c->accept) {
         turned_down(a, ref, CAUSE_DECLINED);
+    } else if (challenger_is_slow(a, scope)) {
+        handoff_fail(a, ref, CAUSE_GONE);
+        (void)settled_and_followed(a, ref);
     } else {
         scope->phase = PHASE_YIELDING;
         scope_extra_need(r, scope)->deadline_ms =
