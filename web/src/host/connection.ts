@@ -10,10 +10,10 @@
 import { refusalFrom } from "../wire/older-relays.js";
 import { Failover } from "./failover.js";
 import { Fallback } from "./fallback.js";
-import { HttpSocket } from "./http.js";
 import { Pace } from "./pace.js";
 import * as limits from "./limits.js";
 import { Renewal } from "./renewal.js";
+import { Silences } from "./silences.js";
 import { Prober, type Fetch } from "./prober.js";
 import {
   CONNECTING,
@@ -103,9 +103,7 @@ export class Connection {
   #timeouts = 0; // attempts in which no socket opened in time
   /** How long the last socket took to open. */
   #open_ms = 0;
-  /** Connections that were lost to silence lately, and when the last one was. */
-  #silences = 0;
-  #silentAt = -Infinity;
+  readonly #silences = new Silences();
   #refusals = 0; // of tokens, in a row
   #retry?: ReturnType<typeof setTimeout>;
   #watch?: ReturnType<typeof setTimeout>;
@@ -271,15 +269,7 @@ export class Connection {
   }
 
   get #probe_ms(): number {
-    // By HTTP, even receiving needs requests, so the device's own upload can
-    // silence the relay. If that keeps happening, the deadline backs off.
-    const backsOff =
-      this.socket instanceof HttpSocket &&
-      performance.now() < this.#silentAt + limits.BACKOFF_MS;
-    return Math.max(
-      limits.PROBE_MS * (backsOff ? 2 ** this.#silences : 1),
-      2 * this.pace.rtt,
-    );
+    return Math.max(this.#silences.probe_ms, 2 * this.pace.rtt);
   }
 
   #authenticate(): void {
@@ -358,6 +348,7 @@ export class Connection {
   }
 
   #receive(frame: RelayFrame): void {
+    this.#silences.heard(frame);
     if (frame.room ?? frame.delivery ?? frame.kept) {
       this.#expect(this.#quiet_ms);
       this.#host.receiveData(frame);
@@ -434,7 +425,7 @@ export class Connection {
     this.#watch = setTimeout(
       () => {
         if (this.#state == "online") {
-          this.#countSilence();
+          this.#silences.lost();
         }
         this.#lost(
           0,
@@ -445,15 +436,6 @@ export class Connection {
       },
       asked ? this.#probe_ms : 0,
     );
-  }
-
-  #countSilence(): void {
-    const now = performance.now();
-    const repeats = now < this.#silentAt + limits.BACKOFF_MS;
-    this.#silences = repeats
-      ? Math.min(this.#silences + 1, limits.BACKOFFS)
-      : 0;
-    this.#silentAt = now;
   }
 
   #drop(): void {

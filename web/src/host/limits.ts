@@ -22,9 +22,6 @@ export const SLOW_CONNECT_MS = 20_000;
 /* Deadline for an answer on a connection that may be dead. A slow link gets two
  * round trips instead. */
 export const PROBE_MS = 2_000;
-/* How often that deadline may double, and for how long it stays so. */
-export const BACKOFFS = 3;
-export const BACKOFF_MS = 60_000;
 /* With more unsent bytes, the network is slow, so requests wait. */
 export const BUFFER_BYTES = 262_144;
 /* The relay accepts the messages of ten seconds at once. Half of that is kept

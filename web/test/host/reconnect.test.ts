@@ -376,6 +376,17 @@ test("a silent connection gets a ping, then is replaced", async () => {
   relay.take = answering;
 });
 
+test("it learns to wait if each connection is silent for 8 s at a time", async () => {
+  baton = await relay.connect();
+  relay.on = (_line, { hello }) => !hello;
+  for (let seq = 1; seq <= 20; seq++) {
+    relay.line.say({ ping: { seq, echoes: seq, right_ms: 0, next_ms: 1500 } });
+    await settle();
+    await pass(8000, 100);
+  }
+  assert.equal(relay.lines.length, 3);
+});
+
 test("without a token, it's offline with the reason, and tries again", async () => {
   let works = false;
   baton = await relay.connect({
