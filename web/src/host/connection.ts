@@ -259,8 +259,9 @@ export class Connection {
 
   /** The deadline of an attempt to connect. It backs off, as in RFC 6298. */
   get connect_ms(): number {
-    // Without the prober, nothing ends a hung attempt when the network returns.
-    const brief = this.urls.length + (this.#prober ? 0 : limits.HURRIED);
+    // A name can have several addresses, and dead ones are more common than a
+    // link that is this slow.
+    const brief = Math.max(this.urls.length, limits.HURRIED);
     const hurries = this.#failures && this.#failures < limits.HURRIED;
     const usual = hurries ? limits.RECONNECT_MS : limits.CONNECT_MS;
     return this.#timeouts >= brief

@@ -16,7 +16,7 @@ export const RECONNECT_MS = 4_000;
 /* After so many failures, each attempt gets the longer one again, because any
  * relay may be the only one that works. */
 export const HURRIED = 3;
-/* The deadline once attempts have timed out at each relay. TCP, TLS and HTTP
+/* The deadline once several attempts have timed out. TCP, TLS and HTTP
  * take a round trip each, so it allows for round trips of more than 5 s. */
 export const SLOW_CONNECT_MS = 20_000;
 /* Deadline for an answer on a connection that may be dead. A slow link gets two
