@@ -1,38 +1,18 @@
 """Runs ./dev in tests, with a separate folder and separate ports."""
 import json
 import os
-import random
-import socket
 import subprocess
 import time
 from collections.abc import Callable
 from typing import Any
 
+from cluster.ports import free_offset
+
 ROOT = os.path.dirname(os.path.dirname(os.path.abspath(__file__)))
-PORTS = ([base + node for base in (7100, 7200, 7300) for node in (1, 2, 3)]
-         + [7401, 7402, 7501, 7502, 7601, 7602])
+CLIENT_PORTS = (7201, 7202, 7203)
 # Their folders in the data folder; that of baton dev is the last.
 PARTS = ('n1', 'n2', 'n3', 'r1', 'r2', '.')
 PATIENCE = 60.0
-
-
-def bindable(port: int) -> bool:
-    with socket.socket() as probe:
-        probe.setsockopt(socket.SOL_SOCKET, socket.SO_REUSEADDR, 1)
-        try:
-            probe.bind(('127.0.0.1', port))
-        except OSError:
-            return False
-    return True
-
-
-def free_offset() -> int:
-    """Avoids the ports of a cluster that runs already."""
-    for _ in range(1000):
-        offset = random.randrange(3000, 24000)
-        if all(bindable(port + offset) for port in PORTS):
-            return offset
-    raise RuntimeError('no free ports')
 
 
 def wait_for(what: str, condition: Callable[[], object]) -> None:
@@ -71,7 +51,7 @@ class Dev:
 
     def status(self) -> dict[str, Any]:
         endpoints = ','.join('127.0.0.1:%d' % (port + self.offset)
-                             for port in PORTS[3:6])
+                             for port in CLIENT_PORTS)
         made = subprocess.run(
             [os.path.join(self.bin, 'baton'), '--endpoints', endpoints,
              '--json', 'status'], stdout=subprocess.PIPE, text=True,

@@ -3,7 +3,7 @@ import { readFileSync } from "node:fs";
 import net from "node:net";
 import path from "node:path";
 
-import { freePort } from "../kit/cluster.mjs";
+import { freePort } from "../kit/ports.mjs";
 import { eventually } from "../kit/wait.mjs";
 
 export const relay = () => ({ forwarded: 1 });

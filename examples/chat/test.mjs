@@ -3,7 +3,7 @@ import { spawn } from "node:child_process";
 import * as fs from "node:fs";
 import path from "node:path";
 
-import { freePort } from "../kit/cluster.mjs";
+import { freePort } from "../kit/ports.mjs";
 import { eventually } from "../kit/site.mjs";
 import { instances } from "./setup.mjs";
 

@@ -1,7 +1,6 @@
 // A cluster with two relays and the demo's routes: ./dev up, with ports and data
 // of its own. The examples and the browser's scenarios run on it.
 import { execFile, spawn } from "node:child_process";
-import { randomInt } from "node:crypto";
 import {
   mkdirSync,
   mkdtempSync,
@@ -9,70 +8,16 @@ import {
   readFileSync,
   writeFileSync,
 } from "node:fs";
-import net from "node:net";
 import { tmpdir } from "node:os";
 import path from "node:path";
 import { fileURLToPath } from "node:url";
 import { promisify } from "node:util";
 
+import { freeOffset, freePort } from "./ports.mjs";
 import { eventually } from "./wait.mjs";
 
 export const ROOT = fileURLToPath(new URL("../..", import.meta.url));
 const run = promisify(execFile);
-
-/* A port stays claimed while its server starts, or is down. */
-const claimed = new Set();
-
-/**
- * Returns true if the port is free, and only once for each port.
- * @param {number} port
- * @returns {Promise<boolean>}
- */
-async function claim(port) {
-  if (claimed.has(port)) {
-    return false;
-  }
-  claimed.add(port);
-  return new Promise((done) => {
-    const probe = net.createServer();
-    probe.on("error", () => done(false));
-    probe.listen(port, "127.0.0.1", () => probe.close(() => done(true)));
-  });
-}
-
-/**
- * Returns a port for another process. It is below the ephemeral ports, which the
- * kernel could give away meanwhile, and above all that browsers block.
- * @returns {Promise<number>}
- */
-export async function freePort() {
-  for (let tries = 0; tries < 200; tries++) {
-    const port = randomInt(10100, 32768);
-    if (await claim(port)) {
-      return port;
-    }
-  }
-  throw new Error("no free port");
-}
-
-/** Returns DEV_PORT_OFFSET if its ports are free, else a random offset. */
-async function freeOffset() {
-  const given = Number(process.env.DEV_PORT_OFFSET ?? 0);
-  for (let tries = 0; tries < 200; tries++) {
-    const offset =
-      given && tries === 0 ? given : 3000 + Math.floor(Math.random() * 21000);
-    const ports = [7100, 7200, 7300, 7400, 7500, 7600].flatMap((base) => [
-      base + 1,
-      base + 2,
-      base + 3,
-    ]);
-    const free = await Promise.all(ports.map((port) => claim(port + offset)));
-    if (free.every(Boolean)) {
-      return offset;
-    }
-  }
-  throw new Error("no free ports");
-}
 
 /** An additional relay with its own settings. */
 class Relay {

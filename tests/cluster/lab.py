@@ -6,16 +6,12 @@ Lab, ends the processes that the test started, and prints `ok NAME` or
 
 Tests never sleep for a fixed time: until() polls a condition up to a
 deadline."""
-import fcntl
-import functools
 import http.client
 import json
 import os
-import random
 import resource
 import shutil
 import signal
-import socket
 import subprocess
 import sys
 import tempfile
@@ -24,6 +20,7 @@ import time
 import traceback
 
 import wire
+from ports import free_port
 
 BIN = os.environ.get('BATON_BIN') or os.path.join(wire.ROOT, 'build', 'bin')
 PATIENCE = 15.0      # default deadline, long enough for a busy machine
@@ -54,41 +51,6 @@ def until(what, condition, patience=PATIENCE):
 
 def equal(what, found, expected):
     assert found == expected, '%s: %r, not %r' % (what, found, expected)
-
-
-# Ports already used by this test, so that its clusters don't share any.
-TAKEN = set()
-
-
-@functools.cache
-def claims() -> int:
-    """Returns a file with a byte for each port. Its lock keeps the test's other
-    processes away, also while no server listens there yet."""
-    return os.open(
-        os.path.join(tempfile.gettempdir(), 'baton-ports-%d' % os.getuid()),
-        os.O_RDWR | os.O_CREAT | os.O_NOFOLLOW, 0o600)
-
-
-def free_port():
-    """Returns a port that is still free when the node restarts. So it's above
-    the range for outgoing connections; `baton dev` takes those below. Tests
-    that run at once take ports with different remainders."""
-    for _ in range(10000):
-        port = random.randrange(
-            61000 + int(os.environ.get('TEST_LANE', 0)), 65400,
-            int(os.environ.get('TEST_LANES', 1)))
-        if port in TAKEN:
-            continue
-        file = claims()
-        with socket.socket() as probe:
-            try:
-                fcntl.lockf(file, fcntl.LOCK_EX | fcntl.LOCK_NB, 1, port)
-                probe.bind(('127.0.0.1', port))
-            except OSError:
-                continue
-        TAKEN.add(port)
-        return port
-    raise AssertionError('no port is free')
 
 
 def clean_environment(extra=None):

@@ -12,7 +12,7 @@ import compare
 import pages
 import servers
 from contestants import Sizes, output_of, own_counters
-from lab import BIN, Lab, equal, free_port, run
+from lab import BIN, Lab, equal, run
 from wire import ROOT
 
 
@@ -33,16 +33,6 @@ def run_briefly(lab: Lab, works: tuple[str, ...]) -> list[compare.Result]:
         rows = json.load(file)['rows']
     assert all(one['work'] in said for one in rows), said
     return rows
-
-
-def processes_share_no_port(_):
-    ours = {free_port() for _ in range(300)}
-    theirs = output_of([
-        sys.executable, '-B', '-c',
-        'import sys; sys.path.append(%r); import lab; '
-        'print(*(lab.free_port() for _ in range(300)))'
-        % os.path.dirname(os.path.abspath(__file__))])
-    equal('shared', ours & set(map(int, theirs.split())), set())
 
 
 def compares_with_redis(lab):
@@ -194,7 +184,7 @@ def quotes_are_current(_lab: Lab) -> None:
 
 
 if __name__ == '__main__':
-    run([processes_share_no_port, compares_with_redis, measures_servers,
+    run([compares_with_redis, measures_servers,
          servers_face_etcds_faster_way, counts_rounds,
          more_can_be_better, judges_limits,
          leaves_out_unusable_figures, fewer_sessions_meet_no_limit,

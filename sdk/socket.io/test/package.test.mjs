@@ -6,7 +6,8 @@ import { join } from "node:path";
 import { after, describe, it } from "node:test";
 import { pathToFileURL } from "node:url";
 
-import { Cluster, freePort, ROOT } from "../../../examples/kit/cluster.mjs";
+import { Cluster, ROOT } from "../../../examples/kit/cluster.mjs";
+import { freePort } from "../../../examples/kit/ports.mjs";
 import { eventually, socketTo } from "./kit.mjs";
 
 const lab = new Cluster();

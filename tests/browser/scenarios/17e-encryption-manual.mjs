@@ -4,7 +4,7 @@ import { symlinkSync, writeFileSync } from "node:fs";
 import { createRequire } from "node:module";
 import path from "node:path";
 
-import { freePort } from "../../../examples/kit/cluster.mjs";
+import { freePort } from "../../../examples/kit/ports.mjs";
 import { blockOf, dataOf, runShell, withBatonDev } from "../manual.mjs";
 
 const PAGE = "docs/build/encryption.md";
