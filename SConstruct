@@ -4,7 +4,8 @@
 #
 #   scons                     release programs in build/bin/, and
 #                             compile_commands.json
-#   scons debug|release|tsan  everything of that variant, in build/<variant>/
+#   scons VARIANT             everything of plain, debug, release or tsan, in
+#                             build/VARIANT/
 #   scons check               build and run all tests; tests="NAME ..." runs
 #                             some; rewrite=1 accepts the script tests' output
 #   scons quick=1 bin         the programs in build/bin/, without optimization
@@ -16,7 +17,9 @@
 #
 # CC, CFLAGS and LDFLAGS of the environment apply, for distributions.
 import os
+import re
 
+import accelerators
 import llhttp
 import portable
 import warned
@@ -35,7 +38,9 @@ SANITIZE = '-fsanitize=address,undefined'
 TESTED = '-O1 -g1 -fno-omit-frame-pointer '
 
 VARIANTS = {
-    # For tests. A sanitizer's finding ends the process.
+    # For the quick tests and the mutants: fast enough to compile and to run.
+    'plain': {'cc': '-O1', 'link': ''},
+    # For the full tests. A sanitizer's finding ends the process.
     'debug': {
         'cc': TESTED + '-fno-sanitize-recover=all ' + SANITIZE,
         'link': SANITIZE},
@@ -54,10 +59,8 @@ VARIANTS = {
         'link': '-fsanitize=fuzzer ' + SANITIZE},
 }
 # Other compilers and optimization levels, in which a seed must give the same
-# result (tests/sim/builds_test.py). They contain only the simulator, and only
-# if it is requested by its path.
-OPTIONAL = ('gcc-O0', 'clang-O0', 'clang-O2')
-for name in OPTIONAL:
+# result (tests/sim/builds_test.py). They contain only the simulator.
+for name in ('gcc-O0', 'clang-O0', 'clang-O2'):
     VARIANTS[name] = {'CC': name[:-len('-O0')], 'cc': name[-len('-O0'):],
                       'link': ''}
 # For a first ./dev up: without optimization, it compiles several times faster.
@@ -81,7 +84,7 @@ options.Add(BoolVariable('native', 'dist builds for this machine alone', False))
 base = Environment(
     variables=options, VERSION=VERSION, CC=os.environ.get('CC', 'gcc'),
     ENV={name: os.environ[name] for name in ('PATH', 'HOME', 'TMPDIR', 'LANG')
-         if name in os.environ},
+         + accelerators.CCACHE_VARIABLES if name in os.environ},
     CPPPATH=['$OUT/proto', '#'],
     CPPDEFINES={'BATON_VERSION': r'\"%s\"' % VERSION},
     SYSTEM_LIBS=Split('nng protobuf-c lmdb xxhash lz4 jansson wslay hiredis '
@@ -106,19 +109,37 @@ STATIC = {'static-' + machine: machine
           if 'dist' in COMMAND_LINE_TARGETS}
 VARIANTS.update(dict.fromkeys(STATIC, VARIANTS['release']))
 
+
+def variants_for(target: str) -> list[str]:
+    """Returns the variants whose rules a target needs. Reading the rules of one
+    variant takes seconds."""
+    named = re.fullmatch(r'(?:build/|bin-)?([^/]+)(?:/.*)?', target)
+    if named and named.group(1) in VARIANTS:
+        return [named.group(1)]
+    if target in ('bin', 'install', 'stage', 'deb', 'dist', 'bench', 'faults'):
+        return ['release', *STATIC]
+    if target == 'compile_commands.json':
+        return ['debug']
+    return ['plain', 'debug', 'release', 'tsan']
+
+
+wanted = {variant
+          for target in COMMAND_LINE_TARGETS or ['bin', 'compile_commands.json']
+          for variant in variants_for(target)}
+if base['quick']:
+    wanted.add('quick')
+
 environments = {}
 for variant, flags in VARIANTS.items():
-    if variant in OPTIONAL and not any(
-            target.startswith('build/%s/' % variant)
-            for target in COMMAND_LINE_TARGETS):
-        continue
-    if variant == 'quick' and not base['quick']:
+    if variant not in wanted:
         continue
     env = base.Clone(VARIANT=variant, OUT='#build/' + variant, LIBRARIES={},
                      PIC={}, PROGRAMS={}, TEST_PROGRAMS={})
     env['CC'] = flags.get('CC', env['CC'])
     if variant in STATIC:
         portable.use_root(env, STATIC[variant])
+    else:
+        accelerators.use_ccache(env)
     optimized = flags is VARIANTS['release']
     # Only for gcc: clang's warnings of the same names differ.
     env['CCFLAGS'] = (
@@ -134,6 +155,8 @@ for variant, flags in VARIANTS.items():
     # --as-needed: link only the libraries that a program uses.
     env['LINKFLAGS'] = (['-Wl,--as-needed'] + Split(flags['link'])
                         + Split(os.environ.get('LDFLAGS', '')))
+    if variant in ('plain', 'debug', 'tsan'):
+        accelerators.use_mold(env)
     # gcc optimizes batond as a whole, which makes it a tenth faster. Its objects
     # also have plain code, so that the other programs link quickly.
     env['WHOLE'] = optimized and 'clang' not in env['CC']
@@ -152,29 +175,36 @@ for variant, flags in VARIANTS.items():
         ['TEST_PROGRAMS'] if variant == 'tsan' else
         ['LIBRARIES', 'PROGRAMS', 'TEST_PROGRAMS'])])
 
-release = environments['release']
-pure = purity_rule(release)
-database = compile_commands(environments['debug'])
-programs = program_rules(environments.get('quick', release), '#build/bin')
-if not base['quick']:
-    Depends(programs, pure)
-Alias('bin', programs)
-# The same for debug, for cluster tests with sanitizers.
-Alias('bin-debug', program_rules(environments['debug'], '#build/debug/bin'))
+# The programs for cluster tests, without and with sanitizers.
+for variant in wanted & {'plain', 'debug'}:
+    Alias('bin-' + variant, program_rules(environments[variant],
+                                          '#build/%s/bin' % variant))
+if 'debug' in wanted:
+    Default(compile_commands(environments['debug']))
 
-install_rules(release, 'install', base.subst('$DESTDIR$PREFIX'),
-              base['PREFIX'])
-# The same for the packages, and for the test that builds the examples as a user
-# would.
-staged = install_rules(release, 'stage', '#build/stage/usr', '/usr')
-Alias('deb', deb_rule(release, staged))
-if STATIC:
-    portable.rules([environments[variant] for variant in STATIC])
+if 'release' in wanted:
+    release = environments['release']
+    pure = purity_rule(release)
+    programs = program_rules(
+        environments['quick'] if base['quick'] else release, '#build/bin')
+    if not base['quick']:
+        Depends(programs, pure)
+    Alias('bin', programs)
+    Default(programs, pure)
+
+    install_rules(release, 'install', base.subst('$DESTDIR$PREFIX'),
+                  base['PREFIX'])
+    # The same for the packages, and for the test that builds the examples as a
+    # user would.
+    staged = install_rules(release, 'stage', '#build/stage/usr', '/usr')
+    Alias('deb', deb_rule(release, staged))
+    if STATIC:
+        portable.rules([environments[variant] for variant in STATIC])
 
 check = base.Command('build/check', [], '@tests/run.py --all --no-build %s %s' % (
     '--rewrite' if base['rewrite'] else '', base['tests']))
 Depends(check, [Alias(name) for name in (
-    'debug', 'release', 'tsan', 'bin', 'stage', 'deb')] + [database])
+    'plain', 'debug', 'release', 'tsan', 'bin', 'bin-plain', 'bin-debug',
+    'stage', 'deb')] + ['compile_commands.json'])
 Alias('check', check)
 AlwaysBuild(check)
-Default(programs, pure, database)

@@ -1,5 +1,6 @@
 """The folders and tests, for the build (SConstruct) and for the runner
 (tests/run.py). Tests are found by their names."""
+import functools
 import glob
 import os
 import re
@@ -97,11 +98,13 @@ def script_files(name):
     return [folder + '/' + stem + '.txt' for stem in _stems(folder, '.txt')]
 
 
+@functools.cache
 def _text(path: str) -> str:
     with open(os.path.join(ROOT, path), encoding='utf-8') as file:
         return file.read()
 
 
+@functools.cache
 def _includes(path):
     return re.findall(r'#\s*include\s+"([^"]+)"', _text(path))
 
