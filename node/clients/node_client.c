@@ -147,6 +147,19 @@ check_command(const struct node *n, Pb__Command *command, struct refusal *out)
     return registry_check_command(&with_lease, &out->reason, &out->detail);
 }
 
+/* Under an older version, a command loses its newer fields and keeps fewer
+ * promises. So it waits while the version is only provisionally low, as in a
+ * new cluster whose log doesn't record the members' versions yet. Opening a
+ * lease has had the same fields in every version. */
+static bool must_wait_for_version(const struct node *n,
+                                  const Pb__Command *command)
+{
+    return node_version_may_fall(n) ||
+           (command->version < n->me.commands &&
+            command->op_case != PB__COMMAND__OP_OPEN_LEASE &&
+            !node_version_is_known(n));
+}
+
 static void request_command(struct node *n, uint64_t conn,
                             const Pb__ClientRequest *request)
 {
@@ -158,8 +171,7 @@ static void request_command(struct node *n, uint64_t conn,
         return;
     }
     command->version = node_command_version(n);
-    if (node_version_may_fall(n)) {
-        /* Under an older version, the command would keep fewer promises. */
+    if (must_wait_for_version(n, command)) {
         answer_refuse(n, conn, request->id,
                       (struct refusal){BATON_BUSY, REASON_NONE, 0});
         return;
@@ -174,9 +186,6 @@ static void request_command(struct node *n, uint64_t conn,
     if (refusal.status == BATON_OK && forgets_reserved(command)) {
         refusal =
             (struct refusal){BATON_NOT_ALLOWED, REASON_RESERVED_NAMESPACE, 0};
-    }
-    if (refusal.reason == REASON_UPGRADE && !node_version_is_known(n)) {
-        refusal = (struct refusal){BATON_BUSY, REASON_NONE, 0};
     }
     if (refusal.status != BATON_OK) {
         n->counters.commands_refused++;
