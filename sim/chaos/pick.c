@@ -139,8 +139,9 @@ struct sim_filter pick_watched(const struct sim_client *c)
         return sim_filter_of(turn % o->groups_n);
     }
     /* Few roles may read all namespaces, and this watch must be served in the
-     * end. */
-    const bool all = o->spaces_n > 1 && o->access_us == 0 && turn == 1;
+     * end. Its oracle doesn't know the sessions of relays. */
+    const bool all =
+        o->spaces_n > 1 && o->relays_n == 0 && o->access_us == 0 && turn == 1;
     const uint32_t space = (uint32_t)((o->seed + turn) % o->spaces_n);
     return (struct sim_filter){all ? SIM_SPACES_MAX : space, SIM_GROUPS_MAX};
 }

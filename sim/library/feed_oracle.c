@@ -7,6 +7,7 @@
 #include "client/names/slot_names.h"
 #include "proto/room.h"
 #include "relay/hub/hub.h"
+#include "sim/recovery/disaster.h"
 #include "sim/relay/relay_world.h"
 #include "sim/relay/server.h"
 
@@ -273,6 +274,7 @@ static void end_picture(struct feed_oracle *o, struct feed_seen *seen,
     }
     feed_seen_fini(seen);
     seen->synced = true;
+    seen->pictured = revision;
     seen->passed_n = i;
     o->world->coverage.feed_pictures++;
 }
@@ -301,6 +303,25 @@ static void take_change(struct feed_oracle *o, struct feed_seen *seen,
     }
 }
 
+/* The epilogue has no single log to compare with. But a watch must not cross a
+ * recovery without a reset. */
+static void take_in_epilogue(struct feed_oracle *o, struct feed_seen *seen,
+                             const json_t *event)
+{
+    struct sim_world *w = o->world;
+    const uint64_t revision = relay_route_number(event, "revision");
+    if (!seen->synced) {
+        seen->synced = same(relay_route_text(event, "type"), "synced");
+        seen->pictured = revision;
+    } else if (disaster_floor(w, revision) !=
+               disaster_floor(w, seen->pictured)) {
+        sim_world_fail(w, SIM_UNSAFE, "F2",
+                       "the watch of %s gets revision %llu of another "
+                       "generation, without a reset",
+                       seen->name, (unsigned long long)revision);
+    }
+}
+
 void feed_oracle_got(struct feed_oracle *o, struct feed_seen *seen,
                      const json_t *event)
 {
@@ -310,6 +331,8 @@ void feed_oracle_got(struct feed_oracle *o, struct feed_seen *seen,
         feed_seen_fini(seen);
         seen->synced = false;
         seen->picture = json_object();
+    } else if (o->world->epilogue) {
+        take_in_epilogue(o, seen, event);
     } else if (seen->synced) {
         take_change(o, seen, event);
     } else if (seen->picture == NULL) {
@@ -326,17 +349,20 @@ bool feed_oracle_converged(struct feed_oracle *o, bool last)
     struct sim_world *w = o->world;
     for (uint32_t i = 0; i < server_libraries_n(w); i++) {
         const struct feed_seen *seen = &server_library(w, i)->watcher.seen;
-        const struct feed_fact *due = seen->synced ? next_for(o, seen) : NULL;
+        const bool synced =
+            seen->synced && seen->pictured >= disaster_floor(w, UINT64_MAX);
+        const struct feed_fact *due =
+            synced && !w->epilogue ? next_for(o, seen) : NULL;
         if (last && due != NULL) {
             sim_world_fail(
                 w, SIM_NOT_LIVE, "F3",
                 "the watch of %s still lacks \"%s\" of revision %llu",
                 seen->name, due->said.text, (unsigned long long)due->revision);
-        } else if (last && !seen->synced) {
+        } else if (last && !synced) {
             sim_world_fail(w, SIM_NOT_LIVE, "F3",
                            "the watch of %s still has no picture", seen->name);
         }
-        if (due != NULL || !seen->synced) {
+        if (due != NULL || !synced) {
             return false;
         }
     }

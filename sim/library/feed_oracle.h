@@ -18,6 +18,7 @@ struct feed_seen {
     const char *name;
     const char *user;  /* empty: all users and rooms */
     const char *types; /* with commas */
+    uint64_t pictured; /* the revision of its last picture */
     bool synced;       /* its picture is complete */
     json_t *picture;   /* the rows so far; NULL: no picture is under way */
     uint32_t passed_n; /* of the log's events */

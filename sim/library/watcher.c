@@ -7,6 +7,8 @@
 #include "sim/relay/relay_world.h"
 #include "sim/workers/worker.h"
 
+#define STATUS_FORBIDDEN 403
+
 #define SILENCE_MS 5000u
 /* A relay refuses a watch within 6 s. */
 #define FIRST_MS 8000u
@@ -73,13 +75,21 @@ static void hang_up_sometimes(struct http_watcher *w)
     }
 }
 
+/* A relay forbids a watch only after the cluster has refused it something. */
+static bool is_refusal(const struct http_watcher *w, long status)
+{
+    return status == ROUTE_UNAVAILABLE ||
+           (status == STATUS_FORBIDDEN &&
+            world_of(w)->coverage.relay_access_refused > 0);
+}
+
 static void take_data(struct http_watcher *w, const char *json)
 {
     json_t *event = json_loads(json, 0, NULL);
     ASSERT(event != NULL);
     process_log(w->route.process, "%s sees %s", w->seen.name, json);
     if (strcmp(relay_route_text(event, "type"), "end") == 0) {
-        ASSERT(relay_route_number(event, "code") == ROUTE_UNAVAILABLE);
+        ASSERT(is_refusal(w, (long)relay_route_number(event, "code")));
         relay_route_retry(&w->route);
     } else {
         feed_oracle_got(world_of(w)->relays->feeds, &w->seen, event);
@@ -91,7 +101,7 @@ static void take_line(struct http_watcher *w, const char *line)
 {
     if (!w->begun) {
         const long status = strtol(line, NULL, 10);
-        ASSERT(status == ROUTE_OK || status == ROUTE_UNAVAILABLE);
+        ASSERT(status == ROUTE_OK || is_refusal(w, status));
         w->begun = status == ROUTE_OK;
         if (!w->begun) {
             relay_route_retry(&w->route);

@@ -136,14 +136,15 @@ static void take(struct sim_node *n, Pb__Event *const *events, size_t events_n)
             e.command != NULL &&
             e.command->op_case == PB__COMMAND__OP_SWEEP_LEASE;
     }
-    if (relay_world_takes_command(n->world->relays, e.command, index)) {
-        e.command = NULL;
-    }
+    const struct model_entry of_relays =
+        relay_world_take_entry(n->world->relays, &e);
+    tenants_relay_entry(n->world->tenants, &of_relays);
     if (!model_take(o->model, &e, &fault)) {
         sim_world_fail(n->world, SIM_UNSAFE, fault.rule, "%s", fault.text);
     }
     tenants_entry(n->world->tenants, &e, model_counted(o->model));
     if (n->world->shared != NULL) {
+        shared_oracle_apply(n->world->shared, &e, of_relays.command);
         shared_oracle_take(n->world->shared, &e, model_counted(o->model),
                            p->at_us);
     }

@@ -2,13 +2,16 @@
 
 #include <stdio.h>
 #include <stdlib.h>
+#include <string.h>
 
 #include "client/calls/calls.h"
 #include "proto/generation.h"
 #include "sim/recovery/disaster_state.h"
 #include "sim/relay/relay_world.h"
+#include "sim/relay/room_oracle.h"
 #include "sim/rules/oracle.h"
 #include "sim/scenario/action.h"
+#include "sim/tenants/tenants.h"
 #include "sim/world/operator.h"
 #include "sim/world/transport.h"
 
@@ -77,6 +80,33 @@ uint64_t disaster_generation_at(const struct disaster *d, uint64_t revision)
         era--;
     }
     return era->generation;
+}
+
+bool disaster_separates(struct sim_world *w, uint64_t a, uint64_t b)
+{
+    const bool separate =
+        w->epilogue && disaster_generation_at(w->disaster, a) !=
+                           disaster_generation_at(w->disaster, b);
+    w->coverage.pages_across_recovery += separate;
+    return separate;
+}
+
+uint64_t disaster_floor(const struct sim_world *w, uint64_t revision)
+{
+    return w->epilogue
+               ? generation_floor(disaster_generation_at(w->disaster, revision))
+               : 0;
+}
+
+bool disaster_judges(const char *rule)
+{
+    static const char *const without_log[] = {"W1", "W2", "W4", "W5"};
+    for (size_t i = 0; i < countof(without_log); i++) {
+        if (strcmp(rule, without_log[i]) == 0) {
+            return true;
+        }
+    }
+    return rule[0] != 'W';
 }
 
 struct replay disaster_replay(const struct disaster *d, const struct era *era,
@@ -190,18 +220,27 @@ static raft_id draw_node(struct disaster *d, uint32_t set)
     return id;
 }
 
+static void set_link(struct disaster *d, raft_id id, uint32_t host, bool cut)
+{
+    if (host != id && sim_net_is_cut(d->world->net, id, host) != cut) {
+        act(d, cut ? SIM_CUT : SIM_MEND, id, host);
+        act(d, cut ? SIM_CUT : SIM_MEND, host, id);
+    }
+}
+
 /* Cuts or mends the links between a node and the other nodes, or the
- * clients. */
+ * clients. Only every second relay counts as a client, so that pages can meet
+ * relays of two generations. */
 static void cut_off(struct disaster *d, raft_id id, bool clients, bool cut)
 {
     struct sim_world *w = d->world;
     const uint32_t from = clients ? SIM_HOST_OF_CLIENT(0) : 1;
     const uint32_t to = clients ? SIM_HOST_OF_CLIENT(CALLERS_N) : w->nodes_n;
     for (uint32_t host = from; host <= to; host++) {
-        if (host != id && sim_net_is_cut(w->net, id, host) != cut) {
-            act(d, cut ? SIM_CUT : SIM_MEND, id, host);
-            act(d, cut ? SIM_CUT : SIM_MEND, host, id);
-        }
+        set_link(d, id, host, cut);
+    }
+    for (uint32_t i = 0; clients && i < w->options.relays_n; i += 2) {
+        set_link(d, id, SIM_HOST_OF_RELAY(i), cut);
     }
 }
 
@@ -359,6 +398,9 @@ static bool found(struct disaster *d, struct sim_node *n)
     w->coverage.restores += how == SIM_DISASTER_RESTORE;
     w->coverage.empty_restores += how == SIM_DISASTER_EMPTY;
     era_init(&d->eras[d->eras_n++], made.generation, made.disk);
+    if (w->relays != NULL) {
+        room_oracle_recovered(w->relays->rooms, made.revision);
+    }
     n->join = false;
     n->told = 1u << n->id;
     set_up(d, n, made.disk);
@@ -433,12 +475,37 @@ static bool await_served(struct disaster *d)
     return w->failure.verdict == SIM_PASS;
 }
 
+/* L20: relays, pages, servers and workers carry on without a restart. They
+ * work for a while, and must then reach the same state as at the end of a run.
+ */
+static bool await_relays(struct disaster *d)
+{
+    struct sim_world *w = d->world;
+    if (w->relays == NULL) {
+        return true;
+    }
+    (void)pass(d, SIM_S, 5 * SIM_S);
+    const uint64_t until_us = w->now_us + PATIENCE_US;
+    bool over = false;
+    w->load_off = true;
+    while (!over && pass(d, 500 * SIM_MS, 500 * SIM_MS)) {
+        const bool last = w->now_us >= until_us;
+        over = relay_world_converged(w->relays, last) || last;
+    }
+    w->load_off = false;
+    w->coverage.relays_recovered += w->failure.verdict == SIM_PASS;
+    return w->failure.verdict == SIM_PASS;
+}
+
 /* The old nodes come back, and may form a second cluster. For a while, clients
  * reach only them. */
 static bool haunt(struct disaster *d, uint32_t old, raft_id first)
 {
     const uint64_t election_us = d->world->options.election_ms * SIM_MS;
     repair_all(d, old);
+    if (d->world->relays != NULL && sim_chance(&d->random, 500)) {
+        set_link(d, first, SIM_HOST_OF_RELAY(0), true);
+    }
     const bool sound = pass(d, election_us, 6 * election_us);
     cut_off(d, first, true, true);
     const bool still = sound && pass(d, election_us, 4 * SIM_S + election_us);
@@ -474,7 +541,7 @@ static uint32_t round_of(struct disaster *d, uint32_t nodes)
             act(d, SIM_CRASH, id, 0);
         }
     }
-    if (!await_served(d)) {
+    if (!await_served(d) || !await_relays(d)) {
         return 0;
     }
     salvage_rehearse_restore(d, first);
@@ -499,9 +566,28 @@ static uint32_t sound_members(const struct sim_world *w)
     return sim_members_quorum(&m, set) && oracle_lacking(w, set) == 0 ? set : 0;
 }
 
-/* Ends all processes and faults of the run, and starts its members again with
- * this version. Frequent checkpoints, short pages and a short history give a
- * save more to meet.
+/* A scenario may end before the admin has undone the relays' restrictions. */
+static void await_admin(struct disaster *d)
+{
+    struct sim_world *w = d->world;
+    const uint64_t until_us = w->now_us + PATIENCE_US;
+    uint64_t since_us = w->now_us;
+    /* A restriction that is still on its way arrives within a call's time. */
+    while (w->now_us < since_us + SIM_CALL_MS * SIM_MS &&
+           pass(d, SIM_S, SIM_S)) {
+        since_us = tenants_allow_relays(w->tenants) ? since_us : w->now_us;
+        if (since_us > until_us) {
+            sim_world_fail(w, SIM_NOT_LIVE, "L4",
+                           "no fault is active, but the admin can't lift the "
+                           "relays' restrictions");
+            return;
+        }
+    }
+}
+
+/* Ends the run's faults and its clients in sim/world/, and starts its members
+ * again with this version. Frequent checkpoints, short pages and a short
+ * history give a save more to meet.
  */
 static void begin(struct disaster *d, uint32_t nodes)
 {
@@ -510,13 +596,11 @@ static void begin(struct disaster *d, uint32_t nodes)
     sim_operator_stop(w->operator);
     sim_act(w, &(struct sim_action){.verb = SIM_HEAL,
                                     .v = (2ll << w->nodes_n) - 2});
+    if (w->relays != NULL && w->tenants != NULL && !w->quiet) {
+        await_admin(d);
+    }
     for (uint32_t i = 0; i < w->clients_n; i++) {
         sim_client_kill(w->clients[i]);
-    }
-    for (uint32_t host = SIM_HOST_OF_RELAY(0); host < SIM_HOSTS_END; host++) {
-        if (relay_world_at(w->relays, host) != NULL) {
-            process_act(relay_world_at(w->relays, host), SIM_CRASH);
-        }
     }
     for (raft_id id = 1; id <= w->nodes_n; id++) {
         struct sim_node *n = &w->nodes[id];
@@ -530,6 +614,7 @@ static void begin(struct disaster *d, uint32_t nodes)
     w->quiet = true;
     (void)pass(d, SIM_S, SIM_S);
     w->epilogue = true;
+    w->load_off = false;
     o->commands = COMMAND_VERSION;
     if (sim_chance(&d->random, 500)) {
         o->checkpoint_entries = (uint32_t)sim_magnitude(&d->random, 8, 100);

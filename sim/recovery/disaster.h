@@ -5,6 +5,8 @@
  *       faults and saves --> a majority dies --> recover, or restore -->
  *       old nodes may return --> the other nodes are added --> a last save
  *
+ * Relays, pages, servers and workers keep running through all of it.
+ *
  * During the whole run, copies of disks are recovered as a rehearsal. These
  * only look, and the epilogue follows all other checks. So the rest of a seed
  * is the same with and without them. disaster_state.h lists the parts. */
@@ -23,6 +25,17 @@ struct disaster *disaster_new(struct sim_world *w);
 /* Runs the epilogue, unless the run has failed. */
 void disaster_run(struct disaster *d);
 void disaster_free(struct disaster *d);
+
+/* True if two revisions or epochs are of different generations. A recovery
+ * may lose entries, and old nodes may keep serving, so the rules for pages and
+ * workers compare only within a generation. Counts each such exemption. */
+bool disaster_separates(struct sim_world *w, uint64_t a, uint64_t b);
+/* Returns the floor of the revision's generation; for UINT64_MAX, the newest.
+ */
+uint64_t disaster_floor(const struct sim_world *w, uint64_t revision);
+/* False for the rules of sim/workers/ that compare with the committed log. The
+ * epilogue has several logs, and those rules follow none of them. */
+bool disaster_judges(const char *rule);
 
 /* Before the epilogue: an entry is appended for the first time. Accepts NULL.
  */

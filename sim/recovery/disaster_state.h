@@ -58,6 +58,7 @@ void backup_fini(struct backup *b);
 struct salvaged {
     struct sim_disk *disk; /* NULL: the command refused, or a check failed */
     uint64_t generation;
+    uint64_t revision; /* the last of the old data; set by salvage_node() */
 };
 /* Runs `batond recover` on a stopped node's disk, or `batond restore` for it,
  * and checks the new disk. The caller owns that. */

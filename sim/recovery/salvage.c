@@ -149,7 +149,7 @@ static struct salvaged rebuild(struct salvaging *s)
     sim_address(self.id, SIM_CLIENT_PORT, self.client);
     sim_address(self.id, SIM_HTTP_PORT, self.http);
     if (!load(s) || !choose(s)) {
-        return (struct salvaged){NULL, 0};
+        return (struct salvaged){.disk = NULL};
     }
     struct sim_disk *disk =
         sim_disk_new(1000 + (s->real ? ++w->incarnations : 0));
@@ -169,7 +169,7 @@ static struct salvaged rebuild(struct salvaging *s)
         sim_disk_free(disk);
         disk = NULL;
     }
-    return (struct salvaged){disk, s->rebuild.generation};
+    return (struct salvaged){.disk = disk, .generation = s->rebuild.generation};
 }
 
 /* --- sources -------------------------------------------------------------- */
@@ -182,13 +182,13 @@ static struct salvaged recover(struct salvaging *s, const struct sim_disk *disk)
     if (!sim_disk_look(disk, &s->look)) {
         sim_world_fail(d->world, SIM_UNSAFE, "R30", "%s is refused: %s",
                        s->what, s->look.error);
-        return (struct salvaged){NULL, 0};
+        return (struct salvaged){.disk = NULL};
     }
     const struct noted *last = era_find(era, boot->last);
     ASSERT(last != NULL || boot->last.index <= era->floor ||
            boot->last.index == 0);
     if (last == NULL && boot->last.index == 0) {
-        return (struct salvaged){NULL, 0}; /* it has no data yet */
+        return (struct salvaged){.disk = NULL}; /* it has no data yet */
     }
     const struct replay replay = disaster_replay(d, era, last);
     struct sim_disk *due = era_replay(&replay);
@@ -225,10 +225,13 @@ struct salvaged salvage_node(struct disaster *d, const struct sim_node *n,
     (void)snprintf(s->what, sizeof s->what, "the %s disk of node %u",
                    how == SIM_DISASTER_RECOVER ? "recovered" : "restored",
                    n->id);
-    const struct salvaged result =
-        how == SIM_DISASTER_RECOVER   ? recover(s, n->disk)
-        : how == SIM_DISASTER_RESTORE ? restore(s, &d->backup)
-                                      : rebuild(s);
+    struct salvaged result = how == SIM_DISASTER_RECOVER ? recover(s, n->disk)
+                             : how == SIM_DISASTER_RESTORE
+                                 ? restore(s, &d->backup)
+                                 : rebuild(s);
+    result.revision = how == SIM_DISASTER_RECOVER
+                          ? s->look.boot.last.index
+                          : s->rebuild.source.file_revision;
     salvaging_free(s);
     return result;
 }

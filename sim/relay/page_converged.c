@@ -2,6 +2,7 @@
 #include <stdarg.h>
 #include <stdio.h>
 
+#include "sim/recovery/disaster.h"
 #include "sim/relay/page_notes.h"
 #include "sim/relay/server.h"
 
@@ -29,6 +30,10 @@ static void check_waiting(const struct sim_page *p, struct lack *l)
     if (!p->online || page_seated_tab(p) == 0) {
         lacks(l, "P6", "p%u has no %s", page,
               p->online ? "session" : "connection");
+    } else if (min_u64(p->state.map.revision, p->mail.revision) <
+               disaster_floor(p->process.world, UINT64_MAX)) {
+        lacks(l, "P6",
+              "p%u still has its map or cursor from before the recovery", page);
     } else if (p->mail.waiting_n > 0) {
         lacks(l, "P6", "message %u of p%u still waits", p->mail.waiting[0].note,
               page);
@@ -51,6 +56,7 @@ static void check_leader(const struct page_oracle *o, const struct sim_page *p,
     for (uint32_t i = 0; i < n; i++) {
         const struct right_seen *r = &all[i];
         if (r->scope != scope ||
+            r->epoch < disaster_floor(o->world, UINT64_MAX) ||
             (scope == RIGHT_OF_DEVICE ? r->host != p->author.host
                                       : r->user != p->user)) {
             continue;
@@ -75,7 +81,9 @@ static void check_written(const struct page_oracle *o, const struct sim_page *p,
     for (uint32_t key = 0; key < NOTE_KEYS; key++) {
         const uint32_t due = o->users[p->user].written[key];
         if (due != 0 &&
-            p->state.map.keys[key].revision < o->notes[due].revision) {
+            p->state.map.keys[key].revision < o->notes[due].revision &&
+            !disaster_separates(o->world, o->notes[due].revision,
+                                p->state.map.revision)) {
             lacks(l, "P2", "p%u lacks the acknowledged write %u to k%u",
                   p->process.number, due, key);
         }
@@ -135,7 +143,8 @@ static void check_messages(const struct page_oracle *o,
         const struct page_note *n = &o->notes[at];
         if (n->kind == NOTE_MESSAGE && n->acknowledged &&
             n->by.user == p->user && page_note_is_for(o, n, p) &&
-            n->by.host != p->author.host && n->heard_by[page] != p->author.id) {
+            n->by.host != p->author.host && n->heard_by[page] != p->author.id &&
+            !disaster_separates(o->world, n->revision, p->mail.revision)) {
             lacks(l, "P3",
                   "p%u has neither message %u nor a gap; %s sent it at %.3f s, "
                   "and got OK",

@@ -115,8 +115,9 @@ static void take_answer(struct sim_page *p, uint32_t at,
     process_log(&p->process, "message %u: %s", r->note,
                 status_name((enum baton_status)f->status));
     if (f->status == PB__STATUS__OK) {
-        page_oracle_acknowledged(page_oracle_of(p), r->note, 0);
-        m->after = max_u64(m->after, f->sent == NULL ? 0 : f->sent->revision);
+        const uint64_t revision = f->sent == NULL ? 0 : f->sent->revision;
+        page_oracle_acknowledged(page_oracle_of(p), r->note, revision);
+        m->after = max_u64(m->after, revision);
     }
     p->process.world->coverage.page_messages_refused +=
         f->status == PB__STATUS__LIMIT;

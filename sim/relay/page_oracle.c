@@ -5,6 +5,7 @@
 #include <string.h>
 
 #include "session/shared/records.h"
+#include "sim/recovery/disaster.h"
 #include "sim/relay/page_notes.h"
 #include "sim/relay/relay_world.h"
 #include "sim/relay/server.h"
@@ -94,6 +95,7 @@ uint32_t page_oracle_note(struct page_oracle *o, struct author *by,
 void page_oracle_forgotten(struct page_oracle *o, uint32_t user,
                            uint64_t revision)
 {
+    free(o->users[user].epochs);
     o->users[user] = (struct user_seen){.forgotten = revision,
                                         .forgotten_us = o->world->now_us};
     o->world->coverage.page_users_forgotten++;
@@ -155,7 +157,8 @@ static void check_overlap(struct page_oracle *o, const struct right_seen *a,
                           const struct right_seen *b)
 {
     if (a != b && a->user == b->user && a->scope == b->scope &&
-        (a->scope != RIGHT_OF_DEVICE || a->host == b->host)) {
+        (a->scope != RIGHT_OF_DEVICE || a->host == b->host) &&
+        !disaster_separates(o->world, a->epoch, b->epoch)) {
         sim_world_fail(
             o->world, SIM_UNSAFE, "P1",
             "%s (tab %u) may lead the %s of %s under epoch %llu, while %s "
@@ -300,7 +303,8 @@ static void check_applied(struct page_oracle *o, uint32_t note,
     for (uint32_t at = n->next; at != 0; at = o->notes[at].next) {
         const struct page_note *later = &o->notes[at];
         if (later->key == n->key && later->acknowledged &&
-            later->revision < revision) {
+            later->revision < revision &&
+            !disaster_separates(o->world, later->revision, revision)) {
             sim_world_fail(o->world, SIM_UNSAFE, "P2",
                            "write %u of %s to k%u of %s has revision %llu, so "
                            "it undid that writer's later write %u, which was "
@@ -328,6 +332,7 @@ void page_oracle_acknowledged(struct page_oracle *o, uint32_t note,
     struct user_seen *user = &o->users[n->by.user];
     n->acknowledged = true;
     if (n->kind != NOTE_WRITE) {
+        n->revision = revision;
         return;
     }
     check_applied(o, note, revision);
@@ -344,7 +349,8 @@ void page_oracle_write_order(struct page_oracle *o, uint32_t before,
 {
     const struct page_note *n = &o->notes[note];
     if (before != 0 &&
-        (before > note || o->notes[before].revision > n->revision)) {
+        (before > note || o->notes[before].revision > n->revision) &&
+        !disaster_separates(o->world, o->notes[before].revision, n->revision)) {
         sim_world_fail(o->world, SIM_UNSAFE, "P2",
                        "%s gets revision %llu for write %u, and then revision "
                        "%llu for write %u",
@@ -387,7 +393,9 @@ void page_oracle_map(struct page_oracle *o, const struct sim_page *p)
             check_applied(o, has->note, has->revision);
         }
         if (due != 0 && o->notes[due].revision <= map->revision &&
-            has->revision < o->notes[due].revision) {
+            has->revision < o->notes[due].revision &&
+            !disaster_separates(o->world, o->notes[due].revision,
+                                map->revision)) {
             sim_world_fail(o->world, SIM_UNSAFE, "P2",
                            "the map of p%u at revision %llu lacks write %u to "
                            "k%u, which was acknowledged at revision %llu",

@@ -8,6 +8,7 @@
 #include "client/loop.h"
 #include "client/system.h"
 #include "sim/relay/relay_world.h"
+#include "sim/tenants/tenants.h"
 #include "sim/world/link.h"
 
 /* how long a turn takes */
@@ -47,7 +48,7 @@ uint64_t process_sometime_ms(struct sim_process *p, uint64_t mean_ms)
 
 bool process_has_load(const struct sim_process *p)
 {
-    return !p->world->quiet && !p->world->load_off;
+    return (!p->world->quiet || p->world->epilogue) && !p->world->load_off;
 }
 
 bool process_chance(struct sim_process *p, uint32_t permille)
@@ -165,6 +166,7 @@ void process_opened(struct sim_process *p, struct baton *b)
 {
     ASSERT(p->batons_n < PROCESS_BATONS_MAX);
     p->batons[p->batons_n++] = b;
+    tenants_opened(p->world->tenants, p);
 }
 
 static void end(struct sim_process *p)

@@ -202,6 +202,15 @@ void relay_admin_order(struct sim_process *p, int64_t order)
     p->world->coverage.operator_orders++;
 }
 
+void relay_admin_command(struct sim_world *w, ProtobufCMessage *op)
+{
+    struct sim_process *p = relay_world_at(w->relays, SIM_HOST_OF_ADMIN);
+    process_enter(p);
+    (void)ops_command(p->batons[0], &(struct baton_call){.tag = TAG_DONE}, op,
+                      NULL);
+    sim_client_wake(p->client, w->now_us);
+}
+
 static void resign(struct sim_process *p, const struct baton_event *leader)
 {
     const struct baton_call call = {.tag = TAG_DONE};

@@ -31,5 +31,7 @@ extern const struct process_kind relay_admin_kind;
 void relay_admin_order(struct sim_process *p, int64_t order);
 /* Writes the order as a scenario has it: "operator demote u0". */
 void relay_admin_order_text(int64_t order, char *out, size_t out_bytes);
+/* Sends a command without awaiting its result. */
+void relay_admin_command(struct sim_world *w, ProtobufCMessage *op);
 
 #endif

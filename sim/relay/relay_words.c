@@ -44,17 +44,13 @@ bool relay_words_line(struct sentence *p)
     return true;
 }
 
-/* The model of shared data must know all of it, relays have no identity, and
- * pages need the newest commands for their promises. */
 bool relay_words_fit(struct sentence *p)
 {
     const struct sim_options *o = &p->s->options;
-    return o->relays_n == 0 ||
-           (o->shared_rate == 0 && o->access_us == 0 &&
-            o->commands == COMMAND_VERSION) ||
+    return o->relays_n == 0 || o->commands >= relay_commands_min(o) ||
            words_wrong_at(p, p->relays,
-                          "a scenario with relays can't set \"shared\", "
-                          "\"access\" or \"commands\"");
+                          "these relays need \"commands\" of at least %u",
+                          relay_commands_min(o));
 }
 
 /* Takes the name of one of n hosts from `first` on. */

@@ -30,6 +30,36 @@ struct user_name relay_user_name(uint32_t user)
     return name;
 }
 
+const char *relay_space_name(enum relay_space space)
+{
+    static const char *const names[RELAY_SPACES_END] = {
+        "", RELAY_NAMESPACE, RELAYS_NAMESPACE, CLAIMS_NAMESPACE};
+    return names[space];
+}
+
+enum relay_space relay_space_named(const char *name)
+{
+    for (enum relay_space s = RELAY_SPACE_APP; s < RELAY_SPACES_END; s++) {
+        if (strcmp(name, relay_space_name(s)) == 0) {
+            return s;
+        }
+    }
+    return RELAY_SPACE_NONE;
+}
+
+uint32_t relay_commands_min(const struct sim_options *o)
+{
+    if (o->jobs || o->roles_n > 0) {
+        return COMMAND_VERSION_WORK;
+    }
+    if (o->shared_rate > 0 || o->quotas_us > 0 || o->rooms_n > 0) {
+        return COMMAND_VERSION_TENANTS;
+    }
+    /* Before COMMAND_VERSION_FORMER, the rights of pages may overlap. */
+    return o->workers_n > 0 || o->libraries_n > 0 ? COMMAND_VERSION_PARTITIONS
+                                                  : COMMAND_VERSION_FORMER;
+}
+
 /* Adds n processes on the hosts from `first` on. */
 static void add(struct relay_world *r, const struct process_kind *kind,
                 uint32_t first, uint32_t n)
@@ -91,6 +121,7 @@ void relay_world_free(struct relay_world *r)
     once_oracle_free(r->once);
     feed_oracle_free(r->feeds);
     map_fini(&r->leases);
+    free(r->events);
     free(r->arena_memory);
     free(r);
 }
@@ -135,11 +166,12 @@ bool relay_world_delivered(struct relay_world *r, bool last)
 
 bool relay_world_converged(struct relay_world *r, bool last)
 {
-    return r == NULL || (worker_oracle_converged(r->workers, last) &&
-                         once_oracle_converged(r->once, last) &&
-                         feed_oracle_converged(r->feeds, last) &&
-                         room_oracle_converged(r->rooms, last) &&
-                         page_oracle_converged(r->oracle, last));
+    return r == NULL ||
+           (worker_oracle_converged(r->workers, last) &&
+            (r->world->epilogue || once_oracle_converged(r->once, last)) &&
+            feed_oracle_converged(r->feeds, last) &&
+            room_oracle_converged(r->rooms, last) &&
+            page_oracle_converged(r->oracle, last));
 }
 
 /* --- the log -------------------------------------------------------------- */
@@ -151,11 +183,7 @@ static bool is_ours(struct relay_world *r, const Pb__Event *e)
         strncmp(e->text, RELAY_LABEL, strlen(RELAY_LABEL)) == 0) {
         (void)facts_first(&r->leases, e->lease, e->revision);
     }
-    /* The record of a Forget has no names, and only the admin forgets. */
-    return e->kind == PB__EVENT_KIND__GROUP_FORGOTTEN ||
-           strcmp(e->namespace_, RELAY_NAMESPACE) == 0 ||
-           strcmp(e->namespace_, RELAYS_NAMESPACE) == 0 ||
-           strcmp(e->namespace_, CLAIMS_NAMESPACE) == 0 ||
+    return relay_space_named(e->namespace_) != RELAY_SPACE_NONE ||
            (e->lease != 0 && facts_get(&r->leases, e->lease, &opened));
 }
 
@@ -178,25 +206,28 @@ void relay_world_take_events(struct relay_world *r, Pb__EventBatch *batch)
     if (r != NULL) {
         lock_oracle_committed(r->lock, batch);
         named_role_oracle_committed(&r->named_roles, r->world, batch);
+        r->events =
+            realloc(r->events, (batch->n_events + 1) * sizeof(Pb__Event *));
+        ASSERT(r->events != NULL);
+        r->events_n = 0;
+        r->events_revision = batch->revision;
     }
     for (size_t i = 0; i < batch->n_events; i++) {
         if (r == NULL || !is_ours(r, batch->events[i])) {
             batch->events[n++] = batch->events[i];
         } else {
+            r->events[r->events_n++] = batch->events[i];
             note_event(r, batch->events[i]);
         }
     }
     batch->n_events = n;
 }
 
-bool relay_world_takes_command(struct relay_world *r, const Pb__Command *c,
-                               uint64_t revision)
+static void note_command(struct relay_world *r, const Pb__Command *c,
+                         uint64_t revision)
 {
-    uint64_t opened = 0;
-    if (r == NULL || c == NULL || c->lease == 0 ||
-        !facts_get(&r->leases, c->lease, &opened)) {
-        return false;
-    }
+    r->world->coverage.relay_old_commands +=
+        c->version >= COMMAND_VERSION_FORMER && c->version < COMMAND_VERSION;
     room_oracle_command(r->rooms, c, revision);
     page_oracle_command(r->oracle, c);
     if (c->op_case == PB__COMMAND__OP_FORGET &&
@@ -209,5 +240,26 @@ bool relay_world_takes_command(struct relay_world *r, const Pb__Command *c,
             page_oracle_forgotten(r->oracle, user, revision);
         }
     }
-    return true;
+}
+
+struct model_entry relay_world_take_entry(struct relay_world *r,
+                                          struct model_entry *e)
+{
+    struct model_entry ours = {.revision = e->revision};
+    uint64_t opened = 0;
+    if (r == NULL) {
+        return ours;
+    }
+    if (r->events_revision == e->revision) {
+        ours.events = r->events;
+        ours.events_n = r->events_n;
+    }
+    const Pb__Command *c = e->command;
+    if (c != NULL && c->lease != 0 &&
+        facts_get(&r->leases, c->lease, &opened)) {
+        note_command(r, c, e->revision);
+        ours.command = c;
+        e->command = NULL;
+    }
+    return ours;
 }

@@ -12,16 +12,33 @@
  * relay_chaos.h draws their faults.
  *
  * The oracles of sim/rules/ know only the clients of sim/world/. So they don't
- * see the commands and events of this part. */
+ * see the commands and events of this part. The rules for access control and
+ * quotas (sim/tenants/) get them separately. */
 #ifndef SIM_RELAY_RELAY_WORLD_H
 #define SIM_RELAY_RELAY_WORLD_H
 
+#include "sim/model/model.h"
 #include "sim/relay/process.h"
 #include "sim/rules/named_role_oracle.h"
 
 #define RELAY_NAMESPACE "app"
 /* begins the label of each lease of this part */
 #define RELAY_LABEL "relay-"
+
+/* The namespaces that this part uses. */
+enum relay_space {
+    RELAY_SPACE_NONE,
+    RELAY_SPACE_APP,
+    RELAY_SPACE_RELAYS,
+    RELAY_SPACE_CLAIMS,
+    RELAY_SPACES_END,
+};
+const char *relay_space_name(enum relay_space space);
+enum relay_space relay_space_named(const char *name);
+
+/* Returns the oldest command version that supports all that the run's relays,
+ * pages and workers do. */
+uint32_t relay_commands_min(const struct sim_options *o);
 
 struct feed_oracle;
 struct handover_oracle;
@@ -44,6 +61,10 @@ struct relay_world {
     struct once_oracle *once;
     struct feed_oracle *feeds;
     struct map leases; /* of these processes */
+    /* This part's events in the last batch, until its entry is taken. */
+    Pb__Event **events;
+    size_t events_n;
+    uint64_t events_revision;
     uint8_t *arena_memory;
     struct arena arena;
 };
@@ -65,9 +86,10 @@ bool relay_world_delivered(struct relay_world *r, bool last);
 
 /* Removes the events of this part from the batch. */
 void relay_world_take_events(struct relay_world *r, Pb__EventBatch *batch);
-/* True if the committed command is of this part. */
-bool relay_world_takes_command(struct relay_world *r, const Pb__Command *c,
-                               uint64_t revision);
+/* Returns this part's share of a committed entry: its events, and the command
+ * if one of its processes sent it. That command is removed from `e`. */
+struct model_entry relay_world_take_entry(struct relay_world *r,
+                                          struct model_entry *e);
 
 /* Pages, servers and oracles treat a room like a user. Its number comes after
  * those of the users. */

@@ -86,6 +86,16 @@ void room_oracle_event(struct room_oracle *o, const Pb__Event *e)
     }
 }
 
+void room_oracle_recovered(struct room_oracle *o, uint64_t revision)
+{
+    for (uint32_t at = 0; at < countof(o->seats); at++) {
+        if (o->seats[at].written > revision) {
+            o->seats[at].barred_us = UINT64_MAX;
+            o->world->coverage.pages_across_recovery++;
+        }
+    }
+}
+
 void room_oracle_inside(struct room_oracle *o, struct room_seat s,
                         uint64_t asked_us)
 {

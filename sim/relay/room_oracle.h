@@ -37,5 +37,7 @@ void room_oracle_inside(struct room_oracle *o, struct room_seat s,
 void room_oracle_refused(struct room_oracle *o, struct room_seat s);
 /* True if no page is in a room without a right. As page_oracle_converged(). */
 bool room_oracle_converged(struct room_oracle *o, bool last);
+/* A recovery has lost the admissions and removals after this revision. */
+void room_oracle_recovered(struct room_oracle *o, uint64_t revision);
 
 #endif

@@ -118,7 +118,16 @@ struct ledger_dedups {
     uint32_t capacity;
 };
 
+/* Relays share the cluster's space and dedup records with the ledger's groups.
+ * The ledger doesn't model their data, and takes these from the registry. */
+struct ledger_neighbours {
+    uint64_t firm_bytes; /* before the current entry */
+    bool crowd; /* with their data, the current entry may exceed the limit */
+    bool has_dedups; /* the cluster had any before the current entry */
+};
+
 struct ledger {
+    struct ledger_neighbours neighbours;
     struct ledger_group groups[SHARED_GROUPS_N];
     uint64_t cluster_bytes_max; /* the lower of the next two */
     uint64_t cluster_bytes_set;
@@ -212,6 +221,9 @@ struct ledger_outcome ledger_order_admit(struct ledger *l,
 void ledger_order_note(struct ledger *l, const struct ledger_write *w,
                        const struct ledger_outcome *o);
 void ledger_order_forget(struct ledger *l, uint32_t group);
+/* Drops the dedup records up to `horizon`, which gave way to those of relays.
+ * With `partly`, the last record of that revision stays. */
+void ledger_order_displace(struct ledger *l, uint64_t horizon, bool partly);
 
 /* --- ledger_erase.c: whole namespaces ------------------------------------- */
 /* Takes a ForgetNamespace or SweepNamespace that counts, after its sessions. */

@@ -188,6 +188,7 @@ static void stock_of_cluster(const struct ledger *l, uint32_t groups,
         }
     }
     out->cluster_is_full =
+        l->neighbours.crowd ||
         ledger_cluster_bytes(l) - lost + largest > l->cluster_bytes_max;
 }
 

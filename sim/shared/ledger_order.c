@@ -81,8 +81,22 @@ static const struct ledger_dedup *valid(const struct ledger *l,
 
 void ledger_order_forget(struct ledger *l, uint32_t group)
 {
-    if (l->dedups.n > 0 || group >= LEDGER_SPACE(0)) {
+    if (l->dedups.n > 0 || l->neighbours.has_dedups ||
+        group >= LEDGER_SPACE(0)) {
         leave(l, (struct ledger_dedup){.kind = LEDGER_FORGET, .group = group});
+    }
+}
+
+void ledger_order_displace(struct ledger *l, uint64_t horizon, bool partly)
+{
+    struct ledger_dedups *list = &l->dedups;
+    l->dedups_gone = max_u64(l->dedups_gone, horizon);
+    while (list->n > 0 && list->all[0].revision <= horizon) {
+        if (partly && list->all[0].revision == horizon &&
+            list->all[0].kind != LEDGER_ID) {
+            return;
+        }
+        take_out(list, list->all);
     }
 }
 

@@ -82,7 +82,7 @@ struct need {
 static void need_share(const struct ledger *l, uint32_t group,
                        struct need *need)
 {
-    uint64_t others = 0;
+    uint64_t others = l->neighbours.firm_bytes;
     for (uint32_t i = 0; i < SHARED_GROUPS_N; i++) {
         if (shared_group_space(i) == shared_group_space(group)) {
             need->namespace_bytes += ledger_firm_bytes(l, i);

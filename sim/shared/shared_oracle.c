@@ -3,8 +3,10 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "session/shared/layout.h"
 #include "session/shared/read.h"
 #include "session/shared/usage.h"
+#include "sim/relay/relay_world.h"
 #include "sim/rules/session_seen.h"
 
 #define ARENA_BYTES    (SHARED_PAGE_ARENA_BYTES + ROW_BYTES_MAX)
@@ -250,7 +252,8 @@ static void check_change(struct shared_oracle *o, uint32_t group,
     struct sim_world *w = o->world;
     struct ledger *l = &o->ledger;
     /* In a full cluster, other groups' old versions give way. */
-    const bool full = ledger_cluster_bytes(l) > l->cluster_bytes_max;
+    const bool full =
+        l->neighbours.crowd || ledger_cluster_bytes(l) > l->cluster_bytes_max;
     compare_groups(o, l->has_shares && full ? ALL_GROUPS : 1u << group);
     check_counter(l, &l->groups[group]);
     if (event == PB__EVENT_KIND__KEY_SET ||
@@ -281,6 +284,60 @@ static void check_erasure(struct shared_oracle *o, const char *name,
             o->forgotten[group] =
                 ends ? o->ledger.revision : o->forgotten[group];
         }
+    }
+}
+
+/* --- beside relays -------------------------------------------------------- */
+
+static uint64_t firm_bytes_of_relays(const struct shared_oracle *o)
+{
+    uint64_t bytes = 0;
+    for (enum relay_space s = RELAY_SPACE_APP; s < RELAY_SPACES_END; s++) {
+        bytes +=
+            registry_shared_use(o->registry, codec_text(relay_space_name(s)))
+                .bytes;
+    }
+    return bytes;
+}
+
+static void note_neighbours(struct shared_oracle *o, const Pb__Command *next)
+{
+    struct shared_counts stock;
+    registry_shared_counts(o->registry, &stock);
+    const uint64_t cost_max = next == NULL
+                                  ? 0
+                                  : codec_size(&next->base) + LEDGER_ITEM_COST +
+                                        LEDGER_TTL_COST + LEDGER_GROUP_COST;
+    o->ledger.neighbours = (struct ledger_neighbours){
+        .firm_bytes = firm_bytes_of_relays(o),
+        .crowd = stock.bytes + stock.old_bytes + cost_max >
+                 o->ledger.cluster_bytes_max,
+        .has_dedups = o->registry->shared.dedups.n > 0};
+}
+
+/* S27, for the bytes that can't give way: the registry counts only these by
+ * namespace. */
+static void compare_beside_relays(struct shared_oracle *o,
+                                  const struct shared_counts *stock)
+{
+    const struct registry *r = o->registry;
+    struct ledger *l = &o->ledger;
+    const slot oldest = r->shared.dedups.first;
+    const uint64_t horizon = r->shared.dedups_horizon;
+    ledger_order_displace(l, horizon,
+                          oldest != 0 && record_at(r, oldest)->born == horizon);
+    if (l->neighbours.crowd) {
+        compare_groups(o, ALL_GROUPS);
+    }
+    uint64_t bytes = firm_bytes_of_relays(o);
+    o->world->coverage.relay_beside_shared += bytes > 0 && l->cost > 0;
+    for (uint32_t group = 0; group < SHARED_GROUPS_N; group++) {
+        bytes += ledger_firm_bytes(l, group);
+    }
+    if (bytes != stock->bytes) {
+        ledger_wrong(
+            l, "S27", "the registry counts %llu shared bytes, but has %llu",
+            (unsigned long long)stock->bytes, (unsigned long long)bytes);
     }
 }
 
@@ -360,16 +417,25 @@ static uint64_t epoch_before(const struct shared_oracle *o, uint32_t group,
     return r.session == 0 ? 0 : r.epoch;
 }
 
+void shared_oracle_apply(struct shared_oracle *o, const struct model_entry *e,
+                         const Pb__Command *of_relay)
+{
+    const Pb__Command *c = of_relay != NULL ? of_relay : e->command;
+    if (o->world->relays != NULL) {
+        note_neighbours(o, c);
+    }
+    registry_apply(
+        o->registry,
+        &(struct registry_entry){e->revision, e->term, e->time_ms, c},
+        o->applied);
+}
+
 void shared_oracle_take(struct shared_oracle *o, const struct model_entry *e,
                         bool counts, uint64_t proposed_us)
 {
     struct ledger *l = &o->ledger;
     const uint32_t group = ledger_group_of(e->command);
     const bool named = group < SHARED_GROUPS_N;
-    registry_apply(
-        o->registry,
-        &(struct registry_entry){e->revision, e->term, e->time_ms, e->command},
-        o->applied);
     const struct ledger_outcome due = ledger_take(
         l, &(struct ledger_entry){
                .entry = e,
@@ -399,7 +465,11 @@ void shared_oracle_take(struct shared_oracle *o, const struct model_entry *e,
     } else if (due.of_namespace) {
         check_erasure(o, e->command->sweep_namespace->namespace_, due.event);
     }
-    compare_bytes(o, &stock);
+    if (o->world->relays != NULL) {
+        compare_beside_relays(o, &stock);
+    } else {
+        compare_bytes(o, &stock);
+    }
     if (l->fault.rule[0] != 0) {
         sim_world_fail(o->world, SIM_UNSAFE, l->fault.rule,
                        "at revision %llu, %s", (unsigned long long)e->revision,

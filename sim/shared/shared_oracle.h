@@ -49,6 +49,10 @@ struct shared_oracle {
 struct shared_oracle *shared_oracle_new(struct sim_world *w);
 /* Accepts NULL. */
 void shared_oracle_free(struct shared_oracle *o);
+/* Applies the next entry to the oracle's registry, before shared_oracle_take().
+ * `of_relay` is its command if a relay sent it, or else NULL. */
+void shared_oracle_apply(struct shared_oracle *o, const struct model_entry *e,
+                         const Pb__Command *of_relay);
 /* Takes the next committed entry. `counts`: as in struct ledger_entry. */
 void shared_oracle_take(struct shared_oracle *o, const struct model_entry *e,
                         bool counts, uint64_t proposed_us);

@@ -8,10 +8,11 @@
 #define CHANGE(name) PB__ACCESS_CHANGE__ACCESS_##name
 
 /* Some begin with others, and some identities are named like a role. */
-static const char *const identities[TENANT_IDENTITIES] = {"root", "app", "app2",
-                                                          "ap", "App"};
+static const char *const identities[TENANT_IDENTITIES] = {
+    "root", "app", "app2", "ap", "App", "relay"};
 static const char *const roles[TENANT_ROLES] = {
-    ACCESS_ADMIN_ROLE, "ap", "app", "admin2", "adm", "extra", "extra2"};
+    ACCESS_ADMIN_ROLE, "ap",    "app",   "admin2", "adm",
+    "app-relay",       "extra", "extra2"};
 
 /* --- names ---------------------------------------------------------------- */
 
@@ -127,9 +128,32 @@ struct tenant_role access_model_verbs(const struct tenant_rules *r,
         for (uint32_t space = 0; space <= SIM_SPACES_MAX; space++) {
             sum.verbs[space] |= r->roles[role].verbs[space];
         }
+        for (uint32_t space = 0; space < RELAY_SPACES_END; space++) {
+            sum.relay_verbs[space] |= r->roles[role].relay_verbs[space];
+        }
         sum.anywhere |= r->roles[role].anywhere;
     }
     return sum;
+}
+
+uint32_t access_model_relay_needs(enum relay_space space)
+{
+    static const uint32_t verbs[RELAY_SPACES_END] = {
+        [RELAY_SPACE_APP] =
+            VERB_READ | VERB_REGISTER | VERB_LEAD | VERB_WRITE | VERB_PASS,
+        [RELAY_SPACE_RELAYS] = VERB_READ | VERB_REGISTER,
+        [RELAY_SPACE_CLAIMS] = VERB_READ | VERB_REGISTER | VERB_POLICY};
+    return verbs[space];
+}
+
+bool access_model_suits_relay(const struct tenant_role *role)
+{
+    for (enum relay_space s = RELAY_SPACE_APP; s < RELAY_SPACES_END; s++) {
+        if ((access_model_relay_needs(s) & ~role->relay_verbs[s]) != 0) {
+            return false;
+        }
+    }
+    return true;
 }
 
 bool access_model_matches(const char *pattern, const char *name)
@@ -148,6 +172,11 @@ static void grant(struct tenant_role *role, const char *pattern, uint32_t verbs)
     for (uint32_t space = 0; space < SIM_SPACES_MAX; space++) {
         if (access_model_matches(pattern, sim_space_name(space))) {
             role->verbs[space] |= verbs;
+        }
+    }
+    for (enum relay_space s = RELAY_SPACE_APP; s < RELAY_SPACES_END; s++) {
+        if (access_model_matches(pattern, relay_space_name(s))) {
+            role->relay_verbs[s] |= verbs;
         }
     }
     role->verbs[SIM_SPACES_MAX] |= strcmp(pattern, "*") == 0 ? verbs : 0;

@@ -10,13 +10,15 @@
 #define SIM_TENANTS_ACCESS_MODEL_H
 
 #include "proto/access.h"
+#include "sim/relay/relay_world.h"
 #include "sim/world/spaces.h"
 
-#define TENANT_IDENTITIES 5u /* also: none */
+#define TENANT_IDENTITIES 6u /* also: none */
 #define TENANT_ROOT       0u
+#define TENANT_RELAY      5u /* exists only in runs with relays */
 /* Role 0 is the built-in admin. Each other identity has a role with its number,
  * and the last ones are shared. */
-#define TENANT_ROLES 7u
+#define TENANT_ROLES 8u
 
 /* Credentials: 0 is none, then come tokens, then certificates. */
 #define TENANT_ROOT_TOKEN   1u
@@ -38,7 +40,8 @@ struct tenant_identity {
 struct tenant_role {
     bool exists;
     uint32_t verbs[SIM_SPACES_MAX + 1]; /* on each namespace; last: on "*" */
-    uint32_t anywhere;                  /* on any pattern */
+    uint32_t relay_verbs[RELAY_SPACES_END];
+    uint32_t anywhere; /* on any pattern */
 };
 
 struct tenant_rules {
@@ -69,6 +72,9 @@ uint32_t access_model_identify(const struct tenant_rules *r,
 /* Returns the sum of the identity's roles. */
 struct tenant_role access_model_verbs(const struct tenant_rules *r,
                                       uint32_t identity);
+/* Returns the verbs that the manual tells an operator to give a relay. */
+uint32_t access_model_relay_needs(enum relay_space space);
+bool access_model_suits_relay(const struct tenant_role *role);
 bool access_model_matches(const char *pattern, const char *name);
 
 #endif

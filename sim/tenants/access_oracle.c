@@ -5,6 +5,7 @@
 #include <string.h>
 #include <xxhash.h>
 
+#include "sim/relay/page_oracle.h"
 #include "sim/rules/session_seen.h"
 #include "sim/tenants/tenants_inner.h"
 
@@ -47,6 +48,8 @@ struct inquiry {
     uint32_t credentials;
     uint64_t from;
     uint64_t to;
+    /* The documented role must allow all that a relay or worker requests. */
+    bool by_relay;
 };
 
 static uint64_t owner_named(const char *actor)
@@ -116,7 +119,15 @@ static const char *obstacle(const struct tenants *t, const struct inquiry *q,
         return "it has no identity";
     }
     const struct tenant_role has = access_model_verbs(r, identity);
-    const uint32_t verbs = has.verbs[need->about.space];
+    uint32_t verbs = need->relay_space != RELAY_SPACE_NONE
+                         ? has.relay_verbs[need->relay_space]
+                         : has.verbs[need->about.space];
+    if (q->by_relay) {
+        if (!access_model_suits_relay(&has)) {
+            return "it lacks a verb of a relay";
+        }
+        verbs |= need->verbs[q->bound];
+    }
     const bool enough = (verbs & need->enough) != 0;
     if ((!enough && (need->verbs[q->bound] & ~verbs) != 0) ||
         (need->changes && (has.anywhere & ~(uint32_t)VERB_READ) == 0)) {
@@ -221,7 +232,7 @@ static void check_effect(struct tenants *t, const struct model_entry *e,
     }
     const char *why =
         objection(t, &(struct inquiry){&need, NEED_LEAST, credentials,
-                                       r->revision, e->revision - 1});
+                                       r->revision, e->revision - 1, false});
     if (why == NULL && !is_signed(r, e->command, credentials)) {
         why = "that isn't its sender";
     }
@@ -263,14 +274,13 @@ void access_oracle_entry(struct tenants *t, const struct model_entry *e,
                          bool counts, uint32_t credentials)
 {
     const Pb__Command *c = e->command;
-    const Pb__Event *opened = event_of(e, PB__EVENT_KIND__LEASE_OPENED);
     t->world->coverage.access_overtaken +=
         c->rules != t->rules[t->rules_n - 1].revision;
     if (counts || e->events_n > 0) {
         check_effect(t, e, credentials);
     }
-    if (opened != NULL) {
-        (void)facts_first(&t->owners, opened->lease, owner_named(c->actor));
+    if (c->op_case == PB__COMMAND__OP_OPEN_LEASE) {
+        (void)facts_first(&t->owners, e->revision, owner_named(c->actor));
     }
     if (c->op_case == PB__COMMAND__OP_CHANGE_ACCESS) {
         take_change(t, e, counts);
@@ -290,13 +300,13 @@ static void fail_answer(struct tenants *t, const struct tenant_answer *a,
                         const char *rule, const char *what)
 {
     const struct tenant_request *r = a->request;
-    sim_world_fail(
-        t->world, SIM_UNSAFE, rule,
-        "node %u answers client %u's %s (namespace \"%s\", lease %llu) "
-        "at revision %llu, but %s",
-        a->node->id, r->host - SIM_HOST_OF_CLIENT(0), request_name(r),
-        sim_filter_space(r->need.about), (unsigned long long)r->need.lease,
-        (unsigned long long)a->message->revision, what);
+    sim_world_fail(t->world, SIM_UNSAFE, rule,
+                   "node %u answers %s's %s (namespace \"%s\", lease %llu) "
+                   "at revision %llu, but %s",
+                   a->node->id, page_oracle_host(r->host).text, request_name(r),
+                   sim_filter_space(r->need.about),
+                   (unsigned long long)r->need.lease,
+                   (unsigned long long)a->message->revision, what);
 }
 
 /* A read is judged by the rules of its own revision. Others may have been
@@ -305,8 +315,12 @@ static struct inquiry inquiry_of(const struct tenant_answer *a)
 {
     const struct tenant_request *r = a->request;
     const uint64_t applied = node_applied(a->node->real);
-    struct inquiry q = {&r->need, NEED_LEAST, a->credentials,
-                        a->message->revision, a->message->revision};
+    struct inquiry q = {&r->need,
+                        NEED_LEAST,
+                        a->credentials,
+                        a->message->revision,
+                        a->message->revision,
+                        false};
     switch (r->op) {
     case PB__CLIENT_REQUEST__OP_WATCH:
         /* It may still get the entry that revokes it, but no later one. */
@@ -329,9 +343,10 @@ static struct inquiry inquiry_of(const struct tenant_answer *a)
 
 /* Returns a reason why the caller may not see that namespace; NULL: none. */
 static const char *hides(const struct tenants *t, const struct tenant_answer *a,
-                         enum need_bound bound, uint32_t space)
+                         enum need_bound bound, const char *space)
 {
-    const struct tenant_need need = {.about = {space, SIM_GROUPS_MAX},
+    const struct tenant_need need = {.about = sim_filter_named(space, ""),
+                                     .relay_space = relay_space_named(space),
                                      .verbs = {VERB_READ, VERB_READ}};
     struct inquiry q = inquiry_of(a);
     q.need = &need;
@@ -352,10 +367,11 @@ static void check_policies(struct tenants *t, const struct tenant_answer *a)
         const struct model_policy *policy =
             model_policy_at(model, space, a->message->revision);
         const bool is_set = policy->revision != 0 && !policy->erased;
-        if (is_listed && hides(t, a, NEED_LEAST, space) != NULL) {
+        if (is_listed &&
+            hides(t, a, NEED_LEAST, sim_space_name(space)) != NULL) {
             fail_answer(t, a, "S32", "it may not read a listed namespace");
         } else if (!is_listed && is_set &&
-                   hides(t, a, NEED_MOST, space) == NULL) {
+                   hides(t, a, NEED_MOST, sim_space_name(space)) == NULL) {
             fail_answer(t, a, "S33", "a namespace that it may read is missing");
         }
     }
@@ -369,14 +385,14 @@ static void check_status(struct tenants *t, const struct tenant_answer *a)
         const char *scope = status->batons[i]->scope;
         (void)snprintf(name, sizeof name, "%.*s", (int)strcspn(scope, "/"),
                        scope);
-        if (hides(t, a, NEED_LEAST, sim_space_named(name)) != NULL) {
+        if (hides(t, a, NEED_LEAST, name) != NULL) {
             fail_answer(t, a, "S32", "it may not read a listed baton");
         }
     }
     for (size_t i = 0;
          status->overview != NULL && i < status->overview->n_events; i++) {
         const char *space = status->overview->events[i]->namespace_;
-        if (hides(t, a, NEED_LEAST, sim_space_named(space)) != NULL) {
+        if (hides(t, a, NEED_LEAST, space) != NULL) {
             fail_answer(t, a, "S32", "it may not read a listed event");
         }
     }
@@ -391,6 +407,7 @@ static void check_session(struct tenants *t, const struct tenant_answer *a)
     }
     const struct tenant_need need = {
         .about = sim_filter_named(list->sessions[0]->namespace_, ""),
+        .relay_space = relay_space_named(list->sessions[0]->namespace_),
         .enough = VERB_READ,
         .lease = list->sessions[0]->lease};
     struct inquiry q = inquiry_of(a);
@@ -427,13 +444,14 @@ static void check_refused(void *arg, uint64_t revision, uint64_t credentials)
 {
     const struct tenant_request *r = arg;
     struct sim_world *w = sim_world_now();
-    const struct inquiry q = {&r->need, NEED_MOST, (uint32_t)credentials,
-                              revision, revision};
+    const struct inquiry q = {
+        &r->need, NEED_MOST, (uint32_t)credentials,
+        revision, revision,  tenant_is_relay_host(r->host)};
     if (objection(w->tenants, &q) == NULL) {
         sim_world_fail(w, SIM_UNSAFE, "S33",
-                       "client %u's %s (namespace \"%s\", lease %llu) is "
+                       "%s's %s (namespace \"%s\", lease %llu) is "
                        "refused at revision %llu, but the rules allow it",
-                       r->host - SIM_HOST_OF_CLIENT(0), request_name(r),
+                       page_oracle_host(r->host).text, request_name(r),
                        sim_filter_space(r->need.about),
                        (unsigned long long)r->need.lease,
                        (unsigned long long)revision);
@@ -447,6 +465,7 @@ static void take_refusal(struct tenants *t, const struct tenant_answer *a)
     const bool renews = r->op == PB__CLIENT_REQUEST__OP_RENEW;
     w->refused_us = w->now_us;
     w->coverage.access_refused++;
+    w->coverage.relay_access_refused += tenant_is_relay_host(r->host);
     w->coverage.access_refused_passed_on +=
         (renews || r->op == PB__CLIENT_REQUEST__OP_COMMAND) &&
         !sim_node_leads(a->node);

@@ -13,7 +13,7 @@
 
 #define CHANGE(name) PB__ACCESS_CHANGE__ACCESS_##name
 #define STEP_US      (20 * SIM_MS)
-#define USERS        (TENANT_IDENTITIES - 1)
+#define USERS        (TENANT_RELAY - 1)
 
 /* A command with room for its fields. */
 struct admin_order {
@@ -60,16 +60,20 @@ static bool needs_token(const struct tenants *t, uint32_t client)
 }
 
 /* Does what libbaton does when it finds another token in its file. */
-void admin_hand_token(struct tenants *t, struct sim_client *c)
+static void hand_token(struct sim_client *c, struct baton *b, uint32_t token)
 {
-    const uint32_t token = t->admin.tokens[c->number];
     if (token != 0 && c->up) {
         sim_system_of(c);
-        tenant_credential_text(token, c->baton->token.text);
-        c->baton->token.changed_ms = client_now_ms();
-        c->baton->token.unsent = true;
-        sim_client_wake(c, t->world->now_us);
+        tenant_credential_text(token, b->token.text);
+        b->token.changed_ms = client_now_ms();
+        b->token.unsent = true;
+        sim_client_wake(c, c->world->now_us);
     }
+}
+
+void admin_hand_token(struct tenants *t, struct sim_client *c)
+{
+    hand_token(c, c->baton, t->admin.tokens[c->number]);
 }
 
 static void write_token(struct tenants *t, uint32_t client, uint32_t token)
@@ -107,6 +111,61 @@ static void introduce(struct tenants *t)
             (void)sim_client_start(c);
         }
     }
+}
+
+/* --- relays --------------------------------------------------------------- */
+
+/* Half of the relays and workers have a certificate, the others a token. */
+uint32_t admin_relay_certificate(const struct tenants *t, uint32_t host)
+{
+    const struct sim_options *o = &t->world->options;
+    return o->access_us > 0 && host != SIM_HOST_OF_ADMIN &&
+                   (o->seed + host) % 2 == 0
+               ? TENANT_CERTIFICATES + TENANT_RELAY
+               : 0;
+}
+
+void admin_hand_relay_token(struct tenants *t, struct sim_process *p)
+{
+    const uint32_t host = p->client->host;
+    if (t->world->options.access_us == 0 ||
+        admin_relay_certificate(t, host) != 0) {
+        return;
+    }
+    for (uint32_t i = 0; i < p->batons_n; i++) {
+        hand_token(p->client, p->batons[i],
+                   host == SIM_HOST_OF_ADMIN ? TENANT_ROOT_TOKEN
+                                             : t->admin.relay_token);
+    }
+}
+
+/* Gives the running relays their newest token. False: they have it. */
+static bool repair_relay_file(struct tenants *t)
+{
+    const struct tenant_identity *x = &rules_of(t)->identities[TENANT_RELAY];
+    if (x->tokens_n == 0 ||
+        t->admin.relay_token == x->tokens[x->tokens_n - 1]) {
+        return false;
+    }
+    t->admin.relay_token = x->tokens[x->tokens_n - 1];
+    for (uint32_t host = SIM_HOST_OF_RELAY(0); host < SIM_HOSTS_END; host++) {
+        struct sim_process *p = relay_world_at(t->world->relays, host);
+        if (p != NULL) {
+            admin_hand_relay_token(t, p);
+        }
+    }
+    return true;
+}
+
+bool admin_allows_relays(const struct tenants *t)
+{
+    const struct tenant_rules *r = rules_of(t);
+    const struct tenant_role has = access_model_verbs(r, TENANT_RELAY);
+    return !r->on ||
+           (access_model_suits_relay(&has) &&
+            access_model_identify(r, t->admin.relay_token) == TENANT_RELAY &&
+            access_model_identify(r, TENANT_CERTIFICATES + TENANT_RELAY) ==
+                TENANT_RELAY);
 }
 
 /* --- orders --------------------------------------------------------------- */
@@ -184,10 +243,26 @@ static bool is_covered(const struct admin_order *o, const char *name)
     return false;
 }
 
+static void set_relay_role(struct admin_order *o)
+{
+    begin(o, CHANGE(SET_ROLE), tenant_role_name(TENANT_RELAY));
+    for (enum relay_space s = RELAY_SPACE_APP; s < RELAY_SPACES_END; s++) {
+        Pb__AccessGrant *g = &o->grants[o->change.n_grants];
+        pb__access_grant__init(g);
+        g->namespaces = (char *)(uintptr_t)relay_space_name(s);
+        g->verbs = access_model_relay_needs(s);
+        o->grant_list[o->change.n_grants++] = g;
+    }
+}
+
 /* Allows all verbs on all namespaces of the run, by patterns of any kind. */
 static void set_full_role(struct tenants *t, struct admin_order *o,
                           uint32_t role)
 {
+    if (role == TENANT_RELAY) {
+        set_relay_role(o);
+        return;
+    }
     const uint32_t spaces_n = t->world->options.spaces_n;
     const uint64_t first = sim_below(&t->admin.random, spaces_n);
     begin(o, CHANGE(SET_ROLE), tenant_role_name(role));
@@ -237,8 +312,12 @@ static void set_extra_role(struct tenants *t, struct admin_order *o,
 
 /* --- repairs -------------------------------------------------------------- */
 
-static bool is_full(const struct tenants *t, const struct tenant_role *role)
+static bool is_full(const struct tenants *t, uint32_t id)
 {
+    const struct tenant_role *role = &rules_of(t)->roles[id];
+    if (id == TENANT_RELAY) {
+        return access_model_suits_relay(role);
+    }
     bool full = true;
     for (uint32_t space = 0; space < t->world->options.spaces_n; space++) {
         full = full && (TENANT_VERBS & ~role->verbs[space]) == 0;
@@ -255,7 +334,7 @@ static bool repair_identity(struct tenants *t, struct admin_order *o,
     const char *name = tenant_identity_name(id);
     const uint32_t certificate = TENANT_CERTIFICATES + id;
     const uint32_t holder = access_model_identify(r, certificate);
-    if (!is_full(t, &r->roles[id])) {
+    if (!is_full(t, id)) {
         set_full_role(t, o, id);
     } else if (holder != id && holder != TENANT_IDENTITIES) {
         begin(o, CHANGE(SET_CERTIFICATE), tenant_identity_name(holder));
@@ -283,10 +362,15 @@ static bool repair_identity(struct tenants *t, struct admin_order *o,
 static void repair(struct tenants *t, struct admin_order *o)
 {
     const bool on = !(t->admin.calm && t->admin.ends_off);
+    /* The relays come first, so that pages work for much of the run. */
+    if (t->world->relays != NULL &&
+        (repair_relay_file(t) || repair_identity(t, o, TENANT_RELAY))) {
+        return;
+    }
     if (repair_file(t)) {
         return;
     }
-    for (uint32_t id = 0; id < TENANT_IDENTITIES; id++) {
+    for (uint32_t id = 0; id <= USERS; id++) {
         if (repair_identity(t, o, id)) {
             return;
         }
@@ -305,7 +389,7 @@ static void change_credential(struct tenants *t, struct admin_order *o,
 {
     struct sim_random *r = &t->admin.random;
     const uint64_t dice = sim_below(r, 10);
-    const uint64_t user = sim_below(r, TENANT_IDENTITIES);
+    const uint64_t user = sim_below(r, USERS + 1);
     if (dice < 4) {
         begin(o, CHANGE(ADD_TOKEN), name);
         put_token(o, draw_token(t));
@@ -333,14 +417,18 @@ static void change(struct tenants *t, struct admin_order *o)
 {
     struct sim_random *r = &t->admin.random;
     const uint32_t client = (uint32_t)sim_below(r, t->world->clients_n);
-    const uint32_t id = 1 + client % USERS;
-    const uint32_t role = (uint32_t)sim_between(r, 1, TENANT_ROLES - 1);
+    const uint32_t id = t->world->relays != NULL && sim_chance(r, 300)
+                            ? TENANT_RELAY
+                            : 1 + client % USERS;
+    /* Any role but those of the admin and the relays. */
+    const uint32_t drawn = (uint32_t)sim_between(r, 1, TENANT_ROLES - 2);
+    const uint32_t role = drawn + (drawn >= TENANT_RELAY);
     const char *name = tenant_identity_name(id);
     const uint64_t dice = sim_below(r, 100);
     if (dice < 45) {
         set_narrow_role(t, o, id);
     } else if (dice < 53) {
-        set_extra_role(t, o, TENANT_IDENTITIES + role % 2);
+        set_extra_role(t, o, TENANT_IDENTITIES + drawn % 2);
     } else if (dice < 65) {
         begin(o, CHANGE(SET_ROLES), name);
         put_roles(o, 1u << role | (sim_chance(r, 500) ? 1u << id : 0));

@@ -16,7 +16,10 @@ static struct tenant_need on_names(const char *space, const char *group,
                                    uint32_t verbs)
 {
     /* Blanks around a name don't count (docs/reference/names.md). */
-    return on(sim_filter_named(space + strspn(space, " "), group), verbs);
+    space += strspn(space, " ");
+    struct tenant_need need = on(sim_filter_named(space, group), verbs);
+    need.relay_space = relay_space_named(space);
+    return need;
 }
 
 static struct tenant_need on_path(const Pb__Path *path, uint32_t verbs)
@@ -212,8 +215,7 @@ struct tenant_need need_of_request(struct sim_world *w,
     case PB__CLIENT_REQUEST__OP_WATCH:
         return to_watch(q->watch);
     case PB__CLIENT_REQUEST__OP_GET_REVOCATIONS:
-        /* Of the admin's patterns, only "*" covers baton-claims. */
-        return on(everything, VERB_READ);
+        return on_names(relay_space_name(RELAY_SPACE_CLAIMS), "", VERB_READ);
     case PB__CLIENT_REQUEST__OP_GET_STATUS:
     case PB__CLIENT_REQUEST__OP_GET_POLICIES:
         return on(everything, 0);

@@ -4,6 +4,7 @@
 #define SIM_TENANTS_NEED_H
 
 #include "proto/codec.h"
+#include "sim/relay/relay_world.h"
 #include "sim/world/spaces.h"
 #include "sim/world/world.h"
 
@@ -17,6 +18,8 @@ enum need_bound {
 
 struct tenant_need {
     struct sim_filter about;
+    /* If set, the verbs are needed on this namespace instead. */
+    enum relay_space relay_space;
     uint64_t session; /* that it names; 0: none */
     uint32_t verbs[NEED_BOUNDS_N];
     /* Each of these verbs is enough by itself, and replaces the owner, too. */

@@ -2,10 +2,13 @@
  * removes them after the faults. S19: sessions stay within their quota. The
  * other rules show whether a throttled call has a true result. */
 #include "client/system.h"
+#include "sim/relay/relay_admin.h"
 #include "sim/rules/session_seen.h"
 #include "sim/tenants/tenants_inner.h"
 
 #define CALM_STEP_US (50 * SIM_MS)
+/* Stands for RELAY_NAMESPACE, whose quota the admin of sim/relay/ sets. */
+#define SPACE_OF_RELAYS SIM_SPACES_MAX
 
 /* --- the load ------------------------------------------------------------- */
 
@@ -14,9 +17,14 @@ static void set_quota(struct sim_client *c, uint32_t space,
 {
     Pb__Quota message = quota_to_message(quota);
     Pb__SetQuota op = PB__SET_QUOTA__INIT;
-    op.namespace_ = (char *)(uintptr_t)sim_space_name(space);
     op.quota = &message;
     op.fields = fields;
+    if (space == SPACE_OF_RELAYS) {
+        op.namespace_ = (char *)RELAY_NAMESPACE;
+        relay_admin_command(c->world, &op.base);
+        return;
+    }
+    op.namespace_ = (char *)(uintptr_t)sim_space_name(space);
     sim_system_of(c);
     const enum baton_status status =
         ops_command(c->baton, &(struct baton_call){.tag = TENANT_QUOTA_TAG},
@@ -34,8 +42,13 @@ static void change(struct tenants *t, struct sim_client *c)
         quota.of[QUOTA_SHARED_BYTES] = sim_magnitude(r, 1000, 20000);
         quota.of[QUOTA_WRITES] = sim_magnitude(r, 2, 40);
     }
-    set_quota(c, (uint32_t)sim_below(r, t->world->options.spaces_n), &quota,
-              (uint32_t)sim_between(r, 1, (1u << QUOTA_KINDS) - 1));
+    const uint32_t fields =
+        (uint32_t)sim_between(r, 1, (1u << QUOTA_KINDS) - 1);
+    const uint32_t space =
+        t->world->relays != NULL && sim_chance(r, 600)
+            ? SPACE_OF_RELAYS
+            : (uint32_t)sim_below(r, t->world->options.spaces_n);
+    set_quota(c, space, &quota, fields);
 }
 
 static void step(void *arg, uint64_t a, uint64_t b)
@@ -54,6 +67,9 @@ static void step(void *arg, uint64_t a, uint64_t b)
         if (quota_is_set(&t->quotas.committed[i])) {
             set_quota(c, i, &none, (1u << QUOTA_KINDS) - 1);
         }
+    }
+    if (t->admin.calm && quota_is_set(&t->quotas.of_relays)) {
+        set_quota(c, SPACE_OF_RELAYS, &none, (1u << QUOTA_KINDS) - 1);
     }
     if (!w->quiet) {
         const uint64_t us =
@@ -112,27 +128,21 @@ static void follow_erasures(struct tenant_quotas *q,
     }
 }
 
-void quotas_entry(struct tenants *t, const struct model_entry *e, bool counts)
+static void follow_change(struct quota *quota, const Pb__SetQuota *c)
 {
-    const Pb__Command *c = e->command;
-    follow_erasures(&t->quotas, e, counts);
-    if (counts && c->op_case == PB__COMMAND__OP_SET_QUOTA &&
-        !t->quotas.erasing[sim_space_named(c->set_quota->namespace_)]) {
-        const struct quota asked = quota_from_message(c->set_quota->quota);
-        struct quota *quota =
-            &t->quotas.committed[sim_space_named(c->set_quota->namespace_)];
-        for (uint32_t kind = 0; kind < QUOTA_KINDS; kind++) {
-            if ((c->set_quota->fields & 1u << kind) != 0) {
-                quota->of[kind] = asked.of[kind];
-            }
+    const struct quota asked = quota_from_message(c->quota);
+    for (uint32_t kind = 0; kind < QUOTA_KINDS; kind++) {
+        if ((c->fields & 1u << kind) != 0) {
+            quota->of[kind] = asked.of[kind];
         }
     }
-    if (c->op_case != PB__COMMAND__OP_OPEN_SESSION || e->events_n == 0) {
-        return;
-    }
-    const uint32_t space = sim_space_named(c->open_session->path->namespace_);
-    const uint64_t max = t->quotas.committed[space].of[QUOTA_SESSIONS];
-    if (max != 0 && sessions_in(t, space, e->revision) >= max) {
+}
+
+static void check_opening(struct tenants *t, const struct model_entry *e,
+                          const struct quota *quota, uint64_t sessions_n)
+{
+    const uint64_t max = quota->of[QUOTA_SESSIONS];
+    if (max != 0 && sessions_n >= max) {
         sim_world_fail(t->world, SIM_UNSAFE, "S19",
                        "session %llu is opened beyond its quota of %llu",
                        (unsigned long long)e->revision,
@@ -140,9 +150,56 @@ void quotas_entry(struct tenants *t, const struct model_entry *e, bool counts)
     }
 }
 
+void quotas_entry(struct tenants *t, const struct model_entry *e, bool counts)
+{
+    const Pb__Command *c = e->command;
+    follow_erasures(&t->quotas, e, counts);
+    if (counts && c->op_case == PB__COMMAND__OP_SET_QUOTA &&
+        !t->quotas.erasing[sim_space_named(c->set_quota->namespace_)]) {
+        follow_change(
+            &t->quotas.committed[sim_space_named(c->set_quota->namespace_)],
+            c->set_quota);
+    }
+    if (c->op_case != PB__COMMAND__OP_OPEN_SESSION || e->events_n == 0) {
+        return;
+    }
+    const uint32_t space = sim_space_named(c->open_session->path->namespace_);
+    if (quota_is_set(&t->quotas.committed[space])) {
+        check_opening(t, e, &t->quotas.committed[space],
+                      sessions_in(t, space, e->revision));
+    }
+}
+
+void quotas_relay_entry(struct tenants *t, const struct model_entry *e)
+{
+    struct tenant_quotas *q = &t->quotas;
+    const uint64_t before_n = q->relay_sessions_n;
+    if (e->command != NULL &&
+        e->command->op_case == PB__COMMAND__OP_SET_QUOTA) {
+        follow_change(&q->of_relays, e->command->set_quota);
+    }
+    for (size_t i = 0; i < e->events_n; i++) {
+        const Pb__Event *x = e->events[i];
+        if (relay_space_named(x->namespace_) == RELAY_SPACE_APP) {
+            q->relay_sessions_n += x->kind == PB__EVENT_KIND__SESSION_OPENED;
+            q->relay_sessions_n -= x->kind == PB__EVENT_KIND__SESSION_CLOSED;
+        }
+    }
+    /* A session that replaces a detached session needs no further place. */
+    if (q->relay_sessions_n > before_n) {
+        check_opening(t, e, &q->of_relays, before_n);
+    }
+}
+
 void quotas_answer(struct tenants *t, const struct tenant_answer *a)
 {
+    struct sim_coverage *coverage = &t->world->coverage;
     const uint32_t reason = a->message->reason;
-    t->world->coverage.quota_refused +=
+    const bool refused =
         reason == REASON_SESSIONS_QUOTA || reason == REASON_SHARED_QUOTA;
+    coverage->quota_refused += refused;
+    if (tenant_is_relay_host(a->request->host)) {
+        coverage->relay_quota_refused += refused;
+        coverage->relay_throttled += reason_is_throttle(reason);
+    }
 }

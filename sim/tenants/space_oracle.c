@@ -9,8 +9,9 @@
 void space_oracle_entry(struct tenants *t, const struct model_entry *e)
 {
     const struct sim_filter about = need_of_command(t->world, e->command).about;
-    if (e->command->op_case == PB__COMMAND__OP_FORGET ||
-        e->command->op_case == PB__COMMAND__OP_SWEEP_GROUP) {
+    if (about.group < SIM_GROUPS_MAX &&
+        (e->command->op_case == PB__COMMAND__OP_FORGET ||
+         e->command->op_case == PB__COMMAND__OP_SWEEP_GROUP)) {
         t->forgotten[about.group] = e->revision;
     }
     for (size_t i = 0; i < e->events_n; i++) {
@@ -53,6 +54,15 @@ static void wrong(const struct tenant_answer *a, const char *what,
                    (unsigned long long)number);
 }
 
+/* A question about the whole cluster also returns the relays' namespaces,
+ * which the model doesn't have. */
+static bool is_of_relays(const struct tenant_answer *a, const char *space)
+{
+    const struct tenant_need *need = &a->request->need;
+    return need->about.space == SIM_SPACES_MAX && need->lease == 0 &&
+           relay_space_named(space) != RELAY_SPACE_NONE;
+}
+
 /* The history knows the session's place, whatever names the answer has. */
 static void check_session(const struct tenant_answer *a, uint64_t id)
 {
@@ -69,6 +79,9 @@ static void check_infos(const struct tenant_answer *a,
 {
     const uint64_t lease = a->request->need.lease;
     for (size_t i = 0; i < n; i++) {
+        if (is_of_relays(a, infos[i]->namespace_)) {
+            continue;
+        }
         const struct session_seen *s =
             session_seen_of(a->node->world->sessions, infos[i]->session);
         check_session(a, infos[i]->session);
@@ -96,6 +109,9 @@ static void check_list(const struct tenant_answer *a)
         n += session_seen_there(s, a->message->revision) &&
              sim_filter_has(need->about, sim_filter_of(s->group));
     }
+    for (size_t i = 0; i < list->n_sessions; i++) {
+        n += is_of_relays(a, list->sessions[i]->namespace_);
+    }
     if (n != list->n_sessions) {
         wrong(a, "should have as many sessions as", n);
     }
@@ -104,6 +120,9 @@ static void check_list(const struct tenant_answer *a)
 static void check_policy(const struct tenant_answer *a, const char *name,
                          const Pb__Policy *told)
 {
+    if (is_of_relays(a, name)) {
+        return;
+    }
     const uint32_t space = sim_space_named(name);
     const struct model_policy *p = model_policy_at(
         oracle_model(a->node->world->sessions), space, a->message->revision);
@@ -204,7 +223,8 @@ static void check_page(const struct tenants *t, const struct tenant_answer *a)
     }
     for (size_t b = 0; b < page->n_batches; b++) {
         for (size_t i = 0; i < page->batches[b]->n_events; i++) {
-            missing_n -= page->batches[b]->events[i]->namespace_[0] != 0;
+            const char *space = page->batches[b]->events[i]->namespace_;
+            missing_n -= space[0] != 0 && !is_of_relays(a, space);
         }
     }
     if (missing_n != 0) {

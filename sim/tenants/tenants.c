@@ -68,6 +68,19 @@ void tenants_started(struct tenants *t, struct sim_client *c)
     }
 }
 
+void tenants_opened(struct tenants *t, struct sim_process *p)
+{
+    if (t != NULL && tenant_is_relay_host(p->client->host)) {
+        admin_hand_relay_token(t, p);
+    }
+}
+
+bool tenants_allow_relays(const struct tenants *t)
+{
+    return t == NULL ||
+           (admin_allows_relays(t) && !quota_is_set(&t->quotas.of_relays));
+}
+
 bool tenants_event(struct tenants *t, const struct baton_event *e)
 {
     if (t == NULL || e->type != BATON_DONE) {
@@ -81,8 +94,11 @@ bool tenants_event(struct tenants *t, const struct baton_event *e)
 
 static uint32_t certificate_of(const struct tenants *t, uint32_t host)
 {
-    return t == NULL || host == SIM_HOST_OF_OPERATOR
-               ? 0
+    if (t == NULL || host == SIM_HOST_OF_OPERATOR) {
+        return 0;
+    }
+    return tenant_is_relay_host(host)
+               ? admin_relay_certificate(t, host)
                : admin_certificate(t, host - SIM_HOST_OF_CLIENT(0));
 }
 
@@ -220,25 +236,47 @@ void tenants_answer(struct tenants *t, const struct sim_node *n, uint64_t conn,
         .credentials = r->op == PB__CLIENT_REQUEST__OP_WATCH
                            ? 1u << credential_of(t, conn, r->host)
                            : shown_since(t, r->host, r->at_us)};
-    space_oracle_answer(t, &a);
+    if (!tenant_is_relay_host(r->host)) {
+        space_oracle_answer(t, &a);
+    }
     access_oracle_answer(t, &a);
     quotas_answer(t, &a);
 }
 
-void tenants_entry(struct tenants *t, const struct model_entry *e, bool counts)
+/* --- entries -------------------------------------------------------------- */
+
+/* Returns the set of credentials with which the command may have come. */
+static uint32_t credentials_of(const struct tenants *t, const Pb__Command *c)
 {
     uint64_t first = 0;
-    uint32_t credentials = 0;
+    return facts_get(&t->commands, number_of(c), &first)
+               ? shown_since(t, first & ((1u << HOST_BITS) - 1),
+                             first >> HOST_BITS)
+               : 0;
+}
+
+void tenants_entry(struct tenants *t, const struct model_entry *e, bool counts)
+{
     if (t == NULL || e->command == NULL) {
         return;
-    }
-    if (facts_get(&t->commands, number_of(e->command), &first)) {
-        credentials =
-            shown_since(t, first & ((1u << HOST_BITS) - 1), first >> HOST_BITS);
     }
     space_oracle_entry(t, e);
     quotas_entry(t, e, counts);
     if (e->command->proposer_term == 0) {
-        access_oracle_entry(t, e, counts, credentials);
+        access_oracle_entry(t, e, counts, credentials_of(t, e->command));
+    }
+}
+
+/* No model follows these commands, so their events show their effect. */
+void tenants_relay_entry(struct tenants *t, const struct model_entry *e)
+{
+    if (t == NULL || e->events_n == 0) {
+        return;
+    }
+    quotas_relay_entry(t, e);
+    if (e->command != NULL && e->command->proposer_term == 0) {
+        t->world->coverage.relay_commands_judged +=
+            access_oracle_rules(t, e->revision)->on;
+        access_oracle_entry(t, e, true, credentials_of(t, e->command));
     }
 }

@@ -10,6 +10,9 @@
  *   committed entries -------------'    '--> access_oracle.c  S32, S33
  *              tenants.c                       by access_model.c and need.c
  *
+ * Relays and workers share one identity, whose role is the one that
+ * docs/operate/security.md recommends. The admin changes it like the others.
+ *
  * The rules look at frames, so they judge every request of every client, also
  * if a follower passed it on. Only runs with several namespaces or access
  * control have all this. All functions accept NULL. */
@@ -27,6 +30,11 @@ void tenants_calm(struct tenants *t);
 
 /* A client's process has started, and reads its token. */
 void tenants_started(struct tenants *t, struct sim_client *c);
+/* The same for a libbaton client that a relay, a worker or their admin has
+ * opened. */
+void tenants_opened(struct tenants *t, struct sim_process *p);
+/* True if no access rule and no quota restricts the relays. */
+bool tenants_allow_relays(const struct tenants *t);
 /* True if the event is the answer to the admin's call. */
 bool tenants_event(struct tenants *t, const struct baton_event *e);
 /* Returns the name in the host's certificate; empty: it has none. */
@@ -43,5 +51,7 @@ void tenants_answer(struct tenants *t, const struct sim_node *n, uint64_t conn,
 /* Takes the next committed entry, after the model. `counts`: its command is
  * neither a repetition nor void. */
 void tenants_entry(struct tenants *t, const struct model_entry *e, bool counts);
+/* Takes the relays' share of that entry (relay_world_take_entry()). */
+void tenants_relay_entry(struct tenants *t, const struct model_entry *e);
 
 #endif

@@ -34,8 +34,9 @@ struct tenant_answer {
 struct tenant_admin {
     struct sim_random random;
     uint32_t tokens[SIM_CLIENTS_MAX]; /* in each client's file; 0: none */
-    bool has_enabled;                 /* access control was on at some time */
-    bool introduced; /* the clients were restarted with their identities */
+    uint32_t relay_token; /* in the file of the relays and workers */
+    bool has_enabled;     /* access control was on at some time */
+    bool introduced;      /* the clients were restarted with their identities */
     bool calm;
     bool ends_off;    /* access control is off in the end */
     uint64_t busy_us; /* a call is under way until then, at most */
@@ -56,6 +57,8 @@ struct tenant_prober {
 struct tenant_quotas {
     struct sim_random random;
     struct quota committed[SIM_SPACES_MAX];
+    struct quota of_relays;       /* committed for RELAY_NAMESPACE */
+    uint64_t relay_sessions_n;    /* open in that namespace */
     bool erasing[SIM_SPACES_MAX]; /* so the namespace refuses a new quota */
     bool ends[SIM_SPACES_MAX]; /* with the running erasure of its namespace */
 };
@@ -70,7 +73,7 @@ struct tenants {
     struct map tokens;   /* stream -> the token that its node has taken */
     struct map commands; /* a command's number -> its first arrival and host */
     /* when a node last took a request of that host with that credential */
-    uint64_t shown_us[SIM_HOST_OF_OPERATOR + 1][TENANT_CREDENTIALS];
+    uint64_t shown_us[SIM_HOSTS_END][TENANT_CREDENTIALS];
     char text[TENANT_TEXT_BYTES]; /* the credential that was returned last */
     void *memory;
     struct arena arena;
@@ -83,17 +86,27 @@ struct tenants {
     uint64_t forgotten[SIM_GROUPS_MAX];
 };
 
+static inline bool tenant_is_relay_host(uint32_t host)
+{
+    return host >= SIM_HOST_OF_RELAY(0);
+}
+
 /* --- admin.c, prober.c ---------------------------------------------------- */
 void admin_start(struct tenants *t);
 /* Returns the certificate of a client; 0: none. */
 uint32_t admin_certificate(const struct tenants *t, uint32_t client);
 /* Gives the running client the token in its file. */
 void admin_hand_token(struct tenants *t, struct sim_client *c);
+/* The same two for a process of sim/relay/. */
+uint32_t admin_relay_certificate(const struct tenants *t, uint32_t host);
+void admin_hand_relay_token(struct tenants *t, struct sim_process *p);
+bool admin_allows_relays(const struct tenants *t);
 void prober_start(struct tenants *t);
 
 /* --- quotas.c ------------------------------------------------------------- */
 void quotas_start(struct tenants *t);
 void quotas_entry(struct tenants *t, const struct model_entry *e, bool counts);
+void quotas_relay_entry(struct tenants *t, const struct model_entry *e);
 void quotas_answer(struct tenants *t, const struct tenant_answer *a);
 
 /* --- access_oracle.c ------------------------------------------------------ */

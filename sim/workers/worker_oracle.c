@@ -3,6 +3,7 @@
 #include <stdio.h>
 #include <stdlib.h>
 
+#include "sim/recovery/disaster.h"
 #include "sim/relay/server.h"
 #include "sim/rules/oracle.h"
 
@@ -87,7 +88,9 @@ static void check_overlap(struct sim_world *w, const struct worker_holder *h,
 {
     for (uint32_t i = 0; i < holders_n(w); i++) {
         const struct worker_holder *other = holder_at(w, i);
-        if (other != h && works_ms(other, scope) > 0) {
+        if (other != h && works_ms(other, scope) > 0 &&
+            !disaster_separates(w, h->tasks[scope].epoch,
+                                other->tasks[scope].epoch)) {
             sim_world_fail(w, SIM_UNSAFE, "W1",
                            "%s may work on %s under epoch %llu, while %s may "
                            "for another %llu ms under epoch %llu",
@@ -117,7 +120,8 @@ void worker_oracle_works(struct worker_oracle *o, const struct worker_holder *h,
         w->coverage.partitions_inherited +=
             again && !moved && seen->session != t->session;
         *seen = (struct work_seen){t->epoch, t->session, seen->epoch, h};
-    } else if (t->epoch < seen->epoch || t->session != seen->session) {
+    } else if ((t->epoch < seen->epoch || t->session != seen->session) &&
+               !disaster_separates(w, t->epoch, seen->epoch)) {
         sim_world_fail(w, SIM_UNSAFE, "W2",
                        "%s may work on %s under epoch %llu, after "
                        "%s did under epoch %llu",
@@ -175,6 +179,14 @@ void worker_oracle_expired(struct worker_oracle *o,
     }
 }
 
+/* A right from before a recovery is no progress. */
+static bool works_now(const struct worker_holder *h, uint32_t scope)
+{
+    return works_ms(h, scope) > 0 &&
+           h->tasks[scope].epoch >
+               disaster_floor(h->process->world, UINT64_MAX);
+}
+
 static bool shares_are_fair(struct sim_world *w, bool last)
 {
     const int64_t n = w->options.partitions_n;
@@ -187,7 +199,7 @@ static bool shares_are_fair(struct sim_world *w, bool last)
         const struct worker_holder *h = holder_at(w, i);
         int64_t has_n = 0;
         for (uint32_t partition = 0; partition < n; partition++) {
-            has_n += works_ms(h, partition) > 0;
+            has_n += works_now(h, partition);
         }
         all_n += has_n;
         if (llabs(has_n * weights - n * h->weight) < weights &&
@@ -213,7 +225,7 @@ static bool is_led(const struct sim_world *w, uint32_t scope)
     bool led = false;
     for (uint32_t i = 0; i < holders_n(w); i++) {
         const struct worker_holder *h = holder_at(w, i);
-        led = led || (works_ms(h, scope) > 0 && h->tasks[scope].ends_ms == 0);
+        led = led || (works_now(h, scope) && h->tasks[scope].ends_ms == 0);
     }
     return led;
 }

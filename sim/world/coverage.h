@@ -186,6 +186,14 @@
     X(access_refused_renewal)                                                  \
     X(streams_reset)                                                           \
     X(aftershocks)                                                             \
+    X(relay_commands_judged)                                                   \
+    X(relay_access_refused)                                                    \
+    X(relay_quota_refused)                                                     \
+    X(relay_throttled)                                                         \
+    X(relay_old_commands)                                                      \
+    X(relay_beside_shared)                                                     \
+    X(relays_recovered)                                                        \
+    X(pages_across_recovery)                                                   \
     X(relay_drains)                                                            \
     X(relay_mails)                                                             \
     X(relay_mesh_lost)                                                         \

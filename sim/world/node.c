@@ -117,7 +117,11 @@ static void set_options(const struct sim_node *n, struct node_options *out)
     out->cluster = SIM_CLUSTER + n->generation;
     out->floor = generation_floor(n->generation);
     (void)snprintf(out->version, sizeof out->version, "sim");
-    out->commands = n->upgraded ? o->commands + 1 : o->commands;
+    /* Relays are of this release, so their cluster is upgraded all the way. */
+    const uint32_t next = o->relays_n > 0 && o->commands < COMMAND_VERSION
+                              ? COMMAND_VERSION
+                              : o->commands + 1;
+    out->commands = n->upgraded ? next : o->commands;
     out->election_ms =
         n->election_set_ms > 0 ? n->election_set_ms : o->election_ms;
     out->heartbeat_ms = o->heartbeat_ms;

@@ -6,6 +6,7 @@
 #include <string.h>
 
 #include "sim/history/history.h"
+#include "sim/recovery/disaster.h"
 #include "sim/relay/relay_world.h"
 #include "sim/report/trace.h"
 #include "sim/rules/cover.h"
@@ -310,7 +311,8 @@ void sim_world_fail(struct sim_world *w, enum sim_verdict verdict,
                     const char *invariant, const char *format, ...)
 {
     va_list args;
-    if (w->failure.verdict != SIM_PASS || !is_heeded(invariant)) {
+    if (w->failure.verdict != SIM_PASS || !is_heeded(invariant) ||
+        (w->epilogue && !disaster_judges(invariant))) {
         return;
     }
     w->failure.verdict = verdict;
