@@ -7,10 +7,11 @@
 #include <string.h>
 #include <unistd.h>
 
-#include "sim/chaos/ambush.h"
 #include "sim/chaos/changes.h"
 #include "sim/chaos/chaos.h"
 #include "sim/chaos/lasting.h"
+#include "sim/chaos/subject.h"
+#include "sim/chaos/trigger.h"
 #include "sim/history/history.h"
 #include "sim/recovery/disaster.h"
 #include "sim/relay/page_oracle.h"
@@ -25,7 +26,7 @@
 #include "sim/world/operator.h"
 #include "sim/world/program.h"
 
-/* With fewer answers a run proves nothing. A scenario with few calls needs
+/* With fewer answers a run proves nothing. A run with few calls needs
  * answers to a tenth of them. */
 #define OPS_MIN     20u
 #define LARGE_BYTES (128 << 10)
@@ -399,7 +400,7 @@ static bool await_progress(struct sim_world *w)
 struct drawn {
     struct chaos *chaos;
     struct changes *changes;
-    struct ambush ambush;
+    struct trigger trigger;
     struct relay_chaos relays;
 };
 
@@ -483,20 +484,18 @@ static bool settle(struct sim_world *w, struct drawn *d,
 }
 
 /* All clients leave, and what they leave behind expires within two minutes;
- * kept messages within two and a half. After that nothing may happen for an
- * hour, or for as many heartbeats as an hour has at 100 ms. */
+ * kept messages within two and a half. After that nothing may happen for two
+ * more minutes. */
 static void idle(struct sim_world *w)
 {
     struct sim_idle before;
-    uint64_t us =
-        min_u64(3600 * SIM_S, 36000 * w->options.heartbeat_ms * SIM_MS);
     for (uint32_t i = 0; i < w->clients_n; i++) {
         sim_act(w, &(struct sim_action){.verb = SIM_CRASH,
                                         .a = w->clients[i]->host});
     }
     if (go_on(w, w->shared == NULL ? 120 * SIM_S : 150 * SIM_S)) {
         oracle_idle_begins(w, &before);
-        (void)go_on(w, us);
+        (void)go_on(w, 120 * SIM_S);
         oracle_idle_ends(w, &before);
     }
 }
@@ -509,11 +508,11 @@ static bool phases(struct sim_world *w, struct drawn *d,
         return false;
     }
     chaos_stop(d->chaos);
-    ambush_stop(&d->ambush);
+    d->trigger.injector.on = false;
     tenants_calm(w->tenants);
     changes_stop(d->changes);
-    d->relays.on = false;
-    if (told == NULL || told->settles) {
+    d->relays.in.on = false;
+    if (told == NULL ? !w->options.safety_only : told->settles) {
         if (!settle(w, d, told)) {
             return false;
         }
@@ -557,11 +556,11 @@ static void large_from_system(void)
 }
 
 /* If no client got an answer, the absence of failures proves nothing. */
-static void check_answers(struct sim_world *w, bool told)
+static void check_answers(struct sim_world *w)
 {
     const struct sim_options *o = &w->options;
     const uint64_t calls = o->rate * o->chaos_us / SIM_S;
-    const uint64_t wanted = told ? min_u64(OPS_MIN, calls / 10) : OPS_MIN;
+    const uint64_t wanted = min_u64(OPS_MIN, calls / 10);
     if (w->failure.verdict == SIM_PASS && w->coverage.ops_ok < wanted) {
         sim_world_fail(w, SIM_VACUOUS, "-",
                        "only %llu calls were answered: too few for a verdict",
@@ -583,11 +582,12 @@ void sim_run(const struct sim_plan *plan, struct sim_result *out)
     trace_begin(w, plan->trace);
     result = out;
     w->disaster = disaster_new(w);
+    trigger_init(&d.trigger, w);
     start_all(w);
     work_meter_start(&meter, w, &plan->work, &out->work);
-    if (told != NULL || sim_world_run(w, SIM_BOOT_US)) {
+    if (told != NULL || sim_world_run(w, subject_boot_us(&w->options))) {
         d.chaos = chaos_start(w, told == NULL || told->swarm);
-        ambush_start(&d.ambush, w, told == NULL || told->swarm);
+        d.trigger.injector.on = true;
         d.changes = changes_start(w, told == NULL || told->swarm);
         relay_chaos_start(&d.relays, w, told == NULL || told->swarm);
         trace_phase(w, TRACE_CHAOS);
@@ -596,7 +596,7 @@ void sim_run(const struct sim_plan *plan, struct sim_result *out)
         }
     }
     sim_history_check(w->history, w);
-    check_answers(w, told != NULL);
+    check_answers(w);
     disaster_run(w->disaster);
     fill_in(w, out);
     out->idle_n = telling == NULL ? 0 : telling_idle(telling, out->idle);

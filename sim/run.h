@@ -7,9 +7,6 @@
 #include "sim/scenario/scenario.h"
 #include "sim/sweep/work_meter.h"
 
-/* time without faults at the start of a drawn run */
-#define SIM_BOOT_US (3 * SIM_S)
-
 struct sim_result {
     struct sim_failure failure;
     struct sim_coverage coverage;

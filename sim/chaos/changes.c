@@ -7,7 +7,6 @@
 #include "sim/scenario/action.h"
 #include "sim/world/operator.h"
 
-#define SPARES_MAX 3u
 /* attempts, and the time between them, to replace a node of which messages are
  * still on the way */
 #define REPLACE_TRIES 50u
@@ -25,17 +24,6 @@ struct changes {
     uint64_t apart_us; /* average length of that */
     bool replaces;     /* a removed node's id may go to a new machine */
 };
-
-void changes_options(struct sim_options *o)
-{
-    struct sim_random r = sim_random_of(o->seed, SIM_FOR_MEMBERS, 0);
-    o->changes = sim_chance(&r, 300) && !o->calm;
-    if (o->changes) {
-        const uint32_t most = SIM_NODES_MAX - o->nodes_n;
-        o->spares_n = (uint32_t)sim_between(&r, o->nodes_n == 1,
-                                            min_u64(most, SPARES_MAX));
-    }
-}
 
 /* --- cutting off ---------------------------------------------------------- */
 
@@ -87,18 +75,6 @@ static void act(struct changes *c, enum sim_verb verb, raft_id node,
 {
     sim_world_note(c->world, 0xFBu, verb, node);
     sim_act(c->world, &(struct sim_action){.verb = verb, .a = node, .b = via});
-}
-
-/* Draws a node from a set that isn't empty. */
-static raft_id draw(struct changes *c, uint32_t set)
-{
-    uint64_t skip = sim_below(&c->random, sim_members_n(set));
-    raft_id id = 1;
-    for (;; id++) {
-        if ((set & 1u << id) != 0 && skip-- == 0) {
-            return id;
-        }
-    }
 }
 
 /* True if no node counts it as a member, and no log entry can make it one
@@ -187,14 +163,14 @@ static bool change(struct changes *c, raft_id via)
     const uint32_t out = ((2u << c->world->nodes_n) - 2) & ~in;
     const uint64_t drawn = sim_below(&c->random, 100);
     if (now.learners != 0 && drawn < 50) {
-        act(c, SIM_PROMOTE, draw(c, now.learners), via);
+        act(c, SIM_PROMOTE, sim_member(&c->random, now.learners), via);
         return true;
     }
     if (out != 0 && drawn < 80) {
-        return add(c, draw(c, out), via);
+        return add(c, sim_member(&c->random, out), via);
     }
     if (sim_members_n(now.voters) > 1) {
-        act(c, SIM_REMOVE, draw(c, in), via);
+        act(c, SIM_REMOVE, sim_member(&c->random, in), via);
         return true;
     }
     return false;
@@ -248,13 +224,14 @@ struct changes *changes_start(struct sim_world *w, bool on)
     ASSERT(c != NULL);
     c->world = w;
     c->random = sim_random_of(w->options.seed, SIM_FOR_MEMBERS, 1);
-    c->mean_us = sim_magnitude(&c->random, 200 * SIM_MS, 8 * SIM_S);
-    c->cut_off = sim_chance(&c->random, 500) && !w->options.calm ? 400 : 0;
+    c->mean_us = sim_magnitude(&c->random, 200 * SIM_MS,
+                               max_u64(SIM_S, w->options.chaos_us / 8));
+    c->cut_off = sim_chance(&c->random, 500) ? 400 : 0;
     c->apart_us = sim_magnitude(&c->random, 50 * SIM_MS, 5 * SIM_S);
     c->replaces = sim_chance(&c->random, 500);
     c->on = on && w->options.changes;
     if (c->on) {
-        later(c, sim_below(&c->random, 5 * SIM_S), next, 0);
+        later(c, sim_below(&c->random, c->mean_us), next, 0);
     }
     return c;
 }

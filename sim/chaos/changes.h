@@ -6,9 +6,6 @@
 
 #include "sim/world/world.h"
 
-/* Draws whether this run changes members, and the number of spare nodes. */
-void changes_options(struct sim_options *o);
-
 struct changes;
 /* Starts a series of changes until changes_stop(); does nothing unless `on`. */
 struct changes *changes_start(struct sim_world *w, bool on);

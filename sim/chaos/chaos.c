@@ -4,10 +4,11 @@
 #include <string.h>
 
 #include "sim/chaos/amnesia.h"
-#include "sim/chaos/changes.h"
+#include "sim/chaos/feature.h"
 #include "sim/chaos/lasting.h"
+#include "sim/chaos/leader_faults.h"
 #include "sim/chaos/long_cut.h"
-#include "sim/chaos/strain.h"
+#include "sim/chaos/subject.h"
 #include "sim/rules/oracle.h"
 #include "sim/scenario/action.h"
 #include "sim/scenario/scenario.h"
@@ -40,26 +41,38 @@ enum fault {
     FAULT_WIPE,
     FAULT_IMAGE,
     FAULT_ROT,
+    FAULT_NARROW,
+    FAULT_SLOW_NODE,
+    FAULT_AFTERSHOCK,
+    FAULT_DETOUR,
+    FAULT_RESET,
+    FAULT_STRAND,
     FAULTS_N,
 };
 
+#define BIT(fault) (1ull << (fault))
+#define ALL_FAULTS (BIT(FAULTS_N) - 1)
+/* These change who leads or who holds a lease. A core world has at least one of
+ * them. */
+#define MAIN_FAULTS                                                            \
+    (BIT(FAULT_KILL) | BIT(FAULT_POWER) | BIT(FAULT_PAUSE) |                   \
+     BIT(FAULT_ISOLATE) | BIT(FAULT_HOSTILE) | BIT(FAULT_TRANSFER) |           \
+     BIT(FAULT_CLIENT_KILL) | BIT(FAULT_CLIENT_PAUSE) |                        \
+     BIT(FAULT_AFTERSHOCK) | BIT(FAULT_STRAND))
+/* The cluster's faults that relays and workers notice. */
+#define OUTAGES                                                                \
+    (BIT(FAULT_KILL) | BIT(FAULT_POWER) | BIT(FAULT_PAUSE) | BIT(FAULT_STOP) | \
+     BIT(FAULT_ISOLATE) | BIT(FAULT_DISK_STALL) | BIT(FAULT_DISK_SLOW) |       \
+     BIT(FAULT_TRANSFER))
+
 struct chaos {
-    struct sim_world *world;
-    struct strain *strain;
+    struct injector in;
     struct long_cut long_cut;
-    struct sim_random random;
-    /* chooses between SIGSTOP and a suspended machine */
-    struct sim_random sleeps;
-    struct sim_random settings; /* for the settings that nodes start with */
-    bool rolls; /* restarted nodes get other election timeouts */
-    struct sim_random upgrades;
-    bool upgrades_on;          /* restarted nodes may get a newer version */
-    struct sim_random ways;    /* for the ways in which disks fail */
-    bool each_way;             /* each way is drawn, not left to the store */
-    struct sim_random leaving; /* for how clients end */
-    bool leaves;               /* some clients leave in good order */
-    bool on;
-    bool used[FAULTS_N]; /* the faults of this seed */
+    bool rolls;          /* restarted nodes get other election timeouts */
+    bool upgrades_on;    /* restarted nodes may get a newer version */
+    bool each_way;       /* the way in which a disk fails is drawn, too */
+    bool leaves;         /* some clients stop gracefully */
+    uint64_t used;       /* the faults of this seed: a set */
     uint64_t mean_us;    /* mean time between two faults */
     uint64_t hold_us;    /* mean duration of a fault */
     uint32_t aim;        /* permille of the faults that hit the leader */
@@ -71,31 +84,32 @@ struct chaos {
 
 static struct sim_node *draw_node(struct chaos *c)
 {
-    struct sim_world *w = c->world;
+    struct sim_world *w = c->in.world;
     struct sim_node *leader = sim_world_leader(w);
-    if (leader != NULL && sim_chance(&c->random, c->aim)) {
+    if (leader != NULL && sim_chance(&c->in.random, c->aim)) {
         return leader;
     }
-    return &w->nodes[sim_between(&c->random, 1, w->nodes_n)];
+    return &w->nodes[sim_between(&c->in.random, 1, w->nodes_n)];
 }
 
 static struct sim_client *draw_client(struct chaos *c)
 {
-    return c->world->clients[sim_below(&c->random, c->world->clients_n)];
+    return c->in.world
+        ->clients[sim_below(&c->in.random, c->in.world->clients_n)];
 }
 
 static uint32_t down_n(const struct chaos *c)
 {
     uint32_t n = 0;
-    for (raft_id id = 1; id <= c->world->nodes_n; id++) {
-        n += c->world->nodes[id].ready && !c->world->nodes[id].up;
+    for (raft_id id = 1; id <= c->in.world->nodes_n; id++) {
+        n += c->in.world->nodes[id].ready && !c->in.world->nodes[id].up;
     }
     return n;
 }
 
 static uint64_t lasts_us(struct chaos *c)
 {
-    return 10 * SIM_MS + sim_seldom(&c->random, c->hold_us);
+    return 10 * SIM_MS + sim_seldom(&c->in.random, c->hold_us);
 }
 
 /* Each event that ends a fault checks `on` first: after the chaos phase, only
@@ -105,7 +119,7 @@ static void later(struct chaos *c, uint64_t us,
                   uint64_t b)
 {
     sim_world_later(
-        c->world, us,
+        c->in.world, us,
         &(struct sim_event){.happen = happen, .arg = c, .a = a, .b = b});
 }
 
@@ -114,36 +128,33 @@ static void later(struct chaos *c, uint64_t us,
 static void act(struct chaos *c, enum sim_verb verb, uint32_t a, uint32_t b,
                 int64_t v)
 {
-    telling_draws(c->world,
+    telling_draws(c->in.world,
                   &(struct sim_action){.verb = verb, .a = a, .b = b, .v = v});
 }
 
-static void undo(void *arg, uint64_t verb, uint64_t host)
+static void hold(struct chaos *c, struct sim_action fault)
 {
-    struct chaos *c = arg;
-    if (c->on) {
-        act(c, (enum sim_verb)verb, (uint32_t)host, 0, 0);
-    }
+    injector_hold(&c->in, fault, lasts_us(c));
 }
 
 /* Simulates an operator who changes the setting on one node after the other. */
 static void change_settings(struct chaos *c, raft_id id)
 {
-    const struct sim_options *o = &c->world->options;
+    const struct sim_options *o = &c->in.world->options;
     const uint64_t least_ms =
         max_u64(RAFT_ELECTION_MIN_MS, RAFT_HEARTBEATS_MIN * o->heartbeat_ms);
     if (c->rolls && least_ms < o->election_ms) {
         act(c, SIM_ELECTION, id, 0,
-            (int64_t)sim_between(&c->settings, least_ms, o->election_ms));
+            (int64_t)sim_between(&c->in.random, least_ms, o->election_ms));
     }
 }
 
 /* A node that isn't a member yet must be able to read the members' entries. */
 static void upgrade_outsiders(struct chaos *c)
 {
-    const struct sim_members members = oracle_members(c->world);
-    for (raft_id id = 1; id <= c->world->nodes_n; id++) {
-        const struct sim_node *n = &c->world->nodes[id];
+    const struct sim_members members = oracle_members(c->in.world);
+    for (raft_id id = 1; id <= c->in.world->nodes_n; id++) {
+        const struct sim_node *n = &c->in.world->nodes[id];
         if (n->up && !n->upgraded &&
             (sim_members_all(&members) & 1u << id) == 0) {
             act(c, SIM_CRASH, id, 0, 0);
@@ -157,8 +168,8 @@ static void upgrade_outsiders(struct chaos *c)
  * other. */
 static void upgrade(struct chaos *c, raft_id id)
 {
-    if (c->upgrades_on && !c->world->nodes[id].upgraded &&
-        sim_chance(&c->upgrades, 700)) {
+    if (c->upgrades_on && !c->in.world->nodes[id].upgraded &&
+        sim_chance(&c->in.random, 700)) {
         upgrade_outsiders(c);
         act(c, SIM_UPGRADE, id, 0, 1);
     }
@@ -168,7 +179,7 @@ static void restart(void *arg, uint64_t id, uint64_t b)
 {
     struct chaos *c = arg;
     (void)b;
-    if (c->on && !c->world->nodes[id].up) {
+    if (c->in.on && !c->in.world->nodes[id].up) {
         change_settings(c, (raft_id)id);
         upgrade(c, (raft_id)id);
         act(c, SIM_START, (uint32_t)id, 0, 0);
@@ -178,15 +189,14 @@ static void restart(void *arg, uint64_t id, uint64_t b)
 /* SIM_RESUME ends both. */
 static enum sim_verb stand_still(struct chaos *c)
 {
-    return sim_chance(&c->sleeps, 500) ? SIM_SUSPEND : SIM_PAUSE;
+    return sim_chance(&c->in.random, 500) ? SIM_SUSPEND : SIM_PAUSE;
 }
 
 static void hit_process(struct chaos *c, enum fault fault)
 {
     struct sim_node *n = draw_node(c);
     if (fault == FAULT_PAUSE) {
-        act(c, stand_still(c), n->id, 0, 0);
-        later(c, lasts_us(c), undo, SIM_RESUME, n->id);
+        hold(c, ON_HOST(stand_still(c), n->id, 0));
         return;
     }
     if (!n->up || down_n(c) >= c->down_max) {
@@ -200,11 +210,32 @@ static void hit_process(struct chaos *c, enum fault fault)
     later(c, lasts_us(c), restart, n->id, 0);
 }
 
+/* A turn takes about 30 us, so the slowest exceeds some election timeouts. */
+static void slow_node(struct chaos *c)
+{
+    const raft_id id = draw_node(c)->id;
+    hold(c, ON_HOST(SIM_SLOW_NODE, id, sim_magnitude(&c->in.random, 2, 5000)));
+}
+
+static void hit_leader(struct chaos *c, enum fault fault)
+{
+    static void (*const faults[FAULTS_N])(struct injector *, raft_id) = {
+        [FAULT_AFTERSHOCK] = leader_faults_aftershock,
+        [FAULT_DETOUR] = leader_faults_detour,
+        [FAULT_RESET] = leader_faults_reset,
+        [FAULT_STRAND] = leader_faults_strand,
+    };
+    const struct sim_node *leader = sim_world_leader(c->in.world);
+    if (leader != NULL && c->in.world->nodes_n >= 2) {
+        faults[fault](&c->in, leader->id);
+    }
+}
+
 /* --- the network ---------------------------------------------------------- */
 
 static void cut(struct chaos *c, uint32_t a, uint32_t b, bool on)
 {
-    if (sim_net_is_cut(c->world->net, a, b) != on &&
+    if (sim_net_is_cut(c->in.world->net, a, b) != on &&
         (on || !long_cut_holds(&c->long_cut, a, b))) {
         act(c, on ? SIM_CUT : SIM_MEND, a, b, 0);
     }
@@ -221,7 +252,7 @@ static void mend_net(void *arg, uint64_t a, uint64_t b)
     struct chaos *c = arg;
     (void)a;
     (void)b;
-    if (!c->on) {
+    if (!c->in.on) {
         return;
     }
     for (raft_id x = 1; x <= SIM_NODES_MAX; x++) {
@@ -235,7 +266,7 @@ static void mend_net(void *arg, uint64_t a, uint64_t b)
  * reaches both. */
 static void split(struct chaos *c, uint64_t sides, raft_id bridge)
 {
-    struct sim_world *w = c->world;
+    struct sim_world *w = c->in.world;
     for (raft_id a = 1; a <= w->nodes_n; a++) {
         for (raft_id b = a + 1; b <= w->nodes_n; b++) {
             bool apart = (sides >> a & 1) != (sides >> b & 1) && a != bridge &&
@@ -250,8 +281,8 @@ static void split(struct chaos *c, uint64_t sides, raft_id bridge)
 /* Keeps only the links of a ring, a chain or a star. */
 static void shape(struct chaos *c, raft_id center)
 {
-    uint32_t n = c->world->nodes_n;
-    uint64_t which = sim_below(&c->random, 3);
+    uint32_t n = c->in.world->nodes_n;
+    uint64_t which = sim_below(&c->in.random, 3);
     for (raft_id a = 1; a <= n; a++) {
         for (raft_id b = a + 1; b <= n; b++) {
             bool chained = b == a + 1;
@@ -268,7 +299,7 @@ static void shape(struct chaos *c, raft_id center)
 
 static void hit_net(struct chaos *c, enum fault fault)
 {
-    struct sim_world *w = c->world;
+    struct sim_world *w = c->in.world;
     struct sim_node *n = draw_node(c);
     w->coverage.cuts++;
     switch (fault) {
@@ -277,11 +308,11 @@ static void hit_net(struct chaos *c, enum fault fault)
         break;
     case FAULT_SPLIT:
         w->coverage.partitions++;
-        split(c, sim_random(&c->random), 0);
+        split(c, sim_random(&c->in.random), 0);
         break;
     case FAULT_BRIDGE:
         w->coverage.partitions++;
-        split(c, sim_random(&c->random), n->id);
+        split(c, sim_random(&c->in.random), n->id);
         break;
     case FAULT_SHAPE:
         w->coverage.partitions++;
@@ -293,9 +324,9 @@ static void hit_net(struct chaos *c, enum fault fault)
             if (other == n->id) {
                 continue;
             }
-            if (sim_chance(&c->random, 500)) {
+            if (sim_chance(&c->in.random, 500)) {
                 cut(c, n->id, other, true);
-            } else if (sim_chance(&c->random, 300)) {
+            } else if (sim_chance(&c->in.random, 300)) {
                 cut(c, other, n->id, true);
             }
         }
@@ -308,7 +339,7 @@ static void mend_client(void *arg, uint64_t host, uint64_t b)
 {
     struct chaos *c = arg;
     (void)b;
-    for (raft_id id = 1; c->on && id <= SIM_NODES_MAX; id++) {
+    for (raft_id id = 1; c->in.on && id <= SIM_NODES_MAX; id++) {
         cut_both(c, (uint32_t)host, id, false);
     }
 }
@@ -316,33 +347,25 @@ static void mend_client(void *arg, uint64_t host, uint64_t b)
 static void hit_client_net(struct chaos *c)
 {
     const struct sim_client *client = draw_client(c);
-    bool all = sim_chance(&c->random, 500);
-    c->world->coverage.cuts++;
-    for (raft_id id = 1; id <= c->world->nodes_n; id++) {
-        if (all || sim_chance(&c->random, 500)) {
+    bool all = sim_chance(&c->in.random, 500);
+    c->in.world->coverage.cuts++;
+    for (raft_id id = 1; id <= c->in.world->nodes_n; id++) {
+        if (all || sim_chance(&c->in.random, 500)) {
             cut(c, client->host, id, true);
-            cut(c, id, client->host, sim_chance(&c->random, 700));
+            cut(c, id, client->host, sim_chance(&c->in.random, 700));
         }
     }
     later(c, lasts_us(c), mend_client, client->host, 0);
 }
 
-static void unclog(void *arg, uint64_t a, uint64_t b)
-{
-    struct chaos *c = arg;
-    if (c->on) {
-        act(c, SIM_CLOG, (uint32_t)a, (uint32_t)b, 0);
-    }
-}
-
 static void hit_link(struct chaos *c)
 {
-    struct sim_world *w = c->world;
+    struct sim_world *w = c->in.world;
     raft_id a = draw_node(c)->id;
-    raft_id b = (raft_id)sim_between(&c->random, 1, w->nodes_n);
+    raft_id b = (raft_id)sim_between(&c->in.random, 1, w->nodes_n);
     if (a != b) {
-        act(c, SIM_CLOG, a, b, (int64_t)sim_magnitude(&c->random, 1000, SIM_S));
-        later(c, lasts_us(c), unclog, a, b);
+        hold(c, ON_LINK(SIM_CLOG, a, b,
+                        sim_magnitude(&c->in.random, 1000, SIM_S)));
     }
 }
 
@@ -351,11 +374,25 @@ static void hit_client_link(struct chaos *c)
 {
     uint32_t a = draw_client(c)->host;
     uint32_t b = draw_node(c)->id;
-    bool out = sim_chance(&c->random, 500);
+    bool out = sim_chance(&c->in.random, 500);
     uint32_t from = out ? a : b;
     uint32_t to = out ? b : a;
-    act(c, SIM_CLOG, from, to, (int64_t)sim_magnitude(&c->random, 1000, SIM_S));
-    later(c, lasts_us(c), unclog, from, to);
+    hold(c, ON_LINK(SIM_CLOG, from, to,
+                    sim_magnitude(&c->in.random, 1000, SIM_S)));
+}
+
+/* The bandwidth ranges from less than heartbeats need to what only snapshots
+ * fill. */
+static void narrow(struct chaos *c)
+{
+    const uint32_t a = draw_node(c)->id;
+    const uint32_t b = sim_chance(&c->in.random, 300) ? draw_client(c)->host
+                                                      : draw_node(c)->id;
+    const bool out = sim_chance(&c->in.random, 500);
+    const uint64_t rate = sim_magnitude(&c->in.random, 2000, 1000000);
+    if (a != b) {
+        hold(c, ON_LINK(SIM_NARROW, out ? a : b, out ? b : a, rate));
+    }
 }
 
 static void calm_net(void *arg, uint64_t a, uint64_t b)
@@ -363,18 +400,19 @@ static void calm_net(void *arg, uint64_t a, uint64_t b)
     struct chaos *c = arg;
     (void)a;
     (void)b;
-    if (c->on) {
+    if (c->in.on) {
         act(c, SIM_HOSTILE, 0, 0, 0);
     }
 }
 
 static void hostile(struct chaos *c)
 {
-    uint32_t loss = (uint32_t)sim_below(&c->random, 100);
-    uint32_t twice = (uint32_t)sim_below(&c->random, 100);
-    uint32_t overtaken = (uint32_t)sim_below(&c->random, 200);
-    uint32_t damaged =
-        sim_chance(&c->random, 500) ? 0 : (uint32_t)sim_below(&c->random, 100);
+    uint32_t loss = (uint32_t)sim_below(&c->in.random, 100);
+    uint32_t twice = (uint32_t)sim_below(&c->in.random, 300);
+    uint32_t overtaken = (uint32_t)sim_below(&c->in.random, 500);
+    uint32_t damaged = sim_chance(&c->in.random, 500)
+                           ? 0
+                           : (uint32_t)sim_below(&c->in.random, 100);
     act(c, SIM_HOSTILE, loss, twice, SIM_RATES(0, 0, overtaken, damaged));
     later(c, lasts_us(c), calm_net, 0, 0);
 }
@@ -385,7 +423,7 @@ static void mend_disk(void *arg, uint64_t id, uint64_t b)
 {
     struct chaos *c = arg;
     (void)b;
-    if (c->on) {
+    if (c->in.on) {
         act(c, SIM_DISK_OK, (uint32_t)id, 0, 0);
         restart(c, id, 0);
     }
@@ -398,11 +436,12 @@ static void hit_disk(struct chaos *c, enum fault fault)
         act(c, SIM_STALL, n->id, 0, 0);
     } else if (fault == FAULT_DISK_SLOW) {
         act(c, SIM_SLOW_DISK, n->id, 0,
-            (int64_t)sim_magnitude(&c->random, 2, 500));
+            (int64_t)sim_magnitude(&c->in.random, 2, 500));
     } else if (down_n(c) < c->down_max) {
         const bool named = fault == FAULT_DISK_ERROR && c->each_way;
         act(c, fault == FAULT_DISK_FULL ? SIM_FULL : SIM_EIO, n->id, 0,
-            named ? (int64_t)sim_below(&c->ways, SIM_EIOS_N) : SIM_EIO_ANY);
+            named ? (int64_t)sim_below(&c->in.random, SIM_EIOS_N)
+                  : SIM_EIO_ANY);
     }
     later(c, lasts_us(c), mend_disk, n->id, 0);
 }
@@ -413,16 +452,16 @@ static void hit_disk(struct chaos *c, enum fault fault)
 static void lose_memory(struct chaos *c, struct sim_node *n, enum sim_verb verb)
 {
     if (n->up) {
-        act(c, sim_chance(&c->random, 500) ? SIM_CRASH : SIM_POWER, n->id, 0,
+        act(c, sim_chance(&c->in.random, 500) ? SIM_CRASH : SIM_POWER, n->id, 0,
             0);
     }
-    act(c, verb, n->id, 0, (int64_t)sim_below(&c->random, 1000));
+    act(c, verb, n->id, 0, (int64_t)sim_below(&c->in.random, 1000));
     later(c, lasts_us(c), restart, n->id, 0);
 }
 
 static void hit_memory(struct chaos *c, enum fault fault)
 {
-    const struct sim_world *w = c->world;
+    const struct sim_world *w = c->in.world;
     struct sim_node *n = draw_node(c);
     if (fault == FAULT_WIPE && amnesia_may_wipe(w, n)) {
         lose_memory(c, n, SIM_WIPE);
@@ -439,36 +478,37 @@ static void hit_memory(struct chaos *c, enum fault fault)
 
 static void hit_clock(struct chaos *c, enum fault fault)
 {
-    uint32_t ppm = c->world->options.drift_ppm;
-    bool client = sim_chance(&c->random, 500);
+    uint32_t ppm = c->in.world->options.drift_ppm;
+    bool client = sim_chance(&c->in.random, 500);
     uint32_t host = client ? draw_client(c)->host : draw_node(c)->id;
     if (fault == FAULT_WALL) {
         act(c, SIM_JUMP, host, 0,
-            (int64_t)sim_below(&c->random, 7200000) - 3600000);
+            (int64_t)sim_below(&c->in.random, 7200000) - 3600000);
         return;
     }
     act(c, SIM_DRIFT, host, 0,
-        (int64_t)sim_below(&c->random, 2ull * ppm + 1) - (int64_t)ppm);
+        (int64_t)sim_below(&c->in.random, 2ull * ppm + 1) - (int64_t)ppm);
 }
 
 /* The client wakes at about the time at which its lease ends. */
 static uint64_t until_expiry_us(struct chaos *c,
                                 const struct sim_client *client)
 {
-    uint64_t ttl_us = c->world->options.ttl_ms * SIM_MS;
-    uint64_t heard_us = c->world->now_us;
+    uint64_t ttl_us = c->in.world->options.ttl_ms * SIM_MS;
+    uint64_t heard_us = c->in.world->now_us;
     if (client->up && client->baton->lease.phase == LEASE_LIVE) {
         heard_us =
             sim_clock_when_us(&client->clock, client->baton->lease.proven_ms);
     }
-    uint64_t since_us = c->world->now_us - min_u64(heard_us, c->world->now_us);
-    return sim_between(&c->random, 0, SIM_S / 4) +
+    uint64_t since_us =
+        c->in.world->now_us - min_u64(heard_us, c->in.world->now_us);
+    return sim_between(&c->in.random, 0, SIM_S / 4) +
            (ttl_us > since_us ? ttl_us - since_us : 0);
 }
 
 static void end_client(struct chaos *c, uint32_t host)
 {
-    const uint64_t how = c->leaves ? sim_below(&c->leaving, 3) : 0;
+    const uint64_t how = c->leaves ? sim_below(&c->in.random, 3) : 0;
     act(c, how == 0 ? SIM_CRASH : SIM_STOP, host, 0, how == 2);
 }
 
@@ -484,15 +524,28 @@ static void hit_client(struct chaos *c, enum fault fault)
     } else if (fault == FAULT_CLIENT_PAUSE) {
         act(c, stand_still(c), host, 0, 0);
         over = SIM_RESUME;
-        us = sim_chance(&c->random, 300) ? until_expiry_us(c, client) : us;
-        if (c->world->options.client_queue_bytes == QUEUE_SOON_FULL) {
-            us = sim_between(&c->random, 4, 16) * SIM_S;
+        us = sim_chance(&c->in.random, 300) ? until_expiry_us(c, client) : us;
+        if (c->in.world->options.client_queue_bytes == QUEUE_SOON_FULL) {
+            us = sim_between(&c->in.random, 4, 16) * SIM_S;
         }
     } else {
         act(c, SIM_THROTTLE, host, 0,
-            sim_chance(&c->random, 500) ? 1000 : 60000);
+            sim_chance(&c->in.random, 500) ? 1000 : 60000);
     }
-    later(c, us, undo, over, host);
+    injector_act(&c->in, us, ON_HOST(over, host, 0));
+}
+
+/* Delays the call to campaign beyond the leader's patience, which is dangerous
+ * only with lease reads. */
+static void delay_campaign(struct chaos *c, raft_id to)
+{
+    const struct sim_options *o = &c->in.world->options;
+    const struct sim_node *leader = sim_world_leader(c->in.world);
+    if (o->lease_reads && leader != NULL && to != 0 && to != leader->id) {
+        injector_hold(
+            &c->in, ON_LINK(SIM_FLAKY, leader->id, to, SIM_RATES(0, 0, 500, 0)),
+            4 * o->election_ms * SIM_MS);
+    }
 }
 
 static void transfer(struct chaos *c)
@@ -500,8 +553,8 @@ static void transfer(struct chaos *c)
     const struct sim_client *client = draw_client(c);
     if (client->up && !client->paused) {
         const raft_id to =
-            (raft_id)sim_below(&c->random, c->world->nodes_n + 1);
-        strain_call(c->strain, to);
+            (raft_id)sim_below(&c->in.random, c->in.world->nodes_n + 1);
+        delay_campaign(c, to);
         act(c, SIM_TRANSFER, client->host, to, 0);
     }
 }
@@ -559,6 +612,18 @@ static void hit(struct chaos *c, enum fault fault)
     case FAULT_TRANSFER:
         transfer(c);
         break;
+    case FAULT_NARROW:
+        narrow(c);
+        break;
+    case FAULT_SLOW_NODE:
+        slow_node(c);
+        break;
+    case FAULT_AFTERSHOCK:
+    case FAULT_DETOUR:
+    case FAULT_RESET:
+    case FAULT_STRAND:
+        hit_leader(c, fault);
+        break;
     case FAULTS_N:
         break;
     }
@@ -569,72 +634,82 @@ static void next(void *arg, uint64_t a, uint64_t b)
     struct chaos *c = arg;
     (void)a;
     (void)b;
-    if (!c->on) {
+    if (!c->in.on) {
         return;
     }
-    enum fault fault = (enum fault)sim_below(&c->random, FAULTS_N);
-    if (c->used[fault]) {
-        sim_world_note(c->world, 0xFAu, fault, 0);
-        hit(c, fault);
-    }
-    later(c, 1 + sim_seldom(&c->random, c->mean_us), next, 0, 0);
+    hit(c, (enum fault)sim_member(&c->in.random, c->used));
+    later(c, 1 + sim_seldom(&c->in.random, c->mean_us), next, 0, 0);
 }
 
-/* Swarm testing (Groce 2012): each seed leaves out a random half of the faults,
- * so that one fault can't hide the effect of another. */
+/* Adds up to `n` of these kinds. */
+static void use_some(struct chaos *c, uint64_t kinds, uint64_t n)
+{
+    for (; n > 0; n--) {
+        c->used |= BIT(sim_member(&c->in.random, kinds));
+    }
+}
+
+/* Draws the kinds of fault, their frequency and their duration. */
+static void draw_schedule(struct chaos *c)
+{
+    const struct sim_options *o = &c->in.world->options;
+    struct sim_random *r = &c->in.random;
+    const uint64_t election_us = o->election_ms * SIM_MS;
+    if (o->subject == SIM_SUBJECT_LARGE) {
+        c->used = sim_chance(r, 100) ? ALL_FAULTS : sim_random(r) & ALL_FAULTS;
+        c->mean_us = sim_magnitude(r, 60 * SIM_MS, 4 * SIM_S);
+        c->hold_us = sim_magnitude(r, 50 * SIM_MS, 8 * SIM_S);
+    } else if (o->subject == SIM_SUBJECT_CORE) {
+        /* Timed faults would often disturb what a trigger has set up. */
+        if (!feature_is_on(o, FEATURE_TRIGGERS) || sim_chance(r, 500)) {
+            use_some(c, MAIN_FAULTS, sim_between(r, 1, 2));
+            use_some(c, ALL_FAULTS, sim_between(r, 1, 3));
+        }
+        use_some(c, BIT(FAULT_DETOUR), sim_chance(r, c->used == 0 ? 600 : 150));
+        c->mean_us = sim_magnitude(r, election_us / 3, 2 * election_us);
+        c->hold_us = sim_magnitude(r, c->mean_us / 4, 4 * c->mean_us);
+    } else {
+        use_some(c, OUTAGES, sim_below(r, 3));
+        c->mean_us = sim_magnitude(r, 2 * SIM_S, 15 * SIM_S);
+        c->hold_us = sim_magnitude(r, 50 * SIM_MS, c->mean_us / 2);
+    }
+    /* Nodes are upgraded when they restart. */
+    use_some(c, BIT(FAULT_KILL), feature_is_on(o, FEATURE_OLDER_COMMANDS));
+    use_some(c, BIT(FAULT_CLIENT_PAUSE),
+             o->client_queue_bytes == QUEUE_SOON_FULL);
+}
+
 struct chaos *chaos_start(struct sim_world *w, bool on)
 {
+    const struct sim_options *o = &w->options;
     struct chaos *c = calloc(1, sizeof *c);
     ASSERT(c != NULL);
-    c->world = w;
-    c->random = sim_random_of(w->options.seed, SIM_FOR_FAULTS, 0);
-    c->sleeps = sim_random_of(w->options.seed, SIM_FOR_FAULTS, 2);
-    c->settings =
-        sim_random_of(w->options.seed, SIM_FOR_EXTRAS, SIM_EXTRA_SETTINGS);
-    c->rolls = sim_chance(&c->settings, 100);
-    c->upgrades =
-        sim_random_of(w->options.seed, SIM_FOR_EXTRAS, SIM_EXTRA_UPGRADES);
+    c->in = (struct injector){w, sim_random_of(o->seed, SIM_FOR_FAULTS, 2),
+                              on && !o->calm};
+    c->rolls = sim_chance(&c->in.random, 150);
     c->upgrades_on =
-        sim_chance(&c->upgrades, 200) || w->options.commands < COMMAND_VERSION;
-    c->ways = sim_random_of(w->options.seed, SIM_FOR_EXTRAS, SIM_EXTRA_EIO);
-    c->each_way = sim_chance(&c->ways, 250);
-    c->leaving =
-        sim_random_of(w->options.seed, SIM_FOR_EXTRAS, SIM_EXTRA_LEAVES);
-    c->leaves = sim_chance(&c->leaving, 200);
-    uint32_t kept = sim_chance(&c->random, 100) ? 1000 : 500;
-    for (uint32_t f = 0; f < FAULTS_N; f++) {
-        c->used[f] = !w->options.calm && sim_chance(&c->random, kept);
+        sim_chance(&c->in.random, 200) || o->commands < COMMAND_VERSION;
+    c->each_way = sim_chance(&c->in.random, 250);
+    c->leaves = sim_chance(&c->in.random, 500);
+    c->aim = sim_chance(&c->in.random, 600) ? 500 : 0;
+    c->down_max = (uint32_t)sim_between(&c->in.random, 1, w->nodes_n);
+    draw_schedule(c);
+    long_cut_start(&c->long_cut, w,
+                   c->in.on && o->subject == SIM_SUBJECT_LARGE);
+    if (c->used != 0) {
+        later(c, sim_below(&c->in.random, c->mean_us), next, 0, 0);
     }
-    const bool one_kind = sim_chance(&c->random, 100);
-    if (one_kind) {
-        uint64_t only = sim_below(&c->random, FAULTS_N);
-        for (uint32_t f = 0; f < FAULTS_N; f++) {
-            c->used[f] = !w->options.calm && f == only;
-        }
-    }
-    c->mean_us = sim_magnitude(&c->random, 20 * SIM_MS, 4 * SIM_S);
-    c->hold_us = sim_magnitude(&c->random, 50 * SIM_MS, 8 * SIM_S);
-    c->aim = sim_chance(&c->random, 500) ? 400 : 0;
-    c->down_max = (uint32_t)sim_between(&c->random, 1, w->nodes_n);
-    c->on = on;
-    long_cut_start(&c->long_cut, w, on && !w->options.calm);
-    c->strain = strain_start(w, on && !w->options.calm && !one_kind);
-    later(c, sim_below(&c->random, 5 * SIM_S), next, 0, 0);
     return c;
 }
 
 void chaos_stop(struct chaos *c)
 {
-    c->on = false;
-    strain_stop(c->strain);
+    c->in.on = false;
     long_cut_stop(&c->long_cut);
 }
 
 void chaos_free(struct chaos *c)
 {
-    if (c != NULL) {
-        strain_free(c->strain);
-    }
     free(c);
 }
 
@@ -642,9 +717,9 @@ void chaos_free(struct chaos *c)
 
 void chaos_image(struct chaos *c)
 {
-    struct sim_world *w = c->world;
-    struct sim_node *n = &w->nodes[sim_between(&c->random, 1, w->nodes_n)];
-    if (sim_chance(&c->random, 300) && !w->options.calm &&
+    struct sim_world *w = c->in.world;
+    struct sim_node *n = &w->nodes[sim_between(&c->in.random, 1, w->nodes_n)];
+    if (sim_chance(&c->in.random, 300) && !w->options.calm &&
         !w->options.changes && n->up && !n->forgot &&
         amnesia_n(w) < (w->nodes_n - 1) / 2) {
         act(c, SIM_IMAGE, n->id, 0, 0);
@@ -654,18 +729,31 @@ void chaos_image(struct chaos *c)
 
 bool chaos_roll_back(struct chaos *c)
 {
-    struct sim_node *n = &c->world->nodes[c->rolled_back];
+    struct sim_node *n = &c->in.world->nodes[c->rolled_back];
     if (c->rolled_back != 0 && n->up && !sim_node_leads(n)) {
         act(c, SIM_POWER, n->id, 0, 0);
         act(c, SIM_RESTORE, n->id, 0, 0);
         act(c, SIM_START, n->id, 0, 0);
     }
-    return c->world->failure.verdict == SIM_PASS;
+    return c->in.world->failure.verdict == SIM_PASS;
 }
 
 /* --- healing -------------------------------------------------------------- */
 
+static void skip(struct sim_random *r, uint32_t n)
+{
+    for (; n > 0; n--) {
+        (void)sim_random(r);
+    }
+}
+
+/* Scenarios depend on the majority that each seed heals, and so on this
+ * position in the stream. */
 int64_t chaos_draw_core(struct chaos *c)
 {
-    return lasting_core(c->world, &c->random);
+    struct sim_random r =
+        sim_random_of(c->in.world->options.seed, SIM_FOR_FAULTS, 0);
+    skip(&r, 27);
+    skip(&r, sim_chance(&r, 100) ? 8 : 7);
+    return lasting_core(c->in.world, &r);
 }

@@ -4,10 +4,7 @@
 #include "sim/rules/oracle.h"
 #include "sim/scenario/scenario.h"
 
-/* Few seeds have relays, and most of the promise is about their clients. */
-#define WITH_RELAYS_PERMILLE 600u
-#define WITHOUT_PERMILLE     200u
-#define FURTHER_RELAY_US     (15 * SIM_S)
+#define FURTHER_RELAY_US (15 * SIM_S)
 /* A client needn't leave a link whose round trip is shorter. */
 #define SLOW_TRIP_US (4 * SIM_S)
 
@@ -35,15 +32,6 @@ struct link_fault {
     bool outwards;
     bool inwards;
 };
-
-void lasting_options(struct sim_options *o)
-{
-    struct sim_random r =
-        sim_random_of(o->seed, SIM_FOR_EXTRAS, SIM_EXTRA_LASTING);
-    o->lasting = o->seed > SIM_MUTANT_SEEDS && !o->calm &&
-                 sim_chance(&r, o->relays_n > 0 ? WITH_RELAYS_PERMILLE
-                                                : WITHOUT_PERMILLE);
-}
 
 /* A new cluster needs all its nodes: to be founded, and to learn that they know
  * more than the first commands. */

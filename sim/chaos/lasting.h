@@ -10,8 +10,6 @@
 
 #include "sim/world/world.h"
 
-/* Decides whether a drawn run has such faults. */
-void lasting_options(struct sim_options *o);
 /* Draws the set of nodes whose faults end first, in any run: a majority of
  * those that have their data, and sometimes one that lost it. */
 int64_t lasting_core(struct sim_world *w, struct sim_random *r);

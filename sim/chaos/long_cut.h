@@ -1,4 +1,4 @@
-/* long_cut.h - an extra fault of one seed in five: links between nodes stay
+/* long_cut.h - an extra fault of some large worlds: links between nodes stay
  * cut until all faults end, which may take more than a minute. By then TCP
  * retries so rarely that only a new connection works at once
  * (sim/world/net_inner.h). It draws from a random stream of its own, so it

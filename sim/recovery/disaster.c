@@ -28,14 +28,6 @@ _Static_assert(CALLER_ERAS_MAX == DISASTER_ROUNDS_MAX + 1, "one for each era");
 const char *const disaster_words[SIM_DISASTERS_N] = {"off", "any", "recover",
                                                      "restore", "empty"};
 
-void disaster_options(struct sim_options *out)
-{
-    struct sim_random r = sim_random_of(out->seed, SIM_FOR_DISASTER, 0);
-    out->disaster = out->seed > SIM_PLAIN_SEEDS && sim_chance(&r, 400)
-                        ? SIM_DISASTER_ANY
-                        : SIM_DISASTER_OFF;
-}
-
 struct disaster *disaster_new(struct sim_world *w)
 {
     if (w->options.disaster == SIM_DISASTER_OFF) {

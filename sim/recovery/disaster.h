@@ -18,8 +18,6 @@
 /* The words after "disaster" in a scenario. */
 extern const char *const disaster_words[SIM_DISASTERS_N];
 
-/* Draws whether a seed has a disaster. */
-void disaster_options(struct sim_options *out);
 /* Returns NULL if the options have none. The next two accept that. */
 struct disaster *disaster_new(struct sim_world *w);
 /* Runs the epilogue, unless the run has failed. */

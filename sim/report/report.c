@@ -170,6 +170,9 @@ static void run_json(const struct sim_result *r, const char *scenario)
     (void)snprintf(trace, sizeof trace, "%016llx",
                    (unsigned long long)r->trace_hash);
     json_put_text(&w, "trace", trace);
+    if (scenario == NULL) {
+        mix_json_world(&r->options, &w);
+    }
     json_key(&w, "idle");
     json_array_begin(&w);
     for (uint32_t i = 0; i < r->idle_n; i++) {
@@ -223,6 +226,9 @@ void report_run(const struct sim_result *r, const char *scenario, bool json)
         (unsigned long long)r->unavailable_ms,
         (double)r->unavailable_from_us / 1e6,
         (unsigned long long)r->overlap_ms);
+    if (scenario == NULL) {
+        mix_print_world(o);
+    }
     for (uint32_t i = 0; i < r->idle_n; i++) {
         print_idle(&r->idle[i]);
     }
@@ -321,6 +327,9 @@ static void swarm_json(const struct swarm_result *r, const char *scenario)
     json_times(&w, "unavailable_ms", &r->unavailable);
     json_times(&w, "overlap_ms", &r->overlap);
     json_kinds(&w, r);
+    if (scenario == NULL) {
+        mix_json(&r->mix, &w);
+    }
     json_coverage(&w, &r->coverage);
     json_object_end(&w);
     print_line(&w, line);
@@ -419,6 +428,9 @@ void report_swarm(const struct swarm_result *r, const char *scenario, bool json)
     }
     print_kinds(r);
     print_sums(r);
+    if (scenario == NULL) {
+        mix_print(&r->mix);
+    }
     print_idles(r);
     print_coverage(&r->coverage, scenario == NULL);
     if (r->stopped_by != 0) {

@@ -15,7 +15,7 @@
 #include <time.h>
 #include <unistd.h>
 
-#include "sim/chaos/chaos.h"
+#include "sim/chaos/subject.h"
 
 /* One seed in this many runs twice and must give the same result. The second
  * run is in a new program, with other addresses, another heap, and other bytes
@@ -51,7 +51,7 @@ void swarm_plan(const struct scenario *scenario, uint64_t seed,
 {
     *out = (struct sim_plan){.scenario = scenario};
     if (scenario == NULL) {
-        chaos_options(seed, &out->options);
+        subject_draw(seed, &out->options);
     } else {
         out->options = scenario->options;
         out->options.seed = seed;
@@ -301,7 +301,21 @@ struct going {
     bool all; /* the last seed was started */
     uint64_t began_ms;
     uint64_t said_ms;
+    uint64_t cpu_us; /* of the runs that have ended */
 };
+
+/* Returns the CPU time of the run that ended last. */
+static uint64_t take_cpu_us(struct going *g)
+{
+    struct rusage used;
+    const int rc = getrusage(RUSAGE_CHILDREN, &used);
+    ASSERT(rc == 0);
+    const uint64_t before_us = g->cpu_us;
+    g->cpu_us =
+        (uint64_t)(used.ru_utime.tv_sec + used.ru_stime.tv_sec) * SIM_S +
+        (uint64_t)(used.ru_utime.tv_usec + used.ru_stime.tv_usec);
+    return g->cpu_us - before_us;
+}
 
 /* Prints the failure immediately, as the summary may be hours away. Only the
  * summary counts further failures of the same kind. */
@@ -335,15 +349,16 @@ static void compare(struct swarm_result *out, struct job *job)
 }
 
 /* True if the seed must run a second time. */
-static bool finished(const struct going *g, struct job *job,
-                     struct sim_result *r)
+static bool finished(struct going *g, struct job *job, struct sim_result *r)
 {
     struct swarm_result *out = g->out;
+    const uint64_t cpu_us = take_cpu_us(g);
     job->pid = 0;
     if (job->hash != 0) {
         compare(out, job);
         return false;
     }
+    mix_add(&out->mix, &r->options, cpu_us);
     tally_vacuous(g->swarm->scenario, r);
     if (tally_take(out, r, g->swarm->scenario)) {
         say_failure(g->swarm, r);
@@ -433,6 +448,7 @@ void swarm_run(const struct swarm *s, struct swarm_result *out)
     ASSERT(s->jobs >= 1 && s->jobs <= SWARM_JOBS_MAX);
     memset(out, 0, sizeof *out);
     g.began_ms = clock_ms();
+    (void)take_cpu_us(&g); /* a shell may have left its children's time */
     g.said_ms = g.began_ms;
     g.results = swarm_shared(s->jobs * sizeof *g.results);
     hear_signals();

@@ -2,6 +2,7 @@
 #ifndef SIM_REPORT_TALLY_H
 #define SIM_REPORT_TALLY_H
 
+#include "sim/report/mix.h"
 #include "sim/run.h"
 
 #define TALLY_KINDS_MAX   32u
@@ -43,6 +44,7 @@ struct swarm_result {
     uint64_t real_ms;
     uint32_t stopped_by; /* signal that ended it early; 0: none */
     struct sim_coverage coverage;
+    struct world_mix mix;
     struct tally_time unavailable;
     struct tally_time overlap;
     /* the first kinds that occurred */

@@ -61,7 +61,14 @@ static uint64_t now_ms(struct sim_client *c)
  * any quota, so also in runs without sim/tenants/. */
 void oracle_answer_sent(struct sim_world *w, struct bytes answer)
 {
-    if (reason_is_throttle((uint32_t)peek_value(answer, FIELD_REASON))) {
+    const uint32_t reason = (uint32_t)peek_value(answer, FIELD_REASON);
+    /* So may a call that backs off from a queue of only a few places. */
+    if (w->options.buffers_n > 0 &&
+        (reason == REASON_PENDING_NODE || reason == REASON_READS_NODE)) {
+        w->coverage.buffers_full++;
+        w->refused_us = w->now_us;
+    }
+    if (reason_is_throttle(reason)) {
         w->coverage.quota_throttled++;
         w->refused_us = w->now_us;
     }

@@ -31,6 +31,23 @@ void read_oracle_round(struct read_oracle *o, const struct sim_node *n,
     if (at->term != round->term || at->round != round->round) {
         *at = *round; /* sent to each peer; the first message counts */
     }
+    o->latest[n->id] = *round;
+}
+
+/* R14: is_vouched_for() and the leader both take an acknowledgement as proof
+ * that its sender followed the leader after the round began. */
+void read_oracle_acknowledges(const struct read_oracle *o,
+                              const struct sim_node *n, raft_id leader,
+                              const struct round_seen *round)
+{
+    const struct round_seen *latest = &o->latest[leader];
+    if (round->term == latest->term && round->round > latest->round) {
+        sim_world_fail(n->world, SIM_UNSAFE, "R14",
+                       "node %u acknowledges round %llu of term %llu before "
+                       "node %u has begun it, which would confirm later reads",
+                       n->id, (unsigned long long)round->round,
+                       (unsigned long long)round->term, leader);
+    }
 }
 
 void read_oracle_answered(struct read_oracle *o, const struct sim_node *n,

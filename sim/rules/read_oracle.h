@@ -24,6 +24,7 @@ struct said_seen {
 
 struct read_oracle {
     struct round_seen rounds[SIM_NODES_MAX + 1][ROUNDS_SEEN_MAX];
+    struct round_seen latest[SIM_NODES_MAX + 1];
     /* [leader][node]: start of the latest round that the node answered. */
     uint64_t answered_us[SIM_NODES_MAX + 1][SIM_NODES_MAX + 1];
     /* (stream, request) -> time of its first arrival, and the end of the
@@ -37,6 +38,10 @@ struct read_oracle {
 
 void read_oracle_round(struct read_oracle *o, const struct sim_node *n,
                        const struct round_seen *round);
+/* Call it before `n` acknowledges this round to `leader`. */
+void read_oracle_acknowledges(const struct read_oracle *o,
+                              const struct sim_node *n, raft_id leader,
+                              const struct round_seen *round);
 /* `from` answered this round; began_us is ignored. */
 void read_oracle_answered(struct read_oracle *o, const struct sim_node *n,
                           raft_id from, const struct round_seen *round);

@@ -443,10 +443,11 @@ void oracle_peer_send(struct sim_node *n, raft_id to, struct bytes body)
     if (!continues_split_append(n, to, f)) {
         oracle_frame(n, to);
     }
+    const struct round_seen round = {f->term, f->round, n->world->now_us};
     if (f->type == RAFT_HEARTBEAT) {
-        read_oracle_round(
-            &o->reads, n,
-            &(struct round_seen){f->term, f->round, n->world->now_us});
+        read_oracle_round(&o->reads, n, &round);
+    } else if (f->type == RAFT_HEARTBEAT_REPLY) {
+        read_oracle_acknowledges(&o->reads, n, to, &round);
     }
     raft_id vote = 0;
     bool binding =

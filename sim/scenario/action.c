@@ -153,6 +153,8 @@ static void act_on_net(struct sim_world *w, const struct sim_action *x)
     case SIM_RESET:
         if (is_node(w, x->a) && is_node(w, x->b)) {
             sim_transport_reset(&w->nodes[x->a], x->b);
+        } else {
+            sim_net_reset(w->net, x->a, x->b);
         }
         break;
     case SIM_CLOG:

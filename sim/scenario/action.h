@@ -60,7 +60,7 @@ enum sim_verb {
     /* a runs the next version of batond from its next start on; v 0: the old
      * one */
     SIM_UPGRADE,
-    SIM_RESET,   /* breaks the stream that node a dialled to node b */
+    SIM_RESET,   /* breaks the streams that a dialled to b */
     SIM_LOGIN,   /* page a changes to user v */
     SIM_OPERATE, /* the admin a gives the order v (sim/relay/relay_admin.h) */
     SIM_VERBS_N,

@@ -93,10 +93,11 @@ static const char *of_link(const struct sim_world *w,
     case SIM_MEND:
         return !is_cut ? "it isn't cut" : NULL;
     case SIM_RESET:
-        return x->a >= SIM_HOST_OF_CLIENT(0) || x->b >= SIM_HOST_OF_CLIENT(0)
-                   ? "only streams between nodes can be reset"
-               : w->nodes[x->a].peers[x->b].out == NULL ? "there is no stream"
-                                                        : NULL;
+        return (max_u64(x->a, x->b) <= SIM_NODES_MAX
+                    ? w->nodes[x->a].peers[x->b].out != NULL
+                    : sim_net_is_connected(w->net, x->a, x->b))
+                   ? NULL
+                   : "there is no stream";
     case SIM_FLAKY:
         return x->v == 0 && !sim_net_is_flaky(w->net, x->a, x->b)
                    ? "it isn't flaky"

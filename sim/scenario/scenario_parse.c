@@ -133,6 +133,8 @@ enum scenario_setting {
     SET_PRIORITIES,
     SET_LASTING,
     SET_JOBS,
+    SET_BUFFERS,
+    SET_REFUSALS,
     SETTINGS_N,
 };
 
@@ -165,10 +167,10 @@ static bool parse_timeout(struct sentence *p, enum scenario_setting which)
     return true;
 }
 
-static bool parse_drift(struct sentence *p, uint32_t *out_ppm)
+static bool parse_ppm(struct sentence *p, uint32_t most, uint32_t *out_ppm)
 {
     int64_t v = 0;
-    if (!words_share(p, 100000, &v)) {
+    if (!words_share(p, most, &v)) {
         return false;
     }
     *out_ppm = (uint32_t)(v < 0 ? -v : v);
@@ -211,7 +213,7 @@ static bool parse_setting(struct sentence *p, enum scenario_setting which)
     case SET_DEVICES:
         return words_u32(p, 1, SIM_DEVICES_MAX, &o->devices_n);
     case SET_DRIFT:
-        return parse_drift(p, &o->drift_ppm);
+        return parse_ppm(p, 100000, &o->drift_ppm);
     case SET_DELAY:
         return words_range(p, &o->delay_min_us, &o->delay_max_us);
     case SET_DISK:
@@ -246,6 +248,10 @@ static bool parse_setting(struct sentence *p, enum scenario_setting which)
         return words_span(p, 1, &o->quotas_us);
     case SET_HTTP:
         return words_u32(p, 0, 1000, &o->http_rate);
+    case SET_BUFFERS:
+        return words_u32(p, 4, 1024, &o->buffers_n);
+    case SET_REFUSALS:
+        return parse_ppm(p, 1000000, &o->refusals_ppm);
     case SET_MEMORY:
         return words_u32(p, 0, 1u << 30, &o->small_bytes);
     case SET_LEASE_READS:
@@ -274,7 +280,8 @@ static bool parse_set(struct sentence *p)
         "changes",    "inflight",    "jitter",  "crowd",      "choosy",
         "commands",   "shared",      "tight",   "idle",       "features",
         "namespaces", "access",      "quotas",  "http",       "memory",
-        "erasures",   "priorities",  "lasting", "jobs"};
+        "erasures",   "priorities",  "lasting", "jobs",       "buffers",
+        "refusals"};
     uint32_t which = 0;
     do {
         if (!words_word(p, "a setting", words, countof(words), &which) ||

@@ -28,6 +28,31 @@ static void write_relays(const struct sim_options *o, char *out,
                    o->roles_n > 0 ? " roles 1" : "", failover, workers);
 }
 
+/* Writes the settings that are off at 0. Returns their length. */
+static size_t write_optional(const struct sim_options *o, char *out,
+                             size_t out_bytes)
+{
+    const struct {
+        const char *name;
+        uint64_t value;
+        const char *unit;
+    } settings[] = {
+        {"memory", o->small_bytes, ""},       {"quotas", o->quotas_us, "us"},
+        {"http", o->http_rate, ""},           {"buffers", o->buffers_n, ""},
+        {"refusals", o->refusals_ppm, "ppm"},
+    };
+    size_t at = 0;
+    for (size_t i = 0; i < countof(settings); i++) {
+        if (settings[i].value > 0) {
+            at += (size_t)snprintf(
+                out + at, out_bytes - at, "set %s %llu%s\n", settings[i].name,
+                (unsigned long long)settings[i].value, settings[i].unit);
+            ASSERT(at < out_bytes);
+        }
+    }
+    return at;
+}
+
 void scenario_write_options(const struct sim_options *o, char *out,
                             size_t out_bytes)
 {
@@ -71,21 +96,7 @@ void scenario_write_options(const struct sim_options *o, char *out,
                                disaster_words[o->disaster]);
         ASSERT(at < out_bytes);
     }
-    if (o->small_bytes > 0) {
-        at += (size_t)snprintf(out + at, out_bytes - at, "set memory %u\n",
-                               o->small_bytes);
-        ASSERT(at < out_bytes);
-    }
-    if (o->quotas_us > 0) {
-        at += (size_t)snprintf(out + at, out_bytes - at, "set quotas %lluus\n",
-                               (unsigned long long)o->quotas_us);
-        ASSERT(at < out_bytes);
-    }
-    if (o->http_rate > 0) {
-        at += (size_t)snprintf(out + at, out_bytes - at, "set http %u\n",
-                               o->http_rate);
-        ASSERT(at < out_bytes);
-    }
+    at += write_optional(o, out + at, out_bytes - at);
     if (o->relays_n > 0) {
         write_relays(o, out + at, out_bytes - at);
     }

@@ -7,6 +7,7 @@
 #include <string.h>
 #include <time.h>
 
+#include "sim/chaos/subject.h"
 #include "sim/scenario/scenario_write.h"
 
 #define TEXT_BYTES (SIM_RECORD_MAX * 80u + 4096u)
@@ -354,6 +355,14 @@ static void simpler_options(struct shrinking *s)
         s->trial->options.access_us = 0;
         (void)try_it(s);
     }
+    if (begin(s)->options.buffers_n > 0) {
+        s->trial->options.buffers_n = 0;
+        (void)try_it(s);
+    }
+    if (begin(s)->options.refusals_ppm > 0) {
+        s->trial->options.refusals_ppm = 0;
+        (void)try_it(s);
+    }
     begin(s)->options.drift_ppm = 0;
     (void)try_it(s);
     begin(s)->options.read_bytes = 0;
@@ -433,8 +442,9 @@ static void take_record(struct shrinking *s, const struct sim_plan *plan)
 {
     const struct sim_record *r = plan->record;
     struct tale *t = s->trial;
-    *t = (struct tale){.options = plan->options, .settles = true};
-    t->options.chaos_us += SIM_BOOT_US;
+    *t = (struct tale){.options = plan->options,
+                       .settles = !plan->options.safety_only};
+    t->options.chaos_us += subject_boot_us(&t->options);
     for (uint32_t i = 0; i < r->n; i++) {
         if (r->at[i].verb == SIM_HEAL) {
             t->core = (uint64_t)r->at[i].v;

@@ -185,6 +185,13 @@
     X(access_refused_watch)                                                    \
     X(access_refused_renewal)                                                  \
     X(streams_reset)                                                           \
+    X(triggered_restarts)                                                      \
+    X(triggered_lost_replies)                                                  \
+    X(triggered_held_replies)                                                  \
+    X(triggered_held_frames)                                                   \
+    X(triggered_freezes)                                                       \
+    X(refusals_injected)                                                       \
+    X(buffers_full)                                                            \
     X(aftershocks)                                                             \
     X(relay_commands_judged)                                                   \
     X(relay_access_refused)                                                    \

@@ -198,6 +198,31 @@ void sim_net_drop_unsent(struct sim_net *net, struct sim_stream *s,
     wire_forget(net, s, side);
 }
 
+static bool connects(const struct sim_stream *s, uint32_t from, uint32_t to)
+{
+    return s->open[0] && s->hosts[0] == from && s->hosts[1] == to;
+}
+
+void sim_net_reset(struct sim_net *net, uint32_t from, uint32_t to)
+{
+    for (uint64_t id = 1; id <= net->streams_n; id++) {
+        struct sim_stream *s = sim_net_stream(net, id);
+        for (uint32_t side = 0; side < 2 && connects(s, from, to); side++) {
+            wire_forget(net, s, side);
+            reset_from(net, s, side, "connection reset by peer");
+        }
+    }
+}
+
+bool sim_net_is_connected(const struct sim_net *net, uint32_t from, uint32_t to)
+{
+    uint64_t id = net->streams_n;
+    while (id > 0 && !connects(sim_net_stream(net, id), from, to)) {
+        id--;
+    }
+    return id > 0;
+}
+
 void sim_net_process_died(struct sim_net *net, uint32_t host, bool silently)
 {
     for (uint64_t id = 1; id <= net->streams_n; id++) {

@@ -131,6 +131,13 @@ void sim_net_close(struct sim_net *net, struct sim_stream *s, uint32_t side,
 void sim_net_drop_unsent(struct sim_net *net, struct sim_stream *s,
                          uint32_t side);
 
+/* Resets both sides of the open streams that `from` dialled to `to`, as a
+ * firewall may. Frames that wait for TCP's next retry are lost. */
+void sim_net_reset(struct sim_net *net, uint32_t from, uint32_t to);
+/* True if there is such a stream. */
+bool sim_net_is_connected(const struct sim_net *net, uint32_t from,
+                          uint32_t to);
+
 /* A host's process has ended, so its streams break. `silently`: the machine is
  * off, too. Other hosts learn of it only when they send something after its
  * restart. */

@@ -7,6 +7,7 @@
 #include "sim/rules/cover.h"
 #include "sim/rules/oracle.h"
 #include "sim/tenants/tenants.h"
+#include "sim/world/overload.h"
 #include "sim/world/transport.h"
 #include "sim/world/world.h"
 
@@ -152,6 +153,7 @@ static void set_options(const struct sim_node *n, struct node_options *out)
     out->watch_space_bytes =
         min_u64(out->watch_space_bytes, o->client_queue_bytes / 2);
     out->watches_per_connection_max = 16;
+    overload_shrink(o, out);
     for (raft_id id = 1; id <= w->nodes_n; id++) {
         if ((n->told & 1u << id) != 0) {
             struct node_member *m = &out->members[out->members_n++];
@@ -565,11 +567,15 @@ static void one_turn(struct sim_node *n)
            sim_transport_next(n->transport, room, &input)) {
         turn_clock(n->real, now_ms(n));
         if (n->world->epilogue) {
-            turn_input(n->real, &input);
+            if (!overload_refuses(n, &input)) {
+                turn_input(n->real, &input);
+            }
             continue;
         }
         taken(n, &input);
-        turn_input(n->real, &input);
+        if (!overload_refuses(n, &input)) {
+            turn_input(n->real, &input);
+        }
         if (input.type == TRANSPORT_PEER_FRAME) {
             oracle_peer_taken(n);
         }

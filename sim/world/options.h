@@ -53,10 +53,22 @@ enum sim_disaster {
     SIM_DISASTERS_N,
 };
 
+/* What a drawn world is about (sim/chaos/subject.h). A scenario with `swarm on`
+ * gets the faults of a large world. */
+enum sim_subject {
+    SIM_SUBJECT_LARGE,
+    SIM_SUBJECT_CORE,
+    SIM_SUBJECT_PAGES,
+    SIM_SUBJECT_WORKERS,
+    SIM_SUBJECTS_N,
+};
+
 /* The settings of a run without its faults, drawn from the seed or set by a
  * scenario. */
 struct sim_options {
     uint64_t seed;
+    uint64_t feature_set; /* of a drawn world (sim/chaos/feature.h) */
+    enum sim_subject subject;
     uint32_t nodes_n;  /* founders of the cluster */
     uint32_t spares_n; /* nodes that may be added */
     uint32_t clients_n;
@@ -100,6 +112,8 @@ struct sim_options {
     uint32_t events_keep;        /* revisions of history kept, at least */
     uint32_t sessions_max;       /* in the cluster */
     uint32_t small_bytes;        /* of node 2's registry; 0: no end */
+    uint32_t buffers_n;          /* see overload.h; 0: the usual sizes */
+    uint32_t refusals_ppm;       /* see overload.h */
     /* the newest command version that nodes know until they are upgraded */
     uint32_t commands;
     enum sim_disaster disaster;
@@ -112,6 +126,7 @@ struct sim_options {
     bool choosy;       /* every third client declines some offers */
     bool idle;         /* sessions report that they have no work for a scope */
     bool features;     /* sessions report features, and policies weigh them */
+    bool safety_only;  /* a drawn run ends with its faults, unhealed */
     bool calm;         /* no faults */
     bool changes;      /* members are added and removed */
     /* all nodes draw the same numbers, so equal waits end in simultaneous

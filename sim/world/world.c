@@ -78,6 +78,9 @@ static void on_frame(void *arg, struct sim_stream *s, uint32_t side,
 {
     struct sim_world *w = arg;
     sim_world_note(w, 0xF0u + side, s->id, body.n);
+    if (w->on_arrival != NULL) {
+        w->on_arrival(w->arrival_arg, s, side, body);
+    }
     if (s->hosts[side] <= SIM_NODES_MAX) {
         sim_node_frame(&w->nodes[s->hosts[side]], s, side, body);
     } else if (s->kind == SIM_RELAY) {

@@ -88,6 +88,11 @@ struct sim_world {
     uint64_t events_n;
     /* NULL: no log. Node 0 means an action of the run itself. */
     void (*log)(struct sim_world *w, raft_id node, const char *line);
+    /* Sees each frame just before `side` does, and may change links and disks.
+     * May be NULL. */
+    void (*on_arrival)(void *arg, struct sim_stream *s, uint32_t side,
+                       struct bytes body);
+    void *arrival_arg;
     bool requests;      /* log each request */
     uint32_t drift_ppm; /* the largest drift that a clock had */
     int64_t healed;     /* nodes that were healed and stay so: a set */

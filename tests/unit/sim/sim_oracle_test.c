@@ -8,22 +8,18 @@
 
 #include <cmocka.h>
 
-#include "sim/chaos/chaos.h"
 #include "sim/rules/oracle.h"
 #include "sim/rules/raft_seen.h"
 #include "sim/rules/session_seen.h"
+#include "sim/scenario/scenario.h"
 #include "sim/world/client.h"
 
 static struct sim_world *world_begin(void)
 {
-    struct sim_options options;
-    chaos_options(1, &options);
-    options.nodes_n = 3;
-    options.spares_n = 0;
-    options.clients_n = 4;
-    options.changes = false;
-    options.calm = true;
-    struct sim_world *w = sim_world_new(&options);
+    static struct scenario defaults;
+    char error[200];
+    assert_true(scenario_parse("x", "", &defaults, error, sizeof error));
+    struct sim_world *w = sim_world_new(&defaults.options);
     for (raft_id id = 1; id <= w->nodes_n; id++) {
         assert_true(sim_node_start(&w->nodes[id]));
     }

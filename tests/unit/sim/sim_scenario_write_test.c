@@ -58,6 +58,8 @@ static const struct {
     {"priorities", "set priorities on"},
     {"lasting", "set lasting on"},
     {"jobs", "set jobs on"},
+    {"buffers", "set buffers 7"},
+    {"refusals", "set refusals 7%"},
     {"disaster", "disaster recover"},
     {"relays", "relays 2"},
 };
