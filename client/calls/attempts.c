@@ -400,6 +400,7 @@ static void take_final(struct baton *b, struct call *c,
 bool attempts_answer(struct baton *b, uint32_t from, const Pb__ClientMessage *m,
                      struct bytes body)
 {
+    probes_reached(b, from);
     struct call *c = calls_find(b, m->id);
     if (c == NULL || c->done) {
         return false; /* the call has ended meanwhile */

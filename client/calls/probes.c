@@ -2,10 +2,16 @@
 
 #include "client/client.h"
 #include "client/system.h"
+#include "proto/backoff.h"
 
 /* A probe's id is this plus the time at which it left. So any number of them
  * can be under way on a slow link, and a lost one needs no timeout. */
 #define PROBE_ID_FIRST (STREAM_ID_FIRST | STREAM_ID_FIRST >> 1)
+
+/* How long an overdue node may answer nothing. The time doubles with each
+ * reconnect, because answers may only be stuck behind a watch's backlog. */
+#define UNHEARD_MS     (3 * CALL_ATTEMPT_MS)
+#define UNHEARD_MAX_MS 60000u
 
 static void probe(struct baton *b, uint32_t at, uint64_t now_ms)
 {
@@ -18,6 +24,9 @@ static void probe(struct baton *b, uint32_t at, uint64_t now_ms)
     struct probes *p = &b->links[at].probes;
     if (p->overdue && p->overdue_ms == 0) {
         p->overdue_ms = now_ms;
+    }
+    if (p->overdue && p->unheard_ms == 0) {
+        p->unheard_ms = now_ms;
     }
 }
 
@@ -57,6 +66,7 @@ bool probes_take(struct baton *b, uint32_t from, const Pb__ClientMessage *m)
     if (m->id < PROBE_ID_FIRST) {
         return false;
     }
+    probes_reached(b, from);
     /* Release 0.1.0 doesn't know the question, so its nodes are trusted. */
     p->refused =
         m->status != PB__STATUS__OK && m->status != PB__STATUS__UNSUPPORTED;
@@ -81,6 +91,32 @@ void probes_overdue(struct baton *b, uint32_t at)
 void probes_behind(struct baton *b, uint32_t at)
 {
     b->links[at].probes.refused = true;
+}
+
+void probes_reached(struct baton *b, uint32_t at)
+{
+    b->links[at].probes.unheard_ms = 0;
+}
+
+/* Closes a link that no longer carries requests. Returns true if it did. */
+static bool drop_if_unheard(struct baton *b, uint32_t at, uint64_t now_ms)
+{
+    const struct backoff patience = {UNHEARD_MS, UNHEARD_MAX_MS};
+    struct probes *p = &b->links[at].probes;
+    /* The last reconnect has helped if the node answered for a while. */
+    const uint32_t futile_n = p->unheard_ms < p->reconnected_ms + 2 * UNHEARD_MS
+                                  ? p->reconnects_n
+                                  : 0;
+    if (p->unheard_ms == 0 ||
+        now_ms <
+            p->unheard_ms +
+                links_timeout_ms(b, at, backoff_ms(patience, futile_n + 1))) {
+        return false;
+    }
+    p->reconnected_ms = now_ms;
+    p->reconnects_n = futile_n + 1;
+    links_suspect(b, at, now_ms);
+    return true;
 }
 
 /* Returns a node with a prompt proof from `since_ms` on, or ROUTE_NONE. */
@@ -109,6 +145,9 @@ uint32_t probes_leader(struct baton *b, uint64_t now_ms)
         return at;
     }
     const uint32_t other = find_prompt(b, since_ms);
+    if (other == ROUTE_NONE && drop_if_unheard(b, at, now_ms)) {
+        return ROUTE_NONE;
+    }
     probes_send(b, other == ROUTE_NONE ? ROUTE_ALL : 1u << other, now_ms);
     return other == ROUTE_NONE || now_ms < since_ms + CALL_ATTEMPT_MS ? at
                                                                       : other;

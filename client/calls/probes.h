@@ -10,7 +10,9 @@
  * left (docs/internals/adr/0058-progress.md).
  *
  * Probes also find a way around a node that keeps sending, but gets requests
- * late or never. Its link isn't silent, so nothing else would close it.
+ * late or never. Its link isn't silent, so nothing else would close it. If no
+ * other node helps, the client reconnects: after an outage, TCP may wait as
+ * long as the outage lasted before it retransmits.
  *
  * Owner of `struct probes` in each link. Only the loop thread calls it. */
 #ifndef CLIENT_CALLS_PROBES_H
@@ -36,6 +38,11 @@ struct probes {
     /* A request timed out, and no probe has had a prompt answer since. */
     bool overdue;
     uint64_t overdue_ms; /* when the first probe left after that; 0: none yet */
+    /* When the first probe to the overdue node left since its last answer to
+     * any call or probe; 0: none has. */
+    uint64_t unheard_ms;
+    uint64_t reconnected_ms; /* when that last closed the link */
+    uint32_t reconnects_n;   /* in short succession */
 };
 
 /* Probes each of the nodes that is due, and connects to it if needed. */
@@ -46,10 +53,14 @@ uint64_t probes_next_ms(const struct baton *b, route_set nodes);
 bool probes_take(struct baton *b, uint32_t from, const Pb__ClientMessage *m);
 /* A request to `at` got no answer in time. */
 void probes_overdue(struct baton *b, uint32_t at);
+/* `at` has answered a call or a new connection, so it hears the client. */
+void probes_reached(struct baton *b, uint32_t at);
 /* `at` said that it is behind, which voids its last proof. */
 void probes_behind(struct baton *b, uint32_t at);
 /* Like links_leader(). But if that node is overdue, returns one that has passed
- * a probe on promptly. If all nodes are slow, the choice doesn't change. */
+ * a probe on promptly. If all nodes are slow, the choice doesn't change. Closes
+ * the link, and returns ROUTE_NONE, if the only choice has stopped answering.
+ */
 uint32_t probes_leader(struct baton *b, uint64_t now_ms);
 /* Returns the connected nodes with a proof after `since_ms`, except those whose
  * proof is more than PROBE_OWN_MS older than another's. */
