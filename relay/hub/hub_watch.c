@@ -47,8 +47,7 @@ static void forget_revisions(struct browser_conn *c)
     c->order.since = 0;
     c->order.ping_since = 0;
     if (c->group != NULL) {
-        c->group->senders = (struct recent_senders){0};
-        c->group->kept_read_to = 0;
+        hub_copies_forget_group(c->group);
     }
     if (c->device != NULL) {
         c->device->confirmed_revision = 0;

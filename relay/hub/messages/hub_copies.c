@@ -24,17 +24,19 @@
  * ring holds one sender's whole chain (COPIES_MAX in hub_writes.c). */
 #define IDS_FIRST 8
 #define IDS_MAX   1024
+/* A group's ring holds one sender's whole pipeline (STARTED_MAX there). */
+#define KEPT_IDS_MAX 128
 
-/* A ring with the ids of the newest copies that a connection has taken. */
+/* A ring with the ids of the newest copies that a connection has taken, or of a
+ * group's newest kept messages. */
 struct copies {
     uint64_t n; /* all ids so far; the next goes to ids[n % size] */
     uint32_t size;
     uint64_t ids[];
 };
 
-bool hub_copies_has(const struct browser_conn *c, uint64_t id)
+static bool ring_has(const struct copies *copies, uint64_t id)
 {
-    const struct copies *copies = c->kept.copies;
     const uint64_t n = copies == NULL ? 0 : min_u64(copies->n, copies->size);
     for (uint64_t i = 0; i < n; i++) {
         if (copies->ids[i] == id) {
@@ -42,6 +44,11 @@ bool hub_copies_has(const struct browser_conn *c, uint64_t id)
         }
     }
     return false;
+}
+
+bool hub_copies_has(const struct browser_conn *c, uint64_t id)
+{
+    return ring_has(c->kept.copies, id);
 }
 
 /* Makes the first ring from NULL, or doubles a ring that is just full. */
@@ -56,13 +63,13 @@ static struct copies *grow(struct copies *copies)
     return copies;
 }
 
-static void remember(struct browser_conn *c, uint64_t id)
+static void remember(uint64_t id, struct copies **ring, uint32_t size_max)
 {
-    struct copies *copies = c->kept.copies;
+    struct copies *copies = *ring;
     if (copies == NULL ||
-        (copies->n == copies->size && copies->size < IDS_MAX)) {
+        (copies->n == copies->size && copies->size < size_max)) {
         copies = grow(copies);
-        c->kept.copies = copies;
+        *ring = copies;
     }
     copies->ids[copies->n % copies->size] = id;
     copies->n++;
@@ -72,6 +79,13 @@ void hub_copies_forget(struct browser_conn *c)
 {
     free(c->kept.copies);
     c->kept.copies = NULL;
+}
+
+void hub_copies_forget_group(struct hub_group *g)
+{
+    free(g->senders.kept);
+    g->senders = (struct recent_senders){0};
+    g->kept_read_to = 0;
 }
 
 /* --- the chain ------------------------------------------------------------ */
@@ -150,6 +164,28 @@ static bool can_receive(const struct hub *h, const struct browser_conn *c)
     return conn_ordinary_tabs(c) > 0 && hub_has_space(h, c, HUB_KEPT);
 }
 
+static uint64_t message_hash(const Pb__Delivery *d)
+{
+    return order_name(0, d->device) ^ d->id;
+}
+
+/* A sender repeats the messages whose answers it has missed, so the cluster may
+ * have kept a copied message long ago. A receiver that started after that
+ * message doesn't know its id, but may have later messages of the sender.
+ *
+ * True if the sender has reconnected during the outage, and its message may be
+ * among those before the connection's cursor that this relay has never read. */
+static bool may_repeat_unread(const struct browser_conn *c,
+                              const Pb__MailCopy *copy)
+{
+    const struct hub_group *g = c->group;
+    const uint64_t unread_to = g->kept_read_to < c->kept.at.revision
+                                   ? g->newest_kept
+                                   : g->senders.skipped_to;
+    return copy->since == 0 &&
+           copy->after < min_u64(unread_to, c->kept.at.revision);
+}
+
 /* Offers a copy to the group's connections at this relay. With
  * `maybe_overtaken`, later messages of the sender may have arrived already. */
 static void offer_here(struct hub *h, const struct hub_group *g,
@@ -163,13 +199,20 @@ static void offer_here(struct hub *h, const struct hub_group *g,
     d.target = m->target;
     d.to_tab = m->to_tab;
     struct fanout fanout = {.delivery = &d};
+    const bool is_kept = ring_has(g->senders.kept, message_hash(&d));
     for (struct browser_conn *c = g->conns; c != NULL; c = c->group_next) {
-        const bool keeps_order = !maybe_overtaken || client_checks_order(c, &d);
+        const bool checks = client_checks_order(c, &d);
+        /* The cursor has passed the message, so it only links the chain. */
+        const bool passed =
+            !checks && is_kept && complete_up_to(c) >= g->senders.newest;
+        const bool keeps_order =
+            checks || passed ||
+            !(maybe_overtaken || is_kept || may_repeat_unread(c, copy));
         if (!keeps_order || !can_receive(h, c) || !is_next_in_chain(c, copy)) {
             continue;
         }
-        remember(c, d.id);
-        if (hub_mark_receivers(c, m)) {
+        remember(d.id, &c->kept.copies, IDS_MAX);
+        if (!passed && hub_mark_receivers(c, m)) {
             (void)hub_deliver_to(h, c, &fanout);
         }
     }
@@ -183,11 +226,30 @@ static uint64_t sender_hash(const Pb__Delivery *d)
     return order_name(0, d->device);
 }
 
+void hub_copies_note_read(struct hub_group *g, uint64_t revision)
+{
+    uint64_t from = revision;
+    for (const struct browser_conn *c = g->conns; c != NULL;
+         c = c->group_next) {
+        if (c->kept.at.in_read) {
+            from = min_u64(from, c->kept.at.revision);
+        }
+    }
+    if (from > g->kept_read_to) {
+        g->senders.skipped_to = from;
+    }
+    g->kept_read_to = revision;
+}
+
 /* g->senders has the newest kept revision of a few devices, for
  * may_be_overtaken(). A further device replaces the oldest entry. */
 void hub_copies_note_kept(struct hub_group *g, const Pb__Delivery *d)
 {
     struct recent_senders *senders = &g->senders;
+    if (d->revision > senders->newest) {
+        senders->newest = d->revision;
+        remember(message_hash(d), &senders->kept, KEPT_IDS_MAX);
+    }
     const uint64_t device = sender_hash(d);
     struct recent_sender *oldest = &senders->all[0];
     for (size_t i = 0; i < countof(senders->all); i++) {

@@ -215,7 +215,9 @@ static void end_page(struct hub *h, struct browser_conn *c,
 void hub_kept_page(struct hub *h, struct hub_group *g,
                    const Pb__SharedResult *page)
 {
-    g->kept_read_to = page == NULL ? g->kept_read_to : page->revision;
+    if (page != NULL) {
+        hub_copies_note_read(g, page->revision);
+    }
     for (struct browser_conn *c = g->conns; c != NULL; c = c->group_next) {
         /* If the last tab has left during the read, the messages stay in the
          * cluster until another tab opens. Contenders for slots get no

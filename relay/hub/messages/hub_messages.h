@@ -77,6 +77,12 @@ struct recent_senders {
         uint64_t revision; /* of the device's newest kept message */
     } all[4];
     uint64_t evicted; /* the highest revision that has left the table */
+    /* The newest kept messages that this relay has read; owned, or NULL. A
+     * sender that missed their answers repeats them. */
+    struct copies *kept;
+    uint64_t newest; /* the revision of the last of those messages */
+    /* The relay may have skipped messages up to this revision. */
+    uint64_t skipped_to;
 };
 
 /* The unread step reports are list[at .. n); `size` entries are allocated. */
@@ -168,6 +174,10 @@ void hub_copies_tab_reconnected(const struct browser_conn *c, struct tab *t);
 bool hub_copies_has(const struct browser_conn *c, uint64_t id);
 /* Frees those ids, so the connection takes the same copies again. */
 void hub_copies_forget(struct browser_conn *c);
+/* Empties the group's recent senders, and frees their memory. */
+void hub_copies_forget_group(struct hub_group *g);
+/* Call it for each page of kept messages, before the cursors move. */
+void hub_copies_note_read(struct hub_group *g, uint64_t revision);
 /* Updates the group's recent senders. Call it for each kept message that is
  * read from the cluster. */
 void hub_copies_note_kept(struct hub_group *g, const Pb__Delivery *d);
