@@ -57,6 +57,13 @@ VARIANTS = {
         'cc': '-O1 -g -fno-omit-frame-pointer -fno-sanitize-recover=all '
               '-fsanitize=fuzzer-no-link ' + SANITIZE,
         'link': '-fsanitize=fuzzer ' + SANITIZE},
+    # For ./dev coverage. The tests kill most servers, so the counters live in a
+    # mapped file that all processes of a program share. Only clang can do that.
+    'coverage': {
+        'CC': 'clang',
+        'cc': '-O1 -fprofile-instr-generate -fcoverage-mapping '
+              '-fprofile-update=atomic -mllvm -runtime-counter-relocation',
+        'link': '-fprofile-instr-generate'},
 }
 # Other compilers and optimization levels, in which a seed must give the same
 # result (tests/sim/builds_test.py). They contain only the simulator.
@@ -175,8 +182,8 @@ for variant, flags in VARIANTS.items():
         ['TEST_PROGRAMS'] if variant == 'tsan' else
         ['LIBRARIES', 'PROGRAMS', 'TEST_PROGRAMS'])])
 
-# The programs for cluster tests, without and with sanitizers.
-for variant in wanted & {'plain', 'debug'}:
+# The programs for cluster tests.
+for variant in wanted & {'plain', 'debug', 'coverage'}:
     Alias('bin-' + variant, program_rules(environments[variant],
                                           '#build/%s/bin' % variant))
 if 'debug' in wanted:

@@ -4,7 +4,6 @@
 # @baton/socket.io contains the browser's library, and is built with its tools.
 need_socket_io() {
     need_modules web
-    library_is_new || build_web
     need_modules sdk/socket.io
 }
 
@@ -17,6 +16,7 @@ pack_sdk() {
     (($# == 0)) || fail "sdk takes no arguments"
     need_socket_io
     need_sdk
+    library_is_new || build_web
     rm -rf build/sdk
     python3 sdk/pack.py build/sdk
     printf '%s\n' build/sdk/*

@@ -1,61 +1,52 @@
 # shellcheck shell=bash
 # test.sh - ./dev test: installs what the chosen tests need, and runs them.
 
+need_test_tools() {
+    need_packages "${TEST_PACKAGES[@]}"
+}
+
+need_fault_tools() {
+    need_packages "${FAULT_PACKAGES[@]}"
+}
+
+need_deploy_tools() {
+    need_packages "${DEPLOY_PACKAGES[@]}"
+}
+
 # Installs everything for the chosen tests before the first one starts, so that
 # a missing package is reported at once.
-run_tests() {
-    local chosen slow
-    if [[ " $* " == *" --list "* ]]; then
-        need_packages python3
-        exec python3 tests/run.py "$@"
-    fi
-    # Without names, everything that is missing is installed by one command.
+prepare_tests() {
+    local packages=("${BUILD_PACKAGES[@]}" "${QUICK_PACKAGES[@]}") needs need
+    ! has_apt || packages+=("${OPTIONAL_PACKAGES[@]}")
+    # For a whole tier, one command installs all Debian packages.
     if [[ " $*" =~ \ [^-] ]]; then
-        need_packages "${BUILD_PACKAGES[@]}" "${QUICK_PACKAGES[@]}"
+        need_packages "${packages[@]}"
     elif [[ " $* " =~ \ --(all|slow|full)\  ]]; then
-        need_node "${BUILD_PACKAGES[@]}" "${TEST_PACKAGES[@]}" \
+        need_node "${packages[@]}" "${TEST_PACKAGES[@]}" \
             "${BROWSER_PACKAGES[@]}" "${WEB_PACKAGES[@]}" \
             "${FAULT_PACKAGES[@]}" "${DEPLOY_PACKAGES[@]}" "${SDK_PACKAGES[@]}"
     else
-        need_node "${BUILD_PACKAGES[@]}" "${QUICK_PACKAGES[@]}" \
-            "${WEB_PACKAGES[@]}"
+        need_node "${packages[@]}" "${WEB_PACKAGES[@]}"
     fi
     need_llhttp
-    chosen=$(python3 tests/run.py --list "$@") || fail "$chosen"
-    slow=$(python3 tests/run.py --list --slow)
-    ! grep -Fxq "$slow" <<<"$chosen" || need_packages "${TEST_PACKAGES[@]}"
-    ! grep -Eq '^browser/(scenarios|site)|^sim/page_|^example/|overview_' <<<"$chosen" ||
-        need_browser chromium
-    ! grep -q '/faults_run_test$' <<<"$chosen" || need_browser chromium
-    ! grep -q '^browser/firefox' <<<"$chosen" || need_browser firefox
-    ! grep -q '^browser/webkit' <<<"$chosen" || need_browser webkit
-    ! grep -Eq '^cluster/(alerts|metrics)_' <<<"$chosen" || need_prometheus
-    ! grep -Eq '^cluster/(proxies|probe)_' <<<"$chosen" || need_proxies
-    ! grep -Eq '/(faults|causes|heal|deploy|first_start)_' <<<"$chosen" ||
-        need_packages "${FAULT_PACKAGES[@]}"
-    ! grep -q '^cluster/redis_test$' <<<"$chosen" || need_valkey
-    ! grep -q '^cluster/nng_versions_test$' <<<"$chosen" || need_nng_versions
-    ! grep -Eq '^web/|^browser/' <<<"$chosen" || need_modules web
-    ! grep -q '^check/api-types$' <<<"$chosen" || need_modules tests/api_types
-    ! grep -q '^sdk/socket.io$' <<<"$chosen" || need_socket_io
-    ! grep -Eq '^check/sdk$|^cluster/(sdk|faults_run)_' <<<"$chosen" ||
-        need_sdk
-    ! grep -q '/peers_test$' <<<"$chosen" || need_packages golang-go
-    ! grep -q '/sdk_install_test$' <<<"$chosen" || need_modules examples/chat
-    ! grep -q '^example/' <<<"$chosen" || need_packages redis-server
-    ! grep -Eq '^example/|/sql_fence_test$' <<<"$chosen" || need_postgres
-    ! grep -Eq '/(deploy|packages)_test$' <<<"$chosen" ||
-        need_packages "${DEPLOY_PACKAGES[@]}"
-    ! grep -q '/websocket_rules_test$' <<<"$chosen" || need_modules tests/bench
-    ! grep -q '/deploy_test$' <<<"$chosen" || need_modules tests/deploy
-    ! grep -q '^browser/site$' <<<"$chosen" || need_site
-    ! grep -q '/recipes$' <<<"$chosen" || need_modules tests/apps
-    ! grep -q '/packages_test$' <<<"$chosen" || library_is_new || build_web
-    # They use the library, or run baton dev, which needs it.
-    ! grep -Eq '/(dev|dev_command|tour|heal|faults_run|sdk(_testing|_names)?)_test$' \
-        <<<"$chosen" ||
-        library_is_new || build_web
-    ! grep -Eq '^browser/|/faults_run_' <<<"$chosen" ||
-        need_modules tests/browser
+    # The column `needs` of tests/suite.py names functions and their arguments.
+    needs=$(python3 tests/run.py --needs "$@") || fail "$needs"
+    while read -r -u 3 -a need; do
+        ((${#need[@]} == 0)) || "need_${need[0]}" "${need[@]:1}"
+    done 3<<<"$needs"
+}
+
+run_tests() {
+    if [[ " $* " =~ \ (--list|--needs|--help|-h)\  ]]; then
+        need_packages python3
+    else
+        prepare_tests "$@"
+    fi
     exec python3 tests/run.py "$@"
+}
+
+run_coverage() {
+    need_packages "${COVERAGE_PACKAGES[@]}"
+    prepare_tests --all --coverage "$@"
+    exec python3 tests/line_coverage.py "$@"
 }

@@ -1,12 +1,14 @@
 """Optional tools that make a build faster without changing its result."""
 import shutil
 
+from SCons.Environment import Environment
+
 # Variables of the caller's environment that tell ccache where and whether to
 # cache.
 CCACHE_VARIABLES = ('CCACHE_DIR', 'CCACHE_DISABLE', 'XDG_CACHE_HOME')
 
 
-def use_ccache(env) -> None:
+def use_ccache(env: Environment) -> None:
     """Shares objects among all clones of this user, if ccache is installed."""
     if not shutil.which('ccache'):
         return
@@ -18,7 +20,7 @@ def use_ccache(env) -> None:
         env[command] = '$( ccache $) ' + env[command]
 
 
-def use_mold(env) -> None:
+def use_mold(env: Environment) -> None:
     """Links with mold if it's installed. The tests are 200 programs, which GNU
     ld needs minutes to link."""
     if shutil.which('ld.mold'):

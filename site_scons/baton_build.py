@@ -86,7 +86,8 @@ def generated_env(env):
     made['CCFLAGS'] = without(env['CCFLAGS'], STRICT)
     if env['VARIANT'] in ('debug', 'fuzz'):
         made.Append(CCFLAGS=['-fno-sanitize=shift'])
-    if env['VARIANT'] in ('plain', 'debug', 'tsan', 'quick', 'gcc-O0'):
+    if env['VARIANT'] in ('plain', 'debug', 'tsan', 'quick', 'gcc-O0',
+                          'coverage'):
         # With forced inlining and sanitizers, gcc needs minutes for the codec.
         made.Append(CCFLAGS=['-Dalways_inline=unused'])
     return made

@@ -6,6 +6,9 @@ import os
 import re
 
 ROOT = os.path.dirname(os.path.dirname(os.path.abspath(__file__)))
+# It is outside the tree, so that all clones share it.
+CACHE = os.path.join(os.environ.get('XDG_CACHE_HOME')
+                     or os.path.expanduser('~/.cache'), 'baton')
 
 # The folders, and the folders that each may use, in includes (checked by
 # tests/tidy.py) and when linking. Each comes after those that it uses. A folder

@@ -11,16 +11,13 @@ import tempfile
 import time
 
 import tidy
-from commands import pass_priority_on
 from tidy import catalog
 
 import version  # of site_scons/, which tidy puts into the path
 
 ROOT = catalog.ROOT
-# Has a file for each result without findings. It is outside the tree, so that
-# all clones share it.
-CACHE = os.path.join(os.environ.get('XDG_CACHE_HOME')
-                     or os.path.expanduser('~/.cache'), 'baton', 'clang-tidy')
+# Has a file for each result without findings.
+CACHE = os.path.join(catalog.CACHE, 'clang-tidy')
 CACHE_DAYS = 30
 STAGE = os.path.join(ROOT, 'build', 'stage')
 PUBLIC = re.compile(r'baton_\w+|status_name|status_text')
@@ -127,17 +124,13 @@ def tidy_one(entry, settings):
     if os.path.exists(stamp):
         os.utime(stamp)
         return ''
-    with subprocess.Popen(
-            ['clang-tidy', '--quiet', '-p', ROOT, entry['file']], cwd=ROOT,
-            stdout=subprocess.PIPE, stderr=subprocess.PIPE, text=True,
-            start_new_session=True) as made:
-        pass_priority_on(made.pid)
-        findings, errors = made.communicate()
+    made = subprocess.run(['clang-tidy', '--quiet', '-p', ROOT, entry['file']],
+                          cwd=ROOT, capture_output=True, text=True, check=False)
     if made.returncode == 0:
         with open(stamp, 'w', encoding='utf-8') as file:
             file.write(entry['file'] + '\n')
         return ''
-    return findings or errors
+    return made.stdout or made.stderr
 
 
 def forget_old():
@@ -226,7 +219,7 @@ def settings():
             found = re.search(r'<!-- %s -->\n(.*?)<!-- /settings -->' % mark,
                               file.read(), re.DOTALL)
         printed = subprocess.run(
-            ('build/debug/bin/' + command).split(), cwd=ROOT,
+            ('build/plain/bin/' + command).split(), cwd=ROOT,
             stdout=subprocess.PIPE, text=True, check=True)
         if found is None:
             wrong += '%s has no <!-- %s --> part\n' % (path, mark)

@@ -4,7 +4,7 @@ function can't come back into a file whose state is half changed.
 
     tests/directions.py   prints each part's files, callers before callees
 
-The calls are read from the symbols of the debug objects, so a function
+The calls are read from the symbols of the plain objects, so a function
 whose address is taken counts, too."""
 import glob
 import graphlib
@@ -22,7 +22,7 @@ Symbols = dict[str, tuple[set[str], set[str]]]
 def symbols_of(source: str) -> tuple[set[str], set[str]]:
     made = subprocess.run(
         ['nm', '--extern-only', '--format=posix',
-         os.path.join(ROOT, 'build/debug', source[:-len('c')] + 'o')],
+         os.path.join(ROOT, 'build/plain', source[:-len('c')] + 'o')],
         stdout=subprocess.PIPE, text=True, check=True)
     pairs = [line.split()[:2] for line in made.stdout.splitlines()]
     return ({name for name, kind in pairs if kind != 'U'},

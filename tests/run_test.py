@@ -5,14 +5,14 @@ import io
 import os
 import sys
 import tempfile
-import threading
 
 import checks
 import commands
 import directions
-import run
+import results
+import rows
+import scheduler
 import summary
-import tiers
 from cases import must, run_with
 
 # Output of Node.
@@ -75,9 +75,10 @@ x.c:9: ASSERT n < max failed
 def ran(text):
     """Runs a test with this output. Returns (printed text, Result)."""
     print_it = 'import sys; sys.stdout.write(%r); sys.exit(1)' % text
-    test = run.lines_test('web', 'x', [sys.executable, '-c', print_it], 60, [])
+    test = rows.Test('web/x', rows.QUICK, [[sys.executable, '-c', print_it]])
+    result = scheduler.run_test(test)
     with contextlib.redirect_stdout(io.StringIO()) as printed:
-        result = run.run_one(test, None)
+        results.report(result, '1/1')
     return printed.getvalue(), result
 
 
@@ -106,8 +107,8 @@ def reason_of_each(_):
     _, result = ran(TAP)
     must(result.failed == [('bad: one', 'ok 3 - not a subtest'),
                            ('outer', 'inner bad: inner')], result.failed)
-    result = run.Result()
-    run.cmocka_cases(CMOCKA, -6, 60, result)
+    result = results.Result('unit/x')
+    results.read_cmocka(commands.Ended(-6, CMOCKA), result)
     must(result.failed == [
         ('bad', '0x1 != 0x2 x_test.c:7: error: Failure!'),
         ('worse', 'killed by SIGABRT: x.c:9: ASSERT n < max failed')],
@@ -146,11 +147,11 @@ def end_fits_a_screen(_):
 
 def whole_output_is_kept(_):
     """The output of a failed test stays in a file until the test passes."""
-    path = os.path.join(run.ROOT, summary.path_of('web/x'))
+    path = os.path.join(checks.ROOT, summary.path_of('web/x'))
     shown(TAP)
     with open(path, encoding='utf-8') as file:
         must(TAP in file.read(), 'all that it said')
-    summary.keep(run.ROOT, 'web/x', '')
+    summary.keep(checks.ROOT, 'web/x', '')
     must(not os.path.exists(path), 'it passed')
 
 
@@ -172,43 +173,20 @@ def comments_need_no_clang_tidy(_):
          'a function that is too long has the same key')
 
 
-def quick_tier_names_tests(_):
-    titles = [test.title for part in run.all_tests() for test in part]
-    must(not tiers.without_test(titles), tiers.without_test(titles))
-    must(tiers.is_quick('unit/new_test'), 'a new unit test')
-    must(not tiers.is_quick('cluster/new_test'), 'a new test of processes')
-
-
-def quick_tier_builds_one_variant(_: None) -> None:
-    others = [(test.title, target) for part in run.all_tests() for test in part
-              if tiers.is_quick(test.title) for target in test.targets
-              if not target.startswith(('build/debug/', 'bin-debug'))]
-    must(not others, others)
-
-
 def threads_choose_the_sanitizer(_: None) -> None:
     """A test's calls count, and its helpers' calls. Its name doesn't."""
-    path = os.path.join(summary.FOLDER, 'transport_test.c')
     for text, threaded in (
             ('pthread_create(&thread, NULL, run, NULL);', True),
             ('baton_open(&options, &client);', True),
             ('#include "tests/unit/transport/transport_harness.h"', True),
             ('#include "client/baton.h"', False)):
+        path = tempfile.mkdtemp(dir=summary.FOLDER) + '/transport_test.c'
         with open(path, 'w', encoding='utf-8') as file:
             file.write(text)
-        must(run.catalog.starts_threads(path) == threaded, text)
-    chosen = run.catalog.tsan()
-    for start in ('client/client_loop_test', *run.catalog.THREADED_TESTS):
+        must(checks.catalog.starts_threads(path) == threaded, text)
+    chosen = checks.catalog.tsan()
+    for start in ('client/client_loop_test', *checks.catalog.THREADED_TESTS):
         must(any(name.startswith(start) for name in chosen), start)
-
-
-def a_starved_test_keeps_its_time(_):
-    commands.THREAD.others_ended = threading.Event()
-    ended = commands.command(['sh', '-c', 'sleep 1.1; echo done'], 0.01)
-    must(ended == (0, 'done\n'), ended)
-    commands.THREAD.others_ended.set()
-    ended = commands.command(['sleep', '60'], 0.01)
-    must(ended == (None, ''), ended)
 
 
 def calls_form_no_circle(_):
@@ -226,7 +204,5 @@ if __name__ == '__main__':
         sys.exit(run_with(None, failed_subtests_alone, other_lines_stay,
                           reason_of_each, reason_of_a_file, end_fits_a_screen,
                           whole_output_is_kept, comments_need_no_clang_tidy,
-                          quick_tier_names_tests, a_starved_test_keeps_its_time,
-                          quick_tier_builds_one_variant,
                           threads_choose_the_sanitizer,
                           calls_form_no_circle))

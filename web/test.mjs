@@ -68,8 +68,8 @@ const run = spawnSync(
   process.execPath,
   [
     "--test",
-    // Node.js would leave one core idle. The quick tier has other work for it.
-    ...(quick ? [] : [`--test-concurrency=${availableParallelism()}`]),
+    // Node.js would leave one core idle.
+    `--test-concurrency=${availableParallelism()}`,
     "--test-reporter=tap",
     "--enable-source-maps",
     ...tests.map((test) => join(out, `${test}.test.mjs`)),

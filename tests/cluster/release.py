@@ -1,12 +1,17 @@
 """The programs of earlier releases, built from the repository's history and
-kept in build/."""
+kept in the user's cache. As a program, it builds them all."""
 import fcntl
 import os
+import platform
 import shutil
 import subprocess
+import sys
 
 import wire
 from lab import Skip
+
+sys.path.append(os.path.join(wire.ROOT, 'site_scons'))
+from catalog import CACHE  # noqa: E402
 
 # The commit of each release that must keep working.
 COMMITS = {'0.1.0': 'd8ca49f', '0.3.0': 'def7b1d', '0.4.0': 'e231f8b7',
@@ -64,7 +69,9 @@ def programs(version, optimized=False):
     """Returns the folder with the release's programs. Skips the test if the
     history lacks the release."""
     commit = COMMITS[version]
-    folder = os.path.join(wire.ROOT, 'build', 'released',
+    # The programs need the shared libraries of the system that built them.
+    system = '-'.join((platform.machine(), *platform.libc_ver()))
+    folder = os.path.join(CACHE, 'released', system,
                           commit + ('-optimized' if optimized else ''))
     os.makedirs(os.path.dirname(folder), exist_ok=True)
     with open(folder + '.lock', 'w', encoding='utf-8') as lock:
@@ -89,3 +96,9 @@ def library(version: str) -> str:
                   folder + '.new'], cwd=wire.ROOT)
             os.rename(folder + '.new', folder)
     return folder
+
+
+if __name__ == '__main__':
+    for each in COMMITS:
+        if has_commit(COMMITS[each]):
+            programs(each)

@@ -1,4 +1,4 @@
-/* window_test.c - tests relay/edge/window.h on a link with an endless buffer,
+/* edge_window_test.c - tests edge/window.h on a link with an endless buffer,
  * whose sender always has more. */
 #include <setjmp.h>
 #include <stdarg.h>

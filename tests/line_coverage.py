@@ -1,0 +1,91 @@
+"""./dev coverage [NAME...]: runs the tests with programs that count lines.
+
+It prints the line coverage of each C folder, by the simulator alone and by all
+tests, and lists the lines that nothing reached. The list shows which error
+paths need a test. No percentage is required."""
+import collections
+import os
+import shutil
+import subprocess
+import sys
+from pathlib import Path
+
+from commands import ROOT
+from rows import Test
+from tidy import catalog
+
+BUILD = Path(ROOT, 'build/coverage')
+PROFILES = BUILD / 'profiles'
+UNREACHED = BUILD / 'unreached.txt'
+FOLDERS = [name for name in catalog.USES if name not in ('sim', 'tests')]
+
+Line = tuple[str, int]
+
+
+def profile_of(test: Test) -> str:
+    """With %m%c, all processes of a program count in one mapped file."""
+    simulates = 'baton-sim' in test.targets[0] if test.targets else False
+    return str(PROFILES / ('sim' if simulates else 'other') / '%m%c.profraw')
+
+
+def reached_lines(profiles: list[Path]) -> dict[Line, bool]:
+    """Returns each line of the product, and whether it ran."""
+    merged = BUILD / 'merged.profdata'
+    subprocess.run(['llvm-profdata', 'merge', '--failure-mode=all', '-o',
+                    merged, *profiles], check=True)
+    first, *others = sorted((BUILD / 'bin').iterdir())
+    exported = subprocess.check_output(
+        ['llvm-cov', 'export', '--format=lcov', '--skip-functions',
+         '--instr-profile', str(merged), str(first),
+         *('--object=%s' % program for program in others)], cwd=ROOT, text=True)
+    lines, path = {}, ''
+    for record in exported.splitlines():
+        if record.startswith('SF:'):
+            path = os.path.relpath(Path(ROOT, record[3:]), ROOT)
+        elif record.startswith('DA:') and path.split('/')[0] in FOLDERS:
+            number, count = record[3:].split(',')
+            lines[path, int(number)] = count != '0'
+    return lines
+
+
+def list_unreached(lines: dict[Line, bool]) -> None:
+    sources = {path: Path(ROOT, path).read_text('utf-8').splitlines()
+               for path in {path for path, _ in lines}}
+    UNREACHED.write_text(''.join(
+        '%s:%d: %s\n' % (path, number, sources[path][number - 1])
+        for (path, number), ran in sorted(lines.items()) if not ran), 'utf-8')
+
+
+def reached_by_folder(lines: dict[Line, bool]) -> collections.Counter[str]:
+    return collections.Counter(
+        path.split('/')[0] for (path, _), ran in lines.items() if ran)
+
+
+def print_table() -> None:
+    lines = reached_lines(list(PROFILES.glob('*/*')))
+    simulated = list(PROFILES.glob('sim/*'))
+    total = reached_by_folder(dict.fromkeys(lines, True))
+    by_all = reached_by_folder(lines)
+    by_sim = reached_by_folder(reached_lines(simulated) if simulated else {})
+    print('\nfolder       lines  simulator  all tests')
+    for name in FOLDERS:
+        print('%-10s %7d %9.0f%% %9.0f%%' % (
+            name, total[name], 100 * by_sim[name] / total[name],
+            100 * by_all[name] / total[name]))
+    list_unreached(lines)
+    print('%s lists the lines that no test reached.'
+          % UNREACHED.relative_to(ROOT))
+
+
+def main() -> int:
+    shutil.rmtree(PROFILES, ignore_errors=True)
+    subprocess.run(['scons', '-Q', 'bin-coverage'], cwd=ROOT, check=True)
+    code = subprocess.call([sys.executable, 'tests/run.py', '--all',
+                            '--coverage', *sys.argv[1:]], cwd=ROOT)
+    if PROFILES.exists():
+        print_table()
+    return code
+
+
+if __name__ == '__main__':
+    sys.exit(main())
