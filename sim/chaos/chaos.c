@@ -665,7 +665,7 @@ static void draw_schedule(struct chaos *c)
             use_some(c, MAIN_FAULTS, sim_between(r, 1, 2));
             use_some(c, ALL_FAULTS, sim_between(r, 1, 3));
         }
-        use_some(c, BIT(FAULT_DETOUR), sim_chance(r, c->used == 0 ? 600 : 150));
+        use_some(c, BIT(FAULT_DETOUR), sim_chance(r, c->used == 0 ? 700 : 200));
         c->mean_us = sim_magnitude(r, election_us / 3, 2 * election_us);
         c->hold_us = sim_magnitude(r, c->mean_us / 4, 4 * c->mean_us);
     } else {

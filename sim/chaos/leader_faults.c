@@ -46,16 +46,23 @@ void leader_faults_detour(struct injector *in, raft_id leader)
 {
     const struct sim_world *w = in->world;
     /* Clients need a while to give up on the leader. */
-    const uint64_t us = sim_between(&in->random, 2 * SIM_S, 12 * SIM_S);
+    const uint64_t us = sim_between(&in->random, 3 * SIM_S, 12 * SIM_S);
+    const raft_id follower = draw_follower(in, leader);
+    const bool one_way_in = sim_chance(&in->random, 300);
+    /* Overlapping detours would leave the clients no node at all. */
+    for (raft_id id = 1; id <= w->nodes_n; id++) {
+        if (sim_net_is_cut(w->net, w->clients[0]->host, id)) {
+            return;
+        }
+    }
     for (uint32_t i = 0; i < w->clients_n; i++) {
-        const uint32_t host = w->clients[i]->host;
-        if (sim_chance(&in->random, 800) &&
-            !sim_net_is_cut(w->net, host, leader)) {
-            injector_separate(in, host, leader, us);
+        for (raft_id id = 1; id <= w->nodes_n; id++) {
+            if (one_way_in ? id != follower : id == leader) {
+                injector_separate(in, w->clients[i]->host, id, us);
+            }
         }
     }
     if (sim_chance(&in->random, 200)) {
-        const raft_id follower = draw_follower(in, leader);
         const uint64_t times = sim_magnitude(&in->random, 10, 500);
         injector_hold(in, ON_HOST(SIM_SLOW_DISK, follower, times), us);
     }

@@ -9,8 +9,8 @@
 /* Restarts a follower once or twice, and takes its leader away while the
  * follower's promise from before the restart still binds it. */
 void leader_faults_aftershock(struct injector *in, raft_id leader);
-/* Cuts clients off from the leader only, so that followers forward their
- * requests. */
+/* Cuts clients off from the leader, or from all but one follower, so that their
+ * requests are forwarded. */
 void leader_faults_detour(struct injector *in, raft_id leader);
 /* Breaks the followers' streams to a leader that stays alive. */
 void leader_faults_reset(struct injector *in, raft_id leader);

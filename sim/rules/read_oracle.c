@@ -41,7 +41,8 @@ void read_oracle_acknowledges(const struct read_oracle *o,
                               const struct round_seen *round)
 {
     const struct round_seen *latest = &o->latest[leader];
-    if (round->term == latest->term && round->round > latest->round) {
+    const uint64_t begun = round->term == latest->term ? latest->round : 0;
+    if (round->term >= latest->term && round->round > begun) {
         sim_world_fail(n->world, SIM_UNSAFE, "R14",
                        "node %u acknowledges round %llu of term %llu before "
                        "node %u has begun it, which would confirm later reads",
