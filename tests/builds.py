@@ -38,7 +38,7 @@ def read_build(ended: Ended, result: Result) -> None:
 
 
 def step(name: str, targets: list[str]) -> Test:
-    made = Test('build/' + name, QUICK, [], read_build, seconds=3600)
+    made = Test('build/' + name, QUICK, [], read_build, seconds=7200)
     if name in AFTER_LIBRARY:
         made.targets = ['library']
     if name in OTHER_STEPS:

@@ -91,16 +91,21 @@ class Scheduler:
                 free -= self.load(test)
                 self.waiting.remove(test)
                 self.running.append(test)
-                threading.Thread(target=self.work, args=[test]).start()
+                threading.Thread(target=self.work,
+                                 args=[test, self.niceness(test)]).start()
 
-    def work(self, test: Test) -> None:
-        gives_way = (self.has_priorities and not test.real_time
-                     and not self.real_time_ended.is_set())
-        if gives_way:
-            # Linux priorities belong to threads, and child processes inherit
-            # them. Builds get more time, because tests wait for them.
-            os.nice(8 if is_build(test) else 19)
-        starves = gives_way and not is_build(test)
+    def niceness(self, test: Test) -> int:
+        if test.real_time or not self.has_priorities:
+            return 0
+        if is_build(test):
+            # It gives way less, because tests wait for it.
+            return 8 * any(other.real_time for other in self.running)
+        return 0 if self.real_time_ended.is_set() else 19
+
+    def work(self, test: Test, niceness: int) -> None:
+        # Linux priorities belong to threads, and child processes inherit them.
+        os.nice(niceness)
+        starves = niceness > 0 and not is_build(test)
         try:
             result = run_test(test, self.real_time_ended if starves else None)
         except Exception as error:  # without a result, run() would never end

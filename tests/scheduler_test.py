@@ -54,7 +54,7 @@ def names_choose_tests(_):
 
 
 def the_table_names_what_exists(_):
-    titles = {test.title for test in TABLE}
+    titles = {title for test in TABLE for title in (test.title, *test.aliases)}
     named = {'unit/' + name for name in suite.FULL_UNIT_TESTS} | {
         'cluster/' + name for name in [*suite.SMOKE_TESTS, *suite.CLUSTER]} | {
         'sim/' + name for name in suite.SIM_TARGETS}

@@ -57,7 +57,7 @@ CLUSTER: dict[str, dict[str, Any]] = {
     'deploy_test': {'needs': ['fault_tools', 'deploy_tools',
                               'modules tests/deploy']},
     'faults_run_test': {'needs': ['fault_tools', 'sdk', *CHROMIUM],
-                        'targets': ['faults'], 'cores': 1},
+                        'targets': ['faults']},
     'first_start_test': {'needs': ['fault_tools']},
     'growth_test': {'tier': SOAK, 'targets': ['bench'], 'cores': CORES},
     'heal_test': {'needs': ['fault_tools']},
@@ -81,6 +81,17 @@ CLUSTER: dict[str, dict[str, Any]] = {
     'sql_fence_test': {'needs': ['postgres']},
     'websocket_rules_test': {'needs': ['modules tests/bench']},
     'wrong_files_test': {'variant': 'debug'},
+}
+
+# Each case of faults_run_test follows a schedule of minutes, so each is a test
+# of its own. These need a core; the others mostly wait.
+BUSY_FAULTS = ('promises_hold_in_browsers', 'progress_under_lasting_faults')
+
+# How the slow tests in web/test/ differ from the default.
+WEB: dict[str, dict[str, Any]] = {
+    'local/lifecycle': {'real_time': True, 'cores': 1},
+    'package/package': {'real_time': True, 'cores': 1, **PACKS},
+    'tab/browser': {'real_time': True, 'cores': 1},
 }
 
 # Additional targets of the tests in tests/sim/.
@@ -254,17 +265,40 @@ def with_servers(title: str, line: str, variant: str, tier: str = FULL,
     return test
 
 
+def cases_of(path: str) -> list[str]:
+    """Returns the names in a cluster test's `run([...])`."""
+    listed, = re.findall(r'^ +run\(\[(.*?)\]\)',
+                         Path(ROOT, path).read_text('utf-8'), re.M | re.S)
+    return re.findall(r'\w+', listed)
+
+
 def cluster_tests(variant: str) -> list[Test]:
     tests = []
     for path in files('tests/cluster/*_test.py') + ['tests/dev_test.py',
                                                     'tests/tour_test.py']:
         name = Path(path).stem
         columns: dict[str, Any] = {'variant': variant, **CLUSTER.get(name, {})}
-        tests.append(with_servers('cluster/' + name, path, **columns))
+        if name == 'faults_run_test':
+            tests += [with_servers('faults/' + case, path + ' ' + case,
+                                   cores=int(case in BUSY_FAULTS),
+                                   aliases=['cluster/' + name], **columns)
+                      for case in cases_of(path)]
+        else:
+            tests.append(with_servers('cluster/' + name, path, **columns))
         if name in SMOKE_TESTS:
             tests += [with_servers('smoke/' + name, path, 'plain', QUICK),
                       with_servers('sanitized/' + name, path, 'debug')]
     return tests
+
+
+def slow_web_tests() -> list[Test]:
+    """Returns a test for each name in SLOW of web/test.mjs."""
+    listed, = re.findall(r'SLOW = \[(.*?)\]',
+                         Path(ROOT, 'web/test.mjs').read_text('utf-8'), re.S)
+    return [script('web/' + Path(name).name, FULL, 'web/test.mjs ' + name,
+                   needs=['socket_io', 'sdk', *CHROMIUM], targets=['library'],
+                   aliases=['web/client'], **WEB.get(name, {}))
+            for name in re.findall(r'"(.*?)"', listed)]
 
 
 def browser_tests(variant: str, options: Namespace) -> list[Test]:
@@ -281,9 +315,7 @@ def browser_tests(variant: str, options: Namespace) -> list[Test]:
     return [
         script('web/quick', QUICK, 'dev web --test --quick', real_time=True,
                needs=['modules web'], targets=['quick-library']),
-        script('web/client', FULL, 'dev web --test --slow', real_time=True,
-               needs=['modules web', *CHROMIUM], targets=['library'],
-               **heavy, **PACKS),
+        *slow_web_tests(),
         with_servers('sdk/socket.io', 'sdk/socket.io/test.mjs', variant,
                      needs=['socket_io'], **PACKS),
         with_servers('browser/scenarios', 'dev browser' + full, variant,

@@ -12,11 +12,14 @@ import { build } from "esbuild";
 
 /** These need Chromium, npm or bundlers, or much processor time. */
 const SLOW = [
+  "local/election",
   "local/lifecycle",
+  "messages/backlog",
   "tab/browser",
   "package/package",
   "package/lint",
   "sim/sim",
+  "state/bursts",
   "state/random",
 ];
 
