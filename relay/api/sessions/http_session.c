@@ -17,6 +17,7 @@
 #include <string.h>
 
 #include "client/calls/calls.h"
+#include "client/calls/token.h"
 #include "client/client.h"
 #include "client/events.h"
 #include "client/system.h"
@@ -456,14 +457,17 @@ uint32_t http_session_report_lost(const struct baton_reply *closed)
 }
 
 /* Takes the answer to our own close. The three refusals below mean that the
- * session is gone or not on our lease, so it needs no further close. */
+ * session is gone or not on our lease, so it needs no further close. But a
+ * refusal by access control may pass while the lease lives on. */
 static void on_expired(struct waiter *w, const struct baton_reply *reply)
 {
     struct http_session *s = LIST_OWNER(w, struct http_session, waiter);
     s->client->backend->counts.sessions_expired += reply->status == BATON_OK;
     (void)http_session_report_lost(reply);
     if (reply->status == BATON_OK || reply->status == BATON_NOT_FOUND ||
-        reply->status == BATON_NOT_ALLOWED || reply->status == BATON_EXPIRED) {
+        (reply->status == BATON_NOT_ALLOWED &&
+         !token_is_refusal(reply->reason)) ||
+        reply->status == BATON_EXPIRED) {
         s->close = CLOSE_NONE;
         free_record(s);
         return;
