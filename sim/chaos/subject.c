@@ -91,12 +91,15 @@ static void draw_core(struct sim_random *r, struct sim_options *o)
     o->checkpoint_entries = (uint32_t)sim_magnitude(r, 16, 255);
     o->log_keep_entries = (uint32_t)sim_magnitude(r, 1, 255);
     /* Slow disks and links keep more requests in flight when a fault hits.
-     * They are too slow for the deadlines of the liveness rules. */
+     * The cluster must still keep up with its load until then (L4). */
+    const uint64_t scale_us = 160 * SIM_MS;
     if (o->safety_only && sim_chance(r, 400)) {
-        o->disk_max_us = o->election_ms * SIM_MS / sim_magnitude(r, 2, 15);
+        o->disk_max_us = scale_us / sim_magnitude(r, 2, 15);
+        o->inflight_max += 16;
     }
     if (o->safety_only && sim_chance(r, 250)) {
-        o->delay_max_us = o->election_ms * SIM_MS / sim_magnitude(r, 3, 23);
+        o->delay_max_us = scale_us / sim_magnitude(r, 3, 23);
+        o->inflight_max += 16;
     }
 }
 
