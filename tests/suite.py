@@ -231,13 +231,14 @@ def simulator_tests(options: Namespace) -> list[Test]:
     plain, debug = 'build/plain/sim/baton-sim', 'build/debug/sim/baton-sim'
     swarm = 'swarm --jobs 1 --seeds '
     return [
-        simulation('sim/few', QUICK, plain, swarm + '1..4'),
-        simulation('sim/bin', FULL, fast, swarm + '1..200'),
+        simulation('sim/few', QUICK, plain, swarm + '1..40'),
+        # sim/worlds_test runs the seeds up to 120.
+        simulation('sim/bin', FULL, fast, swarm + '121..400'),
         simulation('sim/debug', FULL, debug, swarm + '201..220'),
         simulation('lmdb/release', FULL, fast + '-lmdb', swarm + '1..50'),
         simulation('lmdb/debug', FULL, debug + '-lmdb', swarm + '51..60'),
         # These seeds encrypt the disks (sim/lmdb/keys.h).
-        simulation('lmdb/keys', FULL, fast + '-lmdb', swarm + '751..758'),
+        simulation('lmdb/keys', FULL, fast + '-lmdb', swarm + '751..770'),
         *(simulation('sweep/' + hop, SOAK, fast, 'sweep ' + hop) for hop in (
             'browser', 'library', 'client', 'relay', 'node', 'disk')),
         *(test for path in files('sim/scenarios/*.scn')

@@ -94,6 +94,10 @@ static struct sim_node *draw_node(struct chaos *c)
 
 static struct sim_client *draw_client(struct chaos *c)
 {
+    if (feature_is_on(&c->in.world->options, FEATURE_CROWD) &&
+        sim_chance(&c->in.random, 300)) {
+        return c->in.world->clients[0];
+    }
     return c->in.world
         ->clients[sim_below(&c->in.random, c->in.world->clients_n)];
 }
@@ -673,6 +677,8 @@ static void draw_schedule(struct chaos *c)
         c->mean_us = sim_magnitude(r, 2 * SIM_S, 15 * SIM_S);
         c->hold_us = sim_magnitude(r, 50 * SIM_MS, c->mean_us / 2);
     }
+    /* The lease of client 0's crowd ends in several parts. */
+    use_some(c, BIT(FAULT_CLIENT_KILL), feature_is_on(o, FEATURE_CROWD));
     /* Nodes are upgraded when they restart. */
     use_some(c, BIT(FAULT_KILL), feature_is_on(o, FEATURE_OLDER_COMMANDS));
     use_some(c, BIT(FAULT_CLIENT_PAUSE),

@@ -15,7 +15,7 @@ sys.path.insert(0, os.path.join(ROOT, 'tests'))
 
 from cases import must, run_with  # noqa: E402
 
-SEEDS = range(1, 11)
+SEEDS = range(1, 21)
 RELEASE = 'build/bin/baton-sim'
 OTHERS = ['build/clang-O0/sim/baton-sim']
 ALL = OTHERS + ['build/gcc-O0/sim/baton-sim', 'build/clang-O2/sim/baton-sim']

@@ -327,14 +327,14 @@ def other_faults_stay(_folder):
     changes."""
     changes = {'add', 'promote', 'remove'}
     changed = 0
-    for seed in range(20, 30):
+    for seed in (2, 14, 19, 27, 44, 66, 84, 99, 116, 133):
         code, _, log = sim('replay', str(seed), '--log')
         equal(seed, code, 0)
         done = [line.split(' ---- ')[1].split()[0]
                 for line in log.splitlines() if ' ---- ' in line]
         if 'disaster' in done:  # it follows the run, with faults of its own
             done = done[:done.index('disaster')]
-        core = done.index('heal') if 'heal' in done else len(done)
+        core = done.index('heal')
         after = done[core:]
         must(not {'mend', 'disk', 'clog', 'hostile', 'resume'} & set(after),
              '%d: %s' % (seed, after))

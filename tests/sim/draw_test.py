@@ -14,11 +14,12 @@ sys.path.insert(0, os.path.join(ROOT, 'tests'))
 from cases import must, run_in_folders  # noqa: E402
 
 SIM = os.path.join(ROOT, 'build', 'bin', 'baton-sim')
-# Has crashes, pauses, partitions, disk faults, overlapping beliefs and fenced
-# writes.
-SEED = 3
+# A world with crashes, cut links and disk faults, which is healed.
+SEED = 84
 # No faults.
-CALM = 11
+CALM = 65
+# Worlds with many kinds of fault, or with changes of members.
+VARIED = (44, 27, 14, 116, 55, 113)
 RUN = re.compile(r'<script id="run" type="application/json">(.*?)</script>', re.DOTALL)
 
 
@@ -78,10 +79,10 @@ def all_kinds(folder):
           if run['kinds'][e[1]] == 'phase'] == run['phases'], 'phases')
     must(len(run['lines']) > 100, 'log lines')
     must(not any(run['dropped'].values()), 'all was recorded')
-    # A seed omits half of the faults, so other seeds must have the missing
+    # A seed omits most of the faults, so other seeds must have the missing
     # ones. Only scenarios have steps.
     missing = {name for name, n in counts.items() if n == 0} - {'step'}
-    for seed in range(1, 13):
+    for seed in (*VARIED, *range(1, 41)):
         if missing:
             _, other, _ = drawn(folder, seed)
             missing -= {name for name, n in by_kind(other).items() if n > 0}

@@ -80,6 +80,27 @@ def half_an_hour_late(folder):
         must(code == 0, seen)
 
 
+def overload(folder):
+    """Tiny queues and injected refusals cause BUSY, and clients retry."""
+    for setting, counter in [('buffers 4', 'buffers_full'),
+                             ('refusals 30%', 'refusals_injected')]:
+        code, seen = run(folder, 'set %s\nlast 8s\n'
+                         'at 2s disk nodes slow 150 for 3s\n' % setting)
+        must(code == 0 and seen['coverage'][counter] > 0
+             and seen['coverage']['ops_unknown'] == 0, seen)
+
+
+def reset_of_clients(folder):
+    """A reset also breaks the connections that a client opened."""
+    story = 'last 6s\nat 3s cut nodes -> clients for 300ms\n'
+    code, seen = run(folder, story + 'at 3301ms reset clients -> leader\n')
+    must(code == 0 and not seen['idle'], seen)
+    must(seen['trace'] != run(folder, story)[1]['trace'], 'no effect')
+    _, seen = run(folder, 'last 6s\nat 3s reset leader -> c0\n')
+    must('there is no stream' in seen['idle'][0]['why'], seen)
+
+
 if __name__ == '__main__':
     sys.exit(run_in_folders(slow, held_by, majority_lost_its_data,
-                            clock_beyond_its_drift, half_an_hour_late))
+                            clock_beyond_its_drift, half_an_hour_late,
+                            overload, reset_of_clients))

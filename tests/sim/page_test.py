@@ -26,8 +26,8 @@ SPLIT = CALM + 'at 1s split { n1 | n2 n3 } for 2s\n'
 ADDED = ('nodes 3 spares 2\nclients 2 rate 20\nsettle off\nlast 9s\n'
          'at 1s cut n1 <-> n2 for 4s\nat 2s add n4\nat 4s promote n4\n'
          'at 6s remove n1\n')
-# A seed with two spare nodes and all kinds of faults.
-SEED = 1
+# A seed with spare nodes, crashes and changes of members.
+SEED = 44
 
 # These scripts run before and after the page's own. They draw and describe
 # each view. `hits` has all drawn items.
