@@ -159,7 +159,7 @@ def script(title: str, tier: str, line: str, **more: Any) -> Test:
     """`line` is a Python, Node.js or shell script with its arguments."""
     words = line.split()
     interpreter = {'.py': [PYTHON], '.mjs': ['node', '--test-reporter=tap'],
-                   '': ['bash']}[Path(words[0]).suffix]
+                   '.sh': ['bash'], '': ['bash']}[Path(words[0]).suffix]
     return Test(title, tier, [interpreter + words], **more)
 
 
@@ -171,6 +171,8 @@ def checks() -> list[Test]:
         script('check/run', QUICK, 'tests/run_test.py'),
         script('check/scheduler', QUICK, 'tests/scheduler_test.py'),
         script('check/needs', QUICK, 'tests/needs_test.py'),
+        script('model/handover', FULL, 'tests/model/handover_test.sh',
+               needs=['packages spin']),
         script('check/warned', FULL, 'tests/warned_test.py'),
         script('check/names', FULL, 'tests/names_test.py'),
         script('check/cost', FULL, 'tests/cost_test.py',
