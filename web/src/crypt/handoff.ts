@@ -56,8 +56,8 @@ export class Handoff {
 
   async #seal(): Promise<void> {
     const { tab, keyring } = this.#cipher;
-    const [device, user] = tab.leads.map(({ held, state }) =>
-      held ? state : undefined,
+    const [device, user] = tab.leads.map(({ owesState, state }) =>
+      owesState ? state : undefined,
     );
     const plain = pack({ device, user }, SILENT);
     const text = fromUtf8(plain);

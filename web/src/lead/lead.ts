@@ -133,6 +133,8 @@ export class Lead {
    * outdated.
    */
   #shut = false;
+  /** The term is over, but its yield or resignation has no answer yet. */
+  #isPassing = false;
 
   /**
    * `above` is the user's scope for a device's: a tab that gives up its device
@@ -151,6 +153,11 @@ export class Lead {
 
   get holds(): boolean {
     return !!(this.held || this.#gave);
+  }
+
+  /** A goodbye must contain the state, because it may overtake a resignation. */
+  get owesState(): boolean {
+    return !!this.held || this.#isPassing;
   }
 
   /** It has no work, but a state to pass on, which an idle tab can't. */
@@ -361,6 +368,10 @@ export class Lead {
   /** Returns the scope above if this tab held it. */
   #dropAll(sentence: string, why?: EndReason): Lead | undefined {
     const above = this.#above?.held ? this.#above : undefined;
+    this.#isPassing = true;
+    if (above) {
+      above.#isPassing = true;
+    }
     above?.drop(sentence, why);
     this.drop(sentence, why);
     return above;
@@ -385,7 +396,9 @@ export class Lead {
 
   #stopped(epoch: number): void {
     this.#gave = epoch;
+    this.#isPassing &&= epoch != 0;
     if (this.#above) {
+      this.#above.#isPassing &&= !!(epoch || this.#above.#gave);
       this.#above.#shut = epoch != 0;
     }
   }

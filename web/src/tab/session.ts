@@ -291,7 +291,10 @@ export abstract class Session implements Owner {
     }
   }
 
-  #will(frozen: boolean, held = this.leads.filter((lead) => lead.held)): Will {
+  #will(
+    frozen: boolean,
+    held = this.leads.filter((lead) => lead.owesState),
+  ): Will {
     const [device, user] = this.leads.map((lead) =>
       held.includes(lead) ? lead.state : undefined,
     );
@@ -326,7 +329,7 @@ export abstract class Session implements Owner {
       how;
     this.events.emit("leave", () => frozen);
     this.#state = "leaving";
-    const held = this.leads.filter((lead) => lead.held);
+    const held = this.leads.filter((lead) => lead.owesState);
     this.#dropLeads(how, this.departure);
     // Listeners of the signal may have set a state.
     const will = this.#will(frozen, held);

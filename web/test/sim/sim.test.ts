@@ -64,6 +64,7 @@ const PAUSE_SEEDS: Record<string, number> = {
 const ROLE_SEEDS: Record<string, number> = {
   "local state stays empty after storage has stalled": 25,
   "a holder that blocks while it renews is replaced late": 192,
+  "a goodbye overtakes a resignation, and lacks its state": 7430270,
 };
 
 function simulate(...words: (string | number)[]) {

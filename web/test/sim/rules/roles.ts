@@ -39,8 +39,12 @@ function owesState(
           (at) => Math.abs(at - former.endedAt) < NEWS_MS,
         ),
     );
+    // A tab that crashes in the task that ends its term sends nothing more.
+    const hasCrashed =
+      from.endedAt == former.endedAt && from.haltedAt.includes(from.endedAt);
     return (
       former.orderly &&
+      !hasCrashed &&
       !mayLoseHost &&
       role.election.epochs.get(term.epoch) == former.term.epoch
     );
