@@ -3,6 +3,9 @@
 #include "proto/order.h"
 #include "session/table/hash.h"
 
+/* A user's Forget makes that user's earlier writes to rooms late. */
+#define COMMAND_VERSION_MEMBER_FORGET 12
+
 /* --- names ---------------------------------------------------------------- */
 
 /* Clients choose writers and ids. A cryptographic digest keeps them from
@@ -65,6 +68,22 @@ static uint64_t namespace_forgotten_at(const struct apply *a, struct bytes name)
     return shared->namespace_forgotten <= shared->dedups_horizon
                ? 0
                : forgotten_at(a->r, digest_of(a, name, (struct bytes){0}));
+}
+
+/* Returns the revision of the last Forget that covers the write: that of its
+ * group, its namespace, or the room member who sent it. */
+static uint64_t write_forgotten_at(const struct apply *a,
+                                   const struct ordered_write *w,
+                                   struct short_digest group)
+{
+    const struct bytes namespace_name = w->place->namespace_name;
+    const uint64_t revision = max_u64(
+        forgotten_at(a->r, group), namespace_forgotten_at(a, namespace_name));
+    if (w->member.n == 0 || a->version < COMMAND_VERSION_MEMBER_FORGET) {
+        return revision;
+    }
+    return max_u64(revision,
+                   forgotten_at(a->r, digest_of(a, namespace_name, w->member)));
 }
 
 /* Returns the dedup record if it is newer than that Forget; else NULL. */
@@ -187,9 +206,7 @@ bool order_admit(struct apply *a, struct ordered_write *w)
     }
     const struct short_digest group =
         digest_of(a, w->place->namespace_name, w->place->group_name);
-    const uint64_t forgotten =
-        max_u64(forgotten_at(r, group),
-                namespace_forgotten_at(a, w->place->namespace_name));
+    const uint64_t forgotten = write_forgotten_at(a, w, group);
     w->rest = group.rest;
     if (ordered && !admit_to_pipeline(a, w, group.head, forgotten)) {
         return false;

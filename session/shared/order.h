@@ -16,6 +16,7 @@ struct ordered_write {
     const struct shared_place *place;
     const Pb__WriteOrder *order; /* may be NULL */
     struct bytes key;            /* empty: a message */
+    struct bytes member;         /* the user who writes to a room; else empty */
     /* the key is an admission to a room, with dedup records of its own */
     bool admits;
     uint64_t write_id;

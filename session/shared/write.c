@@ -352,6 +352,7 @@ void shared_put(struct apply *a, const Pb__Command *command)
                               .key = check_bytes(c->key),
                               .write_id = c->write_id,
                               .fingerprint = c->fingerprint};
+    w.member = room_member_in(c->group->group, c->writer);
     w.admits = shared_has_shares(a->r) && is_admission(w.key);
     const slot newest = item_find_key(a->r, p.group_data, w.key);
     w.kept = first_revision(a->r, newest, c->write_id);
@@ -443,6 +444,7 @@ void shared_post(struct apply *a, const Pb__Command *command)
                               .order = c->order,
                               .write_id = c->write_id,
                               .fingerprint = c->fingerprint};
+    w.member = room_member_in(c->group->group, c->sender);
     const slot first = item_find_message(a->r, p.group_data, c->write_id);
     w.kept = first == 0 ? 0 : item_at(a->r, first)->revision;
     if (order_admit(a, &w)) {

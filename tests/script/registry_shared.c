@@ -90,6 +90,7 @@ bool script_shared_command(const struct datadriven_command *text,
         out->put_key = put_of(text);
     } else if (strcmp(text->verb, "post") == 0) {
         post.group = group_of(text);
+        post.sender = word(text, "sender");
         post.payload = value_of(text);
         post.write_id = num(text, "id");
         post.fingerprint = num(text, "fingerprint");

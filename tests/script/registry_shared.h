@@ -4,6 +4,7 @@
  *       [ttl=N] [epoch=N] [leader=1] [writer=W] [base=N] [id=N]
  *       [fingerprint=N]
  *   post lease=1 group=ns/g value=TEXT|bytes=N [id=N] [fingerprint=N]
+ *       [sender=DEVICE]
  *   both take an order: by=N [number=N] [since=N] [source=N] [contend=N]
  *   forget lease=1 group=ns/g
  *   expire-shared group=ns/g [key=K]
