@@ -120,6 +120,9 @@ static inline bool bytes_same(struct bytes a, struct bytes b)
 /* A session's long right can change, and its hand-offs allow for its round
  * trip. */
 #define COMMAND_VERSION_SLOW_LINKS 12
+/* A hand-off state stays until a write replaces it or later work outdates it,
+ * and its loss is reported. */
+#define COMMAND_VERSION_STATE_RECORD 12
 /* An upgraded node in the simulator: a new version number with the same
  * commands. */
 #define COMMAND_VERSION_NEXT (COMMAND_VERSION + 1)

@@ -21,6 +21,10 @@ struct apply {
     uint64_t gave_up_group;
     const Pb__CloseSession *close; /* NULL in any other command */
     Pb__EndReason end_reason;      /* of a CloseSession or CloseLease */
+    /* Even a holder that still waits passes no state on. An erasure must leave
+     * none, and after a recovery, work may have begun in entries that are lost.
+     */
+    bool outdates_states;
     struct registry_out *out;
 };
 

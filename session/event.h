@@ -157,6 +157,7 @@ struct outcome {
     uint32_t win_points;
     uint8_t win_reason;
     uint8_t win_capability;
+    uint16_t states_lost;
 };
 
 /* Fields as in Event (types.proto). The leases are those of `session`,

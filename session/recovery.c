@@ -96,6 +96,7 @@ void registry_recover(struct registry *r, struct registry_jump jump,
                       .index = jump.index - registry_recovery_span(r),
                       .time_ms = r->time_ms,
                       .version = COMMAND_VERSION,
+                      .outdates_states = true,
                       .out = scratch};
     for (slot s = 1; s <= r->pools[OBJECT_LEASE].high; s++) {
         struct lease *l = lease_at(r, s);

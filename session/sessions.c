@@ -10,6 +10,7 @@
 #include "session/election/former.h"
 #include "session/election/outcome.h"
 #include "session/emit.h"
+#include "session/handover/handover.h"
 #include "session/named_roles.h"
 #include "session/ops.h"
 #include "session/partition/partitions.h"
@@ -495,6 +496,7 @@ void session_update(struct apply *a, const Pb__Command *command)
 static void remove_closed(struct apply *a, slot s)
 {
     slot lease = session_at(a->r, s)->lease;
+    handover_session_ends(a, s);
     remove_session(a, s);
     lease_left(a, lease);
 }
@@ -539,6 +541,7 @@ void sessions_close(struct apply *a, const slot *sessions, uint32_t n,
     for (uint32_t i = 0; i < n; i++) {
         mark_deleted(a->r, sessions[i]);
     }
+    a->outdates_states |= cause == CAUSE_FORGOTTEN;
     partitions_leave(a, sessions, n);
     if (n == 1 || a->version < COMMAND_VERSION_GROUPS_LAST) {
         for (uint32_t i = 0; i < n; i++) {
@@ -585,11 +588,11 @@ void session_close(struct apply *a, const Pb__Command *command)
         return;
     }
     a->out->reply.id = c->session;
-    const struct bytes state = election_session_closes(a, s, c);
+    const struct bytes state = handover_session_closes(a, s, c);
     a->end_reason = c->end_reason;
     if (c->detach && session_is_worker(session_at(a->r, s)) &&
         lease_part_with(a, s)) {
-        election_worker_detached(a, s, c);
+        handover_worker_detached(a, s, c);
         return;
     }
     a->gave_up_device = c->session;
@@ -598,7 +601,6 @@ void session_close(struct apply *a, const Pb__Command *command)
     former_closes(a, s);
     mark_deleted(a->r, s);
     partitions_leave(a, &s, 1);
-    election_count_lost(a, s);
     close_one(a, s, CAUSE_CLOSED, state);
 }
 

@@ -6,6 +6,7 @@
 #include "session/check.h"
 #include "session/election/election.h"
 #include "session/election/former.h"
+#include "session/handover/record.h"
 #include "session/partition/partitions.h"
 #include "session/shared/digest.h"
 #include "session/shared/progress.h"
@@ -95,16 +96,6 @@ static uint64_t yield_ms_of(const struct registry *r, const struct scope *scope)
                                           : 0;
 }
 
-/* Returns the state that the last holder left for the current one, or NULL. */
-static const struct state_blob *state_of(const struct registry *r,
-                                         const struct scope *scope)
-{
-    const struct scope_extra *e = scope_extra(r, scope);
-    return e == NULL || e->state == 0 || e->state_epoch != scope->epoch
-               ? NULL
-               : pool_at(&r->states, e->state);
-}
-
 static void view_session(const struct registry *r, slot s,
                          struct session_view *out)
 {
@@ -142,15 +133,17 @@ static void view_session(const struct registry *r, slot s,
     if (d->scope.holder_session == session->id) {
         out->device_epoch = d->scope.epoch;
         out->device_yield_ms = yield_ms_of(r, &d->scope);
-        out->device_state_bytes = progress_state_bytes(
-            r, (struct scope_ref){d->group, session->device});
+        out->device_state_bytes =
+            state_record_received(r,
+                                  (struct scope_ref){d->group, session->device})
+                .n;
         out->device_waits = former_runs(r, &d->scope);
     }
     if (g->scope.holder_session == session->id) {
         out->group_leader = true;
         out->group_epoch = g->scope.epoch;
         out->group_yield_ms = yield_ms_of(r, &g->scope);
-        out->group_state_bytes = progress_state_bytes(r, of_group);
+        out->group_state_bytes = state_record_received(r, of_group).n;
         out->group_waits = former_runs(r, &g->scope);
     }
     out->group_backup =
@@ -236,13 +229,13 @@ enum baton_status registry_state(const struct registry *r,
         *out_reason = REASON_EPOCH_CURRENT;
         return BATON_STALE_EPOCH;
     }
-    const struct state_blob *blob = state_of(r, scope);
-    if (blob == NULL) {
+    const struct received_state state = state_record_received(r, ref);
+    if (state.data == NULL) {
         status = progress_get(r, ref, arena, out);
         *out_reason = status == BATON_NOT_FOUND ? REASON_NO_STATE : REASON_NONE;
         return status;
     }
-    *out = (struct bytes){blob->data, blob->n};
+    *out = (struct bytes){state.data, state.n};
     return BATON_OK;
 }
 
@@ -516,7 +509,7 @@ bool registry_worker_holds(const struct registry *r,
     const struct scope *scope = &device_at(r, p)->scope;
     const struct scope_ref ref = {worker->group_slot, p};
     *out = (struct held_view){.partition = device_at(r, p)->number,
-                              .state_bytes = progress_state_bytes(r, ref),
+                              .state_bytes = state_record_received(r, ref).n,
                               .epoch = scope->epoch,
                               .yield_ms = yield_ms_of(r, scope),
                               .waits = former_runs(r, scope)};

@@ -183,6 +183,7 @@ void facts_add_event(struct facts *list, const Pb__Event *e)
     f->cause = e->cause;
     f->end_reason = e->end_reason;
     f->win_reason = e->win_reason;
+    f->states_lost = e->states_lost;
     f->win_points = e->win_points;
     f->win_capability = e->win_capability;
     f->transport = e->transport;

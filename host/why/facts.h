@@ -50,6 +50,7 @@ struct fact {
     Pb__EndReason end_reason;
     Pb__WinReason win_reason;
     uint32_t win_points;
+    uint32_t states_lost;
     uint32_t rtt_ms; /* of a session that was demoted for it; else 0 */
     Pb__CapabilityKey win_capability;
     Pb__Transport transport;

@@ -112,6 +112,9 @@ static void say_grant(struct why_sentence *s, const struct fact *f)
     if (f->waits) {
         say(s, " Its work had to wait for the former holder.");
     }
+    if (f->states_lost != 0) {
+        say(s, " The previous state was lost: it had expired, or didn't fit.");
+    }
 }
 
 static const char *why_refused(Pb__Cause cause)
@@ -144,6 +147,10 @@ struct why_sentence sentence_of_fact(const struct fact *f, const char *who)
             f->cause == PB__CAUSE__CAUSE_GRACE ? "didn't return in time"
                                                : "left",
             sentence_why_ended(f));
+        if (f->states_lost != 0) {
+            say(&s, " The cluster couldn't keep the state of %u partition%s.",
+                f->states_lost, f->states_lost == 1 ? "" : "s");
+        }
         break;
     case FACT_BATON:
         say_grant(&s, f);
@@ -200,6 +207,9 @@ struct why_sentence sentence_of_loss(const struct fact *f, const char *who,
         say(&s, "%s", f->session == 0 ? " No candidate was left." : "");
     } else if (!is_goodbye(f->end_reason)) {
         say(&s, " It may have gone on offline.");
+    }
+    if (f->states_lost != 0 && f->session == 0) {
+        say(&s, " The cluster couldn't keep its state for a later holder.");
     }
     return s;
 }

@@ -47,6 +47,7 @@ static bool event_to_message(const struct event *e, struct arena *a,
     m->role = (Pb__Role)e->role;
     m->end_reason = (Pb__EndReason)e->outcome.end_reason;
     m->win_reason = (Pb__WinReason)e->outcome.win_reason;
+    m->states_lost = e->outcome.states_lost;
     m->win_points = e->outcome.win_points;
     m->win_capability = (Pb__CapabilityKey)e->outcome.win_capability;
     m->group_scope = e->group_scope;

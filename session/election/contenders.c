@@ -234,7 +234,7 @@ uint64_t scope_own_due_ms(const struct registry *r, struct scope_ref ref)
     }
     /* of a kept state, or of the workers' next balancing */
     if (e != NULL && e->deadline_ms != 0 &&
-        (e->state != 0 || scope_is_workers(r, ref))) {
+        (e->state.blob != 0 || scope_is_workers(r, ref))) {
         at_ms = min_u64(at_ms, e->deadline_ms);
     }
     return at_ms;
@@ -278,9 +278,10 @@ static void check_handoff(const struct registry *r, struct scope_ref ref)
         ASSERT(e->offer > scope->epoch && e->offer <= r->applied);
         ASSERT(handoff_is_sound(r, ref));
     }
-    if (e != NULL && e->state != 0) {
-        ASSERT(e->state_epoch == (scope->holder == 0 ? 0 : scope->epoch) ||
-               (scope->idle && e->state_epoch == 0));
+    if (e != NULL && e->state.blob != 0) {
+        ASSERT(e->state.reader_epoch ==
+                   (scope->holder == 0 ? 0 : scope->epoch) ||
+               (scope->idle && e->state.reader_epoch == 0));
         ASSERT(e->deadline_ms != 0);
     }
 }

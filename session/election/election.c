@@ -8,9 +8,9 @@
 #include "session/election/ranking.h"
 #include "session/election/settle.h"
 #include "session/emit.h"
+#include "session/handover/handover.h"
 #include "session/named_roles.h"
 #include "session/partition/partitions.h"
-#include "session/shared/progress.h"
 #include "session/table/extras.h"
 #include "session/table/find.h"
 
@@ -62,7 +62,7 @@ static void become_idle(struct apply *a, struct scope_ref ref)
 {
     struct scope *scope = scope_at(a->r, ref);
     if (!scope->idle) {
-        progress_use_up(a, ref, scope->epoch);
+        handover_end_work(a, ref);
     }
     scope->idle = true;
 }
@@ -112,12 +112,10 @@ void scope_grant(struct apply *a, struct scope_ref ref, const struct grant *g)
             handoff_fail(a, ref, CAUSE_REPLACED);
         }
     }
+    const bool lost = was != 0 && handover_end_term(a, ref, g);
     former_note(a, ref, scope_session(r, ref, g->to));
     if (ref.device != 0 && g->reason == GRANT_IDLE) {
         delegate_keep(r, ref); /* it may be working for the group */
-    }
-    if (was != 0) {
-        handoff_end_term(a, ref, g);
     }
     r->batons_n += was == 0;
     remember_holder(scope);
@@ -135,25 +133,23 @@ void scope_grant(struct apply *a, struct scope_ref ref, const struct grant *g)
     if (g->reason == GRANT_BETTER) {
         count_move(a, ref);
     }
-    uint32_t state_bytes = handoff_keep_state(a, ref, g->state);
-    if (state_bytes == 0 && r->shared.keys_n > 0) {
-        state_bytes = progress_state_bytes(r, ref);
-    }
+    const struct handover handed = handover_deliver(a, ref, g);
     scope_extra_trim(r, scope);
     dirty_scope(r, ref);
     struct event *e = emit_scope(a, EVENT_GRANTED, ref);
     e->outcome = outcome_of_grant(a, ref, g, was != 0);
     e->cause = g->cause;
     e->waits = former_runs(r, scope);
-    e->state_bytes = scope->idle ? 0 : state_bytes;
+    e->state_bytes = handed.state_bytes;
+    e->outcome.states_lost = lost || handed.lost;
     ASSERT(scope->holder_session != 0);
     if (may_be_role(r, ref)) {
         named_roles_follow(a, ref, was, e);
     }
 }
 
-uint32_t scope_release(struct apply *a, struct scope_ref ref,
-                       const struct grant *g)
+struct handover scope_release(struct apply *a, struct scope_ref ref,
+                              const struct grant *g)
 {
     struct registry *r = a->r;
     struct scope *scope = scope_at(r, ref);
@@ -161,8 +157,8 @@ uint32_t scope_release(struct apply *a, struct scope_ref ref,
     if (scope->phase != PHASE_IDLE) {
         handoff_fail(a, ref, CAUSE_GONE);
     }
+    const bool lost = handover_end_term(a, ref, g);
     former_note(a, ref, 0);
-    handoff_end_term(a, ref, g);
     ASSERT(r->batons_n > 0);
     r->batons_n--;
     remember_holder(scope);
@@ -172,21 +168,22 @@ uint32_t scope_release(struct apply *a, struct scope_ref ref,
     scope->idle = false;
     follow_holder(a, ref, 0);
     scope->reason = (uint8_t)g->reason;
-    uint32_t state_bytes = handoff_keep_state(a, ref, g->state);
+    const uint32_t state_bytes = handover_deliver(a, ref, g).state_bytes;
     scope_extra_trim(r, scope);
     dirty_scope(r, ref);
-    return state_bytes;
+    return (struct handover){state_bytes, lost};
 }
 
 void scope_vacate(struct apply *a, struct scope_ref ref, const struct grant *g)
 {
     const slot was = scope_at(a->r, ref)->holder;
-    const uint32_t state_bytes = scope_release(a, ref, g);
+    const struct handover handed = scope_release(a, ref, g);
     struct event *e = emit_scope(a, EVENT_VACATED, ref);
     e->outcome = outcome_of_grant(a, ref, g, true);
     e->cause = g->cause;
     e->waits = former_runs(a->r, scope_at(a->r, ref));
-    e->state_bytes = state_bytes;
+    e->state_bytes = handed.state_bytes;
+    e->outcome.states_lost = handed.lost;
     if (may_be_role(a->r, ref)) {
         named_roles_follow(a, ref, was, e);
     }

@@ -126,18 +126,5 @@ void election_check_scope(const struct registry *r, struct scope_ref ref);
 
 /* The command SaveState. */
 void election_save(struct apply *a, const Pb__Command *command);
-/* Prepares the states that a session leaves. Call it before its client's close
- * changes anything. Returns the state for the successor. */
-struct bytes election_session_closes(struct apply *a, slot session,
-                                     const Pb__CloseSession *c);
-/* The close has only detached the worker, so its terms end in a later entry.
- * Uses up the left states that it began with; the others outlast those terms.
- * Here, unseen_partitions counts also without unseen_from. */
-void election_worker_detached(struct apply *a, slot worker,
-                              const Pb__CloseSession *c);
-/* The Reply.detail of a close counts the states that have neither a successor
- * nor space in a key. This adds those of the last worker's partitions, which
- * must be vacant by now. */
-void election_count_lost(struct apply *a, slot session);
 
 #endif

@@ -4,7 +4,7 @@
 #include "session/deadlines.h"
 #include "session/election/settle.h"
 #include "session/emit.h"
-#include "session/shared/progress.h"
+#include "session/handover/record.h"
 #include "session/table/find.h"
 #include "session/table/remnants.h"
 
@@ -95,7 +95,7 @@ static void end(struct apply *a, struct scope_ref ref, enum cause cause)
     struct event *e = emit_scope(a, EVENT_FORMER_STOPPED, ref);
     e->cause = cause;
     e->idle = scope->idle;
-    e->state_bytes = progress_state_bytes(r, ref);
+    e->state_bytes = state_record_received(r, ref).n;
     if (scope->phase == PHASE_YIELDING) {
         e->deadline_ms = scope_extra(r, scope)->deadline_ms;
     }

@@ -1,10 +1,11 @@
 #include <string.h>
 
-#include "proto/share.h"
 #include "session/apply.h"
 #include "session/election/former.h"
 #include "session/election/settle.h"
 #include "session/emit.h"
+#include "session/handover/handover.h"
+#include "session/handover/record.h"
 #include "session/partition/partitions.h"
 #include "session/shared/progress.h"
 #include "session/table/extras.h"
@@ -98,7 +99,7 @@ void handoff_clear(struct apply *a, struct scope_ref ref)
     e->offer_reason = 0;
     /* The deadline belonged to the hand-off. A state that its holder hasn't
      * fetched yet gets its full time again. */
-    e->deadline_ms = e->state == 0 ? 0 : a->time_ms + STATE_KEEP_MS;
+    e->deadline_ms = e->state.blob == 0 ? 0 : a->time_ms + STATE_KEEP_MS;
     scope_extra_trim(a->r, scope);
     dirty_scope(a->r, ref);
 }
@@ -107,79 +108,6 @@ void handoff_fail(struct apply *a, struct scope_ref ref, enum cause cause)
 {
     emit_handoff(a, EVENT_HANDOFF_FAILED, ref, cause);
     handoff_clear(a, ref);
-}
-
-static void drop_state(struct registry *r, struct scope_extra *e)
-{
-    state_give(r, e->state);
-    e->state = 0;
-    e->state_epoch = 0;
-    e->deadline_ms = 0;
-}
-
-void handoff_drop_state(struct registry *r, struct scope_ref ref)
-{
-    struct scope *scope = scope_at(r, ref);
-    ASSERT(scope->phase == PHASE_IDLE); /* or the deadline is the hand-off's */
-    drop_state(r, scope_extra_need(r, scope));
-    scope_extra_trim(r, scope);
-    dirty_scope(r, ref);
-}
-
-/* Returns the limit that leaves no space for a state of the scope, or OK. */
-static struct reply state_refusal(const struct apply *a, struct scope_ref ref)
-{
-    const struct registry *r = a->r;
-    const struct scope_extra *e = scope_extra(r, scope_at(r, ref));
-    const struct share_use use = {group_namespace(r, ref.group)->states_n,
-                                  r->states.live,
-                                  capacity_max(r, CAPACITY_STATES)};
-    if (e != NULL && e->state != 0) {
-        return (struct reply){.status = BATON_OK};
-    }
-    if (use.all >= use.limit) {
-        return (struct reply){BATON_LIMIT, REASON_STATES_CLUSTER,
-                              .detail = (int64_t)use.limit};
-    }
-    if (a->version >= COMMAND_VERSION_TENANTS && use.own >= share_max(use)) {
-        return (struct reply){BATON_LIMIT, REASON_STATES_SHARE,
-                              .detail = (int64_t)share_max(use)};
-    }
-    return (struct reply){.status = BATON_OK};
-}
-
-uint32_t handoff_keep_state(struct apply *a, struct scope_ref ref,
-                            struct bytes state)
-{
-    struct registry *r = a->r;
-    struct scope *scope = scope_at(r, ref);
-    ASSERT(scope->phase == PHASE_IDLE);
-    bool keep = state.n > 0 && state.n <= STATE_BYTES_MAX &&
-                state.n <= policy_of(r, ref.group)->state_bytes_max &&
-                state_refusal(a, ref).status == BATON_OK;
-    if (!keep && scope->extra == 0) {
-        return 0;
-    }
-    struct scope_extra *e = scope_extra_need(r, scope);
-    if (keep) {
-        if (e->state == 0) {
-            state_take(r, e, group_at(r, ref.group)->namespace_);
-        }
-        struct state_blob *blob = pool_at(&r->states, e->state);
-        memcpy(blob->data, state.data, state.n);
-        blob->n = (uint32_t)state.n;
-        r->unwritten_state_bytes += state.n;
-    } else if (e->state != 0 && e->state_epoch != 0) {
-        /* The state was for a former holder. One that was left for a vacant or
-         * idle scope stays for the next holder. */
-        drop_state(r, e);
-    }
-    if (e->state == 0) {
-        return 0;
-    }
-    e->state_epoch = scope->holder == 0 || scope->idle ? 0 : scope->epoch;
-    e->deadline_ms = a->time_ms + STATE_KEEP_MS;
-    return ((const struct state_blob *)pool_at(&r->states, e->state))->n;
 }
 
 /* Finds the held scope of a command. Refuses the command unless the epoch is
@@ -224,7 +152,7 @@ static bool state_fits(struct apply *a, struct scope_ref ref, size_t n)
         apply_refuse(a, BATON_INVALID, REASON_STATE_BYTES, max);
         return false;
     }
-    const struct reply refusal = state_refusal(a, ref);
+    const struct reply refusal = state_record_refusal(a, ref);
     if (n > 0 && refusal.status != BATON_OK) {
         apply_refuse(a, refusal.status, refusal.reason, refusal.detail);
         return false;
@@ -498,170 +426,6 @@ void election_resign(struct apply *a, const Pb__Command *command)
     answer_holder(a, ref);
 }
 
-/* The scope's state, if it has one, is for the next holder from now on. */
-static void pass_state(struct registry *r, struct scope_ref ref)
-{
-    struct scope *scope = scope_at(r, ref);
-    if (scope_state_bytes(r, scope) != 0) {
-        scope_extra_need(r, scope)->state_epoch = 0;
-        dirty_scope(r, ref);
-    }
-}
-
-static bool is_listed(const struct registry *r, struct scope_ref ref,
-                      const Pb__CloseSession *c)
-{
-    const struct bytes set = {c->unseen_partitions.data,
-                              c->unseen_partitions.len};
-    if (set.n == 0 || !scope_is_partition(r, ref)) {
-        return false;
-    }
-    const struct bytes name =
-        name_get(&r->names, device_at(r, ref.device)->name);
-    uint32_t p = 0;
-    return partition_number((const char *)name.data, &p) && p / 8 < set.n &&
-           (set.data[p / 8] >> p % 8 & 1) != 0;
-}
-
-static bool is_unseen(const struct registry *r, struct scope_ref ref,
-                      const Pb__CloseSession *c)
-{
-    const struct scope *scope = scope_at(r, ref);
-    return c->unseen_from != 0 && scope->holder_session == c->session &&
-           (scope->epoch >= c->unseen_from || is_listed(r, ref, c));
-}
-
-static void pass_unseen(struct registry *r, struct scope_ref ref,
-                        const Pb__CloseSession *c)
-{
-    if (is_unseen(r, ref, c)) {
-        pass_state(r, ref);
-    }
-}
-
-struct bytes election_session_closes(struct apply *a, slot session,
-                                     const Pb__CloseSession *c)
-{
-    struct registry *r = a->r;
-    const struct session *s = session_at(r, session);
-    const struct scope_ref group = {.group = device_at(r, s->device)->group};
-    struct bytes state = {c->state.data, c->state.len};
-    if (a->version < COMMAND_VERSION_WORK) {
-        return state;
-    }
-    if (is_unseen(r, group, c) && progress_state_bytes(r, group) != 0) {
-        /* The session's state is from an earlier term than the grant's. */
-        state.n = 0;
-    }
-    if (scope_at(r, group)->holder_session == s->id) {
-        progress_replace(a, group, state);
-    }
-    if (c->unseen_from == 0) {
-        return state;
-    }
-    pass_unseen(r, group, c);
-    pass_unseen(r, (struct scope_ref){group.group, s->device}, c);
-    for (slot p = session_is_worker(s) ? partitions_first(r, group.group) : 0;
-         p != 0; p = device_at(r, p)->next) {
-        pass_unseen(r, (struct scope_ref){group.group, p}, c);
-    }
-    return state;
-}
-
-void election_worker_detached(struct apply *a, slot worker,
-                              const Pb__CloseSession *c)
-{
-    const struct registry *r = a->r;
-    const slot group = device_at(r, session_at(r, worker)->device)->group;
-    for (slot p = partitions_first(r, group); p != 0;
-         p = device_at(r, p)->next) {
-        const struct scope_ref ref = {group, p};
-        const struct scope *scope = scope_at(r, ref);
-        if (scope->holder == worker && !is_unseen(r, ref, c) &&
-            !is_listed(r, ref, c)) {
-            progress_use_up(a, ref, scope->epoch);
-        }
-    }
-}
-
-/* True if election_worker_detached() has dealt with the term's left state. Only
- * then is the worker on a lease whose nonce is its secret. */
-static bool has_detached(const struct registry *r, struct scope_ref ref)
-{
-    if (!scope_is_partition(r, ref)) {
-        return false;
-    }
-    const struct session *s = session_at(r, scope_at(r, ref)->holder);
-    return (s->object.flags & FLAG_DETACHED) != 0 &&
-           find_nonce(r, s->secret) == s->lease;
-}
-
-static struct bytes kept_state(const struct registry *r, struct scope_ref ref)
-{
-    const struct scope_extra *e = scope_extra(r, scope_at(r, ref));
-    if (e == NULL || e->state == 0) {
-        return (struct bytes){NULL, 0};
-    }
-    const struct state_blob *blob = pool_at(&r->states, e->state);
-    return (struct bytes){blob->data, blob->n};
-}
-
-void election_count_lost(struct apply *a, slot session)
-{
-    const struct registry *r = a->r;
-    const struct session *s = session_at(r, session);
-    const struct device *d = device_at(r, s->device);
-    if (!session_is_worker(s) || d->sessions_n > 1) {
-        return;
-    }
-    for (slot p = partitions_first(r, d->group); p != 0;
-         p = device_at(r, p)->next) {
-        const struct scope_ref ref = {d->group, p};
-        a->out->reply.detail +=
-            progress_lacks(r, ref, session, kept_state(r, ref));
-    }
-}
-
-/* True if the last state is of no use to a holder that starts later. An
- * application that saves its progress has asked to keep it. */
-static bool is_final(const struct apply *a, struct scope_ref ref, bool finished)
-{
-    return finished && a->version >= COMMAND_VERSION_FINISHED &&
-           !progress_is_saved(a->r, ref);
-}
-
-void handoff_end_term(struct apply *a, struct scope_ref ref,
-                      const struct grant *g)
-{
-    const struct registry *r = a->r;
-    const struct scope *scope = scope_at(r, ref);
-    const bool is_partition = scope_is_partition(r, ref);
-    const bool unseen = a->close != NULL && is_unseen(r, ref, a->close);
-    struct bytes state = g->state;
-    if (state.n != 0) {
-        /* A slot's two scopes share a key, which this entry may have set. */
-        progress_use_up(a, ref, a->index - 1);
-        if (a->close != NULL && is_final(a, ref, a->close->finished)) {
-            return;
-        }
-    } else if (!unseen && !scope->idle && !has_detached(r, ref)) {
-        progress_use_up(a, ref, scope->epoch);
-    } else if (unseen && !is_partition) {
-        state = kept_state(r, ref);
-    }
-    /* A partition's successor may close as the last worker without having
-     * begun, and that one entry couldn't write a key for each state. */
-    if (state.n != 0 &&
-        (is_partition || g->to == 0 || contender_is_idle(r, ref, g->to))) {
-        progress_leave(a, ref, state);
-        if (a->close != NULL &&
-            progress_lacks(r, ref, find_session(r, scope->holder_session),
-                           state)) {
-            a->out->reply.detail = 1; /* also for a slot's two scopes */
-        }
-    }
-}
-
 /* The worker keeps the partition until it closes, unless a hand-off waits. */
 static void leave_state(struct apply *a, struct scope_ref ref,
                         struct bytes state)
@@ -677,41 +441,27 @@ static void leave_state(struct apply *a, struct scope_ref ref,
     if (scope_at(a->r, ref)->phase == PHASE_YIELDING) {
         give_up(a, ref);
         partition_pass(a, ref, CAUSE_NONE, state);
-        return;
+    } else {
+        handover_leave(a, ref, state);
     }
-    /* The other workers may be stopping, too. */
-    progress_use_up(a, ref, a->index);
-    progress_leave(a, ref, state);
-    (void)handoff_keep_state(a, ref, state);
-    pass_state(a->r, ref);
-    scope_extra_trim(a->r, scope_at(a->r, ref));
-    dirty_scope(a->r, ref);
-    scope_schedule(a->r, ref);
 }
 
 /* Drops the state that the holder began with, once its work has moved on. */
 static void drop_outdated(struct registry *r, struct scope_ref ref)
 {
-    struct scope *scope = scope_at(r, ref);
-    if (scope_state_bytes(r, scope) == 0) {
-        return;
+    if (state_record_of(r, ref).reader_epoch != 0) {
+        state_record_clear(r, ref);
+        scope_schedule(r, ref);
     }
-    struct scope_extra *e = scope_extra_need(r, scope);
-    const uint64_t handoff_ms = scope->phase == PHASE_IDLE ? 0 : e->deadline_ms;
-    drop_state(r, e);
-    e->deadline_ms = handoff_ms;
-    scope_extra_trim(r, scope);
-    dirty_scope(r, ref);
-    scope_schedule(r, ref);
 }
 
 /* True if the partition's worker has stopped and left its last state, which a
  * delayed save must not replace. */
 static bool has_left(const struct registry *r, struct scope_ref ref)
 {
-    const struct scope_extra *e = scope_extra(r, scope_at(r, ref));
-    return scope_is_partition(r, ref) && e != NULL && e->state != 0 &&
-           e->state_epoch == 0;
+    const struct state_record record = state_record_of(r, ref);
+    return scope_is_partition(r, ref) && record.blob != 0 &&
+           record.reader_epoch == 0;
 }
 
 /* True if the partition of a stopping worker is about to move. A worker that
@@ -722,6 +472,17 @@ static bool is_awaited(const struct registry *r, struct scope_ref ref)
     return scope->phase == PHASE_YIELDING ||
            (session_worker(r, session_at(r, scope->holder)).weight == 0 &&
             partition_has_successor(r, ref));
+}
+
+/* True if a partition's work ran to completion, and nobody needs its last
+ * state. An application that saves its progress has asked to keep it. */
+static bool leaves_nothing(const struct apply *a, struct scope_ref ref,
+                           const Pb__SaveState *c)
+{
+    const bool finished =
+        c->stopped && c->finished && a->version >= COMMAND_VERSION_FINISHED;
+    return finished && scope_is_partition(a->r, ref) &&
+           !progress_is_saved(a->r, ref) && !is_awaited(a->r, ref);
 }
 
 void election_save(struct apply *a, const Pb__Command *command)
@@ -741,8 +502,7 @@ void election_save(struct apply *a, const Pb__Command *command)
     const uint32_t max = policy_of(a->r, ref.group)->state_bytes_max;
     if (c->state.len > max) {
         apply_refuse(a, BATON_INVALID, REASON_STATE_BYTES, max);
-    } else if (c->stopped && scope_is_partition(a->r, ref) &&
-               is_final(a, ref, c->finished) && !is_awaited(a->r, ref)) {
+    } else if (leaves_nothing(a, ref, c)) {
         progress_use_up(a, ref, a->index);
         drop_outdated(a->r, ref);
     } else if (c->stopped) {
@@ -764,9 +524,10 @@ static bool due_idle(struct apply *a, struct scope_ref ref)
     struct registry *r = a->r;
     struct scope *scope = scope_at(r, ref);
     const struct scope_extra *e = scope_extra(r, scope);
-    bool dropped = e != NULL && e->state != 0 && a->time_ms >= e->deadline_ms;
+    bool dropped =
+        e != NULL && e->state.blob != 0 && a->time_ms >= e->deadline_ms;
     if (dropped) {
-        handoff_drop_state(r, ref);
+        state_record_evict(r, ref);
     }
     if (settled_and_followed(a, ref)) {
         return true;

@@ -91,9 +91,14 @@ struct grant {
 };
 void scope_grant(struct apply *a, struct scope_ref ref, const struct grant *g);
 void scope_vacate(struct apply *a, struct scope_ref ref, const struct grant *g);
-/* The same without an event. Returns the size of the state that it keeps. */
-uint32_t scope_release(struct apply *a, struct scope_ref ref,
-                       const struct grant *g);
+/* What the event of a grant or vacancy says about the state. */
+struct handover {
+    uint32_t state_bytes;
+    bool lost;
+};
+/* Vacates the scope without an event. */
+struct handover scope_release(struct apply *a, struct scope_ref ref,
+                              const struct grant *g);
 
 /* A change of one contender of a scope. */
 struct change {
@@ -153,17 +158,6 @@ bool handoff_may_follow(const struct registry *r, struct scope_ref ref,
 bool handoff_is_sound(const struct registry *r, struct scope_ref ref);
 /* Returns the time that the scope's holder gets to yield. */
 uint64_t handoff_yield_ms(const struct registry *r, struct scope_ref ref);
-/* Keeps `state` for the current holder, or for the next one with work if the
- * scope is vacant or idle. Returns its size, or 0 if there is none, it exceeds
- * the policy, or the cluster keeps too many. */
-uint32_t handoff_keep_state(struct apply *a, struct scope_ref ref,
-                            struct bytes state);
-/* Call this before a held scope is granted or vacated. The term uses up a left
- * state (progress.h), and leaves its own if no successor has work. */
-void handoff_end_term(struct apply *a, struct scope_ref ref,
-                      const struct grant *g);
-/* Drops the state that the scope keeps. The caller schedules the scope. */
-void handoff_drop_state(struct registry *r, struct scope_ref ref);
 /* Ends the hand-off without an event. */
 void handoff_clear(struct apply *a, struct scope_ref ref);
 

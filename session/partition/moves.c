@@ -1,9 +1,9 @@
 #include "session/election/former.h"
 #include "session/election/settle.h"
 #include "session/emit.h"
+#include "session/handover/record.h"
 #include "session/partition/partitions.h"
 #include "session/partition/shares.h"
-#include "session/shared/progress.h"
 
 /* Grants, vacancies and new hand-offs in one entry. */
 #define STEPS_MAX 64u
@@ -62,7 +62,7 @@ static void ask_to_yield(struct apply *a, struct scope_ref ref, slot to)
     scope_schedule(r, ref);
     struct event *e = emit_scope(a, EVENT_PARTITION_CHANGED, ref);
     e->deadline_ms = extra->deadline_ms;
-    e->state_bytes = progress_state_bytes(r, ref);
+    e->state_bytes = state_record_received(r, ref).n;
 }
 
 /* A hand-off never fails, because the holder has stopped by now. Without its
@@ -172,7 +172,7 @@ static bool make_space(struct apply *a, slot group)
         }
         if (scope->phase == PHASE_IDLE &&
             scope->granted_ms + STATE_BRIEF_MS <= a->time_ms) {
-            handoff_drop_state(r, ref);
+            state_record_evict(r, ref);
             scope_schedule(r, ref);
         } else {
             keeps_any = true;

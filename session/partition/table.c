@@ -142,10 +142,10 @@ void partition_check(const struct registry *r, struct scope_ref ref)
         ASSERT(e != NULL && e->offer > scope->epoch);
         ASSERT(!former_runs(r, scope)); /* a waiting holder has no work */
     }
-    if (e != NULL && e->state != 0) {
+    if (e != NULL && e->state.blob != 0) {
         /* A worker that is about to close leaves states for the next holder. */
-        ASSERT(e->state_epoch == 0 ||
-               (scope->holder != 0 && e->state_epoch == scope->epoch));
+        ASSERT(e->state.reader_epoch == 0 ||
+               (scope->holder != 0 && e->state.reader_epoch == scope->epoch));
     }
     ASSERT(heap_at(&r->scopes_due, scope->heap_at) == scope_due_ms(r, ref));
 }

@@ -123,11 +123,10 @@ static uint32_t value_bytes(const struct shared_item *item)
     return (uint32_t)item->blob_n - item->key_n - item->writer_n;
 }
 
-uint32_t progress_state_bytes(const struct registry *r, struct scope_ref ref)
+uint32_t progress_bytes(const struct registry *r, struct scope_ref ref)
 {
-    const uint32_t handed_n = scope_state_bytes(r, scope_at(r, ref));
-    const slot s = handed_n != 0 ? 0 : find_version(r, ref);
-    return s == 0 ? handed_n : value_bytes(item_at(r, s));
+    const slot s = find_version(r, ref);
+    return s == 0 ? 0 : value_bytes(item_at(r, s));
 }
 
 enum baton_status progress_get(const struct registry *r, struct scope_ref ref,
@@ -237,16 +236,20 @@ void progress_leave(struct apply *a, struct scope_ref ref, struct bytes state)
     a->out->reply = reply;
 }
 
-bool progress_lacks(const struct registry *r, struct scope_ref ref,
-                    slot session, struct bytes state)
+bool progress_may_leave(const struct registry *r, struct scope_ref ref,
+                        slot session)
 {
     struct progress_key k;
-    if (state.n == 0 || !key_for(r, ref, session, &k) || !k.may_leave) {
-        return false;
-    }
+    return key_for(r, ref, session, &k) && k.may_leave;
+}
+
+bool progress_contains(const struct registry *r, struct scope_ref ref,
+                       slot session, struct bytes state)
+{
+    struct progress_key k;
+    const slot s = key_for(r, ref, session, &k) ? version_at(r, &k) : 0;
     /* Older progress stays if the state was too large to replace it. */
-    const slot s = version_at(r, &k);
-    return s == 0 || value_bytes(item_at(r, s)) != state.n;
+    return s != 0 && (state.n == 0 || value_bytes(item_at(r, s)) == state.n);
 }
 
 void progress_use_up(struct apply *a, struct scope_ref ref, uint64_t revision)

@@ -23,9 +23,8 @@
 
 #include "session/apply.h"
 
-/* Returns the size of the state that the scope's holder can fetch: the one that
- * was handed over, else that of its key. */
-uint32_t progress_state_bytes(const struct registry *r, struct scope_ref ref);
+/* Returns the size of a held scope's saved progress or left state; 0: none. */
+uint32_t progress_bytes(const struct registry *r, struct scope_ref ref);
 /* Copies the saved progress or left state of a held scope. OK, NOT_FOUND; BUSY:
  * the arena is full. */
 MUST_USE enum baton_status progress_get(const struct registry *r,
@@ -46,10 +45,13 @@ void progress_replace(struct apply *a, struct scope_ref ref,
  * has no stop_ms, if the key is in use, or if a limit refuses it. An entry can
  * store only one, because revisions identify a group's versions. */
 void progress_leave(struct apply *a, struct scope_ref ref, struct bytes state);
-/* True if the closing session has stop_ms, and the scope's key doesn't have
- * this last state. The scope may be vacant. */
-bool progress_lacks(const struct registry *r, struct scope_ref ref,
-                    slot session, struct bytes state);
+/* True if the scope has a key, and the session has stop_ms. */
+bool progress_may_leave(const struct registry *r, struct scope_ref ref,
+                        slot session);
+/* True if the key contains this state, or for an empty `state`, any state. The
+ * scope may be vacant, so `session` is one of its contenders. */
+bool progress_contains(const struct registry *r, struct scope_ref ref,
+                       slot session, struct bytes state);
 /* Removes the left state of a held scope, unless it was left after that
  * revision. */
 void progress_use_up(struct apply *a, struct scope_ref ref, uint64_t revision);

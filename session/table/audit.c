@@ -95,9 +95,9 @@ static void check_scope_fields(const struct registry *r, struct scope_ref ref)
     ASSERT(scope_session(r, ref, scope->holder) == scope->holder_session);
     const struct scope_extra *extra = scope_extra(r, scope);
     ASSERT_IMPLIES(scope->phase != PHASE_IDLE, extra != NULL);
-    if (extra != NULL && extra->state != 0) {
-        ASSERT(extra->state <= r->states.high);
-        const struct state_blob *blob = pool_at(&r->states, extra->state);
+    if (extra != NULL && extra->state.blob != 0) {
+        ASSERT(extra->state.blob <= r->states.high);
+        const struct state_blob *blob = pool_at(&r->states, extra->state.blob);
         ASSERT(blob->namespace_ == group_at(r, ref.group)->namespace_);
     }
     election_check_scope(r, ref);

@@ -19,10 +19,11 @@ const struct scope_extra *scope_extra(const struct registry *r,
 uint32_t scope_state_bytes(const struct registry *r, const struct scope *scope)
 {
     const struct scope_extra *e = scope_extra(r, scope);
-    if (e == NULL || e->state == 0 || e->state_epoch != scope->epoch) {
+    if (e == NULL || e->state.blob == 0 ||
+        e->state.reader_epoch != scope->epoch) {
         return 0;
     }
-    return ((const struct state_blob *)pool_at(&r->states, e->state))->n;
+    return ((const struct state_blob *)pool_at(&r->states, e->state.blob))->n;
 }
 
 struct session_extra *session_extra_need(struct registry *r, struct session *s)
@@ -80,9 +81,9 @@ void session_extra_drop(struct registry *r, struct session *s)
 
 void state_take(struct registry *r, struct scope_extra *e, slot namespace_)
 {
-    ASSERT(e->state == 0);
-    e->state = pool_take(&r->states);
-    struct state_blob *blob = pool_at(&r->states, e->state);
+    ASSERT(e->state.blob == 0);
+    e->state.blob = pool_take(&r->states);
+    struct state_blob *blob = pool_at(&r->states, e->state.blob);
     blob->namespace_ = namespace_;
     namespace_at(r, namespace_)->states_n++;
 }
@@ -101,8 +102,8 @@ void scope_extra_drop(struct registry *r, struct scope *scope)
     if (e == NULL) {
         return;
     }
-    if (e->state != 0) {
-        state_give(r, e->state);
+    if (e->state.blob != 0) {
+        state_give(r, e->state.blob);
     }
     pool_give(&r->scope_extras, scope->extra);
     scope->extra = 0;

@@ -23,6 +23,18 @@ static inline bool former_is(const struct former *x, const struct former *y)
            x->lease == y->lease;
 }
 
+/* The last state that a holder wrote: see session/handover/handover.h. */
+struct state_record {
+    /* The term that wrote it; 0: an entry before version 12 did. */
+    uint64_t writer_epoch;
+    /* The term that may read it; 0: it waits for the next holder with work. */
+    uint64_t reader_epoch;
+    slot blob; /* struct state_blob; 0: the bytes are in the key, or lost */
+    /* The writer's work ran to completion, rather than being interrupted. */
+    bool finished;
+    uint8_t reserved[3];
+};
+
 struct scope_extra {
     uint64_t offer;          /* index of the entry that offered */
     uint64_t offer_session;  /* the successor */
@@ -31,15 +43,13 @@ struct scope_extra {
     uint64_t breaker_until_ms;
     uint64_t audited_session; /* last false claim on record */
     uint64_t audited_epoch;
-    /* the holder's epoch that `state` is for; 0: the next holder */
-    uint64_t state_epoch;
+    struct state_record state;
     struct former former;
     slot offer_to; /* contender */
-    slot state;    /* struct state_blob; 0: none */
     slot delegate; /* of a device; 0: its leader tab */
     uint32_t moves;
     uint8_t offer_reason;
-    uint8_t reserved[7];
+    uint8_t reserved[3];
 };
 
 struct state_blob {

@@ -373,7 +373,7 @@ static bool load_scope_extra(struct registry *r, struct scope_ref ref,
 {
     struct scope *scope = scope_at(r, ref);
     if (row->state.len > STATE_BYTES_MAX ||
-        (row->state_epoch != 0 && r->states.live == r->states.capacity)) {
+        (row->state.len > 0 && r->states.live == r->states.capacity)) {
         return false;
     }
     struct scope_extra *extra = scope_extra_need(r, scope);
@@ -386,13 +386,15 @@ static bool load_scope_extra(struct registry *r, struct scope_ref ref,
     extra->breaker_until_ms = row->breaker_until_ms;
     extra->audited_session = row->audited_session;
     extra->audited_epoch = row->audited_epoch;
-    extra->state_epoch = row->state_epoch;
+    extra->state.reader_epoch = row->state_epoch;
+    extra->state.writer_epoch = row->state_writer_epoch;
+    extra->state.finished = row->state_finished;
     if (row->former != NULL && row->former->until_ms != 0) {
         extra->former = former_in(row->former);
     }
     if (row->state.len > 0) {
         state_take(r, extra, group_at(r, ref.group)->namespace_);
-        struct state_blob *blob = pool_at(&r->states, extra->state);
+        struct state_blob *blob = pool_at(&r->states, extra->state.blob);
         blob->n = (uint32_t)row->state.len;
         memcpy(blob->data, row->state.data, row->state.len);
     }

@@ -324,12 +324,14 @@ static void fill_scope_extra(const struct registry *r,
     row->breaker_until_ms = extra->breaker_until_ms;
     row->audited_session = extra->audited_session;
     row->audited_epoch = extra->audited_epoch;
-    row->state_epoch = extra->state_epoch;
+    row->state_epoch = extra->state.reader_epoch;
+    row->state_writer_epoch = extra->state.writer_epoch;
+    row->state_finished = extra->state.finished;
     if (extra->delegate != 0) {
         row->delegate = session_at(r, extra->delegate)->id;
     }
-    if (extra->state != 0) {
-        const struct state_blob *blob = pool_at(&r->states, extra->state);
+    if (extra->state.blob != 0) {
+        const struct state_blob *blob = pool_at(&r->states, extra->state.blob);
         row->state = binary(blob->data, blob->n);
     }
 }

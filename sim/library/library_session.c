@@ -36,8 +36,6 @@
 #define HANG_UP_MS       300u
 /* After this pause between its turns, a library often finds the lock free. */
 #define REST_MEAN_MS 800u
-/* A relay's clock may be this much faster than the caller's. */
-#define DRIFT_PERCENT 2u
 
 static struct sim_process *process_of(const struct library_session *s)
 {
@@ -356,7 +354,8 @@ static void note_dropped_states(const struct library_session *s)
 {
     for (uint32_t scope = s->first; has_jobs(s) && scope < s->end; scope++) {
         if (has_state(s, scope)) {
-            record_of(s, s->handle)->drops_states = true;
+            state_oracle_dropped(handover_oracle_states(handovers_of(s)),
+                                 term_of(s, scope));
         }
     }
 }
@@ -545,11 +544,7 @@ static void take_right(struct library_session *s, uint32_t scope,
 
 static void note_renewal(const struct library_session *s, const char *handle)
 {
-    struct handover_session *record = record_of(s, handle);
-    record->stop_ms = s->stop_ms;
-    record->renewed_until_us = sim_clock_when_us(
-        &process_of(s)->client->clock,
-        s->route.sent_ms + s->ttl_ms * (100 - DRIFT_PERCENT) / 100);
+    record_of(s, handle)->stop_ms = s->stop_ms;
 }
 
 static void take_role(struct library_session *s, const json_t *role)
@@ -670,7 +665,8 @@ static void take_answer(struct library_session *s, const json_t *answer)
         break;
     case LIBRARY_LEAVE_STATE:
         s->parts[s->named].left = true;
-        handover_oracle_left(handovers_of(s), term_of(s, s->named));
+        state_oracle_left(handover_oracle_states(handovers_of(s)),
+                          term_of(s, s->named));
         break;
     case LIBRARY_CLOSE_CONTENDERS:
     case LIBRARY_CLOSE:

@@ -46,6 +46,8 @@ struct model_scope {
     uint64_t demoted; /* the holder that was demoted in this entry; 0: none */
     /* state that waits for the next holder with work */
     struct model_state vacant;
+    /* the state of a holder that still waits for its predecessor */
+    struct model_state unused;
     uint64_t gave_way; /* the idle session that the holder replaced; or 0 */
     bool idle;         /* the holder has been idle under its epoch */
     /* it should have given way in an entry that had granted already */

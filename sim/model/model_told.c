@@ -41,7 +41,8 @@ static void hand_over(struct model *m, const Pb__Event *e,
                       struct model_scope *scope, uint64_t from)
 {
     struct model_state s = m->given;
-    const bool given = from != 0 && from == m->giver;
+    const bool given = from != 0 && from == m->giver && s.n > 0;
+    scope->unused.n = 0;
     if (e->idle) {
         if (e->state_bytes != 0) {
             model_wrong(m, "S30", "the idle session %llu gets state",
@@ -73,6 +74,7 @@ static void hand_over(struct model *m, const Pb__Event *e,
         scope->vacant = s;
     } else if (s.n > 0) {
         s.epoch = e->epoch;
+        scope->unused = e->waits ? s : scope->unused;
         m->handed = model_grown(m->handed, m->handed_n, &m->handed_capacity,
                                 sizeof *m->handed);
         m->handed[m->handed_n++] = (struct model_handed){scope, s};
@@ -138,6 +140,14 @@ static void cool_down(struct model *m, uint64_t session)
     }
 }
 
+/* S11: a state passes a holder that was never allowed to begin. */
+static bool keeps_unused(const struct model_entry *entry, const Pb__Event *e)
+{
+    return entry->command != NULL &&
+           entry->command->version >= COMMAND_VERSION_STATE_RECORD &&
+           e->cause != PB__CAUSE__CAUSE_FORGOTTEN;
+}
+
 static void on_moved(struct model *m, const struct model_entry *entry,
                      const Pb__Event *e, struct model_scope *scope)
 {
@@ -175,6 +185,9 @@ static void on_moved(struct model *m, const struct model_entry *entry,
     scope->backup = vacated ? 0 : e->backup;
     scope->backup_revision = m->revision;
     scope->offered = 0;
+    if (scope->unused.n > 0 && keeps_unused(entry, e)) {
+        scope->vacant = scope->unused;
+    }
     hand_over(m, e, scope, before);
     if (!vacated) {
         model_idle_granted(m, e, scope);
@@ -239,6 +252,9 @@ void model_told(struct model *m, const struct model_entry *entry,
     case PB__EVENT_KIND__HANDOFF_FAILED:
         on_scope(m, entry, e);
         break;
+    case PB__EVENT_KIND__FORMER_STOPPED:
+        model_scope_of(m, e)->unused.n = 0;
+        return;
     case PB__EVENT_KIND__ACCESS_CHANGED:
         /* A revocation of a user's tokens has this event, too. */
         if (entry->command->op_case == PB__COMMAND__OP_CHANGE_ACCESS) {

@@ -228,6 +228,7 @@ static void note_command(struct relay_world *r, const Pb__Command *c,
 {
     r->world->coverage.relay_old_commands +=
         c->version >= COMMAND_VERSION_FORMER && c->version < COMMAND_VERSION;
+    state_oracle_version(handover_oracle_states(r->handovers), c->version);
     room_oracle_command(r->rooms, c, revision);
     page_oracle_command(r->oracle, c);
     if (c->op_case == PB__COMMAND__OP_FORGET &&

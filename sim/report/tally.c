@@ -137,8 +137,10 @@ void tally_covered(struct swarm_result *out)
     const uint64_t *counters = (const uint64_t *)&out->coverage;
     size_t used = 0;
     for (size_t i = 0; i < COVER_N; i++) {
-        if (counters[i] == 0 && sim_store_covers(cover_names[i]) &&
-            used < sizeof out->missing) {
+        /* A rule's exemption is counted, but need not occur. */
+        const bool is_excuse = strstr(cover_names[i], "excused_") != NULL;
+        if (counters[i] == 0 && !is_excuse &&
+            sim_store_covers(cover_names[i]) && used < sizeof out->missing) {
             used += (size_t)snprintf(
                 out->missing + used, sizeof out->missing - used, "%s%s",
                 used == 0 ? "never happened: " : ", ", cover_names[i]);

@@ -10,8 +10,6 @@
 
 /* the default policy's time for a holder to stop */
 #define YIELD_MS 3000u
-/* The cluster keeps a state that was handed over for this long. */
-#define STATE_KEPT_MS 60000u
 /* The relay waits a second for the caller's return. This is half the TTL. */
 #define HUNG_UP_US (5ull * SIM_S)
 /* The relay may answer a wait before it learns that the caller has gone. */
@@ -23,18 +21,14 @@ struct session_record {
     /* When it was asked for its device's baton, which takes the group's along;
      * 0: no such hand-off is under way. */
     uint64_t device_asked_ms;
-    bool was_detached;
     bool has_moved; /* to another relay */
 };
 
 /* A scope's last grant. Times are the cluster's. */
 struct grant_record {
-    uint64_t session; /* 0: no state is owed to the next holder */
+    uint64_t session; /* 0: the scope is vacant */
     uint64_t epoch;
-    uint64_t asked_ms;       /* to yield; 0: not yet */
-    uint64_t state_until_ms; /* it came with a state, which lasts until then */
-    bool worked;
-    bool is_owed; /* it ended in order, and its state waits without a limit */
+    uint64_t asked_ms; /* to yield; 0: not yet */
 };
 
 struct progress_record {
@@ -50,7 +44,7 @@ struct handover_oracle {
     struct map places; /* of each session in `sessions` */
     struct session_record *sessions;
     uint32_t sessions_n;
-    uint32_t workers_n;
+    struct state_oracle states;
     uint64_t forgotten; /* the revision of the group's last Forget */
 };
 
@@ -60,6 +54,7 @@ struct handover_oracle *handover_oracle_new(struct sim_world *w)
     struct handover_oracle *o = calloc(1, sizeof *o);
     ASSERT(o != NULL);
     o->world = w;
+    o->states.world = w;
     for (uint32_t slot = 0; slot < WORKER_SLOTS; slot++) {
         struct baton_scope scope;
         const enum baton_status status =
@@ -71,6 +66,7 @@ struct handover_oracle *handover_oracle_new(struct sim_world *w)
 
 void handover_oracle_free(struct handover_oracle *o)
 {
+    state_oracle_fini(&o->states);
     map_fini(&o->places);
     free(o->sessions);
     free(o);
@@ -93,6 +89,11 @@ struct handover_session *handover_oracle_session(struct handover_oracle *o,
                                                  uint64_t session)
 {
     return &record_of(o, session)->said;
+}
+
+struct state_oracle *handover_oracle_states(struct handover_oracle *o)
+{
+    return &o->states;
 }
 
 /* --- the log -------------------------------------------------------------- */
@@ -156,94 +157,26 @@ static void check_stop(struct handover_oracle *o, uint32_t scope,
     }
 }
 
-/* Within its TTL, only its own close or hang-up ends a session. */
-static bool is_orderly(struct handover_oracle *o, uint64_t session,
-                       const Pb__Event *e)
-{
-    const struct session_record *s = record_of(o, session);
-    return !is_forced(e) && !s->was_detached &&
-           o->world->now_us < s->said.renewed_until_us;
-}
-
-static bool has_own_state(struct handover_oracle *o,
-                          const struct grant_record *g)
-{
-    return g->worked && !record_of(o, g->session)->said.drops_states;
-}
-
-/* W8 */
-static void check_state(struct handover_oracle *o, uint32_t scope,
-                        const Pb__Event *e)
-{
-    struct sim_world *w = o->world;
-    const struct grant_record *g = &o->grants[scope];
-    const bool orderly = is_orderly(o, g->session, e);
-    const bool unseen = orderly && !g->worked && e->time_ms < g->state_until_ms;
-    w->coverage.states_unseen += unseen;
-    if (e->state_bytes == 0 && (unseen || (orderly && has_own_state(o, g)))) {
-        sim_world_fail(
-            w, SIM_UNSAFE, "W8",
-            "epoch %llu of %s gets no state, although session %llu "
-            "%s under epoch %llu, and left in order",
-            (unsigned long long)e->epoch, worker_scope_name(scope).text,
-            (unsigned long long)g->session, g->worked ? "worked" : "got one",
-            (unsigned long long)g->epoch);
-    }
-}
-
-/* W8, for a state that no successor has asked for. */
-static void check_left(struct handover_oracle *o, uint32_t scope,
-                       const Pb__Event *e)
-{
-    const struct grant_record *g = &o->grants[scope];
-    if (!g->is_owed || g->epoch < o->forgotten) {
-        return;
-    }
-    o->world->coverage.states_left++;
-    if (e->state_bytes == 0) {
-        sim_world_fail(
-            o->world, SIM_UNSAFE, "W8",
-            "epoch %llu of %s gets no state, although epoch %llu left one",
-            (unsigned long long)e->epoch, worker_scope_name(scope).text,
-            (unsigned long long)g->epoch);
-    }
-}
-
 static void on_granted(struct handover_oracle *o, uint32_t scope,
                        const Pb__Event *e)
 {
     if (o->grants[scope].session != 0) {
         check_stop(o, scope, e);
-        check_state(o, scope, e);
     }
-    check_left(o, scope, e);
-    o->grants[scope] = (struct grant_record){
-        .session = e->session,
-        .epoch = e->epoch,
-        .state_until_ms = e->state_bytes > 0 ? e->time_ms + STATE_KEPT_MS : 0};
+    o->grants[scope] =
+        (struct grant_record){.session = e->session, .epoch = e->epoch};
     struct session_record *s = record_of(o, e->session);
     s->granted_us = s->granted_us != 0 ? s->granted_us : o->world->now_us;
 }
 
-/* A vacant baton or slot may end with its group's last session. Only a holder
- * with stop_ms leaves its state beyond that, and only if it fits into shared
- * data (guarantee 39). So a run that fills the cluster owes only the states
- * that a save has confirmed. */
 static void on_vacated(struct handover_oracle *o, uint32_t scope,
                        const Pb__Event *e)
 {
     struct grant_record *g = &o->grants[scope];
     if (g->session != 0) {
-        const bool has_state =
-            g->worked ? has_own_state(o, g) : e->time_ms < g->state_until_ms;
         check_stop(o, scope, e);
-        g->is_owed |= has_state && is_orderly(o, g->session, e) &&
-                      record_of(o, g->session)->said.stop_ms != 0 &&
-                      !o->world->options.shared_tight;
     }
-    if (scope >= WORKER_SLOT(0) || is_forced(e)) {
-        g->session = 0;
-    }
+    g->session = 0;
 }
 
 static void on_scope(struct handover_oracle *o, uint32_t scope,
@@ -296,30 +229,15 @@ static void check_hang_up(struct handover_oracle *o, uint64_t session)
     }
 }
 
-/* The partitions end with their last worker. Only left states remain, and only
- * those that fit into shared data. The close reports the others. */
-static void on_closed(struct handover_oracle *o, const Pb__Event *e)
-{
-    check_hang_up(o, e->session);
-    o->workers_n -= e->partitions > 0;
-    for (uint32_t i = 0; o->workers_n == 0 && i < WORKER_SLOT(0); i++) {
-        o->grants[i].session = 0;
-        o->grants[i].is_owed &= !o->world->options.shared_tight;
-    }
-}
-
 void handover_oracle_committed(struct handover_oracle *o, const Pb__Event *e)
 {
     if (!o->world->options.jobs) {
         return;
     }
     const uint32_t scope = scope_of(o, e);
-    if (e->kind == PB__EVENT_KIND__SESSION_OPENED) {
-        o->workers_n += e->partitions > 0;
-    } else if (e->kind == PB__EVENT_KIND__SESSION_DETACHED) {
-        record_of(o, e->session)->was_detached = true;
-    } else if (e->kind == PB__EVENT_KIND__SESSION_CLOSED) {
-        on_closed(o, e);
+    state_oracle_committed(&o->states, scope, e);
+    if (e->kind == PB__EVENT_KIND__SESSION_CLOSED) {
+        check_hang_up(o, e->session);
     } else if (e->kind == PB__EVENT_KIND__SESSION_ATTACHED) {
         record_of(o, e->session)->has_moved = true;
     } else if (scope < WORKER_SCOPES && e->contender == NULL) {
@@ -332,6 +250,7 @@ void handover_oracle_committed(struct handover_oracle *o, const Pb__Event *e)
 void handover_oracle_forgotten(struct handover_oracle *o, uint64_t revision)
 {
     o->forgotten = revision;
+    o->states.forgotten = revision;
     for (uint32_t scope = 0; scope < WORKER_LOCK; scope++) {
         o->grants[scope].session = 0;
     }
@@ -352,7 +271,7 @@ void handover_oracle_begins(struct handover_oracle *o, struct worker_term term,
                             uint64_t state)
 {
     const struct progress_record *saved = &o->saved[term.scope];
-    o->grants[term.scope].worked |= o->grants[term.scope].epoch == term.epoch;
+    state_oracle_begins(&o->states, term);
     o->world->coverage.progress_resumed += worker_state_step(state) != 0;
     if (saved->epoch > o->forgotten && saved->epoch < term.epoch &&
         is_older(state, saved)) {
@@ -373,13 +292,6 @@ void handover_oracle_saved(struct handover_oracle *o, struct worker_term term,
     o->world->coverage.progress_saves++;
     if (!is_older(worker_progress(term, step), &o->saved[term.scope])) {
         o->saved[term.scope] = (struct progress_record){term.epoch, step};
-    }
-}
-
-void handover_oracle_left(struct handover_oracle *o, struct worker_term term)
-{
-    if (o->grants[term.scope].epoch == term.epoch) {
-        o->grants[term.scope].is_owed = true;
     }
 }
 

@@ -4,12 +4,14 @@
 #ifndef SIM_WORKERS_HANDOVER_ORACLE_H
 #define SIM_WORKERS_HANDOVER_ORACLE_H
 
-#include "sim/workers/worker.h"
+#include "sim/workers/state_oracle.h"
 
 struct handover_oracle;
 
 struct handover_oracle *handover_oracle_new(struct sim_world *w);
 void handover_oracle_free(struct handover_oracle *o);
+/* Returns its part that judges W8. */
+struct state_oracle *handover_oracle_states(struct handover_oracle *o);
 /* W7, W8, W10: takes any committed event of the relays' part. */
 void handover_oracle_committed(struct handover_oracle *o, const Pb__Event *e);
 /* An entry has a Forget of the workers' group. */
@@ -18,9 +20,7 @@ void handover_oracle_forgotten(struct handover_oracle *o, uint64_t revision);
 /* A library's view of its session. Times are true ones. */
 struct handover_session {
     uint64_t stop_ms;
-    uint64_t renewed_until_us; /* its TTL doesn't end before */
-    uint64_t hung_up_us;       /* on a waiting renewal, for good; 0: never */
-    bool drops_states;         /* it closes before it has handed all over */
+    uint64_t hung_up_us; /* on a waiting renewal, for good; 0: never */
 };
 /* Returns the record for the library to update. It lasts until the next call.
  */
@@ -33,8 +33,6 @@ void handover_oracle_begins(struct handover_oracle *o, struct worker_term term,
 /* The cluster has acknowledged the term's progress up to `step`. */
 void handover_oracle_saved(struct handover_oracle *o, struct worker_term term,
                            uint32_t step);
-/* It has acknowledged the state that a stopped term leaves. */
-void handover_oracle_left(struct handover_oracle *o, struct worker_term term);
 /* True if the log has a later grant of the term's scope. */
 bool handover_oracle_is_over(const struct handover_oracle *o,
                              struct worker_term term);

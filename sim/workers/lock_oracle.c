@@ -11,7 +11,11 @@ struct lock_waiter {
     uint64_t session;
     uint64_t lease;
     char device[24];
-    bool was_away; /* it has lost its relay at some time */
+    bool
+        is_away; /* its relay's lease has ended, and it hasn't attached since */
+    bool leads_device;
+    bool is_overtaken; /* its device chose the present leader while it was away
+                        */
 };
 
 struct lock_oracle {
@@ -39,15 +43,30 @@ static bool is_about_lock(const Pb__Event *e, Pb__EventKind kind)
     return e->kind == kind && strcmp(e->group, WORKER_LOCK_GROUP) == 0;
 }
 
-/* A session without a relay can't lead, and may hold up its whole device. */
-static bool may_be_passed(const struct lock_oracle *o, const char *device)
+/* A session without a relay can't lead. If it is its device's leader, it holds
+ * up the other sessions of that device. */
+static bool is_held_up(const struct lock_oracle *o,
+                       const struct lock_waiter *waiter)
 {
-    bool away = false;
+    bool held_up = waiter->is_away;
     for (uint32_t i = 0; i < o->waiters_n; i++) {
-        away = away || (o->waiters[i].was_away &&
-                        strcmp(o->waiters[i].device, device) == 0);
+        const struct lock_waiter *other = &o->waiters[i];
+        held_up |= other->is_away && other->leads_device &&
+                   strcmp(other->device, waiter->device) == 0;
     }
-    return away;
+    return held_up;
+}
+
+static void note_device_leader(struct lock_oracle *o, const Pb__Event *e)
+{
+    for (uint32_t i = 0; i < o->waiters_n; i++) {
+        struct lock_waiter *waiter = &o->waiters[i];
+        if (strcmp(waiter->device, e->device) == 0) {
+            waiter->leads_device = waiter->session == e->session;
+            waiter->is_overtaken =
+                waiter->is_away && waiter->session < e->session;
+        }
+    }
 }
 
 static void add_waiter(struct lock_oracle *o, const Pb__Event *e)
@@ -75,8 +94,9 @@ static void update_waiters(struct lock_oracle *o, const Pb__Event *e)
         const bool its = waiter.session == e->session;
         if (its && e->kind == PB__EVENT_KIND__SESSION_ATTACHED) {
             waiter.lease = e->lease;
+            waiter.is_away = false;
         }
-        waiter.was_away |=
+        waiter.is_away |=
             e->kind == PB__EVENT_KIND__LEASE_ENDED && e->lease == waiter.lease;
         if (!its || e->kind != PB__EVENT_KIND__SESSION_CLOSED) {
             o->waiters[n++] = waiter;
@@ -91,8 +111,14 @@ static void check_order(struct lock_oracle *o, const Pb__Event *grant)
     o->world->coverage.lock_turns_contended += o->waiters_n > 1;
     for (uint32_t i = 0; i < o->waiters_n; i++) {
         const struct lock_waiter *waiter = &o->waiters[i];
-        if (waiter->session < grant->session &&
-            !may_be_passed(o, waiter->device)) {
+        if (waiter->session >= grant->session) {
+            break;
+        }
+        if (is_held_up(o, waiter)) {
+            o->world->coverage.excused_waiter_away++;
+        } else if (waiter->is_overtaken) {
+            o->world->coverage.excused_waiter_overtaken++;
+        } else {
             sim_world_fail(o->world, SIM_UNSAFE, "W12",
                            "session %llu of %s gets the lock under epoch %llu, "
                            "but session %llu of %s has waited longer",
@@ -120,6 +146,9 @@ void lock_oracle_committed(struct lock_oracle *o, const Pb__EventBatch *batch)
         } else if (e->group_scope &&
                    is_about_lock(e, PB__EVENT_KIND__VACATED)) {
             o->held_until_us = o->world->now_us;
+        } else if (is_about_lock(e, PB__EVENT_KIND__GRANTED) ||
+                   is_about_lock(e, PB__EVENT_KIND__VACATED)) {
+            note_device_leader(o, e);
         }
     }
 }

@@ -151,7 +151,9 @@ void once_oracle_no_space(struct once_oracle *o, const struct once_run *run,
                        "for its outcome",
                        run->key, (unsigned long long)run->epoch);
     }
-    o->keys[run->key].no_space = o->world->options.shared_tight;
+    /* Without such limits, the refusal itself is wrong. */
+    o->keys[run->key].no_space =
+        o->world->options.shared_tight || o->world->options.quotas_us != 0;
 }
 
 bool once_oracle_converged(struct once_oracle *o, bool last)

@@ -242,6 +242,14 @@
     X(stops_lapsed)                                                            \
     X(states_unseen)                                                           \
     X(states_left)                                                             \
+    X(excused_state_reported)                                                  \
+    X(excused_state_taken)                                                     \
+    X(excused_state_cut_off)                                                   \
+    X(excused_state_unsent)                                                    \
+    X(excused_state_erased)                                                    \
+    X(excused_state_older_rules)                                               \
+    X(excused_waiter_away)                                                     \
+    X(excused_waiter_overtaken)                                                \
     X(progress_saves)                                                          \
     X(progress_resumed)                                                        \
     X(terms_fenced)                                                            \

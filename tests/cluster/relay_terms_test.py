@@ -13,7 +13,8 @@ from typing import Any
 import release
 import ws
 from gateway import SECRET, Gateway, backend_token
-from lab import PATIENCE, Lab, equal, run, until
+from lab import BIN, PATIENCE, Lab, equal, run, until
+from net import Net
 from openapi import DescribedGateway
 
 Json = dict[str, Any]
@@ -349,6 +350,67 @@ def lost_states_are_reported(lab: Lab) -> None:
                 holder.do('save', epoch=epoch, state=1)
             equal(user, relay.ok(SESSIONS, op='close', session=holder.handle,
                                  state='x' * 200), answer)
+    for user, words in (('mail', "couldn't keep the state of 2 partitions"),
+                        ('baton', "couldn't keep its state"),
+                        ('slot', "couldn't keep its state")):
+        changes = site.baton('why', 'acme/' + user)['changes']
+        assert any(words in one['text'] for one in changes), changes
+
+
+def a_close_at_a_former_relay(lab: Lab) -> None:
+    """The close comes while the answer to the relay's attach is on its way."""
+    cluster = lab.cluster(size=1, start=False)
+    net = Net(cluster, 'client', delays={1: 0.3})
+    (node,) = cluster
+    far = Gateway(lab, cluster, 'far')
+    node.client = net.targets[node.id]
+    cluster.start()
+    far.start()
+    near = Gateway(lab, cluster, 'near').start()
+    first, second, third = (Session(relay, 'lock', device=name) for relay, name
+                            in ((near, 'a'), (far, 'b'), (near, 'c')))
+
+    def leases() -> set[str]:
+        return {row['lease'] for row in lab.sessions(cluster, 'acme/lock')}
+
+    first.do('close', state='old')
+    second.relay = near
+    equal('its state', second.lead()['state'], 'old')
+    renewal = Pending(far, SESSIONS, op='renew', session=second.handle)
+    until('it has returned', lambda: len(leases()) == 2)
+    far.ok(SESSIONS, op='close', session=second.handle, state='new')
+    renewal.answer()
+    equal("its successor's", third.lead()['state'], 'new')
+
+
+def states_cross_an_upgrade(lab: Lab) -> None:
+    """Before each node's upgrade, one state is handed over and one is left."""
+    cluster = lab.cluster(start=False, checkpoint_entries=16)
+    for node in cluster:
+        node.programs = release.programs('0.5.0')
+    cluster.start()
+    relay = Gateway(lab, cluster, program=os.path.join(
+        release.programs('0.5.0'), 'baton-relay')).start()
+    for node in cluster:
+        first, second = (Session(relay, f'handed-{node.id}', device=name)
+                         for name in 'ab')
+        first.do('close', state=node.id)
+        leave_states(Session(relay, f'left-{node.id}', partitions=1), 1)
+        node.kill()
+        node.programs = BIN
+        node.start()
+        lab.plain(cluster, 'health', '--wait')
+        second.do('close')
+    relay = Gateway(lab, cluster, 'new').start()
+    for node in cluster:
+        equal('handed', Session(relay, f'handed-{node.id}').lead()['state'],
+              node.id)
+        worker = Session(relay, f'left-{node.id}', partitions=1)
+        worker.epochs(1)
+        equal('left', worker.fetch(0), [0])
+    Session(relay, 'done').do('close', state=1, finished=True)
+    assert 'state' not in Session(relay, 'done').lead(), 'the old rules apply'
+    cluster.same_state()
 
 
 def other_scopes(site: Site) -> None:
@@ -568,5 +630,6 @@ if __name__ == '__main__':
     run([requests, followers_in_trouble, a_refused_watch, a_slow_stop,
          a_try_behind_a_dead_relay, a_silent_worker_returns,
          the_last_worker_fetches_nothing, a_worker_detaches_before_a_fetch,
-         lost_states_are_reported,
+         lost_states_are_reported, a_close_at_a_former_relay,
+         states_cross_an_upgrade,
          workers_that_leave_no_states, a_released_relay])

@@ -339,6 +339,7 @@ void http_session_opened(struct backend_client *c,
          * a TTL and assumed an inherited right. A new session needs neither. */
         s->expires_ms = 0;
         s->inherited_until_ms = 0;
+        s->attachment = 1;
         s->unseen_from = 1;
         s->fetches_known_from = 1;
         s->may_have_value = false;
@@ -447,12 +448,13 @@ uint32_t http_session_report_lost(const struct baton_reply *closed)
     if (closed->status != BATON_OK || closed->detail <= 0) {
         return 0;
     }
-    log_write(LOG_WARN,
-              "states_lost session=%llu states=%lld why=\"no successor waited, "
-              "and the group's shared data had no space\" action=\"raise the "
-              "policy's keys_max, shared_bytes_max or value_bytes_max, or the "
-              "namespace's quota\"",
-              (unsigned long long)closed->id, (long long)closed->detail);
+    log_write(
+        LOG_WARN,
+        "states_lost session=%llu states=%lld why=\"no successor could take "
+        "them, and the group's shared data had no space\" action=\"raise the "
+        "policy's keys_max, shared_bytes_max or value_bytes_max, or the "
+        "namespace's quota\"",
+        (unsigned long long)closed->id, (long long)closed->detail);
     return (uint32_t)closed->detail;
 }
 
@@ -774,6 +776,12 @@ void http_session_take_row(struct http_session *s, const Pb__SessionInfo *row,
     memcpy(s->parent, row->parent, strnlen(row->parent, NAME_BYTES_MAX));
     count_for_owner(s);
     s->has_stop_ms = row->stop_ms != 0;
+    /* The row may overtake the answer to the attach that brought it back. */
+    if (row->attachment > s->attachment) {
+        s->attachment = row->attachment;
+        s->unseen_from = 0;
+        s->fetches_known_from = 0;
+    }
     /* An epoch is the revision of its grant, and the session is ours now. */
     s->unseen_from = s->unseen_from != 0 ? s->unseen_from : revision + 1;
     if (s->fetches_known_from == 0) {

@@ -123,6 +123,9 @@ struct http_session {
      * revision. An operation reads again if this has changed since its read. */
     uint32_t invalidations;
 
+    /* The session's attachment in the newest row. The next two fields and the
+     * partitions are complete only while the cluster has this attachment. */
+    uint32_t attachment;
     /* No answer of any relay had the state of a grant from this epoch on, so a
      * close leaves such states to the next holder; 0: unknown. */
     uint64_t unseen_from;

@@ -602,8 +602,9 @@ static void on_acted(struct waiter *w, const struct baton_reply *reply)
     const bool yields = is_yield(op->action);
     if (op->action == ACT_CLOSE) {
         op->request->states_lost += http_session_report_lost(reply);
-        if (reply->reason == REASON_OTHER_LEASE) {
-            /* A late renewal has moved the session to another relay. */
+        if (reply->reason == REASON_OTHER_LEASE ||
+            reply->reason == REASON_ATTACHMENT) {
+            /* A late renewal has moved the session. */
             op->stage = STAGE_READ;
         } else if (!end_if_refused(op, reply)) {
             op->stage = STAGE_ENDED;
@@ -643,6 +644,10 @@ static enum baton_status send_close(const struct session_op *op,
     } else {
         http_session_put_unseen(op->watch.session, r->sessions.begun, unseen,
                                 &command);
+        /* The session may have worked through another relay, and returned by an
+         * attach whose answer is still on its way. Our record would call that
+         * term unseen, so the cluster must refuse the close. */
+        command.attachment = op->watch.session->attachment;
     }
     return ops_command(op->client->baton, call, &command.base, NULL);
 }

@@ -541,7 +541,8 @@ static bool same_numbers(const struct event *x, const struct event *y)
 static bool same_outcome(struct outcome x, struct outcome y)
 {
     return x.end_reason == y.end_reason && x.win_reason == y.win_reason &&
-           x.win_points == y.win_points && x.win_capability == y.win_capability;
+           x.win_points == y.win_points && x.states_lost == y.states_lost &&
+           x.win_capability == y.win_capability;
 }
 
 static bool same_by_kind(const struct event *x, const struct event *y)

@@ -1,0 +1,297 @@
+#include "session/handover/handover.h"
+
+#include "session/election/former.h"
+#include "session/handover/closing.h"
+#include "session/handover/record.h"
+#include "session/handover/released.h"
+#include "session/partition/partitions.h"
+#include "session/shared/progress.h"
+
+static slot holder_of(const struct registry *r, struct scope_ref ref)
+{
+    /* By its id: at a term's end, the device has its next delegate already. */
+    return find_session(r, scope_at(r, ref)->holder_session);
+}
+
+static bool contends_for_slot(const struct registry *r, slot session)
+{
+    const struct session_extra *e = session_extra(r, session_at(r, session));
+    return e != NULL && e->parent_name != 0;
+}
+
+/* A slot is the only device of its group, and both scopes read the same key.
+ * The work runs under the device's baton, so the group's terms say nothing
+ * about it. */
+static bool mirrors_slot(const struct registry *r, struct scope_ref ref)
+{
+    return ref.device == 0 && contends_for_slot(r, holder_of(r, ref));
+}
+
+/* --- 1. a write replaces the record --------------------------------------- */
+
+static void write_state(struct apply *a, struct scope_ref ref,
+                        struct bytes state)
+{
+    struct registry *r = a->r;
+    struct scope *scope = scope_at(r, ref);
+    /* A slot's other scope may have written the key in this entry. */
+    progress_use_up(a, ref, a->index - 1);
+    if (!state_record_store(a, ref, state)) {
+        state_record_clear(r, ref);
+    }
+    if (state.n != 0) {
+        struct state_record *record = &scope_extra_need(r, scope)->state;
+        record->writer_epoch = scope->epoch;
+        /* An application that saves its progress has asked to keep it. */
+        record->finished = a->close != NULL && a->close->finished &&
+                           !progress_is_saved(r, ref);
+    }
+}
+
+void handover_leave(struct apply *a, struct scope_ref ref, struct bytes state)
+{
+    if (released_applies(a)) {
+        released_leave(a, ref, state);
+    } else {
+        write_state(a, ref, state);
+    }
+    /* The other workers may be stopping, too. */
+    progress_leave(a, ref, state);
+    state_record_offer(a, ref);
+    state_record_pass(a->r, ref);
+    dirty_scope(a->r, ref);
+    scope_schedule(a->r, ref);
+}
+
+/* --- 2. work outdates the record ------------------------------------------ */
+
+/* False if the holder has waited for its predecessor ever since the grant, or
+ * if its close says that it never began. */
+static bool may_have_worked(const struct apply *a, struct scope_ref ref)
+{
+    const bool waits = former_runs(a->r, scope_at(a->r, ref));
+    return a->outdates_states ||
+           (!waits && !closing_never_began(a->r, ref, a->close));
+}
+
+/* The blob stays until the term ends, because the holder may still read it. */
+void handover_end_work(struct apply *a, struct scope_ref ref)
+{
+    if (released_applies(a)) {
+        released_end_work(a, ref);
+    } else if (a->r->shared.keys_n > 0 && may_have_worked(a, ref) &&
+               !mirrors_slot(a->r, ref)) {
+        progress_use_up(a, ref, scope_at(a->r, ref)->epoch);
+    }
+}
+
+/* Removes the state that the term received, but not a state that it has left.
+ */
+static void outdate(struct apply *a, struct scope_ref ref)
+{
+    const bool work_has_ended =
+        scope_at(a->r, ref)->idle || closing_has_detached(a->r, ref);
+    if (!work_has_ended) {
+        handover_end_work(a, ref);
+    }
+    if (state_record_of(a->r, ref).reader_epoch != 0) {
+        state_record_clear(a->r, ref);
+    }
+}
+
+/* --- 3. a loss is reported ------------------------------------------------ */
+
+/* Copies the record of an ending term into the key if a blob isn't enough.
+ * Returns false if the state may not reach the next holder. */
+static bool preserve(struct apply *a, struct scope_ref ref,
+                     const struct grant *g)
+{
+    const struct registry *r = a->r;
+    const struct state_record record = state_record_of(r, ref);
+    const slot holder = holder_of(r, ref);
+    const bool writes = g->state.n != 0;
+    const struct bytes state = writes ? g->state : state_record_blob(r, ref);
+    const bool has_successor = g->to != 0 && !contender_is_idle(r, ref, g->to);
+    if (scope_is_partition(r, ref)) {
+        /* The last worker's close couldn't write a key for each partition, so
+         * each write does. handover_session_ends() reports those that failed.
+         */
+        progress_leave(a, ref, g->state);
+        return true;
+    }
+    if (has_successor && record.blob != 0) {
+        return true;
+    }
+    if (record.finished) {
+        return !has_successor;
+    }
+    /* An entry can write only one key, and other entries may end many terms. */
+    if (writes || a->close != NULL) {
+        progress_leave(a, ref, state);
+    }
+    const bool is_promised =
+        has_successor || progress_may_leave(r, ref, holder);
+    return !is_promised || progress_contains(r, ref, holder, state);
+}
+
+static uint16_t count_without_key(const struct registry *r, slot worker)
+{
+    const slot group = device_at(r, session_at(r, worker)->device)->group;
+    uint16_t n = 0;
+    for (slot p = partitions_first(r, group); p != 0;
+         p = device_at(r, p)->next) {
+        const struct scope_ref ref = {group, p};
+        if (state_record_exists(state_record_of(r, ref)) &&
+            !progress_contains(r, ref, worker, state_record_blob(r, ref))) {
+            n++;
+        }
+    }
+    return n;
+}
+
+void handover_session_ends(struct apply *a, slot session)
+{
+    const struct registry *r = a->r;
+    const struct session *s = session_at(r, session);
+    if (!session_is_worker(s) || device_at(r, s->device)->sessions_n > 1) {
+        return;
+    }
+    const uint16_t lost_n = count_without_key(r, session);
+    if (a->close != NULL && session_extra(r, s)->stop_ms != 0) {
+        a->out->reply.detail += lost_n;
+    }
+    for (uint32_t i = 0; !released_applies(a) && i < a->out->events_n; i++) {
+        struct event *e = &a->out->events[i];
+        if (e->kind == EVENT_SESSION_CLOSED && e->session == s->id) {
+            e->outcome.states_lost = lost_n;
+        }
+    }
+}
+
+/* --- grants and vacancies ------------------------------------------------- */
+
+bool handover_end_term(struct apply *a, struct scope_ref ref,
+                       const struct grant *g)
+{
+    if (released_applies(a)) {
+        released_end_term(a, ref, g);
+        return false;
+    }
+    if (g->state.n != 0) {
+        write_state(a, ref, g->state);
+    } else if (may_have_worked(a, ref)) {
+        outdate(a, ref);
+    }
+    if (!state_record_exists(state_record_of(a->r, ref)) ||
+        mirrors_slot(a->r, ref) || preserve(a, ref, g)) {
+        return false;
+    }
+    if (a->close != NULL) {
+        a->out->reply.detail = 1; /* one state, even if two scopes lack it */
+    }
+    return true;
+}
+
+struct handover handover_deliver(struct apply *a, struct scope_ref ref,
+                                 const struct grant *g)
+{
+    struct registry *r = a->r;
+    const struct scope *scope = scope_at(r, ref);
+    if (released_applies(a)) {
+        released_deliver(a, ref, g->state);
+    }
+    state_record_offer(a, ref);
+    if (scope->holder == 0) {
+        return (struct handover){.state_bytes =
+                                     (uint32_t)state_record_blob(r, ref).n};
+    }
+    if (scope->idle) {
+        return (struct handover){0};
+    }
+    const struct state_record record = state_record_of(r, ref);
+    struct handover h = {.state_bytes = state_record_received(r, ref).n};
+    if (h.state_bytes == 0 && state_record_exists(record)) {
+        h.lost = !record.finished && !mirrors_slot(r, ref);
+        state_record_clear(r, ref);
+    }
+    return h;
+}
+
+/* --- closes --------------------------------------------------------------- */
+
+/* A close names no epoch for its state. A session may have lost the baton and
+ * regained it unnoticed, and its state is then from the earlier term. Returns
+ * true if another holder may have worked since. */
+static bool is_stale(const struct apply *a, slot session,
+                     const Pb__CloseSession *c)
+{
+    const struct registry *r = a->r;
+    const slot device = session_at(r, session)->device;
+    struct scope_ref ref = {.group = device_at(r, device)->group};
+    if (released_applies(a)) {
+        return released_is_stale(r, ref, c);
+    }
+    ref.device = contends_for_slot(r, session) ? device : 0;
+    const struct scope *scope = scope_at(r, ref);
+    if (!closing_never_began(r, ref, c)) {
+        return false;
+    }
+    /* Without an attachment, the close may come from an older relay that has
+     * missed a term. Its state then yields only to another state. */
+    const bool may_have_led = c->attachment != 0 && c->unseen_from > c->session;
+    const bool follows_own_term = scope->previous_session == c->session &&
+                                  scope->previous_epoch < c->unseen_from;
+    const bool is_first_term = scope->previous_epoch < c->session;
+    return state_record_received(r, ref).n != 0 ||
+           (may_have_led && !is_first_term && !follows_own_term);
+}
+
+static void pass_if_unseen(struct registry *r, struct scope_ref ref,
+                           const Pb__CloseSession *c)
+{
+    if (closing_never_began(r, ref, c)) {
+        state_record_pass(r, ref);
+    }
+}
+
+struct bytes handover_session_closes(struct apply *a, slot session,
+                                     const Pb__CloseSession *c)
+{
+    struct registry *r = a->r;
+    const struct session *s = session_at(r, session);
+    const struct scope_ref group = {.group = device_at(r, s->device)->group};
+    struct bytes state = {c->state.data, c->state.len};
+    if (a->version < COMMAND_VERSION_WORK) {
+        return state;
+    }
+    if (is_stale(a, session, c)) {
+        state.n = 0;
+    }
+    if (scope_at(r, group)->holder_session == s->id) {
+        progress_replace(a, group, state);
+    }
+    /* The records remember what the close says, because the terms of a worker
+     * that only detaches end in a later entry. */
+    pass_if_unseen(r, group, c);
+    pass_if_unseen(r, (struct scope_ref){group.group, s->device}, c);
+    for (slot p = session_is_worker(s) ? partitions_first(r, group.group) : 0;
+         p != 0; p = device_at(r, p)->next) {
+        pass_if_unseen(r, (struct scope_ref){group.group, p}, c);
+    }
+    return state;
+}
+
+void handover_worker_detached(struct apply *a, slot worker,
+                              const Pb__CloseSession *c)
+{
+    const struct registry *r = a->r;
+    const slot group = device_at(r, session_at(r, worker)->device)->group;
+    for (slot p = partitions_first(r, group); p != 0;
+         p = device_at(r, p)->next) {
+        const struct scope_ref ref = {group, p};
+        if (scope_at(r, ref)->holder == worker &&
+            !closing_never_began(r, ref, c) && !closing_lists(r, ref, c)) {
+            handover_end_work(a, ref);
+        }
+    }
+}
