@@ -266,6 +266,7 @@ static void take_event(struct baton *b, const struct link_event *e,
             break;
         }
         links_connected(b, at, now_ms);
+        probes_reached(b, at);
         locate_greeted(b, link_peer(e->link)->mapped);
         b->calls.changed = true;
         break;

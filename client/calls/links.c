@@ -128,7 +128,6 @@ void links_connected(struct baton *b, uint32_t at, uint64_t now_ms)
     l->up = true;
     l->round_trip_ms = now_ms - min_u64(now_ms, l->dialed_ms);
     links_heard(l, now_ms);
-    probes_reached(b, at);
     route_up(&b->route, at, link_peer(l->link)->node);
 }
 

@@ -400,6 +400,28 @@ static void a_closed_tabs_copy_needs_a_sequence(void **state)
     say_expect(k, "");
 }
 
+/* The phone can't check sequences. The cluster may have kept this message
+ * before the relay began to read, and the phone may have later messages. */
+static void a_possible_repeat_of_an_unread_message_is_withheld(void **state)
+{
+    struct kit *k = *state;
+    const struct kit_hello hello = {"alice", "tablet", "app", 0};
+    hub_disconnect(k->hub, 2, k->now_ms);
+    k->features &= ~(uint64_t)PB__FEATURE__FEATURE_WRITERS;
+    phone_returns(k, k->revision);
+    k->away = true;
+    const hub_conn c = kit_hello(k, &hello);
+    kit_wait(k, 20);
+    say_forget(k);
+    Pb__TabSend s = PB__TAB_SEND__INIT;
+    s.device = (char *)"phone";
+    s.id = s.writer = s.sequence = s.after = 1;
+    send_as(k, c, s);
+    kit_wait(k, 3000);
+    assert_int_equal(hub_count(k->hub).messages_unkept, 1);
+    assert_null(strstr(((struct say *)k->arg)->text, "early"));
+}
+
 #define TEST(f) cmocka_unit_test_setup_teardown(f, set_up, shelf_tear_down)
 
 int main(void)
@@ -420,6 +442,7 @@ int main(void)
         TEST(copies_go_to_other_relays),
         TEST(mailed_copies_count_only_in_order),
         TEST(an_unnumbered_copy_follows_no_later_message),
+        TEST(a_possible_repeat_of_an_unread_message_is_withheld),
         TEST(a_closed_tabs_copy_needs_a_sequence),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
