@@ -70,7 +70,8 @@ def summary_matches_the_worlds(program: Path) -> None:
               for seed in range(4, 8)]
     swarm = json.loads(sim(program, 'swarm --seeds 4..7 --jobs 1 --json'))
     for name, subject in swarm['subjects'].items():
-        must(subject['seeds'] == sum(w['subject'] == name for w in worlds), name)
+        must(subject['seeds'] == sum(w['subject'] == name for w in worlds),
+             name)
     unmet = {frozenset(pair)
              for pair in itertools.combinations(swarm['features'], 2)
              if not any(set(pair) <= set(w['features']) for w in worlds)}
