@@ -1,10 +1,11 @@
 """`baton elect`: limited waits, order, slow stops, progress and retries."""
 import signal
 import socket
-import time
 
+import wire
 from commands import Commands
 from lab import Lab, Process, Relay, equal, run, until
+from tcp_proxy import Connection, TcpProxy
 
 HELD = 75
 SAVE = 'echo 7 > "$BATON_STATE_FILE"; baton save; '
@@ -25,20 +26,27 @@ def held_differs_from_unreachable(lab: Lab) -> None:
         sh.allow(name)
         equal('the limit ends no work', holder.ended(), 0)
     Relay(cluster).open('jobs/a/other', 't')
-    # On a slow machine, the limit can pass before the waiter is stopped.
-    for wait_s in (5, 15, 45):
-        limit = time.monotonic() + wait_s
-        waiter = sh.start(f'elect jobs/a --wait {wait_s}s --ttl 1m', 'true')
-        until('it waits', lambda: len(lab.sessions(cluster, 'jobs/a')) == 2
-              or not waiter.running(), 60)
-        if waiter.running():
-            waiter.signal(signal.SIGSTOP)
-            if time.monotonic() < limit:
-                break
-            waiter.signal(signal.SIGCONT)
-        waiter.ended(60)
-    cluster.leader().kill()
-    waiter.signal(signal.SIGCONT)
+    node = cluster.leader()
+
+    class KillsAtTheLastCheck(Connection):
+        """When its time is up, a waiter asks who holds the lock."""
+        greeted = False
+
+        def on_data(self, data: bytes, up: bool) -> None:
+            rest = data if up else b''
+            while rest:
+                end = 4 + int.from_bytes(rest[:4], 'big')
+                if self.greeted and wire.decode(
+                        'ClientRequest', rest[4:end]).get_leader is not None:
+                    node.kill()
+                self.greeted, rest = True, rest[end:]
+            self.forward(data, up)
+
+    proxy = TcpProxy(node.client, KillsAtTheLastCheck)
+    lab.undo.append(proxy.close)
+    node.client = proxy.address
+    waiter = sh.start('elect jobs/a --wait 1s --ttl 1m', 'true')
+    until('the node is killed', lambda: not node.running())
     lab.baton(cluster, 'elect', 'jobs/a', '--wait', 0, '--', 'true', code=3,
               timeout='200ms')
     equal('it was held, but nobody knows now', waiter.ended(60), 3)

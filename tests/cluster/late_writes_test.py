@@ -12,6 +12,7 @@ from typing import Any
 import ws
 from gateway import Gateway, backend_token
 from lab import PATIENCE, Cluster, Lab, equal, run, until
+from tcp_proxy import Connection, TcpProxy
 
 STALE = 'stale-value'
 SESSIONS = '/v1/sessions'
@@ -22,49 +23,37 @@ LATER = 12
 FORSAKEN_S = 1.2
 
 
-class Snare:
+class Snared(Connection):
+    def __init__(self, snare: 'Snare') -> None:
+        self.snare = snare
+
+    def on_data(self, data: bytes, up: bool) -> None:
+        stale = up and STALE.encode() in data
+        if stale:
+            self.snare.caught.set()
+        if up and self.snare.caught.is_set():
+            self.snare.released.wait()
+        self.forward(data, up)
+        if stale:
+            self.snare.passed.set()
+
+    def on_end(self, up: bool) -> None:
+        """The node doesn't learn that the client has hung up."""
+
+
+class Snare(TcpProxy):
     """A proxy for a node. Once a client sends STALE, it holds back all that
     clients send, even if they hang up, until release()."""
 
     def __init__(self, lab: Lab, cluster: Cluster) -> None:
-        host, port = cluster.endpoints().split(':')
-        self.target = (host, int(port))
-        self.listener = socket.create_server(('127.0.0.1', 0))
-        self.address = '127.0.0.1:%d' % self.listener.getsockname()[1]
         self.caught = threading.Event()
         self.released = threading.Event()
         self.passed = threading.Event()
-        threading.Thread(target=self.accept, daemon=True).start()
-        lab.undo.append(self.listener.close)
+        super().__init__(cluster.endpoints(), lambda: Snared(self))
+        lab.undo.append(self.close)
 
     def endpoints(self) -> str:
         return self.address
-
-    def accept(self) -> None:
-        try:
-            while True:
-                near = self.listener.accept()[0]
-                far = socket.create_connection(self.target)
-                for ends in ((near, far, True), (far, near, False)):
-                    threading.Thread(target=self.carry, args=ends,
-                                     daemon=True).start()
-        except OSError:
-            pass
-
-    def carry(self, source: socket.socket, sink: socket.socket,
-              holds: bool) -> None:
-        try:
-            while data := source.recv(65536):
-                stale = holds and STALE.encode() in data
-                if stale:
-                    self.caught.set()
-                if holds and self.caught.is_set():
-                    self.released.wait()
-                sink.sendall(data)
-                if stale:
-                    self.passed.set()
-        except OSError:
-            pass
 
     def release(self) -> None:
         self.released.set()

@@ -9,36 +9,50 @@ broken cable, a cut connection goes silent and isn't closed.
 With `delays`, the proxy stands for distance instead. It doesn't read the Hellos
 then, so the streams may have TLS, but can't be cut by their source."""
 import collections
-import selectors
-import socket
+import functools
 import struct
 import threading
 import time
 
 import wire
+from tcp_proxy import Connection, TcpProxy
 
 CLIENTS = 0   # all of them: the number of a node that a client's Hello has
 
 
-class Link:
+class Link(Connection):
     """One stream. It buffers the bytes of a cut direction."""
 
-    def __init__(self, net, dialled, target):
+    def __init__(self, net, target):
         self.net = net
         self.target = target      # the dialled node
         self.source = net.source  # the dialling node; None: no Hello yet
-        self.near = dialled       # socket of the dialling node
-        self.far = None           # socket of the target
         self.waiting = {True: b'', False: b''}   # forwards, backwards
-        # (due, forwards, bytes) that are still under way
-        self.travelling = collections.deque()
-        self.closed = False
+        # (due, bytes) that are still under way
+        self.travelling = {up: collections.deque() for up in self.waiting}
+        self.locks = {up: threading.Lock() for up in self.waiting}
 
-    def arrive(self):
-        while self.travelling and self.travelling[0][0] <= time.monotonic():
-            _, forwards, data = self.travelling.popleft()
-            self.waiting[forwards] += data
+    def on_data(self, data, up):
+        self.travelling[up].append((
+            time.monotonic() + self.net.delays.get(self.target, 0), data))
+        self.deliver(up)
+        if self.travelling[up] or any(self.waiting.values()):
+            self.net.changed.set()
+
+    def deliver(self, up):
+        """Forwards what has arrived. Returns when more is due, or None."""
+        with self.locks[up]:
+            travelling = self.travelling[up]
+            while travelling and travelling[0][0] <= time.monotonic():
+                self.waiting[up] += travelling.popleft()[1]
             self.seen()
+            if self.waiting[up] and not self.blocked(up):
+                data, self.waiting[up] = self.waiting[up], b''
+                try:
+                    self.forward(data, up)
+                except OSError:
+                    self.close()
+            return travelling[0][0] if travelling else None
 
     def seen(self):
         """Identifies the dialling node by the first frame."""
@@ -57,12 +71,6 @@ class Link:
                                                             self.source)
         return pair in self.net.cuts
 
-    def close(self):
-        self.closed = True
-        for sock in (self.near, self.far):
-            if sock is not None:
-                sock.close()
-
 
 class Net:
     """Proxies for the peer ports, or the client ports, of all nodes of a
@@ -73,26 +81,30 @@ class Net:
         self.source = CLIENTS if port == 'client' or delays else None
         self.delays = delays or {}
         self.cuts = set()
-        self.links = []
-        self.targets = {}
-        self.selector = selectors.DefaultSelector()
+        self.changed = threading.Event()
         self.stopping = False
-        addresses = {}
-        for node in cluster:
-            listener = socket.create_server(('127.0.0.1', 0))
-            listener.setblocking(False)
-            self.selector.register(listener, selectors.EVENT_READ, node.id)
-            self.targets[node.id] = getattr(node, port)
-            addresses[node.id] = '127.0.0.1:%d' % listener.getsockname()[1]
+        self.targets = {node.id: getattr(node, port) for node in cluster}
+        self.proxies = {
+            number: TcpProxy(target, functools.partial(Link, self, number))
+            for number, target in self.targets.items()}
+        addresses = {number: proxy.address
+                     for number, proxy in self.proxies.items()}
         every = ','.join('%d=%s' % item for item in addresses.items())
         for node in cluster:
             node.settings.update({port + 's': every,
                                   'listen-' + port: self.targets[node.id]})
             if port == 'client':
                 node.client = addresses[node.id]
-        self.thread = threading.Thread(target=self.run, daemon=True)
-        self.thread.start()
+        threading.Thread(target=self.run, daemon=True).start()
         cluster.lab.undo.append(self.stop)
+
+    @property
+    def links(self):
+        links = []
+        for proxy in self.proxies.values():
+            with proxy.lock:
+                links += [one for one in proxy.connections if not one.closed]
+        return links
 
     def cut(self, source, target):
         self.cuts = self.cuts | {(source, target)}
@@ -105,72 +117,18 @@ class Net:
 
     def heal(self):
         self.cuts = set()
+        self.changed.set()
 
     def stop(self):
         self.stopping = True
-        self.thread.join(5)
-        for link in self.links:
-            link.close()
-        for key in list(self.selector.get_map().values()):
-            key.fileobj.close()
-
-    # --- the thread ---
+        self.changed.set()
+        for proxy in self.proxies.values():
+            proxy.close()
 
     def run(self):
+        """Delivers the bytes that a delay or a cut has held back."""
         while not self.stopping:
-            due = min((link.travelling[0][0] - time.monotonic()
-                       for link in self.links if link.travelling), default=1)
-            # Without delays, the thread has to notice a healed cut.
-            idle = 0.2 if self.delays else 0.005
-            for key, _ in self.selector.select(min(due, idle)):
-                if isinstance(key.data, int):
-                    self.accept(key.fileobj, key.data)
-                else:
-                    self.read(key.fileobj, *key.data)
-            for link in self.links:
-                link.arrive()
-                for forwards in (True, False):
-                    self.pass_on(link, forwards)
-            self.links = [link for link in self.links if not link.closed]
-
-    def accept(self, listener, target):
-        near, _ = listener.accept()
-        link = Link(self, near, target)
-        host, port = self.targets[target].split(':')
-        try:
-            link.far = socket.create_connection((host, int(port)), 1)
-        except OSError:
-            near.close()
-            return
-        for sock, forwards in ((near, True), (link.far, False)):
-            sock.setsockopt(socket.IPPROTO_TCP, socket.TCP_NODELAY, 1)
-            self.selector.register(sock, selectors.EVENT_READ,
-                                   (link, forwards))
-        self.links.append(link)
-
-    def read(self, sock, link, forwards):
-        try:
-            data = sock.recv(1 << 18)
-        except OSError:
-            data = b''
-        if not data:
-            self.drop(link)
-            return
-        link.travelling.append((
-            time.monotonic() + self.delays.get(link.target, 0), forwards, data))
-
-    def pass_on(self, link, forwards):
-        data = link.waiting[forwards]
-        if link.closed or not data or link.blocked(forwards):
-            return
-        try:
-            (link.far if forwards else link.near).sendall(data)
-            link.waiting[forwards] = b''
-        except OSError:
-            self.drop(link)
-
-    def drop(self, link):
-        for sock in (link.near, link.far):
-            if sock.fileno() >= 0:
-                self.selector.unregister(sock)
-        link.close()
+            dues = [due for link in self.links for up in (True, False)
+                    if (due := link.deliver(up))]
+            self.changed.wait(min(dues) - time.monotonic() if dues else None)
+            self.changed.clear()

@@ -1,11 +1,7 @@
 """`baton probe` passes at a working address, and names a proxy's faults."""
 import contextlib
 import os
-import select
 import signal
-import socket
-import socketserver
-import threading
 import urllib.request
 from typing import Any, Iterator, NamedTuple
 
@@ -14,6 +10,7 @@ from authority import Authority
 from gateway import SECRET, Gateway
 from lab import PATIENCE, Lab, equal, free_port, run, until
 from proxies import NGINX, Proxy, await_ready, start_nginx
+from tcp_proxy import Connection, TcpProxy
 
 
 class Fault(NamedTuple):
@@ -24,42 +21,32 @@ class Fault(NamedTuple):
     idle_s: float = 60.0
 
 
-def carry(client: socket.socket, relay: socket.socket, fault: Fault) -> None:
-    upgraded = False
-    while ready := select.select([client, relay], [], [], fault.idle_s)[0]:
-        data = ready[0].recv(65536)
-        if not data:
-            return
-        if ready[0] is client:
-            relay.sendall(data)
-        elif not (upgraded and fault.buffers):
-            client.sendall(data)
-            upgraded = True
+class Faulty(Connection):
+    def __init__(self, fault: Fault) -> None:
+        self.fault = fault
+        self.asked = self.upgraded = False
+
+    def on_data(self, data: bytes, up: bool) -> None:
+        if not up:
+            if not (self.upgraded and self.fault.buffers):
+                self.forward(data, up)
+            self.upgraded = True
+            self.server.settimeout(self.fault.idle_s)
+        elif self.fault.answer is not None:
+            self.client.sendall(self.fault.answer)
+        elif self.asked:
+            self.forward(data, up)
+        else:
+            self.asked = True
+            self.forward(b''.join(line for line in data.splitlines(True)
+                                  if not line.startswith(self.fault.drops)), up)
 
 
 @contextlib.contextmanager
 def broken_proxy(relay: Gateway, fault: Fault) -> Iterator[str]:
-    host, port = relay.address.split(':')
-
-    class Handler(socketserver.BaseRequestHandler):
-        def handle(self) -> None:
-            with contextlib.suppress(OSError):
-                lines = self.request.recv(65536).splitlines(keepends=True)
-                if fault.answer is not None:
-                    self.request.sendall(fault.answer)
-                    self.request.recv(1)
-                    return
-                with socket.create_connection((host, int(port))) as upstream:
-                    upstream.sendall(b''.join(
-                        one for one in lines
-                        if not one.startswith(fault.drops)))
-                    carry(self.request, upstream, fault)
-    with socketserver.ThreadingTCPServer(('127.0.0.1', 0), Handler) as server:
-        threading.Thread(target=server.serve_forever, args=(0.01,)).start()
-        try:
-            yield 'ws://127.0.0.1:%d/ws' % server.server_address[1]
-        finally:
-            server.shutdown()
+    proxy = TcpProxy(relay.address, lambda: Faulty(fault))
+    with contextlib.closing(proxy):
+        yield 'ws://%s/ws' % proxy.address
 
 
 def answers(head: bytes) -> Fault:

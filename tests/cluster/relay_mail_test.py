@@ -2,11 +2,10 @@
 presence."""
 import contextlib
 import re
-import socket
-import threading
 
 from gateway import Gateway
 from lab import equal, free_port, run, until
+from tcp_proxy import TcpProxy
 from relay_pair import pair, redis
 
 TABS = {'laptop': ('mail', 'docs'), 'phone': ('app',), 'tablet': ('app',)}
@@ -175,20 +174,6 @@ def presence(lab):
     laptop.knows('the phone is gone', lambda: 'phone' not in laptop.group, 40.0)
 
 
-def carry(listener, address):
-    """Forwards the first connection in both directions until one side
-    closes."""
-    def pump(source, target):
-        with contextlib.suppress(OSError):
-            while data := source.recv(65536):
-                target.sendall(data)
-            target.shutdown(socket.SHUT_WR)
-    near = listener.accept()[0]
-    far = socket.create_connection(address)
-    for ends in ((near, far), (far, near)):
-        threading.Thread(target=pump, args=ends, daemon=True).start()
-
-
 def missed_presence(lab):
     """The phone's relay advertises an address that doesn't work yet. When
     it works, the phone sees the laptop's latest activity."""
@@ -206,8 +191,8 @@ def missed_presence(lab):
         'data': b'hi'}).status == 'UNAVAILABLE')
     laptop.answer(update={'tab': 1, 'set_activity': True,
                           'activity': 'typing'})
-    with socket.create_server(('127.0.0.1', outside)) as listener:
-        carry(listener, ('127.0.0.1', inside))
+    with contextlib.closing(TcpProxy('127.0.0.1:%d' % inside,
+                                     listen=('127.0.0.1', outside))):
         phone.knows('what the laptop does', lambda: phone.group['laptop'].get(
             'activity') == 'typing')
 

@@ -102,7 +102,7 @@ def a_waiter_that_has_gone(crew: Crew, language: str, group: str) -> None:
     going = crew.hire(language, balancer.url)
     going.lead(group)
     until('its renewal waits', lambda: any(
-        b'wait_ms' in stream.last_request for stream in balancer.streams))
+        b'wait_ms' in stream.last_request for stream in balancer.connections))
     successor = staying.lead(group)
     crew.joined(group, 3)
     crew.kill(going)

@@ -59,18 +59,9 @@ def a_silent_relay(crew: Crew, language: str, group: str) -> None:
     balancer = Balancer(crew.relay.address)
     worker = crew.hire(language, balancer.url,
                        'http://127.0.0.1:%d' % free_port(), IMPATIENT='1')
-    # On a slow machine, the limit can pass before the relay falls silent.
-    for wait_ms in (12000, 24000, 48000):
-        limit_us = now_us() + wait_ms * 1000
-        calls = [worker.lead(group, SHORT_MS, wait_ms=wait_ms)]
-        until('it waits', lambda: crew.sessions(group) == 2
-              or calls[0].has('result'), EXPIRY_S)
-        balancer.switch(SILENCE)
-        if now_us() < limit_us:
-            break
-        balancer.switch(None)
-        until('it has left', lambda: calls[0].has('result')
-              and crew.sessions(group) == 1, EXPIRY_S)
+    balancer.silent_from = b'"renew"'
+    calls = [worker.lead(group, SHORT_MS, wait_ms=12000)]
+    until('it waits', lambda: balancer.says == SILENCE, EXPIRY_S)
     calls += [worker.lead(group, wait_ms=0), worker.lead(group, wait_ms=300),
               worker.once(group, key='a', wait_ms=0)]
     for call in calls:
