@@ -17,6 +17,7 @@ sys.path.append(os.path.join(ROOT, 'site_scons'))
 import api_tables  # noqa: E402
 import catalog  # noqa: E402
 import mutants  # noqa: E402
+import timing_lint  # noqa: E402
 
 LINES_MAX = 1000
 
@@ -266,6 +267,15 @@ def rule_sleeps(sources):
                        'sleeps: wait for a condition with a deadline')
 
 
+def rule_timing(sources: list[Source]) -> Iterator[tuple[str, int, str]]:
+    """Tests neither poll the clock nor assert that the machine is fast."""
+    for source in sources:
+        if re.fullmatch(r'tests/.*_test\.py', source.path):
+            for number, text in timing_lint.findings(source.raw.decode()):
+                if not source.excused(number, 'timing'):
+                    yield source.path, number, text
+
+
 def rule_words(sources):
     """No unfinished work, and no paths of a single machine."""
     for source in sources:
@@ -484,9 +494,9 @@ def pure():
 
 
 RULES = (rule_text, rule_length, rule_guards, rule_includes, rule_parts,
-         rule_tags, rule_banned, rule_sleeps, rule_words, rule_links,
-         rule_readmes, rule_invariants, rule_map, rule_stories, rule_recipes,
-         rule_locks)
+         rule_tags, rule_banned, rule_sleeps, rule_timing, rule_words,
+         rule_links, rule_readmes, rule_invariants, rule_map, rule_stories,
+         rule_recipes, rule_locks)
 
 
 def main():

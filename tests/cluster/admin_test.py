@@ -42,7 +42,11 @@ def a_node_answers_without_a_majority(lab):
 
 def every_report_is_clean_on_a_healthy_cluster(lab: Lab) -> None:
     for size in (1, 3, 5):
-        cluster = lab.cluster(size)
+        cluster = lab.cluster(size, election_ms=1000)
+        until('each node reaches all others', lambda: all(
+            node.metrics()['baton_peers_connected'] == size - 1
+            for node in cluster))
+        cluster.level()
         lab.baton(cluster, 'status', '--wait', '60s')
         expected = {'health': 'healthy', 'voters': size, 'voters_up': size,
                     'may_fail': size // 2, 'findings': []}

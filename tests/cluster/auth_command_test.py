@@ -215,11 +215,8 @@ def a_relay_is_confined(lab):
     # While the relay's own token is wrong, its pages wait.
     tenants.auth('retire', 'relay', '--newest')
     waiting = relay.device('bob')
-
-    def logged():
-        waiting.stay()
-        return relay.said("No identity has this client's token")
-    until('a line in the log', logged)
+    until('a line in the log',
+          lambda: relay.said("No identity has this client's token"))
     tenants.auth('rotate', 'relay', '--out', path)
     waiting.grant()
 

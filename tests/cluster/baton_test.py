@@ -2,6 +2,8 @@
 hand-offs and refusals."""
 import json
 import os
+import pathlib
+import re
 import signal
 import time
 
@@ -74,6 +76,7 @@ def explained(lab):
 
 
 def leader_tab_dies(lab):
+    """tests/script/turn/expiry.txt checks the timing, with a fake clock."""
     cluster = lab.cluster()
     quick(lab, cluster)
     first = lab.session(cluster, 'acme/alice', 'laptop', 'tab-1',
@@ -83,14 +86,10 @@ def leader_tab_dies(lab):
     other = lab.session(cluster, 'acme/alice', 'phone', 'tab-3')
     second.wait(role='backup', scope='acme/alice/laptop')
     old = holder(lab, cluster, 'acme/alice', 'laptop')
-    killed = time.monotonic()
     first.kill()
     second.wait(role='leader', scope='acme/alice/laptop')
-    moved = second.find(role='leader', scope='acme/alice/laptop')[0] - killed
-    # The last renewal is up to a third of the TTL old. The lease ends one TTL
-    # plus drift after it, then the holder's grace of 100 ms begins. The rest
-    # is for a busy machine.
-    assert 0.5 < moved < 1.0 * 1.02 + 0.1 + 0.75, 'moved after %.2f s' % moved
+    equal('expired leases',
+          cluster.leader().metrics()['baton_leases_expired_total'], 1)
     new = holder(lab, cluster, 'acme/alice', 'laptop')
     equal('holder', new['session'], second.id)
     assert int(new['epoch']) > int(old['epoch'])
@@ -116,16 +115,17 @@ def leader_device_dies(lab):
 
 
 def closing_passes_on_at_once(lab):
+    """It waits for neither the lease nor the grace, which outlast the test."""
     cluster = lab.cluster()
-    first = lab.session(cluster, 'acme/alice', 'laptop', 'tab-1')
+    lab.baton(cluster, 'policy', 'set', 'acme', '-', stdin=json.dumps(
+        {'holder_grace_ms': 600000, 'session_grace_ms': 600000}))
+    first = lab.session(cluster, 'acme/alice', 'laptop', 'tab-1',
+                        '--ttl', '10m')
     first.wait(role='leader', scope='acme/alice')
     second = lab.session(cluster, 'acme/alice', 'laptop', 'tab-2')
-    asked = time.monotonic()
     first.process.signal(signal.SIGTERM)
     equal('exit code', first.process.ended(), 0)
     second.wait(role='leader', scope='acme/alice')
-    moved = second.find(role='leader', scope='acme/alice')[0] - asked
-    assert moved < 1.0, 'closing a session took %.2f s' % moved
     first.wait(event='closed')
     second.process.signal(signal.SIGINT)
     equal('exit code', second.process.ended(), 0)
@@ -453,19 +453,39 @@ def elect_loses_by_handoff(lab):
     equal('exit code', second.process.ended(), 9)
 
 
+def timers_of(pid: str) -> list[float]:
+    """Returns the seconds left on each timer of a process that may exit."""
+    try:
+        text = ''.join(path.read_text() for path
+                       in pathlib.Path('/proc', pid, 'fdinfo').iterdir())
+    except OSError:
+        return []
+    return [int(s) + int(ns) / 1e9
+            for s, ns in re.findall(r'it_value: \((\d+), (\d+)\)', text)]
+
+
 def elect_without_a_cluster(lab):
     """Without acknowledged renewals, the command ends before its right to
-    lead does, so long before another one could start."""
+    lead does. A busy machine delays signals, so this checks the times for which
+    the guard process schedules them."""
+    ttl_s = 3
+    repeat_s = 0.1  # the guard repeats its SIGKILL within this time
     cluster = lab.cluster()
     out = os.path.join(lab.folder, 'out')
-    first = elect(lab, cluster, out, 'one', '--ttl', '1s')
+    first = elect(lab, cluster, out, 'one', '--ttl', '%ds' % ttl_s)
     pid, _ = runs(out, 'one')
+    guard = lines_of('/proc/%d/stat' % pid)[0].split()[3]
+    until('the guard has set its timer', lambda: any(timers_of(guard)))
     for node in cluster:
         node.kill()
-    cut = time.monotonic()
-    until('the command has ended', lambda: not alive(pid))
-    took = time.monotonic() - cut
-    assert took < 1.1, 'it ran for %.2f s more, with a TTL of 1 s' % took
+    right_ends = time.monotonic() + ttl_s
+
+    def has_ended():
+        right_s = right_ends - time.monotonic()
+        for timer_s in timers_of(guard):
+            assert timer_s <= max(right_s, repeat_s), (timer_s, right_s)
+        return not alive(pid)
+    until('the command has ended', has_ended)
     first.process.ended()
     assert 'right to lead' in first.process.said(), first.process.said()
 

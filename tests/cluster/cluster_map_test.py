@@ -258,7 +258,6 @@ def relays_follow_without_a_restart(lab: Lab) -> None:
 
     def closed(device: ws.Device) -> None:
         def seen() -> int | None:
-            staying.stay()
             try:
                 return device.stay()
             except ws.Closed as error:

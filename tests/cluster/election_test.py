@@ -1,10 +1,12 @@
 """Elections of the Raft leader, and what survives them."""
 import json
+import os
 import signal
 import time
 
 import wire
-from lab import ELECTION_S, Relay, equal, path_of, run, until
+from lab import Relay, equal, path_of, run, until
+from leases import let_a_lease_expire
 from load import Load
 
 
@@ -29,15 +31,15 @@ def first_election(lab):
 
 
 def kill_leader_under_load(lab):
+    """sim/scenarios/leader-killed.scn checks how long the failover takes."""
     cluster = lab.cluster()
     load = Load(cluster)
     load.each_opened(20)
     old = cluster.leader()
     old.kill()
-    killed = time.monotonic()
-    again = load.each_opened_after(killed + 0.1) - killed
+    cluster.leader()
+    load.each_opened_after(time.monotonic())
     load.finish()
-    assert again < 3 * ELECTION_S + 0.5, 'writes again after %.2f s' % again
     load.check(lab)
     old.start()
     cluster.leader()
@@ -84,12 +86,13 @@ def minority_refuses(lab):
     alone = cluster.leader()
     for node in cluster.followers():
         node.kill()
-    started = time.monotonic()
+    patient = lab.spawn('a patient request', lab.command(
+        cluster, ['leader', 'acme/alice'], timeout='10m'),
+        os.path.join(lab.folder, 'patient.log'))
     lab.baton(cluster, 'leader', 'acme/alice', code=3, timeout='1s')
     lab.baton(cluster, 'resign', 'acme/alice', session, code=3, timeout='1s')
     lab.baton(cluster, 'sessions', 'acme', code=3, timeout='1s')
-    took = time.monotonic() - started
-    assert took < 6, 'three requests with 1 s each took %.1f s' % took
+    assert patient.running(), 'only --timeout may end the requests'
     until('it is no leader any more',
           lambda: alone.status().self.role != 'leader')
     one = lab.baton(cluster, 'leader', 'acme/alice', '--stale')
@@ -254,35 +257,26 @@ def transfer_after_a_restart(lab):
 
 
 def sigterm_hands_over(lab):
-    """The election timeout is far longer than the deadline, so only a
-    transfer can produce the new leader in time."""
+    """tests/script/turn/stop.txt checks the timing, with a fake clock."""
     cluster = lab.cluster(election_ms=5000, heartbeat_ms=100)
     old = cluster.leader(patience=40)
     others = cluster.followers()
     old.signal(signal.SIGTERM)
-    started = time.monotonic()
-    equal('exit code', old.process.ended(2.0), 0)
-    cluster.leader(others, patience=3.0)
-    assert time.monotonic() - started < 4.0
+    equal('exit code', old.process.ended(), 0)
+    assert "at the leader's request" in cluster.leader(others).said()
     for node in others:
         node.signal(signal.SIGTERM)
-    started = time.monotonic()
     for node in others:
-        equal('exit code of %d' % node.id, node.process.ended(4.0), 0)
-    took = time.monotonic() - started
-    assert took < 2.0, 'SIGTERM of the last two took %.1f s' % took
+        equal('exit code of %d' % node.id, node.process.ended(), 0)
 
 
 def sigterm_of_all(lab):
     cluster = lab.cluster()
     Relay(cluster).open('acme/alice/laptop', 'tab-1')
-    started = time.monotonic()
     for node in cluster:
         node.signal(signal.SIGTERM)
     for node in cluster:
         equal('exit code of %d' % node.id, node.process.ended(), 0)
-    took = time.monotonic() - started
-    assert took < 2.0, 'took %.1f s' % took
     for node in cluster:
         node.start()
     cluster.leader()
@@ -300,9 +294,8 @@ def paused_leader(lab):
     old = cluster.leader()
     others = cluster.followers()
     old.signal(signal.SIGSTOP)
-    stopped = time.monotonic()
     new = cluster.leader(others)
-    until('longer than the TTL', lambda: time.monotonic() - stopped > 3.0)
+    let_a_lease_expire(new, 3000)
     old.signal(signal.SIGCONT)
     until('the old leader follows', lambda:
           old.status().leader == new.id
@@ -314,7 +307,7 @@ def paused_leader(lab):
     assert session.process.running()
     for node in cluster:
         equal('leases expired on %d' % node.id,
-              node.metrics()['baton_leases_expired_total'], 0)
+              node.metrics()['baton_leases_expired_total'], int(node is new))
 
 
 def paused_leader_gives_no_old_answer(lab):

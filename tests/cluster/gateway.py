@@ -1,9 +1,7 @@
 """Starts baton-relay for tests, and makes tokens for its clients."""
-import contextlib
 import http.client
 import json
 import os
-import threading
 
 import ws
 from lab import BIN, PATIENCE, free_port, until
@@ -119,31 +117,11 @@ class Pair:
                          name in device.group)
         self.sent = 0
 
-    def stay(self):
-        for device in self.devices:
-            device.stay()
-
-    @contextlib.contextmanager
-    def staying(self):
-        """Answers pings in a thread, while the test waits for something else.
-        A relay ends a leading tab after about 3 s of silence."""
-        done = threading.Event()
-
-        def answer():
-            while not done.is_set():
-                self.stay()
-        thread = threading.Thread(target=answer)
-        thread.start()
-        try:
-            yield
-        finally:
-            done.set()
-            thread.join()
-
     def until(self, what, condition):
-        """Waits while both devices answer pings."""
+        """Waits while both devices receive their frames."""
         def looked():
-            self.stay()
+            for device in self.devices:
+                device.stay()
             return condition()
         until(what, looked, 60)
 

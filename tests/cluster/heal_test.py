@@ -3,6 +3,7 @@ it can elect a leader.
 
 Each node has its own network namespace, so the kernels on both sides of a cut
 act as on real hosts: they retransmit at growing intervals."""
+import contextlib
 import os
 import signal
 import subprocess
@@ -17,10 +18,9 @@ from gateway import SECRET, Pair
 from lab import Relay, Session, Skip, run, until
 from redis_server import Server
 
-# After this time, the kernel retries only every 24 s, which is longer than any
-# wait in the tests.
-CUT_S = 30.0
-PAGE = os.path.join(os.path.dirname(os.path.abspath(__file__)), 'page.mjs')
+HERE = os.path.dirname(os.path.abspath(__file__))
+PAGE = os.path.join(HERE, 'page.mjs')
+WITNESS = os.path.join(HERE, 'backoff_witness.py')
 SPACE = None
 
 
@@ -39,10 +39,17 @@ def between(some, others):
             for pair in ((one.host, other.host), (other.host, one.host))}
 
 
-def heal_late():
-    began = time.monotonic()
-    until('the kernel rarely retries',
-          lambda: time.monotonic() > began + CUT_S, 2 * CUT_S)
+@contextlib.contextmanager
+def long_cut(links, host, node):
+    """Cuts the links, which include the one from `host` to `node`. Heals them
+    after the block, once TCP has backed off."""
+    with subprocess.Popen(host.prefix + [sys.executable, WITNESS, node.http],
+                          stdin=subprocess.PIPE,
+                          stdout=subprocess.PIPE) as witness:
+        witness.stdout.readline()
+        SPACE.cut(links)
+        yield
+    assert witness.returncode == 0, 'TCP did not back off'
     SPACE.cut([])
 
 
@@ -55,8 +62,10 @@ def nodes_recover(lab):
         relay.open('acme/alice/laptop', 'before')
     leader = whole.leader()
     away, other = whole.followers()
-    SPACE.cut(between(torn, torn) | between([away], [leader, other]))
-    heal_late()
+    with long_cut(between(torn, torn) | between([away], [leader, other]),
+                  away.host, leader):
+        until('all miss their leader', lambda: not any(
+            node.status().leader for node in (away, *torn)))
     for relay in relays[1:]:
         relay.open('acme/alice/laptop', 'after')
     until('it follows again', lambda: away.status().leader == leader.id)
@@ -96,28 +105,26 @@ def clients_recover(lab):
             ws.token(SECRET, 'carol')],
         os.path.join(lab.folder, 'page.log'), stdout=subprocess.PIPE))
     mesh.until('the page is online', lambda: page.find(state='online'))
-    with mesh.staying():
-        redis = by_redis(lab, cluster, server)
+    redis = by_redis(lab, cluster, server)
     ways = [(pair, sender) for pair in (mesh, redis) for sender in (0, 1)]
 
     def all_arrive():
         for pair, sender in ways:
-            with (redis if pair is mesh else mesh).staying():
-                pair.arrives(sender)
+            pair.arrives(sender)
 
     def both(one, others):
         return {pair for other in others
                 for pair in ((one, other), (other, one))}
 
     all_arrive()
-    SPACE.cut(both(ends[0], ends[1:])
-              | both(server, [relay.host for relay in redis.relays])
-              | both(away, ends + [node.host for node in cluster]))
-    # TCP retransmits data sent into a cut at growing intervals.
-    for pair, sender in ways:
-        pair.devices[sender].send(send=pair.mail(sender))
-    with mesh.staying(), redis.staying():
-        heal_late()
+    with long_cut(both(ends[0], ends[1:])
+                  | both(server, [relay.host for relay in redis.relays])
+                  | both(away, ends + [node.host for node in cluster]),
+                  away, cluster.nodes[1]):
+        # TCP retransmits data sent into a cut at growing intervals.
+        for pair, sender in ways:
+            pair.devices[sender].send(send=pair.mail(sender))
+        page.wait(60, state='offline')
     healed = time.monotonic()
     first.process.signal(signal.SIGTERM)
     all_arrive()

@@ -5,7 +5,7 @@ import socket
 import ssl
 import time
 
-from lab import equal, run, until
+from lab import equal, run
 from raw_http import (BODY, LAST, LENGTH, PROBE, Site, answers, head, post,
                       rest_of, statuses)
 
@@ -218,17 +218,20 @@ def after_fin(server, said):
 
 
 def check_half_close(server, slow):
-    """`slow`: a request that waits for the cluster. A relay refuses a write
-    that it begins over 100 ms after a half-closed caller sent it, as behind a
-    slow disk. Only that refusal is retried."""
+    """`slow`: a read that waits for the cluster."""
     for way in [after_fin] + [after_close_notify] * (server.tls is not None):
-        def answered(way=way):
-            got = way(server, slow + PROBE + slow)
-            if b'could undo a later write' in got:
-                return False
-            equal(way.__name__, statuses(answers(got)), [200] * 3)
-            return True
-        until('the writes begin in time', answered)
+        equal(way.__name__,
+              statuses(answers(way(server, slow + PROBE + slow))), [200] * 3)
+
+
+def check_half_closed_write(relay):
+    """A relay may refuse it only if it has waited for 100 ms, which the kernel
+    measures in steps of up to 10 ms."""
+    sent = time.monotonic()
+    answer, = answers(after_fin(relay, post(LENGTH) + BODY))
+    if answer.status != 200:
+        assert b'could undo a later write' in answer.body, answer
+        assert time.monotonic() - sent > 0.09, 'refused too early'
 
 
 def check_all(site):
@@ -240,7 +243,9 @@ def check_all(site):
     check_utf8(site)
     check_continue(site.relay)
     check_half_close(site.node, head('GET /v1/state/acme/alice'))
-    check_half_close(site.relay, post(LENGTH) + BODY)
+    read = b'{"op":"get","user":"alice","key":"k"}'
+    check_half_close(site.relay, post('Content-Length: %d' % len(read)) + read)
+    check_half_closed_write(site.relay)
 
 
 def plain(lab):

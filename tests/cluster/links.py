@@ -1,6 +1,7 @@
 """A client of a relay's HTTP links, which ws.Device can use as its socket."""
 import http.client
 import struct
+import threading
 import time
 
 import wire
@@ -54,6 +55,7 @@ class Link:
         self.id, self.secret = key[:16].decode(), key[16:]
         self.written = self.read = 0
         self.arrived = []
+        self.reading, self.writing = threading.RLock(), threading.RLock()
 
     def ask(self, step, place, body=b'', patience=PATIENCE):
         return post(self.address, '%s.%s.%d' % (step, self.id, place),

@@ -122,7 +122,9 @@ def routes_point_to_the_role(lab: Lab) -> None:
 
     for letter in 'abcdefghij':
         app.phone.call('lead', to=letter + '"' * 123)
-    contains(app.post('verify', epoch=app.epoch)['hint'], 'others', 'NAME}.')
+    until('more roles than a hint can list',
+          lambda: 'others' in app.post('verify', epoch=app.epoch)['hint'])
+    contains(app.post('verify', epoch=app.epoch)['hint'], 'NAME}.')
 
 
 def the_backend_guide_finds_the_leader(lab: Lab) -> None:

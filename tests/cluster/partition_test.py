@@ -4,7 +4,7 @@ import signal
 import time
 
 import wire
-from lab import ELECTION_S, Relay, equal, path_of, run, until
+from lab import Relay, equal, path_of, run, until
 from load import Load
 from net import Net
 
@@ -106,6 +106,14 @@ def leader_cannot_send(lab):
     cluster.level()
 
 
+def await_campaigns(node):
+    """Waits until the node has tried several more times to get elected."""
+    def campaigns():
+        return node.said().count('asks for pre-votes')
+    before = campaigns()
+    until('it campaigns repeatedly', lambda: campaigns() >= before + 6)
+
+
 def follower_comes_back_quietly(lab):
     """A follower that was cut off for many election timeouts must not bring
     a higher term, which would interrupt all writes."""
@@ -115,10 +123,8 @@ def follower_comes_back_quietly(lab):
     term = leader.status().self.term
     load = Load(cluster, 2)
     net.isolate(away, [leader, other])
-    cut = time.monotonic()
     until('it misses the leader', lambda: away.status().leader == 0)
-    until('many election timeouts have passed',
-          lambda: time.monotonic() - cut > 5 * ELECTION_S)
+    await_campaigns(away)
     equal('term while away', away.status().self.term, term)
     net.heal()
     cluster.leader()
@@ -138,9 +144,7 @@ def one_link_cut(lab):
     net.isolate(lone, [leader])
     load = Load(cluster, 2)
     load.each_opened(200)
-    cut = time.monotonic()
-    until('many election timeouts have passed',
-          lambda: time.monotonic() - cut > 5 * ELECTION_S)
+    await_campaigns(lone)
     until('those two agree', lambda: cluster.find_leader([leader, other]))
     net.heal()
     load.finish()

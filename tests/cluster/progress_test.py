@@ -33,7 +33,7 @@ def the_leaders_disk_hangs(lab):
 
     disk.stall()
     send(relay, 'before')
-    until('another leader', lambda: page.stay() or cluster.find_leader(others))
+    until('another leader', lambda: cluster.find_leader(others))
     send(relay, 'after')
     page.knows('the message', lambda: b'after' in b''.join(data_of(page)))
     stream.until('message')

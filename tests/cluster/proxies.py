@@ -79,14 +79,11 @@ class Proxy:
             sessions=before and before.sessions,
             secret=before and before.secret, Origin='https://' + self.address)
 
-    def serves(self, leader: ws.Device) -> None:
-        """Each relay has several turns at both kinds of request. The leader
-        answers its pings meanwhile."""
+    def serves(self) -> None:
+        """Each relay has several turns at both kinds of request."""
         for _ in range(4):
-            leader.stay()
             equal('the library', self.ask('/baton/client.js'), (200, LIBRARY))
         for _ in range(4):
-            leader.stay()
             ws.Socket(self.address, tls=self.tls).close()
 
 

@@ -38,17 +38,17 @@ def rolling_restart(lab: Lab, start: Callable[[Proxy], None]) -> None:
     device = proxy.device()
     epoch = device.grant('LEVEL_GROUP').epoch
     for relay in sorted(relays, key=lambda one: -one.metric('sessions')):
-        until('it knows the other relay', lambda relay=relay: (
-            device.stay(), relay.metric('peers') == 1)[1])
+        until('it knows the other relay',
+              lambda relay=relay: relay.metric('peers') == 1)
         relay.process.signal(signal.SIGTERM)
         device.wait('GoAway', lambda got: got.go_away is not None)
-        proxy.serves(device)
+        proxy.serves()
         moved = proxy.device(device)
         equal('epoch', moved.grant('LEVEL_GROUP').epoch, epoch)
         device.close()
         device = moved
         equal('exit code', relay.process.ended(), 0)
-        proxy.serves(device)
+        proxy.serves()
         os.unlink(relay.log)  # start() waits for a line in it
         await_ready(relay.start())
 

@@ -41,10 +41,8 @@ def at_once(client, op, all_fields):
 
 
 def put_all(client, writes):
-    """`writes`: (group, bytes of its value). Only the first may be repeated: a
-    new cluster answers BUSY until it has logged its nodes' versions."""
-    ok(put(client, writes[0][0], value=bytes(writes[0][1])))
-    for at in range(1, len(writes), 100):
+    """`writes`: (group, bytes of its value)."""
+    for at in range(0, len(writes), 100):
         for answer in at_once(client, 'put_key', [
                 {'group': path_of(group), 'key': 'k', 'value': bytes(size)}
                 for group, size in writes[at:at + 100]]):
@@ -214,7 +212,6 @@ def one_relay_carries_both(lab):
     big.send(update={'tab': 1, 'set_observer': True, 'observer': True})
 
     def roles():
-        big.stay()
         return sorted(one['role'] for one in lab.sessions(cluster, 'big/u'))
     until('the update', lambda: roles() == ['leader', 'observer'], 60)
     exhaust()
@@ -276,6 +273,8 @@ def operators_see_the_use(lab):
 
 def http_has_the_use_in_pages(lab):
     cluster = lab.cluster(election_ms=1000)
+    # A new leader answers BUSY until it has logged its nodes' versions.
+    cluster.level()
     client = Client(cluster.leader())
     fill_two_pages(client)
     for at, user in enumerate(['a', 'b"\\', 'b"\\']):

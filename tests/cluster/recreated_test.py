@@ -109,8 +109,7 @@ def a_page_works_with_lower_revisions(lab: Lab) -> None:
     both = Pair(lab, cluster, {}, {})
     page = both.devices[0]
     both.arrives()
-    with both.staying():
-        recreate(cluster)
+    recreate(cluster)
     both.until('new terms', lambda: all(
         any(got.grant and got.grant.epoch < 200 for got in device.heard)
         for device in both.devices))

@@ -200,8 +200,7 @@ def pages(lab):
     old.grant('LEVEL_GROUP')
     for relay in (near, far):
         until('a client without requests', lambda relay=relay: (
-            old.stay()
-            or ask(relay, user='bob', to='leader', data=1)[0] == 502))
+            ask(relay, user='bob', to='leader', data=1)[0] == 502))
 
     def presence():
         return refusal(far, '/v1/presence', user='alice')
@@ -288,7 +287,7 @@ def permissions(lab):
         for event in lab.baton(cluster, 'events', '--from', 1)))
     page = relay.device('bob')
     page.grant('LEVEL_GROUP')
-    until('it is sent', lambda: page.stay() or refusal(
+    until('it is sent', lambda: refusal(
         relay, '/v1/send', user='bob', to='leader', id='a', data=1)[0] == 200)
     message = page.wait('it', lambda got: got.delivery is not None).delivery
     assert message.backend, message

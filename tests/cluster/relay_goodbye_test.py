@@ -60,13 +60,8 @@ def others_are_refused(lab):
             ('user', body_of(laptop, tab={'secret': bytes(16)},
                              token=ws.token(SECRET, 'bob'), **wrong), 200)):
         equal(what, post(relay, body), status)
-        laptop.stay()
-        phone.stay()
     for n in range(1, len(whole)):
         equal('cut off at %d' % n, post(relay, whole[:n]), 400)
-        if n % 20 == 0:
-            laptop.stay()
-            phone.stay()
     equal('origin', post(relay, whole, origin='https://other.example'), 403)
     equal('no query', post(relay, whole, '/ws?leaves'), 405)
     equal('the tab stays', laptop.answer(update={'tab': 1}).status, 'OK')
@@ -97,7 +92,6 @@ def a_late_one_spares_the_tab_that_returned(lab: Lab) -> None:
             # Each takes the relay a call, and a goodbye takes it up to three.
             for device in 'abc':
                 relay.device(user + '-other', device + relay.address).grant()
-                tab.stay()
         equal(user, len(lab.sessions(cluster, 'acme/' + user)), 1)
         equal('its own goodbye', tab.answer(leave={'tab': 1}).status, 'OK')
         until('the end of the session',

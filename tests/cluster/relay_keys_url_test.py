@@ -54,12 +54,11 @@ def rotates(lab):
                        'tabs': [device.open_of(1, 'one')]})
     device.send(want_answer=True, update={'tab': 1, 'set_activity': True,
                                           'activity': 'behind the hello'})
-    began = time.monotonic()
     device.wait('an answer', lambda got: got.re == 1)
     equal('asked once more', login.asked, 2)
     # A renewed token may have a new key, too.
     login.rotate()
-    until('another token may come', lambda: time.monotonic() > began + 3)
+    device.obey_token_limit()
     equal('renewed', device.answer(token={'token': login.token()}).status, 'OK')
     login.rotate()
     login.forget()

@@ -42,10 +42,10 @@ def floods(device, at_most, **op):
 
 def token_is_renewed(lab):
     relay = Gateway(lab, lab.cluster(size=1), leeway_s=0).start()
-    end = int(time.time()) + 5
+    end = int(time.time()) + 8
     old, renewed = (welcomed(relay.device(device=name, claims={'exp': end}))
                     for name in ('old', 'renewed'))
-    until('another token may come', lambda: time.time() > end - 2)
+    renewed.obey_token_limit()
     said = renewed.answer(token={'token': ws.token(SECRET)})
     equal('status', said.status, 'OK')
     equal('expired', closed(old, 20.0), (4101, 'the token has expired'))
@@ -56,16 +56,15 @@ def later_tokens(lab):
     """A new token must have the same user and device. Renewals are limited,
     because checking a token costs more than sending it."""
     relay = Gateway(lab, lab.cluster(size=1)).start()
-    began = int(time.time())
-    first, *others = (welcomed(relay.device(device=str(at)))
-                      for at in range(4))
+    others = [welcomed(relay.device(device=name)) for name in 'abc']
+    first = relay.device()
     first.send(token={'token': ws.token(SECRET)})
     equal('at once', closed(first), (4004, 'too many tokens at once'))
-    until('another one may come', lambda: time.time() > began + 4)
     for device, token, code in zip(others, (
             ws.token(SECRET, user='bob'), ws.token(SECRET, dev='another'),
             ws.token(b'another secret that is long enough')),
             (4201, 4201, 4101)):
+        device.obey_token_limit()
         device.send(token={'token': token})
         equal('code', closed(device)[0], code)
 
@@ -232,7 +231,6 @@ def few_descriptors(lab):
     devices = [welcomed(relay.device(device='d%d' % at)) for at in range(72)]
     for _ in range(100):
         equal('full', closed(relay.device(device='more'))[0], 4003)
-        devices[0].stay()
     equal('undisturbed', devices[0].answer(update={'tab': 1}).status, 'OK')
 
 

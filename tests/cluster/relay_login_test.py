@@ -5,7 +5,6 @@ import http.client
 import json
 import os
 import subprocess
-import time
 import zlib
 from typing import Any
 
@@ -15,7 +14,6 @@ from goodbyes import GROUP, ORIGIN, body_of, post, two_devices
 from lab import BIN, PATIENCE, Lab, clean_environment, equal, run, until
 
 TOKEN_BYTES_MAX = 32768
-TOKEN_PAUSE_S = 2  # between two tokens of a connection
 GET = {'op': 'get', 'user': 'alice', 'key': 'k'}
 
 
@@ -40,7 +38,6 @@ def long_tokens(lab: Lab) -> None:
     relay = Gateway(lab, lab.cluster(size=1), origin=ORIGIN).start()
     good, too_long = longest()
     laptop, phone = two_devices(relay)
-    renewable = time.monotonic() + TOKEN_PAUSE_S
     for protocol in 'baton.v1', 'baton.v1.json':
         device = ws.Device(relay.address, good, protocol, protocol=protocol)
         device.grant()
@@ -51,11 +48,7 @@ def long_tokens(lab: Lab) -> None:
     equal('goodbye', [post(relay, body_of(laptop, {'state': state}, token=one))
                       for one in (too_long, good)], [403, 200])
     equal('state', phone.grant(GROUP).state, state)
-
-    def may_renew() -> bool:
-        phone.stay()
-        return time.monotonic() > renewable
-    until('another token may come', may_renew)
+    phone.obey_token_limit()
     equal('renewal', phone.answer(token={'token': good}).status, 'OK')
     good, too_long = longest(baton_scope='baton:backend')
     equal('API', relay.post('/v1/state', GET, good)[0], 200)

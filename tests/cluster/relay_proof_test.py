@@ -2,7 +2,6 @@
 import json
 import os
 import subprocess
-import time
 
 import links
 import release
@@ -87,7 +86,6 @@ def a_copied_token_is_refused(lab):
         copy = offer(relay, token, device='copy')
         copy.send(proof=make(copy.next().challenge.nonce))
         never_admitted(what, copy, words)
-        owner.stay()
 
     flood = offer(relay, token, device='copy')
     for _ in range(5):
@@ -106,14 +104,7 @@ def a_renewal_keeps_its_key(lab):
         proven(relay, device=name) for name in 'abcd')
     adds = relay.device(device='e')
     adds.grant()
-    allowed = time.monotonic() + 2
-
-    def may_renew():
-        for device in (good, swaps, drops, replays, adds):
-            device.stay()
-        return time.monotonic() > allowed
-
-    until('a relay takes one token in two seconds', may_renew)
+    adds.obey_token_limit()  # it connected last
 
     def renew(device, token, key):
         number = device.send(True, token={'token': 'DPoP ' + token})
@@ -160,8 +151,6 @@ def a_goodbye_needs_its_proof(lab):
             ('device', signed(device='phone'), 403),
             ('more', signed() + b'\0', 400)):
         equal(what, post(relay, wrong), status)
-        laptop.stay()
-        phone.stay()
     equal('the tab stays', laptop.answer(update={'tab': 1}).status, 'OK')
     equal('its own', post(relay, signed()), 200)
     equal('state', phone.grant(GROUP).state, b'half done')
@@ -289,7 +278,6 @@ def each_connection_is_in_the_history(lab):
     wanted = [('session_opened', 'laptop', OWN.jkt)]
 
     def recorded():
-        page.stay()
         return wanted == [
             (one['event'], one['device'], one.get('device_key'))
             for one in lab.baton(cluster, 'events', 'acme', '--from', 1)

@@ -116,21 +116,12 @@ def a_device_is_refused_under_any_name(lab: Lab) -> None:
     admitted(one, login(dev='phone'), 'phone').close()
     for client in (laptop, thief, tablet, tv):
         goes_on(client)
-    # A connection may send a new token only every 2 s.
-    renewable = time.monotonic() + 2
-
-    def all_stay() -> bool:
-        for client in (laptop, thief, tablet, tv):
-            client.stay()
-        return time.monotonic() > renewable
-    until('the time for new tokens', all_stay)
+    tv.obey_token_limit()  # it connected last
     equal('renewal', tablet.answer(token={'token': login()}).status, 'OK')
     tv.send(token={'token': loose})
     ends(tv)
 
     def thief_is_closed() -> bool:
-        laptop.stay()
-        tablet.stay()
         try:
             thief.stay()
             return False
@@ -252,7 +243,7 @@ def a_relay_that_starts_in_an_outage(lab: Lab) -> None:
     gone.close()
     put = {'op': 'set', 'user': 'alice', 'key': 'k', 'value': 1}
     refused = in_the_background(lambda: relay.post('/v1/state', put, servers))
-    until('an answer', lambda: thief.stay() or phone.stay() or refused.done())
+    until('an answer', refused.done)
     equal('in the outage', refused.result()[0], 503)
     late = in_the_background(lambda: relay.post('/v1/state', put, servers))
     for node in others:
@@ -263,8 +254,7 @@ def a_relay_that_starts_in_an_outage(lab: Lab) -> None:
     other = admitted(relay, login(), 'tablet')
     other.send(send={'tab': 1, 'target': 'TARGET_ALL', 'keep': True,
                      'data': b'honest'})
-    until('a message', lambda: other.stay() or phone.stay() or any(
-        got.delivery for got in phone.heard))
+    phone.knows('a message', lambda: any(got.delivery for got in phone.heard))
     equal('messages', [got.delivery.data for got in phone.heard
                        if got.delivery], [b'honest'])
     equal('the key', relay.post('/v1/state', {

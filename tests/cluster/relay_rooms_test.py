@@ -2,7 +2,6 @@
 crowd."""
 import json
 import os
-import selectors
 import subprocess
 
 import wire
@@ -362,27 +361,13 @@ def a_crowd_gets_in(lab):
     """More members than a user may have devices. tests/bench/rooms.py has
     1,000."""
     relays = pair(lab)
-    members = []
-    with selectors.DefaultSelector() as sockets:
-        def hear(test):
-            for key, _ in sockets.select(0.01):
-                try:
-                    while True:
-                        key.data.next(0.0001)
-                except wire.Late:
-                    pass
-            return test()
-        for number in range(140):
-            guest = Guest(relays[number % 2], 'u%d' % number, ANY, tabs=())
-            members.append(guest.join(ROOM))
-            sockets.register(guest.socket.sock, selectors.EVENT_READ, guest)
-            if number % 10 == 0:
-                hear(bool)  # the first members must answer their pings
-        until('each knows all', lambda: hear(lambda: all(
-            len(one.group) == len(members) for one in members)))
-        members[0].send(send={'tab': 1, 'target': 'TARGET_ALL', 'keep': True})
-        until('all have the message', lambda: hear(lambda: all(
-            any(got.delivery for got in one.heard) for one in members[1:])))
+    members = [Guest(relays[n % 2], 'u%d' % n, ANY, tabs=()).join(ROOM)
+               for n in range(140)]
+    for one in members:
+        one.knows('all members', lambda: len(one.group) == len(members))
+    members[0].send(send={'tab': 1, 'target': 'TARGET_ALL', 'keep': True})
+    for one in members[1:]:
+        one.delivery()
 
 
 if __name__ == '__main__':

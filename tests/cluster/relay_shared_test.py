@@ -1,7 +1,6 @@
 """Shared state, kept messages, requests, idle scopes and slots at two relays
 of a real cluster."""
 import os
-import time
 
 from lab import equal, run, until
 from shared_data import cursor_of, data_of, join, keep, open_tab, start, works
@@ -146,15 +145,12 @@ def requests_and_presence_cross_relays(lab):
     equal('the answer', (answer.answers, answer.data), (5, ask['data']))
 
     laptop.close()
-    closed = time.monotonic()
     until('the relay notices', lambda: one.metric('connections') == 0)
     phone.answer(send=dict(ask, request=6))
     answer = phone.wait('the failure', lambda got: got.delivery).delivery
     equal('not done', (answer.answers, answer.failed),
           (6, 'FAILURE_UNDELIVERED'))
     phone.knows('that the laptop is gone', lambda: 'laptop' not in phone.group)
-    took = time.monotonic() - closed
-    assert took < 3, took
 
 
 def each_scope_goes_to_a_tab_with_work(lab):

@@ -81,10 +81,8 @@ def half_hellos(lab):
     half = []
     for _ in range(300):
         half.append(ws.Socket(relay.address))
-        known.stay()
     for one in half:
         one.send_raw(long[:40000])
-        known.stay()
     # The oldest is the one that the relay read first, which may be any of
     # them.
     ended = until('one is ended', lambda: [

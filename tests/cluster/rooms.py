@@ -32,8 +32,7 @@ def token(user, rooms=None, **claims):
 
 class Guest(ws.Device):
     """A device that can join rooms. `rooms` is its token's claim, and `claims`
-    has further ones. While the test waits for it or for one of its members, all
-    of them answer pings."""
+    has further ones."""
 
     def __init__(self, relay, user, rooms=None, device='laptop', claims=None,
                  **options):
@@ -46,9 +45,16 @@ class Guest(ws.Device):
     def join(self, room, tabs=('one',), **options):
         """Sends the hello, and doesn't wait. `options` are a Device's
         `sessions`, `secret` and `more`."""
-        member = Member(self, len(self.members) + 1, room, tabs, **options)
-        self.members[member.number] = member
+        with self.socket.writing:  # no ping is handled before it's listed
+            member = Member(self, len(self.members) + 1, room, tabs, **options)
+            self.members[member.number] = member
         return member
+
+    def echo(self, got):
+        if got.room is None:
+            super().echo(got)
+        elif got.room.frame is not None and got.room.number in self.members:
+            self.members[got.room.number].echo(got.room.frame)
 
     def take(self, got):
         if got.room is None:

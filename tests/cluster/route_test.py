@@ -1,11 +1,11 @@
 """If a node is out of date or unreachable, clients get their answer from
 another one."""
 import signal
-import time
 
 import wire
 from lab import Relay, equal, run, until
 from members import add, newcomer
+from leases import let_a_lease_expire
 from net import CLIENTS, Net
 
 
@@ -45,8 +45,7 @@ def holder_does_not_reach_the_leader(lab):
     second = lab.session(cluster, 'acme/a', 'e', 't', '--ttl', '3s')
     net.cut(CLIENTS, leader.id)
     net.cut(leader.id, CLIENTS)
-    cut = time.monotonic()
-    until('three leases long', lambda: time.monotonic() > cut + 9)
+    let_a_lease_expire(leader, 9000, via=cluster.followers()[0])
     for one in (holder, second):
         assert one.process.running(), one.process.said()
         assert one.find(event='lost') is None, one.lines

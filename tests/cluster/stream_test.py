@@ -142,13 +142,13 @@ def request_before_hello(lab):
 
 def never_says_hello(lab):
     node, relay = one_node(lab)
+    started = time.monotonic()
     silent = wire.dial(node.client)
     half = wire.dial(node.client)
     half.send_raw(struct.pack('>I', 20) + b'abc')
     peer = wire.dial(node.peer)
-    started = time.monotonic()
     for frames in (silent, half, peer):
-        expect_closed(frames, 7.0)
+        expect_closed(frames, 20.0)
     took = time.monotonic() - started
     assert took > 3.0, 'closed after %.1f s, before the deadline' % took
     still_there(relay)

@@ -74,7 +74,7 @@ class Site:
                 self.epochs.setdefault(namespace, grant.epoch)
 
     def until(self, what, condition):
-        """Waits while all devices answer pings."""
+        """Waits while all devices receive their frames."""
         def looked():
             for devices in self.devices.values():
                 for device in devices:

@@ -214,7 +214,7 @@ def finished_upgrade_is_final(lab, version):
 
 
 def http_beside_an_old_leader(lab, version):
-    cluster = lab.cluster(start=False)
+    cluster = lab.cluster(start=False, election_ms=1000)
     for node in cluster:
         node.programs = release.programs(version)
     cluster.start()

@@ -57,7 +57,7 @@ def a_relay_gives_each_reason(lab: Lab) -> None:
         leave={'tab': 1, 'crashed': True})
     leader('disconnected').close()
     leader('refused').send(hello={'version': 1})
-    leader('silent')
+    leader('silent').echoing = False
     leader('token_revoked')
     lab.baton(cluster, 'revoke', 'acme/token_revoked')
     relay.ok('/v1/sessions', op='open', user='worker', device='box',

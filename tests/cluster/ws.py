@@ -1,6 +1,8 @@
 """A WebSocket client (RFC 6455) that can also send invalid frames, and a
 device that speaks baton.v1 over it."""
 import base64
+import collections
+import contextlib
 import hashlib
 import hmac
 import json
@@ -8,7 +10,9 @@ import os
 import socket
 import ssl
 import struct
+import threading
 import time
+import weakref
 import zlib
 
 import wire
@@ -17,6 +21,10 @@ CONTINUATION, TEXT, BINARY, CLOSE, PING, PONG = 0, 1, 2, 8, 9, 10
 # permessage-deflate (RFC 7692): its bit, and the end that messages leave out
 PACKED, TAIL = 4, b'\0\0\xff\xff'
 GUID = b'258EAFA5-E914-47DA-95CA-C5AB0DC85B11'
+# Beyond this, a device that the test doesn't read is a slow consumer.
+READ_AHEAD_BYTES = 1 << 16
+PING_CHECK_S = 0.1
+TOKEN_INTERVAL_S = 2  # TOKEN_SECONDS in relay/edge/
 
 
 class Refused(Exception):
@@ -74,6 +82,8 @@ class Socket:
         if tls is not None:
             self.sock = tls.wrap_socket(self.sock, server_hostname=host)
         self.buffer = b''
+        self.ahead = collections.deque()  # frames that peek() has seen
+        self.reading, self.writing = threading.RLock(), threading.RLock()
         key = base64.b64encode(os.urandom(16))
         asked = {'Host': address, 'Upgrade': 'websocket',
                  'Connection': 'Upgrade', 'Sec-WebSocket-Version': '13',
@@ -128,7 +138,8 @@ class Socket:
 
     def send_raw(self, data):
         try:
-            self.sock.sendall(data)
+            with self.writing:
+                self.sock.sendall(data)
         except OSError as error:
             raise Closed(1006, str(error)) from error
 
@@ -154,15 +165,32 @@ class Socket:
             self.inflated += 1
         return data[0] >= 0x80, data[0] & 0x0f, payload
 
+    def peek(self) -> list[tuple[int, bytes]]:
+        """Returns (opcode, payload) of newly arrived frames, and keeps them for
+        receive(). Never blocks. The caller holds both locks."""
+        if sum(len(one[2]) for one in self.ahead) >= READ_AHEAD_BYTES:
+            return []
+        timeout = self.sock.gettimeout()
+        self.sock.setblocking(False)
+        with contextlib.suppress(OSError):
+            limit = len(self.buffer) + READ_AHEAD_BYTES
+            while len(self.buffer) < limit and (data := self.sock.recv(16384)):
+                self.buffer += data
+        self.sock.settimeout(timeout)
+        frames = list(iter(self.take_frame, None))
+        self.ahead.extend(frames)
+        return [(opcode, payload) for fin, opcode, payload in frames if fin]
+
     def receive(self, patience=10.0):
         """Returns (opcode, payload) of the next message. Answers pings."""
         deadline = time.monotonic() + patience
         first, so_far = None, b''
         while True:
-            got = self.take_frame()
-            if got is None:
-                self.more(deadline)
-                continue
+            with self.reading:
+                got = self.ahead.popleft() if self.ahead else self.take_frame()
+                if got is None:
+                    self.more(deadline)
+                    continue
             fin, opcode, payload = got
             if opcode == PING:
                 self.send(payload, PONG)
@@ -195,7 +223,8 @@ class Socket:
         self.abort()
 
     def abort(self):
-        self.sock.close()
+        with self.writing:
+            self.sock.close()
 
 
 def b64(data):
@@ -223,8 +252,43 @@ FIELDS = {1: ['presence'], 2: ['tab', 'session', 'epoch'], 4: ['tabs'],
           8: ['activity'], 16: ['capabilities', 'features']}
 
 
+class PingResponder(threading.Thread):
+    """Answers the pings of all devices that the test isn't reading, because a
+    relay ends a leading tab after about 3 s of silence."""
+
+    def __init__(self) -> None:
+        super().__init__(daemon=True)
+        # By secret: a device that reconnects abandons its old connection.
+        self.devices = weakref.WeakValueDictionary()
+        self.lock = threading.Lock()
+
+    def add(self, device: 'Device') -> None:
+        with self.lock:
+            self.devices[device.secret] = device
+            if self.ident is None:
+                self.start()
+
+    def run(self) -> None:
+        while True:
+            time.sleep(PING_CHECK_S)
+            self.answer_all()
+
+    def answer_all(self) -> None:
+        with self.lock:
+            devices = list(self.devices.values())
+        for device in devices:
+            # The test sees a closed connection at its next read.
+            with contextlib.suppress(Closed, OSError):
+                device.echo_ahead()
+
+
+RESPONDER = PingResponder()
+
+
 class Device:
-    """A device with its tabs. It answers pings as pages do. `heard` has all
+    """A device with its tabs. It answers pings unless `echoing` is off: on a
+    WebSocket at any time, on an HTTP link while the test reads it. All other
+    frames take effect only when the test reads them. `heard` has all
     received frames, `frames` those that no wait() has taken yet. `seen`:
     the last View of an earlier connection. `more`: further fields of the
     hello. `way`: the class of its socket."""
@@ -242,11 +306,16 @@ class Device:
                 'revision': seen.revision if seen else 0,
                 'tabs': [self.open_of(number, name) for number, name
                          in enumerate(tabs, 1)], **(more or {})})
+        if isinstance(self.socket, Socket):
+            RESPONDER.add(self)
 
     def begin(self, sessions, secret):
         self.secret = secret or os.urandom(16)
         self.frames = []
         self.echoing = True
+        self.echoed = set()
+        self.opened_tabs = set()  # by frames that the test hasn't read yet
+        self.welcomed_at = None
         self.next_id = 1
         self.sessions = dict(sessions or {})
         self.group = {}
@@ -277,20 +346,45 @@ class Device:
     def next(self, patience=10.0):
         """Returns the next RelayFrame. Pings are answered and returned,
         too."""
-        opcode, payload = self.socket.receive(patience)
+        with self.socket.reading:
+            return self.take(self.decode(*self.socket.receive(patience)))
+
+    def decode(self, opcode, payload, skip=None):
         assert opcode == (TEXT if self.json else BINARY), opcode
-        return self.take(wire.from_json('RelayFrame', json.loads(payload))
-                         if self.json else wire.decode('RelayFrame', payload))
+        return (wire.from_json('RelayFrame', json.loads(payload))
+                if self.json else wire.decode('RelayFrame', payload, skip))
+
+    def echo_ahead(self) -> None:
+        """Answers unread pings, unless another thread is using the socket."""
+        with contextlib.ExitStack() as held:
+            for lock in (self.socket.reading, self.socket.writing):
+                if not (self.echoing and lock.acquire(blocking=False)):
+                    return
+                held.callback(lock.release)
+            for opcode, payload in self.socket.peek():
+                if opcode in (TEXT, BINARY):
+                    self.echo(self.decode(opcode, payload, skip='View'))
+
+    def echo(self, got) -> None:
+        """Answers a ping once, although it may see each frame twice."""
+        if got.state is not None and got.state.session:
+            self.opened_tabs.add(got.state.tab)
+        if (got.ping is not None and self.echoing
+                and got.ping.seq not in self.echoed):
+            self.echoed.add(got.ping.seq)
+            self.send(echo={'seq': got.ping.seq, 'tabs': sorted(
+                self.opened_tabs.union(self.sessions)) or [1]})
 
     def take(self, got):
+        if got.welcome is not None:
+            self.welcomed_at = time.monotonic()
         if got.state is not None and got.state.session:
             self.sessions[got.state.tab] = got.state.session
         if got.view is not None:
             self.look(got.view)
         self.heard.append(got)
-        if got.ping is not None and self.echoing:
-            self.send(echo={'seq': got.ping.seq,
-                            'tabs': list(self.sessions) or [1]})
+        self.echo(got)
+        self.opened_tabs.difference_update(self.sessions)
         if got.mark is not None:
             self.send(mark={})
         self.frames.append(got)
@@ -365,8 +459,15 @@ class Device:
                          got.grant is not None and got.grant.level == level,
                          patience).grant
 
+    def obey_token_limit(self) -> None:
+        """Call this before renewing the token. The protocol leaves the pacing
+        to the client: a relay closes a connection that renews too soon."""
+        self.knows('a welcome', lambda: self.welcomed_at)
+        allowed_at = self.welcomed_at + TOKEN_INTERVAL_S
+        time.sleep(max(0, allowed_at - time.monotonic()))
+
     def stay(self):
-        """Receives all pending frames, so that their pings are answered."""
+        """Receives all pending frames."""
         try:
             while True:
                 self.next(0.01)
