@@ -11,6 +11,27 @@ export default ts.config(
     extends: [ts.configs.recommended],
   },
   {
+    // A rejection that nobody handles ends a Node.js process.
+    files: ["web/**/*.ts", "sdk/**/*.ts"],
+    languageOptions: { parserOptions: { projectService: true } },
+    rules: {
+      "@typescript-eslint/no-floating-promises": [
+        "error",
+        {
+          // The test runner awaits these.
+          allowForKnownSafeCalls: [
+            {
+              from: "package",
+              package: "node:test",
+              name: ["test", "describe", "suite"],
+            },
+          ],
+        },
+      ],
+      "@typescript-eslint/no-misused-promises": "error",
+    },
+  },
+  {
     files: ["**/*.mjs"],
     languageOptions: { globals: globals.node },
   },

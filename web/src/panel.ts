@@ -181,7 +181,9 @@ export class BatonPanel extends Base {
     ) {
       this.#pinged = performance.now();
       // Between two updates, because drawing would add to the measured time.
-      setTimeout(() => baton.debug.ping().catch(() => undefined), SHOW_MS / 2);
+      setTimeout(() => {
+        baton.debug.ping().catch(() => undefined);
+      }, SHOW_MS / 2);
     }
     this.#showBody(all);
     this.#showLog(all);

@@ -50,6 +50,7 @@ export function useLeader<State = unknown>(
 export function useLeader(...given: unknown[]): Readonly<Ref<boolean>> {
   const leads = shallowRef(false);
   // A server skips this kind of effect.
+  // eslint-disable-next-line @typescript-eslint/no-misused-promises -- Vue passes a rejection to the app's error handler
   watchPostEffect(async (onCleanup) => {
     const values = given.map(unref);
     const pending =

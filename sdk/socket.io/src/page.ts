@@ -219,13 +219,15 @@ export class Page {
         ms = Math.min(ms, term.right);
       }
     }
+    // An adapter may change rooms asynchronously.
+    const failed = (error: unknown) => this.#setup.failed(error);
     const before = this.#rooms;
     this.#rooms = rooms;
     for (const room of new Set([...before, ...rooms])) {
       if (!rooms.includes(room)) {
-        void this.#socket.leave(room);
+        Promise.resolve(this.#socket.leave(room)).catch(failed);
       } else if (!this.#socket.rooms.has(room)) {
-        void this.#socket.join(room);
+        Promise.resolve(this.#socket.join(room)).catch(failed);
       }
     }
     clearTimeout(this.#timer);

@@ -125,6 +125,16 @@ function runExample(code, variables) {
 }
 
 describe("with a cluster", { concurrency: true }, () => {
+  it("an adapter that fails to change rooms is reported", async (t) => {
+    const app = await serve(t, usual);
+    const broken = new Error("the adapter is down");
+    app.io.on("connection", (socket) => {
+      socket.join = () => Promise.reject(broken);
+    });
+    await open(t, app, "broken-adapter");
+    await eventually("onError gets it", () => app.errors.includes(broken));
+  });
+
   for (const version of ["0.4.0", "0.5.0"]) {
     const skip = lacksHistory();
     it(`the README example of ${version} works twice`, { skip }, async (t) => {

@@ -88,9 +88,9 @@ export class HttpSocket implements WebSocketLike {
     if (!this.#writing) {
       const { signal } = (this.#writing = new AbortController());
       // Later, so that the frames of this moment share a request.
-      queueMicrotask(() =>
-        this.#write(signal).catch((error) => this.#fail(error)),
-      );
+      queueMicrotask(() => {
+        this.#write(signal).catch((error) => this.#fail(error));
+      });
     }
   }
 

@@ -115,7 +115,13 @@ export class LocalClient implements Baton {
     // Before the election's listeners, so that a signed-out tab doesn't lead again.
     globalThis.document?.addEventListener("resume", catchUp, untilClosed);
     globalThis.addEventListener?.("pageshow", catchUp, untilClosed);
-    signal?.addEventListener("abort", () => this.close(), untilClosed);
+    signal?.addEventListener(
+      "abort",
+      () => {
+        this.close().catch((error) => this.failed(error));
+      },
+      untilClosed,
+    );
     this.#tabs = new LocalTabs(this, "alone");
     // The first use of localStorage blocks, so it overlaps the first reading.
     this.#outHint = `baton-out-${this.#tabs.partition}`;
@@ -318,7 +324,7 @@ export class LocalClient implements Baton {
     this.#unheard.length = 0;
     this.#tabs.forget();
     this.#end(SIGNED_OUT);
-    void this.close();
+    this.close().catch((error) => this.failed(error));
     return writes;
   }
 

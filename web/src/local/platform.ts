@@ -50,8 +50,9 @@ function memoryLocks(): Locks {
     request: (name, { mode = "exclusive", signal, steal }, granted) =>
       new Promise((resolve, reject) => {
         const remove = () => change(queue.filter((other) => other != request));
-        const grant = () =>
+        const grant = () => {
           Promise.resolve().then(granted).finally(remove).then(resolve, reject);
+        };
         const request: LockRequest = { name, mode, grant, reject };
         signal?.throwIfAborted();
         signal?.addEventListener("abort", () => {

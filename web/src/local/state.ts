@@ -104,7 +104,11 @@ export class LocalState implements Source {
 
   #readLater(): void {
     clearTimeout(this.#retry);
-    this.#retry = setTimeout(() => this.refusal ?? this.refresh(), RETRY_MS);
+    this.#retry = setTimeout(() => {
+      if (!this.refusal) {
+        this.refresh().catch((error) => this.#owner.failed(error));
+      }
+    }, RETRY_MS);
   }
 
   learn(map: StoredMap): void {

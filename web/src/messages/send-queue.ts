@@ -342,7 +342,7 @@ export class SendQueue {
     }
     if (
       isOffline ||
-      !(this.#adoptions || this.#all.some((one) => one.storing))
+      !(this.#adoptions || this.#all.some((one) => !!one.storing))
     ) {
       storage.unlock();
     }

@@ -33,6 +33,8 @@ export class StallMarker {
   }
 
   clear(): void {
-    this.#names.splice(0).forEach(deleteDatabase);
+    for (const name of this.#names.splice(0)) {
+      void deleteDatabase(name); // never rejects
+    }
   }
 }

@@ -110,7 +110,6 @@ export class StoredQueue {
     for (const record of await store.read<MessageRecord>("message")) {
       const { send: envelope, order, jkt } = record.value;
       const name = `${record.key}`;
-      const remove = () => store.remove([record]).catch(ignore);
       if (record.user != user || !store.isOfCluster(record)) {
         continue;
       }
@@ -118,9 +117,12 @@ export class StoredQueue {
         const text =
           "an offline message is dropped: it was made with another deviceKey";
         core.failed(failure(NOT_ALLOWED, text));
-        await remove();
+        await store.remove([record]).catch(ignore);
       } else {
         const isRecent = order > this.#startOrder;
+        const remove = () => {
+          store.remove([record]).catch(ignore);
+        };
         found.set(name, { name, envelope, order, isRecent, remove });
       }
     }

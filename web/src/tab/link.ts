@@ -129,15 +129,19 @@ function worker(
   // The worker lives in the process of some tab and dies if that crashes. Only
   // the lost lock reveals this. Chrome doesn't freeze a page that waits for a
   // lock, so a tab that has given its own back only looks now and then.
-  const look = (how: LockOptions) =>
-    lock &&
-    navigator.locks
-      .request(lock, how, (free) => free && fail(RESTARTS))
-      .catch(() => undefined);
+  const look = (how: LockOptions) => {
+    if (lock) {
+      navigator.locks
+        .request(lock, how, (free) => free && fail(RESTARTS))
+        .catch(() => undefined);
+    }
+  };
   const watch = () => {
     gone?.abort();
     gone = new AbortController();
-    void (isUnlocked || look({ signal: gone.signal }));
+    if (!isUnlocked) {
+      look({ signal: gone.signal });
+    }
   };
   const poll = setInterval(() => look({ ifAvailable: true }), WORKER_MS);
   shared.onerror = () => fail();

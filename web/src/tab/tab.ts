@@ -110,9 +110,15 @@ export class Tab extends Session implements Core {
     if (closed.aborted) {
       return;
     }
-    options.signal?.addEventListener("abort", () => this.close(), {
-      signal: closed,
-    });
+    options.signal?.addEventListener(
+      "abort",
+      () => {
+        this.close().catch((error) => this.failed(error));
+      },
+      {
+        signal: closed,
+      },
+    );
     this.events.add("leave", () => this.named.leave());
     // Contenders and tabs in rooms share the user and connection of their page.
     if (!linkOptions.page) {

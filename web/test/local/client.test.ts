@@ -108,13 +108,14 @@ test("three tabs share two slots", async () => {
 });
 
 for (const place of ["memory", "IndexedDB"]) {
-  const check = (name: string, run: (a: Baton, b: Baton) => Promise<void>) =>
+  const check = (name: string, run: (a: Baton, b: Baton) => Promise<void>) => {
     test(`${name}, in ${place}`, async (t) => {
       if (place != "memory") {
         useStorage(t);
       }
       await run(await open(), await open());
     });
+  };
 
   check("one tab wins a claim until it expires", async (a, b) => {
     const claim = (tab: Baton) => tab.claim("mail", { ttl: 100 });

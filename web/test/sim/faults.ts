@@ -47,7 +47,11 @@ function reopen({ profile, settings }: Page, { world, random }: Place): void {
 function close(page: Page, place: Place): void {
   note(place, page.tab, "closes");
   page.tab.post(() => perhapsCall(page, place.random));
-  page.tab.post(() => place.random.chance(0.5) && writeLastEdit(page));
+  page.tab.post(() => {
+    if (place.random.chance(0.5)) {
+      void writeLastEdit(page); // an unhandled rejection fails the run
+    }
+  });
   page.tab.close();
 }
 

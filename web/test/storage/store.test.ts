@@ -29,12 +29,12 @@ async function cut(relay: Relay): Promise<void> {
 /** Returns "OK" or an error's status for each call, or "open" if it hangs. */
 async function endsOf(...calls: Promise<unknown>[]): Promise<string[]> {
   const ends = calls.map(() => "open");
-  calls.forEach((call, at) =>
+  calls.forEach((call, at) => {
     call.then(
       () => (ends[at] = "OK"),
       (error: BatonError) => (ends[at] = error.status ?? error.message),
-    ),
-  );
+    );
+  });
   for (let seconds = 0; seconds < 60 && ends.includes("open"); seconds++) {
     if (relay.line?.open) {
       relay.ping();

@@ -114,9 +114,9 @@ export class SimLockManager {
         name,
         mode,
         answer: (granted) =>
-          this.#toRealm(() =>
-            hold(granted).finally(release).then(resolve, reject),
-          ),
+          this.#toRealm(() => {
+            hold(granted).finally(release).then(resolve, reject);
+          }),
         stolen: () =>
           this.#toRealm(() =>
             reject(new DOMException("The lock was stolen", "AbortError")),
