@@ -1,5 +1,4 @@
 // The browsers by name. driver.mjs describes what they have in common.
-import { Awake } from "./awake.mjs";
 import { Chromium } from "./chromium.mjs";
 import { Firefox } from "./firefox.mjs";
 import { WebKit } from "./webkit.mjs";
@@ -18,9 +17,6 @@ export const BROWSERS = {
  */
 export function startBrowser(name, mode, parent) {
   const Browser = BROWSERS[name];
-  if (Browser === Chromium && mode === "awake") {
-    return new Awake();
-  }
   if (mode && !Browser.modes[mode]) {
     throw new Error(`${name} has no mode "${mode}"`);
   }

@@ -7,11 +7,18 @@ import { setTimeout } from "node:timers/promises";
 
 import { Calls, eventually, Page, Processes, program } from "./driver.mjs";
 
-/** Keeps Chromium from reaching any host but loopback and these. */
-export const confinedTo = (hosts = []) => [
-  `--host-resolver-rules=${["MAP * ~NOTFOUND", "127.0.0.1", "localhost", ...hosts].join(", EXCLUDE ")}`,
-  "--no-proxy-server",
-];
+/**
+ * Keeps Chromium from reaching any host but loopback and `hosts`. `aliases` are
+ * further names for loopback.
+ */
+function confinedTo({ hosts = [], aliases = [] }) {
+  const rules = [
+    ...aliases.map((name) => `MAP ${name} 127.0.0.1`),
+    "MAP * ~NOTFOUND",
+    ...["127.0.0.1", "localhost", ...hosts].map((host) => `EXCLUDE ${host}`),
+  ];
+  return [`--host-resolver-rules=${rules.join(", ")}`, "--no-proxy-server"];
+}
 
 const CLOSE_MS = 3000;
 const FLAGS = [
@@ -118,6 +125,8 @@ class ChromiumPage extends Page {
 
 export class Chromium {
   static modes = {
+    // Every page is visible and has the focus. open() waits until it has loaded.
+    awake: { awake: true },
     // After ten seconds instead of a minute or more.
     throttled: {
       flags: [
@@ -144,11 +153,13 @@ export class Chromium {
   #calls = new Calls();
   #rest = "";
   #usual;
+  #awake;
   #ended;
 
-  /** `flags`: in addition to the usual ones; `hosts`: see confinedTo(). */
+  /** `flags`: in addition to the usual ones. See also confinedTo(). */
   constructor(settings = {}, parent = tmpdir()) {
-    const { flags = [], hosts, preferences, incognito } = settings;
+    const { flags = [], preferences, incognito } = settings;
+    this.#awake = settings.awake;
     this.#processes = new Processes(parent, "chromium", settings.home);
     const profile = path.join(this.#processes.home, "profile");
     if (preferences) {
@@ -161,7 +172,7 @@ export class Chromium {
       chromiumPath(),
       [
         ...FLAGS,
-        ...confinedTo(hosts),
+        ...confinedTo(settings),
         ...root,
         ...flags,
         `--user-data-dir=${profile}`,
@@ -205,13 +216,19 @@ export class Chromium {
    */
   async open(url, { context, width, height } = {}) {
     const { targetId } = await this.send("Target.createTarget", {
-      url,
+      url: this.#awake ? "about:blank" : url,
       browserContextId: context ?? (await this.#usual),
       width,
       height,
       newWindow: width ? true : undefined,
     });
-    return this.#attach(targetId);
+    const page = await this.#attach(targetId);
+    if (this.#awake) {
+      await page.send("Emulation.setFocusEmulationEnabled", { enabled: true });
+      await page.navigate(url);
+      await page.until("location.host && performance.timing.loadEventEnd");
+    }
+    return page;
   }
 
   async #attach(targetId) {

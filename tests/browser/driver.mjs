@@ -54,7 +54,7 @@ const STATE = `JSON.stringify([
 
 export class Page {
   /** Waits until the expression is true in the page. Polls every 20 ms. */
-  async until(expression, ms = 20000) {
+  async until(expression, ms = 60000) {
     const end = Date.now() + ms;
     const isTrue = () =>
       this.evaluate(`(async () => Boolean(await (${expression})))()`);

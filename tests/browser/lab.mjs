@@ -1,7 +1,9 @@
 // Sets up the browser's scenarios: a cluster, browsers, and the demo's tabs.
 // The fenced counter decides which tab leads, because all tabs write to it. A
 // tab's own claims don't count.
+import { execFile } from "node:child_process";
 import path from "node:path";
+import { promisify } from "node:util";
 
 import { Cluster, ROOT } from "../../examples/kit/cluster.mjs";
 import { eventually, pause } from "../../examples/kit/wait.mjs";
@@ -44,6 +46,15 @@ export class Lab extends Cluster {
 
   async token(user, claims = "") {
     return (await fetch(`${this.server}/token?user=${user}&${claims}`)).text();
+  }
+
+  /** Runs the `baton` command, and returns its output. */
+  async baton(...words) {
+    const { stdout } = await promisify(execFile)(`${this.env.DEV_BIN}/baton`, [
+      ...["--endpoints", this.settings("r1").endpoints],
+      ...words,
+    ]);
+    return stdout;
   }
 
   /** See startBrowser(). */

@@ -145,6 +145,8 @@ async function runAll(lab, engine) {
   const together = chosen.filter(({ breaks, waits }) =>
     options.full ? waits : !breaks,
   );
+  // The long ones start first, so that none runs by itself at the end.
+  together.sort((a, b) => !a.long - !b.long);
   const alone = chosen.filter((scenario) => !together.includes(scenario));
   const turns = Array.from({ length: Number(options.jobs) }, async () => {
     while (together.length > 0) {

@@ -12,10 +12,10 @@
 import assert from "node:assert/strict";
 import { createHmac, randomBytes } from "node:crypto";
 import { writeFileSync } from "node:fs";
-import net from "node:net";
 
 import { connect } from "../../build/web/node.js";
 import { eventually } from "../../examples/kit/wait.mjs";
+import { startLink } from "../browser/link.mjs";
 
 const [story, proxy, relay, token, ...more] = process.argv.slice(2);
 const upTo = (n) => Array.from({ length: n }, (_, at) => at);
@@ -168,35 +168,9 @@ async function stop(...pids) {
   await laptop.baton.close();
 }
 
-/** A network that can stall, and buffers everything meanwhile. */
-async function startNetwork() {
-  const { hostname, port } = new URL(proxy);
-  const network = { stalled: undefined };
-  const pass = (from, to) => {
-    from.on("data", (data) =>
-      network.stalled ? network.stalled.push([to, data]) : to.write(data),
-    );
-    from.on("end", () => to.end()).on("error", () => to.destroy());
-  };
-  const server = net.createServer({ noDelay: true }, (near) => {
-    const far = net.connect({ host: hostname, port, noDelay: true });
-    pass(near, far);
-    pass(far, near);
-  });
-  await new Promise((done) => server.listen(0, "127.0.0.1", done));
-  server.unref();
-  network.url = `ws://127.0.0.1:${server.address().port}`;
-  network.stall = () => (network.stalled = []);
-  network.resume = () => {
-    network.stalled.forEach(([to, data]) => to.write(data));
-    network.stalled = undefined;
-  };
-  return network;
-}
-
 async function slow() {
-  const network = await startNetwork();
-  const laptop = await device("laptop", network.url);
+  const network = await startLink(new URL(proxy).port);
+  const laptop = await device("laptop", `ws://127.0.0.1:${network.port}`);
   const phone = await device("phone", relay);
   const pad = "x".repeat(4000);
   const send = (from, to, n, urgency) =>
@@ -224,19 +198,19 @@ async function slow() {
   };
   await meet(laptop, phone);
 
-  network.stall();
+  network.hold(true);
   const sent = await flood(laptop, phone);
   await eventually("a backlog", () => laptop.quality()?.backlog.up > 300_000);
   sent.push(send(laptop, phone, "urgent", "urgent"));
   await new Promise(setImmediate);
-  network.resume();
+  network.hold(false);
   await Promise.all(sent);
   await expectOrder(phone);
 
-  network.stall();
+  network.hold(true);
   await flood(phone, laptop);
   await send(phone, laptop, "urgent", "urgent");
-  network.resume();
+  network.hold(false);
   await expectOrder(laptop);
   await eventually("no backlog", () => {
     const { rtt, backlog } = laptop.quality();
@@ -244,6 +218,7 @@ async function slow() {
   });
   await laptop.baton.close();
   await phone.baton.close();
+  network.stop();
 }
 
 await { fallback, guarded, old, stop, slow }[story](...more);

@@ -5,7 +5,6 @@ import cluster from "node:cluster";
 import { createHmac } from "node:crypto";
 import { once } from "node:events";
 import { get } from "node:http";
-import { connect, createServer } from "node:net";
 import { json, text } from "node:stream/consumers";
 import { afterEach, test } from "node:test";
 import { setTimeout as sleep } from "node:timers/promises";
@@ -13,6 +12,7 @@ import { fileURLToPath } from "node:url";
 
 import { Baton, BatonError, signToken } from "../../sdk/node/dist/index.js";
 import { Route } from "../../sdk/node/dist/route.js";
+import { startLink } from "../browser/link.mjs";
 
 const { BATON_RELAYS, SECURE } = process.env;
 const ttlMs = 240_000;
@@ -223,22 +223,14 @@ test("a worker reports the states that it couldn't leave", async (t) => {
   assert.ok(reports.some(({ message }) => /weren't handed over/.test(message)));
 });
 
-test("an exit passes a silent relay, and ends without any", async () => {
-  const { hostname, port } = new URL(BATON_RELAYS);
-  let isSilent = false;
-  const proxy = createServer((near) => {
-    near.on("error", () => {}).unref();
-    if (!isSilent) {
-      const far = connect(port, hostname).on("error", () => {});
-      near.pipe(far.unref()).pipe(near);
-    }
-  });
-  await once(proxy.unref().listen(0, "127.0.0.1"), "listening");
-  const url = `http://127.0.0.1:${proxy.address().port}`;
+test("an exit passes a silent relay, and ends without any", async (t) => {
+  const link = await startLink(new URL(BATON_RELAYS).port);
+  t.after(link.stop);
+  const url = `http://127.0.0.1:${link.port}`;
   cluster.fork({ GROUP: "node-two", BATON_RELAYS: `${url},${BATON_RELAYS}` });
   cluster.fork({ GROUP: "node-one", BATON_RELAYS: url, IMPATIENT: "1" });
   const workers = await Promise.all(["node-two", "node-one"].map(leaderOf));
-  isSilent = true;
+  link.ignoresNew = true;
   const [, printed] = await Promise.all(workers.map((one) => end(one)));
   assert.match(printed, /no answer/);
   assert.equal((await baton.leader("node-two")).holder, null);

@@ -1,7 +1,6 @@
 // Socket.IO servers and pages in the test's process. Each ends with its test.
 import { once } from "node:events";
 import http from "node:http";
-import net from "node:net";
 
 import { attach } from "@baton/socket.io";
 import { connect } from "@baton/socket.io/client";
@@ -9,6 +8,7 @@ import { Server } from "socket.io";
 import { io as dial } from "socket.io-client";
 
 import { eventually } from "../../../examples/kit/wait.mjs";
+import { startLink } from "../../../tests/browser/link.mjs";
 
 export { eventually };
 
@@ -38,28 +38,9 @@ export async function serve(t, options, settings = {}) {
 
 /** A way to `app` that can hold all data back, without an error at either end. */
 export async function cable(t, app) {
-  const ends = [];
-  let holds = false;
-  const server = net.createServer((page) => {
-    const far = net.connect(app.port, "127.0.0.1");
-    for (const [from, to] of [
-      [page, far],
-      [far, page],
-    ]) {
-      from.setNoDelay().on("data", (data) => to.write(data));
-      from.on("error", () => {}).on("close", () => to.end());
-      ends.push(holds ? from.pause() : from);
-    }
-  });
-  t.after(() => {
-    server.close();
-    ends.forEach((end) => end.destroy());
-  });
-  const hold = (on) => {
-    holds = on;
-    ends.forEach((end) => (on ? end.pause() : end.resume()));
-  };
-  return { ...app, hold, port: await listen(server) };
+  const { port, hold, stop } = await startLink(app.port);
+  t.after(stop);
+  return { ...app, hold, port };
 }
 
 export function socketTo(t, app, user, settings = {}) {

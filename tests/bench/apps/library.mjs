@@ -233,10 +233,10 @@ async function packetsPerMinute(user, options) {
     await open(user, { address: way.address, ...options }),
   );
   await pause((1000 * given.seconds) / 12); // until the start's frames are over
-  way.packets = 0;
+  way.chunks = 0;
   await pause(1000 * given.seconds);
   assert.equal(terms.lost, 0, "an idle leader lost its term");
-  return (way.packets * 60) / given.seconds;
+  return (way.chunks * 60) / given.seconds;
 }
 
 async function radio() {

@@ -1,10 +1,10 @@
 // Clients and instruments for library.mjs.
 import assert from "node:assert/strict";
 import { createHmac } from "node:crypto";
-import { once } from "node:events";
 import { readdirSync, readFileSync } from "node:fs";
-import net from "node:net";
 import { setTimeout as pause } from "node:timers/promises";
+
+import { startLink } from "../../browser/link.mjs";
 
 const PATIENCE_MS = 30_000;
 
@@ -99,23 +99,8 @@ export function lead(client) {
 /** A way to the relay that delays packets, and counts those with data. */
 export async function proxy(roundTripMs) {
   const [host, port] = given.address.split(":");
-  const way = { packets: 0 };
-  const later = (act) => setTimeout(act, roundTripMs / 2);
-  function pass(from, to) {
-    from.on("data", (data) => {
-      way.packets++;
-      later(() => to.write(data));
-    });
-    from.on("error", () => {}).on("close", () => later(() => to.destroy()));
-  }
-  const server = net.createServer({ noDelay: true }, (near) => {
-    const far = net.connect({ host, port, noDelay: true });
-    pass(near, far);
-    pass(far, near);
-  });
-  await once(server.listen(0, host), "listening");
-  way.address = `${host}:${server.address().port}`;
-  return way;
+  const link = await startLink(port, { rtt_ms: roundTripMs, handshakes: 0 });
+  return Object.assign(link, { address: `${host}:${link.port}` });
 }
 
 /** A browser's processes and threads come and go. */

@@ -26,6 +26,7 @@ async function slowed(page) {
  * starts after a minute or more, here after ten seconds. */
 export default {
   waits: true,
+  long: true,
   needs: "throttled",
   title: "a leading tab that is hidden for long: round trip to the relay",
   bound: 50,

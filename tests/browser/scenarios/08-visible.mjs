@@ -38,17 +38,25 @@ async function toggle(stage, { pages, moved }, ms) {
     await pause(TOGGLE_MS);
   }
   const { terms } = await stage.count();
+  // The cluster's own times, because a busy page starts to write late.
+  const events = (
+    await stage.lab.baton("--json", "events", `demo/${stage.user}`, "--from", 1)
+  )
+    .trim()
+    .split("\n")
+    .map((line) => JSON.parse(line));
+  const grantOf = ({ epoch }) =>
+    events.find((one) => one.event == "granted" && one.epoch == epoch);
   const times = terms
     .filter(({ epoch }) => epoch >= moved.epoch)
-    .map(({ since }) => since);
+    .map((term) => grantOf(term).time_ms);
   stage.expect(
     times.length <= CHANGES_MAX,
     `${times.length} changes of the leader in ${ms} ms`,
   );
   const tenures = times.slice(1).map((time, at) => time - times[at]);
-  // A term starts with its first write, which may be a little late.
   stage.expect(
-    tenures.every((tenure) => tenure > TENURE_MS - TOGGLE_MS),
+    tenures.every((tenure) => tenure >= TENURE_MS),
     `leaders of ${tenures.join(", ")} ms`,
   );
 }

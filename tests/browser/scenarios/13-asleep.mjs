@@ -2,6 +2,7 @@ import { pause } from "../lab.mjs";
 import { SETTLED } from "../stage.mjs";
 
 const TOKEN_S = 4;
+const RENEWAL_MS = (TOKEN_S * 1000) / 2;
 const ASLEEP_MS = 6000;
 /* Keys rotate, so the library asks again after a refusal, with pauses. */
 const REFUSED_MAX = 4;
@@ -33,11 +34,15 @@ export default {
       samples.push(Date.now() - from);
       await pause(500);
       const asked = (await page.evaluate("demo.count.tokens")) - tokens;
+      const online_ms = await page.evaluate(
+        `Date.now() - demo.seen.findLast(({ state }) => state === "online").at`,
+      );
       // One token for the connection, and one more if the renewal was due
-      // meanwhile.
+      // meanwhile. If this test is delayed, regular renewals follow.
+      const most = 2 + Math.floor(online_ms / RENEWAL_MS);
       stage.expect(
-        asked >= 1 && asked <= 2,
-        `it asked for ${asked} tokens, not for one or two`,
+        asked >= 1 && asked <= most,
+        `it asked for ${asked} tokens, not for 1 to ${most}`,
       );
       const made = (await connects()) - before;
       stage.expect(made === 1, `it connected ${made} times, not once`);

@@ -1,28 +1,7 @@
 // A page opens on a network that answers nothing, and shows its stored state.
-import net from "node:net";
-
 import { STORED } from "../app.mjs";
+import { startLink } from "../link.mjs";
 import { startRooms } from "../rooms.mjs";
-
-/** Passes connections to the relay until `isSilent` is set. */
-async function startLink(relay) {
-  const { hostname, port, pathname } = new URL(relay.url);
-  const sockets = [];
-  const keep = (socket) => (sockets.push(socket), socket.on("error", () => {}));
-  const server = net.createServer((near) => {
-    keep(near);
-    if (!link.isSilent) {
-      near.pipe(keep(net.connect(port, hostname))).pipe(near);
-    }
-  });
-  await new Promise((done) => server.listen(0, "127.0.0.1", done));
-  const link = {
-    isSilent: false,
-    url: `ws://127.0.0.1:${server.address().port}${pathname}`,
-    stop: () => (server.close(), sockets.forEach((one) => one.destroy())),
-  };
-  return link;
-}
 
 const visit = (url, options, room) => `(async () => {
   const { connect } = await import("/baton/client.js");
@@ -39,11 +18,13 @@ export default {
   title: "stored state shows on a silent network",
   run: async (stage) => {
     const app = await startRooms(stage, { "/empty.html": "<p>empty" });
-    const link = await startLink(app.relay);
+    const { port, pathname } = new URL(app.relay.url);
+    const link = await startLink(port);
+    const url = `ws://127.0.0.1:${link.port}${pathname}`;
     const { user } = stage;
     const rows = [];
     try {
-      const first = await app.open(user, { relay: link.url });
+      const first = await app.open(user, { relay: url });
       await first.evaluate(`baton.join("${user}").then((room) => Promise.all([
         baton.state("doc").set("title", "hers"), room.state("doc").set("title", "theirs")]))`);
       await first.until(
@@ -51,12 +32,12 @@ export default {
       );
       await first.evaluate("baton.close()");
       await first.close();
-      link.isSilent = true;
+      link.ignoresNew = true;
       for (const wait of [true, false]) {
         const page = await stage.browser.open(`${app.origin}/empty.html`);
         await page.until('!!document.querySelector("p")');
         const options = { token: app.tokenOf(user), wait };
-        const [own, room] = await page.evaluate(visit(link.url, options, user));
+        const [own, room] = await page.evaluate(visit(url, options, user));
         app.same("shown", [own.title, room.title], ["hers", "theirs"]);
         rows.push(
           { title: `the user's, wait: ${wait}`, samples: [own.ms] },

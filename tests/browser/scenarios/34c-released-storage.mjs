@@ -182,6 +182,7 @@ class Profile {
 
 export default {
   waits: true,
+  long: true,
   title: "today's library uses all that earlier releases have stored",
   /** @param {import("../stage.mjs").Stage} stage */
   run: async (stage) => {

@@ -1,9 +1,6 @@
 // A ten-second task must complete at every round-trip time up to 5 s: on a phone
 // that is alone, and on a phone whose link slows down while a laptop is ready.
 // All cases run at once in one page, which therefore sees any overlap.
-import { execFile } from "node:child_process";
-import { promisify } from "node:util";
-
 import { eventually, pause } from "../lab.mjs";
 import { startLink } from "../link.mjs";
 import { startProxy } from "../proxy.mjs";
@@ -58,16 +55,14 @@ function listCases(user, full) {
 /** The operator's commands must give the round trip as the reason. */
 async function checkReasons({ lab, expect }, user) {
   for (const verb of ["explain", "why"]) {
-    const { stdout } = await promisify(execFile)(`${lab.env.DEV_BIN}/baton`, [
-      ...["--endpoints", lab.settings("r1").endpoints],
-      ...[verb, `demo/${user}`],
-    ]);
+    const stdout = await lab.baton(verb, `demo/${user}`);
     expect(/demoted.*round-trip\s+time/s.test(stdout), `${verb}: ${stdout}`);
   }
 }
 
 export default {
   waits: true,
+  long: true,
   title: "a ten-second task on links with round trips of up to 5 s",
   run: async (stage, { full }) => {
     const app = await startReleases(stage);

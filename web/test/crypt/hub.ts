@@ -56,15 +56,11 @@ export class Hub extends Relay {
   readonly #subscribers = new Set<Line>();
 
   override on = (line: Line, frame: Incoming): boolean => {
-    const { id: re, send, subscribe, put, history } = frame;
-    const { device } = line.last("hello")!;
-    if (send) {
-      this.#pass(line, send);
-    } else if (subscribe ?? put ?? history) {
-      const answers = history
-        ? this.cluster.history(history.key)
-        : [put ? this.cluster.put(put, device) : {}];
-      line.say(...answers.map((answer) => ({ ...answer, re })));
+    const answers = this.cluster.answers(frame, line.last("hello")!.device);
+    if (frame.send) {
+      this.#pass(line, frame.send);
+    } else if (answers) {
+      line.say(...answers);
       this.#subscribers.add(line);
       this.publish();
       return true;
@@ -105,8 +101,7 @@ export class Hub extends Relay {
   }
 
   publish(): void {
-    const parts = this.cluster.changes({ revision: 0 });
-    const frames = parts.map((shared) => ({ shared }));
+    const frames = this.cluster.updates();
     this.#subscribers.forEach((line) => line.say(...frames));
   }
 

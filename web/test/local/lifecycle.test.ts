@@ -2,7 +2,7 @@
 import assert from "node:assert/strict";
 import { after, before, test } from "node:test";
 
-import { Chromium, chromium, type Page } from "../chromium.js";
+import { Chromium, chromium, type Browser, type Page } from "../chromium.js";
 import { FakeRelay } from "../server.js";
 import { SCRIPT } from "./stage.js";
 
@@ -21,21 +21,21 @@ const LEADS = "globalThis.term?.right() > 0";
 
 const options = { skip: chromium ? false : "needs Chromium" };
 let server: FakeRelay;
-let browser: Chromium;
+let browser: Browser;
 let url: string;
 
 before(async () => {
   if (chromium) {
     server = new FakeRelay(PAGE);
     url = await server.start();
-    browser = new Chromium(
-      "--disable-features=ProcessPerSiteUpToMainFrameThreshold",
-    );
+    browser = new Chromium({
+      flags: ["--disable-features=ProcessPerSiteUpToMainFrameThreshold"],
+    });
   }
 });
 after(async () => {
   server?.stop();
-  await browser?.end();
+  await browser?.close();
 });
 
 async function open(): Promise<Page> {
@@ -46,21 +46,17 @@ async function open(): Promise<Page> {
 
 const ENDS: [string, number | undefined, (page: Page) => unknown][] = [
   ["closes", 1, (page) => page.close()],
-  ["freezes", 1, (page) => page.life("frozen")],
-  [
-    "navigates",
-    1,
-    (page) => page.ask("Page.navigate", { url: `${url}/?next` }),
-  ],
-  ["crashes", undefined, (page) => page.crash()],
+  ["freezes", 1, (page) => page.freeze()],
+  ["navigates", 1, (page) => page.navigate(`${url}/?next`)],
+  ["crashes", undefined, (page) => page.kill()],
   [
     "freezes without an event",
     undefined,
     async (page) => {
-      await page.run(
+      await page.evaluate(
         `addEventListener("freeze", (event) => event.stopImmediatePropagation(), true)`,
       );
-      await page.life("frozen");
+      await page.freeze();
     },
   ],
 ];
@@ -68,18 +64,19 @@ for (const [name, state, end] of ENDS) {
   test(`a tab succeeds a leader that ${name}`, options, async () => {
     const [first, second] = [await open(), await open()];
     await first.until("document.hidden");
-    await first.run(`lead("${name}")`);
-    const epoch = await first.until<number>("globalThis.term?.epoch");
-    await second.run(`lead("${name}")`);
+    await first.evaluate(`lead("${name}")`);
+    await first.until("globalThis.term");
+    const epoch = await first.evaluate<number>("term.epoch");
+    await second.evaluate(`lead("${name}")`);
     await end(first);
     await second.until(LEADS);
-    assert.deepEqual(await second.run(`[term.state, term.epoch > ${epoch}]`), [
-      state ?? null,
-      true,
-    ]);
+    assert.deepEqual(
+      await second.evaluate(`[term.state, term.epoch > ${epoch}]`),
+      [state ?? null, true],
+    );
     if (name.startsWith("freezes")) {
-      await first.life("active");
-      assert.equal(await first.run("term.right()"), 0);
+      await first.resume();
+      assert.equal(await first.evaluate("term.right()"), 0);
       await second.close();
       await first.until(LEADS);
     }
@@ -88,9 +85,9 @@ for (const [name, state, end] of ENDS) {
 
 test("a worker succeeds a tab", options, async () => {
   const [first, second] = [await open(), await open()];
-  await first.run(`lead("worker")`);
+  await first.evaluate(`lead("worker")`);
   await first.until(LEADS);
-  await second.run(`{
+  await second.evaluate(`{
     const start = ';lead("worker", postMessage).then(() => postMessage("waits"))';
     const script = new Blob([document.scripts[0].text, start]);
     new Worker(URL.createObjectURL(script)).onmessage = ({ data }) => (globalThis.said = data);

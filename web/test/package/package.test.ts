@@ -6,7 +6,7 @@ import { dirname, join } from "node:path";
 import { after, before, test } from "node:test";
 import { promisify } from "node:util";
 
-import { Chromium, chromium } from "../chromium.js";
+import { Chromium, chromium, type Browser } from "../chromium.js";
 import {
   addPackages,
   app,
@@ -23,7 +23,7 @@ import { FakeRelay } from "../server.js";
 
 let relay: FakeRelay;
 let url: string;
-let browser: Chromium;
+let browser: Browser;
 
 const read = (...path: string[]) => readFileSync(join(...path), "utf8");
 
@@ -36,7 +36,7 @@ before(async () => {
   }
 });
 after(async () => {
-  await browser?.end();
+  await browser?.close();
   relay.stop();
   rmSync(temporary, { recursive: true, force: true });
 });
@@ -291,7 +291,8 @@ test("the first page of the manual leads", withBrowser, async () => {
   await first.until(`/^This tab leads, epoch \\d+$/.test(${title})`);
   const second = await browser.open(url);
   await relay.saw("connected");
-  assert.equal(await second.until(title), "This tab follows");
+  await second.until(title);
+  assert.equal(await second.evaluate(title), "This tab follows");
   await first.close();
   await second.until(`/leads/.test(${title})`);
   await second.close();
@@ -356,8 +357,8 @@ test(
         const page = await browser.open(`${url}/?${query}`);
         await page.until("!!globalThis.baton?.debug.snapshot().session");
         const by = "baton.debug.snapshot().status.transport";
-        assert.equal(await page.run(by), transport);
-        const warnings = await page.run<string[]>("warnings");
+        assert.equal(await page.evaluate(by), transport);
+        const warnings = await page.evaluate<string[]>("warnings");
         assert.equal(warnings.length, worker ? 0 : 1, String(warnings));
         const seats = relay.seats.filter((seat) => seat.device == device);
         assert.equal(seats.length, tabs);
@@ -398,13 +399,13 @@ test("Vite and webpack bring the worker along", withBrowser, async () => {
       );
       await tab.until("!!globalThis.baton?.debug.snapshot().session");
       assert.equal(
-        await tab.run("baton.debug.snapshot().status.transport"),
+        await tab.evaluate("baton.debug.snapshot().status.transport"),
         "worker",
       );
-      assert.deepEqual(await tab.run("warnings"), []);
+      assert.deepEqual(await tab.evaluate("warnings"), []);
       const loads = 'baton.state("prefs").ready.catch((error) => error.status)';
-      assert.equal(await tab.run(loads), "UNSUPPORTED");
-      await tab.run("sendEncrypted()");
+      assert.equal(await tab.evaluate(loads), "UNSUPPORTED");
+      await tab.evaluate("sendEncrypted()");
       assert.match(relay.relayed.at(-1)!, /^\ufffd(?!.*secret)/s);
       await tab.close();
     },
@@ -458,19 +459,22 @@ test(
     const seats = () => relay.seats.filter(({ device }) => device == "react");
     const first = await browser.open(page);
     await first.until(shows("leadsleads 0 0"));
-    await first.run('show("mounted again")');
+    await first.evaluate('show("mounted again")');
     await first.until(
       "terms.length >= 4 && terms.filter((term) => !term.signal.aborted).length == 2",
     );
-    assert.deepEqual([await first.run("clients.size"), seats().length], [1, 1]);
+    assert.deepEqual(
+      [await first.evaluate("clients.size"), seats().length],
+      [1, 1],
+    );
     const second = await browser.open(page);
     await second.until(
       `globalThis.clients?.size && ${shows("followsfollows 0 0")}`,
     );
-    await second.run("add(), add()");
+    await second.evaluate("add(), add()");
     await second.until(shows("followsfollows 2 2"));
     await first.until(shows("leadsleads 2 2"));
-    await first.run("show(null)");
+    await first.evaluate("show(null)");
     await second.until(shows("leadsleads 2 2"));
     await first.until("![...clients][0].debug.snapshot().session");
   },

@@ -11,7 +11,7 @@ import {
   type Shared,
   type TabPut,
 } from "../../src/wire/wire.js";
-import type { Incoming, Line } from "../kit.js";
+import type { Incoming, Line, Outgoing } from "../kit.js";
 
 type Logged = KeyState & { expires: number };
 
@@ -101,18 +101,28 @@ export class Cluster {
 
   /** Answers a request of shared state, with the whole map. False: it's none. */
   serve(line: Line, frame: Incoming, writer: string): boolean {
+    const answers = this.answers(frame, writer);
+    if (answers) {
+      line.say(...answers, ...this.updates());
+    }
+    return !!answers;
+  }
+
+  /** Returns undefined if the frame isn't about shared state. */
+  answers(frame: Incoming, writer: string): Outgoing[] | undefined {
     const { id: re, subscribe, put, history } = frame;
     if (!(subscribe ?? put ?? history)) {
-      return false;
+      return undefined;
     }
     const answers = history
       ? this.history(history.key)
       : [put ? this.put(put, writer) : {}];
-    line.say(
-      ...answers.map((answer) => ({ ...answer, re })),
-      ...this.changes({ revision: 0 }).map((shared) => ({ shared })),
-    );
-    return true;
+    return answers.map((answer) => ({ ...answer, re }));
+  }
+
+  /** Returns the frames with the whole state. */
+  updates(): Outgoing[] {
+    return this.changes({ revision: 0 }).map((shared) => ({ shared }));
   }
 
   expire(): void {

@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { after, before, test } from "node:test";
 
-import { Chromium, chromium, type Page } from "../chromium.js";
+import { Chromium, chromium, type Browser, type Page } from "../chromium.js";
 import { FakeRelay } from "../server.js";
 
 const PAGE = `<!doctype html><title>tab</title><script type="module">
@@ -24,7 +24,7 @@ globalThis.baton = baton;
 
 const options = { skip: chromium ? false : "needs Chromium" };
 let relay: FakeRelay;
-let browser: Chromium;
+let browser: Browser;
 let url: string;
 
 before(async () => {
@@ -32,15 +32,15 @@ before(async () => {
     relay = new FakeRelay(PAGE);
     url = await relay.start();
     // Separate processes, so that the crash of one page doesn't affect others.
-    browser = new Chromium(
-      "--disable-features=ProcessPerSiteUpToMainFrameThreshold",
-      "--host-resolver-rules=MAP app.test 127.0.0.1",
-    );
+    browser = new Chromium({
+      flags: ["--disable-features=ProcessPerSiteUpToMainFrameThreshold"],
+      aliases: ["app.test"],
+    });
   }
 });
 after(async () => {
   relay?.stop();
-  await browser?.end();
+  await browser?.close();
 });
 
 const open = async (by: string, device: string, tab: string): Promise<Page> => {
@@ -51,7 +51,7 @@ const open = async (by: string, device: string, tab: string): Promise<Page> => {
   return page;
 };
 const leads = (page: Page): Promise<boolean> =>
-  page.run("terms.some((term) => !term.signal.aborted)");
+  page.evaluate("terms.some((term) => !term.signal.aborted)");
 const median = (list: number[]): number =>
   [...list].sort((a, b) => a - b)[list.length >> 1];
 
@@ -62,14 +62,14 @@ test(
     const first = await open("tab", "mute", "mute-a");
     const second = await open("tab", "mute", "mute-b");
     const [line] = [...relay.lines].filter(({ device }) => device == "mute");
-    await second.show();
+    await second.activate();
     await first.until("document.hidden");
-    await first.run(
+    await first.evaluate(
       `addEventListener("freeze", (event) => event.stopImmediatePropagation(), true)`,
     );
     const mark = relay.log.length;
     const before = line.pings;
-    await first.life("frozen");
+    await first.freeze();
     await second.until("terms.some((term) => !term.signal.aborted)");
     const pings = line.pings - before;
     assert.ok(pings < 15, `it led after ${pings} pings`);
@@ -88,7 +88,7 @@ test(
     const second = await open("tab", "reload", "other");
     await second.until("baton.debug.snapshot().pings > 1");
     const mark = relay.log.length;
-    await first.run("void setTimeout(() => location.reload())");
+    await first.evaluate("void setTimeout(() => location.reload())");
     await relay.saw("other leads user", mark);
     await relay.saw("again opened", mark);
     await first.until("!!globalThis.baton?.debug.snapshot().session");
@@ -111,17 +111,17 @@ for (const by of ["worker", "tab"]) {
       const host = await open(by, device, "first");
       const mail = await open(by, device, "mail");
       const other = await open(by, device, "mail");
-      assert.match(await other.run("baton.tab"), /^mail-/);
-      assert.equal(await mail.run("baton.tab"), "mail");
+      assert.match(await other.evaluate("baton.tab"), /^mail-/);
+      assert.equal(await mail.evaluate("baton.tab"), "mail");
       assert.equal(
-        await mail.run("baton.debug.snapshot().status.state"),
+        await mail.evaluate("baton.debug.snapshot().status.state"),
         "online",
       );
       const mark = relay.log.length;
-      mail.crash();
+      mail.kill();
       await relay.saw("mail left", mark);
       const again = await open(by, device, "mail");
-      assert.equal(await again.run("baton.tab"), "mail");
+      assert.equal(await again.evaluate("baton.tab"), "mail");
       await Promise.all([host, mail, other, again].map((page) => page.close()));
     },
   );
@@ -152,7 +152,7 @@ for (const by of ["worker", "tab"]) {
 
       mark = relay.log.length;
       start = performance.now();
-      pages[1].crash();
+      pages[1].kill();
       const crashed = await relay.saw(`${names[2]} leads user`, mark);
       t.diagnostic(`crash to grant: ${(crashed - start).toFixed(1)} ms`);
       await pages[2].until("terms.some((term) => !term.signal.aborted)");
@@ -172,15 +172,15 @@ for (const by of ["worker", "tab"]) {
     async (t) => {
       const first = await open(by, `${by}2`, `${by}-f1`);
       const second = await open(by, `${by}2`, `${by}-f2`);
-      await second.show();
+      await second.activate();
       await first.until("document.hidden");
       const mark = relay.log.length;
       const start = performance.now();
-      await first.life("frozen");
+      await first.freeze();
       const next = await relay.saw(`${by}-f2 leads user`, mark);
       t.diagnostic(`freeze to grant: ${(next - start).toFixed(1)} ms`);
       await second.until("terms.some((term) => !term.signal.aborted)");
-      await first.life("active");
+      await first.resume();
       await relay.saw(`${by}-f1 opened`, mark);
       assert.equal(await leads(first), false);
       assert.equal(await leads(second), true);
@@ -189,7 +189,7 @@ for (const by of ["worker", "tab"]) {
         // It has a lock again, so its crash is noticed. (A SharedWorker would
         // die with it.)
         const back = relay.log.length;
-        first.crash();
+        first.kill();
         await relay.saw(`${by}-f1 left`, back);
       }
       await first.close();
@@ -202,16 +202,16 @@ for (const by of ["worker", "tab"]) {
     const second = await open(by, `${by}5`, `${by}-h2`);
     relay.deaf = true;
     const mark = relay.log.length;
-    await second.run(`void baton.send("all", 1).then(
+    await second.evaluate(`void baton.send("all", 1).then(
         () => (globalThis.answer = "OK"),
         ({ status }) => (globalThis.answer = status),
       )`);
     await relay.saw("lost", mark);
-    first.crash();
+    first.kill();
     await second.until("globalThis.answer");
     relay.deaf = false;
-    assert.equal(await second.run("answer"), "UNKNOWN");
-    await second.run(`baton.send("all", 2)`);
+    assert.equal(await second.evaluate("answer"), "UNKNOWN");
+    await second.evaluate(`baton.send("all", 2)`);
     await second.close();
   });
 
@@ -222,10 +222,10 @@ for (const by of ["worker", "tab"]) {
       const first = await open(by, `${by}3`, `${by}-c1`);
       const second = await open(by, `${by}3`, `${by}-c2`);
       const mark = relay.log.length;
-      await first.run(`location.href = "/away"`);
+      await first.evaluate(`location.href = "/away"`);
       await relay.saw(`${by}-c2 leads user`, mark);
       await first.until(`location.pathname == "/away"`);
-      await first.run("history.back()");
+      await first.evaluate("history.back()");
       await relay.saw(`${by}-c1 opened`, mark);
       await first.until("!!globalThis.baton?.debug.snapshot().session");
       assert.equal(await leads(first), false);
@@ -240,11 +240,11 @@ for (const by of ["worker", "tab"]) {
     async (t) => {
       const first = await open(by, `${by}4`, `${by}-m1`);
       const second = await open(by, `${by}4`, `${by}-m2`);
-      await second.run(
+      await second.evaluate(
         `baton.on("message", ({ tab, data }) => baton.send({ tab }, data))`,
       );
       const mark = relay.log.length;
-      const times = await first.run<number[]>(`(async () => {
+      const times = await first.evaluate<number[]>(`(async () => {
       const times = [];
       for (let n = 0; n < 300; n++) {
         const start = performance.now();
@@ -296,8 +296,8 @@ test(
     await first.close();
     await relay.saw("soon-b leads user", mark);
     // By then, the worker has the locks, too.
-    await second.run("navigator.locks.query()");
-    await second.run("baton.debug.ping()");
+    await second.evaluate("navigator.locks.query()");
+    await second.evaluate("baton.debug.ping()");
     const told = relay.log.slice(mark).map(({ text }) => text);
     assert.ok(!told.includes("soon-a opened"), told.join());
     await second.close();
@@ -317,7 +317,7 @@ test(
   options,
   async () => {
     const author = await openOffline("draft", "draft-a");
-    await author.run(`(async () => {
+    await author.evaluate(`(async () => {
       for (const n of [1, 2, 3]) await baton.send("all", n);
     })()`);
     await author.close();
@@ -330,7 +330,7 @@ test(
     }
     await reader.until("messages.length == 3");
     assert.deepEqual(
-      await reader.run("messages.map(({ data }) => data)"),
+      await reader.evaluate("messages.map(({ data }) => data)"),
       [1, 2, 3],
     );
     const relayed = relay.log
@@ -343,7 +343,7 @@ test(
 
 test("a new message doesn't overtake stored ones", options, async () => {
   const author = await openOffline("turn", "turn-a");
-  await author.run(`(async () => {
+  await author.evaluate(`(async () => {
     for (const n of [1, 2, 3]) await baton.send("all", n);
     baton.on("status", ({ state }) => state == "online" && baton.send("all", 4));
   })()`);
@@ -358,7 +358,7 @@ test(
   options,
   async () => {
     const author = await openOffline("shared&token=alice", "shared-a");
-    await author.run(`baton.send("all", "by alice")`);
+    await author.evaluate(`baton.send("all", "by alice")`);
     await author.close();
     relay.comeBack();
     const [forAlice, forBob] = await Promise.all(
@@ -368,13 +368,13 @@ test(
     );
     const keeps = "worker&queue=indexeddb";
     const bob = await open(keeps, "shared&token=bob", "shared-b");
-    await bob.run(`baton.send("all", "by bob")`);
+    await bob.evaluate(`baton.send("all", "by bob")`);
     await forBob.until("messages.length");
-    assert.equal(await forBob.run("messages[0].data"), "by bob");
+    assert.equal(await forBob.evaluate("messages[0].data"), "by bob");
     await bob.close();
     const alice = await open(keeps, "shared&token=alice", "shared-c");
     await forAlice.until("messages.length");
-    assert.equal(await forAlice.run("messages[0].data"), "by alice");
+    assert.equal(await forAlice.evaluate("messages[0].data"), "by alice");
     await Promise.all([forAlice, forBob, alice].map((page) => page.close()));
   },
 );
@@ -384,14 +384,14 @@ test(
   options,
   async () => {
     const page = await open("worker", "login&token=alice", "login-a");
-    await page.run(`(async () => {
+    await page.evaluate(`(async () => {
       await baton.close();
       const { connect } = await import("/baton/client.js");
       globalThis.baton = await connect("/", { device: "login", token: "bob" });
     })()`);
     await page.until("baton.debug.snapshot().session");
     assert.equal(
-      await page.run("baton.debug.snapshot().status.user"),
+      await page.evaluate("baton.debug.snapshot().status.user"),
       "acme/bob",
     );
     await page.close();
@@ -404,7 +404,7 @@ test(
   async () => {
     const reader = await open("worker", "reader&token=early", "reader-e");
     const author = await openOffline("early", "early-a");
-    await author.run(`baton.send("all", 1)`);
+    await author.evaluate(`baton.send("all", 1)`);
     relay.unready = 2;
     relay.comeBack();
     await reader.until("messages.length == 1");
@@ -418,7 +418,7 @@ test(
   options,
   async () => {
     const author = await openOffline("kept", "kept-a");
-    await author.run(`(async () => {
+    await author.evaluate(`(async () => {
       for (const n of [1, 2, 3]) await baton.send("all", n);
     })()`);
     relay.deaf = true;
@@ -431,7 +431,7 @@ test(
     const next = await open("worker&queue=indexeddb", "kept", "kept-b");
     await reader.until("messages.length == 3");
     assert.deepEqual(
-      await reader.run("messages.map(({ data }) => data)"),
+      await reader.evaluate("messages.map(({ data }) => data)"),
       [1, 2, 3],
     );
     await Promise.all([reader, next].map((page) => page.close()));
@@ -443,9 +443,9 @@ test(
   options,
   async () => {
     const author = await openOffline("late", "late-a");
-    await author.run(`baton.send("all", 1)`);
+    await author.evaluate(`baton.send("all", 1)`);
     // Keep the storage busy until there's a connection.
-    await author.run(`(async () => {
+    await author.evaluate(`(async () => {
       const opening = indexedDB.open("baton-store");
       await new Promise((done) => (opening.onsuccess = done));
       const store = opening.result.transaction("records", "readwrite").objectStore("records");
@@ -456,7 +456,7 @@ test(
     const mark = relay.log.length;
     relay.comeBack();
     await author.until(`baton.debug.snapshot().status.state == "online"`);
-    await author.run("globalThis.free = true");
+    await author.evaluate("globalThis.free = true");
     await relay.saw("relayed", mark);
     const first = relay.log.findIndex(
       ({ text }, at) => at >= mark && text == "relayed",
@@ -508,7 +508,7 @@ for (const { title, host, from, connections, ...way } of places) {
       );
       await page.until("!!globalThis.baton?.debug.snapshot().session");
       const by = "baton.debug.snapshot().status.transport";
-      assert.equal(await page.run(by), way.transport);
+      assert.equal(await page.evaluate(by), way.transport);
       pages.push(page);
     }
     assert.deepEqual(await Promise.all(pages.map(leads)), [true, false]);
@@ -526,13 +526,13 @@ test(
   async () => {
     const page = await open("worker", "panel", "panel-a");
     await page.until("terms.length");
-    await page.ask("Emulation.setDeviceMetricsOverride", {
+    await page.send("Emulation.setDeviceMetricsOverride", {
       width: 400,
       height: 240,
       deviceScaleFactor: 1,
       mobile: false,
     });
-    await page.run(`import("/baton/panel.js").then(() => {
+    await page.evaluate(`import("/baton/panel.js").then(() => {
     const panel = document.createElement("baton-panel");
     panel.setAttribute("corner", "");
     panel.baton = baton;
@@ -540,19 +540,19 @@ test(
     globalThis.inside = panel.shadowRoot;
   })`);
     const unfolded = `inside.querySelector("details").open`;
-    assert.equal(await page.run(unfolded), false);
-    await page.show();
+    assert.equal(await page.evaluate(unfolded), false);
+    await page.activate();
     for (const key of ["Tab", "Enter"]) {
       const text = key == "Enter" ? "\r" : undefined;
-      await page.ask("Input.dispatchKeyEvent", { type: "keyDown", key, text });
-      await page.ask("Input.dispatchKeyEvent", { type: "keyUp", key });
+      await page.send("Input.dispatchKeyEvent", { type: "keyDown", key, text });
+      await page.send("Input.dispatchKeyEvent", { type: "keyUp", key });
     }
     await page.until(unfolded);
     await page.until(
       `[...inside.querySelectorAll(".mine b")].some((b) => b.textContent == "♛ this tab")`,
     );
     const top = `inside.querySelector("summary").getBoundingClientRect().top`;
-    assert.ok((await page.run<number>(top)) >= 0);
+    assert.ok((await page.evaluate<number>(top)) >= 0);
     await page.close();
   },
 );
