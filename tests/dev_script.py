@@ -2,13 +2,15 @@
 import json
 import os
 import subprocess
+import sys
 import time
 from collections.abc import Callable
 from typing import Any
 
-from cluster.ports import free_offset
-
 ROOT = os.path.dirname(os.path.dirname(os.path.abspath(__file__)))
+sys.path.append(os.path.join(ROOT, 'tests', 'cluster'))
+from ports import free_offset  # noqa: E402
+
 CLIENT_PORTS = (7201, 7202, 7203)
 # Their folders in the data folder; that of baton dev is the last.
 PARTS = ('n1', 'n2', 'n3', 'r1', 'r2', '.')

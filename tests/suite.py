@@ -167,6 +167,7 @@ def checks() -> list[Test]:
     plain, stage = ['bin-plain'], ['stage']
     return [
         script('check/tidy', QUICK, 'tests/tidy.py'),
+        script('check/timing-lint', QUICK, 'tests/timing_lint_test.py'),
         script('check/snippets', QUICK, 'tests/browser/snippets/check.mjs'),
         script('check/run', QUICK, 'tests/run_test.py'),
         script('check/scheduler', QUICK, 'tests/scheduler_test.py'),
