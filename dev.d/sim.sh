@@ -1,6 +1,23 @@
 # shellcheck shell=bash
 # sim.sh - ./dev sim: runs the simulator with new seeds, or built by each
-# compiler.
+# compiler. ./dev soak: runs it among the other searches for bugs.
+
+# Prints a seed that earlier runs have probably not used. Only seeds that end in
+# 750 to 999 encrypt the real store, and a short run must reach some.
+new_seed() {
+    say $((($(date +%s) % 100000000) * 1000 + 950))
+}
+
+run_soak() {
+    local soak=(python3 -B tests/soak/soak.py --seed "$(new_seed)" "$@") needs
+    need_packages "${BUILD_PACKAGES[@]}" "${QUICK_PACKAGES[@]}"
+    if [[ ! " $* " =~ \ (--help|-h)\  ]]; then
+        needs=$("${soak[@]}" --needs)
+        need_llhttp
+        need_each "$needs"
+    fi
+    exec "${soak[@]}"
+}
 
 run_builds() {
     need_packages clang
@@ -25,9 +42,7 @@ run_sim() {
     build bin "$real"
     python3 tests/run.py --no-build --full sim/scenarios || swarm_status=$?
     build/bin/baton-sim sweep || swarm_status=$?
-    # Seeds that earlier runs have probably not used. Only those that end in 750
-    # to 999 encrypt the real store, and a short run must reach some.
-    from=$((($(date +%s) % 100000000) * 1000 + 950))
+    from=$(new_seed)
     # The real store shows damage to its pages, which the simulated one doesn't
     # have; but that one is faster.
     say "dev: seeds from $from on, for $seconds seconds: a sixth of them" \

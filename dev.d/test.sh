@@ -13,10 +13,18 @@ need_deploy_tools() {
     need_packages "${DEPLOY_PACKAGES[@]}"
 }
 
+# The column `needs` of tests/suite.py names functions and their arguments.
+need_each() {
+    local need
+    while read -r -u 3 -a need; do
+        ((${#need[@]} == 0)) || "need_${need[0]}" "${need[@]:1}"
+    done 3<<<"$1"
+}
+
 # Installs everything for the chosen tests before the first one starts, so that
 # a missing package is reported at once.
 prepare_tests() {
-    local packages=("${BUILD_PACKAGES[@]}" "${QUICK_PACKAGES[@]}") needs need
+    local packages=("${BUILD_PACKAGES[@]}" "${QUICK_PACKAGES[@]}") needs
     ! has_apt || packages+=("${OPTIONAL_PACKAGES[@]}")
     # For a whole tier, one command installs all Debian packages.
     if [[ " $*" =~ \ [^-] ]]; then
@@ -29,11 +37,8 @@ prepare_tests() {
         need_node "${packages[@]}" "${WEB_PACKAGES[@]}"
     fi
     need_llhttp
-    # The column `needs` of tests/suite.py names functions and their arguments.
     needs=$(python3 tests/run.py --needs "$@") || fail "$needs"
-    while read -r -u 3 -a need; do
-        ((${#need[@]} == 0)) || "need_${need[0]}" "${need[@]:1}"
-    done 3<<<"$needs"
+    need_each "$needs"
 }
 
 run_tests() {
