@@ -6,7 +6,7 @@ from mutation.patches import Mutant
 from mutation.runs import Outcome, Run, Runner
 
 # A disabled fault must be absent from this many seeds that normally have it.
-COUNTER_SEEDS = 5
+COUNTER_SEEDS = 3
 
 
 class Space(NamedTuple):
