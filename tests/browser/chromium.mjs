@@ -38,15 +38,17 @@ export const chromiumPath = () =>
 
 /** A tab, or an extension's service worker. */
 class ChromiumPage extends Page {
+  #session;
+
   constructor(browser, target, session) {
     super();
     this.browser = browser;
     this.target = target;
-    this.session = session;
+    this.#session = session;
   }
 
   send(method, params = {}) {
-    return this.browser.send(method, params, this.session);
+    return this.browser.send(method, params, this.#session);
   }
 
   /**
