@@ -183,6 +183,7 @@ def checks() -> list[Test]:
         check('check/upgrades', QUICK, 'checks.upgrade_table()'),
         check('check/format', QUICK, 'checks.clang_format()'),
         check('check/mutants', QUICK, 'mutants.check()'),
+        script('check/mutant-search', QUICK, 'tests/mutants_test.py'),
         check('check/api-manual', QUICK, 'api_checks.manual()'),
         check('check/api-types', FULL, 'api_checks.types()',
               needs=['modules tests/api_types']),
