@@ -9,7 +9,7 @@ the patches in tests/mutants/. Each result begins with one of these words:
     waits   not found, and the patch says what the simulator lacks
     not ok  not found, not detected by the rules that it names, or not built
 
-The exit code is 1 if a mutant is not ok, or the unchanged product fails a seed."""
+Exit code 1: a mutant is not ok, or the unchanged product fails a seed."""
 import argparse
 import collections
 import concurrent.futures
@@ -36,7 +36,7 @@ ROUNDS = (1 / 16, 1 / 8, 1 / 4, 1 / 2, 1)
 
 
 def check() -> str:
-    """Returns the problems with the patches and their recorded times as text."""
+    """Returns the problems with the patches and their recorded times."""
     return patches.check() or ''.join(
         f'{os.path.relpath(times.PATH, ROOT)}: there is no mutant {name}\n'
         for name in times.read().keys() - {one.name for one in all_mutants()})
@@ -48,7 +48,7 @@ def arguments() -> argparse.Namespace:
         formatter_class=argparse.RawDescriptionHelpFormatter)
     add = parser.add_argument
     add('names', nargs='*', metavar='NAME',
-        help='a mutant, or the beginning of names such as 05 or h; default: all')
+        help='a mutant, or a prefix of names, such as 05 or h; default: all')
     add('--jobs', type=int, default=os.cpu_count() or 1, help='mutants at once')
     add('--seconds', type=float, default=60,
         help='CPU seconds for each search; default: 60')
@@ -87,7 +87,7 @@ def chosen(options: argparse.Namespace) -> list[Mutant]:
         commit = subprocess.run(['git', 'rev-parse', 'HEAD'], cwd=ROOT,
                                 capture_output=True, text=True).stdout.strip()
         costs = times.eligible(times.read())
-        print(f'{len(costs)} of {len(mutants)} mutants take turns in the sample')
+        print(f'{len(costs)} of {len(mutants)} mutants can be in a sample')
         return [patches.named(name) for name in times.sample(costs, commit)]
     if options.minutes < math.inf:
         # Otherwise short runs would never reach the last mutants.
@@ -133,7 +133,8 @@ def run_search(judge: Judge, mutants: list[Mutant],
     verdicts: dict[Mutant, Verdict] = {}
     waiting = mutants
     for part in ROUNDS if options.minutes < math.inf else (1,):
-        measure = functools.partial(judge.measure, seconds=part * options.seconds)
+        measure = functools.partial(judge.measure,
+                                    seconds=part * options.seconds)
         for mutant, verdict in in_parallel(measure, waiting, options.jobs):
             if verdict != verdicts.get(mutant):
                 print(line_of(mutant, verdict), flush=True)
@@ -158,7 +159,8 @@ def print_exceptions(verdicts: dict[Mutant, Verdict],
     seeds = '--record' if options.record else f'--from {options.first_seed}'
     print()
     for word in ('slow', 'open', 'waits'):
-        names = sorted(one.name for one in verdicts if verdicts[one].word == word)
+        names = sorted(one.name for one in verdicts
+                       if verdicts[one].word == word)
         if names:
             print(f'{word}:', *names)
     for mutant, verdict in verdicts.items():
@@ -186,8 +188,8 @@ def main() -> int:
     budget = Budget(options.minutes * 60)
     for number in (signal.SIGINT, signal.SIGTERM):
         signal.signal(number, lambda *_: budget.stop())
-    plan = Plan(options.first_seed, options.seeds or SWARM_SEEDS, options.seconds,
-                always_script=options.record)
+    plan = Plan(options.first_seed, options.seeds or SWARM_SEEDS,
+                options.seconds, always_script=options.record)
     run = run_sample if options.sample else run_search
     with tempfile.TemporaryDirectory(prefix='mutants-',
                                      dir=os.path.join(ROOT, 'build')) as folder:

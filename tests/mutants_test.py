@@ -27,7 +27,7 @@ class Scripted(Runner):
 
 
 def search(broken: Broken, seconds: float = 60) -> tuple[Search, list[int]]:
-    """Searches for a bug that R2 must detect. Also returns the reported seeds."""
+    """Searches for a bug that R2 must detect. Also returns the findings."""
     reported: list[int] = []
     made = Search(Scripted(broken), Space((), range(1, 10), seconds), 'product',
                   lambda run, _: reported.append(run.seed))

@@ -243,7 +243,8 @@ def simulator_tests(options: Namespace) -> list[Test]:
         simulation('lmdb/debug', FULL, debug + '-lmdb', swarm + '51..60'),
         # These seeds encrypt the disks (sim/lmdb/keys.h).
         simulation('lmdb/keys', FULL, fast + '-lmdb', swarm + '751..770'),
-        script('sim/mutants', FULL, 'tests/mutants.py --sample --no-build --jobs 1',
+        script('sim/mutants', FULL,
+               'tests/mutants.py --sample --no-build --jobs 1',
                targets=['build/plain/sim/steps.json'], seconds=1800),
         *(simulation('sweep/' + hop, SOAK, fast, 'sweep ' + hop) for hop in (
             'browser', 'library', 'client', 'relay', 'node', 'disk')),

@@ -46,7 +46,8 @@ class Judge:
         self.findings: dict[str, str] = {}
 
     def report(self, run: Run, outcome: Outcome) -> None:
-        self.findings[' '.join(run.command())] = f'{outcome.rule}: {outcome.text}'
+        command = ' '.join(run.command())
+        self.findings[command] = f'{outcome.rule}: {outcome.text}'
 
     def programs(self, mutant: Mutant) -> list[str]:
         if mutant.name not in self.builds:
@@ -61,15 +62,17 @@ class Judge:
         return [build.program for build in self.builds[mutant.name]]
 
     def discard(self, mutant: Mutant) -> None:
-        shutil.rmtree(os.path.join(self.folder, mutant.name), ignore_errors=True)
+        shutil.rmtree(os.path.join(self.folder, mutant.name),
+                      ignore_errors=True)
 
     def search(self, mutant: Mutant, space: Space) -> Search:
-        search = Search(
-            self.runner, space._replace(seeds=space.seeds[:self.plan.seeds_max]),
-            builds.unchanged(mutant), self.report)
+        space = space._replace(seeds=space.seeds[:self.plan.seeds_max])
+        search = Search(self.runner, space, builds.unchanged(mutant),
+                        self.report)
         programs = self.programs(mutant)
         if mutant.noticed_with:
-            search.for_disabled_rule(patches.named(mutant.noticed_with), *programs)
+            search.for_disabled_rule(patches.named(mutant.noticed_with),
+                                     *programs)
         elif mutant.counter:
             search.for_disabled_fault(mutant.counter, *programs)
         else:
@@ -96,7 +99,8 @@ class Judge:
     def test(self, mutant: Mutant) -> Verdict:
         """For CI: the result doesn't depend on the speed of the machine."""
         try:
-            search = self.script(mutant, math.inf) or self.swarm(mutant, math.inf)
+            search = (self.script(mutant, math.inf)
+                      or self.swarm(mutant, math.inf))
         except Broken as why:
             return Verdict('not ok', str(why))
         return Verdict('not ok' if search.missing else 'ok', search.missing)
@@ -115,7 +119,8 @@ class Judge:
             swarm.found and (script or not swarm.missing))
         text = 'swarm ' + describe(swarm)
         if script:
-            text += f'; {os.path.basename(script.space.words[1])} {describe(script)}'
+            name = script.space.words[1].removeprefix('sim/scenarios/')
+            text += f'; {name} {describe(script)}'
         if not proof.missing:
             word = 'ok' if swarm.found else 'slow'
         elif mutant.waits:
@@ -123,9 +128,11 @@ class Judge:
         else:
             word = 'not ok' if final or script else 'open'
             text += '; ' + proof.missing
-        cost = proof.seconds + sum(one.seconds for one in self.builds[mutant.name])
+        cost = proof.seconds + sum(one.seconds
+                                   for one in self.builds[mutant.name])
         return Verdict(word, text, Times(
-            f'{swarm.found.seconds:.1f}' if swarm.found else f'>{swarm.seconds:.0f}',
+            f'{swarm.found.seconds:.1f}' if swarm.found
+            else f'>{swarm.seconds:.0f}',
             '-' if proof.missing else f'{cost:.1f}'), final)
 
 

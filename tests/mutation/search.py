@@ -1,4 +1,4 @@
-"""Searches a range of seeds for evidence that the simulator detects a mutant."""
+"""Searches seeds for evidence that the simulator detects a mutant."""
 from collections.abc import Callable, Iterator
 from typing import NamedTuple
 
@@ -38,7 +38,7 @@ class Search:
         self.missing = 'no rule detects it'
 
     def seeds(self) -> Iterator[int]:
-        """Begins at the first detection, because earlier seeds broke no rule."""
+        """Begins at the first detection, since earlier seeds broke no rule."""
         deadline = self.seconds + self.space.seconds
         first = self.found.seed if self.found else self.space.seeds.start
         for seed in range(first, self.space.seeds.stop):
@@ -85,7 +85,7 @@ class Search:
         for seed in self.seeds():
             outcome = self.run(with_rule, seed)
             if (outcome.breaks(victim.killers) and self.product_passes(seed)
-                    and not self.run(without_rule, seed).breaks([outcome.rule])):
+                    and self.run(without_rule, seed).rule != outcome.rule):
                 self.found = Found('no ' + outcome.rule, seed, self.seconds)
                 self.missing = ''
                 return

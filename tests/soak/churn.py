@@ -13,10 +13,10 @@ import time
 TESTS = os.path.dirname(os.path.dirname(os.path.abspath(__file__)))
 sys.path += [os.path.join(TESTS, 'cluster'), os.path.join(TESTS, 'fault')]
 
-import sizes
-from gateway import Gateway
-from lab import Lab, one
-from visits import VISITS_PER_NAMESPACE, use_namespace
+import sizes  # noqa: E402
+from gateway import Gateway  # noqa: E402
+from lab import Lab, one  # noqa: E402
+from visits import VISITS_PER_NAMESPACE, use_namespace  # noqa: E402
 
 SETTINGS = {'events_mb': 1, 'pending_max': 256, 'checkpoint_entries': 256,
             'log_keep_entries': 256, 'events_keep': 1000, 'capacity_percent': 1,
@@ -38,14 +38,16 @@ def leaks(name: str, samples: Samples, expected_kb: float) -> list[str]:
     # From the middle of the first part to the middle of the last part.
     visits = len(judged) * VISITS_PER_NAMESPACE * (1 - 1 / sizes.PARTS)
     found = []
-    for what, expected in (('memory_kb', expected_kb * visits), ('descriptors', 0)):
+    for what, expected in (('memory_kb', expected_kb * visits),
+                           ('descriptors', 0)):
         levels = sizes.levels(judged, what)
         growth = min(sizes.steady(levels), levels[-1] - levels[0])
         limit = expected + sizes.STEADY[what]
         print(f'{name:9} {what:11}', *(f'{level:6.0f}' for level in levels),
               f' steady growth {growth:.0f}, limit {limit:.0f}')
         if growth > limit:
-            found.append(f'{what} of {name} grew by {growth:.0f} in {visits:.0f} visits')
+            found.append(f'{what} of {name} grew by {growth:.0f} '
+                         f'in {visits:.0f} visits')
     return found
 
 
@@ -54,14 +56,16 @@ def churn(lab: Lab, minutes: float) -> None:
     cluster = lab.cluster(**SETTINGS)
     relays = [Gateway(lab, cluster, name, backend_requests_per_second=0).start()
               for name in ('one', 'two')]
-    samples: dict[object, Samples] = {server: [] for server in (*cluster, *relays)}
+    samples: dict[object, Samples] = {server: []
+                                      for server in (*cluster, *relays)}
     visits = 0
     while visits < VISITS_MIN or time.monotonic() < deadline:
         use_namespace(lab, cluster, relays, visits // VISITS_PER_NAMESPACE)
         visits += VISITS_PER_NAMESPACE
         for server, measured in samples.items():
             measured.append(sizes.measure(server))
-    print(f'{visits} visits, {cluster.leader().status().self.applied} log entries')
+    entries = cluster.leader().status().self.applied
+    print(f'{visits} visits, {entries} log entries')
     found = []
     for node in cluster:
         found += leaks(f'node {node.id}', samples[node], RECORDS_KB_PER_VISIT)

@@ -43,8 +43,8 @@ class Part(NamedTuple):
 
 
 def step(name: str, line: str, seconds: float, read: readers.Reader, *,
-         again: str = '', targets: Sequence[str] = (), needs: Sequence[str] = (),
-         cores: int = CORES) -> Step:
+         again: str = '', targets: Sequence[str] = (),
+         needs: Sequence[str] = (), cores: int = CORES) -> Step:
     return Step(Test('soak/' + name, SOAK, [line.split()], read, targets, needs,
                      seconds=int(seconds) + OVERTIME_SECONDS, cores=cores),
                 ' '.join((again or line).split()))
@@ -64,7 +64,8 @@ def web(seconds: float, seed: int) -> Iterator[Step]:
     for mode in itertools.islice(itertools.cycle(WEB_MODES), rounds * CORES):
         first = draw.randrange(1 << 31)  # its seeds have 32 bits
         command = f'node web/test/sim/run.mjs {mode}'.strip()
-        yield step(f'web-{first}', f'{command} --seconds {seconds / rounds:.1f} '
+        yield step(f'web-{first}',
+                   f'{command} --seconds {seconds / rounds:.1f} '
                    f'{first}-{first + WEB_SLICE_SEEDS}', seconds,
                    readers.web(command), needs=['modules web'], cores=1)
 
@@ -90,17 +91,19 @@ def fuzzers(seconds: float, _seed: int) -> Iterator[Step]:
 
 def faults(seconds: float, seed: int) -> Iterator[Step]:
     count = min(max(int(seconds / FAULT_SECONDS), 1), len(FAULT_MODES))
-    for number, mode in enumerate(random.Random(seed).sample(FAULT_MODES, count)):
-        options = f'{mode} --minutes {seconds / count / 60:g} --seed {seed + number}'
-        yield step(f'faults-{seed + number}', 'python3 tests/fault/faults.py ' + options,
+    modes = random.Random(seed).sample(FAULT_MODES, count)
+    for number, mode in enumerate(modes, seed):
+        options = f'{mode} --minutes {seconds / count / 60:g} --seed {number}'
+        yield step(f'faults-{number}',
+                   'python3 tests/fault/faults.py ' + options,
                    seconds, readers.faults, again='./dev faults ' + options,
                    targets=['bin', 'faults', 'library'],
                    needs=['fault_tools', 'sdk', 'modules web', *suite.CHROMIUM])
 
 
 def churn(seconds: float, _seed: int) -> Iterator[Step]:
-    yield step('churn', f'tests/soak/churn.py --minutes {seconds / 60:g}', seconds,
-               readers.churn, targets=['bin'])
+    yield step('churn', f'tests/soak/churn.py --minutes {seconds / 60:g}',
+               seconds, readers.churn, targets=['bin'])
 
 
 def tier(_seconds: float, seed: int) -> Iterator[Step]:
@@ -113,7 +116,8 @@ def tier(_seconds: float, seed: int) -> Iterator[Step]:
 
 PARTS = (
     Part('sim', 20, 'seeds passed', lambda *given: swarm('baton-sim', *given)),
-    Part('store', 5, 'seeds passed', lambda *given: swarm('baton-sim-lmdb', *given)),
+    Part('store', 5, 'seeds passed',
+         lambda *given: swarm('baton-sim-lmdb', *given)),
     Part('web', 7, 'seeds passed', web),
     Part('mutants', 20, 'found by the swarm', mutants),
     Part('fuzz', 8, 'inputs', fuzzers),

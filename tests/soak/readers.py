@@ -37,7 +37,8 @@ def web(command: str) -> Reader:
     def read(ended: Ended, result: Result) -> None:
         for failed, seeds in matches(r'^(\d+) of (\d+) seeds failed', ended):
             result.passed += int(seeds) - int(failed)
-        for kind, seed, why in matches(r'^FAILED (.*) \(\d+\): (\d+).*\n *(.*)', ended):
+        for kind, seed, why in matches(
+                r'^FAILED (.*) \(\d+\): (\d+).*\n *(.*)', ended):
             result.fail(f'{command} {seed}', f'{kind}: {why}')
         check_exit_code(ended, result)
     return read

@@ -19,12 +19,12 @@ from pathlib import Path
 
 sys.path.append(os.path.dirname(os.path.dirname(os.path.abspath(__file__))))
 
-import builds
-import commands
-from parts import PARTS, Part, Step
-from results import Result
-from rows import CORES
-from scheduler import Scheduler, run_test
+import builds  # noqa: E402
+import commands  # noqa: E402
+from parts import PARTS, Part, Step  # noqa: E402
+from results import Result  # noqa: E402
+from rows import CORES  # noqa: E402
+from scheduler import Scheduler, run_test  # noqa: E402
 
 # The whole output of each step of the last run.
 LOGS = 'build/soak'
@@ -55,7 +55,8 @@ class Progress:
         self.failures: list[str] = []
 
     def take(self, step: Step, result: Result) -> None:
-        log = f'{LOGS}/{result.test.removeprefix("soak/").replace("/", "-")}.txt'
+        title = result.test.removeprefix('soak/').replace('/', '-')
+        log = f'{LOGS}/{title}.txt'
         Path(commands.ROOT, log).write_text(result.output, 'utf-8')
         self.passed += result.passed
         self.notes += result.skipped
@@ -77,10 +78,12 @@ class Progress:
         running: dict[concurrent.futures.Future[Result], Step] = {}
 
         def may_start() -> bool:
-            if not self.waiting or INTERRUPTED.is_set() or time.monotonic() > deadline:
+            if (not self.waiting or INTERRUPTED.is_set()
+                    or time.monotonic() > deadline):
                 return False
             return not running or CORES >= sum(
-                step.test.cores or 1 for step in (self.waiting[0], *running.values()))
+                step.test.cores or 1
+                for step in (self.waiting[0], *running.values()))
         with concurrent.futures.ThreadPoolExecutor(CORES) as pool:
             while True:
                 if may_start():
@@ -130,7 +133,8 @@ def main() -> int:
             for part in parts]
     tests = [step.test for one in runs for step in one.waiting]
     if options.needs:
-        print('\n'.join(sorted({need for test in tests for need in test.needs})))
+        needs = {need for test in tests for need in test.needs}
+        print('\n'.join(sorted(needs)))
         return 0
     build = Scheduler([] if options.no_build else builds.steps_for(tests), {})
     if not build.run() or any(result.failed for result in build.results):
@@ -141,7 +145,7 @@ def main() -> int:
         signal.signal(number, interrupt)
     for one in runs:
         if not INTERRUPTED.is_set():
-            print(f'{one.part.name}: {one.seconds / 60:.1f} minutes', flush=True)
+            print(f'{one.part.name}: {one.seconds / 60:.1f} min', flush=True)
             one.run()
     failures = [failure for one in runs for failure in one.failures]
     print(f'\nSummary for --seed {options.seed}; the output is in {LOGS}/',

@@ -39,7 +39,8 @@ class Visit:
             devices = []
             for relay in self.relays:
                 guest = rooms.Guest(relay, user, {room: rooms.ALL},
-                                    relay.settings['label'], {'ns': self.namespace})
+                                    relay.settings['label'],
+                                    {'ns': self.namespace})
                 opened.callback(guest.close)
                 guest.grant()
                 devices.append(guest)
@@ -51,9 +52,10 @@ class Visit:
                         {'subscribe': {}},
                         {'open': {**device.open_of(2, 'one'), 'is_role': True,
                                   'slot': self.name('role') + '/0'}},
-                        {'put': {'tab': 1, 'key': 'draft', 'value': b'1' * 200}},
-                        {'send': {'tab': 1, 'target': 'TARGET_ALL', 'keep': True,
-                                  'data': b'1' * 200}},
+                        {'put': {'tab': 1, 'key': 'draft',
+                                 'value': b'1' * 200}},
+                        {'send': {'tab': 1, 'target': 'TARGET_ALL',
+                                  'keep': True, 'data': b'1' * 200}},
                         {'leave': {'tab': 2}},
                         {'leave': {'tab': 1, 'state': b'1' * 200}}):
                     equal(str(request), device.answer(**request).status, 'OK')
