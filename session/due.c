@@ -147,16 +147,17 @@ void due_rescore_leave(struct registry *r, slot device)
     }
 }
 
-/* Visits the first due items of the heap in order, without changing it. `ahead`
- * is a sorted list of items whose parents were visited. */
-struct ahead {
+/* Visits the first due items of the heap in order, without changing it. The
+ * next item is always a child of a visited one, so `at` keeps those children
+ * sorted. */
+struct heap_walk {
     const struct heap *heap;
     uint64_t now_ms;
     uint32_t at[DUE_MAX + 1]; /* positions in the heap, latest deadline first */
     uint32_t n;
 };
 
-static void ahead_add(struct ahead *w, uint32_t at)
+static void walk_add(struct heap_walk *w, uint32_t at)
 {
     const struct heap_item *items = w->heap->items;
     if (at > w->heap->n || items[at].at > w->now_ms) {
@@ -171,25 +172,36 @@ static void ahead_add(struct ahead *w, uint32_t at)
     w->at[i] = at;
 }
 
-static void ahead_begin(struct ahead *w, const struct heap *heap,
-                        uint64_t now_ms)
+static void walk_begin(struct heap_walk *w, const struct heap *heap,
+                       uint64_t now_ms)
 {
     w->heap = heap;
     w->now_ms = now_ms;
     w->n = 0;
-    ahead_add(w, 1);
+    walk_add(w, 1);
 }
 
-static const struct heap_item *ahead_first(const struct ahead *w)
+static const struct heap_item *walk_first(const struct heap_walk *w)
 {
     return &w->heap->items[w->at[w->n - 1]];
 }
 
-static void ahead_pass(struct ahead *w)
+/* Returns the walk whose next deadline comes first. At least one has an item.
+ */
+static struct heap_walk *walk_earlier(struct heap_walk *one,
+                                      struct heap_walk *other)
+{
+    if (one->n == 0 || other->n == 0) {
+        return one->n == 0 ? other : one;
+    }
+    return heap_is_before(walk_first(one), walk_first(other)) ? one : other;
+}
+
+static void walk_pass(struct heap_walk *w)
 {
     const uint32_t at = w->at[--w->n];
-    ahead_add(w, at * 2);
-    ahead_add(w, at * 2 + 1);
+    walk_add(w, at * 2);
+    walk_add(w, at * 2 + 1);
 }
 
 static char *text_of(struct bytes name)
@@ -251,14 +263,14 @@ static bool due_sweep(const struct registry *r, slot s, slot *at,
  * are mixed in the rows, so one lease after the other would make the store
  * write each page again for each of them. */
 static uint32_t due_sweeps(const struct registry *r, slot s,
-                           struct due_room room, uint32_t round_sessions)
+                           struct due_room space, uint32_t round_sessions)
 {
     uint32_t n = 0;
     slot at = lease_at(r, s)->sessions;
     ASSERT(r->sweeps_n > 0);
     const uint32_t share = (round_sessions - 1) / SWEEP_MAX / r->sweeps_n + 1;
-    while (n < min_u64(room.max, share) && at != 0 &&
-           due_sweep(r, s, &at, &room.commands[n], room.arena)) {
+    while (n < min_u64(space.max, share) && at != 0 &&
+           due_sweep(r, s, &at, &space.commands[n], space.arena)) {
         n++;
     }
     return n;
@@ -294,10 +306,10 @@ static bool due_scope(const struct registry *r, struct scope_ref ref,
 
 /* `out_work`: its cost in sessions, with that of the search. */
 static bool due_namespace(const struct registry *r, slot s,
-                          struct due_room room, uint32_t *out_work)
+                          struct due_room space, uint32_t *out_work)
 {
-    struct arena *arena = room.arena;
-    Pb__Command *out = room.commands;
+    struct arena *arena = space.arena;
+    Pb__Command *out = space.commands;
     const struct namespace_ *ns = namespace_at(r, s);
     Pb__Rescore *m = arena_alloc(arena, sizeof *m);
     uint64_t *ids = arena_alloc(arena, SWEEP_MAX * sizeof *ids);
@@ -351,12 +363,14 @@ static uint32_t sessions_named(const Pb__Command *commands, uint32_t n)
     return (uint32_t)named;
 }
 
-/* The commands of one call of registry_due(). */
+/* The commands of one call of registry_due(). A batch has two budgets: the
+ * number of its commands, and the work of applying them. The second keeps the
+ * end of a large lease from delaying the clients' own commands. */
 struct due_batch {
-    struct due_room room;
+    struct due_room space;
     uint32_t n;
-    uint32_t named; /* sessions, or other work of that size */
-    uint32_t named_max;
+    uint32_t work; /* sessions, or other work of that size */
+    uint32_t work_max;
 };
 
 /* Returns false if the arena is full. */
@@ -366,80 +380,81 @@ static bool batch_add(struct due_batch *b, const struct registry *r,
     const enum due_kind kind = (enum due_kind)(id >> 32);
     const slot s = (slot)id;
     const uint32_t parts_max =
-        (b->named_max - b->named + SWEEP_MAX - 1) / SWEEP_MAX;
-    const struct due_room room = {
-        .commands = &b->room.commands[b->n],
-        .max = (uint32_t)min_u64(b->room.max - b->n, parts_max),
-        .arena = b->room.arena,
+        (b->work_max - b->work + SWEEP_MAX - 1) / SWEEP_MAX;
+    const struct due_room space = {
+        .commands = &b->space.commands[b->n],
+        .max = (uint32_t)min_u64(b->space.max - b->n, parts_max),
+        .arena = b->space.arena,
     };
     uint32_t more = 0;
     uint32_t work = 0;
     if (kind == DUE_RECORD) {
-        more = shared_due(r, s, room, &work);
+        more = shared_due(r, s, space, &work);
     } else if (kind == DUE_NAMESPACE) {
-        more = due_namespace(r, s, room, &work);
+        more = due_namespace(r, s, space, &work);
     } else if (kind == DUE_FORGETTING) {
         /* Half of what is left, so that a batch has space for all others. */
-        work = (b->named_max - b->named + 1) / 2;
+        work = (b->work_max - b->work + 1) / 2;
         more = forgetting_due(r, s,
-                              (struct due_room){room.commands,
-                                                (b->room.max - b->n + 1) / 2,
-                                                room.arena},
+                              (struct due_room){space.commands,
+                                                (b->space.max - b->n + 1) / 2,
+                                                space.arena},
                               &work);
     } else if (kind == DUE_LEASE) {
-        more = due_sweeps(r, s, room, b->named_max);
-        work = sessions_named(room.commands, more);
+        more = due_sweeps(r, s, space, b->work_max);
+        work = sessions_named(space.commands, more);
     } else {
-        more = due_command(r, kind, s, room.commands, room.arena);
+        more = due_command(r, kind, s, space.commands, space.arena);
     }
-    b->named += work;
+    b->work += work;
     b->n += more;
     return more > 0;
 }
 
+static bool batch_is_full(const struct due_batch *b)
+{
+    return b->n >= b->space.max || b->work >= b->work_max;
+}
+
 /* Takes the items of one or two heaps in the order of their deadlines. */
 static void batch_fill(struct due_batch *b, const struct registry *r,
-                       struct ahead *one, struct ahead *other)
+                       struct heap_walk *one, struct heap_walk *other)
 {
-    while (b->n < b->room.max && b->named < b->named_max &&
-           (one->n > 0 || other->n > 0)) {
-        const bool is_one =
-            other->n == 0 || (one->n > 0 && heap_is_before(ahead_first(one),
-                                                           ahead_first(other)));
-        struct ahead *w = is_one ? one : other;
-        if (!batch_add(b, r, ahead_first(w)->id)) {
+    while (!batch_is_full(b) && (one->n > 0 || other->n > 0)) {
+        struct heap_walk *w = walk_earlier(one, other);
+        if (!batch_add(b, r, walk_first(w)->id)) {
             break; /* the rest follows in the next call */
         }
-        ahead_pass(w);
+        walk_pass(w);
     }
 }
 
 /* Even a full batch takes some items of this heap. */
 static void batch_share(struct due_batch *b, const struct registry *r,
-                        struct ahead *w, uint32_t max)
+                        struct heap_walk *w, uint32_t max)
 {
-    b->room.max =
-        (uint32_t)min_u64(max, max_u64(b->room.max, b->n + DUE_SHARE_N));
-    b->named_max = (uint32_t)max_u64(b->named_max, b->named + SWEEP_MAX);
+    b->space.max =
+        (uint32_t)min_u64(max, max_u64(b->space.max, b->n + DUE_SHARE_N));
+    b->work_max = (uint32_t)max_u64(b->work_max, b->work + SWEEP_MAX);
     batch_fill(b, r, w, w);
 }
 
 uint32_t registry_due(const struct registry *r, uint64_t now_ms,
-                      uint32_t sessions_max, struct due_room room)
+                      uint32_t sessions_max, struct due_room space)
 {
-    ASSERT(room.max <= DUE_MAX);
+    ASSERT(space.max <= DUE_MAX);
     ASSERT(sessions_max > 0 && sessions_max <= DUE_SESSIONS_MAX);
-    struct due_batch batch = {.room = room, .named_max = sessions_max};
-    batch.room.max = (uint32_t)min_u64(room.max, sessions_max);
-    struct ahead sessions;
-    struct ahead scopes;
-    struct ahead shared;
-    ahead_begin(&sessions, &r->due, now_ms);
-    ahead_begin(&scopes, &r->scopes_due, now_ms);
-    ahead_begin(&shared, &r->shared.due, now_ms);
+    struct due_batch batch = {.space = space, .work_max = sessions_max};
+    batch.space.max = (uint32_t)min_u64(space.max, sessions_max);
+    struct heap_walk sessions;
+    struct heap_walk scopes;
+    struct heap_walk shared;
+    walk_begin(&sessions, &r->due, now_ms);
+    walk_begin(&scopes, &r->scopes_due, now_ms);
+    walk_begin(&shared, &r->shared.due, now_ms);
     batch_fill(&batch, r, &sessions, &scopes);
-    batch_share(&batch, r, &scopes, room.max);
-    batch_share(&batch, r, &shared, room.max);
-    ASSERT(batch.n <= room.max);
+    batch_share(&batch, r, &scopes, space.max);
+    batch_share(&batch, r, &shared, space.max);
+    ASSERT(batch.n <= space.max);
     return batch.n;
 }

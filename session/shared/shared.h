@@ -1,6 +1,19 @@
 /* shared.h - the shared data of groups: keys with their versions, and kept
  * messages. This is what the rest of session/ calls; read.h is for nodes.
- * command.proto defines the commands, and records.h the memory. */
+ * command.proto defines the commands, and records.h the memory.
+ *
+ * A write takes these steps, all within its one log entry:
+ *
+ *   check.c   refuses malformed fields
+ *   order.c   stops a retry from counting twice, and a late write from undoing
+ *             a newer write or an erasure
+ *   write.c   checks the write's conditions and limits, and stores it
+ *   change.c  drops old versions to make space, and adds the event
+ *
+ * Unlike a baton, the data outlasts its group's last session. It ends when it
+ * expires or is forgotten (erase.c). Saved progress (progress.h) and the
+ * records of jobs (jobs.h) are hidden keys, so they share these limits and
+ * erasures. */
 #ifndef SESSION_SHARED_SHARED_H
 #define SESSION_SHARED_SHARED_H
 
