@@ -109,6 +109,7 @@ static void on_granted(struct state_oracle *o, uint32_t scope,
 {
     struct sim_coverage *c = &o->world->coverage;
     struct state_term *t = &o->terms[scope];
+    ASSERT(o->world != NULL);
     const bool was_vacant = t->is_over;
     end_term(o, t, e, false);
     if (t->has_state && e->state_bytes == 0) {
