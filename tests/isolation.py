@@ -7,7 +7,8 @@ import shutil
 import subprocess
 
 # Browsers report that they are offline if only the loopback interface is up. So
-# there is a second interface, which leads nowhere.
+# there is a second interface, which leads nowhere. It has an IPv6 address where
+# the kernel allows one, or NNG's resolver would refuse [::1].
 SET_UP = '''ip -batch - <<END
 link set lo up
 link add idle0 type veth peer name idle1
@@ -17,6 +18,7 @@ address add 192.0.2.254/32 dev idle0
 link set idle0 up
 link set idle1 up
 END
+ip address add 2001:db8::fe/128 dev idle0 nodad 2>/dev/null || true
 exec "$@"'''
 
 

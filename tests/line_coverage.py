@@ -80,6 +80,9 @@ def print_table() -> None:
 def main() -> int:
     shutil.rmtree(PROFILES, ignore_errors=True)
     subprocess.run(['scons', '-Q', 'bin-coverage'], cwd=ROOT, check=True)
+    # Programs and tests look for the browser library next to bin/.
+    (BUILD / 'web').unlink(missing_ok=True)
+    (BUILD / 'web').symlink_to('../web')
     code = subprocess.call([sys.executable, 'tests/run.py', '--all',
                             '--coverage', *sys.argv[1:]], cwd=ROOT)
     if PROFILES.exists():

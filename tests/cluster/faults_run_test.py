@@ -23,8 +23,10 @@ def passes(*arguments):
     print(made.stdout)
     if made.returncode == 3:
         raise Skip(made.stdout.splitlines()[-2].partition(';')[0])
-    assert made.returncode == 0, next(line for line in made.stdout.splitlines()
-                                      if line.startswith(('BROKEN', 'faults')))
+    lines = made.stdout.splitlines()
+    assert made.returncode == 0, next(
+        (line for line in lines if line.startswith(('BROKEN', 'faults'))),
+        lines[-1])
 
 
 def promises_hold(_lab):
