@@ -14,10 +14,12 @@ def use_ccache(env: Environment) -> None:
         return
     # By default, objects with debug information belong to one directory.
     env['ENV']['CCACHE_NOHASHDIR'] = '1'
+    # With the headers listed by -MD, a miss needs no extra preprocessor run.
+    env['ENV']['CCACHE_DEPEND'] = '1'
     # SCons leaves everything between $( and $) out of signatures, so
     # installing ccache rebuilds nothing.
     for command in ('CCCOM', 'SHCCCOM'):
-        env[command] = '$( ccache $) ' + env[command]
+        env[command] = '$( ccache $) %s $( -MD $)' % env[command]
 
 
 def use_mold(env: Environment) -> None:

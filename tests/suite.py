@@ -54,6 +54,7 @@ PACKS: dict[str, Any] = {'lock': 'packages', 'online': True}
 CLUSTER: dict[str, dict[str, Any]] = {
     'alerts_test': {'needs': ['prometheus']},
     'causes_test': {'needs': ['fault_tools'], 'cores': 1},
+    'disk_test': {'cores': 1},
     'deploy_test': {'needs': ['fault_tools', 'deploy_tools',
                               'modules tests/deploy']},
     'faults_run_test': {'needs': ['fault_tools', 'sdk', *CHROMIUM],
@@ -71,6 +72,9 @@ CLUSTER: dict[str, dict[str, Any]] = {
     'proxies_fallback_test': {'needs': ['proxies']},
     'proxies_test': {'needs': ['proxies']},
     'redis_test': {'needs': ['valkey']},
+    'relay_burst_test': {'cores': 1},
+    'relay_rooms_test': {'cores': 1},
+    'relay_watch_partitions_test': {'cores': 1},
     'sdk_install_test': {'needs': ['sdk', 'socket_io', 'modules examples/chat'],
                          **PACKS},
     'sdk_names_test': {'needs': ['sdk']},

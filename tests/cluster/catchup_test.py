@@ -4,7 +4,7 @@ import subprocess
 import os
 
 import lab as laboratory
-from lab import Relay, equal, run, until
+from lab import FLOOD_ELECTION_MS, Relay, equal, run, until
 
 
 def open_many(relay, first, n):
@@ -66,7 +66,8 @@ def catches_up_by_snapshot(lab):
 def snapshot_interrupted(lab):
     """The receiver of a large snapshot is killed repeatedly, and still
     reaches the same state."""
-    cluster = lab.cluster(checkpoint_entries=64, log_keep_entries=16)
+    cluster = lab.cluster(checkpoint_entries=64, log_keep_entries=16,
+                          election_ms=FLOOD_ELECTION_MS)
     away = cluster.followers()[0]
     away.kill()
     running = cluster.running()

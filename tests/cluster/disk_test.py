@@ -272,7 +272,7 @@ def full_disk(lab):
         cluster, ['bench', 'open', '--clients', 2, '--total', 200000,
                   '--pipeline', 100, '--ttl', '10m']),
         os.path.join(lab.folder, 'bench.log'))
-    ended_with(small, 'full')
+    ended_with(small, 'full', patience=4 * PATIENCE)
     bench.end()
     after = kept.open('acme/alice/laptop', 'tab-2').id
     found = {int(one['session'])

@@ -6,7 +6,8 @@ import pty
 import subprocess
 
 from gateway import Gateway
-from lab import BIN, Relay, clean_environment, equal, path_of, run, until
+from lab import (BIN, FLOOD_ELECTION_MS, Relay, clean_environment, equal,
+                 path_of, run, until)
 from shared_data import open_tab, works
 from tenants import Tenants
 from webhook_receiver import Receiver
@@ -257,7 +258,7 @@ def write_for_many(cluster, groups_n):
 
 def the_next_leader_finishes_a_namespace(lab):
     """It has more groups than the history's list has room."""
-    cluster = lab.cluster()
+    cluster = lab.cluster(election_ms=FLOOD_ELECTION_MS)
     relay = populate(lab, cluster, 70)
     relay.open('acme2/kept-user/desk', 'mail')
     lab.baton(cluster, 'state', 'set', 'acme2/kept-user', 'kept-key', '1')

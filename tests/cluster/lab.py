@@ -25,6 +25,9 @@ from ports import free_port
 BIN = os.environ.get('BATON_BIN') or os.path.join(wire.ROOT, 'build', 'bin')
 PATIENCE = 15.0      # default deadline, long enough for a busy machine
 ELECTION_MS = 300
+# For a test that floods the leader and expects it to stay. On busy cores, the
+# flood delays heartbeats for longer than ELECTION_MS.
+FLOOD_ELECTION_MS = 2000
 SETTINGS = {'cluster': 'lab', 'election-ms': ELECTION_MS, 'heartbeat-ms': 50,
             'map-mb': 64, 'reserve-mb': 1}
 # Each election timeout is random, from one to two times ELECTION_MS.

@@ -6,7 +6,7 @@ import threading
 
 import lab as laboratory
 import wire
-from lab import Relay, equal, path_of, run, until
+from lab import FLOOD_ELECTION_MS, Relay, equal, path_of, run, until
 
 
 class Watch:
@@ -267,7 +267,8 @@ def revisions(stream, request, last):
 def slow_reader_misses_nothing(lab):
     """The client reads nothing while far more events occur than fit into
     its queue and the node's memory."""
-    cluster = lab.cluster(client_queue_mb=1, events_mb=1)
+    cluster = lab.cluster(client_queue_mb=1, events_mb=1,
+                          election_ms=FLOOD_ELECTION_MS)
     node = cluster.leader()
     start = node.status().self.applied + 1
     slow = wire.Stream(node.client)
