@@ -77,6 +77,13 @@ static void draw_large(struct sim_random *r, struct sim_options *o)
     }
 }
 
+/* The deadlines of a healed cluster assume fast disks and links. So does the
+ * burst in which a crowd opens its sessions, a few in each commit. */
+static bool may_be_slow(const struct sim_options *o)
+{
+    return o->safety_only && !feature_is_on(o, FEATURE_CROWD);
+}
+
 static void draw_core(struct sim_random *r, struct sim_options *o)
 {
     static const uint32_t sizes[] = {1, 2, 3, 3, 3, 3, 3, 3, 3, 3, 4, 5};
@@ -93,11 +100,11 @@ static void draw_core(struct sim_random *r, struct sim_options *o)
     /* Slow disks and links keep more requests in flight when a fault hits.
      * The cluster must still keep up with its load until then (L4). */
     const uint64_t scale_us = 160 * SIM_MS;
-    if (o->safety_only && sim_chance(r, 400)) {
+    if (may_be_slow(o) && sim_chance(r, 400)) {
         o->disk_max_us = scale_us / sim_magnitude(r, 2, 15);
         o->inflight_max += 16;
     }
-    if (o->safety_only && sim_chance(r, 250)) {
+    if (may_be_slow(o) && sim_chance(r, 250)) {
         o->delay_max_us = scale_us / sim_magnitude(r, 3, 23);
         o->inflight_max += 16;
     }
@@ -114,7 +121,7 @@ static void draw_backdrop(struct sim_random *r, struct sim_options *o)
     o->election_ms = sim_between(r, 600, 1200);
     o->heartbeat_ms = o->election_ms / 3;
     o->checkpoint_entries = (uint32_t)sim_magnitude(r, 64, 1000);
-    if (o->safety_only && sim_chance(r, 500)) {
+    if (may_be_slow(o) && sim_chance(r, 500)) {
         o->delay_min_us = sim_magnitude(r, 2 * SIM_MS, 40 * SIM_MS);
         o->delay_max_us = 2 * o->delay_min_us;
     }
