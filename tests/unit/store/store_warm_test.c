@@ -1,5 +1,6 @@
 /* store_warm_test.c - a store that took its memory at the start doesn't grow
  * with its first large transaction. */
+#include <malloc.h>
 #include <setjmp.h>
 #include <stdarg.h>
 
@@ -12,7 +13,15 @@
 #define ENTRIES     1500u
 #define ENTRY_BYTES 1000u
 
+#ifdef __SANITIZE_ADDRESS__
 size_t heap_bytes(void) __asm__("__sanitizer_get_current_allocated_bytes");
+#else
+static size_t heap_bytes(void)
+{
+    const struct mallinfo2 heap = mallinfo2();
+    return heap.uordblks + heap.hblkhd;
+}
+#endif
 
 static int64_t growth_with(uint64_t warm_bytes)
 {
