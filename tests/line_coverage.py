@@ -4,6 +4,7 @@ It prints the line coverage of each C folder, by the simulator alone and by all
 tests, and lists the lines that nothing reached. The list shows which error
 paths need a test. No percentage is required."""
 import collections
+import functools
 import os
 import shutil
 import subprocess
@@ -28,6 +29,24 @@ def profile_of(test: Test) -> str:
     return str(PROFILES / ('sim' if simulates else 'other') / '%m%c.profraw')
 
 
+@functools.cache
+def source(path: str) -> list[str]:
+    return Path(ROOT, path).read_text('utf-8').splitlines()
+
+
+def with_lines_after_assertions(lines: dict[Line, bool]) -> dict[Line, bool]:
+    """clang 14 gives the line after an ASSERT the count of its failures. That
+    line has run whenever the assertion has."""
+    asserting = follows = False
+    for path, number in sorted(lines):
+        text = source(path)[number - 1].strip()
+        lines[path, number] |= follows
+        asserting |= text.startswith('ASSERT') and lines[path, number]
+        follows = asserting
+        asserting &= not text.endswith((';', '*/'))
+    return lines
+
+
 def reached_lines(profiles: list[Path]) -> dict[Line, bool]:
     """Returns each line of the product, and whether it ran."""
     merged = BUILD / 'merged.profdata'
@@ -45,14 +64,12 @@ def reached_lines(profiles: list[Path]) -> dict[Line, bool]:
         elif record.startswith('DA:') and path.split('/')[0] in FOLDERS:
             number, count = record[3:].split(',')
             lines[path, int(number)] = count != '0'
-    return lines
+    return with_lines_after_assertions(lines)
 
 
 def list_unreached(lines: dict[Line, bool]) -> None:
-    sources = {path: Path(ROOT, path).read_text('utf-8').splitlines()
-               for path in {path for path, _ in lines}}
     UNREACHED.write_text(''.join(
-        '%s:%d: %s\n' % (path, number, sources[path][number - 1])
+        '%s:%d: %s\n' % (path, number, source(path)[number - 1])
         for (path, number), ran in sorted(lines.items()) if not ran), 'utf-8')
 
 

@@ -282,6 +282,12 @@ void access_oracle_entry(struct tenants *t, const struct model_entry *e,
     if (c->op_case == PB__COMMAND__OP_OPEN_LEASE) {
         (void)facts_first(&t->owners, e->revision, owner_named(c->actor));
     }
+    /* A session that detaches alone gets a new lease with the same owner. */
+    uint64_t owner = 0;
+    if (c->op_case == PB__COMMAND__OP_CLOSE_SESSION &&
+        c->close_session->detach && facts_get(&t->owners, c->lease, &owner)) {
+        (void)facts_first(&t->owners, e->revision, owner);
+    }
     if (c->op_case == PB__COMMAND__OP_CHANGE_ACCESS) {
         take_change(t, e, counts);
     }
