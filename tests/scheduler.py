@@ -98,8 +98,11 @@ class Scheduler:
         if test.real_time or not self.has_priorities:
             return 0
         if is_build(test):
-            # It gives way less, because tests wait for it.
-            return 8 * any(other.real_time for other in self.running)
+            # Tests wait for a build, so it gives way less, and not at all
+            # before the long tests with servers can begin.
+            serving = ('build/release' not in self.unbuilt
+                       and any(other.real_time for other in self.running))
+            return 8 if serving else 0
         return 0 if self.real_time_ended.is_set() else 19
 
     def work(self, test: Test, niceness: int) -> None:
