@@ -31,6 +31,15 @@ const FLAGS = [
   "--disable-sync",
   "--remote-debugging-pipe",
 ];
+// Chromium draws parts of its own window as web pages, even when it's headless.
+// That takes two thirds of the CPU time of a start.
+const WINDOW_FEATURES = [
+  "InitialWebUI",
+  "PreloadTopChromeWebUI",
+  "WebUIOmniboxAimPopup",
+  "WebUIOmniboxPopup",
+  "WebUIReloadButton",
+];
 
 /** Returns the path of the browser: $CHROMIUM, or one on PATH. */
 export const chromiumPath = () =>
@@ -158,9 +167,9 @@ export class Chromium {
   #awake;
   #ended;
 
-  /** `flags`: in addition to the usual ones. See also confinedTo(). */
+  /** `flags` and `disabled` features add to the usual ones. See confinedTo(). */
   constructor(settings = {}, parent = tmpdir()) {
-    const { flags = [], preferences, incognito } = settings;
+    const { flags = [], disabled = [], preferences, incognito } = settings;
     this.#awake = settings.awake;
     this.#processes = new Processes(parent, "chromium", settings.home);
     const profile = path.join(this.#processes.home, "profile");
@@ -174,6 +183,7 @@ export class Chromium {
       chromiumPath(),
       [
         ...FLAGS,
+        `--disable-features=${[...WINDOW_FEATURES, ...disabled].join()}`,
         ...confinedTo(settings),
         ...root,
         ...flags,

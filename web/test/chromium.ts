@@ -23,7 +23,7 @@ const driver = (await import(
   pathToFileURL("tests/browser/chromium.mjs").href
 )) as {
   Chromium: new (settings?: {
-    flags?: string[];
+    disabled?: string[];
     aliases?: string[];
   }) => Browser;
   chromiumPath(): string;

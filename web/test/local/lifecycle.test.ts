@@ -29,7 +29,7 @@ before(async () => {
     server = new FakeRelay(PAGE);
     url = await server.start();
     browser = new Chromium({
-      flags: ["--disable-features=ProcessPerSiteUpToMainFrameThreshold"],
+      disabled: ["ProcessPerSiteUpToMainFrameThreshold"],
     });
   }
 });

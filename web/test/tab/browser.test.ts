@@ -33,7 +33,7 @@ before(async () => {
     url = await relay.start();
     // Separate processes, so that the crash of one page doesn't affect others.
     browser = new Chromium({
-      flags: ["--disable-features=ProcessPerSiteUpToMainFrameThreshold"],
+      disabled: ["ProcessPerSiteUpToMainFrameThreshold"],
       aliases: ["app.test"],
     });
   }
