@@ -6,10 +6,10 @@
 #include <stdio.h>
 
 #include "client/baton.h"
+#include "domain/contender.h"
 #include "host/options.h"
 #include "proto/codec.h"
-#include "proto/contender.h"
-#include "proto/text/json.h"
+#include "util/text/json.h"
 
 /* Lets scanners for leaked secrets recognize a new token. */
 #define TOKEN_PREFIX "baton_"

@@ -9,11 +9,11 @@
 #include "client/calls/calls.h"
 #include "client/logic/logic_route.h"
 #include "client/names/names.h"
-#include "proto/room.h"
-#include "proto/text/canon.h"
-#include "proto/text/digits.h"
-#include "proto/text/utf8.h"
-#include "proto/text/value.h"
+#include "domain/canon.h"
+#include "domain/room.h"
+#include "util/text/digits.h"
+#include "util/text/utf8.h"
+#include "util/text/value.h"
 
 #define SHOWN_BYTES 1024
 #define DAY_MS      (24ull * 3600 * 1000)

@@ -1,7 +1,7 @@
 #include <string.h>
 
 #include "cli/cli.h"
-#include "proto/text/utf8.h"
+#include "util/text/utf8.h"
 
 const struct verb cli_verbs[] = {
     {"dev",

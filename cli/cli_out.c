@@ -8,10 +8,10 @@
 #include "cli/setup/cli_context.h"
 #include "client/client.h"
 #include "client/events.h"
-#include "proto/backoff.h"
-#include "proto/room.h"
-#include "proto/text/span.h"
-#include "proto/text/utf8.h"
+#include "domain/retry.h"
+#include "domain/room.h"
+#include "util/text/span.h"
+#include "util/text/utf8.h"
 
 #define COLUMNS_MAX 16
 #define LINE_BYTES  (4u << 20)

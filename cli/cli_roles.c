@@ -6,8 +6,8 @@
 #include "client/calls/calls.h"
 #include "client/names/names.h"
 #include "client/names/slot_names.h"
-#include "proto/role_hint.h"
-#include "proto/text/canon.h"
+#include "domain/canon.h"
+#include "domain/role_hint.h"
 
 int cli_roles_check(struct cli *c)
 {

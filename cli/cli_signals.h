@@ -7,7 +7,7 @@
 #ifndef CLI_CLI_SIGNALS_H
 #define CLI_CLI_SIGNALS_H
 
-#include "proto/base.h"
+#include "util/base.h"
 
 /* Reads SIGINT, SIGTERM and SIGHUP by cli_signalled() from now on. */
 void cli_signals(void);

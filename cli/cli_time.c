@@ -4,7 +4,7 @@
 #include <strings.h>
 #include <time.h>
 
-#include "proto/period.h"
+#include "domain/period.h"
 
 /* Each take_ function moves *at past what it accepts. */
 

@@ -3,7 +3,7 @@
 #ifndef CLI_CLI_TIME_H
 #define CLI_CLI_TIME_H
 
-#include "proto/base.h"
+#include "util/base.h"
 
 /* "14:02" means a whole minute, and "14:02:07" a second. */
 struct typed_time {

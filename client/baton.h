@@ -81,7 +81,7 @@
 #include <stddef.h>
 #include <stdint.h>
 
-#include "proto/status.h"
+#include "domain/status.h"
 
 #ifdef __cplusplus
 extern "C" {

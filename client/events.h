@@ -6,7 +6,7 @@
 
 #include "client/baton.h"
 #include "proto/codec.h"
-#include "proto/list.h"
+#include "util/list.h"
 
 /* Events that wait for baton_poll(); at this limit, watches pause. */
 #define EVENTS_QUEUED_MAX 65536

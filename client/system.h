@@ -5,7 +5,7 @@
 
 #include <pthread.h>
 
-#include "proto/base.h"
+#include "util/base.h"
 
 uint64_t client_now_ms(void);
 bool client_fill_random(void *out, size_t n);

@@ -6,7 +6,7 @@
 #define HEALTH_FINDING_H
 
 #include "health/statuses.h"
-#include "proto/text/json.h"
+#include "util/text/json.h"
 
 #define FINDINGS_MAX 128
 

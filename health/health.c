@@ -2,9 +2,9 @@
 
 #include <stdio.h>
 
+#include "domain/older_texts.h"
 #include "health/rules.h"
-#include "proto/older_texts.h"
-#include "proto/text/span.h"
+#include "util/text/span.h"
 
 static const struct {
     const char *word;

@@ -3,8 +3,8 @@
 #include <stdio.h>
 #include <string.h>
 
-#include "proto/older_texts.h"
-#include "proto/text/span.h"
+#include "domain/older_texts.h"
+#include "util/text/span.h"
 
 #define WRITE_MS_MAX 1000u
 /* A transaction has thousands of writes, and a thread of low priority. */

@@ -3,9 +3,9 @@
 #ifndef HEALTH_RELAYS_H
 #define HEALTH_RELAYS_H
 
+#include "domain/relay_report.h"
 #include "health/statuses.h"
-#include "proto/relay_report.h"
-#include "proto/text/json.h"
+#include "util/text/json.h"
 
 #define HEALTH_RELAYS_MAX 512
 

@@ -1,6 +1,6 @@
 /* Rules about the whole cluster: its limits, its set-up and its recent past. */
 #include "health/rules.h"
-#include "proto/text/span.h"
+#include "util/text/span.h"
 
 #define NEAR_PERCENT  80u
 #define HOUR_MS       3600000u

@@ -4,7 +4,7 @@
 #include <string.h>
 
 #include "health/rules.h"
-#include "proto/text/span.h"
+#include "util/text/span.h"
 
 /* Far more than NTP leaves, and far less than tokens and restores tolerate. */
 #define OFFSET_MS_MAX 2000

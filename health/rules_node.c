@@ -4,10 +4,10 @@
 #include <stdio.h>
 #include <string.h>
 
+#include "domain/older_texts.h"
 #include "health/rules.h"
-#include "proto/older_texts.h"
-#include "proto/text/digits.h"
-#include "proto/text/span.h"
+#include "util/text/digits.h"
+#include "util/text/span.h"
 
 #define DAY_MS           ((uint64_t)86400000)
 #define CERTIFICATE_DAYS 14u

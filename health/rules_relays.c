@@ -2,7 +2,7 @@
  * relay has caused. */
 #include "health/relays.h"
 #include "health/rules.h"
-#include "proto/text/span.h"
+#include "util/text/span.h"
 
 /* Each page answers a ping at least every 10 s. */
 #define QUIET_MS 15000u

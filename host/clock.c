@@ -2,7 +2,7 @@
 
 #include <time.h>
 
-#include "proto/base.h"
+#include "util/base.h"
 
 uint64_t host_now_us(void)
 {

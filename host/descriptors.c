@@ -4,7 +4,7 @@
 #include <sys/resource.h>
 #include <unistd.h>
 
-#include "proto/base.h"
+#include "util/base.h"
 
 void descriptors_reserve(uint64_t n)
 {

@@ -2,7 +2,7 @@
 #ifndef HOST_DETACHED_H
 #define HOST_DETACHED_H
 
-#include "proto/base.h"
+#include "util/base.h"
 
 /* The thread blocks all signals: they are for the program's own threads. False:
  * there is no thread. */

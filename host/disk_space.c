@@ -6,7 +6,7 @@
 #include <sys/statvfs.h>
 
 #include "host/clock.h"
-#include "proto/base.h"
+#include "util/base.h"
 
 #define LOOK_MS     2000
 #define STACK_BYTES ((size_t)256 << 10)

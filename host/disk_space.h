@@ -10,7 +10,7 @@
 
 #include <pthread.h>
 
-#include "proto/text/exposition.h"
+#include "util/text/exposition.h"
 
 struct disk_answer {
     uint64_t free_bytes;

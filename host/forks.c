@@ -2,7 +2,7 @@
 
 #include <pthread.h>
 
-#include "proto/base.h"
+#include "util/base.h"
 
 /* Written only while a new process has a single thread. */
 static uint32_t depth;

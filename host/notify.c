@@ -7,7 +7,7 @@
 #include <unistd.h>
 
 #include "host/log/log.h"
-#include "proto/text/digits.h"
+#include "util/text/digits.h"
 
 #define EVERY_MS       1000u
 #define PINGS_A_PERIOD 4u

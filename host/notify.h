@@ -16,7 +16,7 @@
 #include <sys/socket.h>
 #include <sys/un.h>
 
-#include "proto/base.h"
+#include "util/base.h"
 
 #define NOTIFY_STATUS_BYTES 160
 

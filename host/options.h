@@ -8,7 +8,7 @@
 #ifndef HOST_OPTIONS_H
 #define HOST_OPTIONS_H
 
-#include "proto/base.h"
+#include "util/base.h"
 
 enum {
     OPTION_FLAG, /* sets a bool */

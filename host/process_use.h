@@ -5,7 +5,7 @@
 #ifndef HOST_PROCESS_USE_H
 #define HOST_PROCESS_USE_H
 
-#include "proto/text/exposition.h"
+#include "util/text/exposition.h"
 
 /* Notes the time of the process's start. Call it first in main(). */
 void process_use_start(void);

@@ -20,7 +20,7 @@
 #ifndef NODE_NODE_H
 #define NODE_NODE_H
 
-#include "proto/bootstrap.h"
+#include "domain/bootstrap.h"
 #include "raft/raft.h"
 #include "session/registry.h"
 #include "store/store.h"

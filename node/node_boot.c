@@ -2,8 +2,8 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "domain/older_texts.h"
 #include "node/node_state.h"
-#include "proto/older_texts.h"
 #include "raft/config.h"
 
 /* After this many election timeouts, founders that started together have

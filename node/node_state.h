@@ -1,4 +1,4 @@
-/* node_state.h - the state of a node, for node/turn.c and node/node_*.c alone.
+/* node_state.h - the state of a node, which is private to node/.
  *
  * A part belongs to the file that its comment names; the others call the
  * functions in that file's header. tests/tidy.py checks it. Fields that several
@@ -6,6 +6,7 @@
 #ifndef NODE_NODE_STATE_H
 #define NODE_NODE_STATE_H
 
+#include "node/backup/node_backup.h"
 #include "node/clients/node_access.h"
 #include "node/clients/node_actions.h"
 #include "node/clients/node_answer.h"
@@ -18,9 +19,13 @@
 #include "node/clients/node_queue.h"
 #include "node/daemon/node_http.h"
 #include "node/events/history.h"
+#include "node/events/node_lag.h"
 #include "node/events/node_past.h"
 #include "node/events/node_why.h"
 #include "node/events/watches.h"
+#include "node/leader/node_capacity.h"
+#include "node/leader/node_duty.h"
+#include "node/leader/node_prefer.h"
 #include "node/log/entries.h"
 #include "node/log/node_apply.h"
 #include "node/log/node_catchup.h"
@@ -30,17 +35,10 @@
 #include "node/log/node_peer.h"
 #include "node/log/node_raft.h"
 #include "node/log/node_wire.h"
-#include "node/node_address.h"
-#include "node/node_advice.h"
-#include "node/node_alarms.h"
-#include "node/node_backup.h"
+#include "node/members/node_address.h"
+#include "node/members/node_member.h"
+#include "node/memory/reserve.h"
 #include "node/node_boot.h"
-#include "node/node_capacity.h"
-#include "node/node_duty.h"
-#include "node/node_lag.h"
-#include "node/node_member.h"
-#include "node/node_prefer.h"
-#include "node/node_status.h"
 #include "node/overview/node_overdue.h"
 #include "node/overview/node_overview.h"
 #include "node/overview/node_relays.h"
@@ -49,7 +47,9 @@
 #include "node/reads/node_save.h"
 #include "node/reads/node_sessions.h"
 #include "node/reads/node_shared.h"
-#include "node/reserve.h"
+#include "node/status/node_advice.h"
+#include "node/status/node_alarms.h"
+#include "node/status/node_status.h"
 #include "node/turn.h"
 #include "proto/frame.h"
 #include "session/deadlines.h"

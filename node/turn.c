@@ -4,8 +4,8 @@
 #include <stdio.h>
 #include <string.h>
 
+#include "domain/older_texts.h"
 #include "node/node_state.h"
-#include "proto/older_texts.h"
 
 #define STOP_TRANSFER_MS 800u
 #define FAIL_HANDOVER_MS 300u

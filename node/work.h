@@ -7,7 +7,7 @@
 #ifndef NODE_WORK_H
 #define NODE_WORK_H
 
-#include "proto/base.h"
+#include "util/base.h"
 
 enum work_price {
     WORK_BYTE = 1,     /* received, sent or searched; two applied */

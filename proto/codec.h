@@ -22,8 +22,9 @@
 #include "baton/v1/command.pb-c.h"
 #include "baton/v1/peer.pb-c.h"
 #include "baton/v1/types.pb-c.h"
-#include "proto/arena.h"
-#include "proto/base.h"
+#include "proto/protocol.h"
+#include "util/arena.h"
+#include "util/base.h"
 
 /* Limit for nested messages. A unit test compares it with the .proto files. */
 #define CODEC_DEPTH_MAX 8

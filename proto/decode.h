@@ -15,8 +15,8 @@
 
 #include <string.h>
 
-#include "proto/arena.h"
-#include "proto/base.h"
+#include "util/arena.h"
+#include "util/base.h"
 
 struct reader {
     const uint8_t *at;

@@ -12,7 +12,7 @@
 
 #include <protobuf-c/protobuf-c.h>
 
-#include "proto/base.h"
+#include "util/base.h"
 
 #define VARINT_BYTES_MAX 10
 

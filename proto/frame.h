@@ -10,7 +10,7 @@
 #ifndef PROTO_FRAME_H
 #define PROTO_FRAME_H
 
-#include "proto/base.h"
+#include "util/base.h"
 
 #define FRAME_HEAD_BYTES     4
 #define FRAME_PEER_BYTES_MAX (8u << 20) /* body of a PeerFrame */

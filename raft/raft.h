@@ -30,7 +30,7 @@
 #ifndef RAFT_RAFT_H
 #define RAFT_RAFT_H
 
-#include "proto/status.h"
+#include "domain/status.h"
 #include "raft/message.h"
 
 enum raft_role {

@@ -3,7 +3,7 @@
 #ifndef RAFT_TYPES_H
 #define RAFT_TYPES_H
 
-#include "proto/base.h"
+#include "util/base.h"
 
 typedef uint64_t raft_index; /* of a log entry, from 1; 0: before the first */
 typedef uint64_t raft_term;  /* from 1; 0: none yet */

@@ -2,8 +2,8 @@
 
 #include <string.h>
 
-#include "proto/capability.h"
-#include "proto/text/utf8.h"
+#include "domain/capability.h"
+#include "util/text/utf8.h"
 
 _Static_assert(CAP_END == PB__CAPABILITY_KEY__IDLE_GROUP + 1,
                "a capability for each key");

@@ -24,7 +24,7 @@
 #ifndef SESSION_DEADLINES_H
 #define SESSION_DEADLINES_H
 
-#include "proto/base.h"
+#include "util/base.h"
 
 struct deadlines;
 

@@ -1,15 +1,15 @@
 /* due.h - deadlines of objects, and the sessions to rescore.
  *
  * The leader proposes due entries for up to 512 sessions at a time, or for
- * fewer and more often (node/node_duty.h). One entry detaches 64 sessions, or
- * ends the grace of one. The formula of promise 30 in
+ * fewer and more often (node/leader/node_duty.h). One entry detaches 64
+ * sessions, or ends the grace of one. The formula of promise 30 in
  * docs/reference/guarantees.md follows from these numbers. */
 #ifndef SESSION_DUE_H
 #define SESSION_DUE_H
 
-#include "proto/heap.h"
 #include "session/registry.h"
 #include "session/table/pool.h"
+#include "util/heap.h"
 
 /* Objects with a deadline in cluster time. An item's id is kind << 32 | slot.
  * Scopes and shared data have heaps of their own, and each gets a share of a

@@ -8,7 +8,7 @@
 #ifndef SESSION_EVENT_H
 #define SESSION_EVENT_H
 
-#include "proto/base.h"
+#include "util/base.h"
 
 enum role {
     ROLE_NONE = 0,
@@ -179,8 +179,9 @@ struct event {
     struct bytes device;
     struct bytes tab;
     struct bytes text;
-    struct bytes features; /* SESSION_UPDATED, _ATTACHED: see proto/feature.h */
-    struct bytes vacated;  /* SESSION_CLOSED: see proto/partition.h */
+    struct bytes
+        features;         /* SESSION_UPDATED, _ATTACHED: see domain/feature.h */
+    struct bytes vacated; /* SESSION_CLOSED: see domain/partition.h */
     uint64_t session;
     uint64_t lease;
     uint64_t previous_lease;

@@ -1,6 +1,6 @@
 #include <string.h>
 
-#include "proto/share.h"
+#include "domain/share.h"
 #include "session/access/access.h"
 #include "session/apply.h"
 #include "session/check.h"

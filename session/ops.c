@@ -2,9 +2,8 @@
 
 #include <string.h>
 
-#include "proto/long_right.h"
-#include "proto/partition.h"
-#include "proto/text/utf8.h"
+#include "domain/long_right.h"
+#include "domain/partition.h"
 #include "session/access/author.h"
 #include "session/access/records.h"
 #include "session/access/revoked.h"
@@ -16,6 +15,7 @@
 #include "session/placement.h"
 #include "session/shared/shared.h"
 #include "session/table/spelling.h"
+#include "util/text/utf8.h"
 
 #define STOP_MAX_MS 86400000u /* a day */
 

@@ -3,13 +3,13 @@
 #include <string.h>
 
 #include "proto/codec.h"
-#include "proto/text/utf8.h"
 #include "session/check.h"
 #include "session/commands.h"
 #include "session/emit.h"
 #include "session/shared/usage.h"
 #include "session/table/find.h"
 #include "session/table/spelling.h"
+#include "util/text/utf8.h"
 
 /* --- a map's text --------------------------------------------------------- */
 

@@ -16,7 +16,7 @@
 #ifndef SESSION_PLACEMENT_H
 #define SESSION_PLACEMENT_H
 
-#include "proto/placement.h"
+#include "domain/placement.h"
 #include "session/registry.h"
 
 struct apply;

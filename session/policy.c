@@ -1,7 +1,7 @@
 #include <stddef.h>
 #include <string.h>
 
-#include "proto/policy.h"
+#include "domain/policy.h"
 #include "session/commands.h"
 #include "session/election/election.h"
 

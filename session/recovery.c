@@ -1,6 +1,6 @@
 #include "session/recovery.h"
 
-#include "proto/bootstrap.h"
+#include "domain/bootstrap.h"
 #include "session/apply.h"
 #include "session/commands.h"
 #include "session/election/election.h"

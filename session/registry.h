@@ -27,11 +27,12 @@
 
 #include "baton/v1/client.pb-c.h"
 #include "baton/v1/command.pb-c.h"
-#include "proto/arena.h"
-#include "proto/lineage.h"
-#include "proto/partition.h"
-#include "proto/status.h"
+#include "domain/lineage.h"
+#include "domain/partition.h"
+#include "domain/status.h"
+#include "proto/protocol.h"
 #include "session/event.h"
+#include "util/arena.h"
 
 struct registry;
 

@@ -1,8 +1,8 @@
 #include <string.h>
 
-#include "proto/long_right.h"
-#include "proto/reasons.h"
-#include "proto/share.h"
+#include "domain/long_right.h"
+#include "domain/reasons.h"
+#include "domain/share.h"
 #include "session/apply.h"
 #include "session/check.h"
 #include "session/commands.h"

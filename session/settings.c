@@ -1,7 +1,7 @@
 #include <string.h>
 
-#include "proto/bootstrap.h"
-#include "proto/policy.h"
+#include "domain/bootstrap.h"
+#include "domain/policy.h"
 #include "session/apply.h"
 #include "session/check.h"
 #include "session/commands.h"

@@ -2,8 +2,8 @@
 
 #include <string.h>
 
+#include "domain/share.h"
 #include "proto/codec.h"
-#include "proto/share.h"
 #include "session/capacity/capacity.h"
 #include "session/namespaces.h"
 #include "session/shared/group_data.h"

@@ -2,12 +2,12 @@
  * views.h: they change nothing, and their names are valid until the next apply.
  *
  * A namespace's *limit* is its quota. Without one, it is its share of the
- * cluster's limit (proto/share.h), which changes with the others' use. It is
+ * cluster's limit (domain/share.h), which changes with the others' use. It is
  * never more than the others leave of the cluster. */
 #ifndef SESSION_USAGE_H
 #define SESSION_USAGE_H
 
-#include "proto/quota.h"
+#include "domain/quota.h"
 #include "session/registry.h"
 
 /* Only a node knows the use of watches and writes, and the share of watches. */

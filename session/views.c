@@ -2,7 +2,7 @@
 
 #include <string.h>
 
-#include "proto/policy.h"
+#include "domain/policy.h"
 #include "session/check.h"
 #include "session/election/election.h"
 #include "session/election/former.h"

@@ -5,10 +5,10 @@
 
 #include "baton/v1/client.pb-c.h"
 #include "baton/v1/command.pb-c.h"
-#include "proto/arena.h"
-#include "proto/status.h"
+#include "domain/status.h"
 #include "session/event.h"
 #include "session/registry.h"
+#include "util/arena.h"
 
 /* --- one object ----------------------------------------------------------- */
 
@@ -42,7 +42,7 @@ struct session_view {
     struct bytes group;
     struct bytes device;
     struct bytes tab;
-    struct bytes features; /* see proto/feature.h */
+    struct bytes features; /* see domain/feature.h */
     struct capabilities caps;
     int32_t score;
     uint32_t attachment;

@@ -1,4 +1,4 @@
-#include "proto/share.h"
+#include "domain/share.h"
 #include "session/commands.h"
 
 /* A lease's blocks form a list, newest first: new sequences are near its

@@ -8,8 +8,6 @@
 #include <time.h>
 
 #include "host/version.h"
-#include "proto/text/digits.h"
-#include "proto/text/distance.h"
 #include "sim/history/recorded.h"
 #include "sim/report/arguments.h"
 #include "sim/report/draw.h"
@@ -17,6 +15,8 @@
 #include "sim/scenario/scenario_find.h"
 #include "sim/scenario/shrink.h"
 #include "sim/sweep/sweep.h"
+#include "util/text/digits.h"
+#include "util/text/distance.h"
 
 enum {
     EXIT_PASS = 0,

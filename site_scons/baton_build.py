@@ -14,7 +14,7 @@ import debian
 import help_text
 import man_page
 import version
-from catalog import ROOT, USES
+from catalog import COMMON, PURE, ROOT, USES
 from SCons.Script import Action, Alias, Depends, File, Flatten, Glob
 from version import VERSION
 
@@ -23,7 +23,7 @@ STRICT = ('-Wextra', '-Wconversion', '-Wshadow', '-Wstrict-prototypes',
           '-Wmissing-prototypes')
 
 # The folders of libbaton, users first, and the only names that it exports.
-PUBLIC_FOLDERS = ('client', 'transport', 'host', 'proto')
+PUBLIC_FOLDERS = ('client', 'transport', 'host', *COMMON)
 PUBLIC_LIBS = ['nng', 'protobuf-c', 'jansson', 'unistring', 'ssl', 'crypto',
                'pthread']
 PUBLIC_NAMES = ('baton_*', 'status_name', 'status_text')
@@ -376,8 +376,7 @@ def deb_rule(env, staged):
 
 def purity_rule(env):
     """Builds programs only if the pure folders are pure."""
-    libraries = [env['LIBRARIES'][name]
-                 for name in ('proto', 'raft', 'session', 'health')
+    libraries = [env['LIBRARIES'][name] for name in PURE
                  if name in env['LIBRARIES']]
     return env.Command('$OUT/pure', libraries + [File('#tests/tidy.py')], Action(
         'tests/tidy.py pure && touch $TARGET', '  PURE    $SOURCES'))

@@ -13,24 +13,29 @@ CACHE = os.path.join(os.environ.get('XDG_CACHE_HOME')
 # The folders, and the folders that each may use, in includes (checked by
 # tests/tidy.py) and when linking. Each comes after those that it uses. A folder
 # is built if it has an SConscript.
+COMMON = ['domain', 'proto', 'util']
 USES = {
-    'proto': [],
-    'raft': ['proto'],
-    'session': ['raft', 'proto'],
-    'health': ['proto'],
-    'host': ['proto'],
-    'store': ['host', 'raft', 'proto'],
-    'transport': ['host', 'proto'],
+    'util': [],
+    'proto': ['util'],
+    'domain': ['proto', 'util'],
+    'raft': COMMON,
+    'session': ['raft', *COMMON],
+    'health': COMMON,
+    'host': COMMON,
+    'store': ['host', 'raft', *COMMON],
+    'transport': ['host', *COMMON],
     'node': ['transport', 'host', 'store', 'health', 'session', 'raft',
-             'proto'],
-    'client': ['transport', 'host', 'proto'],
-    'cli': ['client', 'transport', 'host', 'health', 'proto'],
-    'relay': ['client', 'transport', 'host', 'proto'],
+             *COMMON],
+    'client': ['transport', 'host', *COMMON],
+    'cli': ['client', 'transport', 'host', 'store', 'health', *COMMON],
+    'relay': ['client', 'transport', 'host', *COMMON],
     'sim': ['relay', 'cli', 'client', 'node', 'transport', 'host', 'store',
-            'health', 'session', 'raft', 'proto'],
+            'health', 'session', 'raft', *COMMON],
     'tests': ['sim', 'relay', 'cli', 'client', 'node', 'transport', 'host',
-              'store', 'health', 'session', 'raft', 'proto'],
+              'store', 'health', 'session', 'raft', *COMMON],
 }
+# These folders use no clock, I/O, thread or global variable (tests/tidy.py).
+PURE = ('util', 'proto', 'domain', 'raft', 'session', 'health')
 
 # A unit test that calls one of these functions starts threads, so it also runs
 # under ThreadSanitizer.
@@ -141,7 +146,7 @@ def needed_by(path):
             folder = name.split('/')[0]
             if folder == 'baton':
                 # Generated headers are included as baton/v1/x.pb-c.h.
-                folders.add('proto')
+                folders.update(['proto'] + USES['proto'])
             elif folder in USES and folder != 'tests':
                 folders.update([folder] + USES[folder])
     if any(name.startswith('tests/lab/') for name in helpers):

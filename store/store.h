@@ -24,7 +24,7 @@
 #ifndef STORE_STORE_H
 #define STORE_STORE_H
 
-#include "proto/lineage.h"
+#include "domain/lineage.h"
 #include "raft/types.h"
 
 /* Longest key of a row that LMDB accepts. A key is never empty. */
@@ -157,7 +157,7 @@ struct store *store_open(const struct store_options *options,
 MUST_USE bool store_check(const struct store_options *options, char *error,
                           size_t error_bytes);
 
-/* Draws this start's lineage number (proto/lineage.h); call it right after
+/* Draws this start's lineage number (domain/lineage.h); call it right after
  * store_open(). `seen` is the node's last record in the registry, as far as
  * known. The number is on disk when this returns; false: the write failed. */
 MUST_USE bool store_draw(struct store *s, const struct lineage_record *seen,

@@ -21,11 +21,11 @@
  * The checksum is XXH3 (64 bits, seed 0) over the lines before it. A file
  * that differs in any byte from this form counts as damaged. `boot` counts
  * the starts, and is on disk before the node sends anything. `own`, `before`
- * and `before-boot` are those of the Hello (proto/lineage.h). */
+ * and `before-boot` are those of the Hello (domain/lineage.h). */
 #ifndef STORE_STORE_IDENTITY_H
 #define STORE_STORE_IDENTITY_H
 
-#include "proto/lineage.h"
+#include "domain/lineage.h"
 #include "raft/types.h"
 
 #define STORE_FILE_IDENTITY "identity"

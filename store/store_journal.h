@@ -30,7 +30,7 @@
 #ifndef STORE_STORE_JOURNAL_H
 #define STORE_STORE_JOURNAL_H
 
-#include "proto/base.h"
+#include "util/base.h"
 
 #define STORE_JOURNAL_BLOCK      4096u
 #define STORE_JOURNAL_HEAD_BYTES 40u

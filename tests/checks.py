@@ -233,7 +233,7 @@ def upgrade_table() -> str:
     """Operators read in the table of releases whether an upgrade changes the
     commands in the log."""
     path = 'docs/operate/upgrades.md'
-    with open(os.path.join(ROOT, 'proto/base.h'), encoding='utf-8') as file:
+    with open(os.path.join(ROOT, 'proto/protocol.h'), encoding='utf-8') as file:
         written = re.findall(r'#define COMMAND_VERSION +(\d+)', file.read())
     with open(os.path.join(ROOT, path), encoding='utf-8') as file:
         listed = re.findall(r'^\| %s \|.*\| (\d+) \|$'

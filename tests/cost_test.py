@@ -66,7 +66,8 @@ def allocations(lines):
             found[file] += int(line[len('calls='):].split()[0])
     return {file: n for file, n in found.items()
             if re.search(
-                r'(^|/)(node|raft|store|session|host|proto)/.*\.[ch]$', file)}
+                r'(^|/)(node|raft|store|session|host|domain|proto|util)'
+                r'/.*\.[ch]$', file)}
 
 
 def instructions(path):

@@ -21,9 +21,6 @@ import timing_lint  # noqa: E402
 
 LINES_MAX = 1000
 
-# Pure folders. Each may use names of those before it.
-PURE_FOLDERS = ('proto', 'raft', 'session', 'health')
-
 # External names that a pure object may use: memory functions, printing into a
 # buffer, one-shot hashes, protobuf-c's constant for empty strings, and names
 # that the compiler adds.
@@ -37,12 +34,18 @@ PURE_NAMES = re.compile(r'''
 # protoc-c's code asserts the type of each message. From libunistring, only
 # table look-ups and u8_normalize are allowed. u8_normalize works in the given
 # buffer; it would allocate memory only for more marks on a letter than
-# proto/text/canon.c accepts.
-PURE_NAMES_OF = {'proto': re.compile(r'''
-    protobuf_c_\w+ | __assert_fail
-  | uc_(combining_class|joining_type|decomposition|is_property_\w+)
-  | u8_(normalize|uctomb_aux) | uninorm_nfc | unicode_character_name
-''', re.VERBOSE)}
+# domain/canon.c accepts.
+# `baton why` reads a history of any length, so it may allocate memory.
+PURE_NAMES_OF = {
+    'util/text': r'''protobuf_c_\w+ | uc_is_property_\w+
+                   | unicode_character_name''',
+    'proto': r'protobuf_c_\w+ | __assert_fail',
+    'domain': r'''
+        protobuf_c_\w+
+      | uc_(combining_class|joining_type|decomposition|is_property_\w+)
+      | u8_(normalize|uctomb_aux) | uninorm_nfc | unicode_character_name''',
+    'health/why': r'(m|c|re)alloc | free | strdup | strcmp | qsort',
+}
 MUTABLE = re.compile(r'^(\.data(?!\.rel\.ro)|\.bss|\.tdata|\.tbss|\*COM\*)')
 
 BANNED = {
@@ -465,21 +468,29 @@ def symbols(archive):
                columns[6].strip())
 
 
+def is_allowed_in(folder: str, member: str, name: str) -> bool:
+    """True if PURE_NAMES_OF allows a name in an object of a folder."""
+    source = member.removesuffix('.o') + '.c'
+    return any(re.fullmatch(names, name, re.VERBOSE)
+               for place, names in PURE_NAMES_OF.items()
+               if place == folder or place.startswith(folder + '/')
+               and os.path.exists(os.path.join(ROOT, place, source)))
+
+
 def impurities(build):
     """Yields objects of the pure folders that use or keep forbidden names."""
     known = set()
-    for folder in PURE_FOLDERS:
+    for folder in catalog.PURE:
         archive = os.path.join(build, folder, 'lib%s.a' % folder)
         if not os.path.exists(archive):
             continue
         entries = list(symbols(archive))
         known.update(name for _, name, kind, section in entries
                      if kind.isupper() and section != '*UND*')
-        extra = PURE_NAMES_OF.get(folder)
         for member, name, kind, section in entries:
             if section == '*UND*' or kind in 'Uw':
                 if not (name in known or PURE_NAMES.fullmatch(name)
-                        or (extra and extra.fullmatch(name))):
+                        or is_allowed_in(folder, member, name)):
                     yield '%s/%s needs %s' % (folder, member, name)
             elif MUTABLE.match(section):
                 yield ('%s/%s keeps %s, which can change, in %s'

@@ -6,13 +6,13 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "proto/access.h"
+#include "domain/access.h"
 #include "proto/codec.h"
 #include "proto/frame.h"
-#include "proto/list.h"
 #include "transport/hello.h"
 #include "transport/stream/net.h"
 #include "transport/stream/stream.h"
+#include "util/list.h"
 
 /* Frames taken from one link in a row while others wait. */
 #define TURN_FRAMES_MAX 64

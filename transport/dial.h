@@ -27,8 +27,8 @@
 #ifndef TRANSPORT_DIAL_H
 #define TRANSPORT_DIAL_H
 
-#include "proto/base.h"
-#include "proto/bootstrap.h"
+#include "domain/bootstrap.h"
+#include "util/base.h"
 
 struct link_loop;
 struct link;

@@ -2,9 +2,9 @@
 #include <stdio.h>
 #include <string.h>
 
+#include "domain/generation.h"
+#include "domain/older_texts.h"
 #include "proto/frame.h"
-#include "proto/generation.h"
-#include "proto/older_texts.h"
 #include "transport/internal.h"
 
 /* --- refusing ------------------------------------------------------------- */

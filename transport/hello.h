@@ -20,11 +20,11 @@
 #ifndef TRANSPORT_HELLO_H
 #define TRANSPORT_HELLO_H
 
-#include "proto/arena.h"
-#include "proto/base.h"
-#include "proto/bootstrap.h"
-#include "proto/lineage.h"
-#include "proto/status.h"
+#include "domain/bootstrap.h"
+#include "domain/lineage.h"
+#include "domain/status.h"
+#include "util/arena.h"
+#include "util/base.h"
 
 #define HELLO_NONCE_BYTES    16
 #define HELLO_PROOF_BYTES    32

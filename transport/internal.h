@@ -18,14 +18,14 @@
 #ifndef TRANSPORT_INTERNAL_H
 #define TRANSPORT_INTERNAL_H
 
+#include "domain/member_list.h"
 #include "host/log/outage.h"
-#include "proto/list.h"
-#include "proto/member_list.h"
 #include "transport/hello.h"
 #include "transport/redial.h"
 #include "transport/stream/net.h"
 #include "transport/stream/stream.h"
 #include "transport/transport.h"
+#include "util/list.h"
 
 /* Frames taken from one stream in a row while others wait. */
 #define TURN_FRAMES_MAX 64

@@ -6,8 +6,8 @@
  * and crashes if that is of another version. Two libraries would do so. */
 #include <nss.h>
 
-#include "proto/base.h"
 #include "transport/tls/tls_system.h"
+#include "util/base.h"
 
 const char *portable_area(void) __asm__("__wrap_X509_get_default_cert_area");
 const char *portable_cas(void) __asm__("__wrap_X509_get_default_cert_file");

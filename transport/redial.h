@@ -7,8 +7,8 @@
 #ifndef TRANSPORT_REDIAL_H
 #define TRANSPORT_REDIAL_H
 
-#include "proto/backoff.h"
 #include "transport/stream/pulse.h"
+#include "util/backoff.h"
 
 #define REDIAL_WAITS ((struct backoff){20, 1000})
 /* A stream that lasted this long makes the waits short again. One that is

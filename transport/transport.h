@@ -22,9 +22,9 @@
 #ifndef TRANSPORT_TRANSPORT_H
 #define TRANSPORT_TRANSPORT_H
 
-#include "proto/base.h"
-#include "proto/bootstrap.h"
-#include "proto/lineage.h"
+#include "domain/bootstrap.h"
+#include "domain/lineage.h"
+#include "util/base.h"
 
 struct transport;
 

@@ -6,7 +6,7 @@
 
 #include "cli/setup/setup_tokens.h"
 #include "client/calls/calls.h"
-#include "proto/text/canon.h"
+#include "domain/canon.h"
 
 #define CHANGE(name) PB__ACCESS_CHANGE__ACCESS_##name
 

@@ -7,7 +7,7 @@
 
 #include "cli/admin/cli_auth.h"
 #include "client/system.h"
-#include "proto/text/digits.h"
+#include "util/text/digits.h"
 
 #define RANDOM_BYTES 32
 

@@ -7,7 +7,7 @@
 
 #include "cli/setup/cli_context.h"
 #include "client/client.h"
-#include "proto/backoff.h"
+#include "domain/retry.h"
 
 /* --- reading -------------------------------------------------------------- */
 

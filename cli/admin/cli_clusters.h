@@ -5,7 +5,7 @@
 
 #include "cli/cli.h"
 #include "client/names/cluster_map.h"
-#include "proto/placement.h"
+#include "domain/placement.h"
 
 /* The maps in play. The first two are the default cluster's. */
 enum map_age {

@@ -4,7 +4,7 @@
 
 #include "cli/cli.h"
 #include "client/calls/calls.h"
-#include "proto/text/digits.h"
+#include "util/text/digits.h"
 
 #define LIMITS_N 4
 

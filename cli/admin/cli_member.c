@@ -3,7 +3,7 @@
 
 #include "cli/admin/cli_replace.h"
 #include "cli/status/cluster_status.h"
-#include "proto/text/digits.h"
+#include "util/text/digits.h"
 
 #define NO_WAIT UINT32_MAX /* above all durations */
 

@@ -3,8 +3,8 @@
 #include <string.h>
 
 #include "cli/cli.h"
+#include "domain/policy.h"
 #include "host/settings/file.h"
-#include "proto/policy.h"
 
 #define DIFFERENCES_SHOWN 400
 #define POLICY_BYTES_MAX  ((size_t)1 << 20)

@@ -4,7 +4,7 @@
 
 #include "cli/cli.h"
 #include "client/calls/calls.h"
-#include "proto/quota.h"
+#include "domain/quota.h"
 
 #define LARGEST_SHOWN 10u
 

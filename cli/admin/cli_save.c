@@ -8,7 +8,7 @@
 #include "client/calls/calls.h"
 #include "client/client.h"
 #include "client/system.h"
-#include "host/snapshot/snapshot_fetch.h"
+#include "store/snapshot/snapshot_fetch.h"
 
 #define STATUS_MS 1000u /* a dead node delays the save by this much */
 #define PAUSE_MS  50

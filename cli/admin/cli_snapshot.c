@@ -12,7 +12,7 @@
 #include "cli/cli.h"
 #include "cli/cli_signals.h"
 #include "host/settings/settings.h"
-#include "host/snapshot/snapshot_place.h"
+#include "store/snapshot/snapshot_place.h"
 
 struct snapshot_flags {
     bool stale;

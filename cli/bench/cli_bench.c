@@ -115,7 +115,7 @@ static void report(const struct bench *b)
                      (unsigned long long)entries);
         return;
     }
-    /* Nothing here needs escaping, and the JSON writer of proto/ has no
+    /* Nothing here needs escaping, and the JSON writer of util/ has no
      * fractions. */
     (void)printf("{\"op\":\"%s\",\"total\":%llu,\"seconds\":%.3f,"
                  "\"per_second\":%.0f,\"p50_us\":%.1f,\"p95_us\":%.1f,"

@@ -18,7 +18,7 @@
 #include "cli/dev/dev_greet.h"
 #include "host/clock.h"
 #include "host/descriptors.h"
-#include "proto/text/digits.h"
+#include "util/text/digits.h"
 
 #define START_MS       60000
 #define START_POLL_MS  10

@@ -8,9 +8,9 @@
 #include "cli/dev/dev_token.h"
 #include "host/clock.h"
 #include "proto/codec.h"
-#include "proto/text/digits.h"
 #include "transport/http/http_answer.h"
 #include "transport/http/http_request.h"
+#include "util/text/digits.h"
 
 #define BODY_BYTES   4096
 #define TOKEN_S      3600

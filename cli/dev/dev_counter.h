@@ -10,7 +10,7 @@
 
 #include <jansson.h>
 
-#include "proto/base.h"
+#include "util/base.h"
 
 #define DEV_COUNTERS_MAX 1024
 

@@ -5,7 +5,7 @@
 #include <sys/socket.h>
 #include <unistd.h>
 
-#include "proto/text/digits.h"
+#include "util/text/digits.h"
 
 #define ROUND_MS 400
 

@@ -17,7 +17,7 @@
 #include <unistd.h>
 
 #include "host/settings/file.h"
-#include "proto/text/digits.h"
+#include "util/text/digits.h"
 
 /* Free ports stay below those that Linux gives to outgoing connections. */
 #define FREE_OFFSET_MIN 3000

@@ -14,7 +14,7 @@
 
 #include <limits.h>
 
-#include "proto/base.h"
+#include "util/base.h"
 
 #define DEV_NODES_MAX    3
 #define DEV_RELAYS_MAX   2

@@ -6,7 +6,7 @@
 #include <time.h>
 
 #include "proto/codec.h"
-#include "proto/text/json.h"
+#include "util/text/json.h"
 
 /* In base64, it fits a token with the head and the signature. */
 #define CLAIMS_BYTES (DEV_TOKEN_BYTES / 2)

@@ -3,7 +3,7 @@
 #ifndef CLI_DEV_DEV_TOKEN_H
 #define CLI_DEV_DEV_TOKEN_H
 
-#include "proto/base.h"
+#include "util/base.h"
 
 #define DEV_TOKEN_BYTES 4096
 

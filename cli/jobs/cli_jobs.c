@@ -3,7 +3,7 @@
 #include <string.h>
 
 #include "cli/state/cli_keys.h"
-#include "proto/jobs.h"
+#include "domain/jobs.h"
 
 /* In the table of a whole namespace; enough for the usual attempts of a key. */
 #define LISTED_RUNS_MAX 3u

@@ -11,7 +11,7 @@
 #include "cli/state/cli_keys.h"
 #include "client/system.h"
 #include "host/system_clock.h"
-#include "proto/text/utf8.h"
+#include "util/text/utf8.h"
 
 #define RETRY_MS 200
 

@@ -1,11 +1,11 @@
 /* cli_run.h - the part of `baton once` that reads and writes the job's record.
- * cli_elect.c takes the lock and runs COMMAND; proto/jobs.h has the rules. */
+ * cli_elect.c takes the lock and runs COMMAND; domain/jobs.h has the rules. */
 #ifndef CLI_JOBS_CLI_RUN_H
 #define CLI_JOBS_CLI_RUN_H
 
 #include "cli/cli.h"
 #include "cli/sessions/cli_guard.h"
-#include "proto/jobs.h"
+#include "domain/jobs.h"
 
 struct cli_run {
     struct cli *c;

@@ -5,7 +5,7 @@
 
 #include "cli/cli.h"
 #include "client/baton.h"
-#include "proto/jobs.h"
+#include "domain/jobs.h"
 
 /* Enough for the longest state in base64, and the longest key. */
 static uint8_t result[2 * BATON_STATE_BYTES_MAX];

@@ -9,7 +9,7 @@
 #ifndef CLI_JOBS_CLI_RUN_STATE_H
 #define CLI_JOBS_CLI_RUN_STATE_H
 
-#include "proto/base.h"
+#include "util/base.h"
 
 /* Returns the stored form. Without a key or a state, that is the state. */
 struct bytes run_state_wrap(const char *key, struct bytes state);

@@ -1,7 +1,7 @@
 #include "cli/probe/probe_output.h"
 
 #include "cli/cli.h"
-#include "proto/text/exposition.h"
+#include "util/text/exposition.h"
 
 static bool has_failed(const struct probe_result *r, uint32_t step)
 {

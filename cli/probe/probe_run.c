@@ -8,7 +8,7 @@
 #include "cli/probe/probe_cause.h"
 #include "client/system.h"
 #include "host/clock.h"
-#include "proto/text/utf8.h"
+#include "util/text/utf8.h"
 
 #define TAB        1
 #define KEY_TTL_MS 60000

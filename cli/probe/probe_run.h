@@ -7,6 +7,7 @@
 #define CLI_PROBE_PROBE_RUN_H
 
 #include "cli/probe/probe_url.h"
+#include "proto/protocol.h"
 #include "transport/tls/tls.h"
 
 #define PROBE_NAME        "baton-probe"

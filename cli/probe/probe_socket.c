@@ -9,9 +9,9 @@
 #include "client/system.h"
 #include "host/clock.h"
 #include "proto/codec.h"
-#include "proto/text/digits.h"
 #include "transport/http/http_request.h"
 #include "transport/http/websocket.h"
+#include "util/text/digits.h"
 
 #define SUBPROTOCOL "baton.v1"
 #define HEAD_END    "\r\n\r\n"

@@ -4,7 +4,7 @@
 #include <string.h>
 #include <strings.h>
 
-#include "proto/text/address.h"
+#include "util/text/address.h"
 
 bool probe_url_is_plain(const char *text)
 {

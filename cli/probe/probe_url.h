@@ -2,7 +2,7 @@
 #ifndef CLI_PROBE_PROBE_URL_H
 #define CLI_PROBE_PROBE_URL_H
 
-#include "proto/base.h"
+#include "util/base.h"
 
 struct probe_url {
     bool tls;

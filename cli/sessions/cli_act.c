@@ -6,7 +6,7 @@
 #include "client/events.h"
 #include "client/names/names.h"
 #include "client/system.h"
-#include "proto/text/utf8.h"
+#include "util/text/utf8.h"
 
 #define WATCH_TAG        1
 #define REASON_BYTES_MAX 256 /* the registry's limit for texts */

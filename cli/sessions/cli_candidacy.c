@@ -8,7 +8,7 @@
 #include "cli/sessions/cli_term_state.h"
 #include "client/calls/calls.h"
 #include "client/system.h"
-#include "proto/reasons.h"
+#include "domain/reasons.h"
 
 struct candidacy {
     struct cli *c; /* each process has its own copy there */

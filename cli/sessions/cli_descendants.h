@@ -4,7 +4,7 @@
 
 #include <sys/types.h>
 
-#include "proto/base.h"
+#include "util/base.h"
 
 /* interval of checks for remaining processes */
 #define DESCENDANTS_SWEEP_MS 10

@@ -38,7 +38,7 @@
 #include "client/client.h"
 #include "client/names/names.h"
 #include "client/system.h"
-#include "proto/reasons.h"
+#include "domain/reasons.h"
 
 #define SLOTS_POLL_MS 500
 #define FEATURES_TAG  1

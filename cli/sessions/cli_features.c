@@ -1,6 +1,6 @@
 #include "cli/sessions/cli_features.h"
 
-#include "proto/feature.h"
+#include "domain/feature.h"
 
 int cli_features_check(const struct cli *c, const struct cli_list *features)
 {

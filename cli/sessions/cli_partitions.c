@@ -7,8 +7,8 @@
 #include "cli/sessions/cli_worker.h"
 #include "cli/state/cli_keys.h"
 #include "client/events.h"
-#include "proto/text/digits.h"
-#include "proto/text/utf8.h"
+#include "util/text/digits.h"
+#include "util/text/utf8.h"
 
 #define FAILING_PARTITION FAILING_KEY_PREFIX "partition-"
 

@@ -7,10 +7,10 @@
 #include "client/events.h"
 #include "client/names/names.h"
 #include "client/names/slot_names.h"
-#include "proto/backoff.h"
-#include "proto/feature.h"
-#include "proto/published.h"
-#include "proto/room.h"
+#include "domain/feature.h"
+#include "domain/published.h"
+#include "domain/retry.h"
+#include "domain/room.h"
 
 /* The request of leader, verify and explain. */
 struct question {

@@ -5,7 +5,7 @@
 #include "cli/state/cli_keys.h"
 #include "client/calls/calls.h"
 #include "client/system.h"
-#include "proto/revocation.h"
+#include "domain/revocation.h"
 
 static int take_arguments(struct cli *c, struct cli_scope *out_scope,
                           Pb__RevokeTokens *out_op)

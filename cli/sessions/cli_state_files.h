@@ -6,7 +6,7 @@
 
 #include <limits.h>
 
-#include "proto/base.h"
+#include "util/base.h"
 
 struct state_files {
     char folder[PATH_MAX - 32];

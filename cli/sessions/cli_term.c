@@ -7,8 +7,8 @@
 #include "cli/sessions/cli_term_state.h"
 #include "cli/state/cli_keys.h"
 #include "client/names/slot_names.h"
-#include "proto/published.h"
-#include "proto/text/digits.h"
+#include "domain/published.h"
+#include "util/text/digits.h"
 
 /* Reads the term from the variables, and connects. */
 static int connect_for_term(struct cli *c, struct cli_target *out)

@@ -8,10 +8,10 @@
 #include "client/calls/calls.h"
 #include "client/client.h"
 #include "client/system.h"
+#include "domain/reasons.h"
+#include "domain/retry.h"
+#include "domain/role_state.h"
 #include "host/system_clock.h"
-#include "proto/backoff.h"
-#include "proto/reasons.h"
-#include "proto/role_state.h"
 
 #define FILE_NAME "state"
 #define RETRY_MS  100

@@ -14,7 +14,7 @@ struct term_state {
     struct state_files files;
     const char *key;  /* of the job's run whose state the file has; or NULL */
     uint64_t offered; /* the last epoch that came with a state */
-    bool of_role;     /* see proto/role_state.h */
+    bool of_role;     /* see domain/role_state.h */
     bool filed;       /* the file has a state that we must hand on */
 };
 

@@ -9,8 +9,8 @@
 #include "cli/cli_time.h"
 #include "client/calls/calls.h"
 #include "client/events.h"
-#include "proto/partition.h"
-#include "proto/reasons.h"
+#include "domain/partition.h"
+#include "domain/reasons.h"
 
 #define WATCH_TAG 1
 

@@ -23,10 +23,10 @@
 #include "cli/sessions/cli_term_state.h"
 #include "client/events.h"
 #include "client/system.h"
+#include "domain/partition.h"
+#include "domain/reasons.h"
 #include "host/descriptors.h"
-#include "proto/backoff.h"
-#include "proto/partition.h"
-#include "proto/reasons.h"
+#include "util/backoff.h"
 
 #define LEAVE_MS 2000
 /* A worker that leaves waits this long for each request to yield. Other

@@ -9,8 +9,8 @@
 
 #include "cli/setup/setup_file.h"
 #include "client/logic/logic_route.h"
+#include "domain/access.h"
 #include "host/settings/settings.h"
-#include "proto/access.h"
 #include "transport/dial.h"
 #include "transport/tls/tls.h"
 

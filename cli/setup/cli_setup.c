@@ -12,7 +12,7 @@
 #include "cli/admin/cli_replace.h"
 #include "cli/setup/setup_sync.h"
 #include "client/system.h"
-#include "proto/text/digits.h"
+#include "util/text/digits.h"
 
 struct setup_call {
     struct site site;

@@ -9,8 +9,8 @@
 #include <string.h>
 #include <time.h>
 
-#include "proto/text/address.h"
 #include "transport/tls/tls.h"
+#include "util/text/address.h"
 
 /* A machine whose clock is behind ours accepts a new certificate, too. */
 #define BACKDATED_S (24L * 3600)

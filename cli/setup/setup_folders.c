@@ -6,7 +6,7 @@
 #include "cli/setup/setup_relays.h"
 #include "cli/setup/setup_site.h"
 #include "client/system.h"
-#include "proto/text/digits.h"
+#include "util/text/digits.h"
 
 #define SECRET_BYTES 32
 

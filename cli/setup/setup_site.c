@@ -10,7 +10,7 @@
 #include <strings.h>
 
 #include "host/settings/settings.h"
-#include "proto/text/digits.h"
+#include "util/text/digits.h"
 
 #define RECORD     "cluster.conf"
 #define NODE_PORT  7101u

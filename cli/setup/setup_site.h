@@ -11,9 +11,9 @@
 #define CLI_SETUP_SETUP_SITE_H
 
 #include "cli/setup/setup_cert.h"
+#include "domain/access.h"
 #include "host/cipher/data_keys.h"
-#include "proto/access.h"
-#include "proto/text/address.h"
+#include "util/text/address.h"
 
 #define SITE_DIR       "cluster"
 #define SITE_AUTHORITY "authority"

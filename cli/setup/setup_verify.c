@@ -14,7 +14,7 @@
 #include "cli/cli_signals.h"
 #include "cli/setup/setup_tokens.h"
 #include "cli/setup/setup_trial.h"
-#include "host/snapshot/snapshot_file.h"
+#include "store/snapshot/snapshot_file.h"
 #include "transport/tls/tls.h"
 
 /* The new node may still be closing the snapshot's leases. */

@@ -5,9 +5,9 @@
 #include <unistd.h>
 
 #include "client/client.h"
-#include "proto/text/digits.h"
-#include "proto/text/json_version.h"
-#include "proto/text/utf8.h"
+#include "domain/json_version.h"
+#include "util/text/digits.h"
+#include "util/text/utf8.h"
 
 #define SHOWN_BYTES 100
 

@@ -7,7 +7,7 @@
 #include "cli/state/cli_keys.h"
 #include "client/calls/calls.h"
 #include "client/names/names.h"
-#include "proto/text/digits.h"
+#include "util/text/digits.h"
 
 #define LABEL        "baton command line"
 #define ANY_REVISION UINT64_MAX

@@ -5,7 +5,7 @@
 #include "cli/status/cli_relays.h"
 #include "cli/status/cluster_status.h"
 #include "client/system.h"
-#include "proto/policy.h"
+#include "domain/policy.h"
 
 /* The clocks' rates are measured over this time. */
 #define RATE_MS 500u

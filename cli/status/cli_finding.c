@@ -3,7 +3,7 @@
 #include <ctype.h>
 #include <string.h>
 
-#include "proto/text/utf8.h"
+#include "util/text/utf8.h"
 
 #define COLUMNS 80
 #define INDENT  "    "

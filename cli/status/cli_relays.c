@@ -1,7 +1,7 @@
 #include "cli/status/cli_relays.h"
 
 #include "cli/cli.h"
-#include "proto/text/span.h"
+#include "util/text/span.h"
 
 #define COLUMNS 8
 #define DAY_MS  ((uint64_t)86400000)

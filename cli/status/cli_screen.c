@@ -10,7 +10,7 @@
 #include <uniwidth.h>
 
 #include "proto/codec.h"
-#include "proto/text/utf8.h"
+#include "util/text/utf8.h"
 
 #define PLAIN_COLUMNS 120
 

@@ -8,7 +8,7 @@
 #include <stdio.h>
 #include <termios.h>
 
-#include "proto/base.h"
+#include "util/base.h"
 
 enum screen_style {
     STYLE_PLAIN,

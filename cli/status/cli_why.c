@@ -1,5 +1,5 @@
 /* baton why: reads a group's present and history, and prints their story
- * (host/why/). */
+ * (health/why/). */
 #include <stdlib.h>
 #include <string.h>
 
@@ -8,9 +8,9 @@
 #include "cli/cli_time.h"
 #include "client/calls/calls.h"
 #include "client/names/names.h"
+#include "health/why/sentences.h"
+#include "health/why/story.h"
 #include "host/system_clock.h"
-#include "host/why/sentences.h"
-#include "host/why/story.h"
 
 #define AROUND_MS        300000u /* before and after --at */
 #define STORY_EVENTS_MAX 20000u

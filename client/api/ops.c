@@ -10,9 +10,9 @@
 #include "client/watches/group_set.h"
 #include "client/watches/watch_progress.h"
 #include "client/watches/watches.h"
-#include "proto/feature.h"
-#include "proto/order.h"
-#include "proto/reasons.h"
+#include "domain/feature.h"
+#include "domain/order.h"
+#include "domain/reasons.h"
 #include "transport/dial.h"
 
 enum baton_status ops_refuse(struct baton_reply *out, enum baton_status status,

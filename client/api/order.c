@@ -3,7 +3,7 @@
 #include <stdlib.h>
 
 #include "client/client.h"
-#include "proto/order.h"
+#include "domain/order.h"
 
 /* for the decoded messages, beside the bytes of their fields */
 #define DECODED_BYTES 2048

@@ -4,9 +4,9 @@
 #include <strings.h>
 
 #include "client/client.h"
+#include "domain/feature.h"
+#include "domain/policy.h"
 #include "host/settings/file_json.h"
-#include "proto/feature.h"
-#include "proto/policy.h"
 
 struct parsed {
     Pb__Policy policy;

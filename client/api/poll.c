@@ -6,7 +6,7 @@
 #include "client/client.h"
 #include "client/sessions/roles.h"
 #include "client/system.h"
-#include "proto/text/json.h"
+#include "util/text/json.h"
 
 static struct event_node *pop(struct events *q)
 {

@@ -4,7 +4,7 @@
 
 #include "client/calls/calls.h"
 #include "client/client.h"
-#include "proto/text/json.h"
+#include "util/text/json.h"
 
 /* The target of baton_reply.memory. Programs allocate the reply, so it can't
  * get more fields. */

@@ -17,10 +17,10 @@
 #include "client/names/names.h"
 #include "client/names/slot_names.h"
 #include "client/system.h"
-#include "proto/backoff.h"
-#include "proto/feature.h"
-#include "proto/reasons.h"
-#include "proto/text/utf8.h"
+#include "domain/feature.h"
+#include "domain/reasons.h"
+#include "domain/retry.h"
+#include "util/text/utf8.h"
 
 #define NO_SLOT  (-1)
 #define RETRY_MS 500

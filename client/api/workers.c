@@ -1,7 +1,7 @@
 /* workers.c - the calls of baton_partitions.h. own_partitions.c has the
  * events. */
 #include "client/calls/calls.h"
-#include "proto/partition.h"
+#include "domain/partition.h"
 
 _Static_assert(BATON_PARTITIONS_MAX == PARTITIONS_MAX, "one limit");
 _Static_assert(BATON_WEIGHT_MAX == WORKER_WEIGHT_MAX, "one limit");

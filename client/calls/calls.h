@@ -9,9 +9,9 @@
 #include "client/baton.h"
 #include "client/logic/logic_call.h"
 #include "client/logic/logic_route.h"
+#include "domain/order.h"
 #include "proto/codec.h"
-#include "proto/list.h"
-#include "proto/order.h"
+#include "util/list.h"
 
 #define CALLS_MAX     65536 /* in flight and waiting */
 #define CORRELATION_N 16

@@ -7,7 +7,7 @@
 #include "client/client.h"
 #include "client/names/cluster_map.h"
 #include "client/names/names.h"
-#include "proto/backoff.h"
+#include "domain/retry.h"
 
 /* After this time without a leader, one node's copy of the map will do: a wrong
  * cluster refuses the namespace. */

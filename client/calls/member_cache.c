@@ -10,7 +10,7 @@
 #include <string.h>
 #include <unistd.h>
 
-#include "proto/text/digits.h"
+#include "util/text/digits.h"
 
 #define HEAD_BYTES (32 + ROUTE_ENDPOINTS_MAX * ROUTE_ADDRESS_BYTES)
 #define FILE_BYTES (HEAD_BYTES + 2 * MEMBER_LIST_BYTES)

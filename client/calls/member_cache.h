@@ -13,7 +13,7 @@
 #define CLIENT_CALLS_MEMBER_CACHE_H
 
 #include "client/logic/logic_route.h"
-#include "proto/member_list.h"
+#include "domain/member_list.h"
 
 struct member_cache;
 

@@ -2,7 +2,7 @@
 
 #include "client/calls/member_cache.h"
 #include "client/client.h"
-#include "proto/generation.h"
+#include "domain/generation.h"
 
 void members_take(struct baton *b, const Pb__MemberList *m)
 {

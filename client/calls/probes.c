@@ -2,7 +2,7 @@
 
 #include "client/client.h"
 #include "client/system.h"
-#include "proto/backoff.h"
+#include "util/backoff.h"
 
 /* A probe's id is this plus the time at which it left. So any number of them
  * can be under way on a slow link, and a lost one needs no timeout. */

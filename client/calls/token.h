@@ -10,7 +10,7 @@
 #include <limits.h>
 
 #include "client/baton.h"
-#include "proto/access.h"
+#include "domain/access.h"
 #include "proto/codec.h"
 
 /* Nodes keep a fast hash, which protects only a token that nobody can guess. */

@@ -2,7 +2,8 @@
 
 #include "client/logic/logic_call.h"
 #include "client/logic/logic_route.h"
-#include "proto/backoff.h"
+#include "domain/retry.h"
+#include "util/backoff.h"
 
 void call_init(struct call_state *c, enum call_kind kind, uint64_t deadline_ms)
 {

@@ -4,8 +4,8 @@
 #ifndef CLIENT_LOGIC_LOGIC_CALL_H
 #define CLIENT_LOGIC_LOGIC_CALL_H
 
-#include "proto/base.h"
-#include "proto/status.h"
+#include "domain/status.h"
+#include "util/base.h"
 
 /* after this time without an answer, another node is asked too */
 #define CALL_ATTEMPT_MS     1000

@@ -6,7 +6,7 @@
 #ifndef CLIENT_LOGIC_LOGIC_CLUSTER_H
 #define CLIENT_LOGIC_LOGIC_CLUSTER_H
 
-#include "proto/bootstrap.h"
+#include "domain/bootstrap.h"
 
 struct cluster_meeting {
     uint64_t our_cluster; /* 0: no node has answered yet */

@@ -7,7 +7,7 @@
 #ifndef CLIENT_LOGIC_LOGIC_LEASE_H
 #define CLIENT_LOGIC_LOGIC_LEASE_H
 
-#include "proto/base.h"
+#include "util/base.h"
 
 #define LEASE_SENT_MAX 16
 /* 1 %: the largest drift between the clocks of client and cluster */

@@ -3,7 +3,7 @@
 #ifndef CLIENT_LOGIC_LOGIC_ROLE_H
 #define CLIENT_LOGIC_LOGIC_ROLE_H
 
-#include "proto/base.h"
+#include "util/base.h"
 
 enum role_kind { /* values of Role in types.proto */
     ROLE_IS_NONE = 0,

@@ -2,10 +2,10 @@
 #include <string.h>
 
 #include "client/logic/logic_route.h"
-#include "proto/backoff.h"
-#include "proto/text/address.h"
-#include "proto/text/digits.h"
-#include "proto/text/value.h"
+#include "util/backoff.h"
+#include "util/text/address.h"
+#include "util/text/digits.h"
+#include "util/text/value.h"
 
 static bool is_dormant(const struct route_endpoint *e)
 {

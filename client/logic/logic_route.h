@@ -7,7 +7,7 @@
 #ifndef CLIENT_LOGIC_LOGIC_ROUTE_H
 #define CLIENT_LOGIC_LOGIC_ROUTE_H
 
-#include "proto/base.h"
+#include "util/base.h"
 
 #define ROUTE_ENDPOINTS_MAX  16
 #define ROUTE_ADDRESS_BYTES  128
@@ -52,7 +52,7 @@ struct route {
 };
 
 /* Reads `list`, HOST:PORT,HOST:PORT,..., with common variants
- * (proto/text/value.h); duplicates count once. Returns 0. On failure, returns
+ * (util/text/value.h); duplicates count once. Returns 0. On failure, returns
  * the number of the wrong entry from 1 (an empty list has an empty first one)
  * and leaves *r unchanged; `error` has a sentence, in which `name` is the
  * list's source. */

@@ -3,7 +3,7 @@
 #ifndef CLIENT_LOGIC_LOGIC_WATCH_H
 #define CLIENT_LOGIC_LOGIC_WATCH_H
 
-#include "proto/base.h"
+#include "util/base.h"
 
 enum watch_verdict {
     WATCH_DELIVER,

@@ -7,9 +7,9 @@
 #include <strings.h>
 
 #include "client/names/names.h"
+#include "domain/canon.h"
 #include "proto/codec.h"
-#include "proto/text/canon.h"
-#include "proto/text/value.h"
+#include "util/text/value.h"
 
 #define DEFAULT_ENDPOINTS "127.0.0.1:7201,127.0.0.1:7202,127.0.0.1:7203"
 

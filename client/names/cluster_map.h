@@ -14,7 +14,8 @@
 #define CLIENT_NAMES_CLUSTER_MAP_H
 
 #include "client/logic/logic_route.h"
-#include "proto/base.h"
+#include "proto/protocol.h"
+#include "util/base.h"
 
 #define CLUSTER_MAP_CLUSTERS_MAX    16 /* with the default one */
 #define CLUSTER_MAP_PATTERNS_MAX    256
@@ -62,7 +63,7 @@ struct cluster_settings {
     struct cluster_setting endpoints;
 };
 
-/* Reads a map in the forms of a list (proto/text/value.h); an empty one is
+/* Reads a map in the forms of a list (util/text/value.h); an empty one is
  * valid. False: it's wrong or ambiguous, *out is unusable, and `error` has a
  * sentence with the remedy. */
 MUST_USE bool cluster_map_read(struct cluster_map *out,

@@ -4,8 +4,8 @@
 #include <string.h>
 
 #include "client/names/names.h"
+#include "domain/canon.h"
 #include "proto/codec.h"
-#include "proto/text/canon.h"
 
 void names_form(const char *given, char out[NAME_BYTES_MAX + 1])
 {

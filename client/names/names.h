@@ -2,7 +2,8 @@
 #ifndef CLIENT_NAMES_NAMES_H
 #define CLIENT_NAMES_NAMES_H
 
-#include "proto/base.h"
+#include "proto/protocol.h"
+#include "util/base.h"
 
 /* The canonical form. For a name without one: as much of the given name as
  * fits. */

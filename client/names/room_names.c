@@ -4,7 +4,7 @@
 #include <stdio.h>
 #include <string.h>
 
-#include "proto/text/digits.h"
+#include "util/text/digits.h"
 
 /* No name has a '/', so different names have different paths. */
 static void digest(struct room_member m, const char *device,

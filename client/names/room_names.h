@@ -1,4 +1,4 @@
-/* room_names.h - the names in shared rooms that need a digest (proto/room.h).
+/* room_names.h - the names in shared rooms that need a digest (domain/room.h).
  *
  * The backend admits or removes a user by one key in that *user's* shared
  * state:
@@ -18,7 +18,7 @@
 #ifndef CLIENT_NAMES_ROOM_NAMES_H
 #define CLIENT_NAMES_ROOM_NAMES_H
 
-#include "proto/room.h"
+#include "domain/room.h"
 
 /* the prefix, 32 hex digits and a NUL */
 #define ROOM_ADMISSION_KEY_BYTES (sizeof ROOM_ADMISSION_PREFIX + 32)

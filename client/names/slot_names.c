@@ -6,8 +6,8 @@
 
 #include "client/names/names.h"
 #include "proto/codec.h"
-#include "proto/text/digits.h"
-#include "proto/text/utf8.h"
+#include "util/text/digits.h"
+#include "util/text/utf8.h"
 
 #define HASH_BYTES 16
 

@@ -4,7 +4,8 @@
 #define CLIENT_NAMES_SLOT_NAMES_H
 
 #include "client/baton.h"
-#include "proto/base.h"
+#include "proto/protocol.h"
+#include "util/base.h"
 
 #define SLOT_GROUP_PREFIX "#slot-"
 #define SLOT_POOL_DEFAULT "slots"

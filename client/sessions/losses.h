@@ -14,7 +14,7 @@
 #include <pthread.h>
 
 #include "client/baton.h"
-#include "proto/list.h"
+#include "util/list.h"
 
 struct event_node;
 struct own_session;

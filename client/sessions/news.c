@@ -3,7 +3,7 @@
 #include "client/client.h"
 #include "client/names/slot_names.h"
 #include "client/system.h"
-#include "proto/reasons.h"
+#include "domain/reasons.h"
 
 /* FNV-1a over the names with their NULs. If two scopes have the same hash, one
  * of two backups won't learn that it isn't the backup any more. */

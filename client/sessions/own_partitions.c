@@ -1,8 +1,8 @@
 #include "client/sessions/own_partitions.h"
 
 #include "client/client.h"
-#include "proto/partition.h"
-#include "proto/reasons.h"
+#include "domain/partition.h"
+#include "domain/reasons.h"
 
 static void lose(struct baton *b, struct own_session *worker,
                  struct own_session *partition, struct news news)

@@ -3,7 +3,7 @@
 
 #include "client/client.h"
 #include "client/sessions/own_sessions.h"
-#include "proto/partition.h"
+#include "domain/partition.h"
 
 struct own_session *own_session_find(const struct own_sessions *m, uint64_t id)
 {

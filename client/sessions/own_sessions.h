@@ -3,7 +3,7 @@
 #define CLIENT_SESSIONS_OWN_SESSIONS_H
 
 #include "client/logic/logic_role.h"
-#include "host/growing.h"
+#include "util/growing.h"
 
 /* One session of the client's lease. */
 struct own_session {

@@ -4,7 +4,7 @@
 #include "client/names/names.h"
 #include "client/sessions/news.h"
 #include "client/sessions/own_partitions.h"
-#include "proto/reasons.h"
+#include "domain/reasons.h"
 
 /* A later session's answer came first, and released this one's events. The
  * program didn't know the session then, so it gets the grants again. */

@@ -9,7 +9,7 @@
 #include "client/names/names.h"
 #include "client/system.h"
 #include "client/watches/watch_events.h"
-#include "host/growing.h"
+#include "util/growing.h"
 
 /* The events of so many states pass quickly, so answers and grants don't wait
  * long behind them. */

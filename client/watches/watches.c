@@ -10,7 +10,8 @@
 #include "client/watches/group_set.h"
 #include "client/watches/watch_events.h"
 #include "client/watches/watch_progress.h"
-#include "proto/backoff.h"
+#include "domain/retry.h"
+#include "util/backoff.h"
 
 /* A watch may be silent for long because nothing changes, or because its node
  * hangs. So after a silence the client pings the node. Both times together are

@@ -5,7 +5,7 @@
 #include <stdio.h>
 #include <string.h>
 
-#include "proto/text/digits.h"
+#include "util/text/digits.h"
 
 #define NONE       "none"
 #define DIGITS_N   ((size_t)2 * DATA_KEY_BYTES)

@@ -11,7 +11,7 @@
 #include <unistd.h>
 
 #include "host/log/log_json.h"
-#include "proto/text/utf8.h"
+#include "util/text/utf8.h"
 
 static const char *const names[] = {"error", "warn", "info", "debug"};
 

@@ -10,7 +10,7 @@
 #ifndef HOST_LOG_LOG_H
 #define HOST_LOG_LOG_H
 
-#include "proto/base.h"
+#include "util/base.h"
 
 enum log_level {
     LOG_ERROR = 0,

@@ -2,7 +2,7 @@
 
 #include <string.h>
 
-#include "proto/text/json.h"
+#include "util/text/json.h"
 
 #define KEYS_MAX  32
 #define KEY_BYTES 32

@@ -10,7 +10,7 @@
 #ifndef HOST_LOG_LOG_JSON_H
 #define HOST_LOG_LOG_JSON_H
 
-#include "proto/base.h"
+#include "util/base.h"
 
 struct log_parts {
     const char *time;

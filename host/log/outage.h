@@ -10,7 +10,7 @@
 #ifndef HOST_LOG_OUTAGE_H
 #define HOST_LOG_OUTAGE_H
 
-#include "proto/base.h"
+#include "util/base.h"
 
 #define OUTAGE_PAUSE_MIN_MS 1000u
 #define OUTAGE_PAUSE_MAX_MS 3600000u

@@ -8,7 +8,7 @@
 #include <unistd.h>
 
 #include "proto/codec.h"
-#include "proto/text/utf8.h"
+#include "util/text/utf8.h"
 
 #define LINE_BYTES 4096
 

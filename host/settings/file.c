@@ -8,7 +8,7 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
-#include "proto/text/text.h"
+#include "util/text/text.h"
 
 #define INPUT_NAME  "standard input"
 #define FIRST_BYTES 65536u

@@ -1,7 +1,7 @@
 /* file.h - reads text files that people write: settings, policies, keys,
  * secrets, scenarios, standard input.
  *
- *    path --file_read()--> plain text (proto/text/text.h), or what is wrong,
+ *    path --file_read()--> plain text (util/text/text.h), or what is wrong,
  * with file and line
  *
  * All programs read their text files here, so the same file formats work
@@ -10,7 +10,7 @@
 #ifndef HOST_SETTINGS_FILE_H
 #define HOST_SETTINGS_FILE_H
 
-#include "proto/base.h"
+#include "util/base.h"
 
 /* The kind of a file, for messages, and its limit: "a policy", 1 MiB. */
 struct file_limit {

@@ -4,7 +4,7 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "proto/text/text.h"
+#include "util/text/text.h"
 
 #define NEAR " near '"
 

@@ -10,7 +10,7 @@
 
 #include "host/log/log.h"
 #include "host/settings/dry_run.h"
-#include "proto/text/digits.h"
+#include "util/text/digits.h"
 
 /* --- one value ------------------------------------------------------------ */
 

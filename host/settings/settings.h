@@ -11,12 +11,12 @@
  * The file (host/settings/file.h) has lines `name = value`; a list may
  * continue on indented lines. An environment variable has the program's prefix,
  * capitals, and _ for -. Quotes and separators around a value are removed
- * (proto/text/value.h). In the file, a path may begin with $HERE/, the file's
+ * (util/text/value.h). In the file, a path may begin with $HERE/, the file's
  * own folder. */
 #ifndef HOST_SETTINGS_SETTINGS_H
 #define HOST_SETTINGS_SETTINGS_H
 
-#include "proto/text/value.h"
+#include "util/text/value.h"
 
 #define SETTINGS_PATH_BYTES  512
 #define SETTINGS_LIST_BYTES  2048

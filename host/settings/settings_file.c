@@ -6,7 +6,7 @@
 #include "host/settings/dry_run.h"
 #include "host/settings/file.h"
 #include "host/settings/settings_inner.h"
-#include "proto/text/value.h"
+#include "util/text/value.h"
 
 #define FILE_BYTES_MAX ((size_t)1024 * 1024)
 #define HERE           "$HERE/"

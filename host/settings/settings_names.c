@@ -4,7 +4,7 @@
 
 #include "host/log/log.h"
 #include "host/settings/settings_inner.h"
-#include "proto/text/distance.h"
+#include "util/text/distance.h"
 
 /* True for other programs' variables. A name in the list that ends with _ means
  * all names that begin with it. */

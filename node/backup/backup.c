@@ -9,11 +9,11 @@
 #include <unistd.h>
 
 #include "host/detached.h"
-#include "host/snapshot/snapshot_fetch.h"
 #include "host/system_clock.h"
 #include "node/backup/backup_ask.h"
 #include "node/backup/backup_folder.h"
-#include "proto/text/utf8.h"
+#include "store/snapshot/snapshot_fetch.h"
+#include "util/text/utf8.h"
 
 /* The pause after a failure doubles, up to this or backup-every. */
 #define RETRY_FIRST_MS 1000u

@@ -4,10 +4,10 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "domain/placement.h"
 #include "node/node_state.h"
-#include "proto/placement.h"
-#include "proto/text/utf8.h"
 #include "session/ops.h"
+#include "util/text/utf8.h"
 
 #define LOG_REFUSAL_MS 1000u
 /* With so many leases, a list of identities takes milliseconds of one turn.

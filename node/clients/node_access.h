@@ -19,10 +19,10 @@
 #ifndef NODE_CLIENTS_NODE_ACCESS_H
 #define NODE_CLIENTS_NODE_ACCESS_H
 
-#include "host/growing.h"
 #include "node/node.h"
 #include "proto/codec.h"
 #include "session/access/judge.h"
+#include "util/growing.h"
 
 #define REFUSAL_BYTES 480u
 

@@ -1,7 +1,7 @@
 #include <stdio.h>
 
+#include "domain/feature.h"
 #include "node/node_state.h"
-#include "proto/feature.h"
 #include "session/table/slot_contenders.h"
 
 /* From this size on, a page of shared data may have to wait. */

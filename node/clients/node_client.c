@@ -1,11 +1,11 @@
 #include <stdio.h>
 #include <string.h>
 
+#include "domain/placement.h"
 #include "node/node_state.h"
-#include "proto/placement.h"
-#include "proto/text/digits.h"
 #include "session/access/revoked.h"
 #include "session/ops.h"
+#include "util/text/digits.h"
 
 #define TIMEOUT_DEFAULT_MS 5000u
 #define TIMEOUT_MAX_MS     60000u

@@ -12,9 +12,9 @@
 #ifndef NODE_CLIENTS_NODE_METERS_H
 #define NODE_CLIENTS_NODE_METERS_H
 
-#include "host/growing.h"
 #include "node/clients/node_answer.h"
-#include "proto/list.h"
+#include "util/growing.h"
+#include "util/list.h"
 
 struct meters {
     struct meter *all;

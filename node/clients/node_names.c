@@ -2,8 +2,8 @@
  * form or by the registry's older spelling. */
 #include <string.h>
 
+#include "domain/canon.h"
 #include "node/node_state.h"
-#include "proto/text/canon.h"
 
 /* --- commands ------------------------------------------------------------- */
 

@@ -4,8 +4,8 @@
 #include <string.h>
 #include <xxhash.h>
 
+#include "domain/share.h"
 #include "node/node_state.h"
-#include "proto/share.h"
 
 /* So many commands of a connection in the log aren't bulk. */
 #define FEW_N 8u

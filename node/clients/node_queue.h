@@ -21,10 +21,10 @@
 #ifndef NODE_CLIENTS_NODE_QUEUE_H
 #define NODE_CLIENTS_NODE_QUEUE_H
 
-#include "host/growing.h"
 #include "node/events/node_past.h"
 #include "node/reads/node_read.h"
-#include "proto/list.h"
+#include "util/growing.h"
+#include "util/list.h"
 
 /* A connection has a queue of each kind. In a single one, a relay's reads would
  * wait for space in the log, and its commands for its lists. */

@@ -9,6 +9,8 @@
 #include <sys/random.h>
 #include <unistd.h>
 
+#include "domain/generation.h"
+#include "domain/member_list.h"
 #include "host/descriptors.h"
 #include "host/disk_space.h"
 #include "host/notify.h"
@@ -24,14 +26,12 @@
 #include "node/daemon/sizing.h"
 #include "node/recovery/recovery.h"
 #include "proto/codec.h"
-#include "proto/generation.h"
-#include "proto/member_list.h"
-#include "proto/text/utf8.h"
 #include "transport/hello.h"
 #include "transport/http/http_guard.h"
 #include "transport/stream/net.h"
 #include "transport/stream/places.h"
 #include "transport/stream/pulse.h"
+#include "util/text/utf8.h"
 
 extern char **environ;
 

@@ -106,7 +106,7 @@ const struct node_member *config_self(const struct config *c);
 
 /* Gives `cluster` its canonical form, and sets the cluster's id. */
 void config_name_cluster(struct config *c);
-/* Returns the id of the name's generation 0 (proto/generation.h). */
+/* Returns the id of the name's generation 0 (domain/generation.h). */
 uint64_t config_name_id(const struct config *c);
 void config_set_generation(struct config *c, uint64_t generation);
 

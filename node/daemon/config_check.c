@@ -9,13 +9,13 @@
 #include <unistd.h>
 #include <xxhash.h>
 
+#include "domain/access.h"
+#include "domain/canon.h"
 #include "host/settings/dry_run.h"
 #include "node/daemon/config_inner.h"
-#include "proto/access.h"
 #include "proto/codec.h"
-#include "proto/text/address.h"
-#include "proto/text/canon.h"
-#include "proto/text/digits.h"
+#include "util/text/address.h"
+#include "util/text/digits.h"
 
 #define ADMIN_NAME          "/admin.sock"
 #define DAY_MS              86400000ull

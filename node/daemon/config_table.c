@@ -1,6 +1,6 @@
 #include "node/daemon/config_inner.h"
 
-#include "proto/generation.h"
+#include "domain/generation.h"
 
 #define SETTINGS_OF struct config
 

@@ -1,7 +1,7 @@
 #include <stdlib.h>
 
 #include "host/log/log.h"
-#include "proto/base.h"
+#include "util/base.h"
 
 /* A broken invariant is a bug. Logs it and aborts before a wrong answer leaves;
  * restarting the node recovers. */

@@ -1,13 +1,13 @@
 #include <stdio.h>
 #include <string.h>
 
-#include "host/why/story.h"
-#include "node/node_metrics.h"
+#include "domain/canon.h"
+#include "health/why/story.h"
 #include "node/node_state.h"
-#include "proto/text/canon.h"
-#include "proto/text/digits.h"
-#include "proto/text/json.h"
+#include "node/status/node_metrics.h"
 #include "session/table/slot_contenders.h"
+#include "util/text/digits.h"
+#include "util/text/json.h"
 
 /* The HTTP API. It is read-only; linearizable reads wait for a round, at any
  * node (node/reads/node_read.h).

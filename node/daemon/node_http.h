@@ -3,7 +3,7 @@
 #define NODE_DAEMON_NODE_HTTP_H
 
 #include "node/reads/node_read.h"
-#include "proto/text/json.h"
+#include "util/text/json.h"
 
 void node_http(struct node *n, uint64_t ticket, struct bytes path);
 void node_http_answer(struct node *n, const struct named_read *asked,

@@ -3,9 +3,9 @@
 
 #include <string.h>
 
+#include "domain/json_version.h"
 #include "node/node_state.h"
 #include "node/overview/node_health.h"
-#include "proto/text/json_version.h"
 
 /* Writes null if the age is unknown. */
 static void put_age(struct json_writer *w, uint64_t age_ms, bool unknown)

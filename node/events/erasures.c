@@ -3,8 +3,8 @@
 #include <string.h>
 #include <xxhash.h>
 
+#include "domain/room.h"
 #include "proto/codec.h"
-#include "proto/room.h"
 #include "session/shared/digest.h"
 #include "session/table/spelling.h"
 

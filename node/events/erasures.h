@@ -12,14 +12,14 @@
  * candidates, because names can be made to share one. The checks decide. A
  * namespace is listed like a group with an empty name. In a shared room, a
  * user's own events are those that name one of that user's devices
- * (proto/room.h).
+ * (domain/room.h).
  *
  * Owns no memory. Invariant: `all` is sorted by key. */
 #ifndef NODE_EVENTS_ERASURES_H
 #define NODE_EVENTS_ERASURES_H
 
 #include "baton/v1/types.pb-c.h"
-#include "proto/base.h"
+#include "util/base.h"
 
 #define ERASURES_MAX 4096u /* groups */
 

@@ -4,8 +4,8 @@
 #define NODE_EVENTS_EVENTS_H
 
 #include "baton/v1/types.pb-c.h"
-#include "proto/arena.h"
 #include "session/event.h"
+#include "util/arena.h"
 
 /* Values shared by all events of one entry. */
 struct event_stamp {

@@ -4,8 +4,8 @@
 #include <string.h>
 #include <unistd.h>
 
-#include "node/reserve.h"
-#include "node/ring.h"
+#include "node/memory/reserve.h"
+#include "node/memory/ring.h"
 
 struct event_record {
     uint64_t revision;

@@ -10,7 +10,7 @@
 #ifndef NODE_EVENTS_HISTORY_H
 #define NODE_EVENTS_HISTORY_H
 
-#include "proto/base.h"
+#include "util/base.h"
 
 #define HISTORY_USUAL_BYTES (4u << 20)
 

@@ -2,9 +2,9 @@
 
 #include <stdlib.h>
 
-#include "host/why/story.h"
+#include "domain/period.h"
+#include "health/why/story.h"
 #include "node/node_state.h"
-#include "proto/period.h"
 #include "session/shared/jobs.h"
 
 /* The story is made within one turn, and these keep that short. */

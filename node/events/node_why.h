@@ -1,5 +1,5 @@
-/* node_why.h - answers GET /v1/why with a group's story (host/why/), from this
- * node's registry and history.
+/* node_why.h - answers GET /v1/why with a group's story (health/why/), from
+ * this node's registry and history.
  *
  * A search reads one page of events at a time, and each waits in the queue of
  * reads like a client's. Its time and memory are limited; beyond that, the

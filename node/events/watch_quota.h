@@ -5,9 +5,9 @@
 #ifndef NODE_EVENTS_WATCH_QUOTA_H
 #define NODE_EVENTS_WATCH_QUOTA_H
 
-#include "host/growing.h"
 #include "node/events/watches.h"
 #include "session/table/spelling.h"
+#include "util/growing.h"
 
 struct watch_counts {
     struct map by_account; /* to a uint32_t on the heap, which isn't 0 */

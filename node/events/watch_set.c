@@ -3,10 +3,10 @@
 #include <string.h>
 #include <xxhash.h>
 
-#include "host/growing.h"
+#include "domain/share.h"
 #include "proto/codec.h"
-#include "proto/share.h"
 #include "session/table/spelling.h"
+#include "util/growing.h"
 
 #define MEMBER_OF(node) LIST_OWNER(node, struct set_member, in_set)
 

@@ -10,12 +10,12 @@
  * its members in the index until sets_trim() frees them, some at a time.
  *
  * Members are on the heap, about 150 bytes and the name each. Limit: `max` in
- * all, which namespaces divide by proto/share.h. */
+ * all, which namespaces divide by domain/share.h. */
 #ifndef NODE_EVENTS_WATCH_SET_H
 #define NODE_EVENTS_WATCH_SET_H
 
-#include "proto/list.h"
-#include "proto/map.h"
+#include "util/list.h"
+#include "util/map.h"
 
 /* A map moves all its entries when it grows, so members are spread over many.
  */

@@ -9,8 +9,8 @@
 #include "node/events/watch_set.h"
 #include "node/events/watches.h"
 #include "node/work.h"
-#include "proto/list.h"
 #include "session/views.h"
+#include "util/list.h"
 
 enum watch_kind {
     WATCH_ALL = 0,

@@ -1,8 +1,8 @@
 #include <string.h>
 
+#include "domain/partition.h"
 #include "node/events/watch_state.h"
 #include "node/node_state.h"
-#include "proto/partition.h"
 
 #define PART_ROWS_MAX 128u
 #define SEARCH_EVERY  16u /* slots of groups */

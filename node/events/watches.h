@@ -37,14 +37,14 @@
 #define NODE_EVENTS_WATCHES_H
 
 #include "baton/v1/client.pb-c.h"
+#include "domain/share.h"
 #include "node/events/erasures.h"
 #include "node/events/history.h"
 #include "node/events/holders.h"
-#include "proto/arena.h"
-#include "proto/share.h"
 #include "session/registry.h"
 #include "store/store.h"
 #include "transport/transport.h"
+#include "util/arena.h"
 
 struct watches;
 

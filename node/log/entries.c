@@ -3,7 +3,7 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "node/ring.h"
+#include "node/memory/ring.h"
 
 struct entry_record {
     raft_term term;

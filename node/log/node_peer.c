@@ -1,9 +1,9 @@
 #include <stdio.h>
 #include <string.h>
 
+#include "domain/member_list.h"
+#include "domain/older_texts.h"
 #include "node/node_state.h"
-#include "proto/member_list.h"
-#include "proto/older_texts.h"
 #include "raft/config.h"
 
 #define APPEND_ENTRIES_MAX 65536u

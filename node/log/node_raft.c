@@ -1,5 +1,5 @@
+#include "domain/older_texts.h"
 #include "node/node_state.h"
-#include "proto/older_texts.h"
 #include "session/wall.h"
 
 /* An idle node writes events and rows to disk after this time, unless an urgent

@@ -2,7 +2,7 @@
 
 #include <string.h>
 
-#include "node/reserve.h"
+#include "node/memory/reserve.h"
 
 /* A block of large rows ends early, so that one more always fits. */
 #define BLOCK_BYTES (256u << 10)

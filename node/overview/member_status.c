@@ -1,5 +1,5 @@
+#include "domain/older_texts.h"
 #include "node/node_state.h"
-#include "proto/older_texts.h"
 #include "raft/config.h"
 
 /* A follower asks this often, until nobody has looked for WANTED_MS. */

@@ -13,7 +13,7 @@
 #define NODE_OVERVIEW_MEMBER_STATUS_H
 
 #include "node/node.h"
-#include "node/node_alarms.h"
+#include "node/status/node_alarms.h"
 #include "proto/codec.h"
 
 #define STATUS_MEMBERS_MAX (3 * RAFT_NODES_MAX)

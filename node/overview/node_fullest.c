@@ -2,9 +2,9 @@
 
 #include <string.h>
 
+#include "domain/older_texts.h"
 #include "node/node_state.h"
 #include "node/reads/node_usage.h"
-#include "proto/older_texts.h"
 
 /* A pass takes a second for each 4,096 namespaces. */
 #define LOOK_MS      250u

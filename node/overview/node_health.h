@@ -5,8 +5,8 @@
 
 #include "node/node.h"
 #include "proto/codec.h"
-#include "proto/text/exposition.h"
-#include "proto/text/json.h"
+#include "util/text/exposition.h"
+#include "util/text/json.h"
 
 /* Writes an object with the verdict and the findings. Without `names`, it
  * doesn't tell which relay has a finding, or the details. */

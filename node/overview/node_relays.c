@@ -2,9 +2,9 @@
 
 #include <stdio.h>
 
+#include "domain/placement.h"
+#include "domain/relay_report.h"
 #include "node/node_state.h"
-#include "proto/placement.h"
-#include "proto/relay_report.h"
 #include "session/namespaces.h"
 
 /* A pass takes four minutes for a million groups. Only older relays need it. */

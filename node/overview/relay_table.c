@@ -4,8 +4,8 @@
 #include <stdlib.h>
 #include <xxhash.h>
 
-#include "proto/relay_report.h"
-#include "proto/text/utf8.h"
+#include "domain/relay_report.h"
+#include "util/text/utf8.h"
 
 #define GONE_MS     3600000u
 #define ALL_GONE_MS (24 * GONE_MS)

@@ -1,9 +1,9 @@
 #include "node/reads/node_lookup.h"
 
+#include "domain/canon.h"
 #include "proto/codec.h"
 #include "proto/decode.h"
 #include "proto/encode.h"
-#include "proto/text/canon.h"
 
 /* The tags of fields, by their numbers in client.proto and types.proto. */
 #define VARINT(number) ((number) << 3 | 0u)

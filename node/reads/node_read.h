@@ -19,8 +19,8 @@
 #include "node/node.h"
 #include "node/reads/node_lookup.h"
 #include "proto/codec.h"
-#include "proto/list.h"
 #include "session/table/spelling.h"
+#include "util/list.h"
 
 /* The longest names of a read: namespace, group, no device, a key; each with a
  * NUL. */

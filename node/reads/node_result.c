@@ -3,10 +3,10 @@
 #include <stdio.h>
 #include <string.h>
 
+#include "domain/role_hint.h"
 #include "node/node_state.h"
 #include "node/reads/node_policies.h"
 #include "node/reads/node_usage.h"
-#include "proto/role_hint.h"
 #include "session/access/revoked.h"
 #include "session/namespaces.h"
 #include "session/shared/jobs.h"

@@ -10,11 +10,11 @@
 #include <sys/statvfs.h>
 #include <unistd.h>
 
+#include "domain/generation.h"
 #include "node/recovery/pending.h"
 #include "node/recovery/recovery.h"
 #include "node/recovery/report.h"
 #include "node/recovery/swap.h"
-#include "proto/generation.h"
 
 /* Scripts rely on these values. */
 enum doctor_exit {

@@ -10,7 +10,6 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
-#include "host/snapshot/snapshot_place.h"
 #include "node/recovery/pending.h"
 #include "node/recovery/rebuild.h"
 #include "node/recovery/recovery.h"
@@ -19,8 +18,9 @@
 #include "node/recovery/restore_barrier.h"
 #include "node/recovery/settings_line.h"
 #include "node/recovery/swap.h"
-#include "proto/text/utf8.h"
 #include "raft/config.h"
+#include "store/snapshot/snapshot_place.h"
+#include "util/text/utf8.h"
 
 /* A generation is ahead of the clock by its span: about a second at most. */
 #define WAIT_MS_MAX 5000u

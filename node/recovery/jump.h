@@ -1,12 +1,12 @@
 /* jump.h - chooses the generation of a recovered cluster. Pure.
  *
- * The generation follows from the wall clock (proto/generation.h), so the
+ * The generation follows from the wall clock (domain/generation.h), so the
  * choice refuses a clock that the old state contradicts. Then only the operator
  * can tell how high epochs were. */
 #ifndef NODE_RECOVERY_JUMP_H
 #define NODE_RECOVERY_JUMP_H
 
-#include "proto/generation.h"
+#include "domain/generation.h"
 
 /* Clocks of different machines may differ by this much. */
 #define JUMP_SKEW_MS 60000u

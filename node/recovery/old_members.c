@@ -5,11 +5,11 @@
 #include <sys/wait.h>
 #include <unistd.h>
 
-#include "host/snapshot/snapshot_file.h"
+#include "domain/generation.h"
 #include "node/recovery/report.h"
-#include "proto/generation.h"
-#include "proto/text/digits.h"
 #include "raft/config.h"
+#include "store/snapshot/snapshot_file.h"
+#include "util/text/digits.h"
 
 /* A damaged database may make its reader loop. */
 #define READ_SECONDS_MAX 120u

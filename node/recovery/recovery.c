@@ -6,10 +6,10 @@
 #include <string.h>
 #include <unistd.h>
 
+#include "domain/generation.h"
 #include "host/settings/dry_run.h"
 #include "node/recovery/pending.h"
 #include "node/recovery/swap.h"
-#include "proto/generation.h"
 #include "store/store_identity.h"
 
 bool recovery_is_verb(const char *word)

@@ -3,11 +3,11 @@
 #include <stdarg.h>
 #include <stdio.h>
 
-#include "host/snapshot/snapshot_file.h"
 #include "node/clients/node_actions.h"
 #include "node/events/events.h"
-#include "node/reserve.h"
+#include "node/memory/reserve.h"
 #include "proto/frame.h"
+#include "store/snapshot/snapshot_file.h"
 
 #define ARENA_BYTES   ((size_t)32 << 20)
 #define ENCODED_BYTES ((size_t)FRAME_PEER_BYTES_MAX)

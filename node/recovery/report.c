@@ -8,8 +8,8 @@
 #include <unistd.h>
 
 #include "host/system_clock.h"
-#include "proto/text/utf8.h"
 #include "session/shared/read.h"
+#include "util/text/utf8.h"
 
 #define WORD_COLUMNS 10
 #define TEXT_COLUMNS 100u

@@ -6,8 +6,8 @@
 #include "host/options.h"
 #include "node/recovery/old_members.h"
 #include "proto/codec.h"
-#include "proto/text/digits.h"
-#include "proto/text/utf8.h"
+#include "util/text/digits.h"
+#include "util/text/utf8.h"
 
 static const char help[] =
     "usage: batond recover --force-new-cluster --config CONF [--yes] "

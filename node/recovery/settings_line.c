@@ -8,7 +8,7 @@
 #include <unistd.h>
 
 #include "node/daemon/config_inner.h"
-#include "proto/text/digits.h"
+#include "util/text/digits.h"
 
 #define FILE_BYTES_MAX 65536u
 #define LINE_BYTES     48u

@@ -12,7 +12,7 @@
 #ifndef NODE_RECOVERY_SWAP_H
 #define NODE_RECOVERY_SWAP_H
 
-#include "proto/base.h"
+#include "util/base.h"
 
 #define SWAP_UNFINISHED "recovery.tmp"
 #define SWAP_NEW        SWAP_UNFINISHED "/new"

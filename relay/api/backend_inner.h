@@ -6,16 +6,16 @@
 
 #include <jansson.h>
 
-#include "host/growing.h"
-#include "proto/list.h"
-#include "proto/order.h"
-#include "proto/room.h"
-#include "proto/text/json.h"
+#include "domain/order.h"
+#include "domain/room.h"
 #include "relay/api/backend.h"
 #include "relay/api/leader/followers.h"
 #include "relay/api/leader/group_watch.h"
 #include "relay/api/sessions/sessions.h"
 #include "relay/webhook/outbound.h"
+#include "util/growing.h"
+#include "util/list.h"
+#include "util/text/json.h"
 
 /* The browser's library doesn't parse a message of this kind as JSON. */
 #define BYTES_KIND "bytes"

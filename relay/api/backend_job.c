@@ -13,9 +13,9 @@
 #include "client/names/names.h"
 #include "client/system.h"
 #include "host/log/log.h"
-#include "proto/text/digits.h"
 #include "relay/api/backend_inner.h"
 #include "relay/common/json_scan.h"
+#include "util/text/digits.h"
 
 /* An HTTP session's right to lead ends with the lease of the libbaton client
  * that carries the session. So the lease has at least this TTL, even if the

@@ -99,7 +99,7 @@ static void on_answer(struct waiter *w, const struct baton_reply *reply)
     /* The caller still waits, so it hasn't sent a newer write elsewhere. Retry
      * with the revision of this refusal. After repeated refusals,
      * order_note_late() sets contend_until_ms, which lets the retry pass a
-     * source that writes all the time (proto/order.h). */
+     * source that writes all the time (domain/order.h). */
     order_note_late(&job->order.lateness, reply->detail);
     attempt(job, c->order.source, c->order.revision);
 }

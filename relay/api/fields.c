@@ -11,12 +11,12 @@
 
 #include <xxhash.h>
 
-#include "proto/room.h"
-#include "proto/text/canon.h"
-#include "proto/text/digits.h"
-#include "proto/text/utf8.h"
+#include "domain/canon.h"
+#include "domain/room.h"
 #include "relay/common/json_scan.h"
 #include "relay/token/token_base64.h"
+#include "util/text/digits.h"
+#include "util/text/utf8.h"
 
 /* The limit for the texts of `id` and `writer`. */
 #define ID_BYTES_MAX 128

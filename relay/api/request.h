@@ -9,7 +9,7 @@
 #ifndef RELAY_API_REQUEST_H
 #define RELAY_API_REQUEST_H
 
-#include "proto/jobs.h"
+#include "domain/jobs.h"
 #include "relay/api/schema.h"
 #include "relay/api/sessions/session_request.h"
 #include "relay/hub/hub.h"
@@ -25,7 +25,7 @@
 struct api_request {
     enum request_op op;
     /* The group that the request is about: the user's name, or with the field
-     * `room` the name of that room's group (proto/room.h). */
+     * `room` the name of that room's group (domain/room.h). */
     char user[NAME_BYTES_MAX + 1];
     char member[NAME_BYTES_MAX + 1]; /* with `room`: the field `user` */
     /* The cluster addresses a partition or a slot like a device. A slot also

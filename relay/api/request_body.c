@@ -10,8 +10,8 @@
 #define ZLIB_CONST
 #include <zlib.h>
 
-#include "proto/text/utf8.h"
 #include "relay/common/json_scan.h"
+#include "util/text/utf8.h"
 
 /* zlib's parameter windowBits also selects the wrapper around the deflated
  * data: gzip's, zlib's, or none. */

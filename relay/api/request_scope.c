@@ -5,7 +5,7 @@
 #include <string.h>
 
 #include "client/names/slot_names.h"
-#include "proto/text/canon.h"
+#include "domain/canon.h"
 #include "relay/api/fields.h"
 
 bool fields_read_pool(const struct request_fields *in,

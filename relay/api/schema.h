@@ -28,7 +28,7 @@
 #define RELAY_API_SCHEMA_H
 
 #include "baton/v1/openapi.h"
-#include "proto/base.h"
+#include "util/base.h"
 
 struct api_field {
     const char *name;

@@ -19,7 +19,7 @@
 #ifndef RELAY_BACKPLANE_BACKPLANE_H
 #define RELAY_BACKPLANE_BACKPLANE_H
 
-#include "proto/base.h"
+#include "util/base.h"
 
 /* the longest payload, with its sender and receivers */
 #define BACKPLANE_MAIL_MAX (96u << 10)

@@ -12,8 +12,8 @@
 
 #include "host/log/log.h"
 #include "proto/frame.h"
-#include "proto/text/address.h"
 #include "transport/stream/places.h"
+#include "util/text/address.h"
 
 /* how often deadlines are checked */
 #define SWEEP_MS 200

@@ -11,13 +11,14 @@
 #ifndef RELAY_BACKPLANE_MESH_INNER_H
 #define RELAY_BACKPLANE_MESH_INNER_H
 
-#include "host/growing.h"
-#include "proto/list.h"
+#include "proto/protocol.h"
 #include "relay/backplane/mesh.h"
 #include "transport/hello.h"
 #include "transport/stream/net.h"
 #include "transport/stream/pulse.h"
 #include "transport/stream/stream.h"
+#include "util/growing.h"
+#include "util/list.h"
 
 /* limit for a dial */
 #define MESH_DIAL_MS 5000

@@ -14,12 +14,12 @@
 
 #include <hiredis/hiredis.h>
 
-#include "host/growing.h"
-#include "proto/list.h"
 #include "relay/backplane/redis.h"
 #include "relay/backplane/redis_url.h"
 #include "transport/stream/net.h"
 #include "transport/stream/stream.h"
+#include "util/growing.h"
+#include "util/list.h"
 
 /* Indexes into redis.links. The first two links subscribe, the third publishes
  * at the configured node, and the others publish at nodes that a Redis Cluster

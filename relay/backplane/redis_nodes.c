@@ -5,8 +5,8 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "proto/text/address.h"
 #include "relay/backplane/redis_inner.h"
+#include "util/text/address.h"
 
 static void add(struct redis *r, const char *address)
 {

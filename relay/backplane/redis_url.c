@@ -6,8 +6,8 @@
 #include <stdio.h>
 #include <string.h>
 
-#include "proto/text/address.h"
-#include "proto/text/digits.h"
+#include "util/text/address.h"
+#include "util/text/digits.h"
 
 /* Redis counts its databases in 32 bits. */
 #define DATABASE_DIGITS_MAX 10

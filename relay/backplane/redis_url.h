@@ -12,7 +12,8 @@
 #ifndef RELAY_BACKPLANE_REDIS_URL_H
 #define RELAY_BACKPLANE_REDIS_URL_H
 
-#include "proto/base.h"
+#include "proto/protocol.h"
+#include "util/base.h"
 
 #define REDIS_SLOTS         16384u
 #define REDIS_ADDRESS_BYTES (NAME_BYTES_MAX + 1)

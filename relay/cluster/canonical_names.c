@@ -7,8 +7,8 @@
 #include <string.h>
 
 #include "baton/v1/client.pb-c.h"
+#include "domain/canon.h"
 #include "proto/codec.h"
-#include "proto/text/canon.h"
 #include "relay/hub/hub.h"
 
 typedef struct bytes (*canon_function)(struct bytes in,

@@ -1,5 +1,5 @@
 /* canonical_names.h - converts the names in all input of a hub to their
- * canonical spelling (proto/text/canon.h). Unicode has several spellings for
+ * canonical spelling (domain/canon.h). Unicode has several spellings for
  * one name; after this step, the hub can compare names byte by byte.
  *
  *   browsers      --canonical_names_frame()--.
@@ -13,7 +13,7 @@
 
 #include "baton/v1/relay.pb-c.h"
 #include "client/baton.h"
-#include "proto/arena.h"
+#include "util/arena.h"
 
 /* Handles all names but a hello's device. */
 void canonical_names_frame(Pb__TabFrame *frame, struct arena *a);

@@ -15,10 +15,10 @@
 #include "client/events.h"
 #include "client/watches/watches.h"
 #include "host/log/log.h"
-#include "proto/text/digits.h"
 #include "relay/cluster/canonical_names.h"
 #include "relay/cluster/discovery.h"
 #include "transport/stream/net.h"
+#include "util/text/digits.h"
 
 #define REFUSAL_MS   5000 /* between log lines about access control */
 #define WATCH_AGE_MS 100  /* between looks at the age of all watches */

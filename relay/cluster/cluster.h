@@ -27,10 +27,10 @@
 #ifndef RELAY_CLUSTER_CLUSTER_H
 #define RELAY_CLUSTER_CLUSTER_H
 
-#include "proto/text/exposition.h"
 #include "relay/backplane/backplane.h"
 #include "relay/cluster/revocations.h"
 #include "relay/hub/hub_uplink.h"
+#include "util/text/exposition.h"
 
 /* libbaton returns a call's tag with its answer. The calls of this folder have
  * tags from here on, and the hub's have lower ones. */

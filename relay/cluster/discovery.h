@@ -17,7 +17,7 @@
 
 #include "baton/v1/relay.pb-c.h"
 #include "client/baton.h"
-#include "proto/placement.h"
+#include "domain/placement.h"
 #include "relay/backplane/backplane.h"
 
 struct discovery;

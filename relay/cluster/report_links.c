@@ -3,7 +3,7 @@
 #include <stdio.h>
 
 #include "client/client.h"
-#include "proto/relay_report.h"
+#include "domain/relay_report.h"
 
 /* Between looks at a connection that is being made. */
 #define DIALING_MS 50

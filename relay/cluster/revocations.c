@@ -9,7 +9,7 @@
 #include "client/calls/calls.h"
 #include "client/client.h"
 #include "client/events.h"
-#include "proto/revocation.h"
+#include "domain/revocation.h"
 #include "relay/cluster/cluster.h"
 
 #define TAG_READ (CLUSTER_TAG_OWN + 32)

@@ -1,5 +1,5 @@
 /* revocations.h - keeps a relay's copy of one cluster's revocations of tokens
- * up to date (proto/revocation.h). relay/edge/edge_revoke.c applies them.
+ * up to date (domain/revocation.h). relay/edge/edge_revoke.c applies them.
  *
  * The copy covers all namespaces. So the relay checks a token without a call,
  * even the first token of a namespace, and even while the cluster is
@@ -18,7 +18,7 @@
 #define RELAY_CLUSTER_REVOCATIONS_H
 
 #include "client/baton.h"
-#include "proto/placement.h"
+#include "domain/placement.h"
 #include "relay/token/token_revoked.h"
 
 /* The stored cluster map, which comes with the revocations (mapping.h). */

@@ -15,7 +15,7 @@
 #ifndef RELAY_COMMON_FAIR_H
 #define RELAY_COMMON_FAIR_H
 
-#include "host/growing.h"
+#include "util/growing.h"
 
 /* The clock counts fractions of a byte, since it advances by the bytes served
  * divided by the number of members. */

@@ -14,9 +14,9 @@
 
 #include "host/settings/file.h"
 #include "host/system_clock.h"
-#include "proto/list.h"
-#include "proto/text/address.h"
 #include "transport/stream/names.h"
+#include "util/list.h"
+#include "util/text/address.h"
 
 /* The time limit for connecting. It must cover libcurl's own lookup, which
  * needs 5 s behind a silent name server. libcurl gives a silent address half of

@@ -14,7 +14,7 @@
 
 #include <curl/curl.h>
 
-#include "proto/base.h"
+#include "util/base.h"
 
 struct http_client;
 

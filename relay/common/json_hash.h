@@ -6,7 +6,7 @@
 #ifndef RELAY_COMMON_JSON_HASH_H
 #define RELAY_COMMON_JSON_HASH_H
 
-#include "proto/base.h"
+#include "util/base.h"
 
 /* Bytes that aren't JSON count as they are. Clusters store the result, so it
  * must be the same in all releases. */

@@ -11,8 +11,8 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "proto/text/digits.h"
-#include "proto/text/utf8.h"
+#include "util/text/digits.h"
+#include "util/text/utf8.h"
 
 /* A json_int_t holds every number with so many digits. */
 #define INTEGER_DIGITS_MAX 18

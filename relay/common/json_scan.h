@@ -8,7 +8,7 @@
 
 #include <jansson.h>
 
-#include "proto/base.h"
+#include "util/base.h"
 
 /* The deepest nesting of arrays and objects; jansson has the same limit. */
 #define JSON_SCAN_DEPTH_MAX 2048

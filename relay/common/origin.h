@@ -12,7 +12,7 @@
 #ifndef RELAY_COMMON_ORIGIN_H
 #define RELAY_COMMON_ORIGIN_H
 
-#include "proto/base.h"
+#include "util/base.h"
 
 /* Enough for a scheme, the longest host name, a port and a NUL. */
 #define ORIGIN_BYTES 320

@@ -9,7 +9,7 @@
 #include <string.h>
 #include <xxhash.h>
 
-#include "host/growing.h"
+#include "util/growing.h"
 
 #define ACCOUNT_OF(n) LIST_OWNER(n, struct share_account, node)
 

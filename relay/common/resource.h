@@ -14,7 +14,7 @@
  * leave free. A user's share is a fixed fraction of what other users leave free
  * of the namespace's share. The picture shows both fractions. So a large
  * owner's share shrinks as others arrive. The cluster divides its limits alike
- * (proto/share.h).
+ * (domain/share.h).
  *
  * For example, with a limit and a reserve of 100 each, the fractions are 3/4
  * and 2/3. Alice alone may hold 100. Then Bob, in her namespace, may get 2/3 of
@@ -30,8 +30,8 @@
 #ifndef RELAY_COMMON_RESOURCE_H
 #define RELAY_COMMON_RESOURCE_H
 
-#include "proto/list.h"
-#include "proto/map.h"
+#include "util/list.h"
+#include "util/map.h"
 
 struct share_owner {
     const char *namespace_name;

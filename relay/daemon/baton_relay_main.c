@@ -32,7 +32,6 @@
 #include "host/signals.h"
 #include "host/version.h"
 #include "proto/codec.h"
-#include "proto/text/utf8.h"
 #include "relay/cluster/mapping.h"
 #include "relay/cluster/uplinks.h"
 #include "relay/daemon/relay_config.h"
@@ -43,6 +42,7 @@
 #include "transport/http/http_guard.h"
 #include "transport/stream/places.h"
 #include "transport/tls/tls.h"
+#include "util/text/utf8.h"
 
 extern char **environ;
 

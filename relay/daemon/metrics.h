@@ -4,7 +4,7 @@
 #define RELAY_DAEMON_METRICS_H
 
 #include "client/baton.h"
-#include "proto/base.h"
+#include "util/base.h"
 
 struct backend;
 struct edge;

@@ -8,11 +8,9 @@
 #include <string.h>
 #include <strings.h>
 
+#include "domain/canon.h"
 #include "host/settings/dry_run.h"
 #include "proto/codec.h"
-#include "proto/text/address.h"
-#include "proto/text/canon.h"
-#include "proto/text/digits.h"
 #include "relay/api/watch/change_query.h"
 #include "relay/backplane/redis_url.h"
 #include "relay/cluster/discovery.h"
@@ -20,6 +18,8 @@
 #include "relay/token/token_fetch.h"
 #include "relay/webhook/webhook.h"
 #include "transport/http/http_request.h"
+#include "util/text/address.h"
+#include "util/text/digits.h"
 
 #define SETTINGS_OF struct relay_config
 

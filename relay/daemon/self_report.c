@@ -4,8 +4,8 @@
 
 #include "client/client.h"
 #include "client/system.h"
+#include "domain/relay_report.h"
 #include "host/log/log.h"
-#include "proto/relay_report.h"
 #include "relay/cluster/report_links.h"
 #include "relay/daemon/readiness.h"
 #include "relay/edge/edge.h"

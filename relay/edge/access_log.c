@@ -8,7 +8,7 @@
 
 #include "client/system.h"
 #include "host/log/log.h"
-#include "proto/text/utf8.h"
+#include "util/text/utf8.h"
 
 /* A name fits whole, unless it needs many escapes. */
 #define VALUE_BYTES 176

@@ -175,7 +175,7 @@ static bool charge(struct edge *e, uint32_t hash, uint32_t per_second)
         }
         /* A new owner evicts the bucket that has used the least of its limit,
          * because forgetting that bucket gives away the least. Each charge
-         * moves a bucket's `mark` further into the future (proto/rate.h). */
+         * moves a bucket's `mark` further into the future (util/rate.h). */
         if (chosen == NULL || b->mark < chosen->mark) {
             chosen = b;
         }

@@ -8,10 +8,6 @@
 #ifndef RELAY_EDGE_EDGE_INNER_H
 #define RELAY_EDGE_EDGE_INNER_H
 
-#include "proto/arena.h"
-#include "proto/list.h"
-#include "proto/map.h"
-#include "proto/rate.h"
 #include "relay/common/fair.h"
 #include "relay/common/resource.h"
 #include "relay/edge/access_log.h"
@@ -21,6 +17,10 @@
 #include "transport/http/http_answer.h"
 #include "transport/http/http_request.h"
 #include "transport/http/websocket.h"
+#include "util/arena.h"
+#include "util/list.h"
+#include "util/map.h"
+#include "util/rate.h"
 
 struct edge_backlog;
 struct token_wait;

@@ -15,11 +15,11 @@
 #include <xxhash.h>
 
 #include "client/system.h"
-#include "host/growing.h"
 #include "proto/codec.h"
-#include "proto/text/digits.h"
-#include "proto/text/utf8.h"
 #include "relay/common/origin.h"
+#include "util/growing.h"
+#include "util/text/digits.h"
+#include "util/text/utf8.h"
 
 /* An answer ends after so many bytes, which limits what a link keeps. */
 #define ANSWER_BYTES (128u << 10)

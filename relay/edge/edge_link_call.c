@@ -16,9 +16,9 @@
 #include <string.h>
 
 #include "proto/codec.h"
-#include "proto/text/digits.h"
 #include "relay/common/origin.h"
 #include "relay/edge/edge_link.h"
+#include "util/text/digits.h"
 
 /* The limits of one write. */
 #define BODY_BYTES_MAX (128u << 10)

@@ -10,9 +10,9 @@
 
 #include "client/system.h"
 #include "proto/codec.h"
-#include "proto/text/json.h"
 #include "relay/edge/edge_inner.h"
 #include "relay/edge/window.h"
+#include "util/text/json.h"
 
 /* A connection gets a window once it is sent this many bytes between two
  * echoes, which are the client's answers to pings. */

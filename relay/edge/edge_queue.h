@@ -7,7 +7,7 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "proto/base.h"
+#include "util/base.h"
 
 /* The facts that accompany a message to edge_message(). */
 struct edge_arrival {

@@ -13,8 +13,8 @@
 #include <time.h>
 
 #include "client/system.h"
+#include "domain/canon.h"
 #include "host/log/log.h"
-#include "proto/text/canon.h"
 #include "relay/edge/edge_inner.h"
 
 /* A token is suspect if it names no device, and another device of its user was

@@ -7,9 +7,9 @@
 
 #include "client/system.h"
 #include "proto/codec.h"
-#include "proto/text/json.h"
 #include "relay/edge/edge_inner.h"
 #include "relay/edge/edge_link.h"
+#include "util/text/json.h"
 
 /* A connection gets about this much output in one turn, so that it doesn't
  * delay the others. */

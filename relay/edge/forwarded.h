@@ -10,7 +10,7 @@
 #ifndef RELAY_EDGE_FORWARDED_H
 #define RELAY_EDGE_FORWARDED_H
 
-#include "proto/base.h"
+#include "util/base.h"
 
 /* Returns the client's address as written, without port and brackets: a view of
  * `list`. With fewer than n addresses, it's the first one. n > 0. */

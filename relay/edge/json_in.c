@@ -13,10 +13,10 @@
 
 #include "baton/v1/relay.pb-c.h"
 #include "proto/codec.h"
-#include "proto/text/digits.h"
-#include "proto/text/json.h"
-#include "proto/text/utf8.h"
 #include "relay/common/json_scan.h"
+#include "util/text/digits.h"
+#include "util/text/json.h"
+#include "util/text/utf8.h"
 
 struct json_reader {
     struct arena *a;

@@ -1,4 +1,4 @@
-/* json_in.h - reads a message from JSON: the inverse of proto/text/json.h.
+/* json_in.h - reads a message from JSON: the inverse of util/text/json.h.
  *
  * Safe for untrusted text, like codec_decode(). 64-bit numbers may be decimal
  * strings, or numbers. Bytes are hex; enums are names or numbers. A field with
@@ -9,7 +9,7 @@
 
 #include <protobuf-c/protobuf-c.h>
 
-#include "proto/arena.h"
+#include "util/arena.h"
 
 /* Allocates the message in the arena. NULL: failed; `error` has a sentence that
  * names the field. */

@@ -20,7 +20,7 @@
 #ifndef RELAY_EDGE_WINDOW_H
 #define RELAY_EDGE_WINDOW_H
 
-#include "proto/base.h"
+#include "util/base.h"
 
 #define WINDOW_BYTES_MIN   4096
 #define WINDOW_BYTES_FIRST 16384

@@ -43,8 +43,8 @@
 
 #include "baton/v1/relay.pb-c.h"
 #include "client/baton.h"
+#include "domain/reasons.h"
 #include "proto/codec.h"
-#include "proto/reasons.h"
 #include "relay/token/token.h"
 
 struct hub;

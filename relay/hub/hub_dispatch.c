@@ -6,8 +6,9 @@
  * finds it by the tag of the answer. */
 #include <stdlib.h>
 
-#include "proto/backoff.h"
+#include "domain/retry.h"
 #include "relay/hub/hub_inner.h"
+#include "util/backoff.h"
 
 /* The longest wait between two probes (the single calls that try a failing
  * cluster), so that tabs get their sessions soon after an outage. */

@@ -6,7 +6,7 @@
 #ifndef RELAY_HUB_HUB_END_REASON_H
 #define RELAY_HUB_HUB_END_REASON_H
 
-#include "proto/reasons.h"
+#include "domain/reasons.h"
 
 struct hub;
 struct browser_conn;

@@ -8,8 +8,8 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "proto/text/utf8.h"
 #include "relay/hub/hub_inner.h"
+#include "util/text/utf8.h"
 
 /* An *activity* is the app's text about what a device does. relay.proto
  * promises this limit. Every client of the group gets the text. */

@@ -12,11 +12,11 @@
 #ifndef RELAY_HUB_HUB_GROUP_H
 #define RELAY_HUB_HUB_GROUP_H
 
-#include "proto/list.h"
-#include "proto/rate.h"
 #include "relay/hub/hub_call.h"
 #include "relay/hub/messages/hub_messages.h"
 #include "relay/hub/presence/group_cache.h"
+#include "util/list.h"
+#include "util/rate.h"
 
 struct browser_conn;
 struct tab;

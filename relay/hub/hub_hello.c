@@ -10,7 +10,7 @@
 #include <string.h>
 
 #include "client/names/slot_names.h"
-#include "proto/text/canon.h"
+#include "domain/canon.h"
 #include "relay/hub/hub_inner.h"
 
 /* Blanks can make a device's name much longer than its canonical form. The hub

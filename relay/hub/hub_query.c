@@ -6,7 +6,7 @@
 #include <stdio.h>
 #include <string.h>
 
-#include "proto/text/canon.h"
+#include "domain/canon.h"
 #include "relay/hub/hub_inner.h"
 
 struct browser_conn *hub_conn_of(const struct hub *h, hub_conn id)

@@ -6,6 +6,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "domain/retry.h"
 #include "relay/hub/hub_inner.h"
 
 /* One long message can fill a class's whole share. So a few messages may exceed

@@ -20,11 +20,7 @@
 #ifndef RELAY_HUB_HUB_STATE_H
 #define RELAY_HUB_HUB_STATE_H
 
-#include "host/growing.h"
-#include "proto/backoff.h"
-#include "proto/feature.h"
-#include "proto/list.h"
-#include "proto/rate.h"
+#include "domain/feature.h"
 #include "relay/common/resource.h"
 #include "relay/hub/hub_call.h"
 #include "relay/hub/hub_queue.h"
@@ -36,6 +32,10 @@
 #include "relay/hub/sessions/hub_owner.h"
 #include "relay/hub/sessions/hub_sessions.h"
 #include "relay/hub/state/hub_shared.h"
+#include "util/backoff.h"
+#include "util/growing.h"
+#include "util/list.h"
+#include "util/rate.h"
 
 /* A connection remembers when it sent this many pings, since several are under
  * way on a slow link. */

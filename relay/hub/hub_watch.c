@@ -10,7 +10,7 @@
  */
 #include <string.h>
 
-#include "proto/bootstrap.h"
+#include "domain/bootstrap.h"
 #include "relay/hub/hub_inner.h"
 #include "relay/hub/messages/hub_subscription.h"
 #include "relay/hub/sessions/hub_reserve.h"

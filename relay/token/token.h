@@ -26,7 +26,8 @@
 #ifndef RELAY_TOKEN_TOKEN_H
 #define RELAY_TOKEN_TOKEN_H
 
-#include "proto/base.h"
+#include "proto/protocol.h"
+#include "util/base.h"
 
 /* Enough for several hundred groups, which some login services list. */
 #define TOKEN_BYTES_MAX 32768
@@ -61,7 +62,7 @@ uint32_t token_scope_find(const char *word, size_t n);
 const char *token_scope_name(enum token_scope scope);
 
 /* The permissions of a token. Names have their canonical form
- * (proto/text/canon.h). */
+ * (domain/canon.h). */
 struct token_grant {
     char namespace_name[NAME_BYTES_MAX + 1];
     char user[NAME_BYTES_MAX + 1];   /* also the name of the user's group */

@@ -3,7 +3,7 @@
 #ifndef RELAY_TOKEN_TOKEN_BASE64_H
 #define RELAY_TOKEN_TOKEN_BASE64_H
 
-#include "proto/base.h"
+#include "util/base.h"
 
 /* The largest number of bytes that n characters encode, and the number of
  * characters for n bytes, without a NUL. */

@@ -6,11 +6,11 @@
 #include <stdio.h>
 #include <string.h>
 
+#include "domain/canon.h"
+#include "domain/placement.h"
+#include "domain/room.h"
 #include "host/settings/settings.h"
 #include "proto/codec.h"
-#include "proto/placement.h"
-#include "proto/room.h"
-#include "proto/text/canon.h"
 #include "relay/common/json_scan.h"
 #include "relay/common/origin.h"
 

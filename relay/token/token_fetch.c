@@ -10,9 +10,9 @@
 
 #include <curl/curl.h>
 
-#include "proto/text/text.h"
 #include "relay/common/http_client.h"
 #include "relay/token/token_pace.h"
+#include "util/text/text.h"
 
 #define BODY_BYTES_MAX (1024 * 1024)
 #define TIMEOUT_MS     10000L

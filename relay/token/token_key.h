@@ -10,7 +10,7 @@
 #include <jansson.h>
 #include <openssl/evp.h>
 
-#include "proto/base.h"
+#include "util/base.h"
 
 enum token_type {
     TOKEN_TYPE_SECRET,

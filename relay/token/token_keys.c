@@ -9,8 +9,8 @@
 #include <string.h>
 
 #include "host/settings/file_json.h"
-#include "proto/text/utf8.h"
 #include "relay/token/token.h"
+#include "util/text/utf8.h"
 
 #define FILE_BYTES_MAX (1024 * 1024)
 #define SENTENCE_BYTES 512

@@ -6,7 +6,7 @@
 #include <string.h>
 #include <strings.h>
 
-#include "proto/backoff.h"
+#include "util/backoff.h"
 
 #define RETRY_MS     5000
 #define RETRY_MAX_MS 300000

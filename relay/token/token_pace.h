@@ -9,7 +9,7 @@
 #ifndef RELAY_TOKEN_TOKEN_PACE_H
 #define RELAY_TOKEN_TOKEN_PACE_H
 
-#include "proto/base.h"
+#include "util/base.h"
 
 #define TOKEN_PACE_FRESH_MIN_S 60
 #define TOKEN_PACE_FRESH_MAX_S 3600

@@ -5,8 +5,8 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "proto/text/utf8.h"
 #include "relay/token/token_claims.h"
+#include "util/text/utf8.h"
 
 static void show(const char *text, char *out, size_t bytes)
 {

@@ -7,7 +7,7 @@
 
 #include <openssl/sha.h>
 
-#include "proto/revocation.h"
+#include "domain/revocation.h"
 
 /* Two special values for an entry's device. ALL_DEVICES revokes the whole user.
  * SOME_DEVICE is a summary with the latest times of all the user's revoked

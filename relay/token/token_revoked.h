@@ -16,8 +16,8 @@
 #define RELAY_TOKEN_TOKEN_REVOKED_H
 
 #include "baton/v1/command.pb-c.h"
-#include "host/growing.h"
 #include "relay/token/token.h"
+#include "util/growing.h"
 
 struct token_revoked {
     struct map by_digests; /* the entries, by user XOR device */
@@ -27,7 +27,7 @@ struct token_revoked {
 /* The facts about a token that revocations are compared with. A connection
  * keeps these instead of the token. */
 struct token_stamp {
-    uint64_t user;   /* digests, as in proto/revocation.h; 0: no token yet */
+    uint64_t user;   /* digests, as in domain/revocation.h; 0: no token yet */
     uint64_t device; /* the token's, or else the one that it is used for */
     uint64_t issued_ms;
     uint32_t ends_s; /* `exp`, without the leeway */

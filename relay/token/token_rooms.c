@@ -6,8 +6,8 @@
 #include <jansson.h>
 #include <string.h>
 
+#include "domain/canon.h"
 #include "proto/codec.h"
-#include "proto/text/canon.h"
 
 /* Adds the rights in a string of words. Returns false for an unknown word, or a
  * value that is no string. */

@@ -1,5 +1,5 @@
 /* token_rooms.h - the claim baton_rooms, which gives rights in shared rooms
- * (proto/room.h).
+ * (domain/room.h).
  *
  *   {"acme-*": ["read", "send"], "acme-hr": [], "board-7": "read write"}
  *
@@ -11,7 +11,7 @@
 #ifndef RELAY_TOKEN_TOKEN_ROOMS_H
 #define RELAY_TOKEN_TOKEN_ROOMS_H
 
-#include "proto/room.h"
+#include "domain/room.h"
 
 #define TOKEN_ROOMS_CLAIM "baton_rooms"
 /* of the compact form: about 200 rooms with a UUID as their name */

@@ -21,9 +21,9 @@
 #include <time.h>
 
 #include "client/system.h"
-#include "proto/text/canon.h"
-#include "proto/text/utf8.h"
+#include "domain/canon.h"
 #include "relay/api/backend_inner.h"
+#include "util/text/utf8.h"
 
 #define DEVICES_KEY HUB_OWN_KEYS "devices"
 #define DEVICES_MAX 32

@@ -15,8 +15,8 @@
 #include "client/system.h"
 #include "host/log/log.h"
 #include "proto/codec.h"
-#include "proto/text/digits.h"
-#include "proto/text/json.h"
+#include "util/text/digits.h"
+#include "util/text/json.h"
 
 #define CURSOR_KEY HUB_OWN_KEYS "webhook"
 /* Common servers refuse a JSON body of more than 100 kB. */

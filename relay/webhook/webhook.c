@@ -18,12 +18,12 @@
 #include <openssl/sha.h>
 
 #include "client/system.h"
-#include "host/growing.h"
 #include "host/log/log.h"
 #include "host/settings/file.h"
-#include "proto/list.h"
-#include "proto/text/digits.h"
 #include "relay/common/http_client.h"
+#include "util/growing.h"
+#include "util/list.h"
+#include "util/text/digits.h"
 
 #define ATTEMPTS_MAX   8
 #define FIRST_RETRY_MS 1000

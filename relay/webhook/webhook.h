@@ -21,8 +21,8 @@
 
 #include <string.h>
 
-#include "proto/base.h"
 #include "relay/common/resource.h"
+#include "util/base.h"
 
 struct webhook;
 

@@ -12,7 +12,7 @@ import (
 var blanksAtLineEnd = regexp.MustCompile("[ \t]+\n")
 
 // readSecret returns the secret that a relay finds in a file with these bytes.
-// Baton's proto/text/text.h has the rules.
+// Baton's util/text/text.h has the rules.
 func readSecret(file string) string {
 	text, ok := decodeText(file)
 	if !ok || strings.IndexFunc(text, isControl) >= 0 {

@@ -16,7 +16,7 @@
 #ifndef SESSION_ACCESS_ACCESS_H
 #define SESSION_ACCESS_ACCESS_H
 
-#include "proto/access.h"
+#include "domain/access.h"
 #include "session/registry.h"
 
 /* What a client has shown. All zero: nothing. */

@@ -1,7 +1,7 @@
 #include "session/access/author.h"
 
-#include "proto/text/utf8.h"
 #include "session/check.h"
+#include "util/text/utf8.h"
 
 struct command_author author_of(const Pb__Command *c)
 {

@@ -2,10 +2,10 @@
  * a refusal leaves nothing behind. */
 #include <string.h>
 
-#include "proto/text/utf8.h"
 #include "session/access/records.h"
 #include "session/check.h"
 #include "session/emit.h"
+#include "util/text/utf8.h"
 
 #define CHANGE(name) PB__ACCESS_CHANGE__ACCESS_##name
 

@@ -3,8 +3,8 @@
 #include <stdio.h>
 #include <string.h>
 
-#include "proto/text/utf8.h"
 #include "session/check.h"
+#include "util/text/utf8.h"
 
 bool access_grants_are_valid(Pb__AccessGrant *const *grants, size_t n)
 {

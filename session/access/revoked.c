@@ -2,9 +2,9 @@
 
 #include <string.h>
 
+#include "domain/revocation.h"
+#include "domain/share.h"
 #include "proto/codec.h"
-#include "proto/revocation.h"
-#include "proto/share.h"
 #include "session/check.h"
 #include "session/emit.h"
 #include "session/table/hash.h"

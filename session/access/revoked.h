@@ -1,4 +1,4 @@
-/* revoked.h - the revocations of tokens (proto/revocation.h).
+/* revoked.h - the revocations of tokens (domain/revocation.h).
  *
  *   oldest <-> @5 <-> @9 <-> @12 <-> newest     by revision, for readers
  *

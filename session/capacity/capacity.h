@@ -5,9 +5,9 @@
  *   SetRoom (the Raft leader) ---'
  *
  * The Raft leader lowers a limit to the capacity of the smallest member
- * (node/node_capacity.h). Both commands are in the log, so all replicas refuse
- * the same request. Owns no memory. Only capacity.c changes the registry's
- * capacity. */
+ * (node/leader/node_capacity.h). Both commands are in the log, so all replicas
+ * refuse the same request. Owns no memory. Only capacity.c changes the
+ * registry's capacity. */
 #ifndef SESSION_CAPACITY_CAPACITY_H
 #define SESSION_CAPACITY_CAPACITY_H
 

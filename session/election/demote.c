@@ -8,7 +8,7 @@
  * A demoted session ranks after all others. If it holds a baton, that moves at
  * once to a candidate that isn't demoted; without one, it stays. A slow session
  * stays demoted, at the cost of no entries. */
-#include "proto/reasons.h"
+#include "domain/reasons.h"
 #include "session/apply.h"
 #include "session/check.h"
 #include "session/due.h"

@@ -12,8 +12,8 @@
  * acknowledges heartbeats until it has applied that entry. A ScopeDue that
  * names the wait was stamped after that.
  *
- * A session's long right (proto/long_right.h) adds to the TTL, and also runs on
- * after the lease's end.
+ * A session's long right (domain/long_right.h) adds to the TTL, and also runs
+ * on after the lease's end.
  *
  * A scope has at most one former holder: a holder that waits has no right to
  * lose. The wait of a scope that is removed stays in remnants.h. */

@@ -1,6 +1,6 @@
 #include "session/election/outcome.h"
 
-#include "proto/reasons.h"
+#include "domain/reasons.h"
 #include "session/emit.h"
 #include "session/partition/partitions.h"
 

@@ -3,7 +3,7 @@
  * Safari report neither battery nor network, and must neither win nor lose
  * because of that. All numbers are integers, so that every replica gets the
  * same score. */
-#include "proto/policy.h"
+#include "domain/policy.h"
 #include "session/election/election.h"
 #include "session/table/features.h"
 #include "session/table/find.h"

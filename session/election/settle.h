@@ -14,7 +14,7 @@
 #ifndef SESSION_ELECTION_SETTLE_H
 #define SESSION_ELECTION_SETTLE_H
 
-#include "proto/policy.h"
+#include "domain/policy.h"
 #include "session/apply.h"
 #include "session/election/election.h"
 #include "session/table/find.h"

@@ -2,7 +2,7 @@
 
 #include <string.h>
 
-#include "proto/share.h"
+#include "domain/share.h"
 #include "session/election/settle.h"
 #include "session/shared/progress.h"
 

@@ -25,7 +25,7 @@
 #ifndef SESSION_PARTITION_PARTITIONS_H
 #define SESSION_PARTITION_PARTITIONS_H
 
-#include "proto/partition.h"
+#include "domain/partition.h"
 #include "session/apply.h"
 #include "session/table/find.h"
 

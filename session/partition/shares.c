@@ -1,6 +1,6 @@
 #include "session/partition/shares.h"
 
-#include "proto/heap.h"
+#include "util/heap.h"
 
 /* Dealing can move half of a group at a join, which only a small one affords.
  */

@@ -2,9 +2,9 @@
 
 #include <string.h>
 
+#include "domain/jobs.h"
+#include "domain/policy.h"
 #include "proto/codec.h"
-#include "proto/jobs.h"
-#include "proto/policy.h"
 #include "session/emit.h"
 
 /* After the limit was lowered, each write frees so much more than it takes. */

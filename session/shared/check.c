@@ -1,7 +1,7 @@
 #include "session/check.h"
 
-#include "proto/text/utf8.h"
 #include "session/shared/shared.h"
+#include "util/text/utf8.h"
 
 enum baton_status shared_check_group(const Pb__Path *path, uint32_t *out_reason)
 {

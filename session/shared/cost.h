@@ -12,7 +12,7 @@
 #ifndef SESSION_SHARED_COST_H
 #define SESSION_SHARED_COST_H
 
-#include "proto/base.h"
+#include "util/base.h"
 
 /* Each besides the bytes of key, writer and value, or of a group's name. */
 #define ITEM_SIZE       256u

@@ -3,7 +3,7 @@
 
 #include <string.h>
 
-#include "proto/text/digits.h"
+#include "util/text/digits.h"
 
 #define BLOCK_BYTES 64
 /* The longest input, the end mark and the length, in whole blocks. */

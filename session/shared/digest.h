@@ -4,7 +4,8 @@
 #ifndef SESSION_SHARED_DIGEST_H
 #define SESSION_SHARED_DIGEST_H
 
-#include "proto/base.h"
+#include "proto/protocol.h"
+#include "util/base.h"
 
 #define DIGEST_BYTES      32
 #define DIGEST_TEXT_BYTES (2 * DIGEST_BYTES + 1)

@@ -1,6 +1,5 @@
 /* How shared data ends: by time (ExpireShared), or by request (Forget and
  * SweepGroup). The Raft leader's commands are checked again here. */
-#include "proto/text/utf8.h"
 #include "session/check.h"
 #include "session/commands.h"
 #include "session/shared/change.h"
@@ -9,6 +8,7 @@
 #include "session/shared/order.h"
 #include "session/shared/shared.h"
 #include "session/table/find.h"
+#include "util/text/utf8.h"
 
 /* The policy's ranges bound the number of items. */
 static void erase_group_data(struct apply *a, struct shared_place *p)

@@ -1,6 +1,6 @@
 #include "session/shared/jobs.h"
 
-#include "proto/jobs.h"
+#include "domain/jobs.h"
 #include "session/shared/group_data.h"
 #include "session/shared/usage.h"
 

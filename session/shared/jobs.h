@@ -1,6 +1,6 @@
-/* jobs.h - finds the records of jobs (proto/jobs.h) in shared data. There is no
- * index of jobs: a walk looks for the record's key in each group. Reads change
- * nothing. */
+/* jobs.h - finds the records of jobs (domain/jobs.h) in shared data. There is
+ * no index of jobs: a walk looks for the record's key in each group. Reads
+ * change nothing. */
 #ifndef SESSION_SHARED_JOBS_H
 #define SESSION_SHARED_JOBS_H
 

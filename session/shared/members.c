@@ -2,7 +2,7 @@
 
 #include <string.h>
 
-#include "proto/room.h"
+#include "domain/room.h"
 #include "session/check.h"
 #include "session/shared/tally.h"
 

@@ -1,5 +1,5 @@
 /* members.h - erases a forgotten user from the shared data of rooms
- * (proto/room.h). For the files of session/shared/ alone.
+ * (domain/room.h). For the files of session/shared/ alone.
  *
  *   a version that the user wrote      stays, without its writer
  *   a message from or for the user     goes, and readers that lack it get a gap

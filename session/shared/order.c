@@ -1,6 +1,6 @@
 #include "session/shared/order.h"
 
-#include "proto/order.h"
+#include "domain/order.h"
 #include "session/table/hash.h"
 
 /* A user's Forget makes that user's earlier writes to rooms late. */

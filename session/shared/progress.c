@@ -2,8 +2,8 @@
 
 #include <string.h>
 
+#include "domain/order.h"
 #include "proto/codec.h"
-#include "proto/order.h"
 #include "session/partition/partitions.h"
 #include "session/shared/change.h"
 #include "session/shared/shared.h"

@@ -30,13 +30,13 @@
 #ifndef SESSION_SHARED_RECORDS_H
 #define SESSION_SHARED_RECORDS_H
 
-#include "proto/heap.h"
 #include "session/shared/cost.h"
 #include "session/shared/digest.h"
 #include "session/table/accounts.h"
 #include "session/table/cells.h"
 #include "session/table/objects.h"
 #include "session/table/table.h"
+#include "util/heap.h"
 
 /* "NAMESPACE/GROUP" */
 #define GROUP_DATA_NAME_BYTES_MAX (2 * NAME_BYTES_MAX + 1)
@@ -153,7 +153,7 @@ struct shared_tally {
     uint64_t bytes;            /* cost of the data that can't give way */
     struct record_list groups; /* oldest first */
     uint32_t keys_n;
-    uint32_t rooms_n; /* groups that are rooms (proto/room.h) */
+    uint32_t rooms_n; /* groups that are rooms (domain/room.h) */
     uint32_t hash;
     slot hash_next;
 };

@@ -4,10 +4,10 @@
 #include <string.h>
 
 #include "proto/codec.h"
-#include "proto/text/utf8.h"
 #include "session/due.h"
 #include "session/shared/group_data.h"
 #include "session/shared/shared.h"
+#include "util/text/utf8.h"
 
 #define GROUP_DATA_KEY_BYTES 9
 

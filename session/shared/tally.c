@@ -1,6 +1,6 @@
 #include "session/shared/tally.h"
 
-#include "proto/room.h"
+#include "domain/room.h"
 #include "session/check.h"
 #include "session/table/hash.h"
 #include "session/usage.h"

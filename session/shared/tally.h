@@ -5,7 +5,7 @@
 #ifndef SESSION_SHARED_TALLY_H
 #define SESSION_SHARED_TALLY_H
 
-#include "proto/share.h"
+#include "domain/share.h"
 #include "session/shared/group_data.h"
 
 static inline struct shared_tally *tally_at(const struct registry *r, slot s)
@@ -21,7 +21,7 @@ uint64_t tally_bytes_max(const struct registry *r, struct bytes namespace_name);
 
 /* --- members of rooms ----------------------------------------------------- */
 /* A pattern in a token lets one user write into any number of rooms. So a user
- * has a share of its namespace (proto/share.h), and an account
+ * has a share of its namespace (domain/share.h), and an account
  * (session/table/accounts.h). That counts the user's kept messages in rooms,
  * and the keys there that the user wrote or deleted last. Each of them can keep
  * a room's data alive, so each counts with GROUP_DATA_COST. */

@@ -1,7 +1,7 @@
 /* PutKey and PostMessage. Each decides everything before it changes
  * anything. */
+#include "domain/room.h"
 #include "proto/codec.h"
-#include "proto/room.h"
 #include "session/check.h"
 #include "session/shared/change.h"
 #include "session/shared/members.h"
@@ -253,7 +253,7 @@ static struct key_use admissions_of(const struct registry *r,
     return use;
 }
 
-/* Admissions to rooms (proto/room.h) and the other keys have separate limits.
+/* Admissions to rooms (domain/room.h) and the other keys have separate limits.
  * Counting them takes a walk, so only a group that seems full does it. */
 static bool fits_group(struct apply *a, const struct shared_place *p,
                        struct bytes key, struct shared_growth g)

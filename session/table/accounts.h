@@ -1,5 +1,5 @@
 /* accounts.h - counts of the objects that belong to no namespace object, so
- * that proto/share.h can divide their limits, too.
+ * that domain/share.h can divide their limits, too.
  *
  * An identity's account has its leases and their kept replies. A namespace's
  * has its revocations. A hash that is equal on all nodes picks the account, so
@@ -10,7 +10,7 @@
 #ifndef SESSION_TABLE_ACCOUNTS_H
 #define SESSION_TABLE_ACCOUNTS_H
 
-#include "proto/base.h"
+#include "util/base.h"
 
 #define ACCOUNTS_N 1024u
 

@@ -3,7 +3,7 @@
 #ifndef SESSION_TABLE_EXTRAS_H
 #define SESSION_TABLE_EXTRAS_H
 
-#include "proto/feature.h"
+#include "domain/feature.h"
 #include "session/registry.h"
 #include "session/table/objects.h"
 #include "session/table/pool.h"

@@ -1,4 +1,4 @@
-/* features.h - the features of sessions (proto/feature.h). Few sessions have
+/* features.h - the features of sessions (domain/feature.h). Few sessions have
  * any, so a list hangs on the session's extra. */
 #ifndef SESSION_TABLE_FEATURES_H
 #define SESSION_TABLE_FEATURES_H

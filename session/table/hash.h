@@ -10,7 +10,7 @@
 #endif
 #include <xxhash.h>
 
-#include "proto/base.h"
+#include "util/base.h"
 
 /* Hashes a name within its parent's slot (0: none). Clients choose names; the
  * seed keeps them from choosing many that fall into one bucket. */

@@ -9,8 +9,8 @@
 #ifndef SESSION_TABLE_OBJECTS_H
 #define SESSION_TABLE_OBJECTS_H
 
-#include "proto/feature.h"
-#include "proto/quota.h"
+#include "domain/feature.h"
+#include "domain/quota.h"
 #include "session/event.h"
 #include "session/registry.h"
 #include "session/table/names.h"

@@ -2,7 +2,7 @@
 #ifndef SESSION_TABLE_POOL_H
 #define SESSION_TABLE_POOL_H
 
-#include "proto/base.h"
+#include "util/base.h"
 
 /* The place of an object in its pool, from 1; 0: none. */
 typedef uint32_t slot;

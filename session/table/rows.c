@@ -2,8 +2,8 @@
 
 #include <string.h>
 
+#include "domain/row_hash.h"
 #include "proto/codec.h"
-#include "proto/row_hash.h"
 #include "session/access/records.h"
 #include "session/access/revoked.h"
 #include "session/commands.h"

@@ -2,11 +2,11 @@
 
 #include <string.h>
 
-#include "proto/room.h"
-#include "proto/text/utf8.h"
+#include "domain/room.h"
 #include "session/check.h"
 #include "session/shared/digest.h"
 #include "session/table/find.h"
+#include "util/text/utf8.h"
 
 #define GROUP_PREFIX "#slot-"
 #define HASH_DIGITS  32u

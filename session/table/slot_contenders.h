@@ -5,7 +5,7 @@
  *
  * In a room, the parent is the room. A user's Forget must reach such a
  * contender too, so it is also in a chain by its *member*, the user in its
- * device's name (proto/room.h). These chains are like those of parents.h. */
+ * device's name (domain/room.h). These chains are like those of parents.h. */
 #ifndef SESSION_TABLE_SLOT_CONTENDERS_H
 #define SESSION_TABLE_SLOT_CONTENDERS_H
 

@@ -2,7 +2,7 @@
 
 #include <string.h>
 
-#include "proto/text/canon.h"
+#include "domain/canon.h"
 #include "session/check.h"
 #include "session/table/devices.h"
 #include "session/table/find.h"

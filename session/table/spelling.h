@@ -44,7 +44,7 @@ void asked_of(struct asked *out, const Pb__Path *path);
 Pb__Path *asked_of_command(const Pb__Command *c, struct asked *out);
 
 /* Replaces the names in `asked`. INVALID: a name is refused; *out_reason says
- * which one, *out_detail why (proto/text/canon.h). */
+ * which one, *out_detail why (domain/canon.h). */
 MUST_USE enum baton_status registry_ask(const struct registry *r,
                                         struct asked *asked,
                                         uint32_t *out_reason,

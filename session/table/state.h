@@ -22,7 +22,6 @@
 #ifndef SESSION_TABLE_STATE_H
 #define SESSION_TABLE_STATE_H
 
-#include "proto/heap.h"
 #include "session/capacity/capacity.h"
 #include "session/registry.h"
 #include "session/shared/records.h"
@@ -37,6 +36,7 @@
 #include "session/table/stored_map.h"
 #include "session/table/table.h"
 #include "session/wall.h"
+#include "util/heap.h"
 
 enum object_kind {
     OBJECT_NAMESPACE,

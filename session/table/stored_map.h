@@ -3,7 +3,7 @@
 #ifndef SESSION_TABLE_STORED_MAP_H
 #define SESSION_TABLE_STORED_MAP_H
 
-#include "proto/placement.h"
+#include "domain/placement.h"
 
 struct stored_map {
     char map[PLACEMENT_MAP_BYTES_MAX + 1];

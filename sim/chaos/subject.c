@@ -1,5 +1,6 @@
 #include "sim/chaos/subject.h"
 
+#include "proto/protocol.h"
 #include "sim/chaos/feature.h"
 #include "sim/world/random.h"
 

@@ -15,8 +15,8 @@
 #ifndef SIM_DISK_MEDIA_H
 #define SIM_DISK_MEDIA_H
 
-#include "proto/base.h"
 #include "sim/world/random.h"
+#include "util/base.h"
 
 #define MEDIA_SECTOR     512u
 #define MEDIA_NAME_BYTES 64u

@@ -33,7 +33,7 @@
 #ifndef SIM_HISTORY_LINEAR_H
 #define SIM_HISTORY_LINEAR_H
 
-#include "proto/base.h"
+#include "util/base.h"
 
 enum linear_call {
     LINEAR_OPEN,

@@ -1,8 +1,8 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "host/growing.h"
 #include "sim/history/linear_inner.h"
+#include "util/growing.h"
 
 #define NONE UINT32_MAX
 

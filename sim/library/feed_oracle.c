@@ -5,7 +5,7 @@
 #include <string.h>
 
 #include "client/names/slot_names.h"
-#include "proto/room.h"
+#include "domain/room.h"
 #include "relay/hub/hub.h"
 #include "sim/recovery/disaster.h"
 #include "sim/relay/relay_world.h"

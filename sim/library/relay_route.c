@@ -4,8 +4,8 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "proto/backoff.h"
 #include "proto/codec.h"
+#include "util/backoff.h"
 
 #define RETRY_MS       300u
 #define TIMEOUT_MAX_MS 10000u

@@ -3,7 +3,7 @@
 #ifndef SIM_LMDB_MAPS_H
 #define SIM_LMDB_MAPS_H
 
-#include "proto/base.h"
+#include "util/base.h"
 
 /* For the store's options. */
 #define MAPS_BYTES ((uint64_t)1 << 20)

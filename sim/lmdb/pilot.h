@@ -14,7 +14,7 @@
 #include <pthread.h>
 #include <ucontext.h>
 
-#include "proto/base.h"
+#include "util/base.h"
 
 enum pilot_state {
     PILOT_WAITS = 1, /* waits for its condition: it has nothing to do */

@@ -4,8 +4,8 @@
 #include <unistd.h>
 
 #include "cli/admin/cli_save.h"
-#include "host/snapshot/snapshot_file.h"
 #include "sim/recovery/disaster_state.h"
+#include "store/snapshot/snapshot_file.h"
 
 #define DAMAGES_N 6u
 

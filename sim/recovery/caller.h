@@ -8,8 +8,8 @@
 #ifndef SIM_RECOVERY_CALLER_H
 #define SIM_RECOVERY_CALLER_H
 
-#include "host/growing.h"
 #include "sim/relay/process.h"
+#include "util/growing.h"
 
 #define CALLERS_N       3u
 #define CALLER_ERAS_MAX 3u

@@ -2,11 +2,11 @@
 
 #include <stdlib.h>
 
+#include "domain/generation.h"
 #include "node/clients/node_actions.h"
 #include "node/events/erasures.h"
 #include "node/events/events.h"
-#include "node/reserve.h"
-#include "proto/generation.h"
+#include "node/memory/reserve.h"
 
 #define ARENA_BYTES ((size_t)16 << 20)
 

@@ -5,7 +5,7 @@
 #include <string.h>
 
 #include "client/calls/calls.h"
-#include "proto/generation.h"
+#include "domain/generation.h"
 #include "sim/recovery/disaster_state.h"
 #include "sim/relay/relay_world.h"
 #include "sim/relay/room_oracle.h"

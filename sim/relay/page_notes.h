@@ -6,10 +6,10 @@
 #ifndef SIM_RELAY_PAGE_NOTES_H
 #define SIM_RELAY_PAGE_NOTES_H
 
-#include "host/growing.h"
 #include "sim/relay/page.h"
 #include "sim/relay/page_oracle.h"
 #include "sim/relay/relay_world.h"
+#include "util/growing.h"
 
 struct page_note {
     enum page_note_kind kind;

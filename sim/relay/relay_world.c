@@ -4,7 +4,7 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "proto/room.h"
+#include "domain/room.h"
 #include "relay/cluster/discovery.h"
 #include "sim/library/feed_oracle.h"
 #include "sim/relay/page.h"

@@ -4,8 +4,8 @@
 #include <string.h>
 
 #include "host/options.h"
-#include "proto/text/digits.h"
 #include "sim/report/swarm.h"
+#include "util/text/digits.h"
 
 const char *arguments_quoted(const char *word, char *out, size_t out_bytes)
 {

@@ -2,7 +2,7 @@
 #ifndef SIM_REPORT_ARGUMENTS_H
 #define SIM_REPORT_ARGUMENTS_H
 
-#include "proto/base.h"
+#include "util/base.h"
 
 struct arguments {
     const char *usage; /* of the verb; set by the caller */

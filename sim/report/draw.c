@@ -4,9 +4,9 @@
 #include <string.h>
 
 #include "proto/codec.h"
-#include "proto/text/json.h"
 #include "sim/rules/cover.h"
 #include "sim/scenario/scenario.h"
+#include "util/text/json.h"
 
 #define LINE_BYTES 512
 /* a byte of text can become six */

@@ -4,8 +4,8 @@
 #ifndef SIM_REPORT_MIX_H
 #define SIM_REPORT_MIX_H
 
-#include "proto/text/json.h"
 #include "sim/chaos/feature.h"
+#include "util/text/json.h"
 
 struct world_mix {
     uint64_t subject_seeds[SIM_SUBJECTS_N];

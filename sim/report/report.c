@@ -4,9 +4,9 @@
 #include <stdio.h>
 #include <string.h>
 
-#include "proto/text/json.h"
 #include "sim/report/arguments.h"
 #include "sim/rules/cover.h"
+#include "util/text/json.h"
 
 #define LINE_BYTES 65536
 #define LINE_WIDTH 80

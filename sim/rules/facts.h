@@ -2,7 +2,7 @@
 #ifndef SIM_RULES_FACTS_H
 #define SIM_RULES_FACTS_H
 
-#include "host/growing.h"
+#include "util/growing.h"
 
 /* Returns the first value for `key`; stores `value` if there's none. It can't
  * be UINT64_MAX. */

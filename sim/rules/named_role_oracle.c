@@ -1,7 +1,7 @@
 #include "sim/rules/named_role_oracle.h"
 
 #include "client/names/slot_names.h"
-#include "proto/order.h"
+#include "domain/order.h"
 #include "sim/rules/facts.h"
 #include "sim/world/world.h"
 

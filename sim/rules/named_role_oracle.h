@@ -4,7 +4,7 @@
 #define SIM_RULES_NAMED_ROLE_ORACLE_H
 
 #include "baton/v1/types.pb-c.h"
-#include "proto/map.h"
+#include "util/map.h"
 
 struct sim_world;
 

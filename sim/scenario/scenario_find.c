@@ -6,8 +6,8 @@
 #include <string.h>
 #include <unistd.h>
 
-#include "proto/text/distance.h"
 #include "sim/scenario/scenario.h"
+#include "util/text/distance.h"
 
 #define NAME_BYTES 64u
 #define SUFFIX     ".scn"

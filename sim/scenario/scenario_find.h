@@ -2,7 +2,7 @@
 #ifndef SIM_SCENARIO_SCENARIO_FIND_H
 #define SIM_SCENARIO_SCENARIO_FIND_H
 
-#include "proto/base.h"
+#include "util/base.h"
 
 #define SCENARIO_PATH 512u
 

@@ -5,12 +5,12 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "domain/canon.h"
 #include "proto/codec.h"
-#include "proto/text/canon.h"
-#include "proto/text/digits.h"
-#include "proto/text/distance.h"
 #include "sim/relay/relay_words.h"
 #include "sim/world/client.h"
+#include "util/text/digits.h"
+#include "util/text/distance.h"
 
 /* --- errors --------------------------------------------------------------- */
 

@@ -9,7 +9,7 @@
 #ifndef SIM_TENANTS_ACCESS_MODEL_H
 #define SIM_TENANTS_ACCESS_MODEL_H
 
-#include "proto/access.h"
+#include "domain/access.h"
 #include "sim/relay/relay_world.h"
 #include "sim/world/spaces.h"
 

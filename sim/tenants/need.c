@@ -2,7 +2,7 @@
 
 #include <string.h>
 
-#include "proto/access.h"
+#include "domain/access.h"
 #include "sim/rules/session_seen.h"
 
 static const struct sim_filter everything = {SIM_SPACES_MAX, SIM_GROUPS_MAX};

@@ -2,7 +2,7 @@
 #ifndef SIM_TENANTS_TENANTS_INNER_H
 #define SIM_TENANTS_TENANTS_INNER_H
 
-#include "proto/quota.h"
+#include "domain/quota.h"
 #include "sim/tenants/access_model.h"
 #include "sim/tenants/need.h"
 #include "sim/tenants/tenants.h"

@@ -1,6 +1,6 @@
 #include "sim/workers/state_oracle.h"
 
-#include "proto/reasons.h"
+#include "domain/reasons.h"
 #include "sim/rules/facts.h"
 #include "sim/workers/worker_oracle.h"
 

@@ -2,7 +2,7 @@
 #ifndef SIM_WORLD_CLOCK_H
 #define SIM_WORLD_CLOCK_H
 
-#include "proto/base.h"
+#include "util/base.h"
 
 /* A clock that runs during suspend. local = base + (true - since) * (1 + ppm
  * / 1e6). A new rate starts from the current reading, so the clock never

@@ -3,7 +3,7 @@
 #ifndef SIM_WORLD_COVERAGE_H
 #define SIM_WORLD_COVERAGE_H
 
-#include "proto/base.h"
+#include "util/base.h"
 
 #define SIM_COVERAGE(X)                                                        \
     X(elections)                                                               \

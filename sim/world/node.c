@@ -2,7 +2,7 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "proto/generation.h"
+#include "domain/generation.h"
 #include "sim/recovery/disaster.h"
 #include "sim/rules/cover.h"
 #include "sim/rules/oracle.h"

@@ -4,8 +4,8 @@
 #include <string.h>
 
 #include "client/calls/calls.h"
+#include "domain/status.h"
 #include "proto/codec.h"
-#include "proto/status.h"
 #include "sim/rules/oracle.h"
 #include "sim/tenants/tenants.h"
 #include "sim/world/transport.h"

@@ -2,7 +2,7 @@
 #ifndef SIM_WORLD_OPTIONS_H
 #define SIM_WORLD_OPTIONS_H
 
-#include "proto/base.h"
+#include "util/base.h"
 
 #define SIM_NODES_MAX   9u
 #define SIM_CLIENTS_MAX 48u

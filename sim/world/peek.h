@@ -3,7 +3,7 @@
 #ifndef SIM_WORLD_PEEK_H
 #define SIM_WORLD_PEEK_H
 
-#include "proto/base.h"
+#include "util/base.h"
 
 struct peek {
     struct bytes rest;

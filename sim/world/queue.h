@@ -4,7 +4,7 @@
 #ifndef SIM_WORLD_QUEUE_H
 #define SIM_WORLD_QUEUE_H
 
-#include "host/growing.h"
+#include "util/growing.h"
 
 struct sim_event {
     uint64_t at_us;

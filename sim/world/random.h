@@ -6,7 +6,7 @@
 #ifndef SIM_WORLD_RANDOM_H
 #define SIM_WORLD_RANDOM_H
 
-#include "proto/base.h"
+#include "util/base.h"
 
 enum sim_purpose {
     SIM_FOR_OPTIONS = 1,

@@ -4,7 +4,7 @@
 #ifndef TESTS_BENCH_BROWSERS_H
 #define TESTS_BENCH_BROWSERS_H
 
-#include "proto/base.h"
+#include "util/base.h"
 
 struct browsers_shape {
     uint32_t users_n;

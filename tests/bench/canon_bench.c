@@ -8,7 +8,8 @@
 #include <string.h>
 #include <time.h>
 
-#include "proto/text/canon.h"
+#include "domain/canon.h"
+#include "proto/protocol.h"
 #include "tests/unit/assert_stub.h"
 
 #define ROUNDS 5

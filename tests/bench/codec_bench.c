@@ -9,8 +9,8 @@
 #include <time.h>
 
 #include "proto/codec.h"
-#include "proto/text/json.h"
 #include "tests/unit/assert_stub.h"
+#include "util/text/json.h"
 
 #define ROUNDS  5
 #define ENTRIES 100

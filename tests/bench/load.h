@@ -13,7 +13,7 @@
 
 #include <time.h>
 
-#include "proto/base.h"
+#include "util/base.h"
 
 /* These get the arguments from the verb on, and return the exit code. */
 int growth_run(int argc, char **argv);

@@ -7,7 +7,7 @@
 
 #include <sys/types.h>
 
-#include "proto/base.h"
+#include "util/base.h"
 
 enum probe_kind {
     PROBE_READ,  /* who leads, linearizable */

@@ -7,7 +7,7 @@
  * unlike times, they hardly vary. */
 #include <stdio.h>
 
-#include "proto/access.h"
+#include "domain/access.h"
 #include "proto/codec.h"
 #include "tests/lab/lab.h"
 #include "tests/unit/assert_stub.h"

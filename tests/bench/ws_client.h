@@ -12,7 +12,7 @@
 #include <netinet/in.h>
 #include <openssl/types.h>
 
-#include "proto/base.h"
+#include "util/base.h"
 
 /* The server and its protocol. Must be valid until the connection is open. */
 struct ws_target {

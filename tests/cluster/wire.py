@@ -194,7 +194,7 @@ def json_of_value(type_name, value):
 
 
 def to_json(message, fields):
-    """Converts the input of encode() to the object that proto/text/json.h
+    """Converts the input of encode() to the object that util/text/json.h
     produces."""
     out = {}
     for name, value in fields.items():
@@ -215,7 +215,7 @@ def value_of_json(type_name, value):
 
 
 def from_json(message, fields):
-    """Converts an object from proto/text/json.h to a Message."""
+    """Converts an object from util/text/json.h to a Message."""
     out = Message(message)
     for name, value in fields.items():
         _, type_name, repeated = MESSAGES[message][name]

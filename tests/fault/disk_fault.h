@@ -13,7 +13,7 @@
 #ifndef TESTS_FAULT_DISK_FAULT_H
 #define TESTS_FAULT_DISK_FAULT_H
 
-#include "proto/base.h"
+#include "util/base.h"
 
 enum disk_fault_kind {
     DISK_FAULT_NONE = 0,

@@ -3,9 +3,10 @@
  * reason. */
 #include <string.h>
 
-#include "proto/text/canon.h"
-#include "proto/text/utf8.h"
+#include "domain/canon.h"
+#include "proto/protocol.h"
 #include "tests/unit/assert_stub.h"
+#include "util/text/utf8.h"
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size);
 

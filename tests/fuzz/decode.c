@@ -2,9 +2,9 @@
 
 #include <string.h>
 
-#include "proto/arena.h"
 #include "proto/codec.h"
-#include "proto/text/json.h"
+#include "util/arena.h"
+#include "util/text/json.h"
 
 #define ARENA_BYTES (4u << 20)
 #define OUT_BYTES   (1u << 20)

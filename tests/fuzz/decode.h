@@ -4,7 +4,7 @@
 
 #include <protobuf-c/protobuf-c.h>
 
-#include "proto/base.h"
+#include "util/base.h"
 
 /* Decodes the bytes. If they are a message, asserts that:
  *

@@ -8,10 +8,10 @@
 
 #include <jansson.h>
 
-#include "proto/text/utf8.h"
 #include "relay/api/request_body.h"
 #include "relay/common/json_scan.h"
 #include "tests/unit/assert_stub.h"
+#include "util/text/utf8.h"
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size);
 

@@ -1,15 +1,15 @@
 /* tab_frame_fuzz.c - frames of browser clients, in both subprotocols. A
- * frame that is accepted as JSON must keep its meaning when proto/text/json.h
+ * frame that is accepted as JSON must keep its meaning when util/text/json.h
  * writes it. */
 #include <string.h>
 
 #include "baton/v1/relay.pb-c.h"
 #include "proto/codec.h"
-#include "proto/text/json.h"
 #include "relay/edge/json_in.h"
 #include "relay/hub/hub.h"
 #include "tests/fuzz/decode.h"
 #include "tests/unit/assert_stub.h"
+#include "util/text/json.h"
 
 /* The relay's own limits. */
 #define FRAME_MAX   (2 * HUB_FRAME_BYTES_MAX)

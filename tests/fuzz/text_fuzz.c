@@ -1,13 +1,13 @@
 /* text_fuzz.c - takes any bytes as a text file. Its plain form must be
  * well-formed, without byte order mark or carriage returns, and its own plain
  * form. */
-#include "proto/text/text.h"
+#include "util/text/text.h"
 
 #include <stdlib.h>
 #include <string.h>
 
-#include "proto/text/utf8.h"
 #include "tests/unit/assert_stub.h"
+#include "util/text/utf8.h"
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size);
 

@@ -7,11 +7,11 @@
 
 #include <openssl/err.h>
 
-#include "proto/text/utf8.h"
 #include "relay/token/token.h"
 #include "relay/token/token_base64.h"
 #include "relay/token/token_keys.h"
 #include "tests/unit/assert_stub.h"
+#include "util/text/utf8.h"
 
 #define NOW_S 1800000000
 

@@ -1,6 +1,6 @@
 /* value_fuzz.c - takes any bytes as a value. Its plain form must not be longer,
  * nor must the plain form of that. */
-#include "proto/text/value.h"
+#include "util/text/value.h"
 
 #include <string.h>
 

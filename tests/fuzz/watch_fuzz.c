@@ -7,8 +7,8 @@
 #include <string.h>
 
 #include "proto/codec.h"
-#include "proto/text/utf8.h"
 #include "tests/unit/assert_stub.h"
+#include "util/text/utf8.h"
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size);
 

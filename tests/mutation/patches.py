@@ -25,8 +25,8 @@ from commands import ROOT
 
 PATCHES = os.path.join(ROOT, 'tests/mutants')
 # The folders whose names a patch may use.
-FOLDERS = ('client', 'health', 'host', 'node', 'proto', 'raft', 'relay',
-           'session', 'sim', 'store', 'transport')
+FOLDERS = ('client', 'domain', 'health', 'host', 'node', 'proto', 'raft',
+           'relay', 'session', 'sim', 'store', 'transport', 'util')
 
 COMMENT_OR_LITERAL = re.compile(
     r"""/\*.*?\*/|//[^\n]*|"(?:\\.|[^"\\\n])*"|'(?:\\.|[^'\\\n])'""", re.S)

@@ -4,7 +4,7 @@
 #include <inttypes.h>
 #include <string.h>
 
-#include "proto/status.h"
+#include "domain/status.h"
 #include "raft/message.h"
 #include "tests/script/raft_text.h"
 #include "tests/script/registry_text.h"

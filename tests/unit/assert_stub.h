@@ -6,7 +6,7 @@
 #include <stdio.h>
 #include <stdlib.h>
 
-#include "proto/base.h"
+#include "util/base.h"
 
 void assert_failed(const char *condition, const char *file, int line,
                    const char *function)

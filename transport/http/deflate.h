@@ -8,7 +8,7 @@
 #ifndef TRANSPORT_HTTP_DEFLATE_H
 #define TRANSPORT_HTTP_DEFLATE_H
 
-#include "proto/base.h"
+#include "util/base.h"
 
 /* the server's answer to an offer that it accepts */
 #define DEFLATE_TERMS                                                          \

@@ -7,8 +7,8 @@
 #include <strings.h>
 
 #include "proto/codec.h"
-#include "proto/text/digits.h"
 #include "transport/http/httpd_inner.h"
+#include "util/text/digits.h"
 
 #define METHOD_MAX 32
 /* A first line has also the method, the version, and perhaps the host. */

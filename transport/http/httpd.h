@@ -20,7 +20,7 @@
 #ifndef TRANSPORT_HTTP_HTTPD_H
 #define TRANSPORT_HTTP_HTTPD_H
 
-#include "proto/base.h"
+#include "util/base.h"
 
 struct httpd;
 struct http_conn;

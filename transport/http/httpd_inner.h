@@ -18,11 +18,11 @@
 #include <pthread.h>
 #include <time.h>
 
-#include "proto/list.h"
-#include "proto/rate.h"
 #include "transport/http/http_listen.h"
 #include "transport/http/http_request.h"
 #include "transport/tls/tls_session.h"
+#include "util/list.h"
+#include "util/rate.h"
 
 /* One read. A whole TLS record fits. */
 #define HTTP_READ_BYTES 20480

@@ -6,9 +6,9 @@
 #include <wslay/wslay.h>
 
 #include "proto/codec.h"
-#include "proto/text/utf8.h"
 #include "transport/http/deflate.h"
 #include "transport/http/httpd_inner.h"
+#include "util/text/utf8.h"
 
 #define CONTROL_BYTES_MAX 125
 #define HEAD_BYTES_MAX    10

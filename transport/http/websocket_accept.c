@@ -4,11 +4,11 @@
 #include <string.h>
 
 #include "proto/codec.h"
-#include "proto/text/digits.h"
 #include "transport/http/deflate.h"
 #include "transport/http/http_answer.h"
 #include "transport/http/httpd_inner.h"
 #include "transport/http/websocket.h"
+#include "util/text/digits.h"
 
 /* 16 bytes in base64 */
 #define KEY_BYTES 24

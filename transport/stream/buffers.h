@@ -8,7 +8,7 @@
 #ifndef TRANSPORT_STREAM_BUFFERS_H
 #define TRANSPORT_STREAM_BUFFERS_H
 
-#include "proto/base.h"
+#include "util/base.h"
 
 #define BUFFERS_BYTES_MIN  256u
 #define BUFFERS_BYTES_READ 4096u /* the least for a read */

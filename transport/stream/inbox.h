@@ -22,8 +22,8 @@
 #include <pthread.h>
 #include <stdatomic.h>
 
-#include "host/growing.h"
-#include "proto/base.h"
+#include "util/base.h"
+#include "util/growing.h"
 
 enum inbox_kind {
     INBOX_STREAM_RX = 1,

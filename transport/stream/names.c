@@ -11,7 +11,7 @@
 
 #include "host/detached.h"
 #include "host/system_clock.h"
-#include "proto/text/address.h"
+#include "util/text/address.h"
 
 /* One name being resolved. The last of its threads frees it. */
 struct name_search {

@@ -23,7 +23,7 @@
 #ifndef TRANSPORT_STREAM_NAMES_H
 #define TRANSPORT_STREAM_NAMES_H
 
-#include "proto/base.h"
+#include "util/base.h"
 
 /* Limit for the addresses of one name. */
 #define NAMES_MAX 16

@@ -7,10 +7,10 @@
 #include <nng/nng.h>
 
 #include "host/clock.h"
-#include "proto/backoff.h"
 #include "transport/stream/inbox.h"
 #include "transport/stream/names.h"
 #include "transport/tls/tls.h"
+#include "util/backoff.h"
 
 /* Starts NNG's threads with all signals blocked, so that our own threads
  * receive them. Call it before any other function of NNG. It may be called

@@ -20,10 +20,10 @@
 #include <sys/random.h>
 
 #include "host/detached.h"
-#include "proto/text/address.h"
 #include "transport/stream/direct.h"
 #include "transport/stream/names.h"
 #include "transport/stream/net.h"
+#include "util/text/address.h"
 
 /* After this time without an answer, the next address is tried, too (RFC 8305,
  * 8). */

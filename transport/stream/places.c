@@ -7,8 +7,8 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "proto/text/address.h"
 #include "transport/stream/names.h"
+#include "util/text/address.h"
 
 /* A port chosen by the system is free at one address, but may be used at the
  * next. */

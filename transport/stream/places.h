@@ -3,7 +3,7 @@
 #ifndef TRANSPORT_STREAM_PLACES_H
 #define TRANSPORT_STREAM_PLACES_H
 
-#include "proto/base.h"
+#include "util/base.h"
 
 enum place_result {
     PLACE_OPEN,

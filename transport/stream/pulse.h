@@ -13,7 +13,7 @@
 #ifndef TRANSPORT_STREAM_PULSE_H
 #define TRANSPORT_STREAM_PULSE_H
 
-#include "proto/base.h"
+#include "util/base.h"
 
 /* The receiver answers this often within a limit. */
 #define PULSE_ANSWERS 4u

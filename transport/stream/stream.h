@@ -25,10 +25,10 @@
 
 #include <nng/nng.h>
 
-#include "proto/list.h"
 #include "transport/stream/buffers.h"
 #include "transport/stream/inbox.h"
 #include "transport/tls/tls_session.h"
+#include "util/list.h"
 
 struct direct;
 struct stream_tls;

@@ -14,7 +14,7 @@
 #ifndef TRANSPORT_TLS_TLS_H
 #define TRANSPORT_TLS_TLS_H
 
-#include "proto/base.h"
+#include "util/base.h"
 
 #define TLS_WHY_BYTES  320
 #define TLS_NAME_BYTES 128

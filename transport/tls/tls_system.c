@@ -2,7 +2,7 @@
 
 #include <unistd.h>
 
-#include "proto/base.h"
+#include "util/base.h"
 
 const char *tls_system_authorities(void)
 {

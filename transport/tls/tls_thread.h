@@ -10,8 +10,8 @@
 #ifndef TRANSPORT_TLS_TLS_THREAD_H
 #define TRANSPORT_TLS_TLS_THREAD_H
 
-#include "proto/list.h"
 #include "transport/tls/tls_session.h"
+#include "util/list.h"
 
 struct tls_job {
     struct list_node in_queue;

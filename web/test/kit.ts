@@ -82,7 +82,7 @@ export class Line {
   /** Length of the longest frame so far, in bytes. */
   longest = 0;
   /**
-   * The rate limit of proto/rate.h: when the received frames are paid for.
+   * The rate limit of util/rate.h: when the received frames are paid for.
    */
   paid = 0;
   open = false;

@@ -6,7 +6,7 @@
 #include <string.h>
 
 #include "client/system.h"
-#include "proto/published.h"
+#include "domain/published.h"
 #include "relay/api/leader/leader_read.h"
 
 /* A job keeps its body, so a follower counts once more for each BODY_BYTES. */

@@ -14,9 +14,9 @@
 #ifndef RELAY_API_LEADER_FOLLOWERS_H
 #define RELAY_API_LEADER_FOLLOWERS_H
 
-#include "host/growing.h"
-#include "proto/list.h"
 #include "relay/common/resource.h"
+#include "util/growing.h"
+#include "util/list.h"
 
 struct backend;
 struct backend_job;

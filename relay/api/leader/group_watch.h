@@ -11,9 +11,9 @@
 #define RELAY_API_LEADER_GROUP_WATCH_H
 
 #include "client/baton.h"
-#include "host/growing.h"
 #include "proto/codec.h"
-#include "proto/list.h"
+#include "util/growing.h"
+#include "util/list.h"
 
 /* This bit marks the tags of these watches among a client's others. */
 #define GROUP_WATCH_TAG (1ull << 63)

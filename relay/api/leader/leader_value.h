@@ -1,9 +1,9 @@
 /* leader_value.h - reads and deletes the hidden key with a holder's published
- * value (proto/published.h). */
+ * value (domain/published.h). */
 #ifndef RELAY_API_LEADER_LEADER_VALUE_H
 #define RELAY_API_LEADER_LEADER_VALUE_H
 
-#include "proto/published.h"
+#include "domain/published.h"
 #include "relay/api/backend_inner.h"
 
 /* True if the holder of this scope can have a value. Here and below, `parent`

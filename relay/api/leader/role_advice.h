@@ -1,10 +1,10 @@
 /* role_advice.h - points a request that found no leader to the named roles of
- * its group (proto/role_hint.h). That takes one more read, whose failure only
+ * its group (domain/role_hint.h). That takes one more read, whose failure only
  * leaves the advice out. */
 #ifndef RELAY_API_LEADER_ROLE_ADVICE_H
 #define RELAY_API_LEADER_ROLE_ADVICE_H
 
-#include "proto/role_hint.h"
+#include "domain/role_hint.h"
 #include "relay/api/backend_inner.h"
 
 /* Reads the contenders of the scope's group. Returns the status for

@@ -1,6 +1,6 @@
 /* POST /v1/jobs: begins, finishes and lists the runs of jobs (routes.h explains
- * a route's functions). proto/jobs.h has all rules, and the order of the calls.
- * As in all routes, a `struct backend_job` is the HTTP request. */
+ * a route's functions). domain/jobs.h has all rules, and the order of the
+ * calls. As in all routes, a `struct backend_job` is the HTTP request. */
 #include <stdlib.h>
 #include <string.h>
 

@@ -3,10 +3,10 @@
  *
  * The cluster stores the revocation, and each relay polls for it. So after the
  * cluster's reply, the job waits in backend->settling until all relays refuse
- * the old tokens, and would accept a new one (proto/revocation.h). */
+ * the old tokens, and would accept a new one (domain/revocation.h). */
 #include "client/calls/calls.h"
 #include "client/system.h"
-#include "proto/revocation.h"
+#include "domain/revocation.h"
 #include "relay/api/routes/routes.h"
 
 static void on_revoked(struct waiter *w, const struct baton_reply *reply)

@@ -8,8 +8,8 @@
 #define RELAY_API_SESSIONS_CAPABILITY_H
 
 #include "client/baton.h"
-#include "proto/text/json.h"
 #include "relay/api/schema.h"
+#include "util/text/json.h"
 
 /* Returns a capability's name and range, or NULL if this relay doesn't know the
  * key. The known keys have no gaps. */

@@ -21,8 +21,8 @@
 #include "client/client.h"
 #include "client/events.h"
 #include "client/system.h"
+#include "domain/reasons.h"
 #include "host/log/log.h"
-#include "proto/reasons.h"
 #include "relay/api/leader/leader_value.h"
 
 /* A scan for expired sessions visits every record, so scans are at least this

@@ -31,7 +31,7 @@
 #ifndef RELAY_API_SESSIONS_HTTP_SESSION_H
 #define RELAY_API_SESSIONS_HTTP_SESSION_H
 
-#include "proto/partition.h"
+#include "domain/partition.h"
 #include "relay/api/backend_inner.h"
 
 /* How far the record's key can be trusted, and whether a caller has it. */

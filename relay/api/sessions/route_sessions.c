@@ -13,7 +13,7 @@
 #include <openssl/sha.h>
 
 #include "client/system.h"
-#include "proto/role_state.h"
+#include "domain/role_state.h"
 #include "relay/api/sessions/session_op.h"
 #include "relay/api/sessions/session_term.h"
 #include "relay/common/json_scan.h"

@@ -15,8 +15,8 @@
 #include <xxhash.h>
 
 #include "client/system.h"
-#include "proto/reasons.h"
-#include "proto/role_state.h"
+#include "domain/reasons.h"
+#include "domain/role_state.h"
 #include "relay/api/sessions/session_op.h"
 #include "relay/common/json_scan.h"
 

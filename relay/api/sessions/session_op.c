@@ -32,7 +32,7 @@
 #include "client/events.h"
 #include "client/names/slot_names.h"
 #include "client/system.h"
-#include "proto/reasons.h"
+#include "domain/reasons.h"
 #include "relay/api/sessions/session_secret.h"
 
 /* A caller's late renewals may move the session to another relay while we close

@@ -1,5 +1,5 @@
 /* The operation `publish` of /v1/sessions sets or removes the value that a
- * holder shows to its followers (proto/published.h).
+ * holder shows to its followers (domain/published.h).
  * session_term.h tells the story. */
 #include <string.h>
 

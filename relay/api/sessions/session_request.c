@@ -7,9 +7,9 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "proto/text/digits.h"
 #include "relay/api/fields.h"
 #include "relay/api/sessions/capability.h"
+#include "util/text/digits.h"
 
 /* openapi.json must promise the limits that libbaton has. */
 _Static_assert(API_OPEN_SLOTS_MAX == BATON_SLOTS_MAX, "slots");

@@ -10,7 +10,8 @@
 #define RELAY_API_SESSIONS_SESSION_REQUEST_H
 
 #include "client/baton.h"
-#include "proto/feature.h"
+#include "domain/feature.h"
+#include "proto/protocol.h"
 #include "relay/api/schema.h"
 
 /* A handle is ID.SECRET, followed by .TTL.TRAITS unless the session is
@@ -37,7 +38,7 @@ enum session_trait {
     TRAIT_DEVICE_BATON = 4, /* opened with `device_baton` */
     TRAIT_SLOT = 8,         /* opened with `slots` or `role` */
     TRAIT_WORKER = 16,      /* opened with `partitions` */
-    TRAIT_ROLE = 32,        /* opened with `role`: see proto/role_state.h */
+    TRAIT_ROLE = 32,        /* opened with `role`: see domain/role_state.h */
     TRAITS_ALL = 63,
 };
 

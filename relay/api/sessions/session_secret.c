@@ -7,7 +7,7 @@
 #include <openssl/crypto.h>
 #include <openssl/sha.h>
 
-#include "proto/text/digits.h"
+#include "util/text/digits.h"
 
 /* So much of the secret's hash is in a plain session's tab name. */
 #define TAB_HASH_BYTES 12

@@ -41,9 +41,9 @@
 #define RELAY_API_SESSIONS_SESSIONS_H
 
 #include "client/baton.h"
-#include "host/growing.h"
-#include "proto/list.h"
 #include "relay/common/resource.h"
+#include "util/growing.h"
+#include "util/list.h"
 
 struct backend;
 struct backend_client;

@@ -18,11 +18,11 @@
 #include <string.h>
 
 #include "client/names/slot_names.h"
-#include "proto/partition.h"
-#include "proto/reasons.h"
-#include "proto/room.h"
-#include "proto/text/json.h"
+#include "domain/partition.h"
+#include "domain/reasons.h"
+#include "domain/room.h"
 #include "relay/api/watch/change_stream.h"
+#include "util/text/json.h"
 
 /* Space for the lines before the JSON, and for the frame's end. */
 #define AROUND_BYTES (CHANGE_ID_BYTES + 48)

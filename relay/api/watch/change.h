@@ -12,8 +12,8 @@
 #define RELAY_API_WATCH_CHANGE_H
 
 #include "baton/v1/client.pb-c.h"
-#include "proto/list.h"
 #include "relay/api/watch/change_query.h"
+#include "util/list.h"
 
 /* change.c fills a change. Its stream sets `number`, `replaced_by` and
  * `replaced`. */

@@ -8,12 +8,12 @@
 #include <string.h>
 #include <xxhash.h>
 
+#include "domain/canon.h"
+#include "domain/partition.h"
+#include "domain/room.h"
 #include "proto/codec.h"
-#include "proto/partition.h"
-#include "proto/room.h"
-#include "proto/text/canon.h"
-#include "proto/text/digits.h"
 #include "transport/http/http_request.h"
+#include "util/text/digits.h"
 
 /* --- types and cursors ---------------------------------------------------- */
 

@@ -5,7 +5,7 @@
 #ifndef RELAY_API_WATCH_CHANGE_QUERY_H
 #define RELAY_API_WATCH_CHANGE_QUERY_H
 
-#include "proto/base.h"
+#include "util/base.h"
 
 #define CHANGE_USERS_MAX 100
 /* Space for a query's names. It equals the limit for a whole URL, because few

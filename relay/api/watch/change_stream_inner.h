@@ -12,11 +12,11 @@
 #define RELAY_API_WATCH_CHANGE_STREAM_INNER_H
 
 #include "baton/v1/client.pb-c.h"
-#include "host/growing.h"
-#include "proto/list.h"
-#include "proto/partition.h"
+#include "domain/partition.h"
 #include "relay/api/watch/change.h"
 #include "relay/api/watch/change_stream.h"
+#include "util/growing.h"
+#include "util/list.h"
 
 /* The limit for a relay's concurrent reads of the history. It's small, because
  * a node serves only 64 for all its clients together. */

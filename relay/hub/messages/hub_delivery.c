@@ -23,7 +23,7 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "proto/role_hint.h"
+#include "domain/role_hint.h"
 #include "relay/hub/hub_inner.h"
 #include "relay/hub/messages/hub_subscription.h"
 

@@ -42,12 +42,12 @@
 #define RELAY_HUB_MESSAGES_HUB_MESSAGES_H
 
 #include "baton/v1/client.pb-c.h"
-#include "host/growing.h"
-#include "proto/list.h"
 #include "relay/common/resource.h"
 #include "relay/hub/messages/hub_delivery.h"
 #include "relay/hub/messages/hub_posted.h"
 #include "relay/hub/state/hub_shared.h"
+#include "util/growing.h"
+#include "util/list.h"
 
 struct tab;
 

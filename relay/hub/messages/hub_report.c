@@ -14,7 +14,7 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "proto/room.h"
+#include "domain/room.h"
 #include "relay/hub/hub_inner.h"
 
 /* --- kept messages, for the webhook --------------------------------------- */

@@ -13,10 +13,10 @@
 #include <xxhash.h>
 
 #include "client/names/slot_names.h"
-#include "proto/text/utf8.h"
 #include "relay/hub/hub_inner.h"
 #include "relay/hub/messages/hub_subscription.h"
 #include "relay/hub/messages/hub_upcall.h"
+#include "util/text/utf8.h"
 
 /* The protocol's limit on TabSend.had, the tabs that got the message inside the
  * browser. The list is searched for each receiving tab of that device. */

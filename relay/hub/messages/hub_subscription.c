@@ -17,8 +17,8 @@
 #include <string.h>
 #include <xxhash.h>
 
-#include "proto/text/digits.h"
 #include "relay/hub/hub_inner.h"
+#include "util/text/digits.h"
 
 /* With this relay's lease after it, this is the tab name that answers go to. */
 #define ADDRESS_PREFIX "backend/"

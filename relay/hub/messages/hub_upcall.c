@@ -11,8 +11,8 @@
 #include <string.h>
 #include <xxhash.h>
 
-#include "proto/text/utf8.h"
 #include "relay/hub/hub_inner.h"
+#include "util/text/utf8.h"
 
 /* The memory of waiting calls, for one user and for all. A user's first waiting
  * call is always accepted, so other users can't lock that user out. */

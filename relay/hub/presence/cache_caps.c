@@ -5,7 +5,7 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "proto/feature.h"
+#include "domain/feature.h"
 #include "relay/hub/presence/cache_state.h"
 
 /* --- capabilities --------------------------------------------------------- */

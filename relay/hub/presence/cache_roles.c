@@ -5,7 +5,7 @@
 #include <string.h>
 #include <xxhash.h>
 
-#include "proto/role_hint.h"
+#include "domain/role_hint.h"
 #include "relay/hub/presence/cache_state.h"
 
 static uint64_t key_of(const struct cached_group *g, struct role_name name)

@@ -8,7 +8,7 @@
 
 #include <xxhash.h>
 
-#include "proto/room.h"
+#include "domain/room.h"
 #include "relay/hub/presence/cache_state.h"
 
 uint32_t rows_in(const struct map maps[MAPS_N])

@@ -27,9 +27,9 @@
 
 #include <stdlib.h>
 
-#include "host/growing.h"
-#include "proto/list.h"
 #include "relay/hub/presence/group_cache.h"
+#include "util/growing.h"
+#include "util/list.h"
 
 /* A View has at most this many devices, so that it fits a fixed buffer. */
 #define VIEW_DEVICES_MAX 128
@@ -267,7 +267,7 @@ struct cached_group {
     uint32_t generation;
     /* An enum group_phase. */
     uint8_t phase;
-    /* True if the devices belong to several users (proto/room.h). */
+    /* True if the devices belong to several users (domain/room.h). */
     bool is_room;
     char name[];
 };

@@ -130,7 +130,7 @@ struct role_name {
 const Pb__RoleView *group_role(const struct cached_group *g,
                                struct role_name name);
 struct role_hint;
-/* Adds the held roles to a hint (proto/role_hint.h). */
+/* Adds the held roles to a hint (domain/role_hint.h). */
 void group_list_roles(const struct cached_group *g, struct role_hint *hint);
 /* Counts the held roles, and those that became vacant since the last View. */
 uint32_t group_roles_n(const struct cached_group *g);

@@ -8,7 +8,8 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "proto/text/canon.h"
+#include "domain/canon.h"
+#include "domain/retry.h"
 #include "relay/hub/hub_inner.h"
 
 /* A connection may buffer this many times queue_bytes for all its rooms.

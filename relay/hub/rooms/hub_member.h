@@ -1,5 +1,5 @@
 /* hub_member.h - rooms: groups whose devices belong to several users
- * (proto/room.h). A device joins a room over its existing connection.
+ * (domain/room.h). A device joins a room over its existing connection.
  *
  *   edge <--> outer connection, in the group acme/alice
  *               |-- membership 1 <--> inner connection, in acme/baton-room:a
@@ -35,9 +35,9 @@
 #define RELAY_HUB_ROOMS_HUB_MEMBER_H
 
 #include "client/names/room_names.h"
-#include "proto/list.h"
 #include "relay/common/resource.h"
 #include "relay/hub/hub.h"
+#include "util/list.h"
 
 struct browser_conn;
 struct buffered_frame;

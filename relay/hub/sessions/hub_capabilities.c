@@ -11,8 +11,9 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "proto/capability.h"
-#include "proto/feature.h"
+#include "domain/capability.h"
+#include "domain/feature.h"
+#include "domain/retry.h"
 #include "relay/hub/hub_inner.h"
 
 /* After an older cluster's refusal, the hub waits this long before it tries

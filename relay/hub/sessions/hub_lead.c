@@ -15,6 +15,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "domain/retry.h"
 #include "relay/hub/hub_inner.h"
 
 /* The cluster keeps a predecessor's state for this long, so a later fetch is

@@ -1,4 +1,4 @@
-/* Keeps the long right of a tab's session (proto/long_right.h) at the length
+/* Keeps the long right of a tab's session (domain/long_right.h) at the length
  * that the tab needs: half of its `failover`, or more while its connection is
  * slow (latency.h).
  *
@@ -7,7 +7,7 @@
  * cluster's answer, and a decrease as soon as it is sent. If an answer is lost,
  * the hub attaches the session again. That makes the cluster refuse a late
  * change, and reveals the actual length. */
-#include "proto/long_right.h"
+#include "domain/long_right.h"
 #include "relay/hub/hub_inner.h"
 
 /* Each change costs an entry in the cluster's log, so the length is a multiple

@@ -12,7 +12,8 @@
 #include <string.h>
 #include <xxhash.h>
 
-#include "proto/text/canon.h"
+#include "domain/canon.h"
+#include "domain/retry.h"
 #include "relay/hub/hub_inner.h"
 
 /* A cursor's stream id is normally the cluster's id. A *marked* id also reveals

@@ -13,7 +13,8 @@
 #include <string.h>
 #include <xxhash.h>
 
-#include "proto/text/canon.h"
+#include "domain/canon.h"
+#include "domain/retry.h"
 #include "relay/hub/hub_inner.h"
 
 #define TTL_MAX_MS 600000

@@ -15,7 +15,7 @@
  * network is. Another tab can lead only after the session is closed, the lease
  * has ended, or the hub has confirmed that this tab has stopped.
  *
- * With a *long right* (proto/long_right.h), the timeout is half of the tab's
+ * With a *long right* (domain/long_right.h), the timeout is half of the tab's
  * failover, and the time between pings a little less.
  *
  * On a slow connection (latency.h), a right must also cover a round trip: the

@@ -14,7 +14,8 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "proto/long_right.h"
+#include "domain/long_right.h"
+#include "domain/retry.h"
 #include "relay/hub/hub_inner.h"
 #include "relay/hub/sessions/hub_reserve.h"
 

@@ -62,10 +62,10 @@
 #ifndef RELAY_HUB_SESSIONS_HUB_SESSIONS_H
 #define RELAY_HUB_SESSIONS_HUB_SESSIONS_H
 
-#include "host/growing.h"
-#include "proto/feature.h"
+#include "domain/feature.h"
 #include "relay/hub/sessions/hub_reserve.h"
 #include "relay/hub/sessions/hub_tab.h"
+#include "util/growing.h"
 
 struct hub_sessions {
     /* The attached tabs, by the id of their session. */

@@ -6,9 +6,9 @@
 #include <string.h>
 
 #include "client/names/slot_names.h"
-#include "proto/text/digits.h"
-#include "proto/text/utf8.h"
 #include "relay/hub/hub_inner.h"
+#include "util/text/digits.h"
+#include "util/text/utf8.h"
 
 /* These bound the sessions that one client can make for slots, which the
  * policy's limit on tabs doesn't count. A device can be in many rooms. */

@@ -14,7 +14,7 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "proto/long_right.h"
+#include "domain/long_right.h"
 #include "relay/hub/hub_inner.h"
 
 /* A page sends its last will when it expects to close. If the page stays

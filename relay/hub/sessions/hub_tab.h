@@ -90,7 +90,7 @@ struct tab_right {
     uint64_t inherited_until_ms;
     /* The latest end of a right that was lengthened for a slow connection. */
     uint64_t stretched_until_ms;
-    /* The long right (proto/long_right.h) that the tab has asked for: half of
+    /* The long right (domain/long_right.h) that the tab has asked for: half of
      * TabOpen.failover_ms. 0: none, or the session has turned out to lack it.
      */
     uint16_t asked_ms;

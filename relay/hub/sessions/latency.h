@@ -17,7 +17,7 @@
 #ifndef RELAY_HUB_SESSIONS_LATENCY_H
 #define RELAY_HUB_SESSIONS_LATENCY_H
 
-#include "proto/base.h"
+#include "util/base.h"
 
 /* Longer round trips count as this one. The HTTP fallback can need three of the
  * network's round trips for an echo, so this covers a link with 5 s. */

@@ -3,7 +3,7 @@
  */
 #include "relay/hub/sessions/tab_state.h"
 
-#include "proto/base.h"
+#include "util/base.h"
 
 /* --- the client's intent -------------------------------------------------- */
 

@@ -18,6 +18,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "domain/retry.h"
 #include "relay/hub/hub_inner.h"
 
 /* The delay before a failed read is retried. It is short after a temporary

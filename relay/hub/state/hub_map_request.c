@@ -5,9 +5,9 @@
  *
  * Each function named *_error returns NULL if its check passes. Otherwise it
  * returns the text for the client, with the code in *status. */
-#include "proto/text/utf8.h"
 #include "relay/hub/hub_inner.h"
 #include "relay/hub/messages/hub_upcall.h"
+#include "util/text/utf8.h"
 
 /* Starts or restarts the subscription at the client's cursor. A cursor of
  * another cluster is useless here, so that client gets the whole map. */

@@ -94,7 +94,7 @@ Pb__WriteOrder *hub_order_of(struct hub *h, const struct queue_order *o,
     order->position = place.position;
     order->previous = place.previous;
     /* This is 0 unless the write was late repeatedly. It then lets the write
-     * pass another connection that writes all the time (proto/order.h). */
+     * pass another connection that writes all the time (domain/order.h). */
     order->contend_until_ms =
         place.previous == 0 ? o->lateness.contend_until_ms : 0;
     if (client.writer != 0 && client.sequence != 0) {

@@ -29,7 +29,7 @@
 #ifndef RELAY_HUB_STATE_HUB_ORDER_H
 #define RELAY_HUB_STATE_HUB_ORDER_H
 
-#include "proto/order.h"
+#include "domain/order.h"
 #include "relay/hub/hub.h"
 
 struct browser_conn;

@@ -26,6 +26,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "domain/retry.h"
 #include "relay/hub/hub_inner.h"
 
 /* The memory of all queues' jobs. Jobs pile up while the cluster is slow;

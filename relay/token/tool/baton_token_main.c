@@ -6,9 +6,9 @@
 
 #include "host/options.h"
 #include "host/version.h"
-#include "proto/text/digits.h"
-#include "proto/text/value.h"
 #include "relay/token/tool/token_tool.h"
+#include "util/text/digits.h"
+#include "util/text/value.h"
 
 /* Each verb has its name, usage line, allowed options, number of arguments,
  * function, summary and help. */

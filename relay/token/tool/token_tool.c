@@ -14,13 +14,13 @@
 #include <openssl/crypto.h>
 #include <openssl/rand.h>
 
+#include "domain/canon.h"
 #include "proto/codec.h"
-#include "proto/text/canon.h"
-#include "proto/text/utf8.h"
 #include "relay/common/origin.h"
 #include "relay/token/token_base64.h"
 #include "relay/token/token_proof.h"
 #include "relay/token/token_rooms.h"
+#include "util/text/utf8.h"
 
 /* --- messages ------------------------------------------------------------- */
 

@@ -9,7 +9,6 @@
 
 #include "host/settings/file.h"
 #include "proto/codec.h"
-#include "proto/text/utf8.h"
 #include "relay/common/json_scan.h"
 #include "relay/token/token_base64.h"
 #include "relay/token/token_fetch.h"
@@ -17,6 +16,7 @@
 #include "relay/token/token_rooms.h"
 #include "relay/token/tool/token_tool.h"
 #include "transport/tls/tls.h"
+#include "util/text/utf8.h"
 
 extern char **environ;
 

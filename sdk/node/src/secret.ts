@@ -1,5 +1,5 @@
 // Reads a secret's file as relays do, however an editor has saved it. The rules
-// are those of proto/text/text.h.
+// are those of util/text/text.h.
 
 /** A file's text or bytes. */
 export type Secret = string | Uint8Array;

@@ -11,7 +11,7 @@ from typing import Any, Mapping, Sequence
 from ._http import fields_of
 
 # The characters that relays refuse, drop or replace in a file of text, as in
-# proto/text/text.c.
+# util/text/text.c.
 CONTROL = '[\x00-\x08\x0b\x0c\x0e-\x1f\x7f-\x9f]'
 UNSEEN = '[\ufeff\xad\u200b\u200e\u200f\u202a-\u202e\u2060-\u2069]'
 BLANK = '[\xa0\u1680\u2000-\u200a\u202f\u205f\u3000]'

@@ -10,8 +10,8 @@
 #include <cmocka.h>
 
 #include "host/cipher/cipher.h"
-#include "proto/text/digits.h"
 #include "tests/unit/assert_stub.h"
+#include "util/text/digits.h"
 
 #define HALF  "0123456789abcdef0123456789abcdef"
 #define KEY   HALF HALF

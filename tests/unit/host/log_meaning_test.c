@@ -13,7 +13,7 @@
 
 #include <cmocka.h>
 
-#include "proto/policy.h"
+#include "domain/policy.h"
 #include "session/election/election.h"
 #include "session/table/state.h"
 #include "tests/unit/assert_stub.h"

@@ -6,9 +6,9 @@
 
 #include <cmocka.h>
 
+#include "domain/canon.h"
 #include "node/clients/node_answer.h"
 #include "node/reads/node_lookup.h"
-#include "proto/text/canon.h"
 #include "tests/unit/assert_stub.h"
 
 #define BODY_BYTES 1024u

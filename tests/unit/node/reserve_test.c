@@ -7,7 +7,7 @@
 
 #include <cmocka.h>
 
-#include "node/reserve.h"
+#include "node/memory/reserve.h"
 #include "tests/unit/assert_stub.h"
 
 #define PAGES_N 40000u /* more than two calls of mincore() cover */

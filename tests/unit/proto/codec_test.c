@@ -9,9 +9,9 @@
 #include <cmocka.h>
 
 #include "proto/frame.h"
-#include "proto/text/json.h"
 #include "tests/unit/assert_stub.h"
 #include "tests/unit/proto/fill.h"
+#include "util/text/json.h"
 
 #define ROOM (256u << 10)
 

@@ -5,7 +5,7 @@
 
 #include <protobuf-c/protobuf-c.h>
 
-#include "proto/arena.h"
+#include "util/arena.h"
 
 #define FILL_TYPES_MAX 256
 

@@ -1,5 +1,5 @@
 /* json_in_test.c - tests relay/edge/json_in.h: it must read everything that
- * proto/text/json.h writes, and each refusal must have a reason. */
+ * util/text/json.h writes, and each refusal must have a reason. */
 #include "relay/edge/json_in.h"
 
 #include <setjmp.h>
@@ -10,10 +10,10 @@
 
 #include "baton/v1/relay.pb-c.h"
 #include "proto/codec.h"
-#include "proto/text/json.h"
-#include "proto/text/utf8.h"
 #include "tests/unit/assert_stub.h"
 #include "tests/unit/proto/fill.h"
+#include "util/text/json.h"
+#include "util/text/utf8.h"
 
 static char text[256u << 10];
 static char error[160];

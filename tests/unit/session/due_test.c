@@ -7,7 +7,7 @@
 
 #include <cmocka.h>
 
-#include "proto/policy.h"
+#include "domain/policy.h"
 #include "session/due.h"
 #include "session/table/find.h"
 #include "session/table/state.h"

@@ -19,7 +19,7 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "proto/policy.h"
+#include "domain/policy.h"
 #include "session/election/former.h"
 #include "session/registry.h"
 #include "session/table/find.h"

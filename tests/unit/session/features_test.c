@@ -1,6 +1,6 @@
 /* features_test.c - an app's own capabilities are kept, shown, and weigh in
  * elections. */
-#include "proto/feature.h"
+#include "domain/feature.h"
 #include "session/views.h"
 #include "tests/unit/assert_stub.h"
 #include "tests/unit/session/election_rig.h"

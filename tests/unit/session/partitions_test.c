@@ -15,7 +15,7 @@
 
 #include <cmocka.h>
 
-#include "proto/partition.h"
+#include "domain/partition.h"
 #include "session/recovery.h"
 #include "session/views.h"
 #include "tests/unit/assert_stub.h"

@@ -8,7 +8,7 @@
 
 #include <cmocka.h>
 
-#include "proto/share.h"
+#include "domain/share.h"
 #include "session/access/revoked.h"
 #include "session/usage.h"
 #include "tests/unit/assert_stub.h"

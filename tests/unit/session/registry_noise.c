@@ -2,8 +2,8 @@
 
 #include <string.h>
 
+#include "domain/policy.h"
 #include "proto/codec.h"
-#include "proto/policy.h"
 #include "session/views.h"
 
 /* splitmix64 */

@@ -6,7 +6,7 @@
 
 #include <cmocka.h>
 
-#include "proto/revocation.h"
+#include "domain/revocation.h"
 #include "relay/token/token_revoked.h"
 #include "session/access/revoked.h"
 #include "tests/unit/assert_stub.h"

@@ -9,9 +9,9 @@
 
 #include <cmocka.h>
 
+#include "domain/quota.h"
+#include "domain/room.h"
 #include "proto/codec.h"
-#include "proto/quota.h"
-#include "proto/room.h"
 #include "session/shared/read.h"
 #include "session/table/hash.h"
 #include "tests/unit/assert_stub.h"

@@ -9,8 +9,8 @@
 
 #include <cmocka.h>
 
+#include "domain/room.h"
 #include "proto/frame.h"
-#include "proto/room.h"
 #include "session/shared/digest.h"
 #include "session/shared/read.h"
 #include "session/shared/usage.h"

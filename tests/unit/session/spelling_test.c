@@ -9,7 +9,7 @@
 
 #include <cmocka.h>
 
-#include "proto/text/canon.h"
+#include "domain/canon.h"
 #include "tests/unit/assert_stub.h"
 #include "tests/unit/session/registry_kit.h"
 

@@ -1,4 +1,4 @@
-/* The names that rooms have on the wire and in storage (proto/room.h). */
+/* The names that rooms have on the wire and in storage (domain/room.h). */
 import type { Options } from "../types.js";
 
 const DIGITS = 16;

@@ -4,7 +4,7 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "proto/long_right.h"
+#include "domain/long_right.h"
 #include "tests/unit/relay/hub/hub_news.h"
 
 #define TIMEOUT_MS 5000

@@ -9,7 +9,7 @@
 
 #include <cmocka.h>
 
-#include "proto/order.h"
+#include "domain/order.h"
 #include "tests/unit/assert_stub.h"
 #include "tests/unit/relay/hub/hub_shelf.h"
 

@@ -1,0 +1,23 @@
+/* sentences.h - the words of a story. They contain no times, because only the
+ * reader's program knows the zone. Owns no memory. */
+#ifndef HEALTH_WHY_SENTENCES_H
+#define HEALTH_WHY_SENTENCES_H
+
+#include "health/why/facts.h"
+
+struct why_sentence {
+    char text[1024];
+};
+
+/* Tells a fact about `who`. For FACT_BATON, that's the grant. */
+struct why_sentence sentence_of_fact(const struct fact *f, const char *who);
+/* Tells the term that a FACT_BATON ends. `follows`: the sentence before has
+ * given the reason. */
+struct why_sentence sentence_of_loss(const struct fact *f, const char *who,
+                                     bool follows);
+
+/* Clauses: "it was the only candidate", "its token was revoked". */
+struct why_sentence sentence_why_won(const struct fact *grant);
+const char *sentence_why_ended(const struct fact *end);
+
+#endif
