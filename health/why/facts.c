@@ -13,7 +13,9 @@
 /* For a run's device, key and error, which make the longest text. */
 #define FACT_TEXT_BYTES 600
 
-static char no_text[] = "";
+/* Shared by all empty texts, and never written or freed. */
+static const char empty[] = "";
+static char *const no_text = (char *)empty;
 
 /* Sets a text that is still empty. */
 __attribute__((format(printf, 2, 3))) static void set(char **field,

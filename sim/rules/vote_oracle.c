@@ -417,17 +417,8 @@ static bool continues_split_append(struct sim_node *n, raft_id to,
     return appends ? f->index == before : f->index > before;
 }
 
-void oracle_peer_send(struct sim_node *n, raft_id to, struct bytes body)
+static void trace_frame(struct sim_node *n, raft_id to, const Pb__PeerFrame *f)
 {
-    struct raft_oracle *o = n->world->raft;
-    oracle_encoded(n->world, &pb__peer_frame__descriptor, body);
-    arena_reset(&o->arena);
-    const Pb__PeerFrame *f = codec_decode_peer(body, &o->arena);
-    if (f == NULL) {
-        sim_world_fail(n->world, SIM_UNSAFE, "R19",
-                       "node %u sends a frame that can't be decoded", n->id);
-        return;
-    }
     trace_message(n->world,
                   &(struct trace_message){
                       .from = (uint8_t)n->id,
@@ -439,6 +430,20 @@ void oracle_peer_send(struct sim_node *n, raft_id to, struct bytes body)
                       .flags = (uint8_t)((f->pre ? TRACE_PRE : 0) |
                                          (f->success ? TRACE_SUCCESS : 0) |
                                          (f->force ? TRACE_FORCE : 0))});
+}
+
+void oracle_peer_send(struct sim_node *n, raft_id to, struct bytes body)
+{
+    struct raft_oracle *o = n->world->raft;
+    oracle_encoded(n->world, &pb__peer_frame__descriptor, body);
+    arena_reset(&o->arena);
+    const Pb__PeerFrame *f = codec_decode_peer(body, &o->arena);
+    if (f == NULL) {
+        sim_world_fail(n->world, SIM_UNSAFE, "R19",
+                       "node %u sends a frame that can't be decoded", n->id);
+        return;
+    }
+    trace_frame(n, to, f);
     cover_peer_sends(n, to, f);
     if (!continues_split_append(n, to, f)) {
         oracle_frame(n, to);
