@@ -82,6 +82,8 @@
  * keeps only some buffers for reuse. */
 #define STORE_ANSWERS_MAX 32u
 #define STORE_SPARES_MAX  16u
+/* The writer answers at most this many reads in one turn. */
+#define STORE_TURN_READS_MAX 16u
 /* The map is replaced after so many turns of the writer, and after a walk. */
 #define STORE_MAP_USES_MAX 16u
 

@@ -15,7 +15,6 @@
 #include <sys/resource.h>
 #include <time.h>
 
-#define READS_PER_TURN 16u
 #define TIDY_KEYS_IDLE 1000u
 #define TIDY_KEYS_BUSY 256u
 #define MAP_GROWS_MAX  8
@@ -374,7 +373,7 @@ static void run_read(struct store *s, struct store_read *read)
 static uint32_t run_reads(struct store *s)
 {
     uint32_t n = 0;
-    for (; n < READS_PER_TURN; n++) {
+    for (; n < STORE_TURN_READS_MAX; n++) {
         (void)pthread_mutex_lock(s->lock);
         struct store_read *read = NULL;
         if (reads_due(s) && !s->failed && !s->stop) {

@@ -60,7 +60,9 @@ static void test_reads_leave_few_pages(void **state)
     for (raft_index i = 1; i <= ENTRIES; i++) {
         read_entry(&lab, i);
     }
-    for (uint32_t i = 0; i < 2 * STORE_MAP_USES_MAX; i++) {
+    /* If this thread preempts the writer, consecutive reads share a turn. */
+    for (uint32_t i = 0; i < 2 * STORE_MAP_USES_MAX * STORE_TURN_READS_MAX;
+         i++) {
         read_entry(&lab, 1);
     }
     assert_in_range(resident_bytes(), 0, ENTRIES * ENTRY_BYTES / 2);
