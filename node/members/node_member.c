@@ -60,9 +60,16 @@ void node_transfer_ended(struct node *n, bool failed)
     r.term = raft_term_now(n->raft);
     if (failed) {
         m.status = PB__STATUS__CONFLICT;
-        m.message = (char *)(uintptr_t)"the transfer was given up: the "
-                                       "node named didn't take over in "
-                                       "time; leadership stays";
+        /* This node may already have voted for the target. */
+        m.message =
+            (char *)(uintptr_t)(r.leader == n->options.id
+                                    ? "the transfer was given up: the node "
+                                      "named didn't take over in time; "
+                                      "leadership stays"
+                                    : "the transfer was given up: the node "
+                                      "named didn't take over in time; an "
+                                      "election has begun, and `baton status` "
+                                      "shows its result");
     }
     m.result_case = PB__CLIENT_MESSAGE__RESULT_CHANGE;
     m.change = &r;

@@ -175,7 +175,7 @@ def certificates_are_identities(lab):
         cluster, *app, 'leader', 'app/g', code=4)['message']
     lab.baton(cluster, *ops, 'limits', 'set', 'leases_max=500')
     target = cluster.followers()[0].id
-    lab.baton(cluster, *ops, 'transfer', target)
+    lab.transfer(cluster, target, *ops)
     cluster.leader()
     lab.baton(cluster, *ops, 'member', 'add', 4, '--peer',
               '127.0.0.1:%d' % free_port(), '--client',

@@ -16,7 +16,7 @@ def open_many(relay, first, n):
 def leads_with(lab, cluster, node, opened):
     """The node leads on request and answers from the state that it caught
     up with."""
-    equal('leader', lab.baton(cluster, 'transfer', node.id)['leader'],
+    equal('leader', lab.transfer(cluster, node.id)['leader'],
           str(node.id))
     assert cluster.leader() is node
     found = {int(one['session'])

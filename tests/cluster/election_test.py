@@ -231,7 +231,7 @@ def restarted_alone(lab):
 
 
 def transfer(lab):
-    cluster = lab.cluster()
+    cluster = lab.cluster(election_ms=2000)
     old = cluster.leader()
     new = cluster.followers()[0]
     moved = lab.baton(cluster, 'transfer', new.id)

@@ -384,6 +384,20 @@ class Lab:
                       if line.startswith('{')]
         return lines[0] if len(lines) == 1 else lines
 
+    def transfer(self, cluster, number, *flags, nodes=None, timeout='5s'):
+        """Makes a node the Raft leader, and returns the answer. The leader
+        gives a transfer up after one election timeout, which a single sync of
+        a shared disk can exceed. Any other failure ends the test."""
+        def accepted():
+            made = subprocess.run(
+                self.command(cluster, [*flags, 'transfer', number], nodes,
+                             timeout),
+                capture_output=True, text=True, env=clean_environment(),
+                timeout=60, check=False)
+            assert made.returncode == 0 or 'was given up' in made.stderr, made
+            return made.returncode == 0 and json.loads(made.stdout)
+        return until('the transfer to node %d' % number, accepted)
+
     def plain(self, cluster, *arguments, code=0, nodes=None, timeout='5s'):
         """Runs `baton` without --json. Returns (stdout, stderr)."""
         command = self.command(cluster, arguments, nodes, timeout)

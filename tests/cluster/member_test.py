@@ -27,8 +27,7 @@ def fourth_node_joins(lab):
     until('the rest agree', lambda: cluster.find_leader(
         three[1:] + [node]))
     three[0].kill()
-    equal('leader', lab.baton(cluster, 'transfer', 4,
-                              nodes=three[1:])['leader'], '4')
+    equal('leader', lab.transfer(cluster, 4, nodes=three[1:])['leader'], '4')
     found = {int(one['session'])
              for one in lab.sessions(cluster, 'acme', nodes=[node])}
     equal('sessions', found, opened)

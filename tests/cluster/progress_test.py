@@ -9,7 +9,7 @@ from sse import Stream
 
 
 def lead(lab, cluster, node):
-    lab.baton(cluster, 'transfer', node.id, timeout='20s')
+    lab.transfer(cluster, node.id, timeout='20s')
     until('the transfer', lambda: cluster.leader() is node)
 
 

@@ -87,7 +87,7 @@ def each_fault_is_named(lab: Lab) -> None:
           <= site.states().items(), 60)
     stops.process.signal(signal.SIGTERM)
     dies.process.kill()
-    site.baton('transfer', 0)
+    lab.transfer(site.cluster, 0)
     others = {'relay_refused', 'relay_keys', 'relay_no_link',
               'relay_certificate'}  # the tests' certificates last two days
     site.await_findings(others | {'relay_vanished'})

@@ -62,7 +62,7 @@ def each_node_under_its_number(lab):
     # These two have no join = 1, so each begins to found a cluster.
     for number, leader in ((2, 3), (1, 2)):
         survives(lab, cluster)
-        lab.baton(cluster, 'transfer', leader)
+        lab.transfer(cluster, leader)
         wipe(cluster.nodes[number])
         equal('steps', [line['step'] for line in lab.baton(
             cluster, 'member', 'replace', number)],
@@ -100,7 +100,7 @@ def a_working_leader_moves(lab):
            'replaced %d' % old.id])
     old.kill()
     del cluster.nodes[old.id]
-    lab.baton(cluster, 'transfer', 4)
+    lab.transfer(cluster, 4)
     wipe(one, join=1)
     lab.baton(cluster, 'member', 'replace', one.id, '--wait', '15s')
     survives(lab, cluster)

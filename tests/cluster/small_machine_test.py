@@ -87,7 +87,7 @@ def unequal_nodes(lab, **small):
     node.settings.update({key.replace('_', '-'): value for key, value
                           in (small or {'capacity_percent': 1}).items()})
     if cluster.start().leader() is node:
-        lab.baton(cluster, 'transfer', 1)
+        lab.transfer(cluster, 1)
     return cluster, node
 
 
