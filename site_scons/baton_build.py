@@ -304,7 +304,8 @@ def manual_rules(env, folder):
     paths = ['README.md', 'CHANGELOG.md', 'CONTRIBUTING.md', 'LICENSE']
     paths += glob.glob('SECURITY.md')
     paths += [path for path in files_under('docs', 'deploy')
-              if not path.startswith((debian.RULES, 'deploy/tarball'))]
+              if not path.startswith((debian.RULES, 'deploy/tarball',
+                                      'docs/site/'))]
     return [env.InstallAs(folder + '/' + path, '#' + path) for path in paths]
 
 

@@ -337,7 +337,7 @@ def browser_tests(variant: str, options: Namespace) -> list[Test]:
                        variant, **heavy,
                        needs=['browser ' + name, 'modules tests/browser'])
           for name in ('firefox', 'webkit')),
-        script('browser/site', FULL, 'site/test.mjs', real_time=True,
+        script('browser/site', FULL, 'docs/site/test.mjs', real_time=True,
                needs=['site', 'modules web', *CHROMIUM]),
         with_servers('browser/recipes', 'dev recipes', variant,
                      needs=['modules tests/apps', *CHROMIUM], **heavy, **PACKS),

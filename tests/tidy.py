@@ -329,7 +329,7 @@ def rule_links(sources):
 
 def rule_readmes(sources):
     """A library's README is installed without the repository, also by git. So
-    it names files by their paths, which site/pages.mjs turns into links."""
+    it names files by their paths, which docs/site/pages.mjs turns into links."""
     for source in sources:
         if not re.fullmatch(r'sdk/[^/]+/README\.md', source.path):
             continue

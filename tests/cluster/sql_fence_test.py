@@ -108,7 +108,7 @@ def no_other_page_has_sql(_lab: Lab) -> None:
     """A recipe elsewhere would have no test."""
     pages = [str(path.relative_to(ROOT)) for pattern in (
         '*.md', 'docs/**/*.md', '*/README.md', 'sdk/*/README.md')
-        for path in ROOT.glob(pattern)]
+        for path in ROOT.glob(pattern) if 'node_modules' not in path.parts]
     equal('pages', [page for page in pages if blocks(page, 'sql')], [PAGE])
 
 

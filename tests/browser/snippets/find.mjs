@@ -31,7 +31,7 @@ export function snippetsOf(page, text) {
 /** @returns {Map<string, string>} the snippets of all pages, by name */
 export function findSnippets() {
   const docs = readdirSync("docs", { recursive: true })
-    .filter((name) => name.endsWith(".md"))
+    .filter((name) => name.endsWith(".md") && !name.startsWith("site/"))
     .map((name) => `docs/${name}`);
   const pages = ["README.md", "web/README.md", ...docs.sort()];
   return new Map(

@@ -75,7 +75,7 @@ function redirect(token, from) {
 export function findPages() {
   const files = new Set(
     readdirSync("docs", { recursive: true })
-      .filter((name) => name.endsWith(".md"))
+      .filter((name) => name.endsWith(".md") && !name.startsWith("site/"))
       .map((name) => `docs/${name}`)
       .sort(),
   );

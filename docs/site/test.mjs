@@ -6,12 +6,12 @@ import path from "node:path";
 import { after, test } from "node:test";
 import { pathToFileURL } from "node:url";
 
-import { Chromium } from "../tests/browser/chromium.mjs";
+import { Chromium } from "../../tests/browser/chromium.mjs";
 
 fs.mkdirSync("build", { recursive: true });
 const folder = fs.mkdtempSync("build/site-test-");
 process.on("exit", () => fs.rmSync(folder, { recursive: true }));
-execFileSync(process.execPath, ["site/build.mjs", folder]);
+execFileSync(process.execPath, ["docs/site/build.mjs", folder]);
 
 const files = new Map(
   fs

@@ -1,4 +1,4 @@
-// Builds the manual's site with Eleventy. From the root: node site/build.mjs FOLDER
+// Builds the manual's site with Eleventy. From the root: node docs/site/build.mjs FOLDER
 //
 //   pages.mjs       finds the pages, and gives each its address
 //   signatures/     writes further pages from the libraries' types
@@ -17,7 +17,7 @@ import { findPages } from "./pages.mjs";
 
 const [output] = process.argv.slice(2);
 if (!output) {
-  console.error("usage: node site/build.mjs FOLDER");
+  console.error("usage: node docs/site/build.mjs FOLDER");
   process.exit(2);
 }
 
@@ -51,10 +51,15 @@ function config(eleventy) {
   eleventy.addGlobalData("site", { version, groups });
   eleventy.addPassthroughCopy({
     ...images,
-    "site/theme/*.{css,js,svg}": "theme",
-    "site/node_modules/minisearch/dist/umd/index.js": "theme/minisearch.js",
-    "site/node_modules/minisearch/LICENSE.txt": "theme/minisearch-license.txt",
+    "docs/site/theme/*.{css,js,svg}": "theme",
+    "docs/site/node_modules/minisearch/dist/umd/index.js":
+      "theme/minisearch.js",
+    "docs/site/node_modules/minisearch/LICENSE.txt":
+      "theme/minisearch-license.txt",
   });
 }
 
-await new Eleventy("site/theme", output, { config, quietMode: true }).write();
+await new Eleventy("docs/site/theme", output, {
+  config,
+  quietMode: true,
+}).write();

@@ -41,7 +41,7 @@ export const LIBRARIES = {
     first: ["Client", "AsyncClient", "Term"],
     read: () =>
       JSON.parse(
-        execFileSync("python3", ["-B", "site/signatures/python.py"], {
+        execFileSync("python3", ["-B", "docs/site/signatures/python.py"], {
           env: { ...process.env, PYTHONPATH: "sdk/python" },
         }),
       ),
