@@ -1,3 +1,4 @@
+#include <stdio.h>
 #include <string.h>
 
 #include "node/node_state.h"
@@ -55,21 +56,19 @@ void node_transfer_ended(struct node *n, bool failed)
     }
     Pb__ClientMessage m;
     Pb__ChangeResult r = PB__CHANGE_RESULT__INIT;
+    char text[128];
     answer_init(n, &m, n->changes.transfer_id);
     r.leader = raft_leader(n->raft);
     r.term = raft_term_now(n->raft);
     if (failed) {
         m.status = PB__STATUS__CONFLICT;
         /* This node may already have voted for the target. */
-        m.message =
-            (char *)(uintptr_t)(r.leader == n->options.id
-                                    ? "the transfer was given up: the node "
-                                      "named didn't take over in time; "
-                                      "leadership stays"
-                                    : "the transfer was given up: the node "
-                                      "named didn't take over in time; an "
-                                      "election has begun, and `baton status` "
-                                      "shows its result");
+        (void)snprintf(text, sizeof text,
+                       "the transfer was given up: the node named didn't take "
+                       "over in time; %s",
+                       r.leader == n->options.id ? "leadership stays"
+                                                 : "an election has begun");
+        m.message = text;
     }
     m.result_case = PB__CLIENT_MESSAGE__RESULT_CHANGE;
     m.change = &r;
