@@ -429,6 +429,32 @@ bool node_access_still(const struct node *n, struct viewer viewer)
     return viewer.generation == n->gate.generation;
 }
 
+/* A series of changes may overtake requests for SERIES_MS. The pause after it
+ * is longer than the backoff that those requests have reached by then. */
+#define SERIES_MS     200u
+#define SERIES_MAX_MS 2000u /* a later change begins a new series */
+#define PAUSE_MS      500u
+
+void node_access_overtook(struct node *n)
+{
+    struct gate *gate = &n->gate;
+    if (node_access_changes_wait(n)) {
+        return;
+    }
+    if (gate->overtaking_ms == 0 ||
+        n->now_ms > gate->overtaking_ms + SERIES_MAX_MS) {
+        gate->overtaking_ms = n->now_ms;
+    } else if (n->now_ms >= gate->overtaking_ms + SERIES_MS) {
+        gate->overtaking_ms = 0;
+        gate->pause_until_ms = n->now_ms + PAUSE_MS;
+    }
+}
+
+bool node_access_changes_wait(const struct node *n)
+{
+    return n->now_ms < n->gate.pause_until_ms;
+}
+
 bool node_access_shows(const struct node *n, struct viewer viewer,
                        struct bytes namespace_name)
 {

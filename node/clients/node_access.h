@@ -53,6 +53,9 @@ struct gate {
     struct raft_pos recovery;
     struct raft_pos founding; /* the same for the first rules */
     struct lease_memos memos;
+    /* When the current series of changes first overtook a request; 0: none. */
+    uint64_t overtaking_ms;
+    uint64_t pause_until_ms; /* no change is proposed before this time */
 };
 
 void node_access_fini(struct node *n);
@@ -111,6 +114,11 @@ bool node_access_shows(const struct node *n, struct viewer viewer,
 /* Call it after a ChangeAccess was applied, and after loading rows. Ends the
  * watches that are no longer allowed. */
 void node_access_changed(struct node *n);
+/* A change of rules makes every request in flight retry, so an unbroken series
+ * of changes would starve all clients. Call the first function for each such
+ * retry. The second is true while further changes must wait for the retries. */
+void node_access_overtook(struct node *n);
+bool node_access_changes_wait(const struct node *n);
 /* As Raft leader: proposes the first rules, if they are due. */
 void node_access_found(struct node *n);
 /* Answers RecoverAccess on the admin socket. The message is in n->answer. */

@@ -225,6 +225,9 @@ void answer_refuse(struct node *n, uint64_t conn, uint64_t id,
     m.reason = refusal.reason;
     node_map_text(n, refusal, text, sizeof text);
     m.message = text;
+    if (refusal.reason == REASON_RULES_CHANGED) {
+        node_access_overtook(n);
+    }
     if (refusal.reason == REASON_OTHER_CLUSTER ||
         refusal.reason == REASON_MOVING) {
         answer_name_leader(n, &m); /* it may have a newer map */

@@ -192,7 +192,9 @@ static void request_command(struct node *n, uint64_t conn,
         answer_refuse(n, conn, request->id, refusal);
         return;
     }
-    if (has_no_space_yet(n, command)) {
+    if (has_no_space_yet(n, command) ||
+        (command->op_case == PB__COMMAND__OP_CHANGE_ACCESS &&
+         node_access_changes_wait(n))) {
         answer_refuse(n, conn, request->id,
                       (struct refusal){BATON_BUSY, REASON_NONE, 0});
         return;

@@ -179,6 +179,10 @@ static void apply_command(struct node *n, const struct store_entry *entry,
     }
     if (access_rules(n->registry) == entry->index) {
         node_access_changed(n);
+    } else if (n->result.has_reply && command != NULL &&
+               n->result.reply.reason == REASON_RULES_CHANGED &&
+               command->op_case != PB__COMMAND__OP_CHANGE_ACCESS) {
+        node_access_overtook(n);
     }
     if (n->result.has_reply && n->result.reply.status == BATON_LIMIT &&
         raft_role_now(n->raft) == RAFT_LEADER) {
