@@ -34,7 +34,7 @@ static bool take_memory(struct node *n)
     n->registry_memory_bytes = registry_bytes(&o->registry_limits);
     n->registry_memory = reserve_take(n->registry_memory_bytes);
     n->deadlines_memory_bytes =
-        deadlines_bytes(registry_room(&o->registry_limits).leases_n);
+        deadlines_bytes(registry_pool_sizes(&o->registry_limits).leases_n);
     n->deadlines_memory = reserve_take(n->deadlines_memory_bytes);
     n->raft_memory = reserve_take(raft_bytes());
     n->entries = entries_new(o->entries_n, o->entries_bytes);
@@ -60,7 +60,7 @@ static bool take_memory(struct node *n)
 static void say_no_memory(const struct node *n, char *error, size_t error_bytes)
 {
     struct registry_limits small = n->options.registry_limits;
-    small.room_percent = 1;
+    small.capacity_percent = 1;
     (void)snprintf(error, error_bytes,
                    "the system refuses to reserve this node's memory, of which "
                    "the registry takes %zu MiB (%zu MiB with capacity-percent "

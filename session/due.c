@@ -263,7 +263,7 @@ static bool due_sweep(const struct registry *r, slot s, slot *at,
  * are mixed in the rows, so one lease after the other would make the store
  * write each page again for each of them. */
 static uint32_t due_sweeps(const struct registry *r, slot s,
-                           struct due_room space, uint32_t round_sessions)
+                           struct due_space space, uint32_t round_sessions)
 {
     uint32_t n = 0;
     slot at = lease_at(r, s)->sessions;
@@ -306,7 +306,7 @@ static bool due_scope(const struct registry *r, struct scope_ref ref,
 
 /* `out_work`: its cost in sessions, with that of the search. */
 static bool due_namespace(const struct registry *r, slot s,
-                          struct due_room space, uint32_t *out_work)
+                          struct due_space space, uint32_t *out_work)
 {
     struct arena *arena = space.arena;
     Pb__Command *out = space.commands;
@@ -367,7 +367,7 @@ static uint32_t sessions_named(const Pb__Command *commands, uint32_t n)
  * number of its commands, and the work of applying them. The second keeps the
  * end of a large lease from delaying the clients' own commands. */
 struct due_batch {
-    struct due_room space;
+    struct due_space space;
     uint32_t n;
     uint32_t work; /* sessions, or other work of that size */
     uint32_t work_max;
@@ -381,7 +381,7 @@ static bool batch_add(struct due_batch *b, const struct registry *r,
     const slot s = (slot)id;
     const uint32_t parts_max =
         (b->work_max - b->work + SWEEP_MAX - 1) / SWEEP_MAX;
-    const struct due_room space = {
+    const struct due_space space = {
         .commands = &b->space.commands[b->n],
         .max = (uint32_t)min_u64(b->space.max - b->n, parts_max),
         .arena = b->space.arena,
@@ -396,9 +396,9 @@ static bool batch_add(struct due_batch *b, const struct registry *r,
         /* Half of what is left, so that a batch has space for all others. */
         work = (b->work_max - b->work + 1) / 2;
         more = forgetting_due(r, s,
-                              (struct due_room){space.commands,
-                                                (b->space.max - b->n + 1) / 2,
-                                                space.arena},
+                              (struct due_space){space.commands,
+                                                 (b->space.max - b->n + 1) / 2,
+                                                 space.arena},
                               &work);
     } else if (kind == DUE_LEASE) {
         more = due_sweeps(r, s, space, b->work_max);
@@ -440,7 +440,7 @@ static void batch_share(struct due_batch *b, const struct registry *r,
 }
 
 uint32_t registry_due(const struct registry *r, uint64_t now_ms,
-                      uint32_t sessions_max, struct due_room space)
+                      uint32_t sessions_max, struct due_space space)
 {
     ASSERT(space.max <= DUE_MAX);
     ASSERT(sessions_max > 0 && sessions_max <= DUE_SESSIONS_MAX);

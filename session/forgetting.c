@@ -211,7 +211,7 @@ void forgetting_sweep(struct apply *a, const Pb__Command *command)
 struct sweep_batch {
     const struct registry *r;
     slot namespace_;
-    struct due_room room;
+    struct due_space space;
     uint32_t n;
     uint32_t work; /* in sessions */
     uint32_t work_max;
@@ -221,13 +221,13 @@ struct sweep_batch {
 static Pb__SweepNamespace *step_add(struct sweep_batch *s, const char *group,
                                     uint32_t sessions_max)
 {
-    if (s->n == s->room.max || s->work >= s->work_max) {
+    if (s->n == s->space.max || s->work >= s->work_max) {
         return NULL;
     }
     const size_t group_n = strlen(group) + 1;
-    Pb__SweepNamespace *m = arena_alloc(s->room.arena, sizeof *m);
-    uint64_t *ids = arena_alloc(s->room.arena, sessions_max * sizeof *ids);
-    char *name = arena_alloc(s->room.arena, group_n);
+    Pb__SweepNamespace *m = arena_alloc(s->space.arena, sizeof *m);
+    uint64_t *ids = arena_alloc(s->space.arena, sessions_max * sizeof *ids);
+    char *name = arena_alloc(s->space.arena, group_n);
     if (m == NULL || ids == NULL || name == NULL) {
         return NULL;
     }
@@ -236,7 +236,7 @@ static Pb__SweepNamespace *step_add(struct sweep_batch *s, const char *group,
     m->began = namespace_at(s->r, s->namespace_)->forgetting.began;
     m->group = memcpy(name, group, group_n);
     m->sessions = ids;
-    Pb__Command *c = &s->room.commands[s->n++];
+    Pb__Command *c = &s->space.commands[s->n++];
     pb__command__init(c);
     c->version = COMMAND_VERSION;
     c->op_case = PB__COMMAND__OP_SWEEP_NAMESPACE;
@@ -301,11 +301,11 @@ static void add_reservations(struct sweep_batch *s)
 }
 
 uint32_t forgetting_due(const struct registry *r, slot namespace_,
-                        struct due_room room, uint32_t *inout_work)
+                        struct due_space space, uint32_t *inout_work)
 {
-    struct sweep_batch s = {r, namespace_, room, 0, 0, *inout_work};
+    struct sweep_batch s = {r, namespace_, space, 0, 0, *inout_work};
     slot group = namespace_at(r, namespace_)->groups;
-    ASSERT(room.max > 0 && s.work_max > 0);
+    ASSERT(space.max > 0 && s.work_max > 0);
     if (group == 0) {
         add_group_data(&s);
     }

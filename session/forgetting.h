@@ -27,7 +27,7 @@ bool forgetting_refuses(struct apply *a, const Pb__Command *command);
  * *inout_work: the limit for their cost, counted in sessions; then that cost.
  */
 uint32_t forgetting_due(const struct registry *r, slot namespace_,
-                        struct due_room room, uint32_t *inout_work);
+                        struct due_space space, uint32_t *inout_work);
 /* Continues the erasure of a namespace whose row was loaded. */
 void forgetting_loaded(struct registry *r, slot namespace_);
 

@@ -111,16 +111,16 @@ static Pb__ClusterMap message_of(const struct stored_map *stored)
 }
 
 Pb__Placement *placement_describe(const struct registry *r,
-                                  struct placement_message *room)
+                                  struct placement_message *memory)
 {
     const struct placement *p = &r->placement;
-    pb__placement__init(&room->all);
-    room->current = message_of(&p->current);
-    room->next = message_of(&p->next);
-    room->all.current = &room->current;
-    room->all.next = p->changing ? &room->next : NULL;
-    room->all.revision = p->revision;
-    return &room->all;
+    pb__placement__init(&memory->all);
+    memory->current = message_of(&p->current);
+    memory->next = message_of(&p->next);
+    memory->all.current = &memory->current;
+    memory->all.next = p->changing ? &memory->next : NULL;
+    memory->all.revision = p->revision;
+    return &memory->all;
 }
 
 static bool is_valid(const Pb__ClusterMap *m)
@@ -187,8 +187,8 @@ uint32_t placement_judge(const struct registry *r, struct bytes namespace_name,
     if (!placement_is_stored(r)) {
         return REASON_NONE;
     }
-    struct placement_message room;
-    const Pb__Placement *p = placement_describe(r, &room);
+    struct placement_message memory;
+    const Pb__Placement *p = placement_describe(r, &memory);
     const uint32_t owner = owner_in(p->current, namespace_name);
     const bool now = owner == p->current->own;
     const bool later = p->next == NULL

@@ -57,9 +57,9 @@ struct placement_message {
     Pb__ClusterMap current;
     Pb__ClusterMap next;
 };
-/* Returns the state as a message in *room, valid until the next apply. */
+/* Returns the state as a message in *memory, valid until the next apply. */
 Pb__Placement *placement_describe(const struct registry *r,
-                                  struct placement_message *room);
+                                  struct placement_message *memory);
 /* `row` may be NULL. False: no node can have written it. */
 MUST_USE bool placement_load(struct registry *r, const Pb__Placement *row);
 

@@ -64,7 +64,7 @@ static void carve_table(struct carve *c, struct table *t, uint32_t objects,
 
 static void carve_tables(struct carve *c, struct registry *r)
 {
-    const struct registry_limits *l = &r->room;
+    const struct registry_limits *l = &r->pool_sizes;
     const size_t hash_at = offsetof(struct object, hash);
     const size_t next_at = offsetof(struct object, hash_next);
     carve_table(c, &r->namespaces, l->namespaces_n, hash_at, next_at);
@@ -82,7 +82,7 @@ static void carve_tables(struct carve *c, struct registry *r)
 
 static void carve_indexes(struct carve *c, struct registry *r)
 {
-    const struct registry_limits *l = &r->room;
+    const struct registry_limits *l = &r->pool_sizes;
     r->session_ranks =
         carve_take(c, ((size_t)l->sessions_n + 1) * sizeof(struct rank));
     r->device_ranks =
@@ -103,7 +103,7 @@ static uint32_t shared_pages(const struct registry *r, uint64_t bytes)
     const uint64_t free_bytes =
         (tombstones_max(r->limits.shared_bytes) + 1ull) * TOMBSTONE_BYTES +
         dedups_max(r->limits.shared_bytes) * (uint64_t)DEDUP_BYTES +
-        deleted_bytes_max(r->room.shared_bytes);
+        deleted_bytes_max(r->pool_sizes.shared_bytes);
     return (uint32_t)((bytes + free_bytes + free_bytes / 16) / CELL_PAGE_BYTES +
                       CELL_BINS);
 }
@@ -114,9 +114,9 @@ static void carve_shared(struct carve *c, struct registry *r)
     /* The last entry before registry_outgrown() may exceed a smaller
      * capacity. */
     const uint32_t spares_n =
-        r->room.shared_bytes < r->limits.shared_bytes ? 2 : 1;
+        r->pool_sizes.shared_bytes < r->limits.shared_bytes ? 2 : 1;
     const uint64_t bytes =
-        cost_max(r->room.shared_bytes) + spares_n * SHARED_SPARE_BYTES;
+        cost_max(r->pool_sizes.shared_bytes) + spares_n * SHARED_SPARE_BYTES;
     const uint32_t items_n = (uint32_t)(bytes / ITEM_COST);
     const uint32_t groups_n = (uint32_t)(bytes / GROUP_DATA_COST);
     carve_pool(c, &shared->cells.pages, CELL_PAGE_BYTES,
@@ -162,10 +162,10 @@ static uint32_t share(uint32_t n, uint32_t percent)
     return (uint32_t)((uint64_t)n * percent / 100);
 }
 
-struct registry_limits registry_room(const struct registry_limits *limits)
+struct registry_limits registry_pool_sizes(const struct registry_limits *limits)
 {
     struct registry_limits capacity = *limits;
-    const uint32_t percent = limits->room_percent;
+    const uint32_t percent = limits->capacity_percent;
     ASSERT(percent <= 100);
     if (percent == 0) {
         return capacity;
@@ -203,13 +203,14 @@ const char *registry_outgrown(const struct registry *r)
             return names[kind];
         }
     }
-    if (r->room.groups_n < r->limits.groups_n &&
+    if (r->pool_sizes.groups_n < r->limits.groups_n &&
         r->scope_extras.live + EVENTS_MAX + r->partitions_n >
             r->scope_extras.capacity) {
         return "scopes with a past";
     }
-    return r->shared.bytes > cost_max(r->room.shared_bytes) ? "shared data"
-                                                            : NULL;
+    return r->shared.bytes > cost_max(r->pool_sizes.shared_bytes)
+               ? "shared data"
+               : NULL;
 }
 
 /* Each class holds the most names that open objects can have of its size. Names
@@ -222,7 +223,7 @@ static void carve_names(struct carve *c, struct registry *r)
     static const struct {
         uint32_t bytes, per_session_n;
     } classes[] = {{16, 6}, {32, 5}, {64, 6}, {136, 5}};
-    const struct registry_limits *l = &r->room;
+    const struct registry_limits *l = &r->pool_sizes;
     for (size_t i = 0; i < countof(classes); i++) {
         const uint32_t partitions_n =
             i != 0 ? 0
@@ -239,12 +240,12 @@ static void carve_names(struct carve *c, struct registry *r)
 
 static void carve_all(struct carve *c, struct registry *r)
 {
-    const struct registry_limits *l = &r->room;
+    const struct registry_limits *l = &r->pool_sizes;
     struct pool *pools = r->pools;
     if (r->limits.shared_bytes == 0) {
         r->limits.shared_bytes = SHARED_BYTES_SMALL;
     }
-    r->room = registry_room(&r->limits);
+    r->pool_sizes = registry_pool_sizes(&r->limits);
     carve_pool(c, &pools[OBJECT_NAMESPACE], sizeof(struct namespace_),
                l->namespaces_n);
     carve_pool(c, &pools[OBJECT_GROUP], sizeof(struct group), l->groups_n);
@@ -364,7 +365,8 @@ bool registry_needs_checkpoint(const struct registry *r)
         }
     }
     return !name_pools_have_spare(&r->names) ||
-           r->shared.deleted_bytes > deleted_bytes_max(r->room.shared_bytes);
+           r->shared.deleted_bytes >
+               deleted_bytes_max(r->pool_sizes.shared_bytes);
 }
 
 bool registry_wants_checkpoint(const struct registry *r)
@@ -388,5 +390,5 @@ bool registry_is_nearly_full(const struct registry *r)
     }
     return !name_pools_have_spare(&r->names) ||
            r->shared.deleted_bytes >
-               deleted_bytes_max(r->room.shared_bytes) / 2;
+               deleted_bytes_max(r->pool_sizes.shared_bytes) / 2;
 }

@@ -58,7 +58,7 @@ struct registry_limits {
     uint32_t large_from;
     /* Share of all this for which there is memory; 0: all. Results depend on
      * it only through SetRoom. The owner stops if registry_outgrown(). */
-    uint32_t room_percent;
+    uint32_t capacity_percent;
 };
 #define REGISTRY_LIMITS_DEFAULT                                                \
     {                                                                          \
@@ -173,12 +173,12 @@ uint64_t registry_hash(const struct registry *r);
 /* Returns a row's part of the state hash, which is the sum of all parts modulo
  * 2^64; never 0. So a checkpoint can be verified before its rows are loaded. */
 uint64_t registry_row_hash(struct bytes key, struct bytes value);
-/* True if so many deleted objects wait for the walk over rows that room for new
- * ones runs short. */
+/* True if so many deleted objects wait for the walk over rows that space for
+ * new ones runs short. */
 bool registry_is_nearly_full(const struct registry *r);
 /* True then, or if a later walk would take too long. */
 bool registry_wants_checkpoint(const struct registry *r);
-/* True if they leave hardly any room for new objects. */
+/* True if they leave hardly any space for new objects. */
 bool registry_needs_checkpoint(const struct registry *r);
 
 /* Load a checkpoint into a fresh registry: every row in key order, then
@@ -195,7 +195,7 @@ MUST_USE enum baton_status registry_load_end(struct registry *r,
 /* --- time: commands for the Raft leader to propose ------------------------ */
 /* Returns the earliest deadline in cluster time, or UINT64_MAX. */
 uint64_t registry_due_ms(const struct registry *r);
-struct due_room {
+struct due_space {
     Pb__Command *commands;
     uint32_t max;        /* <= DUE_MAX */
     struct arena *arena; /* for their fields */
@@ -205,7 +205,7 @@ struct due_room {
  * (<= DUE_SESSIONS_MAX) sessions. Changes nothing, so it returns the same
  * commands until they are applied. */
 uint32_t registry_due(const struct registry *r, uint64_t now_ms,
-                      uint32_t sessions_max, struct due_room room);
+                      uint32_t sessions_max, struct due_space space);
 
 /* --- what it knows -------------------------------------------------------- */
 /* The registry's knowledge about a node since its last start. */
@@ -238,9 +238,10 @@ uint32_t registry_command_version(const struct registry *r);
 /* Wall-clock time of registry_time_ms(), for display; 0 before the first
  * term. */
 uint64_t registry_wall_ms(const struct registry *r);
-/* Returns the sizes of the pools after `room_percent`. */
-struct registry_limits registry_room(const struct registry_limits *limits);
-/* Names the objects that exceed the room, or returns NULL. Only then the next
+/* Returns the sizes of the pools after `capacity_percent`. */
+struct registry_limits
+registry_pool_sizes(const struct registry_limits *limits);
+/* Names the objects that exceed their pool, or returns NULL. Only then the next
  * entry or row is certain to fit. */
 const char *registry_outgrown(const struct registry *r);
 void registry_counts(const struct registry *r, struct registry_counts *out);

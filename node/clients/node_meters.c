@@ -33,7 +33,7 @@ void node_meters_init(struct node *n)
 {
     struct meters *meters = &n->meters;
     uint32_t size = 16;
-    meters->max = registry_room(&n->options.registry_limits).namespaces_n;
+    meters->max = registry_pool_sizes(&n->options.registry_limits).namespaces_n;
     while (size <= 2 * meters->max) {
         size *= 2;
     }

@@ -260,7 +260,7 @@ static bool open_node(struct batond *b, char *error, size_t error_bytes)
     o.http_guarded = c->http_token_file[0] != 0;
     o.metrics_open = c->http_open_metrics != 0;
     o.commands_held = c->commands_held;
-    o.registry_limits.room_percent = (uint32_t)c->capacity_percent;
+    o.registry_limits.capacity_percent = (uint32_t)c->capacity_percent;
     o.registry_bytes_max = b->sizing.registry_bytes_max;
     o.database_bytes_max = b->sizing.database_bytes_max;
     o.election_ms = c->election_ms;

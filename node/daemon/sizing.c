@@ -93,7 +93,7 @@ static uint64_t registry_share(const struct config *c, uint64_t memory)
 static struct registry_limits limits_at(uint64_t percent)
 {
     struct registry_limits limits = REGISTRY_LIMITS_DEFAULT;
-    limits.room_percent = (uint32_t)percent;
+    limits.capacity_percent = (uint32_t)percent;
     return limits;
 }
 
@@ -105,14 +105,14 @@ static uint64_t reserved_bytes(const struct config *c)
                                         .rows_percent =
                                             (uint32_t)c->capacity_percent};
     return PROGRAM_ADDRESS_BYTES + heap_bytes(c) + registry_bytes(&limits) +
-           deadlines_bytes(registry_room(&limits).leases_n) +
+           deadlines_bytes(registry_pool_sizes(&limits).leases_n) +
            store_queues_bytes(&store) + c->entries_mb * MIB + events_bytes(c);
 }
 
 static bool fits(const struct config *c, struct sizing_limits limits)
 {
     const struct registry_limits all = limits_at(c->capacity_percent);
-    const struct registry_limits room = registry_room(&all);
+    const struct registry_limits room = registry_pool_sizes(&all);
     const uint64_t rows_bytes =
         room.shared_bytes + (uint64_t)room.sessions_n / 2 * SESSION_ROW_BYTES;
     const uint64_t database =

@@ -16,7 +16,7 @@
 struct capacity_size node_capacity_size(const struct node *n)
 {
     const struct node_options *o = &n->options;
-    return (struct capacity_size){o->id, o->registry_limits.room_percent,
+    return (struct capacity_size){o->id, o->registry_limits.capacity_percent,
                                   o->registry_bytes_max};
 }
 

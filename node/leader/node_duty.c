@@ -440,8 +440,8 @@ static void propose_due(struct node *n)
     Pb__Command *due = n->duties.due;
     arena_reset(&n->duties.arena);
     const uint32_t version = node_command_version(n);
-    const struct due_room room = {due, DUE_MAX, &n->duties.arena};
-    uint32_t count = registry_due(n->registry, now, sessions_n, room);
+    const struct due_space space = {due, DUE_MAX, &n->duties.arena};
+    uint32_t count = registry_due(n->registry, now, sessions_n, space);
     for (uint32_t i = 0; i < count; i++) {
         raft_index index = 0;
         due[i].version = version;

@@ -308,7 +308,7 @@ static void load_deadlines(struct node *n)
     }
     n->deadlines = deadlines_init(
         n->deadlines_memory,
-        registry_room(&n->options.registry_limits).leases_n, n->now_ms);
+        registry_pool_sizes(&n->options.registry_limits).leases_n, n->now_ms);
     uint32_t slots = registry_lease_slots(n->registry);
     for (uint32_t s = 1; s <= slots; s++) {
         struct lease_view lease;

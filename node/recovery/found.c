@@ -579,7 +579,7 @@ int recovery_found(const struct settings_source *source)
     f.dir = f.request.config.data;
     f.rebuild.source.file = -1;
     f.rebuild.source.keys = &f.request.config.data_keys;
-    f.rebuild.replica.room_percent =
+    f.rebuild.replica.capacity_percent =
         (uint32_t)f.request.config.capacity_percent;
     if (f.request.together) {
         settings_line_open(&f.line, &f.request.config);

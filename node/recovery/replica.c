@@ -40,7 +40,7 @@ static bool has_capacity(struct replica *r)
                                 "the data has more %s than memory for %u %% of "
                                 "the limits holds: "
                                 "raise capacity-percent, or " MORE_MEMORY,
-                                what, r->room_percent);
+                                what, r->capacity_percent);
 }
 
 /* --- rows ----------------------------------------------------------------- */
@@ -269,9 +269,10 @@ static bool begin(struct replica *r)
         limits = *r->limits;
     }
     replica_fini(r);
-    for (uint32_t percent = r->room_percent != 0 ? r->room_percent : 100;
+    for (uint32_t percent = r->capacity_percent != 0 ? r->capacity_percent
+                                                     : 100;
          r->memory == NULL && percent > 0; percent /= 2) {
-        r->room_percent = limits.room_percent = percent;
+        r->capacity_percent = limits.capacity_percent = percent;
         r->memory_bytes = ARENA_BYTES + ENCODED_BYTES + registry_bytes(&limits);
         r->memory = reserve_take(r->memory_bytes);
     }

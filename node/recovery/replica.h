@@ -28,7 +28,7 @@ struct replica_source {
 struct replica {
     /* The caller may set it before the first load, which lowers it if the
      * system refuses the memory. See registry_limits. */
-    uint32_t room_percent;
+    uint32_t capacity_percent;
     /* The caller may set those of the cluster's nodes; NULL: the default. */
     const struct registry_limits *limits;
     struct registry *registry;

@@ -104,7 +104,7 @@ static bool is_beyond_hold(const struct node *n)
 
 static bool has_less_capacity(const struct node *n)
 {
-    const uint32_t percent = n->options.registry_limits.room_percent;
+    const uint32_t percent = n->options.registry_limits.capacity_percent;
     return percent != 0 && percent != 100;
 }
 
@@ -116,7 +116,7 @@ bool node_has_capacity(struct node *n)
         node_die(n,
                  "the cluster has more %s than capacity-percent = %u has room "
                  "for: raise it, and start this node again; no data is lost",
-                 what, n->options.registry_limits.room_percent);
+                 what, n->options.registry_limits.capacity_percent);
     }
     return what == NULL;
 }
@@ -133,7 +133,7 @@ static bool knows_capacity(const struct node *n)
 static void compare_limits(struct node *n, uint64_t until_ms)
 {
     const struct registry_limits capacity =
-        registry_room(&n->options.registry_limits);
+        registry_pool_sizes(&n->options.registry_limits);
     struct registry_counts counts;
     struct shared_counts shared;
     registry_counts(n->registry, &counts);
@@ -160,7 +160,7 @@ static void compare_limits(struct node *n, uint64_t until_ms)
                          "the cluster's limits exceed capacity-percent = %u, "
                          "so node %u may have to stop: raise it, or run baton "
                          "limits set%s",
-                         capacity.room_percent, n->options.id, words);
+                         capacity.capacity_percent, n->options.id, words);
     }
 }
 

@@ -47,14 +47,14 @@ uint64_t capacity_used(const struct registry *r, enum capacity_kind kind)
 
 const struct capacity *capacity_of(const struct registry *r)
 {
-    return &r->members_room;
+    return &r->members_capacity;
 }
 
 const struct capacity_limit *capacity_binding(const struct registry *r,
                                               enum capacity_kind kind)
 {
     ASSERT(kind < CAPACITY_KINDS);
-    const struct capacity_limit *limit = &r->members_room.limits[kind];
+    const struct capacity_limit *limit = &r->members_capacity.limits[kind];
     return limit->node != 0 && limit->max < capacity_configured(r, kind) ? limit
                                                                          : NULL;
 }
@@ -68,14 +68,14 @@ uint64_t capacity_max(const struct registry *r, enum capacity_kind kind)
 uint64_t capacity_shared_pools_bytes(const struct registry *r)
 {
     struct registry_limits smallest = r->limits;
-    smallest.room_percent = 100;
-    for (uint32_t i = 0; i < r->members_room.sizes_n; i++) {
-        const uint32_t percent = r->members_room.sizes[i].percent;
-        if (percent != 0 && percent < smallest.room_percent) {
-            smallest.room_percent = percent;
+    smallest.capacity_percent = 100;
+    for (uint32_t i = 0; i < r->members_capacity.sizes_n; i++) {
+        const uint32_t percent = r->members_capacity.sizes[i].percent;
+        if (percent != 0 && percent < smallest.capacity_percent) {
+            smallest.capacity_percent = percent;
         }
     }
-    return registry_room(&smallest).shared_bytes;
+    return registry_pool_sizes(&smallest).shared_bytes;
 }
 
 /* --- messages ------------------------------------------------------------- */
@@ -83,7 +83,7 @@ uint64_t capacity_shared_pools_bytes(const struct registry *r)
 Pb__Room *capacity_encode(const struct capacity *capacity,
                           struct capacity_message *memory)
 {
-    Pb__Room *m = &memory->room;
+    Pb__Room *m = &memory->message;
     ASSERT(capacity->sizes_n <= CAPACITY_SIZES_MAX);
     pb__room__init(m);
     m->limits = memory->limit_pointers;
@@ -133,18 +133,18 @@ void capacity_decode(const Pb__Room *m, struct capacity *out)
 
 void capacity_apply(struct apply *a, const Pb__Command *command)
 {
-    capacity_decode(command->set_room, &a->r->members_room);
+    capacity_decode(command->set_room, &a->r->members_capacity);
     a->r->cluster_dirty = true;
 }
 
 void capacity_load(struct registry *r, const Pb__Room *m)
 {
-    capacity_decode(m, &r->members_room);
+    capacity_decode(m, &r->members_capacity);
 }
 
 Pb__Room *capacity_row(const struct registry *r,
                        struct capacity_message *memory)
 {
-    Pb__Room *m = capacity_encode(&r->members_room, memory);
+    Pb__Room *m = capacity_encode(&r->members_capacity, memory);
     return m->n_limits + m->n_sizes > 0 ? m : NULL;
 }

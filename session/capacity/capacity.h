@@ -34,7 +34,7 @@ enum capacity_kind {
 /* The size of a node. */
 struct capacity_size {
     uint32_t node;
-    uint32_t percent; /* registry_limits.room_percent; 0: all */
+    uint32_t percent; /* registry_limits.capacity_percent; 0: all */
     uint64_t bytes;   /* of memory for its registry; 0: no end */
 };
 
@@ -67,7 +67,7 @@ uint64_t capacity_shared_pools_bytes(const struct registry *r);
 
 /* The memory of a message. */
 struct capacity_message {
-    Pb__Room room;
+    Pb__Room message;
     Pb__RoomLimit limits[CAPACITY_KINDS];
     Pb__RoomLimit *limit_pointers[CAPACITY_KINDS];
     Pb__RoomSize sizes[CAPACITY_SIZES_MAX];

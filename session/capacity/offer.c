@@ -213,8 +213,8 @@ static uint64_t pools_max(const struct registry *r, enum capacity_kind kind,
                           uint32_t percent)
 {
     struct registry_limits limits = r->limits;
-    limits.room_percent = percent;
-    const struct registry_limits l = registry_room(&limits);
+    limits.capacity_percent = percent;
+    const struct registry_limits l = registry_pool_sizes(&limits);
     const uint64_t for_leases = l.window_blocks_n == limits.window_blocks_n
                                     ? 0
                                     : l.leases_n / 2 * CAPACITY_BLOCKS_A_LEASE;

@@ -30,13 +30,13 @@ static void command_init(Pb__Command *out, Pb__Command__OpCase op)
 }
 
 static bool due_expire(const struct registry *r, slot s, Pb__Path *path,
-                       struct due_room room)
+                       struct due_space space)
 {
     const struct shared_record *record = record_at(r, s);
     const size_t key_n =
         record->object.kind == RECORD_VERSION ? record->item.key_n : 0;
-    Pb__ExpireShared *m = arena_alloc(room.arena, sizeof *m);
-    char *key = arena_alloc(room.arena, key_n + 1);
+    Pb__ExpireShared *m = arena_alloc(space.arena, sizeof *m);
+    char *key = arena_alloc(space.arena, key_n + 1);
     if (m == NULL || key == NULL) {
         return false;
     }
@@ -45,8 +45,8 @@ static bool due_expire(const struct registry *r, slot s, Pb__Path *path,
     pb__expire_shared__init(m);
     m->group = path;
     m->key = key;
-    command_init(room.commands, PB__COMMAND__OP_EXPIRE_SHARED);
-    room.commands->expire_shared = m;
+    command_init(space.commands, PB__COMMAND__OP_EXPIRE_SHARED);
+    space.commands->expire_shared = m;
     return true;
 }
 
@@ -65,7 +65,7 @@ static bool name_rooms(const struct registry *r, const struct shared_place *p,
 
 /* Proposes several parts at once, like the sweep of a lease. */
 static uint32_t due_sweeps(const struct registry *r, Pb__Path *path,
-                           struct due_room room, uint32_t *out_work)
+                           struct due_space space, uint32_t *out_work)
 {
     struct shared_place p;
     place_of_path(r, path, &p);
@@ -74,8 +74,8 @@ static uint32_t due_sweeps(const struct registry *r, Pb__Path *path,
     slot at = family_next(r, f, family_spared(r, &p));
     uint32_t n = 0;
     do {
-        Pb__SweepGroup *m = arena_alloc(room.arena, sizeof *m);
-        uint64_t *ids = arena_alloc(room.arena, SWEEP_MAX * sizeof *ids);
+        Pb__SweepGroup *m = arena_alloc(space.arena, sizeof *m);
+        uint64_t *ids = arena_alloc(space.arena, SWEEP_MAX * sizeof *ids);
         if (m == NULL || ids == NULL) {
             break;
         }
@@ -88,11 +88,11 @@ static uint32_t due_sweeps(const struct registry *r, Pb__Path *path,
                 ids[m->n_sessions++] = session_at(r, at)->id;
             }
         }
-        m->done = at == 0 && name_rooms(r, &p, m, room.arena);
+        m->done = at == 0 && name_rooms(r, &p, m, space.arena);
         *out_work += (uint32_t)m->n_sessions + (m->began != 0 ? ROOMS_WORK : 0);
-        command_init(&room.commands[n], PB__COMMAND__OP_SWEEP_GROUP);
-        room.commands[n++].sweep_group = m;
-    } while (at != 0 && n < room.max);
+        command_init(&space.commands[n], PB__COMMAND__OP_SWEEP_GROUP);
+        space.commands[n++].sweep_group = m;
+    } while (at != 0 && n < space.max);
     return n;
 }
 
@@ -102,20 +102,20 @@ uint32_t shared_erase_work(const struct registry *r, slot group_data)
     return (s->versions.n + s->messages.n) / ITEMS_PER_SESSION;
 }
 
-uint32_t shared_due(const struct registry *r, slot record, struct due_room room,
-                    uint32_t *out_work)
+uint32_t shared_due(const struct registry *r, slot record,
+                    struct due_space space, uint32_t *out_work)
 {
     const bool of_key = record_kind(r, record) == RECORD_VERSION;
     const slot s = of_key ? item_group_data(r, record) : record;
     const struct group_data *group_data = group_data_at(r, s);
-    Pb__Path *path = path_of(r, s, room.arena);
-    ASSERT(room.max > 0);
+    Pb__Path *path = path_of(r, s, space.arena);
+    ASSERT(space.max > 0);
     *out_work = of_key ? 0 : shared_erase_work(r, s);
     if (path == NULL) {
         return 0;
     }
     if (!of_key && group_data->forgetting != 0) {
-        return due_sweeps(r, path, room, out_work);
+        return due_sweeps(r, path, space, out_work);
     }
-    return due_expire(r, record, path, room);
+    return due_expire(r, record, path, space);
 }

@@ -51,8 +51,8 @@ void shared_group_left(struct apply *a, slot group);
 /* --- due.c ---------------------------------------------------------------- */
 /* Writes 1 to `max` commands for a record that is due; 0 if the arena is full.
  * *out_work: what applying them costs, counted in sessions. */
-uint32_t shared_due(const struct registry *r, slot record, struct due_room room,
-                    uint32_t *out_work);
+uint32_t shared_due(const struct registry *r, slot record,
+                    struct due_space space, uint32_t *out_work);
 /* Returns the cost of erasing the group data, likewise. */
 uint32_t shared_erase_work(const struct registry *r, slot group_data);
 

@@ -153,8 +153,8 @@ static struct bytes encode_cluster(const struct registry *r,
     row.keeps_state = r->shared.keeps_state;
     row.access_on = r->access_on;
     row.access_rules = r->access_rules;
-    struct capacity_message room;
-    row.room = capacity_row(r, &room);
+    struct capacity_message capacity;
+    row.room = capacity_row(r, &capacity);
     struct placement_message placement;
     if (placement_revision(r) != 0) {
         row.placement = placement_describe(r, &placement);

@@ -11,7 +11,7 @@
 
 void asked_of(struct asked *out, const Pb__Path *path)
 {
-    /* Leaves `room` untouched: clearing it would cost more than all the
+    /* Leaves `buffer` untouched: clearing it would cost more than all the
      * rest. */
     memset(out, 0, offsetof(struct asked, buffer));
     if (path != NULL) {
@@ -293,14 +293,14 @@ enum baton_status registry_ask(const struct registry *r, struct asked *asked,
     bool refused[ASKED_PARTS] = {false};
     bool stored[ASKED_PARTS] = {false};
     for (size_t i = 0; i < ASKED_PARTS; i++) {
-        const struct canon_room room = {asked->buffer[i],
-                                        sizeof asked->buffer[i]};
+        const struct canon_room buffer = {asked->buffer[i],
+                                          sizeof asked->buffer[i]};
         c.given[i] = check_bytes(asked->parts[i]);
         asked->keys[i] = c.given[i];
         if (c.given[i].n == 0) {
             continue;
         }
-        const struct bytes form = canon_name(c.given[i], room, &faults[i]);
+        const struct bytes form = canon_name(c.given[i], buffer, &faults[i]);
         refused[i] = form.data == NULL;
         if (!refused[i]) {
             asked->keys[i] = form;

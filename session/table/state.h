@@ -58,9 +58,9 @@ struct seen_node {
 };
 
 struct registry {
-    struct registry_limits limits; /* decide results */
-    struct registry_limits room;   /* decide the sizes of the pools */
-    uint64_t hash_seed;            /* this node's seed for tables of names */
+    struct registry_limits limits;     /* decide results */
+    struct registry_limits pool_sizes; /* decide the sizes of the pools */
+    uint64_t hash_seed; /* this node's seed for tables of names */
     /* Number of names from older versions that aren't canonical: see
      * spelling.h. While there are any, the tables hash by canonical form. */
     uint32_t odd_n;
@@ -74,7 +74,7 @@ struct registry {
     uint64_t sessions_max; /* as set; capacity_max() has those in force */
     uint64_t leases_max;
     uint64_t namespaces_max;
-    struct capacity members_room;
+    struct capacity members_capacity;
     uint64_t access_rules; /* see session/access/access.h */
     bool access_on;
 

@@ -553,7 +553,7 @@ static uint32_t apply_due(struct world *w, FILE *f)
     struct arena arena;
     arena_init(&arena, memory[0], sizeof memory[0]);
     uint32_t n = registry_due(w->kit.r, w->kit.time_ms, DUE_SESSIONS_MAX,
-                              (struct due_room){commands, DUE_MAX, &arena});
+                              (struct due_space){commands, DUE_MAX, &arena});
     for (uint32_t i = 0; i < n; i++) {
         commands[i].proposer_term = w->kit.term;
         sizes[i] = codec_encode(&commands[i].base, bytes[i], sizeof bytes[i]);

@@ -139,7 +139,7 @@ static int end(void **state)
 }
 
 /* The follower is away while the sessions open, and returns with a watch. */
-static void miss_sessions(uint32_t n, uint32_t room_percent)
+static void miss_sessions(uint32_t n, uint32_t capacity_percent)
 {
     static const uint8_t nonce[16] = {1};
     Pb__OpenLease open = PB__OPEN_LEASE__INIT;
@@ -161,7 +161,7 @@ static void miss_sessions(uint32_t n, uint32_t room_percent)
         lab_gather(&lab, leader, false);
         lab_settle(&lab);
     }
-    lab.options.registry_limits.room_percent = room_percent;
+    lab.options.registry_limits.capacity_percent = capacity_percent;
     assert_true(lab_start(&lab, follower));
     watch.namespace_ = (char *)"elsewhere";
     request.op_case = PB__CLIENT_REQUEST__OP_WATCH;

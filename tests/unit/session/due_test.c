@@ -87,11 +87,11 @@ static void test_commands_in_order(void **state)
         arena_init(&arenas[0], memory[0], sizeof memory[0]);
         arena_init(&arenas[1], memory[1], sizeof memory[1]);
         uint32_t n = registry_due(k.r, 1200, DUE_SESSIONS_MAX,
-                                  (struct due_room){first, max, &arenas[0]});
+                                  (struct due_space){first, max, &arenas[0]});
         assert_int_equal(n, max < 200 ? max : n);
         assert_int_equal(
             registry_due(k.r, 1200, DUE_SESSIONS_MAX,
-                         (struct due_room){second, max, &arenas[1]}),
+                         (struct due_space){second, max, &arenas[1]}),
             n);
         uint64_t before = 0;
         for (uint32_t i = 0; i < n; i++) {
@@ -107,7 +107,7 @@ static void test_commands_in_order(void **state)
     arena_init(&arenas[0], memory[0], sizeof memory[0]);
     assert_int_equal(
         registry_due(k.r, 499, DUE_SESSIONS_MAX,
-                     (struct due_room){first, DUE_MAX, &arenas[0]}),
+                     (struct due_space){first, DUE_MAX, &arenas[0]}),
         0);
     kit_fini(&k);
 }
@@ -128,7 +128,7 @@ static void test_arena_full(void **state)
     }
     arena_init(&arena, memory, sizeof memory);
     uint32_t n = registry_due(k.r, 500, DUE_SESSIONS_MAX,
-                              (struct due_room){out, DUE_MAX, &arena});
+                              (struct due_space){out, DUE_MAX, &arena});
     assert_true(n > 0 && n < DUE_MAX);
     for (uint32_t i = 0; i < n; i++) {
         assert_true(out[i].end_grace->session != 0);
@@ -144,7 +144,7 @@ static uint32_t count_of(const struct kit *k, Pb__Command__OpCase op)
     uint32_t n = 0;
     arena_init(&arena, memory, sizeof memory);
     for (uint32_t i = registry_due(k->r, k->time_ms, DUE_SESSIONS_MAX,
-                                   (struct due_room){out, DUE_MAX, &arena});
+                                   (struct due_space){out, DUE_MAX, &arena});
          i > 0; i--) {
         n += out[i - 1].op_case == op;
     }
@@ -357,7 +357,7 @@ static void test_rescoring_is_of_one_namespace(void **state)
     set_margin(&k, lease, 10);
     arena_init(&arena, memory, sizeof memory);
     assert_int_equal(registry_due(k.r, k.time_ms, DUE_SESSIONS_MAX,
-                                  (struct due_room){&late, 1, &arena}),
+                                  (struct due_space){&late, 1, &arena}),
                      1);
     assert_int_equal(late.op_case, PB__COMMAND__OP_RESCORE);
     late.rescore->namespace_ = "ns"; /* the registry's copy goes with it */

@@ -245,7 +245,7 @@ uint32_t rig_due(struct rig *g)
         arena_init(&arena, memory, sizeof memory);
         Pb__Command c[1];
         assert_int_equal(registry_due(g->k.r, g->k.time_ms, DUE_SESSIONS_MAX,
-                                      (struct due_room){c, 1, &arena}),
+                                      (struct due_space){c, 1, &arena}),
                          1);
         c[0].proposer_term = 1;
         c[0].version = g->k.version;

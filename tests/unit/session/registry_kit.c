@@ -124,7 +124,7 @@ uint32_t kit_due_some(struct kit *k, uint32_t max)
     Pb__Command *commands = must_alloc(DUE_MAX * sizeof *commands);
     arena_init(&arena, memory, SCRATCH_BYTES);
     uint32_t n = registry_due(k->r, k->time_ms, DUE_SESSIONS_MAX,
-                              (struct due_room){commands, max, &arena});
+                              (struct due_space){commands, max, &arena});
     if (k->sorts_expiries) {
         sort_expiries(commands, n);
     }

@@ -128,7 +128,7 @@ static void apply_due(struct run *run)
     arena_init(&arena, memory, sizeof memory);
     uint32_t max = 1 + noise_below(&run->noise, DUE_MAX);
     uint32_t n = registry_due(run->a.r, run->a.time_ms, DUE_SESSIONS_MAX,
-                              (struct due_room){commands, max, &arena});
+                              (struct due_space){commands, max, &arena});
     assert_true(n <= max);
     for (uint32_t i = 0; i < n; i++) {
         commands[i].proposer_term = run->a.term;

@@ -154,7 +154,7 @@ static void due_to_both(struct kit *a, struct kit *b)
     struct arena arena;
     arena_init(&arena, memory[0], sizeof memory[0]);
     uint32_t n = registry_due(b->r, b->time_ms, DUE_SESSIONS_MAX,
-                              (struct due_room){commands, DUE_MAX, &arena});
+                              (struct due_space){commands, DUE_MAX, &arena});
     assert_true(n > 0);
     for (uint32_t i = 0; i < n; i++) {
         commands[i].proposer_term = a->term;

@@ -119,7 +119,7 @@ static void apply_due(struct run *run)
         arena_init(&arena, memory[0], sizeof memory[0]);
         assert_int_equal(registry_due(run->a.r, run->a.time_ms,
                                       DUE_SESSIONS_MAX,
-                                      (struct due_room){&due, 1, &arena}),
+                                      (struct due_space){&due, 1, &arena}),
                          1);
         due.proposer_term = run->a.term;
         const size_t n = codec_encode(&due.base, bytes, sizeof bytes);
