@@ -19,11 +19,11 @@ void apply_refuse(struct apply *a, enum baton_status status, uint32_t reason,
     a->out->reply.detail = detail;
 }
 
-slot apply_own_session(struct apply *a, uint64_t id, uint32_t attachment)
+pool_index apply_own_session(struct apply *a, uint64_t id, uint32_t attachment)
 {
     const struct registry *r = a->r;
     ASSERT(a->lease != 0);
-    slot s = find_session(r, id);
+    pool_index s = find_session(r, id);
     if (s == 0) {
         apply_refuse(a, BATON_NOT_FOUND, REASON_NO_SESSION, 0);
         return 0;

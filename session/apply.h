@@ -14,7 +14,7 @@ struct apply {
     uint64_t time_ms;
     uint32_t version; /* of the command */
     /* of the client that sent the command; 0: the Raft leader's own */
-    slot lease;
+    pool_index lease;
     /* Ids of the session whose own client gives up its device's baton in this
      * command, and its group's; 0: none. */
     uint64_t gave_up_device;
@@ -34,7 +34,7 @@ void apply_refuse(struct apply *a, enum baton_status status, uint32_t reason,
 /* Returns the session if the command's lease may act for it, under this
  * attachment (0: any). Else refuses the command and returns 0: NO_SESSION,
  * OTHER_LEASE or ATTACHMENT. */
-slot apply_own_session(struct apply *a, uint64_t id, uint32_t attachment);
+pool_index apply_own_session(struct apply *a, uint64_t id, uint32_t attachment);
 
 /* Raises the registry's command version, if this one is newer. */
 void apply_version(struct registry *r, uint32_t version);

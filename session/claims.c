@@ -31,7 +31,7 @@ static struct claim claim_of_holder(const struct registry *r,
 {
     struct claim claim = {.epoch = scope->epoch, .time_ms = scope->granted_ms};
     if (scope->holder != 0) {
-        slot s = find_session(r, scope->holder_session);
+        pool_index s = find_session(r, scope->holder_session);
         ASSERT(s != 0);
         const struct lease *l = lease_at(r, session_at(r, s)->lease);
         claim.session = scope->holder_session;
@@ -42,9 +42,9 @@ static struct claim claim_of_holder(const struct registry *r,
 }
 
 /* A claim may name any session, but must not reveal another tenant's. */
-static slot find_claimant(const struct registry *r, const struct event *e)
+static pool_index find_claimant(const struct registry *r, const struct event *e)
 {
-    const slot s = find_session(r, e->session);
+    const pool_index s = find_session(r, e->session);
     const struct namespace_ *own =
         namespace_at(r, find_namespace(r, e->namespace_name));
     return s != 0 && session_namespace(r, s) == own ? s : 0;
@@ -55,7 +55,7 @@ static slot find_claimant(const struct registry *r, const struct event *e)
 static void describe_claimant(const struct registry *r, struct event *e)
 {
     const struct bytes none = {NULL, 0};
-    slot s = find_claimant(r, e);
+    pool_index s = find_claimant(r, e);
     const struct session *session = s == 0 ? NULL : session_at(r, s);
     e->tab = s == 0 ? none : name_get(&r->names, session->tab);
     e->score = s == 0 ? 0 : session->score;

@@ -18,13 +18,13 @@ void lease_sweep(struct apply *a, const Pb__Command *command);
 void lease_touch(struct apply *a, const Pb__Command *command);
 /* Records a proof of life. The next one is expected from now on, and an
  * ExpireLease that was proposed before is void. */
-void lease_alive(struct apply *a, slot lease);
+void lease_alive(struct apply *a, pool_index lease);
 /* A session has left the lease. An ended lease is removed with its window after
  * its last session. */
-void lease_left(struct apply *a, slot lease);
+void lease_left(struct apply *a, pool_index lease);
 /* Detaches one session, although its lease goes on. False: there is no space
  * for that, and nothing changed. */
-bool lease_part_with(struct apply *a, slot session);
+bool lease_part_with(struct apply *a, pool_index session);
 
 /* --- sessions.c ----------------------------------------------------------- */
 void session_open(struct apply *a, const Pb__Command *command);
@@ -32,14 +32,14 @@ void session_update(struct apply *a, const Pb__Command *command);
 void session_close(struct apply *a, const Pb__Command *command);
 void session_attach(struct apply *a, const Pb__Command *command);
 void session_end_grace(struct apply *a, const Pb__Command *command);
-/* Sorts a few slots by session id, since slots differ between replicas. */
-void sessions_sort(const struct registry *r, slot *sessions, uint32_t n);
+/* Sorts a few sessions by id, since pool indexes differ between replicas. */
+void sessions_sort(const struct registry *r, pool_index *sessions, uint32_t n);
 /* Close or detach several sessions, in the order given. All are marked first,
  * because a scope grants only once in an entry and must not grant to a session
  * that ends next. Detached sessions count their grace from `since_ms`. */
-void sessions_close(struct apply *a, const slot *sessions, uint32_t n,
+void sessions_close(struct apply *a, const pool_index *sessions, uint32_t n,
                     enum cause cause);
-void sessions_detach(struct apply *a, const slot *sessions, uint32_t n,
+void sessions_detach(struct apply *a, const pool_index *sessions, uint32_t n,
                      uint64_t since_ms, enum cause cause);
 
 /* --- settings.c ----------------------------------------------------------- */
@@ -58,19 +58,19 @@ bool policy_trim_shared(Pb__Policy *message);
 
 /* --- window.c: exactly once ----------------------------------------------- */
 /* Returns the reply kept for this sequence, or NULL. */
-const struct reply *window_find(const struct registry *r, slot lease,
+const struct reply *window_find(const struct registry *r, pool_index lease,
                                 uint64_t sequence);
 /* Drops replies below first_outstanding. Returns OK if a reply to `sequence`
  * can be kept, else WINDOW, LIMIT or BUSY. */
-MUST_USE enum baton_status window_admit(struct registry *r, slot lease,
+MUST_USE enum baton_status window_admit(struct registry *r, pool_index lease,
                                         uint64_t sequence,
                                         uint64_t first_outstanding);
 /* True if the lease's identity has its share of all kept replies. */
-bool window_exceeds_share(const struct registry *r, slot lease);
-void window_keep(struct registry *r, slot lease, uint64_t sequence,
+bool window_exceeds_share(const struct registry *r, pool_index lease);
+void window_keep(struct registry *r, pool_index lease, uint64_t sequence,
                  const struct reply *reply);
-void window_drop(struct registry *r, slot lease);
+void window_drop(struct registry *r, pool_index lease);
 /* Adds a block while loading rows; 0 if it exists already. */
-slot window_load(struct registry *r, slot lease, uint64_t block);
+pool_index window_load(struct registry *r, pool_index lease, uint64_t block);
 
 #endif

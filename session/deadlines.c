@@ -37,12 +37,12 @@ struct deadlines {
     uint64_t still_until_cluster_ms;
     uint64_t tick; /* next bucket to look at */
     uint32_t leases_n;
-    uint32_t high; /* highest slot ever used */
-    /* Slots 1 .. looked have been placed by the last takeover. */
+    uint32_t high; /* highest index ever used */
+    /* Indexes 1 .. looked have been placed by the last takeover. */
     uint32_t looked;
     uint32_t waiting_n;
     uint32_t heads[BUCKETS_N];
-    struct entry entries[]; /* slot 0 isn't used */
+    struct entry entries[]; /* index 0 isn't used */
 };
 
 size_t deadlines_bytes(uint32_t leases_n)
@@ -63,11 +63,11 @@ struct deadlines *deadlines_init(void *memory, uint32_t leases_n,
     return d;
 }
 
-static struct entry *entry_at(struct deadlines *d, uint32_t slot)
+static struct entry *entry_at(struct deadlines *d, uint32_t index)
 {
-    ASSERT(slot > 0);
-    ASSERT(slot <= d->leases_n);
-    return &d->entries[slot];
+    ASSERT(index > 0);
+    ASSERT(index <= d->leases_n);
+    return &d->entries[index];
 }
 
 /* Returns the latest deadline that a new Raft leader may give: the header
@@ -86,9 +86,9 @@ static uint64_t deadline_of(const struct deadlines *d, const struct entry *e)
     return max_u64(e->heard_ms, inherited_ms(d, e)) + e->ttl_ms;
 }
 
-static void unlink_entry(struct deadlines *d, uint32_t slot)
+static void unlink_entry(struct deadlines *d, uint32_t index)
 {
-    struct entry *e = entry_at(d, slot);
+    struct entry *e = entry_at(d, index);
     ASSERT(e->state == ENTRY_WAITING);
     if (e->prev != 0) {
         d->entries[e->prev].next = e->next;
@@ -103,9 +103,9 @@ static void unlink_entry(struct deadlines *d, uint32_t slot)
     d->waiting_n--;
 }
 
-static void link_entry(struct deadlines *d, uint32_t slot, uint64_t at_ms)
+static void link_entry(struct deadlines *d, uint32_t index, uint64_t at_ms)
 {
-    struct entry *e = entry_at(d, slot);
+    struct entry *e = entry_at(d, index);
     /* Rounds up, so that a lease comes up after its deadline. */
     uint64_t tick = at_ms / TICK_MS + 1;
     tick = max_u64(tick, d->tick);
@@ -114,9 +114,9 @@ static void link_entry(struct deadlines *d, uint32_t slot, uint64_t at_ms)
     e->prev = 0;
     e->next = d->heads[e->bucket];
     if (e->next != 0) {
-        d->entries[e->next].prev = slot;
+        d->entries[e->next].prev = index;
     }
-    d->heads[e->bucket] = slot;
+    d->heads[e->bucket] = index;
     e->state = ENTRY_WAITING;
     d->waiting_n++;
 }
@@ -136,37 +136,37 @@ static void set_logged(const struct deadlines *d, struct entry *e,
     }
 }
 
-void deadlines_logged(struct deadlines *d, uint32_t slot, uint32_t ttl_ms,
+void deadlines_logged(struct deadlines *d, uint32_t index, uint32_t ttl_ms,
                       uint64_t cluster_ms, uint64_t now_ms)
 {
-    struct entry *e = entry_at(d, slot);
+    struct entry *e = entry_at(d, index);
     ASSERT(ttl_ms > 0);
     e->ttl_ms = ttl_ms;
     set_logged(d, e, cluster_ms);
     e->heard_ms = max_u64(e->heard_ms, now_ms);
     e->heard_since_logged = 0;
-    if (slot > d->high) {
-        d->high = slot;
+    if (index > d->high) {
+        d->high = index;
     }
     if (e->state == ENTRY_ABSENT) {
-        link_entry(d, slot, deadline_of(d, e));
+        link_entry(d, index, deadline_of(d, e));
     }
 }
 
-void deadlines_touched_at(struct deadlines *d, uint32_t slot,
+void deadlines_touched_at(struct deadlines *d, uint32_t index,
                           uint64_t cluster_ms)
 {
-    struct entry *e = entry_at(d, slot);
+    struct entry *e = entry_at(d, index);
     if (e->state != ENTRY_ABSENT) {
         set_logged(d, e, cluster_ms);
     }
 }
 
-void deadlines_remove(struct deadlines *d, uint32_t slot)
+void deadlines_remove(struct deadlines *d, uint32_t index)
 {
-    struct entry *e = entry_at(d, slot);
+    struct entry *e = entry_at(d, index);
     if (e->state == ENTRY_WAITING) {
-        unlink_entry(d, slot);
+        unlink_entry(d, index);
     }
     memset(e, 0, sizeof *e);
 }
@@ -189,9 +189,9 @@ void deadlines_stood_still(struct deadlines *d, uint64_t now_ms,
     deadlines_takeover(d, now_ms, cluster_ms);
 }
 
-bool deadlines_heard(struct deadlines *d, uint32_t slot, uint64_t now_ms)
+bool deadlines_heard(struct deadlines *d, uint32_t index, uint64_t now_ms)
 {
-    struct entry *e = entry_at(d, slot);
+    struct entry *e = entry_at(d, index);
     if (e->state != ENTRY_WAITING) {
         return false;
     }
@@ -200,19 +200,19 @@ bool deadlines_heard(struct deadlines *d, uint32_t slot, uint64_t now_ms)
     return true;
 }
 
-bool deadlines_must_log(const struct deadlines *d, uint32_t slot,
+bool deadlines_must_log(const struct deadlines *d, uint32_t index,
                         uint64_t cluster_ms)
 {
-    ASSERT(slot > 0 && slot <= d->leases_n);
-    const struct entry *e = &d->entries[slot];
+    ASSERT(index > 0 && index <= d->leases_n);
+    const struct entry *e = &d->entries[index];
     return e->state != ENTRY_ABSENT &&
            cluster_ms > e->logged_ms + DEADLINES_UNLOGGED_MS;
 }
 
-bool deadlines_expiring(const struct deadlines *d, uint32_t slot)
+bool deadlines_expiring(const struct deadlines *d, uint32_t index)
 {
-    ASSERT(slot > 0 && slot <= d->leases_n);
-    return d->entries[slot].state == ENTRY_EXPIRING;
+    ASSERT(index > 0 && index <= d->leases_n);
+    return d->entries[index].state == ENTRY_EXPIRING;
 }
 
 /* One call of deadlines_expired(). */
@@ -227,23 +227,23 @@ struct scan {
  * Returns false if it reaches a limit before the end. */
 static bool scan_bucket(struct deadlines *d, uint64_t now_ms, struct scan *s)
 {
-    uint32_t slot = d->heads[d->tick % BUCKETS_N];
-    while (slot != 0) {
-        struct entry *e = entry_at(d, slot);
+    uint32_t index = d->heads[d->tick % BUCKETS_N];
+    while (index != 0) {
+        struct entry *e = entry_at(d, index);
         uint32_t next = e->next;
         uint64_t at_ms = deadline_of(d, e);
         if ((at_ms <= now_ms && s->n == s->max) || s->looked_n++ == LOOKS_MAX) {
             return false;
         }
-        unlink_entry(d, slot);
+        unlink_entry(d, index);
         if (at_ms <= now_ms) {
             e->state = ENTRY_EXPIRING;
-            s->out[s->n++] = slot;
+            s->out[s->n++] = index;
         } else {
             /* Not into the current bucket, which won't be looked at again. */
-            link_entry(d, slot, max_u64(at_ms, (d->tick + 1) * TICK_MS));
+            link_entry(d, index, max_u64(at_ms, (d->tick + 1) * TICK_MS));
         }
-        slot = next;
+        index = next;
     }
     return true;
 }
@@ -254,19 +254,19 @@ static bool scan_bucket(struct deadlines *d, uint64_t now_ms, struct scan *s)
 static void look_again(struct deadlines *d)
 {
     for (uint32_t i = 0; i < LOOKS_MAX && d->looked < d->high; i++) {
-        uint32_t slot = ++d->looked;
-        const struct entry *e = entry_at(d, slot);
+        uint32_t index = ++d->looked;
+        const struct entry *e = entry_at(d, index);
         if (e->state == ENTRY_WAITING) {
-            unlink_entry(d, slot);
-            link_entry(d, slot, deadline_of(d, e));
+            unlink_entry(d, index);
+            link_entry(d, index, deadline_of(d, e));
         }
     }
 }
 
 uint32_t deadlines_expired(struct deadlines *d, uint64_t now_ms,
-                           uint32_t *out_slots, uint32_t max)
+                           uint32_t *out_indexes, uint32_t max)
 {
-    struct scan scan = {.out = out_slots, .max = max};
+    struct scan scan = {.out = out_indexes, .max = max};
     uint64_t now_tick = now_ms / TICK_MS;
     /* After a long stop every bucket is due, each one once. */
     if (now_tick > d->tick + BUCKETS_N) {
@@ -285,22 +285,23 @@ bool deadlines_behind(const struct deadlines *d, uint64_t now_ms)
     return d->tick <= now_ms / TICK_MS;
 }
 
-void deadlines_rearm(struct deadlines *d, uint32_t slot, uint64_t now_ms)
+void deadlines_rearm(struct deadlines *d, uint32_t index, uint64_t now_ms)
 {
-    struct entry *e = entry_at(d, slot);
+    struct entry *e = entry_at(d, index);
     if (e->state == ENTRY_EXPIRING) {
-        link_entry(d, slot, max_u64(deadline_of(d, e), now_ms));
+        link_entry(d, index, max_u64(deadline_of(d, e), now_ms));
     }
 }
 
 uint32_t deadlines_touched(struct deadlines *d, uint64_t now_ms,
-                           uint32_t *cursor, uint32_t *out_slots, uint32_t max)
+                           uint32_t *cursor, uint32_t *out_indexes,
+                           uint32_t max)
 {
     uint32_t n = 0;
-    uint32_t slot = *cursor;
-    while (n < max && slot < d->high) {
-        slot++;
-        struct entry *e = entry_at(d, slot);
+    uint32_t index = *cursor;
+    while (n < max && index < d->high) {
+        index++;
+        struct entry *e = entry_at(d, index);
         if (e->state != ENTRY_WAITING || !e->heard_since_logged) {
             continue;
         }
@@ -308,17 +309,17 @@ uint32_t deadlines_touched(struct deadlines *d, uint64_t now_ms,
         /* An older heartbeat, from an earlier term or before a long stop, must
          * not count as a proof of life from now. */
         if (e->heard_ms + DEADLINES_TOUCH_MS >= now_ms) {
-            out_slots[n++] = slot;
+            out_indexes[n++] = index;
         }
     }
-    *cursor = slot;
+    *cursor = index;
     return n;
 }
 
-uint64_t deadlines_of(const struct deadlines *d, uint32_t slot)
+uint64_t deadlines_of(const struct deadlines *d, uint32_t index)
 {
-    ASSERT(slot > 0 && slot <= d->leases_n);
-    const struct entry *e = &d->entries[slot];
+    ASSERT(index > 0 && index <= d->leases_n);
+    const struct entry *e = &d->entries[index];
     return e->state == ENTRY_ABSENT ? UINT64_MAX : deadline_of(d, e);
 }
 

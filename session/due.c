@@ -13,7 +13,8 @@
  * as a whole round of the leader's work. */
 #define RESCORE_LOOK_MAX 16384
 
-static uint32_t *heap_at_of(struct registry *r, enum due_kind kind, slot s)
+static uint32_t *heap_at_of(struct registry *r, enum due_kind kind,
+                            pool_index s)
 {
     switch (kind) {
     case DUE_SESSION:
@@ -43,7 +44,7 @@ const struct heap *due_heap(const struct registry *r, enum due_kind kind)
     return kind == DUE_RECORD ? &r->shared.due : &r->due;
 }
 
-void due_set(struct registry *r, enum due_kind kind, slot object,
+void due_set(struct registry *r, enum due_kind kind, pool_index object,
              uint64_t at_ms)
 {
     uint32_t *place = heap_at_of(r, kind, object);
@@ -67,36 +68,36 @@ uint64_t registry_due_ms(const struct registry *r)
 
 /* True for the backup of its device, and for the delegate of its group's
  * backup. */
-static bool is_backup(const struct registry *r, slot session)
+static bool is_backup(const struct registry *r, pool_index session)
 {
-    slot device = session_at(r, session)->device;
+    pool_index device = session_at(r, session)->device;
     const struct device *d = device_at(r, device);
     return d->scope.backup == session ||
            (device_delegate(r, device) == session &&
             group_at(r, d->group)->scope.backup == device);
 }
 
-static slot first_device(const struct registry *r, slot group)
+static pool_index first_device(const struct registry *r, pool_index group)
 {
-    return group == 0 ? SLOT_END : group_at(r, group)->devices;
+    return group == 0 ? RESCORE_END : group_at(r, group)->devices;
 }
 
-static slot next_device(const struct registry *r, slot device)
+static pool_index next_device(const struct registry *r, pool_index device)
 {
     const struct device *d = device_at(r, device);
     return d->next != 0 ? d->next
                         : first_device(r, group_at(r, d->group)->next);
 }
 
-struct rescore_part due_rescore(const struct registry *r, slot namespace_,
+struct rescore_part due_rescore(const struct registry *r, pool_index namespace_,
                                 uint64_t *out, uint32_t max)
 {
     const struct namespace_ *ns = namespace_at(r, namespace_);
     struct rescore_part part = {.next = ns->rescore_from == 0
                                             ? first_device(r, ns->groups)
                                             : ns->rescore_from};
-    while (part.next != SLOT_END && part.looked_n < RESCORE_LOOK_MAX) {
-        slot s = device_at(r, part.next)->sessions;
+    while (part.next != RESCORE_END && part.looked_n < RESCORE_LOOK_MAX) {
+        pool_index s = device_at(r, part.next)->sessions;
         for (; s != 0 && part.n < max; s = session_at(r, s)->next) {
             const struct session *session = session_at(r, s);
             if (session->policy_version != ns->policy_version &&
@@ -113,7 +114,8 @@ struct rescore_part due_rescore(const struct registry *r, slot namespace_,
     return part;
 }
 
-void due_rescore_begin(struct registry *r, slot namespace_, uint64_t at_ms)
+void due_rescore_begin(struct registry *r, pool_index namespace_,
+                       uint64_t at_ms)
 {
     struct namespace_ *ns = namespace_at(r, namespace_);
     ASSERT(ns->rescoring);
@@ -123,14 +125,14 @@ void due_rescore_begin(struct registry *r, slot namespace_, uint64_t at_ms)
     due_set(r, DUE_NAMESPACE, namespace_, at_ms);
 }
 
-uint32_t due_rescored(struct registry *r, slot namespace_)
+uint32_t due_rescored(struct registry *r, pool_index namespace_)
 {
     struct namespace_ *ns = namespace_at(r, namespace_);
     uint64_t found = 0;
     const struct rescore_part part = due_rescore(r, namespace_, &found, 1);
     if (part.n > 0) {
         ns->rescore_from = session_at(r, find_session(r, found))->device;
-    } else if (part.next == SLOT_END && !ns->rescore_backups) {
+    } else if (part.next == RESCORE_END && !ns->rescore_backups) {
         ns->rescore_backups = true;
         ns->rescore_from = 0;
     } else {
@@ -139,7 +141,7 @@ uint32_t due_rescored(struct registry *r, slot namespace_)
     return part.looked_n;
 }
 
-void due_rescore_leave(struct registry *r, slot device)
+void due_rescore_leave(struct registry *r, pool_index device)
 {
     struct namespace_ *ns = group_namespace(r, device_at(r, device)->group);
     if (ns->rescore_from == device) {
@@ -210,7 +212,7 @@ static char *text_of(struct bytes name)
     return (char *)(uintptr_t)name.data;
 }
 
-static bool due_grace(const struct registry *r, slot s, Pb__Command *out,
+static bool due_grace(const struct registry *r, pool_index s, Pb__Command *out,
                       struct arena *arena)
 {
     Pb__EndGrace *m = arena_alloc(arena, sizeof *m);
@@ -228,7 +230,7 @@ static bool due_grace(const struct registry *r, slot s, Pb__Command *out,
 /* Proposes to sweep a limited number of an ended lease's sessions, from *at on
  * in its ring. Sets *at to the next one, 0 at the end. Sessions that are left
  * to sweep are at the front. */
-static bool due_sweep(const struct registry *r, slot s, slot *at,
+static bool due_sweep(const struct registry *r, pool_index s, pool_index *at,
                       Pb__Command *out, struct arena *arena)
 {
     const struct lease *l = lease_at(r, s);
@@ -262,11 +264,11 @@ static bool due_sweep(const struct registry *r, slot s, slot *at,
  * 200 rounds instead of 1,500. Leases share a round evenly. Their sessions
  * are mixed in the rows, so one lease after the other would make the store
  * write each page again for each of them. */
-static uint32_t due_sweeps(const struct registry *r, slot s,
+static uint32_t due_sweeps(const struct registry *r, pool_index s,
                            struct due_space space, uint32_t round_sessions)
 {
     uint32_t n = 0;
-    slot at = lease_at(r, s)->sessions;
+    pool_index at = lease_at(r, s)->sessions;
     ASSERT(r->sweeps_n > 0);
     const uint32_t share = (round_sessions - 1) / SWEEP_MAX / r->sweeps_n + 1;
     while (n < min_u64(space.max, share) && at != 0 &&
@@ -305,7 +307,7 @@ static bool due_scope(const struct registry *r, struct scope_ref ref,
 }
 
 /* `out_work`: its cost in sessions, with that of the search. */
-static bool due_namespace(const struct registry *r, slot s,
+static bool due_namespace(const struct registry *r, pool_index s,
                           struct due_space space, uint32_t *out_work)
 {
     struct arena *arena = space.arena;
@@ -323,7 +325,7 @@ static bool due_namespace(const struct registry *r, slot s,
     m->policy_version = ns->policy_version;
     m->sessions = ids;
     m->n_sessions = part.n;
-    m->done = part.next == SLOT_END && ns->rescore_backups;
+    m->done = part.next == RESCORE_END && ns->rescore_backups;
     pb__command__init(out);
     out->version = COMMAND_VERSION;
     out->op_case = PB__COMMAND__OP_RESCORE;
@@ -331,8 +333,8 @@ static bool due_namespace(const struct registry *r, slot s,
     return true;
 }
 
-static bool due_command(const struct registry *r, enum due_kind kind, slot s,
-                        Pb__Command *out, struct arena *arena)
+static bool due_command(const struct registry *r, enum due_kind kind,
+                        pool_index s, Pb__Command *out, struct arena *arena)
 {
     pb__command__init(out);
     out->version = COMMAND_VERSION;
@@ -378,7 +380,7 @@ static bool batch_add(struct due_batch *b, const struct registry *r,
                       uint64_t id)
 {
     const enum due_kind kind = (enum due_kind)(id >> 32);
-    const slot s = (slot)id;
+    const pool_index s = (pool_index)id;
     const uint32_t parts_max =
         (b->work_max - b->work + SWEEP_MAX - 1) / SWEEP_MAX;
     const struct due_space space = {

@@ -11,7 +11,7 @@
 #include "session/table/pool.h"
 #include "util/heap.h"
 
-/* Objects with a deadline in cluster time. An item's id is kind << 32 | slot.
+/* Objects with a deadline in cluster time. An item's id is kind << 32 | index.
  * Scopes and shared data have heaps of their own, and each gets a share of a
  * batch that a large lease fills. Shared data comes last: a million keys that
  * expire together must not delay an election. */
@@ -28,7 +28,7 @@ enum due_kind {
 
 const struct heap *due_heap(const struct registry *r, enum due_kind kind);
 /* Sets the object's deadline; UINT64_MAX removes it. */
-void due_set(struct registry *r, enum due_kind kind, slot object,
+void due_set(struct registry *r, enum due_kind kind, pool_index object,
              uint64_t at_ms);
 /* Returns the ids of up to `max` sessions whose score is from an older policy,
  * from rescore_from on. A call looks at a limited number of sessions, so it may
@@ -37,21 +37,23 @@ void due_set(struct registry *r, enum due_kind kind, slot object,
  * Backups come last (rescore_backups). If a rescored backup ranks lower, the
  * scope gets a new one, with an event. If that one still had its old score,
  * this could repeat for each contender. */
-#define SLOT_END UINT32_MAX
+#define RESCORE_END UINT32_MAX
 struct rescore_part {
     uint32_t n;
     uint32_t looked_n;
-    slot next; /* the device at which to continue; SLOT_END at the end */
+    /* the device at which to continue; RESCORE_END at the end */
+    pool_index next;
 };
-struct rescore_part due_rescore(const struct registry *r, slot namespace_,
+struct rescore_part due_rescore(const struct registry *r, pool_index namespace_,
                                 uint64_t *out, uint32_t max);
 /* Starts rescoring all sessions of the namespace at that time: after a new
  * policy, and after loading rows. */
-void due_rescore_begin(struct registry *r, slot namespace_, uint64_t at_ms);
+void due_rescore_begin(struct registry *r, pool_index namespace_,
+                       uint64_t at_ms);
 /* Some sessions were rescored: moves rescore_from to the next one that isn't.
  * Replicas may differ in this hint. Returns how many it looked at. */
-uint32_t due_rescored(struct registry *r, slot namespace_);
+uint32_t due_rescored(struct registry *r, pool_index namespace_);
 /* Moves rescore_from on if it is this device, which is about to be removed. */
-void due_rescore_leave(struct registry *r, slot device);
+void due_rescore_leave(struct registry *r, pool_index device);
 
 #endif

@@ -18,17 +18,19 @@ static struct event *emit(struct apply *a, enum event_kind kind)
     return e;
 }
 
-static void fill_group(const struct registry *r, struct event *e, slot group)
+static void fill_group(const struct registry *r, struct event *e,
+                       pool_index group)
 {
     const struct group *g = group_at(r, group);
-    e->group_slot = group;
-    e->namespace_slot = g->namespace_;
+    e->group_index = group;
+    e->namespace_index = g->namespace_;
     e->namespace_name =
         name_get(&r->names, namespace_at(r, g->namespace_)->name);
     e->group = name_get(&r->names, g->name);
 }
 
-struct event *emit_session(struct apply *a, enum event_kind kind, slot session)
+struct event *emit_session(struct apply *a, enum event_kind kind,
+                           pool_index session)
 {
     const struct registry *r = a->r;
     struct event *e = emit(a, kind);
@@ -78,8 +80,8 @@ struct event *emit_scope(struct apply *a, enum event_kind kind,
         emit(a, scope_is_partition(r, ref) ? kind_for_partition(kind) : kind);
     fill_group(r, e, ref.group);
     e->group_scope = ref.device == 0;
-    slot holder = find_holder(r, ref);
-    slot device = ref.device;
+    pool_index holder = find_holder(r, ref);
+    pool_index device = ref.device;
     if (holder != 0) {
         const struct session *s = session_at(r, holder);
         e->tab = name_get(&r->names, s->tab);
@@ -96,17 +98,19 @@ struct event *emit_scope(struct apply *a, enum event_kind kind,
     e->reason = (enum grant_reason)scope->reason;
     e->previous_epoch = scope->previous_epoch;
     e->previous_session = scope->previous_session;
-    const slot previous =
+    const pool_index previous =
         e->previous_session == 0 ? 0 : find_session(r, e->previous_session);
     if (previous != 0) {
         e->previous_lease = lease_at(r, session_at(r, previous)->lease)->id;
     }
-    slot backup = scope_session_slot(r, ref, scope->backup);
+    pool_index backup = scope_session_index(r, ref, scope->backup);
     if (backup != 0) {
         e->backup = session_at(r, backup)->id;
         e->backup_lease = lease_at(r, session_at(r, backup)->lease)->id;
     }
-    const slot about = holder != 0 ? holder : previous != 0 ? previous : backup;
+    const pool_index about = holder != 0     ? holder
+                             : previous != 0 ? previous
+                                             : backup;
     e->parent =
         about == 0 ? (struct parent){0} : parents_of(r, session_at(r, about));
     return e;

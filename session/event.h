@@ -2,7 +2,7 @@
  *
  * Applying an entry appends events to its output. node/ encodes those of one
  * entry as one EventBatch, for the history and for watches. It finds the
- * watches by `group_slot`, `namespace_slot` and the leases. Views point into
+ * watches by `group_index`, `namespace_index` and the leases. Views point into
  * the registry or that output, and are valid until the next apply. The enums
  * have the numbers of types.proto. */
 #ifndef SESSION_EVENT_H
@@ -50,7 +50,7 @@ enum event_kind {
     EVENT_LEASE_OPENED = 15,
     EVENT_LEASE_ENDED = 16,
     EVENT_NODE_SEEN = 17, /* attachment: the node; epoch: its boot */
-    /* Shared data. Their slots are 0 if the group has no session. */
+    /* Shared data. Their pool indexes are 0 if the group has no session. */
     EVENT_KEY_SET = 18,
     EVENT_KEY_DELETED = 19,
     EVENT_MESSAGE_KEPT = 20,
@@ -197,8 +197,8 @@ struct event {
     uint32_t attachment;
     uint32_t state_bytes;
     struct worker worker;
-    uint32_t namespace_slot;
-    uint32_t group_slot;
+    uint32_t namespace_index;
+    uint32_t group_index;
     union {
         struct claim claims[2];           /* CLAIM_REJECTED: stale, valid */
         struct contender_names contender; /* ROLE_CHANGED, of_role */

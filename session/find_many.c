@@ -9,15 +9,15 @@
 
 struct warming {
     uint32_t hash;
-    slot group;
-    slot at; /* group, then device, then session; 0: nothing is left */
-    slot backup;
+    pool_index group;
+    pool_index at; /* group, then device, then session; 0: nothing is left */
+    pool_index backup;
 };
 
 static void fetch_name(const struct registry *r, name_ref name)
 {
     pool_fetch(&r->names.classes[name >> NAME_CLASS_SHIFT],
-               name & NAME_SLOT_MASK);
+               name & NAME_INDEX_MASK);
 }
 
 static void to_group(const struct registry *r, struct warming *w)
@@ -57,8 +57,8 @@ static void to_session(const struct registry *r, struct warming *w)
 }
 
 /* Another group may have the same hash. */
-static bool is_group(const struct registry *r, slot s, slot namespace_,
-                     struct bytes name)
+static bool is_group(const struct registry *r, pool_index s,
+                     pool_index namespace_, struct bytes name)
 {
     const struct group *g = group_at(r, s);
     const struct bytes own = name_get(&r->names, g->name);
@@ -68,12 +68,12 @@ static bool is_group(const struct registry *r, slot s, slot namespace_,
 
 void registry_find_groups(const struct registry *r, struct bytes namespace_name,
                           const struct bytes *groups, uint32_t n,
-                          uint32_t *out_slots)
+                          uint32_t *out_indexes)
 {
     ASSERT(n <= REGISTRY_FIND_MAX);
     struct warming all[REGISTRY_FIND_MAX];
-    memset(out_slots, 0, n * sizeof *out_slots);
-    const slot ns = find_namespace(r, namespace_name);
+    memset(out_indexes, 0, n * sizeof *out_indexes);
+    const pool_index ns = find_namespace(r, namespace_name);
     if (ns == 0) {
         return;
     }
@@ -94,7 +94,7 @@ void registry_find_groups(const struct registry *r, struct bytes namespace_name,
             fetch_name(r, session_at(r, all[i].at)->tab);
         }
         if (all[i].group != 0 && is_group(r, all[i].group, ns, groups[i])) {
-            out_slots[i] = all[i].group;
+            out_indexes[i] = all[i].group;
         }
     }
 }

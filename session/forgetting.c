@@ -20,20 +20,21 @@
  * takes about as long as closing SWEEP_MAX. */
 #define SEARCH_MAX 16384u
 
-static struct bytes name_of(const struct registry *r, slot namespace_)
+static struct bytes name_of(const struct registry *r, pool_index namespace_)
 {
     return name_get(&r->names, namespace_at(r, namespace_)->name);
 }
 
 /* Returns the namespace if it is being erased; else 0. */
-static slot find_forgetting(const struct registry *r, const char *name)
+static pool_index find_forgetting(const struct registry *r, const char *name)
 {
-    const slot s = check_name(name) ? find_namespace(r, check_bytes(name)) : 0;
+    const pool_index s =
+        check_name(name) ? find_namespace(r, check_bytes(name)) : 0;
     return s != 0 && namespace_at(r, s)->forgetting.began != 0 ? s : 0;
 }
 
 /* Each step sets a new deadline, so that all older ones go first. */
-static void schedule(struct registry *r, slot namespace_)
+static void schedule(struct registry *r, pool_index namespace_)
 {
     due_set(r, DUE_FORGETTING, namespace_, r->time_ms);
 }
@@ -52,7 +53,7 @@ enum baton_status forgetting_check_command(const Pb__Command *command,
     return BATON_OK;
 }
 
-void forgetting_loaded(struct registry *r, slot namespace_)
+void forgetting_loaded(struct registry *r, pool_index namespace_)
 {
     ASSERT(namespace_at(r, namespace_)->forgetting.began != 0);
     r->forgetting_n++;
@@ -66,7 +67,7 @@ void forgetting_begin(struct apply *a, const Pb__Command *command)
     const Pb__ForgetNamespace *c = command->forget_namespace;
     struct registry *r = a->r;
     const uint64_t max = r->limits.namespaces_n / 2;
-    slot s = find_namespace(r, check_bytes(c->namespace_));
+    pool_index s = find_namespace(r, check_bytes(c->namespace_));
     if (s == 0 && r->objects_n[OBJECT_NAMESPACE] >= max) {
         apply_refuse(a, BATON_LIMIT, REASON_NAMESPACES_CLUSTER, (int64_t)max);
         return;
@@ -99,24 +100,24 @@ bool forgetting_refuses(struct apply *a, const Pb__Command *command)
 
 /* --- reservations --------------------------------------------------------- */
 
-/* Finds sessions whose parent is in the namespace, by a walk over all slots. */
+/* Finds sessions whose parent is in the namespace, by a walk over the pool. */
 struct reservation_search {
     uint64_t digest;
-    slot at; /* the next one to look at */
-    slot end;
-    bool last; /* no slot from `end` on is in use */
+    pool_index at; /* the next one to look at */
+    pool_index end;
+    bool last; /* no index from `end` on is in use */
 };
 
 static struct reservation_search search_of(const struct registry *r,
-                                           slot namespace_)
+                                           pool_index namespace_)
 {
-    const slot from = namespace_at(r, namespace_)->forgetting.search_from;
+    const pool_index from = namespace_at(r, namespace_)->forgetting.search_from;
     const bool any = find_namespace(r, check_bytes(CLAIMS_NAMESPACE)) != 0;
-    const slot high = any ? r->pools[OBJECT_SESSION].high : 0;
+    const pool_index high = any ? r->pools[OBJECT_SESSION].high : 0;
     return (struct reservation_search){
         .digest = digest_namespace(name_of(r, namespace_)),
-        .at = (slot)max_u64(from, 1),
-        .end = (slot)min_u64((uint64_t)from + SEARCH_MAX, high) + 1,
+        .at = (pool_index)max_u64(from, 1),
+        .end = (pool_index)min_u64((uint64_t)from + SEARCH_MAX, high) + 1,
         .last = (uint64_t)from + SEARCH_MAX >= high};
 }
 
@@ -133,12 +134,13 @@ static bool search_on(const struct registry *r, struct reservation_search *s)
 /* --- a step --------------------------------------------------------------- */
 
 /* Skips sessions that ended meanwhile. */
-static uint32_t sessions_named(const struct registry *r, slot namespace_,
-                               const Pb__SweepNamespace *c, slot out[SWEEP_MAX])
+static uint32_t sessions_named(const struct registry *r, pool_index namespace_,
+                               const Pb__SweepNamespace *c,
+                               pool_index out[SWEEP_MAX])
 {
     uint32_t n = 0;
     for (size_t i = 0; i < c->n_sessions; i++) {
-        const slot s = find_session(r, c->sessions[i]);
+        const pool_index s = find_session(r, c->sessions[i]);
         bool meant =
             s != 0 && (session_namespace(r, s) == namespace_at(r, namespace_) ||
                        parents_of(r, session_at(r, s)).namespace_ ==
@@ -153,13 +155,13 @@ static uint32_t sessions_named(const struct registry *r, slot namespace_,
     return n;
 }
 
-static void end(struct apply *a, slot s)
+static void end(struct apply *a, pool_index s)
 {
     struct registry *r = a->r;
     struct namespace_ *ns = namespace_at(r, s);
     struct event *e = emit_session(a, EVENT_NAMESPACE_FORGOTTEN, 0);
     e->namespace_name = name_of(r, s);
-    e->namespace_slot = s;
+    e->namespace_index = s;
     e->parent.head = digest_namespace(e->namespace_name);
     order_forget_namespace(a, e->namespace_name);
     due_set(r, DUE_FORGETTING, s, UINT64_MAX);
@@ -180,8 +182,8 @@ void forgetting_sweep(struct apply *a, const Pb__Command *command)
 {
     const Pb__SweepNamespace *c = command->sweep_namespace;
     struct registry *r = a->r;
-    slot sessions[SWEEP_MAX];
-    const slot s = find_forgetting(r, c->namespace_);
+    pool_index sessions[SWEEP_MAX];
+    const pool_index s = find_forgetting(r, c->namespace_);
     if (s == 0 || namespace_at(r, s)->forgetting.began != c->began) {
         apply_refuse(a, BATON_CONFLICT, REASON_NOT_DUE, 0);
         return;
@@ -210,7 +212,7 @@ void forgetting_sweep(struct apply *a, const Pb__Command *command)
 
 struct sweep_batch {
     const struct registry *r;
-    slot namespace_;
+    pool_index namespace_;
     struct due_space space;
     uint32_t n;
     uint32_t work; /* in sessions */
@@ -246,13 +248,13 @@ static Pb__SweepNamespace *step_add(struct sweep_batch *s, const char *group,
 }
 
 /* Returns false if the batch is full. */
-static bool add_group(struct sweep_batch *s, slot group)
+static bool add_group(struct sweep_batch *s, pool_index group)
 {
     const struct registry *r = s->r;
     const struct bytes name = name_get(&r->names, group_at(r, group)->name);
     struct shared_place p;
     place_find(r, name_of(r, s->namespace_), name, &p);
-    slot at = family_next_own(r, group, 0);
+    pool_index at = family_next_own(r, group, 0);
     while (at != 0) {
         Pb__SweepNamespace *m = step_add(s, (const char *)name.data, SWEEP_MAX);
         if (m == NULL) {
@@ -273,7 +275,7 @@ static void add_group_data(struct sweep_batch *s)
 {
     const struct registry *r = s->r;
     char names[GROUP_DATA_NAME_BYTES_MAX + 1];
-    for (slot at = tally_of(r, name_of(r, s->namespace_))->groups.first;
+    for (pool_index at = tally_of(r, name_of(r, s->namespace_))->groups.first;
          at != 0; at = record_at(r, at)->next) {
         if (group_data_at(r, at)->forgetting != 0) {
             continue;
@@ -300,11 +302,11 @@ static void add_reservations(struct sweep_batch *s)
     s->work += SWEEP_MAX;
 }
 
-uint32_t forgetting_due(const struct registry *r, slot namespace_,
+uint32_t forgetting_due(const struct registry *r, pool_index namespace_,
                         struct due_space space, uint32_t *inout_work)
 {
     struct sweep_batch s = {r, namespace_, space, 0, 0, *inout_work};
-    slot group = namespace_at(r, namespace_)->groups;
+    pool_index group = namespace_at(r, namespace_)->groups;
     ASSERT(space.max > 0 && s.work_max > 0);
     if (group == 0) {
         add_group_data(&s);
@@ -324,7 +326,7 @@ uint32_t forgetting_due(const struct registry *r, slot namespace_,
 void registry_forgetting(const struct registry *r, const char *namespace_name,
                          Pb__PolicyRow *out)
 {
-    const slot s = find_forgetting(r, namespace_name);
+    const pool_index s = find_forgetting(r, namespace_name);
     if (s != 0) {
         out->forgetting = namespace_at(r, s)->forgetting.began;
         out->groups_left = namespace_at(r, s)->groups_n;

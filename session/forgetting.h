@@ -26,9 +26,9 @@ bool forgetting_refuses(struct apply *a, const Pb__Command *command);
 /* Writes 1 to `max` commands for the next steps; 0 if the arena is full.
  * *inout_work: the limit for their cost, counted in sessions; then that cost.
  */
-uint32_t forgetting_due(const struct registry *r, slot namespace_,
+uint32_t forgetting_due(const struct registry *r, pool_index namespace_,
                         struct due_space space, uint32_t *inout_work);
 /* Continues the erasure of a namespace whose row was loaded. */
-void forgetting_loaded(struct registry *r, slot namespace_);
+void forgetting_loaded(struct registry *r, pool_index namespace_);
 
 #endif

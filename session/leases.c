@@ -15,7 +15,7 @@ void lease_open(struct apply *a, const Pb__Command *command)
 {
     const Pb__OpenLease *c = command->open_lease;
     struct registry *r = a->r;
-    slot s = find_nonce(r, c->nonce.data);
+    pool_index s = find_nonce(r, c->nonce.data);
     if (s != 0) {
         /* A retry gets the first answer again. */
         const struct lease *l = lease_at(r, s);
@@ -57,7 +57,7 @@ void lease_open(struct apply *a, const Pb__Command *command)
 
 /* Schedules the lease only while it has sessions to sweep: otherwise it would
  * block later deadlines. */
-static void schedule_sweep(struct registry *r, slot lease)
+static void schedule_sweep(struct registry *r, pool_index lease)
 {
     const struct lease *l = lease_at(r, lease);
     ASSERT((l->object.flags & FLAG_ENDED) != 0);
@@ -67,7 +67,8 @@ static void schedule_sweep(struct registry *r, slot lease)
             swept < l->sessions_n ? l->ended_ms : UINT64_MAX);
 }
 
-static void sweep(struct apply *a, slot lease, const slot *sessions, uint32_t n)
+static void sweep(struct apply *a, pool_index lease, const pool_index *sessions,
+                  uint32_t n)
 {
     struct registry *r = a->r;
     struct lease *l = lease_at(r, lease);
@@ -86,7 +87,7 @@ static void sweep(struct apply *a, slot lease, const slot *sessions, uint32_t n)
     schedule_sweep(r, lease);
 }
 
-static void end_lease(struct apply *a, slot lease, enum cause cause)
+static void end_lease(struct apply *a, pool_index lease, enum cause cause)
 {
     struct registry *r = a->r;
     struct lease *l = lease_at(r, lease);
@@ -111,9 +112,9 @@ static void end_lease(struct apply *a, slot lease, enum cause cause)
         return;
     }
     /* So few sessions are swept in this entry. */
-    slot sessions[SWEEP_MAX];
+    pool_index sessions[SWEEP_MAX];
     uint32_t n = 0;
-    slot s = l->sessions;
+    pool_index s = l->sessions;
     do {
         sessions[n++] = s;
         s = session_at(r, s)->lease_next;
@@ -142,7 +143,7 @@ void lease_close(struct apply *a, const Pb__Command *command)
 /* Only ended leases have detached sessions, so it gets one of its own. Its
  * secret is as unique as a nonce. A quarter of the leases stays for clients,
  * because a relay's callers can detach any number of workers. */
-bool lease_part_with(struct apply *a, slot session)
+bool lease_part_with(struct apply *a, pool_index session)
 {
     struct registry *r = a->r;
     const struct session *s = session_at(r, session);
@@ -152,7 +153,7 @@ bool lease_part_with(struct apply *a, slot session)
         find_nonce(r, s->secret) != 0) {
         return false;
     }
-    const slot own =
+    const pool_index own =
         make_lease(r, a->index, s->secret, name_get(&r->names, old->label));
     struct lease *l = lease_at(r, own);
     l->object.flags |= FLAG_ENDED;
@@ -174,7 +175,7 @@ void lease_expire(struct apply *a, const Pb__Command *command)
 {
     const Pb__ExpireLease *c = command->expire_lease;
     const struct registry *r = a->r;
-    slot s = find_lease(r, c->lease);
+    pool_index s = find_lease(r, c->lease);
     if (s == 0) {
         apply_refuse(a, BATON_NOT_FOUND, REASON_NO_LEASE, 0);
         return;
@@ -198,7 +199,7 @@ void lease_sweep(struct apply *a, const Pb__Command *command)
 {
     const Pb__SweepLease *c = command->sweep_lease;
     const struct registry *r = a->r;
-    slot lease = find_lease(r, c->lease);
+    pool_index lease = find_lease(r, c->lease);
     if (lease == 0) {
         apply_refuse(a, BATON_NOT_FOUND, REASON_NO_LEASE, 0);
         return;
@@ -213,11 +214,11 @@ void lease_sweep(struct apply *a, const Pb__Command *command)
         return;
     }
     bool closing = (l->object.flags & FLAG_CLOSING) != 0;
-    slot sessions[SWEEP_MAX];
+    pool_index sessions[SWEEP_MAX];
     uint32_t n = 0;
     for (size_t i = 0; i < c->n_sessions; i++) {
         /* Skip sessions that moved to another lease or were swept before. */
-        slot s = find_session(r, c->sessions[i]);
+        pool_index s = find_session(r, c->sessions[i]);
         if (s == 0 || session_at(r, s)->lease != lease ||
             (!closing &&
              (session_at(r, s)->object.flags & FLAG_DETACHED) != 0)) {
@@ -236,7 +237,7 @@ void lease_sweep(struct apply *a, const Pb__Command *command)
     sweep(a, lease, sessions, n);
 }
 
-void lease_alive(struct apply *a, slot lease)
+void lease_alive(struct apply *a, pool_index lease)
 {
     struct lease *l = lease_at(a->r, lease);
     ASSERT((l->object.flags & FLAG_ENDED) == 0);
@@ -261,14 +262,14 @@ void lease_touch(struct apply *a, const Pb__Command *command)
     id = 0;
     for (size_t i = 0; i < c->n_lease_deltas; i++) {
         id += c->lease_deltas[i];
-        slot s = find_lease(a->r, id);
+        pool_index s = find_lease(a->r, id);
         if (s != 0 && (lease_at(a->r, s)->object.flags & FLAG_ENDED) == 0) {
             lease_alive(a, s);
         }
     }
 }
 
-void lease_left(struct apply *a, slot lease)
+void lease_left(struct apply *a, pool_index lease)
 {
     struct lease *l = lease_at(a->r, lease);
     if ((l->object.flags & FLAG_ENDED) == 0) {

@@ -9,7 +9,7 @@
  * different releases keep the same history. */
 #define COMMAND_VERSION_ROLE_CLAIMS 12
 
-static bool contends_for_role(const struct registry *r, slot session)
+static bool contends_for_role(const struct registry *r, pool_index session)
 {
     if (session == 0 || session_at(r, session)->extra == 0) {
         return false;
@@ -18,7 +18,7 @@ static bool contends_for_role(const struct registry *r, slot session)
     return names.pool.n > 0 && names.number == 0;
 }
 
-static struct bytes parent_name(const struct registry *r, slot session)
+static struct bytes parent_name(const struct registry *r, pool_index session)
 {
     return name_get(&r->names,
                     session_extra(r, session_at(r, session))->parent_name);
@@ -26,7 +26,7 @@ static struct bytes parent_name(const struct registry *r, slot session)
 
 /* --- older clients -------------------------------------------------------- */
 
-static bool lacks_names(const struct registry *r, slot session)
+static bool lacks_names(const struct registry *r, pool_index session)
 {
     if (session == 0 || parents_of(r, session_at(r, session)).head == 0) {
         return false;
@@ -38,11 +38,11 @@ static bool lacks_names(const struct registry *r, slot session)
 }
 
 /* Returns the oldest one, because replicas differ in the list's order. */
-static slot find_named(struct apply *a, slot device)
+static pool_index find_named(struct apply *a, pool_index device)
 {
     const struct registry *r = a->r;
-    slot oldest = 0;
-    for (slot s = device_at(r, device)->sessions; s != 0;
+    pool_index oldest = 0;
+    for (pool_index s = device_at(r, device)->sessions; s != 0;
          s = session_at(r, s)->next) {
         a->out->compared_n++;
         if (contends_for_role(r, s) &&
@@ -54,12 +54,13 @@ static slot find_named(struct apply *a, slot device)
 }
 
 /* Gives names to the holder of the scope of `from`, if they suit it. */
-static bool adopt(struct registry *r, slot from)
+static bool adopt(struct registry *r, pool_index from)
 {
     if (!contends_for_role(r, from)) {
         return false;
     }
-    const slot holder = device_at(r, session_at(r, from)->device)->scope.holder;
+    const pool_index holder =
+        device_at(r, session_at(r, from)->device)->scope.holder;
     struct contender_names names = slot_contender_names(r, from);
     if (!lacks_names(r, holder) || names.per_device) {
         return false;
@@ -89,9 +90,9 @@ static struct bytes keep(struct bytes name, char out[NAME_BYTES_MAX + 1])
 }
 
 /* `named` holds the role, or has just left it vacant. The event has no lease,
- * because the contenders' clients get the slot's own events. It has no slot of
- * a group, so a watch takes it at any point of its walk. */
-static struct event *emit_role(struct apply *a, slot named)
+ * because the contenders' clients get the slot's own events. It has no group
+ * index, so a watch takes it at any point of its walk. */
+static struct event *emit_role(struct apply *a, pool_index named)
 {
     const struct registry *r = a->r;
     const struct scope *scope =
@@ -116,17 +117,17 @@ static struct event *emit_role(struct apply *a, slot named)
     return e;
 }
 
-void named_roles_follow(struct apply *a, struct scope_ref ref, slot was,
+void named_roles_follow(struct apply *a, struct scope_ref ref, pool_index was,
                         const struct event *change)
 {
     struct registry *r = a->r;
     ASSERT(ref.device != 0);
-    const slot holder = scope_at(r, ref)->holder;
+    const pool_index holder = scope_at(r, ref)->holder;
     if (lacks_names(r, holder)) {
         /* If any contender has names, the last holder has adopted them. */
         (void)adopt(r, was != 0 ? was : find_named(a, ref.device));
     }
-    const slot named = contends_for_role(r, holder) ? holder : was;
+    const pool_index named = contends_for_role(r, holder) ? holder : was;
     if (contends_for_role(r, named)) {
         struct event *e = emit_role(a, named);
         e->cause = change->cause;
@@ -134,7 +135,7 @@ void named_roles_follow(struct apply *a, struct scope_ref ref, slot was,
     }
 }
 
-void named_roles_joined(struct apply *a, slot session)
+void named_roles_joined(struct apply *a, pool_index session)
 {
     const struct device *d = device_at(a->r, session_at(a->r, session)->device);
     if (adopt(a->r, session)) {
@@ -150,10 +151,10 @@ void named_roles_claim_rejected(struct apply *a, struct scope_ref ref,
         !bytes_same(claim->device, check_bytes(SLOT_DEVICE))) {
         return;
     }
-    const slot claimant = find_session(r, claim->session);
+    const pool_index claimant = find_session(r, claim->session);
     const bool contends = contends_for_role(r, claimant) &&
                           session_at(r, claimant)->device == ref.device;
-    const slot named = contends ? claimant : find_named(a, ref.device);
+    const pool_index named = contends ? claimant : find_named(a, ref.device);
     if (named == 0) {
         return;
     }

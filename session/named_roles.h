@@ -15,10 +15,10 @@
 
 /* A device's scope has granted or was vacated, as `change` reports. `was`: its
  * holder before; 0: none. */
-void named_roles_follow(struct apply *a, struct scope_ref ref, slot was,
+void named_roles_follow(struct apply *a, struct scope_ref ref, pool_index was,
                         const struct event *change);
 /* A contender with names has opened, and has been through its election. */
-void named_roles_joined(struct apply *a, slot session);
+void named_roles_joined(struct apply *a, pool_index session);
 /* If the scope is a role, repeats the CLAIM_REJECTED that was just emitted in
  * the role's parent, with readable names. */
 void named_roles_claim_rejected(struct apply *a, struct scope_ref ref,

@@ -3,7 +3,7 @@
 #include "session/table/find.h"
 #include "session/table/state.h"
 
-uint32_t registry_namespace_slots(const struct registry *r)
+uint32_t registry_namespace_index_max(const struct registry *r)
 {
     return r->pools[OBJECT_NAMESPACE].high;
 }
@@ -12,7 +12,7 @@ bool registry_namespace_at(const struct registry *r, uint32_t at,
                            struct namespace_summary *out)
 {
     ASSERT(at > 0);
-    ASSERT(at <= registry_namespace_slots(r));
+    ASSERT(at <= registry_namespace_index_max(r));
     const struct namespace_ *ns = namespace_at(r, at);
     if (ns->name == 0 || (ns->object.flags & FLAG_DELETED) != 0) {
         return false;
@@ -27,7 +27,7 @@ bool registry_namespace_at(const struct registry *r, uint32_t at,
     return true;
 }
 
-uint32_t registry_namespace_slot(const struct registry *r, struct bytes name)
+uint32_t registry_namespace_index(const struct registry *r, struct bytes name)
 {
     return find_namespace(r, name);
 }

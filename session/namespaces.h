@@ -13,12 +13,12 @@ struct namespace_summary {
     uint32_t groups_n;
 };
 
-/* Slots go from 1 to this number. False: the slot is empty. */
-uint32_t registry_namespace_slots(const struct registry *r);
+/* Indexes go from 1 to this number. False: the index is unused. */
+uint32_t registry_namespace_index_max(const struct registry *r);
 bool registry_namespace_at(const struct registry *r, uint32_t at,
                            struct namespace_summary *out);
-/* Returns the slot of the namespace with this canonical name; 0: none. */
-uint32_t registry_namespace_slot(const struct registry *r, struct bytes name);
+/* Returns the index of the namespace with this canonical name; 0: none. */
+uint32_t registry_namespace_index(const struct registry *r, struct bytes name);
 
 /* Fills the fields about a running ForgetNamespace, if there is one. */
 void registry_forgetting(const struct registry *r, const char *namespace_name,

@@ -19,8 +19,8 @@ enum op_sender {
 };
 
 enum op_trait {
-    /* It creates an object, for which the registry may have to free the slot of
-     * a deleted one first. */
+    /* It creates an object, for which the registry may have to free the memory
+     * of a deleted one first. */
     OP_TAKES_SPACE = 1,
     /* It is frequent. For a client without an identity, it doesn't repeat the
      * certificate's name as its actor: the lease has that name. */

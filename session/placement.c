@@ -229,10 +229,10 @@ enum baton_status placement_check(const Pb__Command *command,
     return BATON_INVALID;
 }
 
-/* Returns the next namespace after slot `s` that has sessions, and that the
+/* Returns the next namespace after index `s` that has sessions, and that the
  * command takes away; 0: none. */
-static slot next_stranded(const struct registry *r, const Pb__SetClusterMap *c,
-                          slot s)
+static pool_index next_stranded(const struct registry *r,
+                                const Pb__SetClusterMap *c, pool_index s)
 {
     while (++s <= r->pools[OBJECT_NAMESPACE].high) {
         const struct namespace_ *ns = namespace_at(r, s);
@@ -255,9 +255,10 @@ static bool is_leaving(const struct registry *r, const Pb__SetClusterMap *c,
 }
 
 /* Returns such a namespace that has a quota; 0: none. */
-static slot leaving_quota(const struct registry *r, const Pb__SetClusterMap *c)
+static pool_index leaving_quota(const struct registry *r,
+                                const Pb__SetClusterMap *c)
 {
-    for (slot s = 1; s <= r->pools[OBJECT_NAMESPACE].high; s++) {
+    for (pool_index s = 1; s <= r->pools[OBJECT_NAMESPACE].high; s++) {
         const struct namespace_ *ns = namespace_at(r, s);
         if (ns->name != 0 && quota_is_set(&ns->quota) &&
             is_leaving(r, c, name_get(&r->names, ns->name))) {
@@ -270,13 +271,13 @@ static slot leaving_quota(const struct registry *r, const Pb__SetClusterMap *c)
 bool placement_obstacle(const struct registry *r, const Pb__SetClusterMap *c,
                         char out[NAME_BYTES_MAX + 1])
 {
-    const slot stranded = next_stranded(r, c, 0);
-    const slot s = stranded != 0 ? stranded : leaving_quota(r, c);
+    const pool_index stranded = next_stranded(r, c, 0);
+    const pool_index s = stranded != 0 ? stranded : leaving_quota(r, c);
     if (s != 0) {
         spelling_copy(name_get(&r->names, namespace_at(r, s)->name), out);
         return true;
     }
-    for (uint32_t at = 1; at <= registry_shared_slots(r); at++) {
+    for (uint32_t at = 1; at <= registry_shared_index_max(r); at++) {
         struct shared_namespace ns;
         if (registry_shared_at(r, at, &ns) &&
             is_leaving(r, c, codec_text(ns.name))) {
@@ -287,12 +288,12 @@ bool placement_obstacle(const struct registry *r, const Pb__SetClusterMap *c,
     return false;
 }
 
-static uint32_t list_group(const struct registry *r, slot group, uint32_t n,
-                           uint64_t out[SWEEP_MAX])
+static uint32_t list_group(const struct registry *r, pool_index group,
+                           uint32_t n, uint64_t out[SWEEP_MAX])
 {
-    for (slot d = group_at(r, group)->devices; d != 0 && n < SWEEP_MAX;
+    for (pool_index d = group_at(r, group)->devices; d != 0 && n < SWEEP_MAX;
          d = device_at(r, d)->next) {
-        for (slot s = device_at(r, d)->sessions; s != 0 && n < SWEEP_MAX;
+        for (pool_index s = device_at(r, d)->sessions; s != 0 && n < SWEEP_MAX;
              s = session_at(r, s)->next) {
             out[n++] = session_at(r, s)->id;
         }
@@ -304,8 +305,9 @@ uint32_t placement_evictees(const struct registry *r,
                             const Pb__SetClusterMap *c, uint64_t out[SWEEP_MAX])
 {
     uint32_t n = 0;
-    for (slot s = 0; n < SWEEP_MAX && (s = next_stranded(r, c, s)) != 0;) {
-        for (slot g = namespace_at(r, s)->groups; g != 0 && n < SWEEP_MAX;
+    for (pool_index s = 0;
+         n < SWEEP_MAX && (s = next_stranded(r, c, s)) != 0;) {
+        for (pool_index g = namespace_at(r, s)->groups; g != 0 && n < SWEEP_MAX;
              g = group_at(r, g)->next) {
             n = list_group(r, g, n, out);
         }
@@ -314,9 +316,10 @@ uint32_t placement_evictees(const struct registry *r,
 }
 
 static bool is_stranded(const struct registry *r, const Pb__SetClusterMap *c,
-                        slot session)
+                        pool_index session)
 {
-    const slot group = device_at(r, session_at(r, session)->device)->group;
+    const pool_index group =
+        device_at(r, session_at(r, session)->device)->group;
     const struct namespace_ *ns =
         namespace_at(r, group_at(r, group)->namespace_);
     return !serves(c->current, c->next, name_get(&r->names, ns->name));
@@ -325,10 +328,10 @@ static bool is_stranded(const struct registry *r, const Pb__SetClusterMap *c,
 static void evict(struct apply *a, const Pb__SetClusterMap *c)
 {
     const struct registry *r = a->r;
-    slot sessions[SWEEP_MAX];
+    pool_index sessions[SWEEP_MAX];
     uint32_t n = 0;
     for (size_t i = 0; i < c->n_sessions; i++) {
-        const slot s = find_session(r, c->sessions[i]);
+        const pool_index s = find_session(r, c->sessions[i]);
         bool takes = s != 0 && is_stranded(r, c, s);
         for (uint32_t j = 0; j < n; j++) {
             takes = takes && sessions[j] != s;
@@ -362,7 +365,7 @@ void placement_set(struct apply *a, const Pb__Command *command)
         codec_text(p->changing ? "began to change the cluster map"
                                : "set the cluster map");
     evict(a, c);
-    for (slot s = 0; (s = next_stranded(r, c, s)) != 0;) {
+    for (pool_index s = 0; (s = next_stranded(r, c, s)) != 0;) {
         a->out->reply.id += namespace_at(r, s)->sessions_n;
     }
     a->out->reply.detail = (int64_t)remnants_last_ms(r);

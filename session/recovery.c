@@ -39,7 +39,7 @@ static void expire(struct apply *a, struct lease *l)
     ASSERT((l->object.flags & FLAG_ENDED) != 0);
 }
 
-static void detach(struct apply *a, slot s)
+static void detach(struct apply *a, pool_index s)
 {
     struct registry *r = a->r;
     struct session *session = session_at(r, s);
@@ -55,7 +55,7 @@ static void detach(struct apply *a, slot s)
 
 /* No candidate is left, so each scope that this session holds becomes
  * vacant. */
-static void end_holder_grace(struct apply *a, slot s)
+static void end_holder_grace(struct apply *a, pool_index s)
 {
     struct session *session = session_at(a->r, s);
     ASSERT((session->object.flags & FLAG_DETACHED) != 0);
@@ -65,9 +65,10 @@ static void end_holder_grace(struct apply *a, slot s)
     election_session_changed(a, s);
 }
 
-static void each_session(struct apply *a, void (*step)(struct apply *, slot))
+static void each_session(struct apply *a,
+                         void (*step)(struct apply *, pool_index))
 {
-    for (slot s = 1; s <= a->r->pools[OBJECT_SESSION].high; s++) {
+    for (pool_index s = 1; s <= a->r->pools[OBJECT_SESSION].high; s++) {
         if (is_session(session_at(a->r, s))) {
             next_step(a);
             step(a, s);
@@ -98,7 +99,7 @@ void registry_recover(struct registry *r, struct registry_jump jump,
                       .version = COMMAND_VERSION,
                       .outdates_states = true,
                       .out = scratch};
-    for (slot s = 1; s <= r->pools[OBJECT_LEASE].high; s++) {
+    for (pool_index s = 1; s <= r->pools[OBJECT_LEASE].high; s++) {
         struct lease *l = lease_at(r, s);
         if (is_lease(l) && (l->object.flags & FLAG_ENDED) == 0) {
             next_step(&a);

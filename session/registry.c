@@ -43,7 +43,7 @@ static void carve_pool(struct carve *c, struct pool *p, size_t item_bytes,
         .item_bytes = (uint32_t)item_bytes,
         .capacity = capacity,
     };
-    /* Slot 0 isn't used but takes space, so that an address takes one
+    /* Index 0 isn't used but takes space, so that an address takes one
      * multiplication. */
     p->base = carve_take(c, item_bytes * ((size_t)capacity + 1));
 }
@@ -58,7 +58,7 @@ static void carve_table(struct carve *c, struct table *t, uint32_t objects,
                         size_t hash_at, size_t next_at)
 {
     uint32_t capacity = table_capacity(objects);
-    slot *heads = carve_take(c, capacity * sizeof(slot));
+    pool_index *heads = carve_take(c, capacity * sizeof(pool_index));
     table_init(t, heads, capacity, hash_at, next_at);
 }
 
@@ -76,8 +76,9 @@ static void carve_tables(struct carve *c, struct registry *r)
                 offsetof(struct lease, nonce_next));
     r->parents.heads_n =
         table_capacity(l->sessions_n / SESSIONS_PER_PARENT_HEAD);
-    r->parents.heads = carve_take(c, r->parents.heads_n * sizeof(slot));
-    r->contenders.members = carve_take(c, r->parents.heads_n * sizeof(slot));
+    r->parents.heads = carve_take(c, r->parents.heads_n * sizeof(pool_index));
+    r->contenders.members =
+        carve_take(c, r->parents.heads_n * sizeof(pool_index));
 }
 
 static void carve_indexes(struct carve *c, struct registry *r)
@@ -88,7 +89,8 @@ static void carve_indexes(struct carve *c, struct registry *r)
     r->device_ranks =
         carve_take(c, ((size_t)l->devices_n + 1) * sizeof(struct rank));
     carve_pool(c, &r->tab_links, sizeof(struct tab_link), l->sessions_n);
-    r->tab_links.high = l->sessions_n; /* the sessions' pool hands out slots */
+    /* the sessions' pool hands out indexes */
+    r->tab_links.high = l->sessions_n;
     carve_table(c, &r->tabs, l->sessions_n, offsetof(struct tab_link, hash),
                 offsetof(struct tab_link, next));
     carve_pool(c, &r->stakes, sizeof(struct stake), l->sessions_n);
@@ -147,14 +149,14 @@ static void carve_shared(struct carve *c, struct registry *r)
 /* Its size is a limit, so it can't follow this node's capacity. */
 static void carve_revoked(struct carve *c, struct registry *r)
 {
-    const uint32_t slots_n =
-        (uint32_t)min_u64(r->limits.sessions_n, REVOKED_SLOTS);
+    const uint32_t items_n =
+        (uint32_t)min_u64(r->limits.sessions_n, REVOKED_CAPACITY);
     carve_pool(c, &r->pools[OBJECT_REVOKED], sizeof(struct revoked_record),
-               slots_n);
-    carve_table(c, &r->revoked.table, slots_n / 2,
+               items_n);
+    carve_table(c, &r->revoked.table, items_n / 2,
                 offsetof(struct object, hash),
                 offsetof(struct object, hash_next));
-    carve_heap(c, &r->revoked.expiries, slots_n / 2);
+    carve_heap(c, &r->revoked.expiries, items_n / 2);
 }
 
 static uint32_t share(uint32_t n, uint32_t percent)
@@ -257,8 +259,9 @@ static void carve_all(struct carve *c, struct registry *r)
                l->window_blocks_n);
     /* Its size is a limit, so it can't follow this node's capacity. */
     carve_pool(c, &pools[OBJECT_ACCESS], sizeof(struct access_record),
-               r->limits.namespaces_n >= ACCESS_SLOTS ? ACCESS_SLOTS
-                                                      : ACCESS_SLOTS_SMALL);
+               r->limits.namespaces_n >= ACCESS_CAPACITY
+                   ? ACCESS_CAPACITY
+                   : ACCESS_CAPACITY_SMALL);
     carve_pool(c, &r->scope_extras, sizeof(struct scope_extra),
                l->scope_extras_n);
     carve_pool(c, &r->session_extras, sizeof(struct session_extra),

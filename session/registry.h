@@ -11,9 +11,9 @@
  *
  * registry_apply() takes one committed entry and returns at most one reply and
  * a limited list of events. Nothing else changes the registry. Its clock is the
- * entries' stamps, which never go back. Results never depend on slots or on the
- * order of lists and hash tables: these differ between a replica that loaded
- * rows and one that replayed the log.
+ * entries' stamps, which never go back. Results never depend on indexes or on
+ * the order of lists and hash tables: these differ between a replica that
+ * loaded rows and one that replayed the log.
  *
  * Owns the memory given at init; allocates nothing. Limits that change results
  * are replicated (SetLimits, Policy). The pools are at least twice as large as

@@ -25,9 +25,9 @@
 
 /* Where a new session goes; 0 for objects that don't exist yet. */
 struct session_place {
-    slot namespace_;
-    slot group;
-    slot device;
+    pool_index namespace_;
+    pool_index group;
+    pool_index device;
     uint64_t tab_session; /* session that has the tab's name; 0: none */
     uint32_t compared_n;
     uint32_t partitions_n; /* of a worker; else 0 */
@@ -47,7 +47,7 @@ static void find_place(const struct registry *r, const Pb__OpenSession *c,
     };
     out->group = find_group(r, out->namespace_, check_bytes(c->path->group));
     out->device = find_device(r, out->group, device_of(c->path));
-    const slot s =
+    const pool_index s =
         out->device == 0
             ? 0
             : tabs_find(r, out->device, check_bytes(c->tab), &out->compared_n);
@@ -74,7 +74,8 @@ static bool is_below(struct apply *a, const struct ceiling *ceilings, size_t n)
 }
 
 /* `made_n`: the partitions that come with the session. */
-static bool is_within_quota(struct apply *a, slot namespace_, uint32_t made_n)
+static bool is_within_quota(struct apply *a, pool_index namespace_,
+                            uint32_t made_n)
 {
     const struct registry *r = a->r;
     static const struct namespace_ none;
@@ -159,7 +160,7 @@ static void make_place(struct apply *a, const Pb__Path *path,
     }
 }
 
-static void set_capabilities(struct registry *r, slot session,
+static void set_capabilities(struct registry *r, pool_index session,
                              struct capabilities caps)
 {
     struct session *s = session_at(r, session);
@@ -171,7 +172,7 @@ static void set_capabilities(struct registry *r, slot session,
     dirty_mark(r, OBJECT_SESSION, session);
 }
 
-static void set_observer(struct registry *r, slot session, bool observer)
+static void set_observer(struct registry *r, pool_index session, bool observer)
 {
     struct session *s = session_at(r, session);
     stakes_remove(r, session);
@@ -205,7 +206,8 @@ static bool is_idle(const struct capabilities *caps)
 
 /* Refuses the command, and returns true, if it only tries a baton that is held.
  */
-static bool refuse_held(struct apply *a, const Pb__OpenSession *c, slot group)
+static bool refuse_held(struct apply *a, const Pb__OpenSession *c,
+                        pool_index group)
 {
     if (!c->if_vacant || group == 0 || a->version < COMMAND_VERSION_WORK) {
         return false;
@@ -250,11 +252,11 @@ static bool may_open(struct apply *a, const Pb__OpenSession *c,
 }
 
 /* Returns the rotation (shares.h) of the group that the new worker joins. */
-static uint32_t rotation_of(const struct registry *r, slot worker)
+static uint32_t rotation_of(const struct registry *r, pool_index worker)
 {
     const struct session *s = session_at(r, worker);
-    const slot first = device_at(r, s->device)->sessions;
-    const slot other = first != worker ? first : s->next;
+    const pool_index first = device_at(r, s->device)->sessions;
+    const pool_index other = first != worker ? first : s->next;
     return other != 0 ? session_extra(r, session_at(r, other))->rotation
                       : session_namespace(r, worker)->partitions_n;
 }
@@ -266,7 +268,8 @@ static bool contends_for_slot(const Pb__OpenSession *c)
 }
 
 /* Takes the fields that count since COMMAND_VERSION_WORK. */
-static void set_work(struct registry *r, slot session, const Pb__OpenSession *c)
+static void set_work(struct registry *r, pool_index session,
+                     const Pb__OpenSession *c)
 {
     struct session *s = session_at(r, session);
     s->object.flags |= c->in_order ? FLAG_IN_ORDER : 0;
@@ -290,7 +293,7 @@ static void set_work(struct registry *r, slot session, const Pb__OpenSession *c)
 }
 
 /* A worker with the same name ends only now, so that the partitions stay. */
-static void open_worker(struct apply *a, const Pb__OpenSession *c, slot s,
+static void open_worker(struct apply *a, const Pb__OpenSession *c, pool_index s,
                         uint64_t replaced)
 {
     partitions_join(
@@ -301,15 +304,15 @@ static void open_worker(struct apply *a, const Pb__OpenSession *c, slot s,
         progress_renumber(a, c->path, c->partitions);
     }
     if (replaced != 0) {
-        const slot old = find_session(a->r, replaced);
+        const pool_index old = find_session(a->r, replaced);
         partitions_bequeath(a, old, s);
         sessions_close(a, &old, 1, CAUSE_REPLACED);
     }
 }
 
 /* Emits SESSION_OPENED or SESSION_ATTACHED, with the session's origin. */
-static struct event *arrive(struct apply *a, enum event_kind kind, slot session,
-                            Pb__Transport transport)
+static struct event *arrive(struct apply *a, enum event_kind kind,
+                            pool_index session, Pb__Transport transport)
 {
     struct registry *r = a->r;
     struct event *e = emit_session(a, kind, session);
@@ -345,13 +348,13 @@ void session_open(struct apply *a, const Pb__Command *command)
         return;
     }
     make_place(a, c->path, &place);
-    slot s = make_session(r, &(struct session_seed){
-                                 .id = a->index,
-                                 .device = place.device,
-                                 .lease = a->lease,
-                                 .tab = check_bytes(c->tab),
-                                 .observer = c->observer,
-                             });
+    pool_index s = make_session(r, &(struct session_seed){
+                                       .id = a->index,
+                                       .device = place.device,
+                                       .lease = a->lease,
+                                       .tab = check_bytes(c->tab),
+                                       .observer = c->observer,
+                                   });
     struct session *session = session_at(r, s);
     session->opened_ms = a->time_ms;
     memcpy(session->secret, c->secret.data, sizeof session->secret);
@@ -429,7 +432,7 @@ bool registry_update_is_noop(const struct registry *r,
         op_sets_long_right(command)) {
         return false;
     }
-    slot s = find_session(r, c->session);
+    pool_index s = find_session(r, c->session);
     if (s == 0) {
         return false;
     }
@@ -451,7 +454,7 @@ void session_update(struct apply *a, const Pb__Command *command)
 {
     const Pb__UpdateSession *c = command->update_session;
     struct registry *r = a->r;
-    slot s = apply_own_session(a, c->session, c->attachment);
+    pool_index s = apply_own_session(a, c->session, c->attachment);
     if (s == 0) {
         return;
     }
@@ -493,16 +496,16 @@ void session_update(struct apply *a, const Pb__Command *command)
     election_session_changed(a, s);
 }
 
-static void remove_closed(struct apply *a, slot s)
+static void remove_closed(struct apply *a, pool_index s)
 {
-    slot lease = session_at(a->r, s)->lease;
+    pool_index lease = session_at(a->r, s)->lease;
     handover_session_ends(a, s);
     remove_session(a, s);
     lease_left(a, lease);
 }
 
 /* The session is already marked as deleted. */
-static void close_one(struct apply *a, slot s, enum cause cause,
+static void close_one(struct apply *a, pool_index s, enum cause cause,
                       struct bytes state)
 {
     ASSERT((session_at(a->r, s)->object.flags & FLAG_DELETED) != 0);
@@ -511,7 +514,7 @@ static void close_one(struct apply *a, slot s, enum cause cause,
     remove_closed(a, s);
 }
 
-static void mark_deleted(struct registry *r, slot s)
+static void mark_deleted(struct registry *r, pool_index s)
 {
     /* First dirty: the checkpoint finds deleted objects on that list. */
     dirty_mark(r, OBJECT_SESSION, s);
@@ -519,11 +522,11 @@ static void mark_deleted(struct registry *r, slot s)
     election_session_rank(r, s);
 }
 
-void sessions_sort(const struct registry *r, slot *sessions, uint32_t n)
+void sessions_sort(const struct registry *r, pool_index *sessions, uint32_t n)
 {
     ASSERT(n <= SWEEP_MAX);
     for (uint32_t i = 1; i < n; i++) {
-        slot s = sessions[i];
+        pool_index s = sessions[i];
         uint32_t at = i;
         while (at > 0 &&
                session_at(r, sessions[at - 1])->id > session_at(r, s)->id) {
@@ -534,7 +537,7 @@ void sessions_sort(const struct registry *r, slot *sessions, uint32_t n)
     }
 }
 
-void sessions_close(struct apply *a, const slot *sessions, uint32_t n,
+void sessions_close(struct apply *a, const pool_index *sessions, uint32_t n,
                     enum cause cause)
 {
     ASSERT(n <= SWEEP_MAX);
@@ -555,7 +558,7 @@ void sessions_close(struct apply *a, const slot *sessions, uint32_t n,
     }
 }
 
-void sessions_detach(struct apply *a, const slot *sessions, uint32_t n,
+void sessions_detach(struct apply *a, const pool_index *sessions, uint32_t n,
                      uint64_t since_ms, enum cause cause)
 {
     struct registry *r = a->r;
@@ -578,7 +581,7 @@ void sessions_detach(struct apply *a, const slot *sessions, uint32_t n,
 void session_close(struct apply *a, const Pb__Command *command)
 {
     const Pb__CloseSession *c = command->close_session;
-    slot s = apply_own_session(a, c->session, c->attachment);
+    pool_index s = apply_own_session(a, c->session, c->attachment);
     if (s == 0) {
         return;
     }
@@ -619,7 +622,7 @@ void session_attach(struct apply *a, const Pb__Command *command)
 {
     const Pb__AttachSession *c = command->attach_session;
     struct registry *r = a->r;
-    slot s = find_session(r, c->session);
+    pool_index s = find_session(r, c->session);
     if (s == 0) {
         apply_refuse(a, BATON_NOT_FOUND, REASON_NO_SESSION, 0);
         return;
@@ -640,7 +643,7 @@ void session_attach(struct apply *a, const Pb__Command *command)
         apply_refuse(a, BATON_CONFLICT, REASON_ATTACHMENT, session->attachment);
         return;
     }
-    slot old = session->lease;
+    pool_index old = session->lease;
     uint32_t max = session_namespace(r, s)->policy.sessions_per_lease_max;
     if (old != a->lease && lease_at(r, a->lease)->sessions_n >= max) {
         apply_refuse(a, BATON_LIMIT, REASON_SESSIONS_LEASE, max);
@@ -690,7 +693,7 @@ void session_end_grace(struct apply *a, const Pb__Command *command)
     const Pb__EndGrace *c = command->end_grace;
     const bool wanted = command->version >= COMMAND_VERSION_WANTED && c->wanted;
     struct registry *r = a->r;
-    slot s = find_session(r, c->session);
+    pool_index s = find_session(r, c->session);
     if (s == 0) {
         apply_refuse(a, BATON_NOT_FOUND, REASON_NO_SESSION, 0);
         return;

@@ -80,7 +80,7 @@ bool registry_node(const struct registry *r, uint32_t node,
 }
 
 /* 0: the command is refused. */
-static slot add_namespace(struct apply *a, const char *name)
+static pool_index add_namespace(struct apply *a, const char *name)
 {
     struct registry *r = a->r;
     const uint64_t max = capacity_max(r, CAPACITY_NAMESPACES);
@@ -110,7 +110,7 @@ void settings_policy(struct apply *a, const Pb__Command *command)
         policy.shared.shared_keep_ms == SHARED_IDLE_MS) {
         policy.shared.shared_keep_ms = 0; /* this cluster's default */
     }
-    slot s = find_namespace(r, check_bytes(c->namespace_));
+    pool_index s = find_namespace(r, check_bytes(c->namespace_));
     if (s == 0 && policy_is_default(&policy)) {
         return; /* a namespace without sessions exists only for its policy */
     }
@@ -124,7 +124,7 @@ void settings_policy(struct apply *a, const Pb__Command *command)
     dirty_mark(r, OBJECT_NAMESPACE, s);
     struct event *e = emit_session(a, EVENT_POLICY_SET, 0);
     e->namespace_name = name_get(&r->names, ns->name);
-    e->namespace_slot = s;
+    e->namespace_index = s;
     election_policy_changed(a, s);
     remove_namespace_if_empty(r, s);
 }
@@ -134,7 +134,7 @@ void settings_quota(struct apply *a, const Pb__Command *command)
     const Pb__SetQuota *c = command->set_quota;
     struct registry *r = a->r;
     const struct quota asked = quota_from_message(c->quota);
-    slot s = find_namespace(r, check_bytes(c->namespace_));
+    pool_index s = find_namespace(r, check_bytes(c->namespace_));
     struct quota quota =
         s != 0 ? namespace_at(r, s)->quota : (struct quota){{0}};
     for (uint32_t kind = 0; kind < QUOTA_KINDS; kind++) {
@@ -153,7 +153,7 @@ void settings_quota(struct apply *a, const Pb__Command *command)
     dirty_mark(r, OBJECT_NAMESPACE, s);
     struct event *e = emit_session(a, EVENT_LIMITS_SET, 0);
     e->namespace_name = name_get(&r->names, namespace_at(r, s)->name);
-    e->namespace_slot = s;
+    e->namespace_index = s;
     remove_namespace_if_empty(r, s);
 }
 

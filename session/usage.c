@@ -20,25 +20,25 @@
 
 struct quota registry_quota(const struct registry *r, struct bytes name)
 {
-    const slot s = find_namespace(r, name);
+    const pool_index s = find_namespace(r, name);
     return s != 0 ? namespace_at(r, s)->quota : (struct quota){{0}};
 }
 
-static uint64_t sessions_of(const struct registry *r, slot s)
+static uint64_t sessions_of(const struct registry *r, pool_index s)
 {
     return s == 0 ? 0
                   : (uint64_t)namespace_at(r, s)->sessions_n +
                         namespace_at(r, s)->partitions_n;
 }
 
-static struct share_use sessions_use(const struct registry *r, slot s)
+static struct share_use sessions_use(const struct registry *r, pool_index s)
 {
     return (struct share_use){sessions_of(r, s),
                               r->sessions_live + r->partitions_n,
                               capacity_max(r, CAPACITY_SESSIONS)};
 }
 
-uint64_t usage_sessions_max(const struct registry *r, slot s)
+uint64_t usage_sessions_max(const struct registry *r, pool_index s)
 {
     const uint64_t quota =
         s == 0 ? 0 : namespace_at(r, s)->quota.of[QUOTA_SESSIONS];
@@ -55,7 +55,7 @@ static uint64_t reachable(uint64_t max, struct share_use use)
 
 struct usage registry_usage(const struct registry *r, struct bytes name)
 {
-    const slot s = find_namespace(r, name);
+    const pool_index s = find_namespace(r, name);
     const struct shared_use data = registry_shared_use(r, name);
     struct usage u = {.name = name};
     if (s != 0) {
@@ -72,12 +72,12 @@ struct usage registry_usage(const struct registry *r, struct bytes name)
     return u;
 }
 
-/* Namespaces and tallies of shared data take turns, so that a slot keeps its
+/* Namespaces and tallies of shared data take turns, so that an index keeps its
  * meaning when either pool grows. */
-uint32_t registry_usage_slots(const struct registry *r)
+uint32_t registry_usage_index_max(const struct registry *r)
 {
-    return 2 * (uint32_t)max_u64(registry_namespace_slots(r),
-                                 registry_shared_slots(r));
+    return 2 * (uint32_t)max_u64(registry_namespace_index_max(r),
+                                 registry_shared_index_max(r));
 }
 
 bool registry_usage_name(const struct registry *r, uint32_t at,
@@ -86,12 +86,12 @@ bool registry_usage_name(const struct registry *r, uint32_t at,
     const uint32_t s = (at + 1) / 2;
     struct namespace_summary ns;
     struct shared_namespace data;
-    if (at % 2 == 1 && s <= registry_namespace_slots(r) &&
+    if (at % 2 == 1 && s <= registry_namespace_index_max(r) &&
         registry_namespace_at(r, s, &ns)) {
         spelling_copy(ns.name, out);
         return true;
     }
-    if (at % 2 == 0 && s <= registry_shared_slots(r) &&
+    if (at % 2 == 0 && s <= registry_shared_index_max(r) &&
         registry_shared_at(r, s, &data) &&
         find_namespace(r, codec_text(data.name)) == 0) {
         spelling_copy(codec_text(data.name), out);
@@ -118,12 +118,14 @@ static void add_large(struct largest *l, struct bytes name, uint64_t amount)
     spelling_copy(name, l->groups[at].name);
 }
 
-/* Goes by slots, since a group of the namespace's list may leave it between two
- * pages. Returns the last slot that it looked at; 0: none is left. */
-static slot look_at_groups(const struct registry *r, slot namespace_,
-                           slot after, struct largest_page *out)
+/* Goes by pool indexes, since a group of the namespace's list may leave it
+ * between two pages. Returns the last index that it looked at; 0: none is left.
+ */
+static pool_index look_at_groups(const struct registry *r,
+                                 pool_index namespace_, pool_index after,
+                                 struct largest_page *out)
 {
-    const slot high = r->pools[OBJECT_GROUP].high;
+    const pool_index high = r->pools[OBJECT_GROUP].high;
     if (namespace_ == 0 || namespace_at(r, namespace_)->groups_n == 0) {
         return 0;
     }
@@ -134,7 +136,7 @@ static slot look_at_groups(const struct registry *r, slot namespace_,
             continue;
         }
         uint64_t sessions_n = 0;
-        for (slot d = g->devices; d != 0; d = device_at(r, d)->next) {
+        for (pool_index d = g->devices; d != 0; d = device_at(r, d)->next) {
             sessions_n += device_at(r, d)->sessions_n;
         }
         out->looked_n += g->devices_n;
@@ -173,7 +175,7 @@ void registry_largest(const struct registry *r, struct bytes name,
                            out);
         return;
     }
-    const slot last =
+    const pool_index last =
         look_at_groups(r, find_namespace(r, name), from.place, out);
     if (last != 0) {
         out->next = (struct largest_cursor){AT_GROUPS, last};

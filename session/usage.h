@@ -23,12 +23,12 @@ struct quota registry_quota(const struct registry *r, struct bytes name);
 struct usage registry_usage(const struct registry *r, struct bytes name);
 
 /* Walks over the namespaces that have sessions, shared data, a policy or a
- * quota. Slots go from 1 to this number. False: the slot is empty. */
-uint32_t registry_usage_slots(const struct registry *r);
+ * quota. Indexes go from 1 to this number. False: the index is unused. */
+uint32_t registry_usage_index_max(const struct registry *r);
 bool registry_usage_name(const struct registry *r, uint32_t at,
                          char out[NAME_BYTES_MAX + 1]);
 
-/* The limit for sessions of the namespace in that slot; 0: of a new one. */
+/* The limit for sessions of the namespace at that index; 0: of a new one. */
 uint64_t usage_sessions_max(const struct registry *r, uint32_t namespace_);
 
 /* True if a checked command is a write of shared data that its namespace has no

@@ -14,7 +14,7 @@
 #include "session/table/features.h"
 #include "session/table/find.h"
 
-static void view_holder(const struct registry *r, slot s,
+static void view_holder(const struct registry *r, pool_index s,
                         struct scope_view *out)
 {
     if (s == 0) {
@@ -96,7 +96,7 @@ static uint64_t yield_ms_of(const struct registry *r, const struct scope *scope)
                                           : 0;
 }
 
-static void view_session(const struct registry *r, slot s,
+static void view_session(const struct registry *r, pool_index s,
                          struct session_view *out)
 {
     const struct session *session = session_at(r, s);
@@ -116,8 +116,8 @@ static void view_session(const struct registry *r, slot s,
         .caps = session->caps,
         .score = session->score,
         .attachment = session->attachment,
-        .namespace_slot = g->namespace_,
-        .group_slot = d->group,
+        .namespace_index = g->namespace_,
+        .group_index = d->group,
         .role = election_role(r, s),
         .observer = (session->object.flags & FLAG_OBSERVER) != 0,
         .detached = (session->object.flags & FLAG_DETACHED) != 0,
@@ -150,12 +150,13 @@ static void view_session(const struct registry *r, slot s,
         scope_session(r, of_group, g->scope.backup) == session->id;
 }
 
-static void view_lease(const struct registry *r, slot s, struct lease_view *out)
+static void view_lease(const struct registry *r, pool_index s,
+                       struct lease_view *out)
 {
     const struct lease *l = lease_at(r, s);
     *out = (struct lease_view){
         .id = l->id,
-        .slot = s,
+        .index = s,
         .ttl_ms = l->ttl_ms,
         .sessions_n = l->sessions_n,
         .renewals = l->renewals,
@@ -169,7 +170,7 @@ static void view_lease(const struct registry *r, slot s, struct lease_view *out)
 enum baton_status registry_session(const struct registry *r, uint64_t id,
                                    struct session_view *out)
 {
-    slot s = find_session(r, id);
+    pool_index s = find_session(r, id);
     if (s == 0) {
         return BATON_NOT_FOUND;
     }
@@ -180,7 +181,7 @@ enum baton_status registry_session(const struct registry *r, uint64_t id,
 enum baton_status registry_lease(const struct registry *r, uint64_t id,
                                  struct lease_view *out)
 {
-    slot s = find_lease(r, id);
+    pool_index s = find_lease(r, id);
     if (s == 0) {
         return BATON_NOT_FOUND;
     }
@@ -198,7 +199,7 @@ enum baton_status registry_policy(const struct registry *r,
                                   struct bytes namespace_name,
                                   struct arena *arena, Pb__Policy *out)
 {
-    slot s = find_namespace(r, namespace_name);
+    pool_index s = find_namespace(r, namespace_name);
     struct policy policy;
     if (s != 0) {
         policy = namespace_at(r, s)->policy;
@@ -304,22 +305,22 @@ static bool in_use(const struct object *o)
     return (o->flags & FLAG_DELETED) == 0;
 }
 
-uint32_t registry_group_slots(const struct registry *r)
+uint32_t registry_group_index_max(const struct registry *r)
 {
     return r->pools[OBJECT_GROUP].high;
 }
 
-uint32_t registry_session_slots(const struct registry *r)
+uint32_t registry_session_index_max(const struct registry *r)
 {
     return r->pools[OBJECT_SESSION].high;
 }
 
-uint32_t registry_lease_slots(const struct registry *r)
+uint32_t registry_lease_index_max(const struct registry *r)
 {
     return r->pools[OBJECT_LEASE].high;
 }
 
-/* True if the slot holds a group. */
+/* True if there is a group at that index. */
 static bool group_is_there(const struct registry *r, uint32_t group)
 {
     return group != 0 && group <= r->pools[OBJECT_GROUP].high &&
@@ -347,8 +348,8 @@ bool registry_group_device(const struct registry *r, uint32_t group,
     if (!group_is_there(r, group)) {
         return false;
     }
-    slot d = *cursor == 0 ? group_at(r, group)->devices
-                          : device_at(r, *cursor)->next;
+    pool_index d = *cursor == 0 ? group_at(r, group)->devices
+                                : device_at(r, *cursor)->next;
     if (d == 0) {
         return false;
     }
@@ -363,13 +364,13 @@ bool registry_group_session(const struct registry *r, uint32_t group,
     if (!group_is_there(r, group)) {
         return false;
     }
-    slot s = 0;
-    slot d = 0;
+    pool_index s = 0;
+    pool_index d = 0;
     if (*cursor == 0) {
         d = group_at(r, group)->devices;
         s = d == 0 ? 0 : device_at(r, d)->sessions;
     } else {
-        const struct session *last = session_at(r, (slot)*cursor);
+        const struct session *last = session_at(r, (pool_index)*cursor);
         s = last->next;
         d = s != 0 ? 0 : device_at(r, last->device)->next;
         s = d != 0 ? device_at(r, d)->sessions : s;
@@ -389,8 +390,8 @@ uint32_t registry_group_skip(const struct registry *r, uint32_t group,
 {
     ASSERT(*cursor == 0);
     uint32_t skipped_n = 0;
-    slot last = 0;
-    slot d = group_is_there(r, group) ? group_at(r, group)->devices : 0;
+    pool_index last = 0;
+    pool_index d = group_is_there(r, group) ? group_at(r, group)->devices : 0;
     while (d != 0 && device_at(r, d)->sessions_n <= n - skipped_n) {
         skipped_n += device_at(r, d)->sessions_n;
         last = device_at(r, d)->sessions;
@@ -408,7 +409,7 @@ bool registry_group_row(const struct registry *r, uint32_t group,
     if (!registry_group_session(r, group, cursor, &out->session)) {
         return false;
     }
-    const struct session *s = session_at(r, (slot)*cursor);
+    const struct session *s = session_at(r, (pool_index)*cursor);
     out->first = s->prev == 0;
     if (out->first) {
         view_scope(r, (struct scope_ref){.group = group, .device = s->device},
@@ -423,7 +424,7 @@ bool registry_group_resumes(const struct registry *r, uint32_t group,
     if (cursor > r->pools[OBJECT_SESSION].high) {
         return false; /* from before a snapshot was loaded */
     }
-    const struct session *s = session_at(r, (slot)cursor);
+    const struct session *s = session_at(r, (pool_index)cursor);
     return s->id == session && in_use(&s->object) &&
            device_at(r, s->device)->group == group;
 }
@@ -442,11 +443,11 @@ bool registry_session_at(const struct registry *r, uint32_t at,
 uint32_t registry_lease_next(const struct registry *r, uint64_t lease,
                              uint32_t after, uint64_t told)
 {
-    const slot l = find_lease(r, lease);
+    const pool_index l = find_lease(r, lease);
     if (l == 0) {
         return 0;
     }
-    const slot first = lease_at(r, l)->sessions;
+    const pool_index first = lease_at(r, l)->sessions;
     if (after == 0) {
         return first;
     }
@@ -465,7 +466,7 @@ bool registry_contender(const struct registry *r, const Pb__Path *group,
     if (walk->parent == 0) {
         walk->parent = digest_parent(namespace_name, name);
     }
-    slot s = walk->session == 0 ? 0 : find_session(r, walk->session);
+    pool_index s = walk->session == 0 ? 0 : find_session(r, walk->session);
     while ((s = parents_next(r, walk->parent, s)) != 0) {
         const struct session_extra *e = session_extra(r, session_at(r, s));
         if (name_is(&r->names, e->parent_name, name) &&
@@ -498,8 +499,8 @@ bool registry_worker_holds(const struct registry *r,
                            const struct session_view *worker, uint32_t *cursor,
                            struct held_view *out)
 {
-    slot p = *cursor == 0 ? partitions_first(r, worker->group_slot)
-                          : device_at(r, *cursor)->next;
+    pool_index p = *cursor == 0 ? partitions_first(r, worker->group_index)
+                                : device_at(r, *cursor)->next;
     while (p != 0 && device_at(r, p)->scope.holder_session != worker->id) {
         p = device_at(r, p)->next;
     }
@@ -507,7 +508,7 @@ bool registry_worker_holds(const struct registry *r,
         return false;
     }
     const struct scope *scope = &device_at(r, p)->scope;
-    const struct scope_ref ref = {worker->group_slot, p};
+    const struct scope_ref ref = {worker->group_index, p};
     *out = (struct held_view){.partition = device_at(r, p)->number,
                               .state_bytes = state_record_received(r, ref).n,
                               .epoch = scope->epoch,

@@ -46,8 +46,8 @@ struct session_view {
     struct capabilities caps;
     int32_t score;
     uint32_t attachment;
-    uint32_t namespace_slot;
-    uint32_t group_slot;
+    uint32_t namespace_index;
+    uint32_t group_index;
     enum role role; /* on its device */
     bool group_leader;
     bool group_backup;
@@ -87,7 +87,7 @@ struct scope_holder {
 
 struct lease_view {
     uint64_t id;
-    uint32_t slot;
+    uint32_t index;
     uint32_t ttl_ms;
     uint32_t sessions_n;
     /* number of logged proofs of life; ExpireLease names it */
@@ -105,13 +105,13 @@ MUST_USE enum baton_status registry_scope(const struct registry *r,
                                           const Pb__Path *path,
                                           struct scope_view *out,
                                           uint32_t *out_reason);
-/* Finds the slots of groups, and brings their holders into the processor's
+/* Finds the indexes of groups, and brings their holders into the processor's
  * cache. 0: there is no such group, or in rare cases only registry_scope()
  * finds it. */
 #define REGISTRY_FIND_MAX 32u
 void registry_find_groups(const struct registry *r, struct bytes namespace_name,
                           const struct bytes *groups, uint32_t n,
-                          uint32_t *out_slots);
+                          uint32_t *out_indexes);
 /* Like registry_scope(), for such a group or its device. False: it has no such
  * device, or the scope is vacant. */
 MUST_USE bool registry_scope_in(const struct registry *r, uint32_t group,
@@ -154,12 +154,12 @@ bool registry_name_left(const struct registry *r, const Pb__OpenSession *c,
 
 /* --- walks ---------------------------------------------------------------- */
 
-/* Walks over slots 1 to registry_*_slots(); an empty slot returns false. A slot
- * is reused only after the object's last event. */
-uint32_t registry_group_slots(const struct registry *r);
-uint32_t registry_session_slots(const struct registry *r);
-uint32_t registry_lease_slots(const struct registry *r);
-/* Returns the namespace's slot; 0: the group's slot is empty. */
+/* Walks over indexes 1 to registry_*_index_max(); an unused index returns
+ * false. An index is reused only after the object's last event. */
+uint32_t registry_group_index_max(const struct registry *r);
+uint32_t registry_session_index_max(const struct registry *r);
+uint32_t registry_lease_index_max(const struct registry *r);
+/* Returns the namespace's index; 0: the group's index is unused. */
 uint32_t registry_group_namespace(const struct registry *r, uint32_t group);
 bool registry_group_scope(const struct registry *r, uint32_t group,
                           struct scope_view *out);
@@ -187,12 +187,12 @@ bool registry_group_row(const struct registry *r, uint32_t group,
  * began. */
 bool registry_group_resumes(const struct registry *r, uint32_t group,
                             uint64_t cursor, uint64_t session);
-bool registry_session_at(const struct registry *r, uint32_t slot,
+bool registry_session_at(const struct registry *r, uint32_t index,
                          struct session_view *out);
-/* Walks a lease's sessions. Returns the slot after `after`, in which the caller
- * found the session `told`; 0: the end. `after` 0 starts the walk. It starts
- * again if `told` has left the lease. The walk misses sessions that joined
- * since it began. Once the lease has ended, it may miss others, too. */
+/* Walks a lease's sessions. Returns the index after `after`, at which the
+ * caller found the session `told`; 0: the end. `after` 0 starts the walk. It
+ * starts again if `told` has left the lease. The walk misses sessions that
+ * joined since it began. Once the lease has ended, it may miss others, too. */
 uint32_t registry_lease_next(const struct registry *r, uint64_t lease,
                              uint32_t after, uint64_t told);
 /* A walk over the contenders for a group's slots, in no order. It may continue
@@ -214,14 +214,14 @@ static inline bool session_view_holds_role(const struct session_view *s)
 }
 /* Returns the scope that the session leads, its group's or its device's; false:
  * it doesn't. */
-bool registry_session_leads(const struct registry *r, uint32_t slot, bool group,
-                            struct scope_view *out);
+bool registry_session_leads(const struct registry *r, uint32_t index,
+                            bool group, struct scope_view *out);
 /* Walks over the partitions that a worker holds, by their numbers. *cursor is
  * first 0; false at the end. The whole walk looks at all of the group's. */
 bool registry_worker_holds(const struct registry *r,
                            const struct session_view *worker, uint32_t *cursor,
                            struct held_view *out);
-bool registry_lease_at(const struct registry *r, uint32_t slot,
+bool registry_lease_at(const struct registry *r, uint32_t index,
                        struct lease_view *out);
 
 /* True if idle groups keep their keys unless a policy has shared_keep_ms. */

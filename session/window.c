@@ -4,10 +4,10 @@
 /* A lease's blocks form a list, newest first: new sequences are near its
  * head. */
 
-static slot make_block(struct registry *r, slot lease, uint64_t block,
-                       slot *link)
+static pool_index make_block(struct registry *r, pool_index lease,
+                             uint64_t block, pool_index *link)
 {
-    slot s = pool_take(&r->pools[OBJECT_WINDOW]);
+    pool_index s = pool_take(&r->pools[OBJECT_WINDOW]);
     struct window *w = window_at(r, s);
     r->objects_n[OBJECT_WINDOW]++;
     r->accounts[account_of(lease_at(r, lease)->owner)].blocks_n++;
@@ -21,19 +21,20 @@ static slot make_block(struct registry *r, slot lease, uint64_t block,
 }
 
 /* Returns the link to the block, or where it belongs. */
-static slot *link_of(const struct registry *r, slot lease, uint64_t block)
+static pool_index *link_of(const struct registry *r, pool_index lease,
+                           uint64_t block)
 {
-    slot *link = &lease_at(r, lease)->window;
+    pool_index *link = &lease_at(r, lease)->window;
     while (*link != 0 && window_at(r, *link)->block > block) {
         link = &window_at(r, *link)->next;
     }
     return link;
 }
 
-const struct reply *window_find(const struct registry *r, slot lease,
+const struct reply *window_find(const struct registry *r, pool_index lease,
                                 uint64_t sequence)
 {
-    slot s = *link_of(r, lease, sequence / WINDOW_BLOCK);
+    pool_index s = *link_of(r, lease, sequence / WINDOW_BLOCK);
     if (s == 0) {
         return NULL;
     }
@@ -47,14 +48,14 @@ const struct reply *window_find(const struct registry *r, slot lease,
 }
 
 /* Removes the block at `*link` and all older ones. */
-static void drop_from(struct registry *r, slot lease, slot *link)
+static void drop_from(struct registry *r, pool_index lease, pool_index *link)
 {
     struct lease *l = lease_at(r, lease);
-    slot s = *link;
+    pool_index s = *link;
     *link = 0;
     while (s != 0) {
         const struct window *w = window_at(r, s);
-        slot next = w->next;
+        pool_index next = w->next;
         uint32_t n = (uint32_t)__builtin_popcount(w->present);
         ASSERT(l->window_n >= n);
         l->window_n -= n;
@@ -64,7 +65,7 @@ static void drop_from(struct registry *r, slot lease, slot *link)
     }
 }
 
-static void trim(struct registry *r, slot lease, uint64_t first)
+static void trim(struct registry *r, pool_index lease, uint64_t first)
 {
     struct lease *l = lease_at(r, lease);
     if (first <= l->sequence_min) {
@@ -73,7 +74,7 @@ static void trim(struct registry *r, slot lease, uint64_t first)
     l->sequence_min = first;
     dirty_mark(r, OBJECT_LEASE, lease);
     uint64_t block = first / WINDOW_BLOCK;
-    slot *link = link_of(r, lease, block);
+    pool_index *link = link_of(r, lease, block);
     if (*link != 0 && window_at(r, *link)->block == block) {
         struct window *w = window_at(r, *link);
         uint32_t below = (1u << first % WINDOW_BLOCK) - 1;
@@ -91,7 +92,7 @@ static void trim(struct registry *r, slot lease, uint64_t first)
     drop_from(r, lease, link);
 }
 
-enum baton_status window_admit(struct registry *r, slot lease,
+enum baton_status window_admit(struct registry *r, pool_index lease,
                                uint64_t sequence, uint64_t first_outstanding)
 {
     ASSERT(sequence >= first_outstanding);
@@ -113,7 +114,7 @@ enum baton_status window_admit(struct registry *r, slot lease,
     return BATON_OK;
 }
 
-bool window_exceeds_share(const struct registry *r, slot lease)
+bool window_exceeds_share(const struct registry *r, pool_index lease)
 {
     const uint64_t owner = lease_at(r, lease)->owner;
     const struct share_use use = {r->accounts[account_of(owner)].blocks_n,
@@ -122,15 +123,15 @@ bool window_exceeds_share(const struct registry *r, slot lease)
     return owner != 0 && use.own >= share_max(use);
 }
 
-void window_keep(struct registry *r, slot lease, uint64_t sequence,
+void window_keep(struct registry *r, pool_index lease, uint64_t sequence,
                  const struct reply *reply)
 {
     struct lease *l = lease_at(r, lease);
     ASSERT(sequence >= l->sequence_min);
     ASSERT(window_find(r, lease, sequence) == NULL);
     uint64_t block = sequence / WINDOW_BLOCK;
-    slot *link = link_of(r, lease, block);
-    slot s = *link;
+    pool_index *link = link_of(r, lease, block);
+    pool_index s = *link;
     if (s == 0 || window_at(r, s)->block != block) {
         s = make_block(r, lease, block, link);
     }
@@ -142,7 +143,7 @@ void window_keep(struct registry *r, slot lease, uint64_t sequence,
     dirty_mark(r, OBJECT_WINDOW, s);
 }
 
-void window_drop(struct registry *r, slot lease)
+void window_drop(struct registry *r, pool_index lease)
 {
     struct lease *l = lease_at(r, lease);
     drop_from(r, lease, &l->window);
@@ -150,9 +151,9 @@ void window_drop(struct registry *r, slot lease)
     ASSERT(l->window_n == 0);
 }
 
-slot window_load(struct registry *r, slot lease, uint64_t block)
+pool_index window_load(struct registry *r, pool_index lease, uint64_t block)
 {
-    slot *link = link_of(r, lease, block);
+    pool_index *link = link_of(r, lease, block);
     if (*link != 0 && window_at(r, *link)->block == block) {
         return 0;
     }

@@ -35,7 +35,7 @@ static void identify(struct node *n, struct caller *caller)
     if (!access_is(n->registry, caller->viewer.identity, &caller->credential)) {
         caller->viewer.identity =
             access_identify(n->registry, &caller->credential);
-        turn_charge(n, WORK_LOOK, access_slots(n->registry));
+        turn_charge(n, WORK_LOOK, access_index_max(n->registry));
     }
 }
 
@@ -495,12 +495,12 @@ void node_access_describe(struct node *n, uint64_t conn,
                     &n->answer, &result);
     if (lists) {
         /* It looked for strangers among all leases. */
-        const uint64_t leases_n = registry_lease_slots(n->registry);
+        const uint64_t leases_n = registry_lease_index_max(n->registry);
         turn_charge(n, WORK_ROW, leases_n);
         n->gate.lists_ms =
             leases_n < LIST_LEASES_MANY ? 0 : n->now_ms + LIST_EVERY_MS;
     }
-    turn_charge(n, WORK_LOOK, access_slots(n->registry));
+    turn_charge(n, WORK_LOOK, access_index_max(n->registry));
     result.without_secret = request->get_access->all && !n->options.has_secret;
     answer_init(n, &m, request->id);
     m.result_case = PB__CLIENT_MESSAGE__RESULT_ACCESS;

@@ -278,19 +278,19 @@ static void request_renew(struct node *n, uint64_t conn,
                                        (int64_t)request->renew->lease});
         return;
     }
-    if (deadlines_expiring(n->deadlines, lease.slot)) {
+    if (deadlines_expiring(n->deadlines, lease.index)) {
         answer_refuse(n, conn, request->id,
                       (struct refusal){BATON_BUSY, REASON_NONE, 0});
         return;
     }
-    if (deadlines_must_log(n->deadlines, lease.slot, node_cluster_ms(n))) {
+    if (deadlines_must_log(n->deadlines, lease.index, node_cluster_ms(n))) {
         renew_by_log(n, conn, request);
         return;
     }
     /* S14: only a leader that a quorum follows may acknowledge. The time limit
      * for that depends on settings that are equal on all nodes. */
     if (n->settings_agree && raft_lease_valid(n->raft, n->now_ms, 0) &&
-        deadlines_heard(n->deadlines, lease.slot, n->now_ms)) {
+        deadlines_heard(n->deadlines, lease.index, n->now_ms)) {
         node_renewed(n, conn, request->id,
                      &(struct renewal){request->renew->lease,
                                        request->renew->number, lease.ttl_ms});

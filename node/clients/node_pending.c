@@ -79,7 +79,7 @@ static void pending_answer(struct node *n, const struct pending *p,
                                        (int64_t)p->lease});
         return;
     }
-    if (!deadlines_heard(n->deadlines, lease.slot, p->received_ms)) {
+    if (!deadlines_heard(n->deadlines, lease.index, p->received_ms)) {
         answer_refuse(n, p->conn, p->id,
                       (struct refusal){BATON_BUSY, REASON_NONE, 0});
         return;

@@ -68,10 +68,10 @@ static bool watch_takes(const struct watches *ws, const struct watch *w,
     }
     /* Groups that the walk hasn't reached are sent later, with their current
      * state. */
-    return w->kind == WATCH_LEASE
-               ? w->walking > 0
-               : w->set != NULL || e->group_slot == 0 ||
-                     e->group_slot <= w->walked || e->group_slot == w->walking;
+    return w->kind == WATCH_LEASE ? w->walking > 0
+                                  : w->set != NULL || e->group_index == 0 ||
+                                        e->group_index <= w->walked ||
+                                        e->group_index == w->walking;
 }
 
 static void hit_namespace(struct watches *ws, struct watch *w,

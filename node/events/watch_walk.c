@@ -263,7 +263,7 @@ static uint32_t next_group(struct watches *ws, const struct watch_env *env,
 static enum walk walk_groups(struct watches *ws, const struct watch_env *env,
                              struct watch *w, struct rows *rows)
 {
-    const uint32_t end = registry_group_slots(env->registry);
+    const uint32_t end = registry_group_index_max(env->registry);
     while (w->walked < end) {
         const uint32_t group = next_group(ws, env, w);
         if (group == 0) {

@@ -43,7 +43,7 @@ static void lease_logged(struct node *n, uint64_t id, uint64_t time_ms)
         /* A new leader may apply the entry long after it was written. The proof
          * counts from the entry's time. */
         uint64_t age_ms = node_cluster_ms(n) - time_ms;
-        deadlines_logged(n->deadlines, lease.slot, lease.ttl_ms, time_ms,
+        deadlines_logged(n->deadlines, lease.index, lease.ttl_ms, time_ms,
                          n->now_ms - min_u64(age_ms, n->now_ms));
     }
 }
@@ -57,7 +57,7 @@ static void touched_logged(struct node *n, const Pb__Touched *touched,
         id += touched->lease_deltas[i];
         if (registry_lease(n->registry, id, &lease) == BATON_OK &&
             !lease.ended) {
-            deadlines_touched_at(n->deadlines, lease.slot, time_ms);
+            deadlines_touched_at(n->deadlines, lease.index, time_ms);
         }
     }
 }
@@ -77,7 +77,7 @@ static uint32_t ending_slot(const struct node *n, const Pb__Command *command)
         lease.ended) {
         return 0;
     }
-    return lease.slot;
+    return lease.index;
 }
 
 static void leases_applied(struct node *n, const Pb__Command *command,
@@ -309,7 +309,7 @@ static void load_deadlines(struct node *n)
     n->deadlines = deadlines_init(
         n->deadlines_memory,
         registry_pool_sizes(&n->options.registry_limits).leases_n, n->now_ms);
-    uint32_t slots = registry_lease_slots(n->registry);
+    uint32_t slots = registry_lease_index_max(n->registry);
     for (uint32_t s = 1; s <= slots; s++) {
         struct lease_view lease;
         if (registry_lease_at(n->registry, s, &lease) && !lease.ended) {

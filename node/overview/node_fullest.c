@@ -47,7 +47,7 @@ void node_fullest_tick(struct node *n)
         return;
     }
     s->look_ms = n->now_ms + LOOK_MS;
-    const uint32_t end = registry_usage_slots(n->registry);
+    const uint32_t end = registry_usage_index_max(n->registry);
     for (uint32_t i = 0; i < LOOK_SLOTS_N && s->after < end; i++) {
         char name[NAME_BYTES_MAX + 1];
         if (registry_usage_name(n->registry, ++s->after, name)) {

@@ -15,7 +15,7 @@ void node_overdue_tick(struct node *n)
         return;
     }
     s->look_ms = n->now_ms + LOOK_MS;
-    const uint32_t end = registry_job_slots(n->registry);
+    const uint32_t end = registry_job_index_max(n->registry);
     for (uint32_t cost = 0; cost < LOOK_SLOTS_N && s->after < end; cost++) {
         struct job_view job;
         if (!registry_job_at(n->registry, ++s->after, n->wall_ms, &job)) {

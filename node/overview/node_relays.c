@@ -84,8 +84,9 @@ static void search_registry(struct node *n)
 {
     struct known_relays *k = &n->known_relays;
     const uint32_t relays =
-        registry_namespace_slot(n->registry, codec_text(RELAYS_NAMESPACE));
-    const uint32_t end = relays == 0 ? 0 : registry_group_slots(n->registry);
+        registry_namespace_index(n->registry, codec_text(RELAYS_NAMESPACE));
+    const uint32_t end =
+        relays == 0 ? 0 : registry_group_index_max(n->registry);
     for (uint32_t cost = 0; cost < LOOK_SLOTS_N && k->after < end; cost++) {
         if (registry_group_namespace(n->registry, ++k->after) == relays) {
             cost += add_registered(n, k->after);

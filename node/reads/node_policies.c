@@ -71,7 +71,7 @@ void node_policies_page(struct node *n, const struct read *read,
     if (read->limit != 0 && read->limit < POLICIES_A_PAGE) {
         oldest.limit = read->limit;
     }
-    const uint32_t end = registry_namespace_slots(n->registry);
+    const uint32_t end = registry_namespace_index_max(n->registry);
     for (uint32_t at = 1; at <= end; at++) {
         struct namespace_summary ns;
         if (registry_namespace_at(n->registry, at, &ns) &&

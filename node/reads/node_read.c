@@ -517,7 +517,7 @@ static void serve_renew(struct node *n, const struct read *read)
                lease.ended) {
         refuse(n, read, BATON_EXPIRED, REASON_LEASE_ENDED,
                (int64_t)read->lease);
-    } else if (!deadlines_heard(n->deadlines, lease.slot, read->received_ms)) {
+    } else if (!deadlines_heard(n->deadlines, lease.index, read->received_ms)) {
         refuse(n, read, BATON_BUSY, REASON_NONE, 0);
     } else {
         node_renewed(

@@ -98,7 +98,7 @@ void node_sessions_page(struct node *n, uint64_t cursor,
         !registry_has_namespace_key(r, namespace_name)) {
         return;
     }
-    const uint32_t end = registry_group_slots(r);
+    const uint32_t end = registry_group_index_max(r);
     const uint32_t last =
         group > UINT32_MAX - GROUPS_A_PAGE ? UINT32_MAX : group + GROUPS_A_PAGE;
     for (; group <= end; group++) {

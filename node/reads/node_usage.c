@@ -50,7 +50,7 @@ Pb__NamespaceUsage *node_usage_message(const struct usage *u, struct arena *a)
 void node_usage_list(struct node *n, const struct read *read,
                      Pb__NamespacesResult *out)
 {
-    const uint32_t slots_n = registry_usage_slots(n->registry);
+    const uint32_t slots_n = registry_usage_index_max(n->registry);
     const uint32_t after = (uint32_t)min_u64(read->cursor, slots_n);
     const uint32_t end = (uint32_t)min_u64(after + PAGE_SLOTS_N, slots_n);
     pb__namespaces_result__init(out);

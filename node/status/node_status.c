@@ -171,7 +171,7 @@ static uint64_t fill_batons(struct node *n, struct arena *a,
 {
     Pb__HeldBaton *all = arena_alloc(a, BATONS_MAX * sizeof *all);
     out->batons = arena_alloc(a, BATONS_MAX * sizeof(void *));
-    uint32_t end = registry_group_slots(n->registry);
+    uint32_t end = registry_group_index_max(n->registry);
     uint64_t time_ms = node_cluster_ms(n);
     uint32_t devices_n = 0;
     uint32_t roles_n = 0;

@@ -49,10 +49,11 @@ uint64_t access_rules(const struct registry *r)
     return r->access_rules;
 }
 
-slot access_next(const struct registry *r, enum access_kind kind, slot after)
+pool_index access_next(const struct registry *r, enum access_kind kind,
+                       pool_index after)
 {
     ASSERT(kind != ACCESS_FREE);
-    for (slot s = after + 1; s <= r->pools[OBJECT_ACCESS].high; s++) {
+    for (pool_index s = after + 1; s <= r->pools[OBJECT_ACCESS].high; s++) {
         const struct access_record *record = access_at(r, s);
         if (record->kind == kind &&
             (record->object.flags & FLAG_DELETED) == 0) {
@@ -68,13 +69,13 @@ static bool is_same(const char *a, const char *b)
     return n == strlen(b) && memcmp(a, b, n) == 0;
 }
 
-slot access_find(const struct registry *r, enum access_kind kind,
-                 const char *name)
+pool_index access_find(const struct registry *r, enum access_kind kind,
+                       const char *name)
 {
     if (kind == ACCESS_ROLE && is_same(name, ACCESS_ADMIN_ROLE)) {
-        return ADMIN_ROLE_SLOT;
+        return ADMIN_ROLE_INDEX;
     }
-    slot s = access_next(r, kind, 0);
+    pool_index s = access_next(r, kind, 0);
     while (s != 0 && !is_same(access_at(r, s)->name, name)) {
         s = access_next(r, kind, s);
     }
@@ -96,7 +97,7 @@ uint32_t access_token_at(const struct access_identity *identity,
 bool access_is(const struct registry *r, uint32_t identity,
                const struct credential *c)
 {
-    if (identity == 0 || identity > access_slots(r)) {
+    if (identity == 0 || identity > access_index_max(r)) {
         return false;
     }
     const struct access_record *record = access_at(r, identity);
@@ -112,23 +113,23 @@ bool access_is(const struct registry *r, uint32_t identity,
 
 uint32_t access_identify(const struct registry *r, const struct credential *c)
 {
-    slot found = 0;
+    pool_index found = 0;
     if (!c->has_token && c->certificate[0] == '\0') {
         return 0;
     }
-    for (slot s = 1; s <= access_slots(r); s++) {
+    for (pool_index s = 1; s <= access_index_max(r); s++) {
         found = access_is(r, s, c) ? s : found;
     }
     return found;
 }
 
-uint32_t access_slots(const struct registry *r)
+uint32_t access_index_max(const struct registry *r)
 {
     return r->pools[OBJECT_ACCESS].high;
 }
 
 static const struct access_identity *identity_at(const struct registry *r,
-                                                 slot s)
+                                                 pool_index s)
 {
     const struct access_record *record = access_at(r, s);
     ASSERT(record->kind == ACCESS_IDENTITY);
@@ -144,10 +145,10 @@ const char *access_name(const struct registry *r, uint32_t identity)
 /* --- verbs ---------------------------------------------------------------- */
 
 /* `name` NULL: on any namespace. */
-static uint32_t role_verbs(const struct registry *r, slot s,
+static uint32_t role_verbs(const struct registry *r, pool_index s,
                            const struct bytes *name)
 {
-    if (s == ADMIN_ROLE_SLOT) {
+    if (s == ADMIN_ROLE_INDEX) {
         return VERBS_ALL;
     }
     const struct access_role *role = &access_at(r, s)->role;
@@ -163,13 +164,13 @@ static uint32_t role_verbs(const struct registry *r, slot s,
     return (verbs & VERB_ADMIN) != 0 ? VERBS_ALL : verbs;
 }
 
-uint32_t access_role_verbs(const struct registry *r, slot role)
+uint32_t access_role_verbs(const struct registry *r, pool_index role)
 {
     const struct bytes all = {NULL, 0};
     return role_verbs(r, role, &all);
 }
 
-static uint32_t identity_verbs(const struct registry *r, slot s,
+static uint32_t identity_verbs(const struct registry *r, pool_index s,
                                const struct bytes *name)
 {
     if (s == 0) {
@@ -233,7 +234,7 @@ uint32_t access_lease_offender(const struct registry *r, uint32_t identity,
     if ((access_verbs(r, identity, name) & both) == both) {
         return 0;
     }
-    slot s = lease_at(r, lease)->stakes;
+    pool_index s = lease_at(r, lease)->stakes;
     while (s != 0 && access_stake_lacks(r, identity, s, &name) == 0) {
         s = stake_at(r, s)->next;
     }
@@ -242,7 +243,7 @@ uint32_t access_lease_offender(const struct registry *r, uint32_t identity,
 
 /* --- invariants ----------------------------------------------------------- */
 
-void access_check_record(const struct registry *r, slot s)
+void access_check_record(const struct registry *r, pool_index s)
 {
     const struct access_record *record = access_at(r, s);
     ASSERT(access_is_name(record->name));
@@ -256,8 +257,8 @@ void access_check_record(const struct registry *r, slot s)
     ASSERT(identity->tokens_n <= ACCESS_TOKENS_MAX);
     ASSERT(!access_is_taken(r, identity, s));
     for (uint32_t i = 0; i < identity->roles_n; i++) {
-        const slot role = identity->roles[i];
-        ASSERT(role == ADMIN_ROLE_SLOT ||
+        const pool_index role = identity->roles[i];
+        ASSERT(role == ADMIN_ROLE_INDEX ||
                access_next(r, ACCESS_ROLE, role - 1) == role);
     }
 }

@@ -11,7 +11,7 @@
  * command names the rules that allowed it, and is void if they have changed
  * before its entry. So applying a command needs no other check.
  *
- * These functions change nothing. An identity is a slot, valid until
+ * These functions change nothing. An identity is a pool index, valid until
  * access_rules() changes or the registry is loaded again; 0: none. */
 #ifndef SESSION_ACCESS_ACCESS_H
 #define SESSION_ACCESS_ACCESS_H
@@ -41,7 +41,7 @@ uint64_t access_rules(const struct registry *r);
  * certificate. The time doesn't depend on the bytes of any hash. */
 uint32_t access_identify(const struct registry *r, const struct credential *c);
 /* The number of records that it looks at. */
-uint32_t access_slots(const struct registry *r);
+uint32_t access_index_max(const struct registry *r);
 /* True if it would return this identity. Accepts any number. */
 bool access_is(const struct registry *r, uint32_t identity,
                const struct credential *c);
@@ -63,8 +63,8 @@ bool access_owns(const struct registry *r, uint32_t identity, uint64_t owner);
  * (session/table/stakes.h), and their namespace. */
 uint32_t access_stake_lacks(const struct registry *r, uint32_t identity,
                             uint32_t stake, struct bytes *out_namespace);
-/* Returns a stake of the lease in that slot for which it lacks a verb; 0: there
- * is none. O(the lease's namespaces). */
+/* Returns a stake of the lease at that index for which it lacks a verb; 0:
+ * there is none. O(the lease's namespaces). */
 uint32_t access_lease_offender(const struct registry *r, uint32_t identity,
                                uint32_t lease);
 

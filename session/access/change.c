@@ -134,7 +134,7 @@ struct amendment {
     struct credential credential; /* the caller's */
     /* The caller must stay an admin. Its identity; 0: it has none. */
     bool guarded;
-    slot caller;
+    pool_index caller;
 };
 
 /* Returns false, so that a step can end with it. */
@@ -147,7 +147,7 @@ static bool refuse(const struct amendment *change, enum baton_status status,
 
 /* True if one of the identity's roles besides `without` has the verb admin. */
 static bool is_admin(const struct registry *r,
-                     const struct access_identity *identity, slot without)
+                     const struct access_identity *identity, pool_index without)
 {
     uint32_t verbs = 0;
     for (uint32_t i = 0; i < identity->roles_n; i++) {
@@ -158,9 +158,9 @@ static bool is_admin(const struct registry *r,
     return (verbs & VERB_ADMIN) != 0;
 }
 
-/* Returns the record in slot `s`, or a new one if that is 0; NULL: refused. */
+/* Returns the record at index `s`, or a new one if that is 0; NULL: refused. */
 static struct access_record *to_write(const struct amendment *change,
-                                      enum access_kind kind, slot s)
+                                      enum access_kind kind, pool_index s)
 {
     struct registry *r = change->a->r;
     const uint32_t most = r->pools[OBJECT_ACCESS].capacity / 2;
@@ -179,7 +179,7 @@ static bool set_role(const struct amendment *change)
 {
     const struct registry *r = change->a->r;
     const Pb__ChangeAccess *c = change->c;
-    const slot s = access_find(r, ACCESS_ROLE, c->name);
+    const pool_index s = access_find(r, ACCESS_ROLE, c->name);
     uint32_t verbs = 0;
     for (size_t i = 0; i < c->n_grants; i++) {
         verbs |= c->grants[i]->verbs;
@@ -198,12 +198,12 @@ static bool set_role(const struct amendment *change)
 static bool remove_role(const struct amendment *change)
 {
     struct registry *r = change->a->r;
-    const slot role = access_find(r, ACCESS_ROLE, change->c->name);
+    const pool_index role = access_find(r, ACCESS_ROLE, change->c->name);
     if (role == 0) {
         return refuse(change, BATON_NOT_FOUND, REASON_NO_ROLE, 0);
     }
     int64_t users_n = 0;
-    for (slot s = access_next(r, ACCESS_IDENTITY, 0); s != 0;
+    for (pool_index s = access_next(r, ACCESS_IDENTITY, 0); s != 0;
          s = access_next(r, ACCESS_IDENTITY, s)) {
         const struct access_identity *identity = &access_at(r, s)->identity;
         for (uint32_t i = 0; i < identity->roles_n; i++) {
@@ -220,7 +220,7 @@ static bool remove_role(const struct amendment *change)
 static bool remove_identity(const struct amendment *change)
 {
     struct registry *r = change->a->r;
-    const slot s = access_find(r, ACCESS_IDENTITY, change->c->name);
+    const pool_index s = access_find(r, ACCESS_IDENTITY, change->c->name);
     if (s == 0) {
         return refuse(change, BATON_NOT_FOUND, REASON_NO_IDENTITY, 0);
     }
@@ -261,7 +261,7 @@ static bool edit(const struct amendment *change,
     const bool adds = c->change == CHANGE(ADD_IDENTITY);
     if (c->change == CHANGE(RECOVER)) {
         *identity =
-            (struct access_identity){.roles = {ADMIN_ROLE_SLOT}, .roles_n = 1};
+            (struct access_identity){.roles = {ADMIN_ROLE_INDEX}, .roles_n = 1};
     }
     identity->owner = access_owner_of(c->name);
     if ((adds || c->change == CHANGE(SET_ROLES)) &&
@@ -295,7 +295,7 @@ static bool change_identity(const struct amendment *change)
 {
     const struct registry *r = change->a->r;
     const Pb__AccessChange kind = change->c->change;
-    const slot s = access_find(r, ACCESS_IDENTITY, change->c->name);
+    const pool_index s = access_find(r, ACCESS_IDENTITY, change->c->name);
     if (s != 0 && kind == CHANGE(ADD_IDENTITY)) {
         return refuse(change, BATON_CONFLICT, REASON_IDENTITY_EXISTS, 0);
     }
@@ -324,7 +324,7 @@ static bool change_identity(const struct amendment *change)
 }
 
 static void make_first(struct registry *r, uint64_t born, const char *name,
-                       slot role, ProtobufCBinaryData token_hash)
+                       pool_index role, ProtobufCBinaryData token_hash)
 {
     struct access_identity *identity =
         &access_at(r, access_make(r, ACCESS_IDENTITY, born, name))->identity;
@@ -351,11 +351,11 @@ static bool found(const struct amendment *change)
     /* Two identities need two keys for their rows. No earlier entry has used
      * its index for that. */
     if (c->admin_token_hash.len > 0) {
-        make_first(r, index - 1, ACCESS_ADMIN_ROLE, ADMIN_ROLE_SLOT,
+        make_first(r, index - 1, ACCESS_ADMIN_ROLE, ADMIN_ROLE_INDEX,
                    c->admin_token_hash);
     }
     if (c->token_hash.len > 0) {
-        const slot role = access_make(r, ACCESS_ROLE, index, c->name);
+        const pool_index role = access_make(r, ACCESS_ROLE, index, c->name);
         access_set_grants(&access_at(r, role)->role, c->grants, c->n_grants);
         make_first(r, index, c->name, role, c->token_hash);
     }

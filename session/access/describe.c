@@ -4,11 +4,11 @@
 #include "session/access/records.h"
 #include "session/views.h"
 
-/* Slots on a page. The longest roles then take 600 KiB, which fits a frame. */
-#define PAGE_SLOTS 256u
-#define LABELS_MAX 8u
+/* Records on a page. The longest roles then take 600 KiB, and fit a frame. */
+#define PAGE_RECORDS 256u
+#define LABELS_MAX   8u
 /* Places for the two owners of each identity, at most half of them used. */
-#define OWNERS_N (2 * ACCESS_SLOTS + 8)
+#define OWNERS_N (2 * ACCESS_CAPACITY + 8)
 
 static void *take(struct arena *arena, size_t n)
 {
@@ -17,8 +17,8 @@ static void *take(struct arena *arena, size_t n)
     return at;
 }
 
-static void add_record(const struct registry *r, slot s, struct arena *arena,
-                       Pb__AccessResult *out)
+static void add_record(const struct registry *r, pool_index s,
+                       struct arena *arena, Pb__AccessResult *out)
 {
     struct access_record *record = access_at(r, s);
     if (record->kind == ACCESS_FREE ||
@@ -40,7 +40,8 @@ static void add_record(const struct registry *r, slot s, struct arena *arena,
 }
 
 /* Returns the place of the identity that has this owner, or a free one. */
-static slot *place_of(const struct registry *r, slot *owners, uint64_t owner)
+static pool_index *place_of(const struct registry *r, pool_index *owners,
+                            uint64_t owner)
 {
     size_t at = owner % OWNERS_N;
     while (owners[at] != 0 && !access_owns(r, owners[at], owner)) {
@@ -53,9 +54,9 @@ static slot *place_of(const struct registry *r, slot *owners, uint64_t owner)
 static void add_strangers(const struct registry *r, struct arena *arena,
                           Pb__AccessResult *out)
 {
-    slot *owners = take(arena, OWNERS_N * sizeof *owners);
+    pool_index *owners = take(arena, OWNERS_N * sizeof *owners);
     memset(owners, 0, OWNERS_N * sizeof *owners);
-    for (slot s = access_next(r, ACCESS_IDENTITY, 0); s != 0;
+    for (pool_index s = access_next(r, ACCESS_IDENTITY, 0); s != 0;
          s = access_next(r, ACCESS_IDENTITY, s)) {
         const struct access_identity *identity = &access_at(r, s)->identity;
         *place_of(r, owners, identity->owner) = s;
@@ -64,12 +65,12 @@ static void add_strangers(const struct registry *r, struct arena *arena,
         }
     }
     out->stranger_labels = take(arena, LABELS_MAX * sizeof(char *));
-    for (slot s = 1; s <= registry_lease_slots(r); s++) {
+    for (pool_index s = 1; s <= registry_lease_index_max(r); s++) {
         struct lease_view lease;
         if (!registry_lease_at(r, s, &lease) || lease.ended) {
             continue;
         }
-        const slot identity = *place_of(r, owners, lease.owner);
+        const pool_index identity = *place_of(r, owners, lease.owner);
         if (identity != 0 && access_lease_offender(r, identity, s) == 0) {
             continue;
         }
@@ -86,9 +87,9 @@ static void add_page(const struct registry *r, uint64_t cursor,
 {
     const uint32_t high = r->pools[OBJECT_ACCESS].high;
     const uint64_t first = min_u64(cursor, high);
-    const uint64_t last = min_u64(first + PAGE_SLOTS, high);
+    const uint64_t last = min_u64(first + PAGE_RECORDS, high);
     for (uint64_t s = first + 1; s <= last; s++) {
-        add_record(r, (slot)s, arena, out);
+        add_record(r, (pool_index)s, arena, out);
     }
     out->next = last < high ? last : 0;
     if (cursor == 0) {
@@ -100,14 +101,14 @@ void access_describe(const struct registry *r, const struct credential *caller,
                      const Pb__GetAccess *get, struct arena *arena,
                      Pb__AccessResult *out)
 {
-    const slot own = access_identify(r, caller);
+    const pool_index own = access_identify(r, caller);
     pb__access_result__init(out);
     out->enabled = r->access_on;
     /* Encoding only reads them. */
     out->caller = (char *)(uintptr_t)access_name(r, own);
     out->caller_certificate = (char *)(uintptr_t)caller->certificate;
-    out->identities = take(arena, PAGE_SLOTS * sizeof(void *));
-    out->roles = take(arena, PAGE_SLOTS * sizeof(void *));
+    out->identities = take(arena, PAGE_RECORDS * sizeof(void *));
+    out->roles = take(arena, PAGE_RECORDS * sizeof(void *));
     const struct access_identity *identity =
         own == 0 ? NULL : &access_at(r, own)->identity;
     if (identity != NULL && caller->has_token) {
@@ -119,7 +120,7 @@ void access_describe(const struct registry *r, const struct credential *caller,
     } else if (identity != NULL) {
         add_record(r, own, arena, out);
         for (uint32_t i = 0; i < identity->roles_n; i++) {
-            if (identity->roles[i] != ADMIN_ROLE_SLOT) {
+            if (identity->roles[i] != ADMIN_ROLE_INDEX) {
                 add_record(r, identity->roles[i], arena, out);
             }
         }

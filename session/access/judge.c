@@ -95,7 +95,7 @@ static struct access_verdict may_carry(const struct judging *j,
     struct access_verdict verdict = {.status = BATON_NOT_ALLOWED,
                                      .reason = REASON_LEASE_OWNER,
                                      .lease = lease->id};
-    if (stake != 0 && stake_at(j->r, stake)->lease == lease->slot) {
+    if (stake != 0 && stake_at(j->r, stake)->lease == lease->index) {
         verdict.lacks = access_stake_lacks(j->r, j->identity, stake,
                                            &verdict.namespace_name);
     }
@@ -108,7 +108,7 @@ static struct access_verdict may_keep_alive(const struct judging *j,
                                             const struct lease_view *lease)
 {
     struct lease_memo *memo = &j->memos->all[lease->id % LEASE_MEMOS_N];
-    const struct lease *own = lease_at(j->r, lease->slot);
+    const struct lease *own = lease_at(j->r, lease->index);
     if (memo->lease == lease->id && memo->stakes_raised == own->stakes_raised) {
         const struct access_verdict verdict = may_carry(j, lease, memo->stake);
         if (memo->stake == 0 || verdict.status != BATON_OK) {
@@ -116,7 +116,7 @@ static struct access_verdict may_keep_alive(const struct judging *j,
         }
     }
     const uint32_t offender =
-        access_lease_offender(j->r, j->identity, lease->slot);
+        access_lease_offender(j->r, j->identity, lease->index);
     if (own->stakes_n >= MEMO_STAKES_MIN) {
         *memo = (struct lease_memo){lease->id, own->stakes_raised, offender};
     }

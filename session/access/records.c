@@ -34,11 +34,11 @@ bool access_certificate_is_valid(const char *certificate)
     return utf8_is_text(check_bytes(certificate), CERTIFICATE_BYTES_MAX);
 }
 
-slot access_make(struct registry *r, enum access_kind kind, uint64_t born,
-                 const char *name)
+pool_index access_make(struct registry *r, enum access_kind kind, uint64_t born,
+                       const char *name)
 {
     ASSERT(access_is_name(name));
-    const slot s = pool_take(&r->pools[OBJECT_ACCESS]);
+    const pool_index s = pool_take(&r->pools[OBJECT_ACCESS]);
     r->objects_n[OBJECT_ACCESS]++;
     dirty_mark(r, OBJECT_ACCESS, s);
     struct access_record *record = access_at(r, s);
@@ -66,7 +66,7 @@ bool access_set_roles(const struct registry *r,
                       struct access_identity *identity, char *const *roles,
                       size_t n)
 {
-    slot found[ACCESS_ROLES_MAX] = {0};
+    pool_index found[ACCESS_ROLES_MAX] = {0};
     ASSERT(n <= ACCESS_ROLES_MAX);
     for (size_t i = 0; i < n; i++) {
         found[i] = access_find(r, ACCESS_ROLE, roles[i]);
@@ -92,9 +92,9 @@ void access_set_certificate(struct access_identity *identity,
 }
 
 bool access_is_taken(const struct registry *r,
-                     const struct access_identity *identity, slot own)
+                     const struct access_identity *identity, pool_index own)
 {
-    for (slot s = access_next(r, ACCESS_IDENTITY, 0); s != 0;
+    for (pool_index s = access_next(r, ACCESS_IDENTITY, 0); s != 0;
          s = access_next(r, ACCESS_IDENTITY, s)) {
         const struct access_identity *other = &access_at(r, s)->identity;
         bool shares = identity->certificate_owner != 0 &&

@@ -12,11 +12,11 @@
 #include "session/apply.h"
 #include "session/table/rows.h"
 
-/* Slots in the pool; half of them may be in use. */
-#define ACCESS_SLOTS       4096u
-#define ACCESS_SLOTS_SMALL 32u /* in a registry with few namespaces */
+/* Records in the pool; half of them may be in use. */
+#define ACCESS_CAPACITY       4096u
+#define ACCESS_CAPACITY_SMALL 32u /* in a registry with few namespaces */
 /* In an identity's roles: the built-in one, which has no record. */
-#define ADMIN_ROLE_SLOT UINT32_MAX
+#define ADMIN_ROLE_INDEX UINT32_MAX
 
 enum access_kind {
     ACCESS_FREE = 0,
@@ -37,7 +37,7 @@ struct access_identity {
     uint64_t owner; /* access_owner_of() its name */
     /* the same of its certificate as an actor; 0: it has none */
     uint64_t certificate_owner;
-    slot roles[ACCESS_ROLES_MAX];
+    pool_index roles[ACCESS_ROLES_MAX];
     uint32_t roles_n;
     uint32_t tokens_n;
     uint8_t tokens[ACCESS_TOKENS_MAX][TOKEN_HASH_BYTES]; /* the older first */
@@ -55,24 +55,26 @@ struct access_record {
     };
 };
 
-static inline struct access_record *access_at(const struct registry *r, slot s)
+static inline struct access_record *access_at(const struct registry *r,
+                                              pool_index s)
 {
     return pool_at(&r->pools[OBJECT_ACCESS], s);
 }
 
 /* --- access.c ------------------------------------------------------------- */
-/* Returns the next record of that kind after slot `after`; 0: none. */
-slot access_next(const struct registry *r, enum access_kind kind, slot after);
-slot access_find(const struct registry *r, enum access_kind kind,
-                 const char *name);
+/* Returns the next record of that kind after index `after`; 0: none. */
+pool_index access_next(const struct registry *r, enum access_kind kind,
+                       pool_index after);
+pool_index access_find(const struct registry *r, enum access_kind kind,
+                       const char *name);
 /* Returns the place of the hash among the identity's tokens, from 1; 0: it has
  * no such token. */
 uint32_t access_token_at(const struct access_identity *identity,
                          const uint8_t hash[TOKEN_HASH_BYTES]);
 /* Returns the verbs that the role has on all namespaces. */
-uint32_t access_role_verbs(const struct registry *r, slot role);
+uint32_t access_role_verbs(const struct registry *r, pool_index role);
 /* Asserts the invariants for one record. */
-void access_check_record(const struct registry *r, slot s);
+void access_check_record(const struct registry *r, pool_index s);
 
 /* --- change.c ------------------------------------------------------------- */
 MUST_USE enum baton_status access_check_change(const Pb__Command *command,
@@ -85,8 +87,8 @@ void access_record_action(struct apply *a, const Pb__Command *command);
 bool access_grants_are_valid(Pb__AccessGrant *const *grants, size_t n);
 bool access_roles_are_valid(char *const *roles, size_t n);
 bool access_certificate_is_valid(const char *certificate);
-slot access_make(struct registry *r, enum access_kind kind, uint64_t born,
-                 const char *name);
+pool_index access_make(struct registry *r, enum access_kind kind, uint64_t born,
+                       const char *name);
 void access_set_grants(struct access_role *role, Pb__AccessGrant *const *grants,
                        size_t n);
 /* False: one of the roles doesn't exist, and nothing was changed. */
@@ -98,19 +100,20 @@ void access_set_certificate(struct access_identity *identity,
 /* True if an identity besides `own` has the certificate or one of the
  * tokens. */
 bool access_is_taken(const struct registry *r,
-                     const struct access_identity *identity, slot own);
+                     const struct access_identity *identity, pool_index own);
 
 /* --- rows.c --------------------------------------------------------------- */
-struct row_key access_row_key(const struct registry *r, slot s);
+struct row_key access_row_key(const struct registry *r, pool_index s);
 /* Return the record as a message, in `arena`. */
-const ProtobufCMessage *access_row(const struct registry *r, slot s,
+const ProtobufCMessage *access_row(const struct registry *r, pool_index s,
                                    struct arena *arena);
-Pb__RoleRow *access_role_row(const struct registry *r, slot s,
+Pb__RoleRow *access_role_row(const struct registry *r, pool_index s,
                              struct arena *arena);
 /* Returns the names of the identity's roles, in `arena`. */
-char **access_role_names(const struct registry *r, slot s, struct arena *arena);
+char **access_role_names(const struct registry *r, pool_index s,
+                         struct arena *arena);
 /* Creates the record of a row; 0: the row is refused. */
-slot access_load_row(struct registry *r, enum row_kind kind, struct bytes value,
-                     struct arena *scratch);
+pool_index access_load_row(struct registry *r, enum row_kind kind,
+                           struct bytes value, struct arena *scratch);
 
 #endif

@@ -27,9 +27,9 @@ static uint32_t hash_of(const struct registry *r, const Pb__Revocation *of)
     return hash_name(r->hash_seed, key, 0);
 }
 
-static slot find(const struct registry *r, const Pb__Revocation *of)
+static pool_index find(const struct registry *r, const Pb__Revocation *of)
 {
-    slot s = table_first(&r->revoked.table, hash_of(r, of));
+    pool_index s = table_first(&r->revoked.table, hash_of(r, of));
     while (s != 0 && (revoked_at(r, s)->user != of->user ||
                       revoked_at(r, s)->device != of->device)) {
         s = table_next(&r->revoked.table, &r->pools[OBJECT_REVOKED], s);
@@ -43,11 +43,11 @@ static uint64_t newest_revision(const struct registry *r)
                                   : revoked_at(r, r->revoked.newest)->revision;
 }
 
-static slot add(struct registry *r, const Pb__Revocation *m)
+static pool_index add(struct registry *r, const Pb__Revocation *m)
 {
     ASSERT(m->revision > newest_revision(r));
     ASSERT(r->objects_n[OBJECT_REVOKED] < records_max(r));
-    const slot s = pool_take(&r->pools[OBJECT_REVOKED]);
+    const pool_index s = pool_take(&r->pools[OBJECT_REVOKED]);
     struct revoked_record *record = revoked_at(r, s);
     r->objects_n[OBJECT_REVOKED]++;
     dirty_mark(r, OBJECT_REVOKED, s);
@@ -66,13 +66,13 @@ static slot add(struct registry *r, const Pb__Revocation *m)
     }
     r->revoked.newest = s;
     table_add(&r->revoked.table, &r->pools[OBJECT_REVOKED], s);
-    /* Slots differ between nodes, so the revision decides a tie. */
+    /* Pool indexes differ between nodes, so the revision decides a tie. */
     heap_set(&r->revoked.expiries,
              (struct heap_item){m->expires_ms, m->revision, &record->heap_at});
     return s;
 }
 
-static void drop(struct registry *r, slot s)
+static void drop(struct registry *r, pool_index s)
 {
     struct revoked_record *record = revoked_at(r, s);
     ASSERT(record->heap_at != 0);
@@ -108,7 +108,7 @@ void revoked_expire(struct registry *r)
          n++) {
         const struct pool *p = &r->pools[OBJECT_REVOKED];
         const uint8_t *inside = (const uint8_t *)heap->items[1].place;
-        drop(r, (slot)((size_t)(inside - p->base) / p->item_bytes));
+        drop(r, (pool_index)((size_t)(inside - p->base) / p->item_bytes));
     }
 }
 
@@ -206,7 +206,7 @@ void revoked_apply(struct apply *a, const Pb__Command *command)
     m.before_ms = c->before_ms;
     m.until_ms = c->before_ms + keep_ms;
     m.expires_ms = a->time_ms + keep_ms + REVOKE_LEEWAY_MS;
-    const slot old = find(r, &m);
+    const pool_index old = find(r, &m);
     Pb__Revocation was = PB__REVOCATION__INIT;
     if (old != 0) {
         const struct revoked_record *record = revoked_at(r, old);
@@ -247,8 +247,8 @@ uint32_t revoked_read(const struct registry *r, uint64_t since,
 {
     /* From the end, since most readers lack few or none. */
     uint32_t later_n = 0;
-    slot first = 0;
-    for (slot s = r->revoked.newest;
+    pool_index first = 0;
+    for (pool_index s = r->revoked.newest;
          s != 0 && revoked_at(r, s)->revision > since;
          s = revoked_at(r, s)->older) {
         first = s;
@@ -270,7 +270,7 @@ uint32_t revoked_read(const struct registry *r, uint64_t since,
 
 /* --- rows ----------------------------------------------------------------- */
 
-const ProtobufCMessage *revoked_row(const struct registry *r, slot s,
+const ProtobufCMessage *revoked_row(const struct registry *r, pool_index s,
                                     struct arena *arena)
 {
     Pb__Revocation *row = take(arena, sizeof *row);
@@ -280,8 +280,8 @@ const ProtobufCMessage *revoked_row(const struct registry *r, slot s,
     return &row->base;
 }
 
-slot revoked_load_row(struct registry *r, struct bytes value,
-                      struct arena *scratch)
+pool_index revoked_load_row(struct registry *r, struct bytes value,
+                            struct arena *scratch)
 {
     const Pb__Revocation *row = (const Pb__Revocation *)codec_decode(
         &pb__revocation__descriptor, value, scratch);
@@ -295,10 +295,11 @@ slot revoked_load_row(struct registry *r, struct bytes value,
 void revoked_check(const struct registry *r)
 {
     uint32_t n = 0;
-    slot newer = 0;
+    pool_index newer = 0;
     heap_check(&r->revoked.expiries);
     table_check(&r->revoked.table, &r->pools[OBJECT_REVOKED]);
-    for (slot s = r->revoked.newest; s != 0; s = revoked_at(r, s)->older) {
+    for (pool_index s = r->revoked.newest; s != 0;
+         s = revoked_at(r, s)->older) {
         const struct revoked_record *record = revoked_at(r, s);
         const Pb__Revocation m = message_of(record);
         ASSERT(record->newer == newer);

@@ -13,27 +13,27 @@
 #include "session/apply.h"
 #include "session/table/rows.h"
 
-/* Slots in the pool, unless it has fewer for sessions. Half may be in use. */
-#define REVOKED_SLOTS (1u << 19)
-#define REVOKED_PAGE  2048u
+/* Records in the pool, unless it has fewer for sessions. Half may be in use. */
+#define REVOKED_CAPACITY (1u << 19)
+#define REVOKED_PAGE     2048u
 
 /* The fields are those of the message Revocation. */
 struct revoked_record {
     struct object object;
-    uint64_t revision; /* key of its row; 0: a free slot */
+    uint64_t revision; /* key of its row; 0: a free record */
     uint64_t user;
     uint64_t device;
     uint64_t before_ms;
     uint64_t until_ms;
     uint64_t lifted_ms;
     uint32_t account;
-    slot older;
-    slot newer;
+    pool_index older;
+    pool_index newer;
     uint32_t heap_at; /* the heap has its expires_ms */
 };
 
 static inline struct revoked_record *revoked_at(const struct registry *r,
-                                                slot s)
+                                                pool_index s)
 {
     return pool_at(&r->pools[OBJECT_REVOKED], s);
 }
@@ -56,11 +56,11 @@ uint32_t revoked_read(const struct registry *r, uint64_t since,
 
 /* --- rows ----------------------------------------------------------------- */
 /* Returns the record as a message, in `arena`. */
-const ProtobufCMessage *revoked_row(const struct registry *r, slot s,
+const ProtobufCMessage *revoked_row(const struct registry *r, pool_index s,
                                     struct arena *arena);
 /* Creates the record of a row; 0: the row is refused. */
-slot revoked_load_row(struct registry *r, struct bytes value,
-                      struct arena *scratch);
+pool_index revoked_load_row(struct registry *r, struct bytes value,
+                            struct arena *scratch);
 
 /* Its part of registry_check(). */
 void revoked_check(const struct registry *r);

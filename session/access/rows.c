@@ -5,7 +5,7 @@
 #include "proto/codec.h"
 #include "session/access/records.h"
 
-struct row_key access_row_key(const struct registry *r, slot s)
+struct row_key access_row_key(const struct registry *r, pool_index s)
 {
     const struct access_record *record = access_at(r, s);
     struct row_key key =
@@ -21,7 +21,7 @@ static void *take(struct arena *arena, size_t n)
     return at;
 }
 
-Pb__RoleRow *access_role_row(const struct registry *r, slot s,
+Pb__RoleRow *access_role_row(const struct registry *r, pool_index s,
                              struct arena *arena)
 {
     struct access_record *record = access_at(r, s);
@@ -43,21 +43,22 @@ Pb__RoleRow *access_role_row(const struct registry *r, slot s,
     return row;
 }
 
-char **access_role_names(const struct registry *r, slot s, struct arena *arena)
+char **access_role_names(const struct registry *r, pool_index s,
+                         struct arena *arena)
 {
     const struct access_identity *identity = &access_at(r, s)->identity;
     char **names = take(arena, ACCESS_ROLES_MAX * sizeof *names);
     for (uint32_t i = 0; i < identity->roles_n; i++) {
-        const slot role = identity->roles[i];
+        const pool_index role = identity->roles[i];
         /* Encoding only reads it. */
-        names[i] = role == ADMIN_ROLE_SLOT
+        names[i] = role == ADMIN_ROLE_INDEX
                        ? (char *)(uintptr_t)ACCESS_ADMIN_ROLE
                        : access_at(r, role)->name;
     }
     return names;
 }
 
-const ProtobufCMessage *access_row(const struct registry *r, slot s,
+const ProtobufCMessage *access_row(const struct registry *r, pool_index s,
                                    struct arena *arena)
 {
     struct access_record *record = access_at(r, s);
@@ -85,18 +86,18 @@ static bool is_new(const struct registry *r, enum access_kind kind,
            access_find(r, kind, name) == 0 && pool->live < pool->capacity;
 }
 
-static slot load_role(struct registry *r, const Pb__RoleRow *row)
+static pool_index load_role(struct registry *r, const Pb__RoleRow *row)
 {
     if (row == NULL || !is_new(r, ACCESS_ROLE, row->born, row->name) ||
         !access_grants_are_valid(row->grants, row->n_grants)) {
         return 0;
     }
-    const slot s = access_make(r, ACCESS_ROLE, row->born, row->name);
+    const pool_index s = access_make(r, ACCESS_ROLE, row->born, row->name);
     access_set_grants(&access_at(r, s)->role, row->grants, row->n_grants);
     return s;
 }
 
-static slot load_identity(struct registry *r, const Pb__IdentityRow *row)
+static pool_index load_identity(struct registry *r, const Pb__IdentityRow *row)
 {
     struct access_identity identity = {.roles_n = 0};
     if (row == NULL || !is_new(r, ACCESS_IDENTITY, row->born, row->name) ||
@@ -116,13 +117,13 @@ static slot load_identity(struct registry *r, const Pb__IdentityRow *row)
     if (access_is_taken(r, &identity, 0)) {
         return 0;
     }
-    const slot s = access_make(r, ACCESS_IDENTITY, row->born, row->name);
+    const pool_index s = access_make(r, ACCESS_IDENTITY, row->born, row->name);
     access_at(r, s)->identity = identity;
     return s;
 }
 
-slot access_load_row(struct registry *r, enum row_kind kind, struct bytes value,
-                     struct arena *scratch)
+pool_index access_load_row(struct registry *r, enum row_kind kind,
+                           struct bytes value, struct arena *scratch)
 {
     if (kind == ROW_ROLE) {
         return load_role(r, (const Pb__RoleRow *)codec_decode(

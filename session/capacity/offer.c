@@ -19,7 +19,7 @@
 /* Hand-offs keep their states on the fullest node. These few fit its margin. */
 #define STATES_MIN 64u
 /* An object's entries in a hash table and a heap. */
-#define INDEX_BYTES (2 * sizeof(slot) + sizeof(struct heap_item))
+#define INDEX_BYTES (2 * sizeof(pool_index) + sizeof(struct heap_item))
 /* A lease in the node's table of deadlines. */
 #define DEADLINE_BYTES 64u
 /* The least step of a limit, in units of its kind. */
@@ -30,12 +30,12 @@
  * refused an extra. */
 struct offer_part {
     enum capacity_kind kind;
-    uint64_t slot_bytes;
+    uint64_t item_bytes;
     uint64_t live;
     uint64_t high;
-    /* So many units of the kind take so many slots. */
+    /* So many units of the kind take so many items. */
     uint32_t units_n;
-    uint32_t slots_n;
+    uint32_t items_n;
     bool either; /* a unit takes only one of its kind's parts with this mark */
 };
 
@@ -48,7 +48,7 @@ struct offer_parts {
 struct offer_tally {
     const struct offer_parts *parts;
     uint64_t floor_bytes;
-    bool touched; /* slots count up to `high` */
+    bool touched; /* items count up to `high` */
 };
 
 static struct offer_part *add_part(struct offer_parts *parts,
@@ -58,11 +58,11 @@ static struct offer_part *add_part(struct offer_parts *parts,
     ASSERT(parts->n < PARTS_MAX);
     struct offer_part *p = &parts->all[parts->n++];
     *p = (struct offer_part){.kind = kind,
-                             .slot_bytes = pool->item_bytes + more_bytes,
+                             .item_bytes = pool->item_bytes + more_bytes,
                              .live = pool->live,
                              .high = pool->high,
                              .units_n = 1,
-                             .slots_n = 1};
+                             .items_n = 1};
     return p;
 }
 
@@ -77,16 +77,16 @@ add_objects(struct offer_parts *parts, const struct registry *r,
     return p;
 }
 
-/* Its slots are bytes. A cost covers both parts together. */
+/* Its items are bytes. A cost covers both parts together. */
 static void add_shared(struct offer_parts *parts, const struct registry *r)
 {
     const struct shared_memory m = registry_shared_memory(r);
     struct offer_part part = {.kind = CAPACITY_SHARED,
-                              .slot_bytes = 1,
+                              .item_bytes = 1,
                               .live = m.records_max,
                               .high = m.records_touched,
                               .units_n = 1,
-                              .slots_n = 1,
+                              .items_n = 1,
                               .either = true};
     ASSERT(parts->n + 2 <= PARTS_MAX);
     parts->all[parts->n++] = part;
@@ -117,7 +117,7 @@ static void list_parts(const struct registry *r, struct offer_parts *out)
             add_part(out, CAPACITY_SESSIONS, &r->names.classes[i], 0);
         /* Tab, device and group. A slot's contender has four more names, but
          * its device and group together are shorter than one. */
-        p->slots_n = has_contenders ? 6 : 3;
+        p->items_n = has_contenders ? 6 : 3;
         p->either = true;
     }
     (void)add_objects(out, r, CAPACITY_LEASES, OBJECT_LEASE,
@@ -140,12 +140,12 @@ static uint64_t unlimited_bytes(const struct registry *r, uint64_t budget)
     uint64_t taken = 0;
     uint64_t coming =
         (uint64_t)(dedups_max(r->limits.shared_bytes) - r->shared.dedups.n) *
-        (DEDUP_BYTES + sizeof(slot));
+        (DEDUP_BYTES + sizeof(pool_index));
     for (size_t i = 0; i < countof(kinds); i++) {
         const struct pool *p = &r->pools[kinds[i]];
-        const uint64_t slot_bytes = p->item_bytes + INDEX_BYTES;
-        taken += p->high * slot_bytes;
-        coming += (max_u64(p->capacity / 2, p->high) - p->high) * slot_bytes;
+        const uint64_t item_bytes = p->item_bytes + INDEX_BYTES;
+        taken += p->high * item_bytes;
+        coming += (max_u64(p->capacity / 2, p->high) - p->high) * item_bytes;
     }
     return taken + min_u64(coming, budget / UNLIMITED_SHARE);
 }
@@ -155,9 +155,9 @@ static uint64_t unlimited_bytes(const struct registry *r, uint64_t budget)
 static uint64_t part_bytes(const struct offer_tally *t,
                            const struct offer_part *p, uint64_t more_units)
 {
-    const uint64_t slots =
-        p->live + (more_units * p->slots_n + p->units_n - 1) / p->units_n;
-    return max_u64(max_u64(slots, t->touched ? p->high : 0) * p->slot_bytes,
+    const uint64_t items =
+        p->live + (more_units * p->items_n + p->units_n - 1) / p->units_n;
+    return max_u64(max_u64(items, t->touched ? p->high : 0) * p->item_bytes,
                    t->floor_bytes);
 }
 

@@ -20,7 +20,7 @@ static bool session_may_lead(const struct registry *r, const struct session *s)
     return e == NULL || e->cooldown_until_ms == 0;
 }
 
-struct standing session_standing(const struct registry *r, slot session,
+struct standing session_standing(const struct registry *r, pool_index session,
                                  bool in_group)
 {
     const struct session *s = session_at(r, session);
@@ -38,44 +38,44 @@ uint32_t contenders_n(const struct registry *r, struct scope_ref ref)
                            : group_at(r, ref.group)->devices_n;
 }
 
-slot contender_first(const struct registry *r, struct scope_ref ref)
+pool_index contender_first(const struct registry *r, struct scope_ref ref)
 {
     return ref.device != 0 ? device_at(r, ref.device)->sessions
                            : group_at(r, ref.group)->devices;
 }
 
-slot contender_next(const struct registry *r, struct scope_ref ref,
-                    slot contender)
+pool_index contender_next(const struct registry *r, struct scope_ref ref,
+                          pool_index contender)
 {
     return ref.device != 0 ? session_at(r, contender)->next
                            : device_at(r, contender)->next;
 }
 
 bool contender_may_lead(const struct registry *r, struct scope_ref ref,
-                        slot contender)
+                        pool_index contender)
 {
-    slot s = scope_session_slot(r, ref, contender);
+    pool_index s = scope_session_index(r, ref, contender);
     return s != 0 && session_may_lead(r, session_at(r, s));
 }
 
 bool contender_may_stay(const struct registry *r, struct scope_ref ref,
-                        slot contender)
+                        pool_index contender)
 {
-    slot s = scope_session_slot(r, ref, contender);
+    pool_index s = scope_session_index(r, ref, contender);
     return s != 0 && session_may_stay(session_at(r, s));
 }
 
 uint8_t contender_tier(const struct registry *r, struct scope_ref ref,
-                       slot contender)
+                       pool_index contender)
 {
-    slot s = scope_session_slot(r, ref, contender);
+    pool_index s = scope_session_index(r, ref, contender);
     return s == 0 ? 0 : session_standing(r, s, ref.device == 0).tier;
 }
 
 struct standing contender_standing(const struct registry *r,
-                                   struct scope_ref ref, slot contender)
+                                   struct scope_ref ref, pool_index contender)
 {
-    return session_standing(r, scope_session_slot(r, ref, contender),
+    return session_standing(r, scope_session_index(r, ref, contender),
                             ref.device == 0);
 }
 
@@ -91,8 +91,8 @@ bool standing_before(struct standing a, struct standing b)
     return a.id < b.id;
 }
 
-bool contender_before(const struct registry *r, struct scope_ref ref, slot x,
-                      slot y)
+bool contender_before(const struct registry *r, struct scope_ref ref,
+                      pool_index x, pool_index y)
 {
     ASSERT(x != y);
     return standing_before(contender_standing(r, ref, x),
@@ -100,24 +100,25 @@ bool contender_before(const struct registry *r, struct scope_ref ref, slot x,
 }
 
 bool contender_beats(const struct registry *r, struct scope_ref ref,
-                     slot challenger, slot holder)
+                     pool_index challenger, pool_index holder)
 {
     ASSERT(challenger != holder);
     if (contender_tier(r, ref, challenger) != contender_tier(r, ref, holder)) {
         return contender_before(r, ref, challenger, holder);
     }
     const struct session *c =
-        session_at(r, scope_session_slot(r, ref, challenger));
-    const struct session *h = session_at(r, scope_session_slot(r, ref, holder));
+        session_at(r, scope_session_index(r, ref, challenger));
+    const struct session *h =
+        session_at(r, scope_session_index(r, ref, holder));
     return (int64_t)c->score - h->score >
            (int64_t)policy_of(r, ref.group)->margin;
 }
 
-slot election_best(const struct registry *r, struct scope_ref ref,
-                   slot not_this)
+pool_index election_best(const struct registry *r, struct scope_ref ref,
+                         pool_index not_this)
 {
-    slot best = 0;
-    for (slot m = contender_first(r, ref); m != 0;
+    pool_index best = 0;
+    for (pool_index m = contender_first(r, ref); m != 0;
          m = contender_next(r, ref, m)) {
         if (m != not_this && contender_may_lead(r, ref, m) &&
             (best == 0 || contender_before(r, ref, m, best))) {
@@ -127,8 +128,8 @@ slot election_best(const struct registry *r, struct scope_ref ref,
     return best;
 }
 
-slot contender_best(const struct registry *r, struct scope_ref ref,
-                    slot not_this, uint32_t *compared_n)
+pool_index contender_best(const struct registry *r, struct scope_ref ref,
+                          pool_index not_this, uint32_t *compared_n)
 {
     if (scope_at(r, ref)->ranked) {
         return ranking_best(r, ref, not_this, compared_n);
@@ -139,8 +140,8 @@ slot contender_best(const struct registry *r, struct scope_ref ref,
 
 /* Orders the ring that starts after the holder: by tier, then by id, starting
  * again from the lowest. */
-static bool ring_before(const struct registry *r, struct scope_ref ref, slot x,
-                        slot y)
+static bool ring_before(const struct registry *r, struct scope_ref ref,
+                        pool_index x, pool_index y)
 {
     uint64_t from = scope_at(r, ref)->holder_session;
     if (contender_tier(r, ref, x) != contender_tier(r, ref, y)) {
@@ -150,12 +151,13 @@ static bool ring_before(const struct registry *r, struct scope_ref ref, slot x,
     return scope_session(r, ref, x) - from < scope_session(r, ref, y) - from;
 }
 
-static slot walk_after_holder(const struct registry *r, struct scope_ref ref)
+static pool_index walk_after_holder(const struct registry *r,
+                                    struct scope_ref ref)
 {
-    slot holder = scope_at(r, ref)->holder;
+    pool_index holder = scope_at(r, ref)->holder;
     ASSERT(holder != 0);
-    slot next = 0;
-    for (slot m = contender_first(r, ref); m != 0;
+    pool_index next = 0;
+    for (pool_index m = contender_first(r, ref); m != 0;
          m = contender_next(r, ref, m)) {
         if (m != holder && contender_may_lead(r, ref, m) &&
             (next == 0 || ring_before(r, ref, m, next))) {
@@ -165,13 +167,14 @@ static slot walk_after_holder(const struct registry *r, struct scope_ref ref)
     return next;
 }
 
-slot contender_after_holder(const struct registry *r, struct scope_ref ref)
+pool_index contender_after_holder(const struct registry *r,
+                                  struct scope_ref ref)
 {
     return scope_at(r, ref)->ranked ? ranking_after_holder(r, ref)
                                     : walk_after_holder(r, ref);
 }
 
-slot scope_successor(const struct registry *r, struct scope_ref ref)
+pool_index scope_successor(const struct registry *r, struct scope_ref ref)
 {
     const struct scope *scope = scope_at(r, ref);
     if (scope->phase != PHASE_IDLE && handoff_is_sound(r, ref)) {
@@ -188,10 +191,10 @@ slot scope_successor(const struct registry *r, struct scope_ref ref)
 /* True if the score is from the current policy. After a new policy each session
  * is rescored, and then its scope is settled. */
 static bool is_scored(const struct registry *r, struct scope_ref ref,
-                      slot contender)
+                      pool_index contender)
 {
     const struct session *s =
-        session_at(r, scope_session_slot(r, ref, contender));
+        session_at(r, scope_session_index(r, ref, contender));
     return s->policy_version == group_namespace(r, ref.group)->policy_version;
 }
 
@@ -246,7 +249,7 @@ uint64_t scope_due_ms(const struct registry *r, struct scope_ref ref)
                    former_due_ms(r, scope_at(r, ref)));
 }
 
-enum role election_role(const struct registry *r, slot session)
+enum role election_role(const struct registry *r, pool_index session)
 {
     const struct session *s = session_at(r, session);
     const struct scope *scope = &device_at(r, s->device)->scope;

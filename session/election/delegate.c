@@ -9,27 +9,27 @@
 #include "session/election/settle.h"
 #include "session/table/extras.h"
 
-static bool has_work(const struct registry *r, slot session)
+static bool has_work(const struct registry *r, pool_index session)
 {
     return session_at(r, session)->caps.idle_group == 0;
 }
 
-static bool is_demoted(const struct registry *r, slot session)
+static bool is_demoted(const struct registry *r, pool_index session)
 {
     return (session_standing(r, session, true).tier & TIER_DEMOTED) != 0;
 }
 
 static bool may_stand(const struct registry *r, struct scope_ref device,
-                      slot session)
+                      pool_index session)
 {
     return has_work(r, session) && contender_may_lead(r, device, session);
 }
 
-slot delegate_best(const struct registry *r, struct scope_ref device,
-                   slot not_this)
+pool_index delegate_best(const struct registry *r, struct scope_ref device,
+                         pool_index not_this)
 {
-    slot best = 0;
-    for (slot s = contender_first(r, device); s != 0;
+    pool_index best = 0;
+    for (pool_index s = contender_first(r, device); s != 0;
          s = contender_next(r, device, s)) {
         if (s != not_this && may_stand(r, device, s) &&
             (best == 0 || standing_before(session_standing(r, s, true),
@@ -40,21 +40,22 @@ slot delegate_best(const struct registry *r, struct scope_ref device,
     return best;
 }
 
-static slot search(struct apply *a, struct scope_ref device)
+static pool_index search(struct apply *a, struct scope_ref device)
 {
     a->out->compared_n += contenders_n(a->r, device);
     return delegate_best(a->r, device, 0);
 }
 
 /* Returns the delegate; 0: the leader tab. */
-static slot choose(struct apply *a, struct scope_ref device, slot changed)
+static pool_index choose(struct apply *a, struct scope_ref device,
+                         pool_index changed)
 {
     const struct registry *r = a->r;
-    const slot holder = scope_at(r, device)->holder;
-    const slot apart = device_delegate_apart(r, device.device);
+    const pool_index holder = scope_at(r, device)->holder;
+    const pool_index apart = device_delegate_apart(r, device.device);
     if (apart != 0 && has_work(r, apart) &&
         contender_may_stay(r, device, apart)) {
-        const slot best = is_demoted(r, apart) ? search(a, device) : 0;
+        const pool_index best = is_demoted(r, apart) ? search(a, device) : 0;
         return best != 0 && !is_demoted(r, best) ? best : apart;
     }
     if (holder == 0 || has_work(r, holder)) {
@@ -67,7 +68,8 @@ static slot choose(struct apply *a, struct scope_ref device, slot changed)
     return search(a, device);
 }
 
-static void appoint(struct registry *r, struct scope_ref device, slot apart)
+static void appoint(struct registry *r, struct scope_ref device,
+                    pool_index apart)
 {
     struct scope *scope = scope_at(r, device);
     if (apart != device_delegate_apart(r, device.device)) {
@@ -77,10 +79,11 @@ static void appoint(struct registry *r, struct scope_ref device, slot apart)
     }
 }
 
-void delegate_choose(struct apply *a, struct scope_ref device, slot changed)
+void delegate_choose(struct apply *a, struct scope_ref device,
+                     pool_index changed)
 {
     const struct scope *scope = &device_at(a->r, device.device)->scope;
-    const slot chosen = choose(a, device, changed);
+    const pool_index chosen = choose(a, device, changed);
     appoint(a->r, device, chosen == scope->holder ? 0 : chosen);
     ranking_update(a->r, (struct scope_ref){.group = device.group},
                    device.device);
@@ -93,8 +96,8 @@ void delegate_keep(struct registry *r, struct scope_ref device)
 
 void delegate_check(const struct registry *r, struct scope_ref device)
 {
-    const slot holder = scope_at(r, device)->holder;
-    const slot apart = device_delegate_apart(r, device.device);
+    const pool_index holder = scope_at(r, device)->holder;
+    const pool_index apart = device_delegate_apart(r, device.device);
     if (apart != 0) {
         ASSERT(apart != holder);
         ASSERT(session_at(r, apart)->device == device.device);

@@ -19,13 +19,13 @@
 #include "session/table/extras.h"
 #include "session/table/find.h"
 
-static struct session_extra *change_extra(struct apply *a, slot session)
+static struct session_extra *change_extra(struct apply *a, pool_index session)
 {
     dirty_mark(a->r, OBJECT_SESSION, session);
     return session_extra_need(a->r, session_at(a->r, session));
 }
 
-void cooldown_start(struct apply *a, slot session)
+void cooldown_start(struct apply *a, pool_index session)
 {
     change_extra(a, session)->cooldown_until_ms =
         a->time_ms + session_namespace(a->r, session)->policy.cooldown_ms;
@@ -33,7 +33,8 @@ void cooldown_start(struct apply *a, slot session)
     election_session_schedule(a->r, session);
 }
 
-static void start_demotion(struct apply *a, slot session, struct bytes text)
+static void start_demotion(struct apply *a, pool_index session,
+                           struct bytes text)
 {
     change_extra(a, session)->demoted_until_ms =
         a->time_ms + session_namespace(a->r, session)->policy.demote_for_ms;
@@ -43,7 +44,7 @@ static void start_demotion(struct apply *a, slot session, struct bytes text)
     e->text = text;
 }
 
-void demote_follow_rtt(struct apply *a, slot session)
+void demote_follow_rtt(struct apply *a, pool_index session)
 {
     struct registry *r = a->r;
     struct session *s = session_at(r, session);
@@ -82,7 +83,7 @@ static uint64_t extra_due_ms(const struct session_extra *e,
     return at_ms;
 }
 
-void election_session_schedule(struct registry *r, slot session)
+void election_session_schedule(struct registry *r, pool_index session)
 {
     const struct session *s = session_at(r, session);
     const struct policy *p = &session_namespace(r, session)->policy;
@@ -100,7 +101,7 @@ void election_session_schedule(struct registry *r, slot session)
     }
 }
 
-bool election_session_due(struct apply *a, slot session)
+bool election_session_due(struct apply *a, pool_index session)
 {
     struct registry *r = a->r;
     struct session *s = session_at(r, session);
@@ -141,20 +142,22 @@ static void demote_tab(struct apply *a, struct scope_ref device)
 }
 
 /* Returns the scope's successor, unless that would return the baton at once. */
-static slot successor_on_request(const struct registry *r, struct scope_ref ref)
+static pool_index successor_on_request(const struct registry *r,
+                                       struct scope_ref ref)
 {
-    const slot to = scope_successor(r, ref);
+    const pool_index to = scope_successor(r, ref);
     return handoff_may_follow(r, ref, to) ? to : 0;
 }
 
 /* Returns the tab that can replace the device's delegate; 0: none. */
-static slot next_delegate(const struct registry *r, struct scope_ref device)
+static pool_index next_delegate(const struct registry *r,
+                                struct scope_ref device)
 {
-    const slot apart = device_delegate_apart(r, device.device);
+    const pool_index apart = device_delegate_apart(r, device.device);
     if (apart == 0) {
         return successor_on_request(r, device);
     }
-    const slot best = delegate_best(r, device, apart);
+    const pool_index best = delegate_best(r, device, apart);
     return best != 0 && session_standing(r, best, true).tier == 0 ? best : 0;
 }
 
@@ -165,8 +168,8 @@ static void demote_device(struct apply *a, struct scope_ref group,
                           struct scope_ref device)
 {
     const struct registry *r = a->r;
-    const slot other = successor_on_request(r, group);
-    const slot tab = next_delegate(r, device);
+    const pool_index other = successor_on_request(r, group);
+    const pool_index tab = next_delegate(r, device);
     const struct change of_tab = {.contender =
                                       device_delegate(r, device.device),
                                   .reason = GRANT_DEMOTION};
@@ -209,7 +212,7 @@ void election_demote(struct apply *a, const Pb__Command *command)
                      (int64_t)scope->epoch);
         return;
     }
-    slot session = scope_session_slot(r, ref, scope->holder);
+    pool_index session = scope_session_index(r, ref, scope->holder);
     const struct scope_ref device = {ref.group, session_at(r, session)->device};
     const bool of_partition = scope_is_partition(r, ref);
     if (of_partition ? !partition_has_successor(r, ref)

@@ -14,7 +14,7 @@
 #include "session/table/extras.h"
 #include "session/table/find.h"
 
-static struct scope_ref device_ref(const struct registry *r, slot device)
+static struct scope_ref device_ref(const struct registry *r, pool_index device)
 {
     return (struct scope_ref){device_at(r, device)->group, device};
 }
@@ -51,7 +51,8 @@ static void remember_holder(struct scope *scope)
     }
 }
 
-static slot find_backup(struct apply *a, struct scope_ref ref, slot holder)
+static pool_index find_backup(struct apply *a, struct scope_ref ref,
+                              pool_index holder)
 {
     return contender_best(a->r, ref, holder, &a->out->compared_n);
 }
@@ -70,7 +71,8 @@ static void become_idle(struct apply *a, struct scope_ref ref)
 /* The scope's holder changed. If it is a device's, its delegate follows. A tab
  * that gave up the device has stopped its work for the group, too. So if it
  * remains the delegate, it needs a new epoch there. */
-static void follow_holder(struct apply *a, struct scope_ref ref, slot gave_up)
+static void follow_holder(struct apply *a, struct scope_ref ref,
+                          pool_index gave_up)
 {
     if (ref.device == 0 || scope_is_partition(a->r, ref)) {
         return;
@@ -90,7 +92,7 @@ static bool may_be_role(const struct registry *r, struct scope_ref ref)
            !scope_is_partition(r, ref);
 }
 
-void election_session_rank(struct registry *r, slot session)
+void election_session_rank(struct registry *r, pool_index session)
 {
     const struct scope_ref ref = device_ref(r, session_at(r, session)->device);
     ranking_update(r, ref, session);
@@ -101,7 +103,7 @@ void scope_grant(struct apply *a, struct scope_ref ref, const struct grant *g)
 {
     struct registry *r = a->r;
     struct scope *scope = scope_at(r, ref);
-    const slot was = scope->holder;
+    const pool_index was = scope->holder;
     ASSERT(contender_may_lead(r, ref, g->to) || g->to == was ||
            scope_is_partition(r, ref));
     ASSERT(scope->epoch < a->index); /* S1, S2: one grant in an entry */
@@ -176,7 +178,7 @@ struct handover scope_release(struct apply *a, struct scope_ref ref,
 
 void scope_vacate(struct apply *a, struct scope_ref ref, const struct grant *g)
 {
-    const slot was = scope_at(a->r, ref)->holder;
+    const pool_index was = scope_at(a->r, ref)->holder;
     const struct handover handed = scope_release(a, ref, g);
     struct event *e = emit_scope(a, EVENT_VACATED, ref);
     e->outcome = outcome_of_grant(a, ref, g, true);
@@ -219,7 +221,7 @@ static void settle_backup(struct apply *a, struct scope_ref ref,
 {
     struct registry *r = a->r;
     struct scope *scope = scope_at(r, ref);
-    slot backup = scope->backup;
+    pool_index backup = scope->backup;
     bool may = c->contender != scope->holder &&
                contender_may_lead(r, ref, c->contender);
     if (c->contender == backup) {
@@ -253,15 +255,15 @@ static bool holder_is_over(struct apply *a, struct scope_ref ref)
     if (!contender_may_lead(r, ref, scope->holder)) {
         return true;
     }
-    const slot delegate = scope_session_slot(r, ref, scope->holder);
+    const pool_index delegate = scope_session_index(r, ref, scope->holder);
     if ((session_at(r, delegate)->object.flags & FLAG_IN_ORDER) != 0) {
-        const slot next = find_backup(a, ref, scope->holder);
+        const pool_index next = find_backup(a, ref, scope->holder);
         return next != 0 && contender_before(r, ref, next, scope->holder);
     }
     if (!contender_is_idle(r, ref, scope->holder)) {
         return false;
     }
-    const slot best = find_backup(a, ref, scope->holder);
+    const pool_index best = find_backup(a, ref, scope->holder);
     return best != 0 && !contender_is_idle(r, ref, best);
 }
 
@@ -319,7 +321,7 @@ static bool leave_tier(struct apply *a, struct scope_ref ref)
     if (tier >= contender_tier(r, ref, scope->holder)) {
         return false;
     }
-    slot to = scope_successor(r, ref);
+    pool_index to = scope_successor(r, ref);
     if (contender_tier(r, ref, to) > tier) {
         to = scope->backup; /* instead of the one that has an offer */
     }
@@ -401,14 +403,14 @@ void group_follow(struct apply *a, struct scope_ref ref, const struct change *c)
     scope_settle(a, group, &of_device);
 }
 
-void session_settle(struct apply *a, slot session, const struct change *c)
+void session_settle(struct apply *a, pool_index session, const struct change *c)
 {
     const struct registry *r = a->r;
     ASSERT(c->contender == session);
     struct scope_ref ref = device_ref(r, session_at(r, session)->device);
     const struct scope *scope = scope_at(r, ref);
-    const slot holder = scope->holder;
-    const slot delegate = device_delegate(r, ref.device);
+    const pool_index holder = scope->holder;
+    const pool_index delegate = device_delegate(r, ref.device);
     election_session_rank(a->r, session);
     if (scope_is_workers(r, ref)) {
         partitions_unsettle(a, ref.group);
@@ -425,7 +427,7 @@ void session_settle(struct apply *a, slot session, const struct change *c)
     }
 }
 
-static void rescore(struct apply *a, slot session)
+static void rescore(struct apply *a, pool_index session)
 {
     struct registry *r = a->r;
     struct session *s = session_at(r, session);
@@ -438,7 +440,7 @@ static void rescore(struct apply *a, slot session)
     }
 }
 
-void election_session_changed(struct apply *a, slot session)
+void election_session_changed(struct apply *a, pool_index session)
 {
     const struct session *s = session_at(a->r, session);
     rescore(a, session);
@@ -451,8 +453,8 @@ void election_session_changed(struct apply *a, slot session)
     election_session_schedule(a->r, session);
 }
 
-void election_session_leaving(struct apply *a, slot session, enum cause cause,
-                              struct bytes state)
+void election_session_leaving(struct apply *a, pool_index session,
+                              enum cause cause, struct bytes state)
 {
     const struct session *s = session_at(a->r, session);
     ASSERT((s->object.flags & FLAG_DELETED) != 0);
@@ -469,10 +471,10 @@ void election_session_leaving(struct apply *a, slot session, enum cause cause,
 
 /* Of two changed devices, returns the one that settles their group. That's the
  * backup, which may rank lower now, else the better candidate. */
-static slot decisive(const struct registry *r, struct scope_ref group, slot x,
-                     slot y)
+static pool_index decisive(const struct registry *r, struct scope_ref group,
+                           pool_index x, pool_index y)
 {
-    slot backup = scope_at(r, group)->backup;
+    pool_index backup = scope_at(r, group)->backup;
     if (x == backup || y == backup) {
         return backup;
     }
@@ -499,7 +501,7 @@ static uint32_t add_changed(const struct registry *r, struct scope_ref *list,
     return n + 1;
 }
 
-void election_sessions_leaving(struct apply *a, const slot *sessions,
+void election_sessions_leaving(struct apply *a, const pool_index *sessions,
                                uint32_t n, enum cause cause)
 {
     const struct registry *r = a->r;
@@ -509,8 +511,8 @@ void election_sessions_leaving(struct apply *a, const slot *sessions,
     for (uint32_t i = 0; i < n; i++) {
         struct scope_ref ref =
             device_ref(r, session_at(r, sessions[i])->device);
-        const slot holder = scope_at(r, ref)->holder;
-        const slot delegate = device_delegate(r, ref.device);
+        const pool_index holder = scope_at(r, ref)->holder;
+        const pool_index delegate = device_delegate(r, ref.device);
         outcome_emit_end(a, EVENT_SESSION_CLOSED, sessions[i], cause);
         c.contender = sessions[i];
         scope_settle(a, ref, &c);
@@ -523,7 +525,7 @@ void election_sessions_leaving(struct apply *a, const slot *sessions,
     c.other_session = true;
     for (uint32_t i = 0; i < changed_n; i++) {
         const struct scope_ref group = {.group = changed[i].group};
-        slot holder = scope_at(r, group)->holder;
+        pool_index holder = scope_at(r, group)->holder;
         c.contender = changed[i].device;
         if (holder != 0 && holder_is_over(a, group)) {
             settle_backup(a, group, &c); /* the backup succeeds the holder */
@@ -552,7 +554,7 @@ void election_scope_loaded(struct registry *r, struct scope_ref ref)
     scope_schedule(r, ref);
 }
 
-void election_policy_changed(struct apply *a, slot namespace_)
+void election_policy_changed(struct apply *a, pool_index namespace_)
 {
     struct namespace_ *ns = namespace_at(a->r, namespace_);
     ns->rescoring = true;
@@ -561,10 +563,10 @@ void election_policy_changed(struct apply *a, slot namespace_)
 }
 
 /* Skips sessions that were closed or rescored meanwhile. */
-static void rescore_named(struct apply *a, slot namespace_, uint64_t id)
+static void rescore_named(struct apply *a, pool_index namespace_, uint64_t id)
 {
     struct registry *r = a->r;
-    slot s = find_session(r, id);
+    pool_index s = find_session(r, id);
     const struct namespace_ *ns = namespace_at(r, namespace_);
     if (s != 0 && session_namespace(r, s) == ns &&
         session_at(r, s)->policy_version != ns->policy_version) {
@@ -577,7 +579,7 @@ void election_rescore(struct apply *a, const Pb__Command *command)
     const Pb__Rescore *c = command->rescore;
     struct registry *r = a->r;
     const struct bytes name = check_bytes(c->namespace_);
-    slot n = find_namespace(r, name);
+    pool_index n = find_namespace(r, name);
     if (n == 0 || !namespace_at(r, n)->rescoring ||
         namespace_at(r, n)->policy_version != c->policy_version ||
         c->n_sessions > SWEEP_MAX) {

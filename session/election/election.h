@@ -33,17 +33,17 @@
 /* The session joined, was attached or detached, or changed its capabilities or
  * its observer flag. Computes its score and settles its device's scope and its
  * group's. */
-void election_session_changed(struct apply *a, slot session);
+void election_session_changed(struct apply *a, pool_index session);
 
 /* The session's rights or its score changed, and a scope may settle before
  * this session's own do: updates the trees of ranking.h. */
-void election_session_rank(struct registry *r, slot session);
+void election_session_rank(struct registry *r, pool_index session);
 
 /* The session is about to close or expire. It no longer counts as a candidate,
  * and both scopes settle without it before the caller unlinks it. `state` goes
  * to its successor; it may be empty. */
-void election_session_leaving(struct apply *a, slot session, enum cause cause,
-                              struct bytes state);
+void election_session_leaving(struct apply *a, pool_index session,
+                              enum cause cause, struct bytes state);
 
 /* If several sessions leave in one entry, set all their flags before the first
  * call. A scope grants at most once in an entry (S1), so it must not grant to a
@@ -52,7 +52,7 @@ void election_session_leaving(struct apply *a, slot session, enum cause cause,
  * The same for up to SWEEP_MAX sessions: settles all devices first, and then
  * each group once, so that it chooses among the devices' new leader tabs. Emits
  * SESSION_CLOSED for each session. */
-void election_sessions_leaving(struct apply *a, const slot *sessions,
+void election_sessions_leaving(struct apply *a, const pool_index *sessions,
                                uint32_t n, enum cause cause);
 
 /* Deadlines of a session: both graces, cooldown, demotion, and slowness (its
@@ -61,8 +61,8 @@ void election_sessions_leaving(struct apply *a, const slot *sessions,
  * Call it when FLAG_DETACHED or FLAG_HOLDER_GRACE_OVER changed, and after
  * loading rows. _due ends cooldown, demotion and slowness that are over, and
  * settles. It returns false if there were none. */
-void election_session_schedule(struct registry *r, slot session);
-bool election_session_due(struct apply *a, slot session);
+void election_session_schedule(struct registry *r, pool_index session);
+bool election_session_due(struct apply *a, pool_index session);
 
 /* Frees what an empty device, or a group (device 0), has in other pools before
  * it is removed. Emits no event: election_session_leaving() did. */
@@ -74,7 +74,7 @@ void election_scope_loaded(struct registry *r, struct scope_ref ref);
 /* The namespace has a new policy. The Raft leader proposes to rescore its
  * sessions in limited parts (Rescore) until none has a score under an older
  * policy. Scores are replicated state, so all replicas agree on them. */
-void election_policy_changed(struct apply *a, slot namespace_);
+void election_policy_changed(struct apply *a, pool_index namespace_);
 void election_rescore(struct apply *a, const Pb__Command *command);
 
 /* Commands. Each fills status, reason, id, epoch and detail of the reply. */
@@ -92,9 +92,9 @@ void election_record_claim(struct apply *a, const Pb__Command *command);
 void score_quantise(struct capabilities *caps);
 int32_t score_of(const struct policy *policy, const struct capabilities *caps);
 /* Returns the further points that its priority gives for a named role. */
-int32_t score_role_bonus(const struct registry *r, slot session);
+int32_t score_role_bonus(const struct registry *r, pool_index session);
 /* Returns the sum of the points for its capabilities and its features. */
-int32_t score_of_session(const struct registry *r, slot session);
+int32_t score_of_session(const struct registry *r, pool_index session);
 /* Returns the points for one capability; 0 if it is unknown (see score.c for
  * the reason). */
 int32_t score_part(const struct policy *policy, const struct capabilities *caps,
@@ -116,9 +116,9 @@ void policy_to_message(const struct policy *policy, struct arena *arena,
 /* --- contenders.c --------------------------------------------------------- */
 /* Returns the best candidate besides `not_this`, 0 if there is none. It walks
  * over all contenders; registry_check() compares results with it. */
-slot election_best(const struct registry *r, struct scope_ref ref,
-                   slot not_this);
-enum role election_role(const struct registry *r, slot session);
+pool_index election_best(const struct registry *r, struct scope_ref ref,
+                         pool_index not_this);
+enum role election_role(const struct registry *r, pool_index session);
 
 /* Asserts that holder, backup and hand-off of the scope are valid (S1, S2, S9).
  * O(contenders). */

@@ -16,7 +16,7 @@
 
 /* The contenders shown: at most `max`, best first. */
 struct shown {
-    slot *contenders;
+    pool_index *contenders;
     uint32_t n;
     uint32_t max;
 };
@@ -42,17 +42,18 @@ format(struct arena *arena, const char *pattern, ...)
 
 /* Returns 0 for the holder and for candidates, 1 for a session that can't lead,
  * 2 for a device without a leader tab. */
-static int class_of(const struct registry *r, struct scope_ref ref, slot m)
+static int class_of(const struct registry *r, struct scope_ref ref,
+                    pool_index m)
 {
-    if (scope_session_slot(r, ref, m) == 0) {
+    if (scope_session_index(r, ref, m) == 0) {
         return 2;
     }
     bool can = m == scope_at(r, ref)->holder || contender_may_lead(r, ref, m);
     return can ? 0 : 1;
 }
 
-static bool shown_before(const struct registry *r, struct scope_ref ref, slot x,
-                         slot y)
+static bool shown_before(const struct registry *r, struct scope_ref ref,
+                         pool_index x, pool_index y)
 {
     int class_x = class_of(r, ref, x);
     int class_y = class_of(r, ref, y);
@@ -67,7 +68,7 @@ static bool shown_before(const struct registry *r, struct scope_ref ref, slot x,
 }
 
 static void show(const struct registry *r, struct scope_ref ref,
-                 struct shown *shown, slot m)
+                 struct shown *shown, pool_index m)
 {
     uint32_t at = 0;
     for (uint32_t end = shown->n; at < end;) {
@@ -89,7 +90,7 @@ static void show(const struct registry *r, struct scope_ref ref,
 static void show_all(const struct registry *r, struct scope_ref ref,
                      struct shown *shown)
 {
-    for (slot m = contender_first(r, ref); m != 0;
+    for (pool_index m = contender_first(r, ref); m != 0;
          m = contender_next(r, ref, m)) {
         show(r, ref, shown, m);
     }
@@ -99,13 +100,13 @@ static void show_all(const struct registry *r, struct scope_ref ref,
 static void show_ranked(const struct registry *r, struct scope_ref ref,
                         struct shown *shown)
 {
-    const slot holder = scope_at(r, ref)->holder;
+    const pool_index holder = scope_at(r, ref)->holder;
     shown->n = ranking_top(r, ref, shown->contenders, shown->max);
     const uint32_t looks_max = shown->n < shown->max ? EXPLAIN_LOOKS_MAX : 0;
     if (holder != 0 && !contender_may_lead(r, ref, holder)) {
         show(r, ref, shown, holder);
     }
-    slot m = contender_first(r, ref);
+    pool_index m = contender_first(r, ref);
     for (uint32_t i = 0; m != 0 && i < looks_max; i++) {
         if (m != holder && !contender_may_lead(r, ref, m)) {
             show(r, ref, shown, m);
@@ -122,7 +123,7 @@ static const char *const key_names[CAP_SCORED_END] = {
     [CAP_PRIORITY] = "priority",
 };
 
-static void fill_parts(const struct registry *r, slot session,
+static void fill_parts(const struct registry *r, pool_index session,
                        struct arena *arena, Pb__Candidate *out)
 {
     const struct session *s = session_at(r, session);
@@ -191,7 +192,7 @@ static char *note_of(const struct registry *r, const struct session *s,
 }
 
 static enum role role_in(const struct registry *r, struct scope_ref ref,
-                         slot contender)
+                         pool_index contender)
 {
     const struct scope *scope = scope_at(r, ref);
     if (contender == scope->holder) {
@@ -200,7 +201,7 @@ static enum role role_in(const struct registry *r, struct scope_ref ref,
     if (contender == scope->backup) {
         return ROLE_BACKUP;
     }
-    slot s = scope_session_slot(r, ref, contender);
+    pool_index s = scope_session_index(r, ref, contender);
     if (s != 0 && (session_at(r, s)->object.flags & FLAG_OBSERVER) != 0) {
         return ROLE_OBSERVER;
     }
@@ -208,15 +209,15 @@ static enum role role_in(const struct registry *r, struct scope_ref ref,
 }
 
 static void fill_candidate(const struct registry *r, struct scope_ref ref,
-                           slot contender, struct arena *arena,
+                           pool_index contender, struct arena *arena,
                            Pb__Candidate *out)
 {
     pb__candidate__init(out);
     out->role = (Pb__Role)role_in(r, ref, contender);
-    slot device = ref.device != 0 ? ref.device : contender;
+    pool_index device = ref.device != 0 ? ref.device : contender;
     out->device =
         text_of(arena, name_get(&r->names, device_at(r, device)->name));
-    slot session = scope_session_slot(r, ref, contender);
+    pool_index session = scope_session_index(r, ref, contender);
     if (session == 0) {
         out->note = format(arena, "none of its tabs can lead it");
         return;
@@ -305,9 +306,9 @@ static char *why_not_backup(const struct registry *r, struct scope_ref ref,
         return format(arena, " There is no other candidate.");
     }
     const struct session *b =
-        session_at(r, scope_session_slot(r, ref, scope->backup));
+        session_at(r, scope_session_index(r, ref, scope->backup));
     const struct session *h =
-        session_at(r, scope_session_slot(r, ref, scope->holder));
+        session_at(r, scope_session_index(r, ref, scope->holder));
     if (contender_tier(r, ref, scope->backup) >
         contender_tier(r, ref, scope->holder)) {
         const bool idle =
@@ -350,9 +351,9 @@ static char *why_not_backup(const struct registry *r, struct scope_ref ref,
 static char *why_previous(const struct registry *r, const struct scope *scope,
                           struct arena *arena)
 {
-    const slot previous = scope->reason == GRANT_DEMOTION
-                              ? find_session(r, scope->previous_session)
-                              : 0;
+    const pool_index previous = scope->reason == GRANT_DEMOTION
+                                    ? find_session(r, scope->previous_session)
+                                    : 0;
     return previous != 0 ? slowness_of(r, session_at(r, previous), arena)
                          : (char *)(uintptr_t)"";
 }
@@ -428,7 +429,7 @@ enum baton_status registry_explain(const struct registry *r,
     }
     const struct scope *scope = scope_at(r, ref);
     struct shown shown = {.max = (uint32_t)min_u64(max, contenders_n(r, ref))};
-    shown.contenders = arena_alloc(arena, shown.max * sizeof(slot));
+    shown.contenders = arena_alloc(arena, shown.max * sizeof(pool_index));
     pb__explain_result__init(out);
     fill_path(r, ref, arena, out);
     out->epoch = scope->epoch;

@@ -103,11 +103,11 @@ static void end(struct apply *a, struct scope_ref ref, enum cause cause)
 
 /* Finds the scopes that wait for the session, its group's first. Returns their
  * number. */
-static uint32_t waiting_for(const struct registry *r, slot session,
+static uint32_t waiting_for(const struct registry *r, pool_index session,
                             struct scope_ref out[2])
 {
     const struct session *s = session_at(r, session);
-    const slot group = device_at(r, s->device)->group;
+    const pool_index group = device_at(r, s->device)->group;
     const struct scope_ref refs[] = {{group, 0}, {group, s->device}};
     uint32_t n = 0;
     for (size_t i = 0; i < countof(refs); i++) {
@@ -120,7 +120,8 @@ static uint32_t waiting_for(const struct registry *r, slot session,
     return n;
 }
 
-void former_set_long_right(struct apply *a, slot session, uint32_t long_ms)
+void former_set_long_right(struct apply *a, pool_index session,
+                           uint32_t long_ms)
 {
     struct registry *r = a->r;
     struct session *s = session_at(r, session);
@@ -138,7 +139,7 @@ void former_set_long_right(struct apply *a, slot session, uint32_t long_ms)
     session_extra_trim(r, s);
 }
 
-uint64_t former_session_grace_ms(const struct registry *r, slot session)
+uint64_t former_session_grace_ms(const struct registry *r, pool_index session)
 {
     const struct session *s = session_at(r, session);
     const uint64_t long_ms = former_long_right_ms(r, s);
@@ -146,7 +147,7 @@ uint64_t former_session_grace_ms(const struct registry *r, slot session)
                    long_ms == 0 ? 0 : long_ms + lease_at(r, s->lease)->ttl_ms);
 }
 
-void former_closes(struct apply *a, slot session)
+void former_closes(struct apply *a, pool_index session)
 {
     struct scope_ref refs[2];
     const uint32_t n = waiting_for(a->r, session, refs);
@@ -163,7 +164,8 @@ void former_shorten(struct apply *a, struct scope_ref ref)
         return;
     }
     const struct former *known = &scope_extra(r, scope_at(r, ref))->former;
-    const slot s = known->session == 0 ? 0 : find_session(r, known->session);
+    const pool_index s =
+        known->session == 0 ? 0 : find_session(r, known->session);
     if (s == 0) {
         return;
     }
@@ -180,7 +182,7 @@ void former_shorten(struct apply *a, struct scope_ref ref)
     }
 }
 
-void former_outlives_lease(struct apply *a, slot session)
+void former_outlives_lease(struct apply *a, pool_index session)
 {
     struct scope_ref refs[2];
     const uint32_t n = waiting_for(a->r, session, refs);

@@ -38,19 +38,20 @@ static inline uint32_t former_long_right_ms(const struct registry *r,
 
 /* Replaces the long right of an attached session. An increase also lengthens
  * the waits for it: its relay may not know yet that the baton has moved. */
-void former_set_long_right(struct apply *a, slot session, uint32_t long_ms);
+void former_set_long_right(struct apply *a, pool_index session,
+                           uint32_t long_ms);
 
 /* Returns how long a detached session stays. It outlasts its long right, or a
  * dead relay would leave so many remnants that other scopes had to wait. */
-uint64_t former_session_grace_ms(const struct registry *r, slot session);
+uint64_t former_session_grace_ms(const struct registry *r, pool_index session);
 
 /* Call it before the baton passes to the session with id `to`; 0: to none. */
 void former_note(struct apply *a, struct scope_ref ref, uint64_t to);
 
 /* The session's own client closes it, so it has stopped in both scopes. */
-void former_closes(struct apply *a, slot session);
+void former_closes(struct apply *a, pool_index session);
 /* The session's lease has ended, which bounds its rights. */
-void former_outlives_lease(struct apply *a, slot session);
+void former_outlives_lease(struct apply *a, pool_index session);
 /* Those two find no partitions. This checks one scope for both cases. */
 void former_shorten(struct apply *a, struct scope_ref ref);
 

@@ -32,8 +32,8 @@ static void emit_handoff(struct apply *a, enum event_kind kind,
     const struct registry *r = a->r;
     const struct scope *scope = scope_at(r, ref);
     const struct scope_extra *extra = scope_extra(r, scope);
-    slot to = find_session(r, extra->offer_session);
-    slot holder = find_session(r, scope->holder_session);
+    pool_index to = find_session(r, extra->offer_session);
+    pool_index holder = find_session(r, scope->holder_session);
     ASSERT(to != 0 && holder != 0);
     struct event *e = emit_session(a, kind, to);
     e->group_scope = ref.device == 0;
@@ -59,7 +59,7 @@ static uint64_t slow_link_ms(const struct apply *a, uint64_t session)
     return min_u64(2 * (uint64_t)s->caps.rtt_ms, former_long_right_ms(a->r, s));
 }
 
-void handoff_offer(struct apply *a, struct scope_ref ref, slot to,
+void handoff_offer(struct apply *a, struct scope_ref ref, pool_index to,
                    enum grant_reason reason)
 {
     struct registry *r = a->r;
@@ -81,7 +81,7 @@ void handoff_offer(struct apply *a, struct scope_ref ref, slot to,
 
 uint64_t handoff_yield_ms(const struct registry *r, struct scope_ref ref)
 {
-    const slot holder = find_session(r, scope_at(r, ref)->holder_session);
+    const pool_index holder = find_session(r, scope_at(r, ref)->holder_session);
     const struct session_extra *e = session_extra(r, session_at(r, holder));
     return max_u64(policy_of(r, ref.group)->yield_ms,
                    e == NULL ? 0 : e->stop_ms);
@@ -179,7 +179,7 @@ static void answer_holder(struct apply *a, struct scope_ref ref)
 }
 
 bool handoff_may_follow(const struct registry *r, struct scope_ref ref,
-                        slot contender)
+                        pool_index contender)
 {
     return contender != 0 && contender_may_lead(r, ref, contender) &&
            (scope_at(r, ref)->idle || !contender_is_idle(r, ref, contender));
@@ -187,7 +187,7 @@ bool handoff_may_follow(const struct registry *r, struct scope_ref ref,
 
 /* Returns the contender for the session, or refuses and returns 0 if the baton
  * can't be offered to it. */
-static slot offerable(struct apply *a, struct scope_ref ref, uint64_t id)
+static pool_index offerable(struct apply *a, struct scope_ref ref, uint64_t id)
 {
     const struct registry *r = a->r;
     const struct scope *scope = scope_at(r, ref);
@@ -198,13 +198,13 @@ static slot offerable(struct apply *a, struct scope_ref ref, uint64_t id)
         }
         return scope->backup;
     }
-    slot s = find_session(r, id);
+    pool_index s = find_session(r, id);
     if (s == 0) {
         apply_refuse(a, BATON_NOT_FOUND, REASON_NO_SESSION, 0);
         return 0;
     }
-    slot device = session_at(r, s)->device;
-    slot contender = ref.device != 0 ? s : device;
+    pool_index device = session_at(r, s)->device;
+    pool_index contender = ref.device != 0 ? s : device;
     if ((ref.device != 0 && device != ref.device) ||
         device_at(r, device)->group != ref.group) {
         apply_refuse(a, BATON_NOT_ALLOWED, REASON_OTHER_SCOPE, 0);
@@ -256,7 +256,7 @@ void election_handoff(struct apply *a, const Pb__Command *command)
                      (int64_t)scope_extra(a->r, scope)->offer);
         return;
     }
-    slot to = offerable(a, ref, c->to);
+    pool_index to = offerable(a, ref, c->to);
     if (to == 0) {
         return;
     }
@@ -269,7 +269,7 @@ void election_handoff(struct apply *a, const Pb__Command *command)
 /* The successor declined or didn't answer. It gets no offer for a while. */
 static void turned_down(struct apply *a, struct scope_ref ref, enum cause cause)
 {
-    slot s = find_session(
+    pool_index s = find_session(
         a->r, scope_extra(a->r, scope_at(a->r, ref))->offer_session);
     ASSERT(s != 0);
     handoff_fail(a, ref, cause);
@@ -398,7 +398,7 @@ void election_resign(struct apply *a, const Pb__Command *command)
         return;
     }
     const struct scope *scope = scope_at(r, ref);
-    const slot session = scope_session_slot(r, ref, scope->holder);
+    const pool_index session = scope_session_index(r, ref, scope->holder);
     const struct scope_ref device = {ref.group, session_at(r, session)->device};
     if (session_at(r, session)->lease == a->lease) {
         give_up(a, ref); /* otherwise an operator takes the baton away */

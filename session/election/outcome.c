@@ -30,7 +30,7 @@ static Pb__EndReason session_end(const struct apply *a, const struct session *s,
     return relayed ? END_REASON(RELAY_STOPPED) : END_REASON(CLOSED);
 }
 
-void outcome_emit_end(struct apply *a, enum event_kind kind, slot session,
+void outcome_emit_end(struct apply *a, enum event_kind kind, pool_index session,
                       enum cause cause)
 {
     ASSERT(kind == EVENT_SESSION_CLOSED || kind == EVENT_SESSION_DETACHED);
@@ -44,7 +44,7 @@ void outcome_emit_end(struct apply *a, enum event_kind kind, slot session,
 
 /* A tab loses the group's baton for the reason for which it has lost its
  * device's, earlier in this entry. */
-static Pb__EndReason delegate_end(const struct apply *a, slot session)
+static Pb__EndReason delegate_end(const struct apply *a, pool_index session)
 {
     const struct session *s = session_at(a->r, session);
     for (uint32_t i = a->out->events_n; i > 0; i--) {
@@ -56,7 +56,7 @@ static Pb__EndReason delegate_end(const struct apply *a, slot session)
     return session_is_idle(s, true) ? END_REASON(IDLE) : END_REASON(OUTRANKED);
 }
 
-static Pb__EndReason term_end(const struct apply *a, slot session,
+static Pb__EndReason term_end(const struct apply *a, pool_index session,
                               const struct grant *g)
 {
     const struct session *s = session_at(a->r, session);
@@ -73,7 +73,7 @@ static Pb__EndReason term_end(const struct apply *a, slot session,
 
 /* --- wins ----------------------------------------------------------------- */
 
-static int32_t points_of(const struct registry *r, slot session,
+static int32_t points_of(const struct registry *r, pool_index session,
                          enum capability key)
 {
     return score_part(&session_namespace(r, session)->policy,
@@ -82,8 +82,8 @@ static int32_t points_of(const struct registry *r, slot session,
 }
 
 /* Returns the capability that gives most of the lead; 0: features do. */
-static uint8_t decisive_capability(const struct registry *r, slot winner,
-                                   slot rival)
+static uint8_t decisive_capability(const struct registry *r, pool_index winner,
+                                   pool_index rival)
 {
     int32_t by_features =
         session_at(r, winner)->score - session_at(r, rival)->score;
@@ -101,14 +101,14 @@ static uint8_t decisive_capability(const struct registry *r, slot winner,
     return by_features > most ? 0 : decisive;
 }
 
-static void compare(const struct registry *r, struct scope_ref ref, slot rival,
-                    struct outcome *out)
+static void compare(const struct registry *r, struct scope_ref ref,
+                    pool_index rival, struct outcome *out)
 {
     if (rival == 0) {
         out->win_reason = WIN_REASON(ONLY_CANDIDATE);
         return;
     }
-    const slot winner = find_holder(r, ref);
+    const pool_index winner = find_holder(r, ref);
     const struct standing w = session_standing(r, winner, ref.device == 0);
     const struct standing other = session_standing(r, rival, ref.device == 0);
     if (!standing_before(w, other)) {
@@ -134,7 +134,7 @@ struct outcome outcome_of_grant(const struct apply *a, struct scope_ref ref,
     if (a->version < COMMAND_VERSION_WORK) {
         return out;
     }
-    const slot previous =
+    const pool_index previous =
         was_held && scope->previous_session != scope->holder_session
             ? find_session(r, scope->previous_session)
             : 0;
@@ -153,7 +153,7 @@ struct outcome outcome_of_grant(const struct apply *a, struct scope_ref ref,
     } else if (out.end_reason == END_REASON(OUTRANKED)) {
         compare(r, ref, previous, &out);
     } else {
-        compare(r, ref, scope_session_slot(r, ref, scope->backup), &out);
+        compare(r, ref, scope_session_index(r, ref, scope->backup), &out);
     }
     return out;
 }

@@ -10,7 +10,7 @@
 #include "session/election/settle.h"
 
 /* Emits SESSION_CLOSED or SESSION_DETACHED, with its reason. */
-void outcome_emit_end(struct apply *a, enum event_kind kind, slot session,
+void outcome_emit_end(struct apply *a, enum event_kind kind, pool_index session,
                       enum cause cause);
 /* Explains the grant or vacancy `g`, which the scope already shows. `was_held`:
  * it has ended a term. */

@@ -10,11 +10,11 @@ enum {
     HIGHER,
 };
 
-/* One scope's tree. Items have the slots of their contenders. Item 0 stays
+/* One scope's tree. Items have the indexes of their contenders. Item 0 stays
  * zero, and stands for an empty subtree. */
 struct tree {
     struct rank *items;
-    slot *root;
+    pool_index *root;
     uint64_t seed;
 };
 
@@ -27,19 +27,19 @@ static struct tree tree_of(const struct registry *r, struct scope_ref ref)
     };
 }
 
-static uint64_t id_of(const struct tree *t, slot s)
+static uint64_t id_of(const struct tree *t, pool_index s)
 {
     return t->items[s].standing.id;
 }
 
 /* An item weighs at least as much as those below it. */
-static uint64_t weight_of(const struct tree *t, slot s)
+static uint64_t weight_of(const struct tree *t, pool_index s)
 {
     const uint64_t id = id_of(t, s);
     return XXH3_64bits_withSeed(&id, sizeof id, t->seed);
 }
 
-static slot better(const struct tree *t, slot x, slot y)
+static pool_index better(const struct tree *t, pool_index x, pool_index y)
 {
     if (x == 0 || y == 0) {
         return x == 0 ? y : x;
@@ -47,7 +47,7 @@ static slot better(const struct tree *t, slot x, slot y)
     return standing_before(t->items[x].standing, t->items[y].standing) ? x : y;
 }
 
-static slot best_below(const struct tree *t, slot s)
+static pool_index best_below(const struct tree *t, pool_index s)
 {
     const struct rank *item = &t->items[s];
     return better(t, t->items[item->below[LOWER]].best,
@@ -56,30 +56,31 @@ static slot best_below(const struct tree *t, slot s)
 
 /* --- changes -------------------------------------------------------------- */
 
-static void refresh(const struct tree *t, slot s)
+static void refresh(const struct tree *t, pool_index s)
 {
     t->items[s].best = better(t, s, best_below(t, s));
 }
 
-static void refresh_upwards(const struct tree *t, slot from)
+static void refresh_upwards(const struct tree *t, pool_index from)
 {
-    for (slot s = from; s != 0; s = t->items[s].above) {
+    for (pool_index s = from; s != 0; s = t->items[s].above) {
         refresh(t, s);
     }
 }
 
 /* Returns the link that points to the item. */
-static slot *link_to(const struct tree *t, slot s)
+static pool_index *link_to(const struct tree *t, pool_index s)
 {
-    const slot above = t->items[s].above;
-    slot *link = above == 0
-                     ? t->root
-                     : &t->items[above].below[id_of(t, s) > id_of(t, above)];
+    const pool_index above = t->items[s].above;
+    pool_index *link =
+        above == 0 ? t->root
+                   : &t->items[above].below[id_of(t, s) > id_of(t, above)];
     ASSERT(*link == s);
     return link;
 }
 
-static void hang(const struct tree *t, slot s, slot above, slot *link)
+static void hang(const struct tree *t, pool_index s, pool_index above,
+                 pool_index *link)
 {
     *link = s;
     if (s != 0) {
@@ -88,10 +89,10 @@ static void hang(const struct tree *t, slot s, slot above, slot *link)
 }
 
 /* Rotates the item into the place of the one above it. */
-static void lift(const struct tree *t, slot s)
+static void lift(const struct tree *t, pool_index s)
 {
     struct rank *item = &t->items[s];
-    const slot above = item->above;
+    const pool_index above = item->above;
     const bool side = id_of(t, s) > id_of(t, above);
     hang(t, s, t->items[above].above, link_to(t, above));
     hang(t, item->below[!side], above, &t->items[above].below[side]);
@@ -100,12 +101,12 @@ static void lift(const struct tree *t, slot s)
     refresh(t, s);
 }
 
-static void insert(const struct tree *t, slot s, struct standing standing)
+static void insert(const struct tree *t, pool_index s, struct standing standing)
 {
     struct rank *item = &t->items[s];
     ASSERT(item->standing.id == 0);
-    slot above = 0;
-    slot *link = t->root;
+    pool_index above = 0;
+    pool_index *link = t->root;
     while (*link != 0) {
         above = *link;
         ASSERT(standing.id != id_of(t, above));
@@ -120,10 +121,10 @@ static void insert(const struct tree *t, slot s, struct standing standing)
     refresh_upwards(t, s);
 }
 
-static void take_out(const struct tree *t, slot s)
+static void take_out(const struct tree *t, pool_index s)
 {
     struct rank *item = &t->items[s];
-    const slot *below = item->below;
+    const pool_index *below = item->below;
     while (below[LOWER] != 0 && below[HIGHER] != 0) {
         lift(t,
              below[weight_of(t, below[HIGHER]) > weight_of(t, below[LOWER])]);
@@ -135,7 +136,7 @@ static void take_out(const struct tree *t, slot s)
 
 /* Returns id 0 for a contender that isn't a candidate. */
 static struct standing standing_now(const struct registry *r,
-                                    struct scope_ref ref, slot contender)
+                                    struct scope_ref ref, pool_index contender)
 {
     return contender_may_lead(r, ref, contender)
                ? contender_standing(r, ref, contender)
@@ -148,7 +149,7 @@ static bool is_same(struct standing x, struct standing y)
 }
 
 static void place(const struct registry *r, struct scope_ref ref,
-                  slot contender)
+                  pool_index contender)
 {
     const struct tree t = tree_of(r, ref);
     const struct standing now = standing_now(r, ref, contender);
@@ -163,7 +164,8 @@ static void place(const struct registry *r, struct scope_ref ref,
     }
 }
 
-void ranking_update(struct registry *r, struct scope_ref ref, slot contender)
+void ranking_update(struct registry *r, struct scope_ref ref,
+                    pool_index contender)
 {
     struct scope *scope = scope_at(r, ref);
     if (scope->ranked) {
@@ -171,7 +173,7 @@ void ranking_update(struct registry *r, struct scope_ref ref, slot contender)
         place(r, ref, contender);
     } else if (contenders_n(r, ref) >= r->large_from) {
         scope->ranked = true;
-        for (slot m = contender_first(r, ref); m != 0;
+        for (pool_index m = contender_first(r, ref); m != 0;
              m = contender_next(r, ref, m)) {
             place(r, ref, m);
         }
@@ -180,21 +182,21 @@ void ranking_update(struct registry *r, struct scope_ref ref, slot contender)
 
 /* --- questions ------------------------------------------------------------ */
 
-slot ranking_best(const struct registry *r, struct scope_ref ref, slot not_this,
-                  uint32_t *compared_n)
+pool_index ranking_best(const struct registry *r, struct scope_ref ref,
+                        pool_index not_this, uint32_t *compared_n)
 {
     const struct tree t = tree_of(r, ref);
     ASSERT(scope_at(r, ref)->ranked);
-    slot best = t.items[*t.root].best;
+    pool_index best = t.items[*t.root].best;
     ++*compared_n;
     if (best == 0 || best != not_this) {
         return best;
     }
     /* All others are below it, on its path to the root, or beside that path. */
     best = best_below(&t, not_this);
-    for (slot s = not_this; s != *t.root; s = t.items[s].above) {
-        const slot above = t.items[s].above;
-        const slot beside =
+    for (pool_index s = not_this; s != *t.root; s = t.items[s].above) {
+        const pool_index above = t.items[s].above;
+        const pool_index beside =
             t.items[above].below[id_of(&t, s) < id_of(&t, above)];
         best = better(&t, best, better(&t, above, t.items[beside].best));
         *compared_n += 2;
@@ -206,19 +208,20 @@ slot ranking_best(const struct registry *r, struct scope_ref ref, slot not_this,
  * least one, so the first `max` candidates are in the first `max` parts. */
 #define SUBTREE (1u << 31)
 struct top_parts {
-    slot *all;
+    pool_index *all;
     uint32_t n;
     uint32_t max;
 };
 
-static struct standing best_of_part(const struct tree *t, slot part)
+static struct standing best_of_part(const struct tree *t, pool_index part)
 {
-    const slot s =
+    const pool_index s =
         (part & SUBTREE) != 0 ? t->items[part & ~SUBTREE].best : part;
     return t->items[s].standing;
 }
 
-static void add_part(const struct tree *t, struct top_parts *parts, slot part)
+static void add_part(const struct tree *t, struct top_parts *parts,
+                     pool_index part)
 {
     if (part == SUBTREE) {
         return; /* it's empty */
@@ -236,13 +239,13 @@ static void add_part(const struct tree *t, struct top_parts *parts, slot part)
     if (at < parts->max) {
         parts->n += parts->n < parts->max;
         memmove(&parts->all[at + 1], &parts->all[at],
-                (parts->n - 1 - at) * sizeof(slot));
+                (parts->n - 1 - at) * sizeof(pool_index));
         parts->all[at] = part;
     }
 }
 
-uint32_t ranking_top(const struct registry *r, struct scope_ref ref, slot *out,
-                     uint32_t max)
+uint32_t ranking_top(const struct registry *r, struct scope_ref ref,
+                     pool_index *out, uint32_t max)
 {
     const struct tree t = tree_of(r, ref);
     struct top_parts parts = {out, 0, max};
@@ -250,9 +253,9 @@ uint32_t ranking_top(const struct registry *r, struct scope_ref ref, slot *out,
     add_part(&t, &parts, *t.root | SUBTREE);
     for (uint32_t i = 0; i < parts.n; i++) {
         while ((out[i] & SUBTREE) != 0) {
-            const slot s = out[i] & ~SUBTREE;
+            const pool_index s = out[i] & ~SUBTREE;
             parts.n--;
-            memmove(&out[i], &out[i + 1], (parts.n - i) * sizeof(slot));
+            memmove(&out[i], &out[i + 1], (parts.n - i) * sizeof(pool_index));
             add_part(&t, &parts, s);
             add_part(&t, &parts, t.items[s].below[LOWER] | SUBTREE);
             add_part(&t, &parts, t.items[s].below[HIGHER] | SUBTREE);
@@ -261,23 +264,25 @@ uint32_t ranking_top(const struct registry *r, struct scope_ref ref, slot *out,
     return parts.n;
 }
 
-static bool fits(const struct tree *t, slot s, uint8_t tier_max)
+static bool fits(const struct tree *t, pool_index s, uint8_t tier_max)
 {
     return s != 0 && t->items[s].standing.tier <= tier_max;
 }
 
 /* A subtree's best candidate has its lowest tier. */
-static bool has_fit(const struct tree *t, slot subtree, uint8_t tier_max)
+static bool has_fit(const struct tree *t, pool_index subtree, uint8_t tier_max)
 {
     return fits(t, t->items[subtree].best, tier_max);
 }
 
 /* Returns the fitting candidate with the lowest id from `id` on; 0: none. */
-static slot first_from(const struct tree *t, uint64_t id, uint8_t tier_max)
+static pool_index first_from(const struct tree *t, uint64_t id,
+                             uint8_t tier_max)
 {
     /* The answer is this item, or among the higher ones below it. */
-    slot found = 0;
-    for (slot s = *t->root; s != 0; s = t->items[s].below[id_of(t, s) < id]) {
+    pool_index found = 0;
+    for (pool_index s = *t->root; s != 0;
+         s = t->items[s].below[id_of(t, s) < id]) {
         if (id_of(t, s) >= id &&
             (fits(t, s, tier_max) ||
              has_fit(t, t->items[s].below[HIGHER], tier_max))) {
@@ -293,23 +298,23 @@ static slot first_from(const struct tree *t, uint64_t id, uint8_t tier_max)
     return found;
 }
 
-static slot ring_from(const struct tree *t, uint64_t id, uint8_t tier_max)
+static pool_index ring_from(const struct tree *t, uint64_t id, uint8_t tier_max)
 {
-    const slot s = first_from(t, id, tier_max);
+    const pool_index s = first_from(t, id, tier_max);
     return s != 0 ? s : first_from(t, 0, tier_max);
 }
 
-slot ranking_after_holder(const struct registry *r, struct scope_ref ref)
+pool_index ranking_after_holder(const struct registry *r, struct scope_ref ref)
 {
     const struct scope *scope = scope_at(r, ref);
     const struct tree t = tree_of(r, ref);
     uint32_t compared_n = 0;
-    const slot best = ranking_best(r, ref, scope->holder, &compared_n);
+    const pool_index best = ranking_best(r, ref, scope->holder, &compared_n);
     if (best == 0) {
         return 0;
     }
     const uint8_t tier_max = t.items[best].standing.tier;
-    slot next = ring_from(&t, scope->holder_session, tier_max);
+    pool_index next = ring_from(&t, scope->holder_session, tier_max);
     if (next == scope->holder) {
         next = ring_from(&t, id_of(&t, next) + 1, tier_max);
     }
@@ -319,7 +324,7 @@ slot ranking_after_holder(const struct registry *r, struct scope_ref ref)
 }
 
 /* Returns the number of items directly below it. */
-static uint32_t check_item(const struct tree *t, slot s)
+static uint32_t check_item(const struct tree *t, pool_index s)
 {
     const struct rank *item = &t->items[s];
     ASSERT(item->best == better(t, s, best_below(t, s)));
@@ -339,7 +344,7 @@ void ranking_check(const struct registry *r, struct scope_ref ref)
     }
     uint32_t candidates_n = 0;
     uint32_t links_n = *t.root != 0;
-    for (slot m = contender_first(r, ref); m != 0;
+    for (pool_index m = contender_first(r, ref); m != 0;
          m = contender_next(r, ref, m)) {
         ASSERT(is_same(t.items[m].standing, standing_now(r, ref, m)));
         if (id_of(&t, m) != 0) {

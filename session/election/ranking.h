@@ -19,17 +19,18 @@
 #include "session/table/state.h"
 
 /* Follows a change of the contender. `contender` 0: the scope was loaded. */
-void ranking_update(struct registry *r, struct scope_ref ref, slot contender);
+void ranking_update(struct registry *r, struct scope_ref ref,
+                    pool_index contender);
 
 /* These need a scope that is `ranked`, and return 0 if there is no candidate.
  * Adds the number of items that it looked at to *compared_n. */
-slot ranking_best(const struct registry *r, struct scope_ref ref, slot not_this,
-                  uint32_t *compared_n);
+pool_index ranking_best(const struct registry *r, struct scope_ref ref,
+                        pool_index not_this, uint32_t *compared_n);
 /* See contender_after_holder(). */
-slot ranking_after_holder(const struct registry *r, struct scope_ref ref);
+pool_index ranking_after_holder(const struct registry *r, struct scope_ref ref);
 /* Puts up to `max` candidates into `out`, the best first. Returns how many. */
-uint32_t ranking_top(const struct registry *r, struct scope_ref ref, slot *out,
-                     uint32_t max);
+uint32_t ranking_top(const struct registry *r, struct scope_ref ref,
+                     pool_index *out, uint32_t max);
 
 /* Asserts that the tree has exactly the scope's candidates, in order. */
 void ranking_check(const struct registry *r, struct scope_ref ref);

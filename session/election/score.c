@@ -166,7 +166,7 @@ int32_t score_of(const struct policy *policy, const struct capabilities *caps)
     return score;
 }
 
-int32_t score_role_bonus(const struct registry *r, slot session)
+int32_t score_role_bonus(const struct registry *r, pool_index session)
 {
     const struct session *s = session_at(r, session);
     if (!slot_contender_names(r, session).is_role) {
@@ -177,7 +177,7 @@ int32_t score_role_bonus(const struct registry *r, slot session)
                       CAP_PRIORITY);
 }
 
-int32_t score_of_session(const struct registry *r, slot session)
+int32_t score_of_session(const struct registry *r, pool_index session)
 {
     const struct session *s = session_at(r, session);
     const struct policy *policy = &session_namespace(r, session)->policy;

@@ -7,13 +7,13 @@
 #include "session/partition/partitions.h"
 #include "session/shared/progress.h"
 
-static slot holder_of(const struct registry *r, struct scope_ref ref)
+static pool_index holder_of(const struct registry *r, struct scope_ref ref)
 {
     /* By its id: at a term's end, the device has its next delegate already. */
     return find_session(r, scope_at(r, ref)->holder_session);
 }
 
-static bool contends_for_slot(const struct registry *r, slot session)
+static bool contends_for_slot(const struct registry *r, pool_index session)
 {
     const struct session_extra *e = session_extra(r, session_at(r, session));
     return e != NULL && e->parent_name != 0;
@@ -108,7 +108,7 @@ static bool preserve(struct apply *a, struct scope_ref ref,
 {
     const struct registry *r = a->r;
     const struct state_record record = state_record_of(r, ref);
-    const slot holder = holder_of(r, ref);
+    const pool_index holder = holder_of(r, ref);
     const bool writes = g->state.n != 0;
     const struct bytes state = writes ? g->state : state_record_blob(r, ref);
     const bool has_successor = g->to != 0 && !contender_is_idle(r, ref, g->to);
@@ -134,11 +134,11 @@ static bool preserve(struct apply *a, struct scope_ref ref,
     return !is_promised || progress_contains(r, ref, holder, state);
 }
 
-static uint16_t count_without_key(const struct registry *r, slot worker)
+static uint16_t count_without_key(const struct registry *r, pool_index worker)
 {
-    const slot group = device_at(r, session_at(r, worker)->device)->group;
+    const pool_index group = device_at(r, session_at(r, worker)->device)->group;
     uint16_t n = 0;
-    for (slot p = partitions_first(r, group); p != 0;
+    for (pool_index p = partitions_first(r, group); p != 0;
          p = device_at(r, p)->next) {
         const struct scope_ref ref = {group, p};
         if (state_record_exists(state_record_of(r, ref)) &&
@@ -149,7 +149,7 @@ static uint16_t count_without_key(const struct registry *r, slot worker)
     return n;
 }
 
-void handover_session_ends(struct apply *a, slot session)
+void handover_session_ends(struct apply *a, pool_index session)
 {
     const struct registry *r = a->r;
     const struct session *s = session_at(r, session);
@@ -222,11 +222,11 @@ struct handover handover_deliver(struct apply *a, struct scope_ref ref,
 /* A close names no epoch for its state. A session may have lost the baton and
  * regained it unnoticed, and its state is then from the earlier term. Returns
  * true if another holder may have worked since. */
-static bool is_stale(const struct apply *a, slot session,
+static bool is_stale(const struct apply *a, pool_index session,
                      const Pb__CloseSession *c)
 {
     const struct registry *r = a->r;
-    const slot device = session_at(r, session)->device;
+    const pool_index device = session_at(r, session)->device;
     struct scope_ref ref = {.group = device_at(r, device)->group};
     if (released_applies(a)) {
         return released_is_stale(r, ref, c);
@@ -254,7 +254,7 @@ static void pass_if_unseen(struct registry *r, struct scope_ref ref,
     }
 }
 
-struct bytes handover_session_closes(struct apply *a, slot session,
+struct bytes handover_session_closes(struct apply *a, pool_index session,
                                      const Pb__CloseSession *c)
 {
     struct registry *r = a->r;
@@ -274,19 +274,20 @@ struct bytes handover_session_closes(struct apply *a, slot session,
      * that only detaches end in a later entry. */
     pass_if_unseen(r, group, c);
     pass_if_unseen(r, (struct scope_ref){group.group, s->device}, c);
-    for (slot p = session_is_worker(s) ? partitions_first(r, group.group) : 0;
+    for (pool_index p = session_is_worker(s) ? partitions_first(r, group.group)
+                                             : 0;
          p != 0; p = device_at(r, p)->next) {
         pass_if_unseen(r, (struct scope_ref){group.group, p}, c);
     }
     return state;
 }
 
-void handover_worker_detached(struct apply *a, slot worker,
+void handover_worker_detached(struct apply *a, pool_index worker,
                               const Pb__CloseSession *c)
 {
     const struct registry *r = a->r;
-    const slot group = device_at(r, session_at(r, worker)->device)->group;
-    for (slot p = partitions_first(r, group); p != 0;
+    const pool_index group = device_at(r, session_at(r, worker)->device)->group;
+    for (pool_index p = partitions_first(r, group); p != 0;
          p = device_at(r, p)->next) {
         const struct scope_ref ref = {group, p};
         if (scope_at(r, ref)->holder == worker &&

@@ -40,16 +40,16 @@ void handover_leave(struct apply *a, struct scope_ref ref, struct bytes state);
 
 /* Call this before a client's close changes anything. Returns the state that
  * the close writes; empty: none. */
-struct bytes handover_session_closes(struct apply *a, slot session,
+struct bytes handover_session_closes(struct apply *a, pool_index session,
                                      const Pb__CloseSession *c);
 /* The close has only detached the worker, so its terms end in a later entry.
  * Only the close says where work began, so this outdates those keys now. Here,
  * unseen_partitions counts even without unseen_from. */
-void handover_worker_detached(struct apply *a, slot worker,
+void handover_worker_detached(struct apply *a, pool_index worker,
                               const Pb__CloseSession *c);
 /* Call this after a session's SESSION_CLOSED, before its removal. Partitions
  * end with their last worker, so this reports their states that aren't in keys.
  */
-void handover_session_ends(struct apply *a, slot session);
+void handover_session_ends(struct apply *a, pool_index session);
 
 #endif

@@ -15,7 +15,7 @@ struct state_record state_record_of(const struct registry *r,
 
 struct bytes state_record_blob(const struct registry *r, struct scope_ref ref)
 {
-    const slot s = state_record_of(r, ref).blob;
+    const pool_index s = state_record_of(r, ref).blob;
     if (s == 0) {
         return (struct bytes){NULL, 0};
     }

@@ -23,7 +23,7 @@ void released_end_term(struct apply *a, struct scope_ref ref,
     }
     if (state.n != 0 &&
         (is_partition || g->to == 0 || contender_is_idle(r, ref, g->to))) {
-        const slot holder = find_session(r, scope->holder_session);
+        const pool_index holder = find_session(r, scope->holder_session);
         progress_leave(a, ref, state);
         if (a->close != NULL && progress_may_leave(r, ref, holder) &&
             !progress_contains(r, ref, holder, state)) {

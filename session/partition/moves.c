@@ -27,7 +27,7 @@ static void balance_at(struct registry *r, struct scope_ref workers,
     scope_schedule(r, workers);
 }
 
-void partitions_unsettle(struct apply *a, slot group)
+void partitions_unsettle(struct apply *a, pool_index group)
 {
     balance_at(a->r, partitions_workers(a->r, group), max_u64(a->time_ms, 1));
 }
@@ -49,7 +49,7 @@ static void give(struct apply *a, struct scope_ref ref, const struct grant *g)
     scope_schedule(r, ref);
 }
 
-static void ask_to_yield(struct apply *a, struct scope_ref ref, slot to)
+static void ask_to_yield(struct apply *a, struct scope_ref ref, pool_index to)
 {
     struct registry *r = a->r;
     struct scope *scope = scope_at(r, ref);
@@ -70,7 +70,7 @@ static void ask_to_yield(struct apply *a, struct scope_ref ref, slot to)
 void partition_pass(struct apply *a, struct scope_ref ref, enum cause cause,
                     struct bytes state)
 {
-    const slot to = scope_at(a->r, ref)->backup;
+    const pool_index to = scope_at(a->r, ref)->backup;
     const struct grant g = {.to = to != 0 && shares_is_fit(a->r, to) ? to : 0,
                             .reason = GRANT_HANDOFF,
                             .cause = cause,
@@ -117,8 +117,8 @@ static bool fill(struct apply *a, struct shares *shares, struct scope_ref ref)
 
 bool partition_has_successor(const struct registry *r, struct scope_ref ref)
 {
-    const slot holder = scope_at(r, ref)->holder;
-    slot w = device_at(r, session_at(r, holder)->device)->sessions;
+    const pool_index holder = scope_at(r, ref)->holder;
+    pool_index w = device_at(r, session_at(r, holder)->device)->sessions;
     while (w != 0 && (w == holder || !shares_is_fit(r, w))) {
         w = session_at(r, w)->next;
     }
@@ -159,12 +159,12 @@ static bool states_are_scarce(const struct registry *r)
 /* One group could use up the cluster's states, so its older ones give way to
  * its next hand-offs. Returns false if those must pause. The states of other
  * groups never cause that, or a tenant could stop everybody's hand-offs. */
-static bool make_space(struct apply *a, slot group)
+static bool make_space(struct apply *a, pool_index group)
 {
     struct registry *r = a->r;
     bool keeps_any = false;
-    for (slot p = partitions_first(r, group); p != 0 && states_are_scarce(r);
-         p = device_at(r, p)->next) {
+    for (pool_index p = partitions_first(r, group);
+         p != 0 && states_are_scarce(r); p = device_at(r, p)->next) {
         const struct scope_ref ref = {group, p};
         const struct scope *scope = scope_at(r, ref);
         if (scope_state_bytes(r, scope) == 0) {
@@ -182,14 +182,14 @@ static bool make_space(struct apply *a, slot group)
 }
 
 /* Begins hand-offs. Returns when to go on; 0: after the next change. */
-static uint64_t even_out(struct apply *a, struct shares *shares, slot group,
-                         uint32_t steps_n)
+static uint64_t even_out(struct apply *a, struct shares *shares,
+                         pool_index group, uint32_t steps_n)
 {
     const struct registry *r = a->r;
     const uint64_t moving_max =
         max_u64(MOVING_MIN, shares->partitions_n / PARTITIONS_PER_MOVE);
     bool has_space = false;
-    for (slot p = partitions_first(r, group);
+    for (pool_index p = partitions_first(r, group);
          p != 0 && shares->moving_n < moving_max; p = device_at(r, p)->next) {
         const struct scope_ref ref = {group, p};
         struct share *from = surplus_of(a, shares, scope_at(r, ref));
@@ -227,7 +227,7 @@ void partitions_balance(struct apply *a, struct scope_ref workers)
     struct shares shares;
     uint32_t steps_n = 0;
     shares_compute(r, workers, &shares);
-    slot p = partitions_first(r, workers.group);
+    pool_index p = partitions_first(r, workers.group);
     for (; p != 0 && steps_n < STEPS_MAX; p = device_at(r, p)->next) {
         const struct scope_ref ref = {workers.group, p};
         former_shorten(a, ref);
@@ -241,7 +241,7 @@ void partitions_balance(struct apply *a, struct scope_ref workers)
 
 /* --- workers that end ----------------------------------------------------- */
 
-static bool is_gone(const struct registry *r, slot worker, uint16_t flag)
+static bool is_gone(const struct registry *r, pool_index worker, uint16_t flag)
 {
     return worker != 0 && (session_at(r, worker)->object.flags & flag) != 0;
 }
@@ -281,15 +281,16 @@ struct bytes partitions_vacated(const struct apply *a, uint64_t session)
 }
 
 /* Vacates the group's partitions whose holders have the flag. */
-static void release(struct apply *a, slot group, uint16_t flag)
+static void release(struct apply *a, pool_index group, uint16_t flag)
 {
     struct registry *r = a->r;
     const struct grant g = {.reason = GRANT_SUCCESSION};
-    for (slot p = partitions_first(r, group); p != 0;
+    for (pool_index p = partitions_first(r, group); p != 0;
          p = device_at(r, p)->next) {
         const struct scope_ref ref = {group, p};
         struct scope *scope = scope_at(r, ref);
-        const slot meant = is_gone(r, scope->backup, flag) ? 0 : scope->backup;
+        const pool_index meant =
+            is_gone(r, scope->backup, flag) ? 0 : scope->backup;
         if (is_gone(r, scope->holder, flag)) {
             note_vacated(a->out, scope->holder_session,
                          device_at(r, p)->number);
@@ -309,7 +310,7 @@ static void release(struct apply *a, slot group, uint16_t flag)
     partitions_unsettle(a, group);
 }
 
-void partitions_leave(struct apply *a, const slot *sessions, uint32_t n)
+void partitions_leave(struct apply *a, const pool_index *sessions, uint32_t n)
 {
     const struct registry *r = a->r;
     for (uint32_t i = 0; i < n; i++) {
@@ -327,11 +328,11 @@ void partitions_leave(struct apply *a, const slot *sessions, uint32_t n)
     }
 }
 
-void partitions_bequeath(struct apply *a, slot old, slot heir)
+void partitions_bequeath(struct apply *a, pool_index old, pool_index heir)
 {
     struct registry *r = a->r;
-    const slot group = device_at(r, session_at(r, old)->device)->group;
-    for (slot p = partitions_first(r, group); p != 0;
+    const pool_index group = device_at(r, session_at(r, old)->device)->group;
+    for (pool_index p = partitions_first(r, group); p != 0;
          p = device_at(r, p)->next) {
         struct scope *scope = &device_at(r, p)->scope;
         if (shares_owner(scope) == old) {

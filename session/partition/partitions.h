@@ -69,16 +69,17 @@ static inline bool scope_is_workers(const struct registry *r,
 
 /* --- table.c -------------------------------------------------------------- */
 /* Returns the group's partition 0, whose `next` leads to the others. */
-slot partitions_first(const struct registry *r, slot group);
+pool_index partitions_first(const struct registry *r, pool_index group);
 /* Returns the scope of the workers' device. The group has workers. */
-struct scope_ref partitions_workers(const struct registry *r, slot group);
+struct scope_ref partitions_workers(const struct registry *r, pool_index group);
 /* Returns why a session can't join this device, as a worker for `n` partitions
- * or, with 0, as any other; OK if it can, limits apart. Slots of 0 don't exist
- * yet. */
+ * or, with 0, as any other; OK if it can, limits apart. A group or device of 0
+ * doesn't exist yet. */
 struct reply partitions_refusal(const struct registry *r,
                                 struct scope_ref place, uint32_t n);
 /* Makes the new session a worker. The first one makes the partitions. */
-void partitions_join(struct registry *r, slot session, struct worker worker);
+void partitions_join(struct registry *r, pool_index session,
+                     struct worker worker);
 /* Removes the partitions, after the last worker. */
 void partitions_remove(struct apply *a, struct scope_ref workers);
 /* Assert the invariants of one partition, and of the workers' device. */
@@ -87,7 +88,7 @@ void partitions_check(const struct registry *r, struct scope_ref workers);
 
 /* --- moves.c -------------------------------------------------------------- */
 /* The shares may have changed. */
-void partitions_unsettle(struct apply *a, slot group);
+void partitions_unsettle(struct apply *a, pool_index group);
 /* The ScopeDue of the workers' scope. */
 void partitions_balance(struct apply *a, struct scope_ref workers);
 /* Ends the hand-off: the holder has yielded, or its time is over. */
@@ -100,10 +101,10 @@ void partition_take(struct apply *a, struct scope_ref ref);
 /* Vacates the partitions of the workers among these sessions, which are marked
  * as deleted or beyond their holder's grace. It emits no events, because one
  * worker can have thousands. */
-void partitions_leave(struct apply *a, const slot *sessions, uint32_t n);
+void partitions_leave(struct apply *a, const pool_index *sessions, uint32_t n);
 /* Returns the set that this took from one worker, for its SESSION_CLOSED. */
 struct bytes partitions_vacated(const struct apply *a, uint64_t session);
 /* The new worker `heir` is to get what `old` has. Call it before `old` ends. */
-void partitions_bequeath(struct apply *a, slot old, slot heir);
+void partitions_bequeath(struct apply *a, pool_index old, pool_index heir);
 
 #endif

@@ -6,12 +6,12 @@
  */
 #define SMALL_GROUP_MAX 16u
 
-static bool is_demoted(const struct registry *r, slot worker)
+static bool is_demoted(const struct registry *r, pool_index worker)
 {
     return session_extra(r, session_at(r, worker))->demoted_until_ms != 0;
 }
 
-bool shares_is_fit(const struct registry *r, slot worker)
+bool shares_is_fit(const struct registry *r, pool_index worker)
 {
     const struct session *s = session_at(r, worker);
     return (s->object.flags & FLAG_DETACHED) == 0 && !is_demoted(r, worker) &&
@@ -29,14 +29,14 @@ bool share_lacks(const struct share *s)
 }
 
 struct share *shares_of(const struct registry *r, struct shares *shares,
-                        slot worker)
+                        pool_index worker)
 {
     const uint32_t at = session_extra(r, session_at(r, worker))->share_at;
     ASSERT(at < shares->n && shares->all[at].worker == worker);
     return &shares->all[at];
 }
 
-slot shares_owner(const struct scope *partition)
+pool_index shares_owner(const struct scope *partition)
 {
     return partition->holder != 0 && partition->phase == PHASE_IDLE
                ? partition->holder
@@ -44,14 +44,15 @@ slot shares_owner(const struct scope *partition)
 }
 
 /* Returns the sum of the weights. */
-static uint64_t list_workers(struct registry *r, slot first, struct shares *out)
+static uint64_t list_workers(struct registry *r, pool_index first,
+                             struct shares *out)
 {
     bool any_fit = false;
     uint64_t weights = 0;
-    for (slot w = first; w != 0 && !any_fit; w = session_at(r, w)->next) {
+    for (pool_index w = first; w != 0 && !any_fit; w = session_at(r, w)->next) {
         any_fit = shares_is_fit(r, w);
     }
-    for (slot w = first; w != 0; w = session_at(r, w)->next) {
+    for (pool_index w = first; w != 0; w = session_at(r, w)->next) {
         struct session *s = session_at(r, w);
         struct session_extra *extra = session_extra_need(r, s);
         const bool keeps = (s->object.flags & FLAG_HOLDER_GRACE_OVER) == 0 &&
@@ -145,7 +146,7 @@ void shares_compute(struct registry *r, struct scope_ref workers,
     out->moving_n = 0;
     const uint64_t weights =
         list_workers(r, device_at(r, workers.device)->sessions, out);
-    for (slot p = partitions_first(r, workers.group); p != 0;
+    for (pool_index p = partitions_first(r, workers.group); p != 0;
          p = device_at(r, p)->next) {
         const struct scope *scope = &device_at(r, p)->scope;
         out->partitions_n++;

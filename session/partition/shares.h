@@ -22,7 +22,7 @@
 
 struct share {
     uint64_t id; /* of the worker's session */
-    slot worker;
+    pool_index worker;
     uint32_t weight; /* 0 unless it `keeps` */
     uint32_t n;      /* partitions that it has, or is about to get */
     uint32_t target;
@@ -44,11 +44,11 @@ struct shares {
 void shares_compute(struct registry *r, struct scope_ref workers,
                     struct shares *out);
 struct share *shares_of(const struct registry *r, struct shares *shares,
-                        slot worker);
+                        pool_index worker);
 /* Returns the worker that the partition counts for; 0: none. */
-slot shares_owner(const struct scope *partition);
+pool_index shares_owner(const struct scope *partition);
 /* True if the worker is attached, has a weight and isn't demoted. */
-bool shares_is_fit(const struct registry *r, slot worker);
+bool shares_is_fit(const struct registry *r, pool_index worker);
 /* True if the worker can get a partition now, and is below its target. */
 bool share_lacks(const struct share *s);
 /* Returns the worker for the next partition: one that lacks some, else the

@@ -5,21 +5,21 @@
 #include "session/partition/partitions.h"
 #include "session/table/remnants.h"
 
-static slot find_partition(const struct registry *r, slot group,
-                           uint32_t number)
+static pool_index find_partition(const struct registry *r, pool_index group,
+                                 uint32_t number)
 {
     char name[PARTITION_NAME_BYTES];
     return find_device(r, group, partition_name(number, name));
 }
 
-slot partitions_first(const struct registry *r, slot group)
+pool_index partitions_first(const struct registry *r, pool_index group)
 {
-    const slot first = find_partition(r, group, 0);
+    const pool_index first = find_partition(r, group, 0);
     ASSERT(scope_is_partition(r, (struct scope_ref){group, first}));
     return first;
 }
 
-struct scope_ref partitions_workers(const struct registry *r, slot group)
+struct scope_ref partitions_workers(const struct registry *r, pool_index group)
 {
     const struct scope_ref ref = {
         group, find_device(r, group, check_bytes(WORKERS_DEVICE))};
@@ -35,7 +35,7 @@ static struct reply refusal(enum baton_status status, uint32_t reason,
 }
 
 /* True if a device has the name of one of the first `n` partitions. */
-static bool has_namesake(const struct registry *r, slot group, uint32_t n)
+static bool has_namesake(const struct registry *r, pool_index group, uint32_t n)
 {
     uint32_t i = 0;
     while (i < n && find_partition(r, group, i) == 0) {
@@ -47,7 +47,7 @@ static bool has_namesake(const struct registry *r, slot group, uint32_t n)
 struct reply partitions_refusal(const struct registry *r,
                                 struct scope_ref place, uint32_t n)
 {
-    const slot other =
+    const pool_index other =
         place.device == 0 ? 0 : device_at(r, place.device)->sessions;
     if (scope_is_partition(r, place) ||
         (other != 0 ? scope_is_workers(r, place) != (n != 0)
@@ -64,7 +64,8 @@ struct reply partitions_refusal(const struct registry *r,
                : refusal(BATON_CONFLICT, REASON_PARTITION_COUNT, agreed);
 }
 
-void partitions_join(struct registry *r, slot session, struct worker worker)
+void partitions_join(struct registry *r, pool_index session,
+                     struct worker worker)
 {
     struct session *s = session_at(r, session);
     struct device *d = device_at(r, s->device);
@@ -76,9 +77,9 @@ void partitions_join(struct registry *r, slot session, struct worker worker)
     }
     ASSERT(d->sessions_n == 1);
     d->object.flags |= FLAG_WORKER;
-    slot last = 0;
+    pool_index last = 0;
     for (uint32_t i = 0; i < worker.partitions_n; i++) {
-        const slot made = make_partition(r, s->device, i);
+        const pool_index made = make_partition(r, s->device, i);
         if (last != 0) {
             device_at(r, last)->next = made;
         }
@@ -92,8 +93,8 @@ void partitions_remove(struct apply *a, struct scope_ref workers)
 {
     struct registry *r = a->r;
     struct former all = {.until_ms = 0};
-    slot next = 0;
-    for (slot p = partitions_first(r, workers.group); p != 0; p = next) {
+    pool_index next = 0;
+    for (pool_index p = partitions_first(r, workers.group); p != 0; p = next) {
         struct scope *scope = &device_at(r, p)->scope;
         ASSERT(scope->holder == 0 && scope->backup == 0);
         if (former_runs(r, scope)) {
@@ -112,7 +113,8 @@ void partitions_remove(struct apply *a, struct scope_ref workers)
 
 /* --- invariants ----------------------------------------------------------- */
 
-static bool is_worker_of(const struct registry *r, slot group, slot session)
+static bool is_worker_of(const struct registry *r, pool_index group,
+                         pool_index session)
 {
     const struct session *s = session_at(r, session);
     return session_is_worker(s) && (s->object.flags & FLAG_DELETED) == 0 &&
@@ -154,14 +156,14 @@ void partitions_check(const struct registry *r, struct scope_ref workers)
 {
     const struct device *d = device_at(r, workers.device);
     uint32_t n = 0;
-    for (slot p = partitions_first(r, workers.group); p != 0;
+    for (pool_index p = partitions_first(r, workers.group); p != 0;
          p = device_at(r, p)->next) {
         ASSERT(device_at(r, p)->number == n);
         n++;
     }
     ASSERT(d->scope.epoch == 0);
     ASSERT(d->sessions_n <= WORKERS_MAX);
-    for (slot s = d->sessions; s != 0; s = session_at(r, s)->next) {
+    for (pool_index s = d->sessions; s != 0; s = session_at(r, s)->next) {
         ASSERT(is_worker_of(r, workers.group, s));
         ASSERT(session_extra(r, session_at(r, s))->worker.partitions_n == n);
     }

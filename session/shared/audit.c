@@ -23,8 +23,8 @@ struct shared_sums {
     uint64_t member_bytes[ACCOUNTS_N];
 };
 
-static void check_record(const struct registry *r, slot s, uint64_t due_ms,
-                         struct shared_sums *sums)
+static void check_record(const struct registry *r, pool_index s,
+                         uint64_t due_ms, struct shared_sums *sums)
 {
     const struct shared_record *record = record_at(r, s);
     const uint32_t *place = record_due_at(r, s);
@@ -45,7 +45,7 @@ static void check_list(const struct registry *r, const struct record_list *list,
 {
     struct record_list seen = {.n = 0};
     uint64_t before = 0;
-    for (slot s = list->first; s != 0; s = record_at(r, s)->next) {
+    for (pool_index s = list->first; s != 0; s = record_at(r, s)->next) {
         const struct shared_record *record = record_at(r, s);
         const uint64_t index =
             record_is_item(r, s) ? record->item.revision : record->born;
@@ -62,8 +62,8 @@ static void check_list(const struct registry *r, const struct record_list *list,
     ASSERT(seen.bytes == list->bytes);
 }
 
-static void check_item(const struct registry *r, slot group_data, slot s,
-                       struct shared_sums *sums)
+static void check_item(const struct registry *r, pool_index group_data,
+                       pool_index s, struct shared_sums *sums)
 {
     const struct shared_record *record = record_at(r, s);
     const struct shared_item *item = &record->item;
@@ -83,7 +83,7 @@ static void check_item(const struct registry *r, slot group_data, slot s,
     sums->unwritten_bytes += record->object.row_hash == 0 ? item_size(r, s) : 0;
 }
 
-static void check_version(const struct registry *r, slot s)
+static void check_version(const struct registry *r, pool_index s)
 {
     const struct shared_item *item = item_at(r, s);
     uint8_t buffer[KEY_BYTES_MAX];
@@ -106,13 +106,13 @@ static void check_version(const struct registry *r, slot s)
     ASSERT(record_begins(r, item->newer, key));
 }
 
-static void check_versions(const struct registry *r, slot of,
+static void check_versions(const struct registry *r, pool_index of,
                            struct shared_sums *sums)
 {
     const struct group_data *group_data = group_data_at(r, of);
     struct group_data seen = {.keys_n = 0};
     check_list(r, &group_data->versions, RECORD_VERSION);
-    for (slot s = group_data->versions.first; s != 0;
+    for (pool_index s = group_data->versions.first; s != 0;
          s = record_at(r, s)->next) {
         const struct shared_item *item = item_at(r, s);
         check_item(r, of, s, sums);
@@ -128,12 +128,12 @@ static void check_versions(const struct registry *r, slot of,
     sums->indexed += seen.keys_n + seen.deleted_n;
 }
 
-static void check_messages(const struct registry *r, slot of,
+static void check_messages(const struct registry *r, pool_index of,
                            struct shared_sums *sums)
 {
     const struct group_data *group_data = group_data_at(r, of);
     check_list(r, &group_data->messages, RECORD_MESSAGE);
-    for (slot s = group_data->messages.first; s != 0;
+    for (pool_index s = group_data->messages.first; s != 0;
          s = record_at(r, s)->next) {
         const struct item_facts facts = item_facts(item_at(r, s));
         check_item(r, of, s, sums);
@@ -149,13 +149,13 @@ static void check_messages(const struct registry *r, slot of,
 
 /* The group's oldest old version is in the heap, and the others are counted as
  * kept. */
-static void check_old(const struct registry *r, slot of)
+static void check_old(const struct registry *r, pool_index of)
 {
     const struct group_data *group_data = group_data_at(r, of);
     const struct heap *old = &r->shared.old;
     uint32_t kept_bytes = cost_of(GROUP_DATA_COST, group_data->name_n);
-    slot oldest = 0;
-    for (slot s = group_data->versions.last; s != 0;
+    pool_index oldest = 0;
+    for (pool_index s = group_data->versions.last; s != 0;
          s = record_at(r, s)->prev) {
         if (item_is_current(item_at(r, s))) {
             kept_bytes += item_cost(r, s);
@@ -163,7 +163,7 @@ static void check_old(const struct registry *r, slot of)
             oldest = s;
         }
     }
-    for (slot s = group_data->messages.first; s != 0;
+    for (pool_index s = group_data->messages.first; s != 0;
          s = record_at(r, s)->next) {
         kept_bytes += item_cost(r, s);
     }
@@ -181,16 +181,16 @@ static void check_old(const struct registry *r, slot of)
 static void check_spared(const struct registry *r, const struct shared_place *p)
 {
     const uint64_t forgetting = group_data_at(r, p->group_data)->forgetting;
-    const slot spared = family_spared(r, p);
+    const pool_index spared = family_spared(r, p);
     ASSERT_IMPLIES(spared != 0, forgetting != 0);
-    for (slot s = 0; s != spared;) {
+    for (pool_index s = 0; s != spared;) {
         s = family_next(r, family_of(p), s);
         ASSERT(s != 0);
         ASSERT(session_at(r, s)->id > forgetting);
     }
 }
 
-static void check_group_data(const struct registry *r, slot s,
+static void check_group_data(const struct registry *r, pool_index s,
                              struct shared_sums *sums)
 {
     const struct group_data *group_data = group_data_at(r, s);
@@ -217,12 +217,12 @@ static void check_group_data(const struct registry *r, slot s,
     sums->sizes += GROUP_DATA_SIZE;
 }
 
-static void check_tally(const struct registry *r, slot tally)
+static void check_tally(const struct registry *r, pool_index tally)
 {
     const struct shared_tally *t = tally_at(r, tally);
     struct shared_tally seen = {.bytes = 0};
     check_list(r, &t->groups, RECORD_GROUP_DATA);
-    for (slot s = t->groups.first; s != 0; s = record_at(r, s)->next) {
+    for (pool_index s = t->groups.first; s != 0; s = record_at(r, s)->next) {
         char names[GROUP_DATA_NAME_BYTES_MAX + 1];
         (void)group_data_names(r, s, names);
         ASSERT(tally_of(r, check_bytes(names)) == t);
@@ -242,13 +242,14 @@ static void check_tallies(const struct registry *r, struct shared_sums *sums)
     uint64_t kept_bytes = 0;
     uint32_t n = 0;
     table_check(&shared->tally_table, &shared->tallies);
-    for (slot tally = 1; tally <= shared->tallies.high; tally++) {
+    for (pool_index tally = 1; tally <= shared->tallies.high; tally++) {
         const struct shared_tally *t = tally_at(r, tally);
         if (t->groups.n == 0) {
             continue;
         }
         check_tally(r, tally);
-        for (slot s = t->groups.first; s != 0; s = record_at(r, s)->next) {
+        for (pool_index s = t->groups.first; s != 0;
+             s = record_at(r, s)->next) {
             check_group_data(r, s, sums);
         }
         kept_bytes += t->bytes;
@@ -264,7 +265,7 @@ static void check_tombstones(const struct registry *r, struct shared_sums *sums)
     const struct record_list *tombstones = &r->shared.tombstones;
     check_list(r, tombstones, RECORD_TOMBSTONE);
     ASSERT(tombstones->n <= tombstones_max(r->limits.shared_bytes));
-    for (slot s = tombstones->first; s != 0; s = record_at(r, s)->next) {
+    for (pool_index s = tombstones->first; s != 0; s = record_at(r, s)->next) {
         uint8_t digest[DIGEST_BYTES];
         record_get(r, s, digest, sizeof digest);
         ASSERT(group_data_find(r, RECORD_TOMBSTONE,
@@ -281,7 +282,7 @@ static void check_dedups(const struct registry *r, struct shared_sums *sums)
     struct record_list seen = {.n = 0};
     uint64_t born = r->shared.dedups_horizon;
     uint8_t kind = 0;
-    for (slot s = dedups->first; s != 0; s = record_at(r, s)->next) {
+    for (pool_index s = dedups->first; s != 0; s = record_at(r, s)->next) {
         const struct shared_record *record = record_at(r, s);
         ASSERT(record->object.kind == RECORD_DEDUP);
         ASSERT(record->prev == seen.last);

@@ -3,27 +3,27 @@
 #include <string.h>
 
 struct chunk {
-    uint32_t link; /* position of the slot that leads here: see link_of() */
-    slot next;
+    uint32_t link; /* position of the field that leads here: see link_of() */
+    pool_index next;
     uint8_t data[CHUNK_DATA_BYTES];
 };
 
-static struct chunk *chunk_at(const struct cells *cells, slot s)
+static struct chunk *chunk_at(const struct cells *cells, pool_index s)
 {
     return cells_at(cells, s);
 }
 
-static slot *links(const struct cells *cells)
+static pool_index *links(const struct cells *cells)
 {
-    return (slot *)(void *)cells->pages.base;
+    return (pool_index *)(void *)cells->pages.base;
 }
 
-static uint32_t link_of(const struct cells *cells, const slot *at)
+static uint32_t link_of(const struct cells *cells, const pool_index *at)
 {
     return (uint32_t)(at - links(cells));
 }
 
-static void link_to(struct cells *cells, slot *at, slot chunk)
+static void link_to(struct cells *cells, pool_index *at, pool_index chunk)
 {
     *at = chunk;
     if (chunk != 0) {
@@ -35,7 +35,7 @@ static void link_to(struct cells *cells, slot *at, slot chunk)
 struct piece {
     uint8_t *data;
     size_t n;
-    slot *next;
+    pool_index *next;
 };
 
 static struct piece piece_first(struct blob b)
@@ -113,8 +113,8 @@ void blob_drop(struct cells *cells, struct blob b)
 {
     memset(b.head, 0, piece_first(b).n);
     while (b.chunks != NULL && *b.chunks != 0) {
-        const slot hole = *b.chunks;
-        const slot last = cells_last(cells, CHUNK_BIN);
+        const pool_index hole = *b.chunks;
+        const pool_index last = cells_last(cells, CHUNK_BIN);
         struct chunk *c = chunk_at(cells, hole);
         link_to(cells, b.chunks, c->next);
         if (last != hole) {
@@ -136,7 +136,7 @@ void blob_moved(struct cells *cells, struct blob b)
 uint32_t blob_check(const struct cells *cells, struct blob b)
 {
     uint32_t n = 0;
-    for (const slot *at = b.chunks; at != NULL && *at != 0; n++) {
+    for (const pool_index *at = b.chunks; at != NULL && *at != 0; n++) {
         ASSERT(chunk_at(cells, *at)->link == link_of(cells, at));
         at = &chunk_at(cells, *at)->next;
     }

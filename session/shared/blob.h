@@ -16,7 +16,7 @@
 /* A view of the owner's fields, which lie in the same cells. */
 struct blob {
     uint8_t *head;
-    slot *chunks; /* NULL: it is shorter than a chunk */
+    pool_index *chunks; /* NULL: it is shorter than a chunk */
     uint32_t n;
 };
 

@@ -11,9 +11,9 @@
 #define SHRINK_BYTES 4096u
 
 /* A job's record must outlast the pause of a yearly job. */
-static bool has_job(const struct registry *r, slot group_data)
+static bool has_job(const struct registry *r, pool_index group_data)
 {
-    const slot s =
+    const pool_index s =
         r->commands < COMMAND_VERSION_WORK
             ? 0
             : item_find_key(r, group_data, codec_text(JOBS_RECORD_KEY));
@@ -42,7 +42,7 @@ void change_used(struct apply *a, const struct shared_place *p)
     group_data_changed(a->r, p->group_data);
 }
 
-static void drop_older(struct registry *r, slot version)
+static void drop_older(struct registry *r, pool_index version)
 {
     while (item_at(r, version)->older != 0) {
         item_remove(r, item_at(r, version)->older);
@@ -50,7 +50,7 @@ static void drop_older(struct registry *r, slot version)
 }
 
 /* Readers that haven't seen the deletion must prune from now on. */
-static void purge(struct registry *r, slot deletion)
+static void purge(struct registry *r, pool_index deletion)
 {
     const struct shared_item *item = item_at(r, deletion);
     struct group_data *group_data =
@@ -62,9 +62,9 @@ static void purge(struct registry *r, slot deletion)
     item_remove(r, deletion);
 }
 
-void change_remove_key(struct apply *a, slot newest)
+void change_remove_key(struct apply *a, pool_index newest)
 {
-    const slot group_data = item_group_data(a->r, newest);
+    const pool_index group_data = item_group_data(a->r, newest);
     ASSERT(item_is_current(item_at(a->r, newest)));
     drop_older(a->r, newest);
     item_remove(a->r, newest);
@@ -72,7 +72,7 @@ void change_remove_key(struct apply *a, slot newest)
     group_data_changed(a->r, group_data);
 }
 
-static void trim_versions(struct registry *r, slot s, uint32_t kept)
+static void trim_versions(struct registry *r, pool_index s, uint32_t kept)
 {
     for (uint32_t n = 1; n < kept && item_at(r, s)->older != 0; n++) {
         s = item_at(r, s)->older;
@@ -83,9 +83,9 @@ static void trim_versions(struct registry *r, slot s, uint32_t kept)
 static void trim_deleted(struct registry *r, const struct shared_place *p)
 {
     const struct group_data *group_data = group_data_at(r, p->group_data);
-    slot s = group_data->versions.first;
+    pool_index s = group_data->versions.first;
     while (group_data->deleted_n > p->policy.keys_max) {
-        const slot next = record_at(r, s)->next;
+        const pool_index next = record_at(r, s)->next;
         if (item_at(r, s)->newer == 0 && item_at(r, s)->deleted) {
             purge(r, s);
         }
@@ -98,11 +98,11 @@ static void trim_bytes(struct registry *r, const struct shared_place *p)
     const struct group_data *group_data = group_data_at(r, p->group_data);
     const uint64_t cluster_max =
         shared_has_shares(r) ? UINT64_MAX : shared_bytes_limit(r);
-    slot s = group_data->versions.first;
+    pool_index s = group_data->versions.first;
     while (group_data->versions.bytes > group_data->keys_bytes &&
            (group_data->versions.bytes > p->policy.shared_bytes_max ||
             r->shared.sizes > cluster_max)) {
-        const slot next = record_at(r, s)->next;
+        const pool_index next = record_at(r, s)->next;
         if (item_at(r, s)->newer != 0) {
             item_remove(r, s);
         } else if (item_at(r, s)->deleted) {
@@ -112,7 +112,8 @@ static void trim_bytes(struct registry *r, const struct shared_place *p)
     }
 }
 
-void change_trim(struct registry *r, const struct shared_place *p, slot newest)
+void change_trim(struct registry *r, const struct shared_place *p,
+                 pool_index newest)
 {
     if (newest != 0) {
         trim_versions(r, newest, p->policy.versions_kept);
@@ -128,8 +129,8 @@ void change_make_space(struct registry *r, uint64_t before_bytes)
         max_u64(shared_bytes_limit(r),
                 before_bytes - min_u64(before_bytes, SHRINK_BYTES));
     while (shared_has_shares(r) && r->shared.bytes > goal && old->n > 0) {
-        const slot s = (slot)old->items[1].id;
-        const slot group_data = item_group_data(r, s);
+        const pool_index s = (pool_index)old->items[1].id;
+        const pool_index group_data = item_group_data(r, s);
         if (item_at(r, s)->newer != 0) {
             item_remove(r, s);
         } else {
@@ -139,7 +140,7 @@ void change_make_space(struct registry *r, uint64_t before_bytes)
     }
 }
 
-void change_drop_oldest_message(struct registry *r, slot group_data)
+void change_drop_oldest_message(struct registry *r, pool_index group_data)
 {
     struct group_data *s = group_data_at(r, group_data);
     const uint64_t revision = item_at(r, s->messages.first)->revision;
@@ -167,7 +168,7 @@ struct event *change_emit(struct apply *a, const struct shared_place *p,
         keep(s->told_namespace, sizeof s->told_namespace, p->namespace_name);
     e->group = keep(s->told_group, sizeof s->told_group, p->group_name);
     e->text = keep(s->told_text, sizeof s->told_text, text);
-    e->namespace_slot = p->namespace_;
-    e->group_slot = p->group;
+    e->namespace_index = p->namespace_;
+    e->group_index = p->group;
     return e;
 }

@@ -13,7 +13,8 @@ void change_used(struct apply *a, const struct shared_place *p);
  *   2. deleted keys beyond keys_max, with all their versions;
  *   3. the group's replaced versions and deletions, while the group is over its
  *      bytes; before COMMAND_VERSION_TENANTS also while the cluster is. */
-void change_trim(struct registry *r, const struct shared_place *p, slot newest);
+void change_trim(struct registry *r, const struct shared_place *p,
+                 pool_index newest);
 
 /* Drops the oldest replaced versions and deletions of all groups, while the
  * cluster is over its limit. The data cost `before_bytes` before this entry. It
@@ -22,9 +23,9 @@ void change_make_space(struct registry *r, uint64_t before_bytes);
 
 /* Removes a key with all its versions. That leaves no deletion and no event, so
  * an entry can do it for many keys. Readers prune at their next read. */
-void change_remove_key(struct apply *a, slot newest);
+void change_remove_key(struct apply *a, pool_index newest);
 
-void change_drop_oldest_message(struct registry *r, slot group_data);
+void change_drop_oldest_message(struct registry *r, pool_index group_data);
 
 /* Adds the entry's only event about shared data. `text` is copied. */
 struct event *change_emit(struct apply *a, const struct shared_place *p,

@@ -8,7 +8,7 @@
 /* the same for a part of the rooms, most of whose records are only read */
 #define ROOMS_WORK (MEMBERS_PART_RECORDS / 32)
 
-static Pb__Path *path_of(const struct registry *r, slot group_data,
+static Pb__Path *path_of(const struct registry *r, pool_index group_data,
                          struct arena *arena)
 {
     Pb__Path *path = arena_alloc(arena, sizeof *path);
@@ -29,7 +29,7 @@ static void command_init(Pb__Command *out, Pb__Command__OpCase op)
     out->op_case = op;
 }
 
-static bool due_expire(const struct registry *r, slot s, Pb__Path *path,
+static bool due_expire(const struct registry *r, pool_index s, Pb__Path *path,
                        struct due_space space)
 {
     const struct shared_record *record = record_at(r, s);
@@ -54,7 +54,7 @@ static bool due_expire(const struct registry *r, slot s, Pb__Path *path,
 static bool name_rooms(const struct registry *r, const struct shared_place *p,
                        Pb__SweepGroup *m, struct arena *arena)
 {
-    const slot next = members_next(r, p);
+    const pool_index next = members_next(r, p);
     const Pb__Path *from = next == 0 ? NULL : path_of(r, next, arena);
     if (from != NULL) {
         m->from = from->group;
@@ -71,7 +71,7 @@ static uint32_t due_sweeps(const struct registry *r, Pb__Path *path,
     place_of_path(r, path, &p);
     const uint64_t index = group_data_at(r, p.group_data)->forgetting;
     const struct family f = family_of(&p);
-    slot at = family_next(r, f, family_spared(r, &p));
+    pool_index at = family_next(r, f, family_spared(r, &p));
     uint32_t n = 0;
     do {
         Pb__SweepGroup *m = arena_alloc(space.arena, sizeof *m);
@@ -96,17 +96,17 @@ static uint32_t due_sweeps(const struct registry *r, Pb__Path *path,
     return n;
 }
 
-uint32_t shared_erase_work(const struct registry *r, slot group_data)
+uint32_t shared_erase_work(const struct registry *r, pool_index group_data)
 {
     const struct group_data *s = group_data_at(r, group_data);
     return (s->versions.n + s->messages.n) / ITEMS_PER_SESSION;
 }
 
-uint32_t shared_due(const struct registry *r, slot record,
+uint32_t shared_due(const struct registry *r, pool_index record,
                     struct due_space space, uint32_t *out_work)
 {
     const bool of_key = record_kind(r, record) == RECORD_VERSION;
-    const slot s = of_key ? item_group_data(r, record) : record;
+    const pool_index s = of_key ? item_group_data(r, record) : record;
     const struct group_data *group_data = group_data_at(r, s);
     Pb__Path *path = path_of(r, s, space.arena);
     ASSERT(space.max > 0);

@@ -57,7 +57,7 @@ static bool expire_key(struct apply *a, const struct shared_place *p,
 {
     struct registry *r = a->r;
     uint8_t names[KEY_BYTES_MAX + NAME_BYTES_MAX];
-    const slot s = item_find_key(r, p->group_data, key);
+    const pool_index s = item_find_key(r, p->group_data, key);
     if (s == 0 || !item_is_over(item_at(r, s), a->time_ms)) {
         return false;
     }
@@ -75,7 +75,7 @@ static bool expire_key(struct apply *a, const struct shared_place *p,
         .key = key,
         .writer = {names + key.n, old->writer_n},
     };
-    const slot deletion = item_add(r, p->group_data, &seed);
+    const pool_index deletion = item_add(r, p->group_data, &seed);
     item_remove(r, s);
     change_trim(r, p, deletion);
     group_data_changed(r, p->group_data);
@@ -145,7 +145,7 @@ void shared_expire(struct apply *a, const Pb__Command *command)
     }
 }
 
-void shared_group_left(struct apply *a, slot group)
+void shared_group_left(struct apply *a, pool_index group)
 {
     const struct registry *r = a->r;
     struct shared_place p;
@@ -162,10 +162,11 @@ void shared_group_left(struct apply *a, slot group)
 /* Finds the family's sessions that were opened before that index. Returns
  * their number, or SWEEP_MAX + 1 if there are more than fit. */
 static uint32_t sessions_before(const struct registry *r, struct family f,
-                                uint64_t index, slot out[SWEEP_MAX])
+                                uint64_t index, pool_index out[SWEEP_MAX])
 {
     uint32_t n = 0;
-    for (slot s = family_next(r, f, 0); s != 0; s = family_next(r, f, s)) {
+    for (pool_index s = family_next(r, f, 0); s != 0;
+         s = family_next(r, f, s)) {
         if (session_at(r, s)->id >= index) {
             continue;
         }
@@ -241,7 +242,7 @@ static void forget_in_parts(struct apply *a, struct shared_place *p)
 void shared_forget(struct apply *a, const Pb__Command *command)
 {
     const Pb__Path *path = command->forget->group;
-    slot sessions[SWEEP_MAX];
+    pool_index sessions[SWEEP_MAX];
     struct shared_place p;
     place_of_path(a->r, path, &p);
     const uint32_t n = sessions_before(a->r, family_of(&p), a->index, sessions);
@@ -260,12 +261,13 @@ void shared_forget(struct apply *a, const Pb__Command *command)
 /* Skips sessions that ended meanwhile, and those that Forget didn't mean. */
 static uint32_t sessions_named(const struct registry *r,
                                const struct shared_place *p,
-                               const Pb__SweepGroup *c, slot out[SWEEP_MAX])
+                               const Pb__SweepGroup *c,
+                               pool_index out[SWEEP_MAX])
 {
     const struct family f = family_of(p);
     uint32_t n = 0;
     for (size_t i = 0; i < c->n_sessions; i++) {
-        const slot s = find_session(r, c->sessions[i]);
+        const pool_index s = find_session(r, c->sessions[i]);
         bool meant =
             s != 0 &&
             c->sessions[i] < group_data_at(r, p->group_data)->forgetting &&
@@ -286,7 +288,7 @@ static void pass_spared(struct registry *r, const struct shared_place *p)
 {
     struct group_data *group_data = group_data_at(r, p->group_data);
     const struct family f = family_of(p);
-    for (slot s = family_next(r, f, family_spared(r, p));
+    for (pool_index s = family_next(r, f, family_spared(r, p));
          s != 0 && session_at(r, s)->id > group_data->forgetting;
          s = family_next(r, f, s)) {
         group_data->spared = session_at(r, s)->id;
@@ -300,7 +302,7 @@ static bool sweep_rooms(struct apply *a, const struct shared_place *p,
     const struct registry *r = a->r;
     struct group_data *own = group_data_at(r, p->group_data);
     struct shared_place from = {.group_data = 0};
-    slot first = members_first(r, p);
+    pool_index first = members_first(r, p);
     if (first != 0 && c->began == own->forgetting &&
         utf8_is_name(check_bytes(c->from), NAME_BYTES_MAX)) {
         place_find(r, p->namespace_name, check_bytes(c->from), &from);
@@ -320,7 +322,7 @@ void shared_sweep(struct apply *a, const Pb__Command *command)
 {
     const Pb__SweepGroup *c = command->sweep_group;
     const struct registry *r = a->r;
-    slot sessions[SWEEP_MAX];
+    pool_index sessions[SWEEP_MAX];
     struct shared_place p;
     if (!find_group_data(a, c->group, &p)) {
         return;

@@ -10,14 +10,14 @@ struct family family_of(const struct shared_place *p)
                            p->namespace_name, p->group_name};
 }
 
-static bool is_in_group(const struct registry *r, struct family f, slot s)
+static bool is_in_group(const struct registry *r, struct family f, pool_index s)
 {
     return device_at(r, session_at(r, s)->device)->group == f.group;
 }
 
 /* Older sessions have only the head of the digest, which must not reach into
  * another tenant's namespace. */
-static bool is_child(const struct registry *r, struct family f, slot s)
+static bool is_child(const struct registry *r, struct family f, pool_index s)
 {
     static const char claims[] = CLAIMS_NAMESPACE;
     const struct group *g =
@@ -33,7 +33,7 @@ static bool is_child(const struct registry *r, struct family f, slot s)
 }
 
 /* True for the user's contender in a room, unless the family has it anyway. */
-static bool is_in_room(const struct registry *r, struct family f, slot s)
+static bool is_in_room(const struct registry *r, struct family f, pool_index s)
 {
     const struct bytes member = slot_contender_member(r, s);
     return member.n > 0 && bytes_same(member, f.group_name) &&
@@ -42,40 +42,43 @@ static bool is_in_room(const struct registry *r, struct family f, slot s)
            !is_in_group(r, f, s) && !is_child(r, f, s);
 }
 
-static slot next_in_rooms(const struct registry *r, struct family f, slot after)
+static pool_index next_in_rooms(const struct registry *r, struct family f,
+                                pool_index after)
 {
-    slot s = after;
+    pool_index s = after;
     do {
         s = slot_contender_next(r, f.parent.head, s);
     } while (s != 0 && !is_in_room(r, f, s));
     return s;
 }
 
-bool family_has(const struct registry *r, struct family f, slot session)
+bool family_has(const struct registry *r, struct family f, pool_index session)
 {
     ASSERT(f.parent.head != 0);
     return is_in_group(r, f, session) || is_child(r, f, session) ||
            is_in_room(r, f, session);
 }
 
-slot family_next_own(const struct registry *r, slot group, slot after)
+pool_index family_next_own(const struct registry *r, pool_index group,
+                           pool_index after)
 {
     if (after != 0 && session_at(r, after)->next != 0) {
         return session_at(r, after)->next;
     }
-    const slot device = after == 0
-                            ? group_at(r, group)->devices
-                            : device_at(r, session_at(r, after)->device)->next;
+    const pool_index device =
+        after == 0 ? group_at(r, group)->devices
+                   : device_at(r, session_at(r, after)->device)->next;
     return device == 0 ? 0 : device_at(r, device)->sessions;
 }
 
-slot family_next(const struct registry *r, struct family f, slot after)
+pool_index family_next(const struct registry *r, struct family f,
+                       pool_index after)
 {
     ASSERT_IMPLIES(after != 0, family_has(r, f, after));
     if (after != 0 && is_in_room(r, f, after)) {
         return next_in_rooms(r, f, after);
     }
-    slot s = after;
+    pool_index s = after;
     if (f.group != 0 && (after == 0 || is_in_group(r, f, after))) {
         s = family_next_own(r, f.group, after);
         if (s != 0) {
@@ -89,7 +92,7 @@ slot family_next(const struct registry *r, struct family f, slot after)
     return s != 0 ? s : next_in_rooms(r, f, 0);
 }
 
-slot family_spared(const struct registry *r, const struct shared_place *p)
+pool_index family_spared(const struct registry *r, const struct shared_place *p)
 {
     const uint64_t id = group_data_at(r, p->group_data)->spared;
     return id == 0 ? 0 : find_session(r, id);

@@ -13,7 +13,8 @@
 
 /* --- records -------------------------------------------------------------- */
 
-static void list_append(struct registry *r, struct record_list *list, slot s)
+static void list_append(struct registry *r, struct record_list *list,
+                        pool_index s)
 {
     record_at(r, s)->prev = list->last;
     record_at(r, s)->next = 0;
@@ -22,7 +23,8 @@ static void list_append(struct registry *r, struct record_list *list, slot s)
     list->n++;
 }
 
-static void list_remove(struct registry *r, struct record_list *list, slot s)
+static void list_remove(struct registry *r, struct record_list *list,
+                        pool_index s)
 {
     const struct shared_record *record = record_at(r, s);
     ASSERT(list->n > 0);
@@ -35,7 +37,7 @@ static void list_remove(struct registry *r, struct record_list *list, slot s)
 
 /* The chunks are free at once; only the record waits for a checkpoint. It has
  * left its list. */
-static void record_delete(struct registry *r, slot s)
+static void record_delete(struct registry *r, pool_index s)
 {
     struct shared_data *shared = &r->shared;
     if (record_due_at(r, s) != NULL) {
@@ -47,20 +49,20 @@ static void record_delete(struct registry *r, slot s)
     shared->deleted_bytes += record_at(r, s)->object.cells_n * CELL_BYTES;
 }
 
-static void index_add(struct registry *r, slot s)
+static void index_add(struct registry *r, pool_index s)
 {
     table_add(&r->shared.table, &r->pools[OBJECT_RECORD], s);
 }
 
-static void index_remove(struct registry *r, slot s)
+static void index_remove(struct registry *r, pool_index s)
 {
     table_remove(&r->shared.table, &r->pools[OBJECT_RECORD], s);
 }
 
 /* Returns the next record of that hash and kind after `s`; 0 starts and ends
  * the walk. */
-static slot index_next(const struct registry *r, uint32_t hash,
-                       enum record_kind kind, slot s)
+static pool_index index_next(const struct registry *r, uint32_t hash,
+                             enum record_kind kind, pool_index s)
 {
     const struct table *t = &r->shared.table;
     const struct pool *p = &r->pools[OBJECT_RECORD];
@@ -107,8 +109,8 @@ void place_find(const struct registry *r, struct bytes namespace_name,
     }
 }
 
-slot group_data_named(const struct registry *r, struct bytes namespace_name,
-                      struct bytes group)
+pool_index group_data_named(const struct registry *r,
+                            struct bytes namespace_name, struct bytes group)
 {
     uint8_t buffer[GROUP_DATA_NAME_BYTES_MAX];
     const struct shared_place p = {.namespace_name = namespace_name,
@@ -130,8 +132,8 @@ uint32_t place_cost(const struct shared_place *p)
                          p->namespace_name.n + 1 + p->group_name.n);
 }
 
-static slot place_tombstone(const struct registry *r,
-                            const struct shared_place *p)
+static pool_index place_tombstone(const struct registry *r,
+                                  const struct shared_place *p)
 {
     uint8_t digest[DIGEST_BYTES];
     if (r->shared.tombstones.n == 0) {
@@ -144,7 +146,8 @@ static slot place_tombstone(const struct registry *r,
 
 uint64_t place_dropped(const struct registry *r, const struct shared_place *p)
 {
-    const slot s = p->group_data != 0 ? p->group_data : place_tombstone(r, p);
+    const pool_index s =
+        p->group_data != 0 ? p->group_data : place_tombstone(r, p);
     if (s != 0) {
         return group_data_at(r, s)->dropped;
     }
@@ -186,11 +189,11 @@ static void group_data_keep(struct registry *r, struct group_data *data,
     tally_count(r, data->tally, bytes);
 }
 
-slot group_data_find(const struct registry *r, enum record_kind kind,
-                     struct bytes name)
+pool_index group_data_find(const struct registry *r, enum record_kind kind,
+                           struct bytes name)
 {
     const uint32_t hash = hash_name(r->hash_seed, name, 0);
-    slot s = index_next(r, hash, kind, 0);
+    pool_index s = index_next(r, hash, kind, 0);
     for (; s != 0; s = index_next(r, hash, kind, s)) {
         if (group_data_at(r, s)->name_n == name.n &&
             record_begins(r, s, name)) {
@@ -209,10 +212,10 @@ static struct bytes namespace_in(struct bytes group_data_name)
     return (struct bytes){group_data_name.data, n};
 }
 
-slot group_data_add(struct registry *r, enum record_kind kind, uint64_t born,
-                    struct bytes name)
+pool_index group_data_add(struct registry *r, enum record_kind kind,
+                          uint64_t born, struct bytes name)
 {
-    const slot s = layout_group_data(r, kind, name);
+    const pool_index s = layout_group_data(r, kind, name);
     struct group_data *data = group_data_at(r, s);
     record_at(r, s)->born = born;
     record_at(r, s)->object.hash = hash_name(r->hash_seed, name, 0);
@@ -233,7 +236,7 @@ slot group_data_add(struct registry *r, enum record_kind kind, uint64_t born,
     return s;
 }
 
-static void tombstone_remove(struct registry *r, slot s)
+static void tombstone_remove(struct registry *r, pool_index s)
 {
     list_remove(r, &r->shared.tombstones, s);
     index_remove(r, s);
@@ -248,7 +251,7 @@ void group_data_need(struct apply *a, struct shared_place *p)
         return;
     }
     const uint64_t dropped = place_dropped(r, p);
-    const slot tombstone = place_tombstone(r, p);
+    const pool_index tombstone = place_tombstone(r, p);
     if (tombstone != 0) {
         tombstone_remove(r, tombstone);
     }
@@ -266,11 +269,11 @@ static void tombstone_add(struct apply *a, const struct shared_place *p,
     struct shared_data *shared = &r->shared;
     uint8_t digest[DIGEST_BYTES];
     digest_group(p->namespace_name, p->group_name, digest);
-    const slot s = group_data_add(r, RECORD_TOMBSTONE, a->index,
-                                  (struct bytes){digest, sizeof digest});
+    const pool_index s = group_data_add(r, RECORD_TOMBSTONE, a->index,
+                                        (struct bytes){digest, sizeof digest});
     group_data_at(r, s)->dropped = dropped;
     if (shared->tombstones.n > tombstones_max(r->limits.shared_bytes)) {
-        const slot oldest = shared->tombstones.first;
+        const pool_index oldest = shared->tombstones.first;
         shared->horizon =
             max_u64(shared->horizon, group_data_at(r, oldest)->dropped);
         tombstone_remove(r, oldest);
@@ -298,7 +301,7 @@ void group_data_remove(struct apply *a, struct shared_place *p)
     }
 }
 
-char *group_data_names(const struct registry *r, slot data,
+char *group_data_names(const struct registry *r, pool_index data,
                        char out[GROUP_DATA_NAME_BYTES_MAX + 1])
 {
     const struct shared_record *record = record_at(r, data);
@@ -313,13 +316,13 @@ char *group_data_names(const struct registry *r, slot data,
     return out + at + 1;
 }
 
-bool group_data_is_room(const struct registry *r, slot data)
+bool group_data_is_room(const struct registry *r, pool_index data)
 {
     char names[GROUP_DATA_NAME_BYTES_MAX + 1];
     return room_of_group(group_data_names(r, data, names)) != NULL;
 }
 
-uint64_t group_data_due_ms(const struct registry *r, slot data)
+uint64_t group_data_due_ms(const struct registry *r, pool_index data)
 {
     const struct group_data *s = group_data_at(r, data);
     const bool empty = s->versions.n == 0 && s->messages.n == 0;
@@ -336,7 +339,7 @@ uint64_t group_data_due_ms(const struct registry *r, slot data)
     return at_ms;
 }
 
-void group_data_changed(struct registry *r, slot data)
+void group_data_changed(struct registry *r, pool_index data)
 {
     dirty_mark(r, OBJECT_RECORD, data);
     due_set(r, DUE_RECORD, data, group_data_due_ms(r, data));
@@ -346,16 +349,17 @@ void group_data_changed(struct registry *r, slot data)
 
 /* --- items ---------------------------------------------------------------- */
 
-static uint32_t id_of(const struct registry *r, slot data)
+static uint32_t id_of(const struct registry *r, pool_index data)
 {
     return data == 0 ? 0 : group_data_at(r, data)->id;
 }
 
-slot item_find_key(const struct registry *r, slot data, struct bytes key)
+pool_index item_find_key(const struct registry *r, pool_index data,
+                         struct bytes key)
 {
     const uint32_t id = id_of(r, data);
     const uint32_t hash = hash_name(r->hash_seed, key, id);
-    slot s = index_next(r, hash, RECORD_VERSION, 0);
+    pool_index s = index_next(r, hash, RECORD_VERSION, 0);
     for (; s != 0; s = index_next(r, hash, RECORD_VERSION, s)) {
         const struct shared_item *item = item_at(r, s);
         if (item->group_data_id == id && item->key_n == key.n &&
@@ -373,11 +377,12 @@ static uint32_t hash_write_id(const struct registry *r, uint32_t group_data_id,
     return hash_name(r->hash_seed, id, group_data_id);
 }
 
-slot item_find_message(const struct registry *r, slot data, uint64_t write_id)
+pool_index item_find_message(const struct registry *r, pool_index data,
+                             uint64_t write_id)
 {
     const uint32_t id = id_of(r, data);
     const uint32_t hash = hash_write_id(r, id, write_id);
-    slot s = index_next(r, hash, RECORD_MESSAGE, 0);
+    pool_index s = index_next(r, hash, RECORD_MESSAGE, 0);
     while (s != 0 && (item_at(r, s)->group_data_id != id ||
                       item_facts(item_at(r, s)).write_id != write_id)) {
         s = index_next(r, hash, RECORD_MESSAGE, s);
@@ -386,7 +391,8 @@ slot item_find_message(const struct registry *r, slot data, uint64_t write_id)
 }
 
 /* Makes the version its group's oldest old one; 0: the group has none. */
-static void oldest_set(struct registry *r, struct group_data *data, slot s)
+static void oldest_set(struct registry *r, struct group_data *data,
+                       pool_index s)
 {
     if (s == 0) {
         heap_drop(&r->shared.old, &data->old_at);
@@ -396,12 +402,15 @@ static void oldest_set(struct registry *r, struct group_data *data, slot s)
     }
 }
 
-static slot oldest_of(const struct registry *r, const struct group_data *data)
+static pool_index oldest_of(const struct registry *r,
+                            const struct group_data *data)
 {
-    return data->old_at == 0 ? 0 : (slot)r->shared.old.items[data->old_at].id;
+    return data->old_at == 0 ? 0
+                             : (pool_index)r->shared.old.items[data->old_at].id;
 }
 
-static void old_begins(struct registry *r, struct group_data *data, slot s)
+static void old_begins(struct registry *r, struct group_data *data,
+                       pool_index s)
 {
     if (item_at(r, s)->revision < heap_at(&r->shared.old, data->old_at)) {
         oldest_set(r, data, s);
@@ -409,7 +418,8 @@ static void old_begins(struct registry *r, struct group_data *data, slot s)
 }
 
 /* The search passes only current versions, so keys_max bounds it. */
-static void oldest_ends(struct registry *r, struct group_data *data, slot s)
+static void oldest_ends(struct registry *r, struct group_data *data,
+                        pool_index s)
 {
     s = data->versions.n - 1 == data->keys_n ? 0 : record_at(r, s)->next;
     while (s != 0 && item_is_current(item_at(r, s))) {
@@ -420,7 +430,8 @@ static void oldest_ends(struct registry *r, struct group_data *data, slot s)
 
 /* Only a key's newest version is in the table, in the counts of keys, and
  * among the deadlines. */
-static void newest_begins(struct registry *r, struct group_data *data, slot s)
+static void newest_begins(struct registry *r, struct group_data *data,
+                          pool_index s)
 {
     const struct shared_item *item = item_at(r, s);
     ASSERT(item->newer == 0);
@@ -441,7 +452,8 @@ static void newest_begins(struct registry *r, struct group_data *data, slot s)
     }
 }
 
-static void newest_ends(struct registry *r, struct group_data *data, slot s)
+static void newest_ends(struct registry *r, struct group_data *data,
+                        pool_index s)
 {
     const struct shared_item *item = item_at(r, s);
     ASSERT(item->newer == 0);
@@ -461,7 +473,8 @@ static void newest_ends(struct registry *r, struct group_data *data, slot s)
     }
 }
 
-static void version_link(struct registry *r, slot of, slot s, struct bytes key)
+static void version_link(struct registry *r, pool_index of, pool_index s,
+                         struct bytes key)
 {
     struct shared_item *item = item_at(r, s);
     struct group_data *data = group_data_at(r, of);
@@ -477,7 +490,8 @@ static void version_link(struct registry *r, slot of, slot s, struct bytes key)
     newest_begins(r, data, s);
 }
 
-static void version_unlink(struct registry *r, struct group_data *data, slot s)
+static void version_unlink(struct registry *r, struct group_data *data,
+                           pool_index s)
 {
     const struct shared_item *item = item_at(r, s);
     if (s == oldest_of(r, data)) {
@@ -496,7 +510,8 @@ static void version_unlink(struct registry *r, struct group_data *data, slot s)
     }
 }
 
-static void message_link(struct registry *r, struct group_data *data, slot s)
+static void message_link(struct registry *r, struct group_data *data,
+                         pool_index s)
 {
     const uint64_t write_id = item_facts(item_at(r, s)).write_id;
     list_append(r, &data->messages, s);
@@ -510,7 +525,8 @@ static void message_link(struct registry *r, struct group_data *data, slot s)
     }
 }
 
-static void message_unlink(struct registry *r, struct group_data *data, slot s)
+static void message_unlink(struct registry *r, struct group_data *data,
+                           pool_index s)
 {
     list_remove(r, &data->messages, s);
     data->messages.bytes -= item_size(r, s);
@@ -522,10 +538,11 @@ static void message_unlink(struct registry *r, struct group_data *data, slot s)
     }
 }
 
-slot item_add(struct registry *r, slot data, const struct item_seed *seed)
+pool_index item_add(struct registry *r, pool_index data,
+                    const struct item_seed *seed)
 {
     ASSERT(seed_fits(seed));
-    const slot s = layout_item(r, seed);
+    const pool_index s = layout_item(r, seed);
     item_at(r, s)->group_data_id = group_data_at(r, data)->id;
     r->shared.bytes += item_cost(r, s);
     r->shared.sizes += item_size(r, s);
@@ -538,7 +555,7 @@ slot item_add(struct registry *r, slot data, const struct item_seed *seed)
     return s;
 }
 
-void item_remove(struct registry *r, slot item)
+void item_remove(struct registry *r, pool_index item)
 {
     struct group_data *data = group_data_at(r, item_group_data(r, item));
     if (record_kind(r, item) == RECORD_VERSION) {
@@ -569,22 +586,22 @@ static bool dedup_is_like(const struct dedup_record *x,
            (x->rest == y->rest || x->rest == 0 || y->rest == 0);
 }
 
-slot dedup_find(const struct registry *r, const struct dedup_record *like)
+pool_index dedup_find(const struct registry *r, const struct dedup_record *like)
 {
     const uint32_t hash = hash_dedup(r, like->name);
-    slot s = index_next(r, hash, RECORD_DEDUP, 0);
+    pool_index s = index_next(r, hash, RECORD_DEDUP, 0);
     while (s != 0 && !dedup_is_like(&record_at(r, s)->dedup, like)) {
         s = index_next(r, hash, RECORD_DEDUP, s);
     }
     return s;
 }
 
-slot dedup_add(struct registry *r, uint64_t born,
-               const struct dedup_record *dedup)
+pool_index dedup_add(struct registry *r, uint64_t born,
+                     const struct dedup_record *dedup)
 {
     ASSERT(dedup->name != 0);
     ASSERT(r->shared.dedups.n < dedups_max(r->limits.shared_bytes));
-    const slot s = layout_dedup(r);
+    const pool_index s = layout_dedup(r);
     struct shared_record *record = record_at(r, s);
     record->born = born;
     record->dedup = *dedup;
@@ -594,7 +611,7 @@ slot dedup_add(struct registry *r, uint64_t born,
     return s;
 }
 
-void dedup_remove(struct registry *r, slot dedup)
+void dedup_remove(struct registry *r, pool_index dedup)
 {
     ASSERT(record_kind(r, dedup) == RECORD_DEDUP);
     list_remove(r, &r->shared.dedups, dedup);
@@ -604,12 +621,12 @@ void dedup_remove(struct registry *r, slot dedup)
 
 /* --- moving records ------------------------------------------------------- */
 
-static bool is_deleted(const struct registry *r, slot s)
+static bool is_deleted(const struct registry *r, pool_index s)
 {
     return (record_at(r, s)->object.flags & FLAG_DELETED) != 0;
 }
 
-static bool is_indexed(const struct registry *r, slot s)
+static bool is_indexed(const struct registry *r, pool_index s)
 {
     if (is_deleted(r, s) || !record_is_item(r, s)) {
         return !is_deleted(r, s);
@@ -619,7 +636,7 @@ static bool is_indexed(const struct registry *r, slot s)
                : item_facts(item_at(r, s)).write_id != 0;
 }
 
-static struct record_list *list_of(struct registry *r, slot s)
+static struct record_list *list_of(struct registry *r, pool_index s)
 {
     switch (is_deleted(r, s) ? RECORD_NONE : record_kind(r, s)) {
     case RECORD_GROUP_DATA:
@@ -638,7 +655,7 @@ static struct record_list *list_of(struct registry *r, slot s)
     return &r->shared.deleted;
 }
 
-static void version_moved(struct registry *r, slot from, slot s)
+static void version_moved(struct registry *r, pool_index from, pool_index s)
 {
     const struct shared_item *item = item_at(r, s);
     if (item->older != 0) {
@@ -654,7 +671,7 @@ static void version_moved(struct registry *r, slot from, slot s)
 }
 
 /* Copies the record over a free one of its bin, and turns all links to it. */
-static void record_move(struct registry *r, slot from, slot s)
+static void record_move(struct registry *r, pool_index from, pool_index s)
 {
     struct shared_record *record = record_at(r, s);
     const bool indexed = is_indexed(r, from);
@@ -691,9 +708,9 @@ void shared_free_deleted(struct registry *r)
     struct shared_data *shared = &r->shared;
     ASSERT(r->dirty[OBJECT_RECORD] == 0);
     while (shared->deleted.n > 0) {
-        const slot s = shared->deleted.last;
+        const pool_index s = shared->deleted.last;
         const uint8_t bin = record_at(r, s)->object.cells_n;
-        const slot last = cells_last(&shared->cells, bin);
+        const pool_index last = cells_last(&shared->cells, bin);
         list_remove(r, &shared->deleted, s);
         if (record_kind(r, s) == RECORD_GROUP_DATA) {
             pool_give(&shared->group_data_ids, group_data_at(r, s)->id);
@@ -708,7 +725,7 @@ void shared_free_deleted(struct registry *r)
     shared->deleted_bytes = 0;
 }
 
-slot shared_record_after(const struct registry *r, slot s)
+pool_index shared_record_after(const struct registry *r, pool_index s)
 {
     return cells_after(&r->shared.cells, CHUNK_BIN + 1, s);
 }

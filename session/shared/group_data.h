@@ -7,7 +7,8 @@
 #include "session/apply.h"
 #include "session/shared/layout.h"
 
-static inline struct group_data *group_data_at(const struct registry *r, slot s)
+static inline struct group_data *group_data_at(const struct registry *r,
+                                               pool_index s)
 {
     struct shared_record *record = record_at(r, s);
     ASSERT(record->object.kind == RECORD_GROUP_DATA ||
@@ -15,7 +16,8 @@ static inline struct group_data *group_data_at(const struct registry *r, slot s)
     return &record->group_data;
 }
 
-static inline struct shared_item *item_at(const struct registry *r, slot s)
+static inline struct shared_item *item_at(const struct registry *r,
+                                          pool_index s)
 {
     struct shared_record *record = record_at(r, s);
     ASSERT(record->object.kind == RECORD_VERSION ||
@@ -29,17 +31,17 @@ static inline struct group_data_id *group_data_id_at(const struct registry *r,
     return pool_at(&r->shared.group_data_ids, id);
 }
 
-static inline slot item_group_data(const struct registry *r, slot s)
+static inline pool_index item_group_data(const struct registry *r, pool_index s)
 {
     return group_data_id_at(r, item_at(r, s)->group_data_id)->group_data;
 }
 
-static inline uint32_t item_size(const struct registry *r, slot s)
+static inline uint32_t item_size(const struct registry *r, pool_index s)
 {
     return ITEM_SIZE + item_at(r, s)->blob_n;
 }
 
-static inline uint32_t item_cost(const struct registry *r, slot s)
+static inline uint32_t item_cost(const struct registry *r, pool_index s)
 {
     const struct shared_item *item = item_at(r, s);
     const bool expires = item->key_n > 0 && item_expires_ms(item) != 0;
@@ -84,9 +86,9 @@ static inline bool shared_has_shares(const struct registry *r)
 struct shared_place {
     struct bytes namespace_name; /* the caller's memory */
     struct bytes group_name;
-    slot namespace_; /* each 0 if it doesn't exist */
-    slot group;
-    slot group_data;
+    pool_index namespace_; /* each 0 if it doesn't exist */
+    pool_index group;
+    pool_index group_data;
     struct shared_policy policy;
 };
 /* Both names are valid. */
@@ -106,14 +108,14 @@ uint64_t shared_bytes_configured(const struct registry *r);
 /* Returns the highest one that can be set. */
 uint64_t shared_bytes_highest(const struct registry *r);
 /* Finds group data by its name, or a tombstone by its digest. */
-slot group_data_find(const struct registry *r, enum record_kind kind,
-                     struct bytes name);
+pool_index group_data_find(const struct registry *r, enum record_kind kind,
+                           struct bytes name);
 /* The same as place_find(), for a caller that needs only the group data. */
-slot group_data_named(const struct registry *r, struct bytes namespace_name,
-                      struct bytes group);
+pool_index group_data_named(const struct registry *r,
+                            struct bytes namespace_name, struct bytes group);
 /* Adds empty group data, or a tombstone. The name is new. */
-slot group_data_add(struct registry *r, enum record_kind kind, uint64_t born,
-                    struct bytes name);
+pool_index group_data_add(struct registry *r, enum record_kind kind,
+                          uint64_t born, struct bytes name);
 /* Creates the place's group data unless it exists. It replaces the
  * tombstone. */
 void group_data_need(struct apply *a, struct shared_place *p);
@@ -121,33 +123,37 @@ void group_data_need(struct apply *a, struct shared_place *p);
  * tombstone. */
 void group_data_remove(struct apply *a, struct shared_place *p);
 /* Writes "NAMESPACE\0GROUP\0". Returns the group's name. */
-char *group_data_names(const struct registry *r, slot data,
+char *group_data_names(const struct registry *r, pool_index data,
                        char out[GROUP_DATA_NAME_BYTES_MAX + 1]);
-bool group_data_is_room(const struct registry *r, slot data);
+bool group_data_is_room(const struct registry *r, pool_index data);
 /* Returns the group data's next deadline, or UINT64_MAX. */
-uint64_t group_data_due_ms(const struct registry *r, slot data);
+uint64_t group_data_due_ms(const struct registry *r, pool_index data);
 /* Call this after changing group data or its lists: marks its row, and
  * schedules it. */
-void group_data_changed(struct registry *r, slot data);
+void group_data_changed(struct registry *r, pool_index data);
 
 /* --- items ---------------------------------------------------------------- */
 /* Returns the key's newest version, or the message with that write id; 0: none.
  * `data` may be 0. */
-slot item_find_key(const struct registry *r, slot data, struct bytes key);
-slot item_find_message(const struct registry *r, slot data, uint64_t write_id);
+pool_index item_find_key(const struct registry *r, pool_index data,
+                         struct bytes key);
+pool_index item_find_message(const struct registry *r, pool_index data,
+                             uint64_t write_id);
 
 /* Adds an item, whose revision is the group's highest. */
-slot item_add(struct registry *r, slot data, const struct item_seed *seed);
+pool_index item_add(struct registry *r, pool_index data,
+                    const struct item_seed *seed);
 /* A key's newest version goes only as its last one. */
-void item_remove(struct registry *r, slot item);
+void item_remove(struct registry *r, pool_index item);
 
 /* --- dedup records -------------------------------------------------------- */
 /* Finds a dedup record by its kind, name and rest; 0: none. An unknown rest
  * matches any. */
-slot dedup_find(const struct registry *r, const struct dedup_record *like);
+pool_index dedup_find(const struct registry *r,
+                      const struct dedup_record *like);
 /* Adds the newest dedup record. Its kind and name are new. */
-slot dedup_add(struct registry *r, uint64_t born,
-               const struct dedup_record *dedup);
-void dedup_remove(struct registry *r, slot dedup);
+pool_index dedup_add(struct registry *r, uint64_t born,
+                     const struct dedup_record *dedup);
+void dedup_remove(struct registry *r, pool_index dedup);
 
 #endif

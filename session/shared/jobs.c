@@ -17,13 +17,15 @@ _Static_assert((sizeof(struct value_buffer) + 1024) * PAGE_JOBS_MAX <
                "a page fits");
 
 /* Returns 0 if the key is absent. */
-static slot find_present(const struct registry *r, slot data, const char *key)
+static pool_index find_present(const struct registry *r, pool_index data,
+                               const char *key)
 {
-    const slot s = data == 0 ? 0 : item_find_key(r, data, codec_text(key));
+    const pool_index s =
+        data == 0 ? 0 : item_find_key(r, data, codec_text(key));
     return s == 0 || item_at(r, s)->deleted ? 0 : s;
 }
 
-static struct bytes value_of(const struct registry *r, slot s,
+static struct bytes value_of(const struct registry *r, pool_index s,
                              struct value_buffer *buffer)
 {
     if (s == 0) {
@@ -40,7 +42,7 @@ static Pb__JobInfo *info_of(const struct registry *r,
                             const struct shared_place *p, struct arena *arena)
 {
     struct value_buffer buffer;
-    const slot s = find_present(r, p->group_data, JOBS_RECORD_KEY);
+    const pool_index s = find_present(r, p->group_data, JOBS_RECORD_KEY);
     Pb__JobInfo *info = arena_alloc(arena, sizeof *info);
     ASSERT(info != NULL);
     pb__job_info__init(info);
@@ -55,7 +57,7 @@ static Pb__JobInfo *info_of(const struct registry *r,
 }
 
 /* Sets info->archived, and returns the number of pages that it has read. */
-static uint32_t search_archive(const struct registry *r, slot data,
+static uint32_t search_archive(const struct registry *r, pool_index data,
                                Pb__JobInfo *info, uint64_t digest)
 {
     struct jobs_memory memory;
@@ -93,7 +95,7 @@ uint32_t registry_jobs(const struct registry *r, const Pb__GetJobs *ask,
         if (!registry_shared_next(r, namespace_name, &cursor, &group)) {
             return n;
         }
-        const slot data = group_data_id_at(r, cursor.hint)->group_data;
+        const pool_index data = group_data_id_at(r, cursor.hint)->group_data;
         if (group.keys_n > 0 && find_present(r, data, JOBS_RECORD_KEY) != 0) {
             place_find(r, namespace_name, codec_text(group.name), &p);
             out->jobs[out->n_jobs++] = info_of(r, &p, arena);
@@ -104,7 +106,7 @@ uint32_t registry_jobs(const struct registry *r, const Pb__GetJobs *ask,
     return n;
 }
 
-uint32_t registry_job_slots(const struct registry *r)
+uint32_t registry_job_index_max(const struct registry *r)
 {
     return r->shared.group_data_ids.high;
 }
@@ -112,9 +114,10 @@ uint32_t registry_job_slots(const struct registry *r)
 bool registry_job_at(const struct registry *r, uint32_t at, uint64_t wall_ms,
                      struct job_view *out)
 {
-    const slot data =
-        at > registry_job_slots(r) ? 0 : group_data_id_at(r, at)->group_data;
-    const slot s = find_present(r, data, JOBS_RECORD_KEY);
+    const pool_index data = at > registry_job_index_max(r)
+                                ? 0
+                                : group_data_id_at(r, at)->group_data;
+    const pool_index s = find_present(r, data, JOBS_RECORD_KEY);
     if (s == 0) {
         return false;
     }

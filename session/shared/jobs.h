@@ -20,9 +20,9 @@ struct job_view {
     uint64_t overdue_ms; /* 0: it isn't overdue */
 };
 
-/* Walks the groups with data, in an order that differs between nodes. Slots go
- * from 1 to this number. False: the slot has no job, or doesn't exist. */
-uint32_t registry_job_slots(const struct registry *r);
+/* Walks the groups with data, in an order that differs between nodes. Indexes
+ * go from 1 to this number. False: the index has no job, or doesn't exist. */
+uint32_t registry_job_index_max(const struct registry *r);
 bool registry_job_at(const struct registry *r, uint32_t at, uint64_t wall_ms,
                      struct job_view *out);
 

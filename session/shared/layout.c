@@ -9,7 +9,7 @@
 #define WIDTH_BITS        3u
 #define WIDTH_FULL        7u /* stands for eight bytes */
 
-_Static_assert(GROUP_DATA_BYTES + CHUNK_DATA_BYTES + sizeof(slot) <=
+_Static_assert(GROUP_DATA_BYTES + CHUNK_DATA_BYTES + sizeof(pool_index) <=
                    (CELL_BINS - 1) * CELL_BYTES,
                "the longest record has a bin");
 _Static_assert(KEY_BYTES_MAX + NAME_BYTES_MAX + PAYLOAD_BYTES_MAX < 1u << 17,
@@ -72,15 +72,15 @@ struct item_facts item_facts(const struct shared_item *item)
 /* --- new records ---------------------------------------------------------- */
 
 /* A record's bin is its number of cells. */
-static slot take(struct registry *r, enum record_kind kind, size_t bytes,
-                 size_t blob_n)
+static pool_index take(struct registry *r, enum record_kind kind, size_t bytes,
+                       size_t blob_n)
 {
     struct cells *cells = &r->shared.cells;
     struct pool *records = &r->pools[OBJECT_RECORD];
     bytes += blob_n % CHUNK_DATA_BYTES;
-    bytes += blob_n >= CHUNK_DATA_BYTES ? sizeof(slot) : 0;
+    bytes += blob_n >= CHUNK_DATA_BYTES ? sizeof(pool_index) : 0;
     const uint8_t cells_n = (uint8_t)((bytes + CELL_BYTES - 1) / CELL_BYTES);
-    const slot s = cells_push(cells, cells_n, cells_n);
+    const pool_index s = cells_push(cells, cells_n, cells_n);
     records->high = (cells->pages.high + 1) * CELLS_PER_PAGE - 1;
     records->live++;
     record_at(r, s)->object.kind = (uint8_t)kind;
@@ -90,7 +90,7 @@ static slot take(struct registry *r, enum record_kind kind, size_t bytes,
     return s;
 }
 
-slot layout_item(struct registry *r, const struct item_seed *seed)
+pool_index layout_item(struct registry *r, const struct item_seed *seed)
 {
     const struct item_facts *f = &seed->facts;
     const uint64_t facts[FACTS_N] = {f->expires_ms, f->write_id, f->base,
@@ -102,7 +102,7 @@ slot layout_item(struct registry *r, const struct item_seed *seed)
     for (uint32_t i = 0; i < FACTS_N; i++) {
         widths |= width_of(facts[i]) << WIDTH_BITS * i;
     }
-    const slot s =
+    const pool_index s =
         take(r, seed->key.n > 0 ? RECORD_VERSION : RECORD_MESSAGE,
              ITEM_BYTES + facts_bytes(widths) + (is_due ? sizeof(uint32_t) : 0),
              blob_n);
@@ -125,32 +125,32 @@ slot layout_item(struct registry *r, const struct item_seed *seed)
     return s;
 }
 
-slot layout_group_data(struct registry *r, enum record_kind kind,
-                       struct bytes name)
+pool_index layout_group_data(struct registry *r, enum record_kind kind,
+                             struct bytes name)
 {
     ASSERT(kind == RECORD_GROUP_DATA || kind == RECORD_TOMBSTONE);
     ASSERT(name.n <= GROUP_DATA_NAME_BYTES_MAX);
-    const slot s = take(r, kind, GROUP_DATA_BYTES, name.n);
+    const pool_index s = take(r, kind, GROUP_DATA_BYTES, name.n);
     record_at(r, s)->group_data.name_n = (uint16_t)name.n;
     blob_put(&r->shared.cells, record_blob(r, s), &name, 1);
     return s;
 }
 
-slot layout_dedup(struct registry *r)
+pool_index layout_dedup(struct registry *r)
 {
     return take(r, RECORD_DEDUP, DEDUP_BYTES, 0);
 }
 
 /* --- parts ---------------------------------------------------------------- */
 
-static uint32_t *last_word(const struct registry *r, slot s)
+static uint32_t *last_word(const struct registry *r, pool_index s)
 {
     uint32_t *words = cells_at(&r->shared.cells, s);
     return words +
            record_at(r, s)->object.cells_n * (CELL_BYTES / sizeof *words) - 1;
 }
 
-struct blob record_blob(const struct registry *r, slot s)
+struct blob record_blob(const struct registry *r, pool_index s)
 {
     const struct shared_record *record = record_at(r, s);
     struct blob b = {.head = cells_at(&r->shared.cells, s)};
@@ -165,17 +165,17 @@ struct blob record_blob(const struct registry *r, slot s)
     return b;
 }
 
-void record_get(const struct registry *r, slot s, uint8_t *out, size_t n)
+void record_get(const struct registry *r, pool_index s, uint8_t *out, size_t n)
 {
     blob_get(&r->shared.cells, record_blob(r, s), out, n);
 }
 
-bool record_begins(const struct registry *r, slot s, struct bytes start)
+bool record_begins(const struct registry *r, pool_index s, struct bytes start)
 {
     return blob_begins(&r->shared.cells, record_blob(r, s), start);
 }
 
-uint32_t *record_due_at(const struct registry *r, slot s)
+uint32_t *record_due_at(const struct registry *r, pool_index s)
 {
     struct shared_record *record = record_at(r, s);
     if (record_kind(r, s) == RECORD_GROUP_DATA) {

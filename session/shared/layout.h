@@ -39,38 +39,40 @@ struct item_seed {
     struct bytes value;
 };
 
-static inline struct shared_record *record_at(const struct registry *r, slot s)
+static inline struct shared_record *record_at(const struct registry *r,
+                                              pool_index s)
 {
     return cells_at(&r->shared.cells, s);
 }
 
-static inline enum record_kind record_kind(const struct registry *r, slot s)
+static inline enum record_kind record_kind(const struct registry *r,
+                                           pool_index s)
 {
     return (enum record_kind)record_at(r, s)->object.kind;
 }
 
-static inline bool record_is_item(const struct registry *r, slot s)
+static inline bool record_is_item(const struct registry *r, pool_index s)
 {
     const enum record_kind kind = record_kind(r, s);
     return kind == RECORD_VERSION || kind == RECORD_MESSAGE;
 }
 
 /* Each returns a record without links. */
-slot layout_item(struct registry *r, const struct item_seed *seed);
-slot layout_group_data(struct registry *r, enum record_kind kind,
-                       struct bytes name);
-slot layout_dedup(struct registry *r);
+pool_index layout_item(struct registry *r, const struct item_seed *seed);
+pool_index layout_group_data(struct registry *r, enum record_kind kind,
+                             struct bytes name);
+pool_index layout_dedup(struct registry *r);
 
 struct item_facts item_facts(const struct shared_item *item);
 uint64_t item_expires_ms(const struct shared_item *item);
 
 /* Of an item: its key, writer and value. Of group data or a tombstone: its
  * name. */
-struct blob record_blob(const struct registry *r, slot s);
+struct blob record_blob(const struct registry *r, pool_index s);
 /* Like blob_get() and blob_begins(). */
-void record_get(const struct registry *r, slot s, uint8_t *out, size_t n);
-bool record_begins(const struct registry *r, slot s, struct bytes start);
+void record_get(const struct registry *r, pool_index s, uint8_t *out, size_t n);
+bool record_begins(const struct registry *r, pool_index s, struct bytes start);
 /* Returns its place among the deadlines; NULL: it never has one. */
-uint32_t *record_due_at(const struct registry *r, slot s);
+uint32_t *record_due_at(const struct registry *r, pool_index s);
 
 #endif

@@ -29,7 +29,8 @@ struct bytes members_of_message(const Pb__Command *command,
 
 /* --- the walk ------------------------------------------------------------- */
 
-slot members_first(const struct registry *r, const struct shared_place *user)
+pool_index members_first(const struct registry *r,
+                         const struct shared_place *user)
 {
     const struct shared_tally *t = tally_of(r, user->namespace_name);
     const bool walks = shared_has_shares(r) && t->rooms_n > 0 &&
@@ -37,10 +38,11 @@ slot members_first(const struct registry *r, const struct shared_place *user)
     return walks ? t->groups.first : 0;
 }
 
-slot members_next(const struct registry *r, const struct shared_place *user)
+pool_index members_next(const struct registry *r,
+                        const struct shared_place *user)
 {
     const struct group_data *own = group_data_at(r, user->group_data);
-    const slot s =
+    const pool_index s =
         own->walk_id == 0 ? 0 : group_data_id_at(r, own->walk_id)->group_data;
     /* Group data that has taken over the id is newer than the Forget. */
     const bool stays = s != 0 &&
@@ -49,16 +51,17 @@ slot members_next(const struct registry *r, const struct shared_place *user)
     return stays ? s : members_first(r, user);
 }
 
-static slot unless_newer(const struct registry *r, slot s, uint64_t index)
+static pool_index unless_newer(const struct registry *r, pool_index s,
+                               uint64_t index)
 {
     return s != 0 && record_at(r, s)->born < index ? s : 0;
 }
 
-struct members_part members_part(const struct registry *r, slot first,
+struct members_part members_part(const struct registry *r, pool_index first,
                                  uint64_t index)
 {
     first = unless_newer(r, first, index);
-    slot s = first;
+    pool_index s = first;
     for (uint32_t n = 0; s != 0 && n < MEMBERS_PART_RECORDS; n++) {
         if (group_data_is_room(r, s)) {
             n += group_data_at(r, s)->versions.n +
@@ -71,7 +74,7 @@ struct members_part members_part(const struct registry *r, slot first,
 
 /* --- erasing -------------------------------------------------------------- */
 
-static void erase_writer(struct registry *r, slot s, struct bytes user)
+static void erase_writer(struct registry *r, pool_index s, struct bytes user)
 {
     const struct shared_item *item = item_at(r, s);
     char names[KEY_BYTES_MAX + NAME_BYTES_MAX + 1];
@@ -92,7 +95,8 @@ static void erase_writer(struct registry *r, slot s, struct bytes user)
     }
 }
 
-static bool names_user(const struct registry *r, slot s, struct bytes user)
+static bool names_user(const struct registry *r, pool_index s,
+                       struct bytes user)
 {
     uint8_t names[MESSAGE_WRITER_BYTES_MAX];
     const size_t n = item_at(r, s)->writer_n;
@@ -106,15 +110,17 @@ static bool names_user(const struct registry *r, slot s, struct bytes user)
             bytes_same((struct bytes){names + n - user.n, user.n}, user));
 }
 
-static void erase_in_room(struct registry *r, slot room, struct bytes user)
+static void erase_in_room(struct registry *r, pool_index room,
+                          struct bytes user)
 {
     struct group_data *group_data = group_data_at(r, room);
     const uint32_t messages_n = group_data->messages.n;
-    for (slot s = group_data->versions.first; s != 0;
+    for (pool_index s = group_data->versions.first; s != 0;
          s = record_at(r, s)->next) {
         erase_writer(r, s, user);
     }
-    for (slot s = group_data->messages.first, next = 0; s != 0; s = next) {
+    for (pool_index s = group_data->messages.first, next = 0; s != 0;
+         s = next) {
         next = record_at(r, s)->next;
         if (names_user(r, s, user)) {
             group_data->dropped =
@@ -131,7 +137,7 @@ void members_erase(struct apply *a, struct bytes user, struct members_part part,
                    uint64_t index)
 {
     struct registry *r = a->r;
-    for (slot s = part.first; s != part.next;
+    for (pool_index s = part.first; s != part.next;
          s = unless_newer(r, record_at(r, s)->next, index)) {
         const struct group_data *group_data = group_data_at(r, s);
         a->out->compared_n++;

@@ -26,15 +26,17 @@ struct bytes members_of_message(const Pb__Command *command,
 
 /* Group data in the order of its namespace's list. */
 struct members_part {
-    slot first; /* 0: the part is empty */
-    slot next;  /* the first of the next part; 0: this one is the last */
+    pool_index first; /* 0: the part is empty */
+    pool_index next;  /* the first of the next part; 0: this one is the last */
 };
 /* Returns the group data at which a user's walk begins; 0: it needs none. */
-slot members_first(const struct registry *r, const struct shared_place *user);
+pool_index members_first(const struct registry *r,
+                         const struct shared_place *user);
 /* The same for a walk that is under way. Replicas may differ in this hint. */
-slot members_next(const struct registry *r, const struct shared_place *user);
+pool_index members_next(const struct registry *r,
+                        const struct shared_place *user);
 /* `index`: of the Forget. */
-struct members_part members_part(const struct registry *r, slot first,
+struct members_part members_part(const struct registry *r, pool_index first,
                                  uint64_t index);
 void members_erase(struct apply *a, struct bytes user, struct members_part part,
                    uint64_t index);

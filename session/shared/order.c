@@ -45,8 +45,8 @@ static struct short_digest digest_of(const struct apply *a,
     return d;
 }
 
-static slot find(const struct registry *r, enum dedup_kind kind, uint64_t name,
-                 uint64_t rest)
+static pool_index find(const struct registry *r, enum dedup_kind kind,
+                       uint64_t name, uint64_t rest)
 {
     return dedup_find(r, &(struct dedup_record){.kind = (uint8_t)kind,
                                                 .name = name,
@@ -57,7 +57,7 @@ static slot find(const struct registry *r, enum dedup_kind kind, uint64_t name,
 static uint64_t forgotten_at(const struct registry *r,
                              struct short_digest group)
 {
-    const slot s = find(r, DEDUP_FORGET, group.head, group.rest);
+    const pool_index s = find(r, DEDUP_FORGET, group.head, group.rest);
     return s == 0 ? 0 : record_at(r, s)->born;
 }
 
@@ -87,8 +87,8 @@ static uint64_t write_forgotten_at(const struct apply *a,
 }
 
 /* Returns the dedup record if it is newer than that Forget; else NULL. */
-static const struct shared_record *valid_dedup(const struct registry *r, slot s,
-                                               uint64_t forgotten)
+static const struct shared_record *valid_dedup(const struct registry *r,
+                                               pool_index s, uint64_t forgotten)
 {
     return s != 0 && record_at(r, s)->born > forgotten ? record_at(r, s) : NULL;
 }
@@ -246,7 +246,7 @@ bool order_admit(struct apply *a, struct ordered_write *w)
 static void leave(struct apply *a, const struct dedup_record *dedup)
 {
     struct registry *r = a->r;
-    slot old = dedup_find(r, dedup);
+    pool_index old = dedup_find(r, dedup);
     if (old == 0 && r->shared.dedups.n == dedups_max(r->limits.shared_bytes)) {
         old = r->shared.dedups.first;
         r->shared.dedups_horizon = record_at(r, old)->born;

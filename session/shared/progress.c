@@ -29,8 +29,8 @@ struct origin {
 };
 
 /* Returns false without a holder, and for an ordinary device. */
-static bool key_for(const struct registry *r, struct scope_ref ref, slot holder,
-                    struct progress_key *out)
+static bool key_for(const struct registry *r, struct scope_ref ref,
+                    pool_index holder, struct progress_key *out)
 {
     if (holder == 0) {
         return false;
@@ -65,7 +65,7 @@ static bool key_of(const struct registry *r, struct scope_ref ref,
                    out);
 }
 
-static struct origin origin_of(const struct registry *r, slot version,
+static struct origin origin_of(const struct registry *r, pool_index version,
                                const char *numbering)
 {
     const struct shared_item *item = item_at(r, version);
@@ -90,10 +90,12 @@ static bool may_have_keys(const struct registry *r)
     return r->shared.keys_n > 0 && r->commands >= COMMAND_VERSION_WORK;
 }
 
-static slot version_at(const struct registry *r, const struct progress_key *k)
+static pool_index version_at(const struct registry *r,
+                             const struct progress_key *k)
 {
-    const slot data = group_data_named(r, k->namespace_name, k->group);
-    const slot s = data == 0 ? 0 : item_find_key(r, data, codec_text(k->key));
+    const pool_index data = group_data_named(r, k->namespace_name, k->group);
+    const pool_index s =
+        data == 0 ? 0 : item_find_key(r, data, codec_text(k->key));
     if (s == 0 || item_at(r, s)->deleted) {
         return 0;
     }
@@ -101,20 +103,20 @@ static slot version_at(const struct registry *r, const struct progress_key *k)
 }
 
 /* Returns the version with the scope's progress or left state; 0: none. */
-static slot find_version(const struct registry *r, struct scope_ref ref)
+static pool_index find_version(const struct registry *r, struct scope_ref ref)
 {
     struct progress_key k;
     return may_have_keys(r) && key_of(r, ref, &k) ? version_at(r, &k) : 0;
 }
 
-static bool is_left(const struct registry *r, slot version)
+static bool is_left(const struct registry *r, pool_index version)
 {
     return origin_of(r, version, "").is_left;
 }
 
 bool progress_is_saved(const struct registry *r, struct scope_ref ref)
 {
-    const slot s = find_version(r, ref);
+    const pool_index s = find_version(r, ref);
     return s != 0 && !is_left(r, s);
 }
 
@@ -125,14 +127,14 @@ static uint32_t value_bytes(const struct shared_item *item)
 
 uint32_t progress_bytes(const struct registry *r, struct scope_ref ref)
 {
-    const slot s = find_version(r, ref);
+    const pool_index s = find_version(r, ref);
     return s == 0 ? 0 : value_bytes(item_at(r, s));
 }
 
 enum baton_status progress_get(const struct registry *r, struct scope_ref ref,
                                struct arena *arena, struct bytes *out)
 {
-    const slot s = find_version(r, ref);
+    const pool_index s = find_version(r, ref);
     if (s == 0) {
         return BATON_NOT_FOUND;
     }
@@ -237,24 +239,24 @@ void progress_leave(struct apply *a, struct scope_ref ref, struct bytes state)
 }
 
 bool progress_may_leave(const struct registry *r, struct scope_ref ref,
-                        slot session)
+                        pool_index session)
 {
     struct progress_key k;
     return key_for(r, ref, session, &k) && k.may_leave;
 }
 
 bool progress_contains(const struct registry *r, struct scope_ref ref,
-                       slot session, struct bytes state)
+                       pool_index session, struct bytes state)
 {
     struct progress_key k;
-    const slot s = key_for(r, ref, session, &k) ? version_at(r, &k) : 0;
+    const pool_index s = key_for(r, ref, session, &k) ? version_at(r, &k) : 0;
     /* Older progress stays if the state was too large to replace it. */
     return s != 0 && (state.n == 0 || value_bytes(item_at(r, s)) == state.n);
 }
 
 void progress_use_up(struct apply *a, struct scope_ref ref, uint64_t revision)
 {
-    const slot s = find_version(a->r, ref);
+    const pool_index s = find_version(a->r, ref);
     if (s != 0 && item_at(a->r, s)->revision <= revision && is_left(a->r, s)) {
         change_remove_key(a, s);
     }
@@ -264,15 +266,15 @@ void progress_renumber(struct apply *a, const Pb__Path *group,
                        uint32_t partitions_n)
 {
     const struct registry *r = a->r;
-    const slot data = !may_have_keys(r)
-                          ? 0
+    const pool_index data =
+        !may_have_keys(r) ? 0
                           : group_data_named(r, codec_text(group->namespace_),
                                              codec_text(group->group));
     char numbering[PARTITION_NAME_BYTES];
     (void)partition_name(partitions_n - 1, numbering);
-    slot s = data == 0 ? 0 : group_data_at(r, data)->versions.first;
+    pool_index s = data == 0 ? 0 : group_data_at(r, data)->versions.first;
     while (s != 0) {
-        const slot next = record_at(r, s)->next;
+        const pool_index next = record_at(r, s)->next;
         const struct origin o = origin_of(r, s, numbering);
         if (o.is_left && o.is_partition && !o.same_numbering &&
             item_is_current(item_at(r, s))) {

@@ -47,11 +47,11 @@ void progress_replace(struct apply *a, struct scope_ref ref,
 void progress_leave(struct apply *a, struct scope_ref ref, struct bytes state);
 /* True if the scope has a key, and the session has stop_ms. */
 bool progress_may_leave(const struct registry *r, struct scope_ref ref,
-                        slot session);
+                        pool_index session);
 /* True if the key contains this state, or for an empty `state`, any state. The
  * scope may be vacant, so `session` is one of its contenders. */
 bool progress_contains(const struct registry *r, struct scope_ref ref,
-                       slot session, struct bytes state);
+                       pool_index session, struct bytes state);
 /* Removes the left state of a held scope, unless it was left after that
  * revision. */
 void progress_use_up(struct apply *a, struct scope_ref ref, uint64_t revision);

@@ -17,35 +17,35 @@ struct shared_walk {
     struct bytes key; /* with `one_key` the key, else a prefix */
     bool versions;
     bool one_key; /* follows the key's versions instead of the group's list */
-    slot version; /* the next one of each kind; 0: none */
-    slot message;
+    pool_index version; /* the next one of each kind; 0: none */
+    pool_index message;
 };
 
-static bool key_matches(const struct shared_walk *w, slot s)
+static bool key_matches(const struct shared_walk *w, pool_index s)
 {
     return item_at(w->r, s)->key_n >= w->key.n &&
            record_begins(w->r, s, w->key);
 }
 
 /* Most readers miss little, so it searches from the end. */
-static slot first_after(const struct registry *r,
-                        const struct record_list *list, uint64_t revision)
+static pool_index first_after(const struct registry *r,
+                              const struct record_list *list, uint64_t revision)
 {
     if (list->n == 0 || item_at(r, list->first)->revision > revision) {
         return list->first;
     }
-    slot s = list->last;
+    pool_index s = list->last;
     while (item_at(r, s)->revision > revision) {
         s = record_at(r, s)->prev;
     }
     return record_at(r, s)->next;
 }
 
-static slot first_of_key(const struct shared_walk *w, slot group_data,
-                         uint64_t revision)
+static pool_index first_of_key(const struct shared_walk *w,
+                               pool_index group_data, uint64_t revision)
 {
-    slot first = 0;
-    slot s = item_find_key(w->r, group_data, w->key);
+    pool_index first = 0;
+    pool_index s = item_find_key(w->r, group_data, w->key);
     for (; s != 0 && item_at(w->r, s)->revision > revision;
          s = item_at(w->r, s)->older) {
         first = s;
@@ -59,8 +59,8 @@ static bool wants_keys(const Pb__GetShared *ask)
 }
 
 static struct shared_walk walk_begin(const struct registry *r,
-                                     const Pb__GetShared *ask, slot group_data,
-                                     uint64_t after)
+                                     const Pb__GetShared *ask,
+                                     pool_index group_data, uint64_t after)
 {
     struct shared_walk w = {
         .r = r, .key = check_bytes(ask->key), .versions = ask->versions != 0};
@@ -78,13 +78,13 @@ static struct shared_walk walk_begin(const struct registry *r,
     return w;
 }
 
-static slot version_after(const struct shared_walk *w, slot s)
+static pool_index version_after(const struct shared_walk *w, pool_index s)
 {
     return w->one_key ? item_at(w->r, s)->newer : record_at(w->r, s)->next;
 }
 
 /* Returns 0 at the end. */
-static slot walk_next(struct shared_walk *w)
+static pool_index walk_next(struct shared_walk *w)
 {
     const struct registry *r = w->r;
     while (w->version != 0 &&
@@ -92,8 +92,8 @@ static slot walk_next(struct shared_walk *w)
             !key_matches(w, w->version))) {
         w->version = version_after(w, w->version);
     }
-    const slot version = w->version;
-    const slot message = w->message;
+    const pool_index version = w->version;
+    const pool_index message = w->message;
     if (message != 0 && (version == 0 || item_at(r, message)->revision <
                                              item_at(r, version)->revision)) {
         w->message = record_at(r, message)->next;
@@ -118,7 +118,7 @@ static struct shared_page page_measure(struct shared_walk w, uint64_t bytes_max,
     struct shared_page page = {.next = 0};
     uint64_t bytes = 0;
     uint64_t last = 0;
-    for (slot s = walk_next(&w); s != 0; s = walk_next(&w)) {
+    for (pool_index s = walk_next(&w); s != 0; s = walk_next(&w)) {
         const struct shared_item *item = item_at(w.r, s);
         bytes += item_size(w.r, s);
         if (last != 0 && bytes > bytes_max) {
@@ -136,7 +136,7 @@ static struct shared_page page_measure(struct shared_walk w, uint64_t bytes_max,
     return page;
 }
 
-static Pb__KeyVersion *version_message(const struct registry *r, slot s,
+static Pb__KeyVersion *version_message(const struct registry *r, pool_index s,
                                        uint64_t now_ms, struct arena *arena)
 {
     const struct shared_item *item = item_at(r, s);
@@ -174,7 +174,7 @@ static Pb__KeyVersion *version_message(const struct registry *r, slot s,
     return m;
 }
 
-static Pb__SharedMessage *kept_message(const struct registry *r, slot s,
+static Pb__SharedMessage *kept_message(const struct registry *r, pool_index s,
                                        struct arena *arena)
 {
     const struct shared_item *item = item_at(r, s);
@@ -204,7 +204,7 @@ static bool page_fill(struct shared_walk w, const struct shared_page *page,
     out->next = page->next;
     bool good = out->keys != NULL && out->messages != NULL;
     for (uint32_t i = 0; good && i < page->versions_n + page->messages_n; i++) {
-        const slot s = walk_next(&w);
+        const pool_index s = walk_next(&w);
         if (record_kind(w.r, s) == RECORD_MESSAGE) {
             out->messages[out->n_messages] = kept_message(w.r, s, arena);
             good = out->messages[out->n_messages++] != NULL;
@@ -219,7 +219,7 @@ static bool page_fill(struct shared_walk w, const struct shared_page *page,
 /* True if the reader may have a key whose deletion is no longer kept. It has
  * keys from before `since`, or from earlier pages. */
 static bool must_prune(const struct registry *r, const Pb__GetShared *ask,
-                       slot group_data)
+                       pool_index group_data)
 {
     return wants_keys(ask) && (ask->since != 0 || ask->cursor != 0) &&
            (group_data == 0 ||
@@ -227,7 +227,7 @@ static bool must_prune(const struct registry *r, const Pb__GetShared *ask,
 }
 
 static bool list_live(const struct registry *r, const Pb__GetShared *ask,
-                      slot group_data, struct arena *arena,
+                      pool_index group_data, struct arena *arena,
                       Pb__SharedResult *out)
 {
     const uint32_t n =
@@ -239,7 +239,7 @@ static bool list_live(const struct registry *r, const Pb__GetShared *ask,
     if (out->live == NULL) {
         return false;
     }
-    for (slot s = walk_next(&w); s != 0; s = walk_next(&w)) {
+    for (pool_index s = walk_next(&w); s != 0; s = walk_next(&w)) {
         if (item_is_current(item_at(r, s))) {
             ASSERT(out->n_live < n);
             out->live[out->n_live++] = item_at(r, s)->revision;

@@ -22,7 +22,7 @@
  * full. A heap has each group's oldest one, so its top is the oldest of all.
  *
  * Records differ in size (layout.h), and lie in cells without holes. So they
- * move when a checkpoint frees deleted ones: a slot is valid only until then.
+ * move when a checkpoint frees deleted ones: an index is valid only until then.
  * Items name their group data by an id, so that it can move without them.
  *
  * The rows in command.proto have other names: a "ShelfRow" for group data, a
@@ -44,7 +44,7 @@
 #define MESSAGE_WRITER_BYTES_MAX 255
 
 enum record_kind {
-    RECORD_NONE = 0, /* a free slot */
+    RECORD_NONE = 0, /* a free record */
     RECORD_GROUP_DATA,
     RECORD_TOMBSTONE,
     RECORD_VERSION,
@@ -53,8 +53,8 @@ enum record_kind {
 };
 
 struct record_list {
-    slot first;
-    slot last;
+    pool_index first;
+    pool_index last;
     uint32_t n;
     uint32_t bytes; /* sum of its items' sizes */
 };
@@ -79,7 +79,7 @@ struct group_data {
     uint32_t keys_bytes; /* size of those versions */
     uint32_t deleted_n;  /* the other keys */
     uint32_t kept_bytes; /* its part of the tally */
-    slot tally;
+    pool_index tally;
     uint32_t id;
     uint32_t due_at; /* places in the heaps; 0: none */
     uint32_t old_at;
@@ -93,8 +93,8 @@ struct group_data {
 struct shared_item {
     uint64_t revision;
     uint32_t group_data_id;
-    slot older; /* versions of the same key */
-    slot newer;
+    pool_index older; /* versions of the same key */
+    pool_index newer;
     uint32_t blob_n : 17; /* key, writer and value */
     uint32_t widths : 15; /* of its facts */
     uint8_t key_n;
@@ -129,8 +129,8 @@ struct dedup_record {
  * the next part. */
 struct shared_record {
     struct object object;
-    slot next; /* in its list; that of group data is its tally's */
-    slot prev;
+    pool_index next; /* in its list; that of group data is its tally's */
+    pool_index prev;
     union {
         struct shared_item item;
         struct {
@@ -144,8 +144,8 @@ struct shared_record {
 };
 
 struct group_data_id {
-    slot free_next;  /* the pool's */
-    slot group_data; /* 0: the id is free */
+    pool_index free_next;  /* the pool's */
+    pool_index group_data; /* 0: the id is free */
 };
 
 /* The sums of a namespace's group data: see tally.h. */
@@ -155,7 +155,7 @@ struct shared_tally {
     uint32_t keys_n;
     uint32_t rooms_n; /* groups that are rooms (domain/room.h) */
     uint32_t hash;
-    slot hash_next;
+    pool_index hash_next;
 };
 
 struct shared_data {
@@ -172,14 +172,14 @@ struct shared_data {
     uint32_t groups_n;
     uint32_t keys_n;
     uint32_t messages_n;
-    slot loading; /* the group data of the rows that are being loaded */
+    pool_index loading; /* the group data of the rows that are being loaded */
     struct record_list tombstones;
     struct record_list dedups;
     struct record_list deleted; /* they wait for a checkpoint */
     uint64_t deleted_bytes;
     struct cells cells; /* pools[OBJECT_RECORD] is a view of them */
     struct pool group_data_ids;
-    struct heap old; /* at: the version's revision; id: its slot */
+    struct heap old; /* at: the version's revision; id: its index */
     struct table table;
     struct heap due;
     uint32_t due_high; /* the most items that the two heaps have had */

@@ -12,12 +12,12 @@
 #define GROUP_DATA_KEY_BYTES 9
 
 /* Also after the record was deleted. */
-static uint64_t first_number(const struct registry *r, slot s)
+static uint64_t first_number(const struct registry *r, pool_index s)
 {
     return record_at(r, record_is_item(r, s) ? item_group_data(r, s) : s)->born;
 }
 
-struct row_key shared_row_key(const struct registry *r, slot record)
+struct row_key shared_row_key(const struct registry *r, pool_index record)
 {
     const struct shared_record *of = record_at(r, record);
     const bool is_dedup = of->object.kind == RECORD_DEDUP;
@@ -65,7 +65,7 @@ group_data_row(const struct shared_record *record, struct bytes blob,
     return &row->base;
 }
 
-static const ProtobufCMessage *item_row(const struct registry *r, slot s,
+static const ProtobufCMessage *item_row(const struct registry *r, pool_index s,
                                         struct bytes blob, struct arena *arena)
 {
     const struct shared_item *item = item_at(r, s);
@@ -106,7 +106,7 @@ static const ProtobufCMessage *dedup_row(const struct shared_record *record,
     return &row->base;
 }
 
-const ProtobufCMessage *shared_row(const struct registry *r, slot record,
+const ProtobufCMessage *shared_row(const struct registry *r, pool_index record,
                                    struct arena *arena)
 {
     const struct shared_record *of = record_at(r, record);
@@ -140,7 +140,7 @@ static bool is_group_data_name(struct bytes name)
                         NAME_BYTES_MAX);
 }
 
-static slot load_group_data(struct registry *r, const Pb__ShelfRow *row)
+static pool_index load_group_data(struct registry *r, const Pb__ShelfRow *row)
 {
     if (row == NULL || row->born == 0) {
         return 0;
@@ -157,7 +157,7 @@ static slot load_group_data(struct registry *r, const Pb__ShelfRow *row)
     if (!good || group_data_find(r, kind, name) != 0) {
         return 0;
     }
-    const slot s = group_data_add(r, kind, row->born, name);
+    const pool_index s = group_data_add(r, kind, row->born, name);
     struct group_data *group_data = group_data_at(r, s);
     group_data->purged = row->purged;
     group_data->dropped = row->dropped;
@@ -168,9 +168,9 @@ static slot load_group_data(struct registry *r, const Pb__ShelfRow *row)
     return s;
 }
 
-static slot load_item(struct registry *r, const Pb__ItemRow *row)
+static pool_index load_item(struct registry *r, const Pb__ItemRow *row)
 {
-    const slot group_data = r->shared.loading;
+    const pool_index group_data = r->shared.loading;
     if (row == NULL || group_data == 0 ||
         row->shelf != record_at(r, group_data)->born) {
         return 0;
@@ -198,7 +198,7 @@ static slot load_item(struct registry *r, const Pb__ItemRow *row)
     return item_add(r, group_data, &seed);
 }
 
-static slot load_dedup(struct registry *r, const Pb__MarkRow *row)
+static pool_index load_dedup(struct registry *r, const Pb__MarkRow *row)
 {
     if (row == NULL || row->revision == 0 || row->name == 0 ||
         row->kind < DEDUP_ID || row->kind > DEDUP_PIPELINE ||
@@ -215,8 +215,8 @@ static slot load_dedup(struct registry *r, const Pb__MarkRow *row)
     return dedup_find(r, &dedup) != 0 ? 0 : dedup_add(r, row->revision, &dedup);
 }
 
-slot shared_load_row(struct registry *r, struct bytes key, struct bytes value,
-                     struct arena *scratch)
+pool_index shared_load_row(struct registry *r, struct bytes key,
+                           struct bytes value, struct arena *scratch)
 {
     if (key.data[0] == ROW_DEDUP) {
         return load_dedup(r, (const Pb__MarkRow *)codec_decode(
@@ -236,7 +236,7 @@ void shared_load_end(struct registry *r)
     r->shared.loading = 0;
     r->shared.unwritten_bytes = 0;
     for (uint32_t id = 1; id <= r->shared.group_data_ids.high; id++) {
-        const slot s = group_data_id_at(r, id)->group_data;
+        const pool_index s = group_data_id_at(r, id)->group_data;
         due_set(r, DUE_RECORD, s, group_data_due_ms(r, s));
     }
 }

@@ -46,25 +46,25 @@ void shared_forget_part(struct apply *a, struct bytes namespace_name,
                         struct bytes group);
 /* The group's last session ended. Call this once the group can't be found, and
  * before its namespace is removed. */
-void shared_group_left(struct apply *a, slot group);
+void shared_group_left(struct apply *a, pool_index group);
 
 /* --- due.c ---------------------------------------------------------------- */
 /* Writes 1 to `max` commands for a record that is due; 0 if the arena is full.
  * *out_work: what applying them costs, counted in sessions. */
-uint32_t shared_due(const struct registry *r, slot record,
+uint32_t shared_due(const struct registry *r, pool_index record,
                     struct due_space space, uint32_t *out_work);
 /* Returns the cost of erasing the group data, likewise. */
-uint32_t shared_erase_work(const struct registry *r, slot group_data);
+uint32_t shared_erase_work(const struct registry *r, pool_index group_data);
 
 /* --- rows.c --------------------------------------------------------------- */
 /* The key of a record's row; also of a deleted one. */
-struct row_key shared_row_key(const struct registry *r, slot record);
+struct row_key shared_row_key(const struct registry *r, pool_index record);
 /* Returns the row's message, in `arena`. */
-const ProtobufCMessage *shared_row(const struct registry *r, slot record,
+const ProtobufCMessage *shared_row(const struct registry *r, pool_index record,
                                    struct arena *arena);
 /* Returns the new record; 0: this version can't have written the row. */
-slot shared_load_row(struct registry *r, struct bytes key, struct bytes value,
-                     struct arena *scratch);
+pool_index shared_load_row(struct registry *r, struct bytes key,
+                           struct bytes value, struct arena *scratch);
 void shared_load_end(struct registry *r);
 
 /* --- group_data.c --------------------------------------------------------- */
@@ -72,7 +72,7 @@ void shared_load_end(struct registry *r);
  * Other records move. */
 void shared_free_deleted(struct registry *r);
 /* Walks all records, also deleted ones; 0 starts and ends the walk. */
-slot shared_record_after(const struct registry *r, slot record);
+pool_index shared_record_after(const struct registry *r, pool_index record);
 
 /* --- audit.c -------------------------------------------------------------- */
 /* Its part of registry_check(). */

@@ -5,7 +5,8 @@
 #include "session/table/hash.h"
 #include "session/usage.h"
 
-static bool has_name(const struct registry *r, slot tally, struct bytes name)
+static bool has_name(const struct registry *r, pool_index tally,
+                     struct bytes name)
 {
     char names[GROUP_DATA_NAME_BYTES_MAX + 1];
     const char *group =
@@ -14,11 +15,11 @@ static bool has_name(const struct registry *r, slot tally, struct bytes name)
         name, (struct bytes){(uint8_t *)names, (size_t)(group - names) - 1});
 }
 
-static slot find(const struct registry *r, struct bytes name)
+static pool_index find(const struct registry *r, struct bytes name)
 {
     const struct table *t = &r->shared.tally_table;
     const uint32_t hash = hash_name(r->hash_seed, name, 0);
-    slot s = table_first(t, hash);
+    pool_index s = table_first(t, hash);
     while (s != 0 && (tally_at(r, s)->hash != hash || !has_name(r, s, name))) {
         s = table_next(t, &r->shared.tallies, s);
     }
@@ -29,7 +30,7 @@ const struct shared_tally *tally_of(const struct registry *r,
                                     struct bytes namespace_name)
 {
     static const struct shared_tally none = {.bytes = 0};
-    const slot s = find(r, namespace_name);
+    const pool_index s = find(r, namespace_name);
     return s == 0 ? &none : tally_at(r, s);
 }
 
@@ -49,9 +50,9 @@ uint64_t tally_bytes_max(const struct registry *r, struct bytes namespace_name)
     });
 }
 
-slot tally_need(struct registry *r, struct bytes namespace_name)
+pool_index tally_need(struct registry *r, struct bytes namespace_name)
 {
-    slot s = find(r, namespace_name);
+    pool_index s = find(r, namespace_name);
     if (s == 0) {
         s = pool_take(&r->shared.tallies);
         tally_at(r, s)->hash = hash_name(r->hash_seed, namespace_name, 0);
@@ -60,7 +61,7 @@ slot tally_need(struct registry *r, struct bytes namespace_name)
     return s;
 }
 
-void tally_trim(struct registry *r, slot tally)
+void tally_trim(struct registry *r, pool_index tally)
 {
     const struct shared_tally *t = tally_at(r, tally);
     if (t->groups.n == 0) {
@@ -71,7 +72,7 @@ void tally_trim(struct registry *r, slot tally)
     }
 }
 
-void tally_count(struct registry *r, slot tally, int64_t bytes)
+void tally_count(struct registry *r, pool_index tally, int64_t bytes)
 {
     tally_at(r, tally)->bytes += (uint64_t)bytes;
     r->shared.kept_bytes += (uint64_t)bytes;
@@ -99,10 +100,10 @@ static struct bytes sender_in(const char *writer)
     return (struct bytes){(const uint8_t *)writer, n};
 }
 
-uint32_t tally_account_of_item(const struct registry *r, slot item)
+uint32_t tally_account_of_item(const struct registry *r, pool_index item)
 {
     const struct shared_item *of = item_at(r, item);
-    const slot group_data = item_group_data(r, item);
+    const pool_index group_data = item_group_data(r, item);
     const size_t n = (size_t)of->key_n + of->writer_n;
     char names[GROUP_DATA_NAME_BYTES_MAX + 1];
     char text[KEY_BYTES_MAX + MESSAGE_WRITER_BYTES_MAX + 1];
@@ -117,7 +118,7 @@ uint32_t tally_account_of_item(const struct registry *r, slot item)
                                        : sender_in(text));
 }
 
-void tally_count_member(struct registry *r, slot item, int sign)
+void tally_count_member(struct registry *r, pool_index item, int sign)
 {
     const uint32_t account = tally_account_of_item(r, item);
     if (account != 0) {

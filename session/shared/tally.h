@@ -8,7 +8,8 @@
 #include "domain/share.h"
 #include "session/shared/group_data.h"
 
-static inline struct shared_tally *tally_at(const struct registry *r, slot s)
+static inline struct shared_tally *tally_at(const struct registry *r,
+                                            pool_index s)
 {
     return pool_at(&r->shared.tallies, s);
 }
@@ -29,9 +30,9 @@ uint64_t tally_bytes_max(const struct registry *r, struct bytes namespace_name);
 /* Returns 0 for an empty user. */
 uint32_t tally_account(struct bytes namespace_name, struct bytes user);
 /* Returns 0 unless a member has written the item in a room. */
-uint32_t tally_account_of_item(const struct registry *r, slot item);
+uint32_t tally_account_of_item(const struct registry *r, pool_index item);
 /* Call it with 1 when an item begins to count, and with -1 when it ends. */
-void tally_count_member(struct registry *r, slot item, int sign);
+void tally_count_member(struct registry *r, pool_index item, int sign);
 /* Returns the user's part of its namespace's tally. */
 struct share_use tally_member_use(const struct registry *r,
                                   struct bytes namespace_name,
@@ -40,10 +41,10 @@ struct share_use tally_member_use(const struct registry *r,
 /* --- for group_data.c ----------------------------------------------------- */
 /* Finds or makes a tally. A new one must get group data before the next
  * search. */
-slot tally_need(struct registry *r, struct bytes namespace_name);
+pool_index tally_need(struct registry *r, struct bytes namespace_name);
 /* Removes the tally if it has no group data left. */
-void tally_trim(struct registry *r, slot tally);
+void tally_trim(struct registry *r, pool_index tally);
 /* Counts more or fewer bytes that can't give way. */
-void tally_count(struct registry *r, slot tally, int64_t bytes);
+void tally_count(struct registry *r, pool_index tally, int64_t bytes);
 
 #endif

@@ -16,7 +16,7 @@ struct shared_use registry_shared_use(const struct registry *r,
     };
 }
 
-uint32_t registry_shared_slots(const struct registry *r)
+uint32_t registry_shared_index_max(const struct registry *r)
 {
     return r->shared.tallies.high;
 }
@@ -37,11 +37,11 @@ bool registry_shared_at(const struct registry *r, uint32_t at,
 }
 
 /* A client sends the cursor, so its hint may be any number. */
-static slot group_data_after(const struct registry *r,
-                             const struct shared_tally *t,
-                             struct shared_cursor cursor)
+static pool_index group_data_after(const struct registry *r,
+                                   const struct shared_tally *t,
+                                   struct shared_cursor cursor)
 {
-    const slot hint =
+    const pool_index hint =
         cursor.hint == 0 || cursor.hint > r->shared.group_data_ids.high
             ? 0
             : group_data_id_at(r, cursor.hint)->group_data;
@@ -57,7 +57,8 @@ bool registry_shared_next(const struct registry *r, struct bytes namespace_name,
                           struct shared_group *out)
 {
     char names[GROUP_DATA_NAME_BYTES_MAX + 1];
-    const slot s = group_data_after(r, tally_of(r, namespace_name), *cursor);
+    const pool_index s =
+        group_data_after(r, tally_of(r, namespace_name), *cursor);
     if (s == 0) {
         return false;
     }
@@ -76,14 +77,14 @@ bool registry_shared_next(const struct registry *r, struct bytes namespace_name,
 
 static uint64_t heads_bytes(const struct table *t)
 {
-    return ((1ull << t->level) + t->split) * sizeof(slot);
+    return ((1ull << t->level) + t->split) * sizeof(pool_index);
 }
 
 struct shared_memory registry_shared_memory(const struct registry *r)
 {
     const struct shared_data *s = &r->shared;
     const uint64_t indexes =
-        ((uint64_t)s->table.n + s->tally_table.n) * sizeof(slot) +
+        ((uint64_t)s->table.n + s->tally_table.n) * sizeof(pool_index) +
         ((uint64_t)s->due.n + s->old.n) * sizeof(struct heap_item) +
         s->groups_n * sizeof(struct group_data_id) +
         s->tallies.live * sizeof(struct shared_tally);
@@ -92,9 +93,9 @@ struct shared_memory registry_shared_memory(const struct registry *r)
         pages_n -= s->cells.tops[bin] != 0;
     }
     return (struct shared_memory){
-        .records_max = s->bytes + s->dedups.n * (DEDUP_BYTES + sizeof(slot)) +
-                       s->tombstones.n * (TOMBSTONE_BYTES + sizeof(slot)) -
-                       indexes,
+        .records_max =
+            s->bytes + s->dedups.n * (DEDUP_BYTES + sizeof(pool_index)) +
+            s->tombstones.n * (TOMBSTONE_BYTES + sizeof(pool_index)) - indexes,
         .records_touched = pages_n * CELL_PAGE_BYTES,
         .indexes = indexes,
         .indexes_touched =

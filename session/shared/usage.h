@@ -24,9 +24,9 @@ struct shared_namespace {
     struct shared_use use;
 };
 
-/* Walks the namespaces with data, in an order that differs between nodes. Slots
- * go from 1 to this number. False: the slot is empty. */
-uint32_t registry_shared_slots(const struct registry *r);
+/* Walks the namespaces with data, in an order that differs between nodes.
+ * Indexes go from 1 to this number. False: the index is unused. */
+uint32_t registry_shared_index_max(const struct registry *r);
 bool registry_shared_at(const struct registry *r, uint32_t at,
                         struct shared_namespace *out);
 

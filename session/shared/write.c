@@ -35,7 +35,7 @@ struct shared_growth {
     const char *device; /* that writes */
 };
 
-static void growth_frees(const struct registry *r, slot item,
+static void growth_frees(const struct registry *r, pool_index item,
                          struct shared_growth *g)
 {
     g->freed_size += item_size(r, item);
@@ -131,10 +131,11 @@ static bool fits_cluster(struct apply *a, const struct shared_place *p,
 /* --- keys ----------------------------------------------------------------- */
 
 /* Returns the revision that the write got the first time; 0: it is new. */
-static uint64_t first_revision(const struct registry *r, slot newest,
+static uint64_t first_revision(const struct registry *r, pool_index newest,
                                uint64_t write_id)
 {
-    for (slot s = newest; s != 0 && write_id != 0; s = item_at(r, s)->older) {
+    for (pool_index s = newest; s != 0 && write_id != 0;
+         s = item_at(r, s)->older) {
         const struct shared_item *item = item_at(r, s);
         const struct item_facts facts = item_facts(item);
         if (facts.write_id == write_id) {
@@ -196,7 +197,7 @@ static bool may_write(struct apply *a, const struct shared_place *p,
 }
 
 /* An expired key takes its space until its expiry is logged. */
-static bool has_value(const struct registry *r, slot newest)
+static bool has_value(const struct registry *r, pool_index newest)
 {
     return newest != 0 && !item_at(r, newest)->deleted;
 }
@@ -212,7 +213,7 @@ static bool is_admission(struct bytes key)
 /* The seed's writer ends with a NUL, as in its command. */
 static struct shared_growth growth_of_value(const struct registry *r,
                                             const struct item_seed *seed,
-                                            slot newest)
+                                            pool_index newest)
 {
     struct shared_growth g = {.added_size = ITEM_SIZE + seed->key.n +
                                             seed->writer.n + seed->value.n,
@@ -237,7 +238,7 @@ static struct key_use admissions_of(const struct registry *r,
                                     const struct group_data *group_data)
 {
     struct key_use use = {0};
-    for (slot s = group_data->versions.first; s != 0;
+    for (pool_index s = group_data->versions.first; s != 0;
          s = record_at(r, s)->next) {
         uint8_t head[sizeof ROOM_ADMISSION_PREFIX - 1];
         const struct shared_item *item = item_at(r, s);
@@ -286,7 +287,7 @@ static bool fits_group(struct apply *a, const struct shared_place *p,
 }
 
 static bool value_fits(struct apply *a, const struct shared_place *p,
-                       const struct item_seed *seed, slot newest)
+                       const struct item_seed *seed, pool_index newest)
 {
     const struct shared_growth g = growth_of_value(a->r, seed, newest);
     if (seed->value.n > p->policy.value_bytes_max) {
@@ -316,7 +317,7 @@ static struct item_seed version_of(const struct apply *a, const Pb__PutKey *c,
 }
 
 static void put(struct apply *a, struct shared_place *p, const Pb__PutKey *c,
-                slot newest)
+                pool_index newest)
 {
     struct registry *r = a->r;
     const struct shared_item *present = newest == 0 ? NULL : item_at(r, newest);
@@ -354,7 +355,7 @@ void shared_put(struct apply *a, const Pb__Command *command)
                               .fingerprint = c->fingerprint};
     w.member = room_member_in(c->group->group, c->writer);
     w.admits = shared_has_shares(a->r) && is_admission(w.key);
-    const slot newest = item_find_key(a->r, p.group_data, w.key);
+    const pool_index newest = item_find_key(a->r, p.group_data, w.key);
     w.kept = first_revision(a->r, newest, c->write_id);
     if (order_admit(a, &w)) {
         put(a, &p, c, newest);
@@ -376,7 +377,7 @@ static uint32_t messages_displaced(const struct registry *r,
     }
     const struct record_list *list = &group_data_at(r, p->group_data)->messages;
     uint32_t n = 0;
-    slot s = list->first;
+    pool_index s = list->first;
     while (list->n - n >= p->policy.messages_kept ||
            list->bytes - g->freed_size + g->added_size >
                p->policy.message_bytes_kept) {
@@ -445,7 +446,7 @@ void shared_post(struct apply *a, const Pb__Command *command)
                               .write_id = c->write_id,
                               .fingerprint = c->fingerprint};
     w.member = room_member_in(c->group->group, c->sender);
-    const slot first = item_find_message(a->r, p.group_data, c->write_id);
+    const pool_index first = item_find_message(a->r, p.group_data, c->write_id);
     w.kept = first == 0 ? 0 : item_at(a->r, first)->revision;
     if (order_admit(a, &w)) {
         post(a, &p, command);

@@ -28,7 +28,7 @@ static struct tally tally_kind(const struct registry *r, enum object_kind kind)
 {
     const struct pool *p = &r->pools[kind];
     struct tally t = {.live = 0};
-    for (slot s = r->dirty[kind]; s != 0;) {
+    for (pool_index s = r->dirty[kind]; s != 0;) {
         const struct object *o = pool_at(p, s);
         ASSERT((o->flags & FLAG_DIRTY) != 0);
         t.deleted += (o->flags & FLAG_DELETED) != 0;
@@ -42,7 +42,7 @@ static struct tally tally_kind(const struct registry *r, enum object_kind kind)
     return t;
 }
 
-/* True for an object that isn't deleted. A freed slot is zero except for the
+/* True for an object that isn't deleted. A freed object is zero except for the
  * free list's link, which lies in the place of a row hash. */
 static bool is_live(const struct object *o, bool named)
 {
@@ -50,7 +50,7 @@ static bool is_live(const struct object *o, bool named)
 }
 
 static void check_due(const struct registry *r, uint32_t place,
-                      enum due_kind kind, slot s)
+                      enum due_kind kind, pool_index s)
 {
     const struct heap *heap = due_heap(r, kind);
     if (place != 0) {
@@ -59,7 +59,7 @@ static void check_due(const struct registry *r, uint32_t place,
     }
 }
 
-static void check_namespace(const struct registry *r, slot s)
+static void check_namespace(const struct registry *r, pool_index s)
 {
     const struct namespace_ *ns = namespace_at(r, s);
     ASSERT(find_namespace(r, name_get(&r->names, ns->name)) == s);
@@ -70,7 +70,7 @@ static void check_namespace(const struct registry *r, slot s)
     ASSERT(ns->policy_version == 0 || ns->policy_version >= ns->born);
     ASSERT(ns->rescoring == (ns->heap_at != 0));
     uint32_t groups_n = 0;
-    for (slot g = ns->groups; g != 0; g = group_at(r, g)->next) {
+    for (pool_index g = ns->groups; g != 0; g = group_at(r, g)->next) {
         ASSERT(group_at(r, g)->namespace_ == s);
         groups_n++;
     }
@@ -103,14 +103,14 @@ static void check_scope_fields(const struct registry *r, struct scope_ref ref)
     election_check_scope(r, ref);
 }
 
-static void check_group(const struct registry *r, slot s)
+static void check_group(const struct registry *r, pool_index s)
 {
     const struct group *g = group_at(r, s);
     ASSERT(find_group(r, g->namespace_, name_get(&r->names, g->name)) == s);
     ASSERT(g->born != 0 && g->born <= r->applied);
     uint32_t n = 0;
-    slot prev = 0;
-    for (slot d = g->devices; d != 0; d = device_at(r, d)->next) {
+    pool_index prev = 0;
+    for (pool_index d = g->devices; d != 0; d = device_at(r, d)->next) {
         ASSERT(device_at(r, d)->prev == prev);
         ASSERT(device_at(r, d)->group == s);
         prev = d;
@@ -125,7 +125,7 @@ static void check_group(const struct registry *r, slot s)
     }
 }
 
-static void check_device(const struct registry *r, slot s)
+static void check_device(const struct registry *r, pool_index s)
 {
     const struct device *d = device_at(r, s);
     ASSERT(find_device(r, d->group, name_get(&r->names, d->name)) == s);
@@ -140,8 +140,8 @@ static void check_device(const struct registry *r, slot s)
         partitions_check(r, ref);
     }
     uint32_t n = 0;
-    slot prev = 0;
-    for (slot t = d->sessions; t != 0; t = session_at(r, t)->next) {
+    pool_index prev = 0;
+    for (pool_index t = d->sessions; t != 0; t = session_at(r, t)->next) {
         ASSERT(session_at(r, t)->prev == prev);
         ASSERT(session_at(r, t)->device == s);
         prev = t;
@@ -155,7 +155,7 @@ static void check_device(const struct registry *r, slot s)
     }
 }
 
-static void check_session(const struct registry *r, slot s)
+static void check_session(const struct registry *r, pool_index s)
 {
     const struct session *session = session_at(r, s);
     const struct lease *l = lease_at(r, session->lease);
@@ -184,12 +184,12 @@ static void check_session(const struct registry *r, slot s)
     }
 }
 
-static void check_ring(const struct registry *r, slot lease)
+static void check_ring(const struct registry *r, pool_index lease)
 {
     const struct lease *l = lease_at(r, lease);
     uint32_t n = 0;
     uint32_t detached = 0;
-    slot s = l->sessions;
+    pool_index s = l->sessions;
     while (n < l->sessions_n) {
         const struct session *session = session_at(r, s);
         bool is_detached = (session->object.flags & FLAG_DETACHED) != 0;
@@ -204,13 +204,13 @@ static void check_ring(const struct registry *r, slot lease)
     ASSERT(detached == l->detached_n);
 }
 
-static uint32_t check_windows(const struct registry *r, slot lease)
+static uint32_t check_windows(const struct registry *r, pool_index lease)
 {
     const struct lease *l = lease_at(r, lease);
     uint32_t blocks = 0;
     uint32_t replies = 0;
     uint64_t newer = UINT64_MAX;
-    for (slot s = l->window; s != 0; s = window_at(r, s)->next) {
+    for (pool_index s = l->window; s != 0; s = window_at(r, s)->next) {
         const struct window *w = window_at(r, s);
         ASSERT(w->lease == lease && w->lease_id == l->id);
         ASSERT((w->object.flags & FLAG_DELETED) == 0);
@@ -224,7 +224,7 @@ static uint32_t check_windows(const struct registry *r, slot lease)
     return blocks;
 }
 
-static void check_lease(const struct registry *r, slot s)
+static void check_lease(const struct registry *r, pool_index s)
 {
     const struct lease *l = lease_at(r, s);
     bool ended = (l->object.flags & FLAG_ENDED) != 0;
@@ -243,7 +243,8 @@ static void check_lease(const struct registry *r, slot s)
     stakes_check(r, s);
 }
 
-static bool live_object(const struct registry *r, enum object_kind kind, slot s)
+static bool live_object(const struct registry *r, enum object_kind kind,
+                        pool_index s)
 {
     switch (kind) {
     case OBJECT_NAMESPACE:
@@ -275,7 +276,7 @@ static bool live_object(const struct registry *r, enum object_kind kind, slot s)
 }
 
 static void check_object(const struct registry *r, enum object_kind kind,
-                         slot s)
+                         pool_index s)
 {
     switch (kind) {
     case OBJECT_NAMESPACE:
@@ -341,7 +342,7 @@ static void sum_scope(const struct scope *scope, struct sums *sums)
     sums->batons += scope->holder != 0;
 }
 
-static void sum_lease(const struct registry *r, slot s, struct sums *sums)
+static void sum_lease(const struct registry *r, pool_index s, struct sums *sums)
 {
     struct account *account =
         &sums->accounts[account_of(lease_at(r, s)->owner)];
@@ -351,8 +352,8 @@ static void sum_lease(const struct registry *r, slot s, struct sums *sums)
     account->leases_n++;
 }
 
-static void sum_object(const struct registry *r, enum object_kind kind, slot s,
-                       struct sums *sums)
+static void sum_object(const struct registry *r, enum object_kind kind,
+                       pool_index s, struct sums *sums)
 {
     switch (kind) {
     case OBJECT_NAMESPACE:
@@ -447,7 +448,8 @@ static void check_tables(const struct registry *r)
     ASSERT(r->nonces.n == n[OBJECT_LEASE]);
 }
 
-static slot slot_after(const struct registry *r, enum object_kind kind, slot s)
+static pool_index index_after(const struct registry *r, enum object_kind kind,
+                              pool_index s)
 {
     if (kind == OBJECT_RECORD) {
         return shared_record_after(r, s);
@@ -469,8 +471,8 @@ void registry_check(const struct registry *r)
         enum object_kind kind = (enum object_kind)k;
         struct tally tally = tally_kind(r, kind);
         uint32_t live = 0;
-        for (slot s = slot_after(r, kind, 0); s != 0;
-             s = slot_after(r, kind, s)) {
+        for (pool_index s = index_after(r, kind, 0); s != 0;
+             s = index_after(r, kind, s)) {
             const struct object *o = pool_at(&r->pools[kind], s);
             if (live_object(r, kind, s)) {
                 check_object(r, kind, s);

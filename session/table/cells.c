@@ -4,7 +4,7 @@
 
 _Static_assert(sizeof(struct cell_page) == CELL_BYTES, "takes one cell");
 
-static struct cell_page *page_at(const struct cells *c, slot page)
+static struct cell_page *page_at(const struct cells *c, pool_index page)
 {
     return pool_at(&c->pages, page);
 }
@@ -14,10 +14,10 @@ static bool is_full(const struct cell_page *p)
     return 1u + (p->objects_n + 1u) * p->cells_n > CELLS_PER_PAGE;
 }
 
-slot cells_push(struct cells *c, uint8_t bin, uint8_t cells_n)
+pool_index cells_push(struct cells *c, uint8_t bin, uint8_t cells_n)
 {
     ASSERT(bin < CELL_BINS);
-    slot *top = &c->tops[bin];
+    pool_index *top = &c->tops[bin];
     if (*top == 0 || is_full(page_at(c, *top))) {
         const struct cell_page fresh = {*top, 0, bin, cells_n};
         *top = pool_take(&c->pages);
@@ -28,7 +28,7 @@ slot cells_push(struct cells *c, uint8_t bin, uint8_t cells_n)
     return cells_last(c, bin);
 }
 
-slot cells_last(const struct cells *c, uint8_t bin)
+pool_index cells_last(const struct cells *c, uint8_t bin)
 {
     const struct cell_page *p = page_at(c, c->tops[bin]);
     ASSERT(p->objects_n > 0);
@@ -37,7 +37,7 @@ slot cells_last(const struct cells *c, uint8_t bin)
 
 void cells_pop(struct cells *c, uint8_t bin)
 {
-    const slot top = c->tops[bin];
+    const pool_index top = c->tops[bin];
     struct cell_page *p = page_at(c, top);
     memset(cells_at(c, cells_last(c, bin)), 0, (size_t)p->cells_n * CELL_BYTES);
     if (--p->objects_n == 0) {
@@ -46,9 +46,9 @@ void cells_pop(struct cells *c, uint8_t bin)
     }
 }
 
-slot cells_after(const struct cells *c, uint8_t bin_min, slot s)
+pool_index cells_after(const struct cells *c, uint8_t bin_min, pool_index s)
 {
-    slot page = s / CELLS_PER_PAGE;
+    pool_index page = s / CELLS_PER_PAGE;
     if (s != 0) {
         const struct cell_page *p = page_at(c, page);
         if (s % CELLS_PER_PAGE + p->cells_n <=
@@ -70,7 +70,7 @@ uint32_t cells_check(const struct cells *c)
     uint32_t pages_n = 0;
     uint32_t objects_n = 0;
     for (uint8_t bin = 0; bin < CELL_BINS; bin++) {
-        for (slot s = c->tops[bin]; s != 0; s = page_at(c, s)->below) {
+        for (pool_index s = c->tops[bin]; s != 0; s = page_at(c, s)->below) {
             const struct cell_page *p = page_at(c, s);
             ASSERT(p->bin == bin);
             ASSERT(s == c->tops[bin] ? p->objects_n > 0 : is_full(p));

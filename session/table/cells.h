@@ -7,7 +7,7 @@
  * the last one there. So the pages in use follow from the objects that exist,
  * whatever came and went before, and any bin can take a free page.
  *
- * An object's slot is the number of its first cell. Owns no memory. */
+ * An object's index is the number of its first cell. Owns no memory. */
 #ifndef SESSION_TABLE_CELLS_H
 #define SESSION_TABLE_CELLS_H
 
@@ -20,7 +20,7 @@
 
 /* The first cell of a page. */
 struct cell_page {
-    slot below; /* the bin's page before this one */
+    pool_index below; /* the bin's page before this one */
     uint16_t objects_n;
     uint8_t bin;
     uint8_t cells_n; /* of each object */
@@ -28,23 +28,23 @@ struct cell_page {
 
 struct cells {
     struct pool pages;
-    slot tops[CELL_BINS];
+    pool_index tops[CELL_BINS];
 };
 
-static inline void *cells_at(const struct cells *c, slot s)
+static inline void *cells_at(const struct cells *c, pool_index s)
 {
     ASSERT(s / CELLS_PER_PAGE - 1 < c->pages.high);
     return c->pages.base + (size_t)s * CELL_BYTES;
 }
 
 /* Returns a zeroed object. All objects of a bin have the same size. */
-slot cells_push(struct cells *c, uint8_t bin, uint8_t cells_n);
+pool_index cells_push(struct cells *c, uint8_t bin, uint8_t cells_n);
 /* The bin isn't empty. */
-slot cells_last(const struct cells *c, uint8_t bin);
+pool_index cells_last(const struct cells *c, uint8_t bin);
 /* Zeroes and frees the bin's last object. */
 void cells_pop(struct cells *c, uint8_t bin);
 /* Walks the objects of all bins from `bin_min` on; 0 starts and ends. */
-slot cells_after(const struct cells *c, uint8_t bin_min, slot s);
+pool_index cells_after(const struct cells *c, uint8_t bin_min, pool_index s);
 /* Asserts that each page is in one bin, and full unless it is the top. Returns
  * the number of objects. */
 uint32_t cells_check(const struct cells *c);

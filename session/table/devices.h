@@ -11,15 +11,15 @@
 #define DEVICES_WALKED_MAX 4u
 
 /* Call these after the device joined its group's list, and when it leaves. */
-void devices_add(struct registry *r, slot device);
-void devices_remove(struct registry *r, slot device);
-bool devices_are_listed(const struct registry *r, slot group);
+void devices_add(struct registry *r, pool_index device);
+void devices_remove(struct registry *r, pool_index device);
+bool devices_are_listed(const struct registry *r, pool_index group);
 /* Uses the table for the group from now on. Only the table has partitions. */
-void devices_list(struct registry *r, slot group);
+void devices_list(struct registry *r, pool_index group);
 
 /* Returns the next device after `after` (0: the first) that may be the group's
  * and have this hash; 0: none. Compare group, hash and name. */
-slot devices_next(const struct registry *r, slot group, uint32_t hash,
-                  slot after);
+pool_index devices_next(const struct registry *r, pool_index group,
+                        uint32_t hash, pool_index after);
 
 #endif

@@ -1,6 +1,6 @@
 #include "session/table/state.h"
 
-void dirty_mark(struct registry *r, enum object_kind kind, slot s)
+void dirty_mark(struct registry *r, enum object_kind kind, pool_index s)
 {
     ASSERT(kind < OBJECT_KINDS);
     struct object *o = pool_at(&r->pools[kind], s);
@@ -32,7 +32,7 @@ void dirty_scope(struct registry *r, struct scope_ref ref)
     }
 }
 
-void dirty_delete(struct registry *r, enum object_kind kind, slot s)
+void dirty_delete(struct registry *r, enum object_kind kind, pool_index s)
 {
     dirty_mark(r, kind, s);
     struct object *o = pool_at(&r->pools[kind], s);

@@ -79,7 +79,8 @@ void session_extra_drop(struct registry *r, struct session *s)
     s->extra = 0;
 }
 
-void state_take(struct registry *r, struct scope_extra *e, slot namespace_)
+void state_take(struct registry *r, struct scope_extra *e,
+                pool_index namespace_)
 {
     ASSERT(e->state.blob == 0);
     e->state.blob = pool_take(&r->states);
@@ -88,7 +89,7 @@ void state_take(struct registry *r, struct scope_extra *e, slot namespace_)
     namespace_at(r, namespace_)->states_n++;
 }
 
-void state_give(struct registry *r, slot state)
+void state_give(struct registry *r, pool_index state)
 {
     const struct state_blob *blob = pool_at(&r->states, state);
     ASSERT(namespace_at(r, blob->namespace_)->states_n > 0);

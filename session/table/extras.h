@@ -29,7 +29,8 @@ struct state_record {
     uint64_t writer_epoch;
     /* The term that may read it; 0: it waits for the next holder with work. */
     uint64_t reader_epoch;
-    slot blob; /* struct state_blob; 0: the bytes are in the key, or lost */
+    /* struct state_blob; 0: the bytes are in the key, or lost */
+    pool_index blob;
     /* The writer's work ran to completion, rather than being interrupted. */
     bool finished;
     uint8_t reserved[3];
@@ -45,8 +46,8 @@ struct scope_extra {
     uint64_t audited_epoch;
     struct state_record state;
     struct former former;
-    slot offer_to; /* contender */
-    slot delegate; /* of a device; 0: its leader tab */
+    pool_index offer_to; /* contender */
+    pool_index delegate; /* of a device; 0: its leader tab */
     uint32_t moves;
     uint8_t offer_reason;
     uint8_t reserved[3];
@@ -54,7 +55,7 @@ struct scope_extra {
 
 struct state_blob {
     uint32_t n;
-    slot namespace_; /* which counts it */
+    pool_index namespace_; /* which counts it */
     uint8_t data[STATE_BYTES_MAX];
 };
 
@@ -71,9 +72,9 @@ struct session_extra {
     /* Since when the rtt has been too high; 0: not slow. */
     uint64_t slow_since_ms;
     struct parent parent; /* see parents.h */
-    slot parent_next;
-    slot parent_prev;
-    slot features; /* struct feature_list; 0: none */
+    pool_index parent_next;
+    pool_index parent_prev;
+    pool_index features; /* struct feature_list; 0: none */
     struct worker worker;
     uint16_t long_right_ms; /* as in OpenSession */
     uint16_t share_at;      /* in struct shares, within one entry */
@@ -82,7 +83,7 @@ struct session_extra {
     uint32_t stop_ms; /* as in OpenSession */
     /* Only a contender for a slot has it, to find its saved progress. */
     name_ref parent_name;
-    slot contender; /* see slot_contenders.h; 0: none */
+    pool_index contender; /* see slot_contenders.h; 0: none */
 };
 
 /* NULL: none, which means the same as all zero. */
@@ -96,8 +97,9 @@ uint32_t scope_state_bytes(const struct registry *r, const struct scope *scope);
 struct session_extra *session_extra_need(struct registry *r, struct session *s);
 struct scope_extra *scope_extra_need(struct registry *r, struct scope *scope);
 /* Give the extra a blob for a state, and take it away. */
-void state_take(struct registry *r, struct scope_extra *e, slot namespace_);
-void state_give(struct registry *r, slot state);
+void state_take(struct registry *r, struct scope_extra *e,
+                pool_index namespace_);
+void state_give(struct registry *r, pool_index state);
 /* Free the extra if it is all zero. */
 void session_extra_trim(struct registry *r, struct session *s);
 void scope_extra_trim(struct registry *r, struct scope *scope);

@@ -8,14 +8,14 @@
 #include "session/table/spelling.h"
 #include "session/table/table.h"
 
-slot find_namespace(const struct registry *r, struct bytes name)
+pool_index find_namespace(const struct registry *r, struct bytes name)
 {
     if (name.n == 0) {
         return 0;
     }
     const struct pool *p = &r->pools[OBJECT_NAMESPACE];
     uint32_t hash = spelling_hash(r, name, 0);
-    slot s = table_first(&r->namespaces, hash);
+    pool_index s = table_first(&r->namespaces, hash);
     for (; s != 0; s = table_next(&r->namespaces, p, s)) {
         const struct namespace_ *ns = namespace_at(r, s);
         if (ns->object.hash == hash && name_is(&r->names, ns->name, name)) {
@@ -25,14 +25,15 @@ slot find_namespace(const struct registry *r, struct bytes name)
     return s;
 }
 
-slot find_group(const struct registry *r, slot namespace_, struct bytes name)
+pool_index find_group(const struct registry *r, pool_index namespace_,
+                      struct bytes name)
 {
     if (namespace_ == 0 || name.n == 0) {
         return 0;
     }
     const struct pool *p = &r->pools[OBJECT_GROUP];
     uint32_t hash = spelling_hash(r, name, namespace_);
-    slot s = table_first(&r->groups, hash);
+    pool_index s = table_first(&r->groups, hash);
     for (; s != 0; s = table_next(&r->groups, p, s)) {
         const struct group *g = group_at(r, s);
         if (g->object.hash == hash && g->namespace_ == namespace_ &&
@@ -43,13 +44,14 @@ slot find_group(const struct registry *r, slot namespace_, struct bytes name)
     return s;
 }
 
-slot find_device(const struct registry *r, slot group, struct bytes name)
+pool_index find_device(const struct registry *r, pool_index group,
+                       struct bytes name)
 {
     if (group == 0 || name.n == 0) {
         return 0;
     }
     uint32_t hash = spelling_hash(r, name, group);
-    slot s = devices_next(r, group, hash, 0);
+    pool_index s = devices_next(r, group, hash, 0);
     for (; s != 0; s = devices_next(r, group, hash, s)) {
         const struct device *d = device_at(r, s);
         if (d->object.hash == hash && d->group == group &&
@@ -60,10 +62,10 @@ slot find_device(const struct registry *r, slot group, struct bytes name)
     return s;
 }
 
-slot find_session(const struct registry *r, uint64_t id)
+pool_index find_session(const struct registry *r, uint64_t id)
 {
     const struct pool *p = &r->pools[OBJECT_SESSION];
-    slot s = table_first(&r->sessions, hash_id(id));
+    pool_index s = table_first(&r->sessions, hash_id(id));
     while (s != 0 && session_at(r, s)->id != id) {
         s = table_next(&r->sessions, p, s);
     }
@@ -71,10 +73,10 @@ slot find_session(const struct registry *r, uint64_t id)
     return s;
 }
 
-slot find_lease(const struct registry *r, uint64_t id)
+pool_index find_lease(const struct registry *r, uint64_t id)
 {
     const struct pool *p = &r->pools[OBJECT_LEASE];
-    slot s = table_first(&r->leases, hash_id(id));
+    pool_index s = table_first(&r->leases, hash_id(id));
     while (s != 0 && lease_at(r, s)->id != id) {
         s = table_next(&r->leases, p, s);
     }
@@ -82,11 +84,11 @@ slot find_lease(const struct registry *r, uint64_t id)
     return s;
 }
 
-slot find_nonce(const struct registry *r, const uint8_t nonce[16])
+pool_index find_nonce(const struct registry *r, const uint8_t nonce[16])
 {
     const struct pool *p = &r->pools[OBJECT_LEASE];
     uint32_t hash = hash_nonce(r->hash_seed, nonce);
-    slot s = table_first(&r->nonces, hash);
+    pool_index s = table_first(&r->nonces, hash);
     for (; s != 0; s = table_next(&r->nonces, p, s)) {
         const struct lease *l = lease_at(r, s);
         if (l->nonce_hash == hash && memcmp(l->nonce, nonce, 16) == 0) {
@@ -98,13 +100,13 @@ slot find_nonce(const struct registry *r, const uint8_t nonce[16])
 
 /* Just before a group's grant, its leading device may already have another
  * leader tab. */
-slot find_holder(const struct registry *r, struct scope_ref ref)
+pool_index find_holder(const struct registry *r, struct scope_ref ref)
 {
     const struct scope *scope = scope_at(r, ref);
     if (scope->holder_session == 0) {
         return 0;
     }
-    slot s = scope_session_slot(r, ref, scope->holder);
+    pool_index s = scope_session_index(r, ref, scope->holder);
     if (s != 0 && session_at(r, s)->id == scope->holder_session) {
         return s;
     }
@@ -118,7 +120,7 @@ enum baton_status find_scope(const struct registry *r, const Pb__Path *path,
     if (status != BATON_OK) {
         return status;
     }
-    slot ns = find_namespace(r, check_bytes(path->namespace_));
+    pool_index ns = find_namespace(r, check_bytes(path->namespace_));
     if (ns == 0) {
         *out_reason = REASON_NO_NAMESPACE;
         return BATON_NOT_FOUND;

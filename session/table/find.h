@@ -6,14 +6,16 @@
 #include "session/table/extras.h"
 #include "session/table/state.h"
 
-slot find_namespace(const struct registry *r, struct bytes name);
-slot find_group(const struct registry *r, slot namespace_, struct bytes name);
-slot find_device(const struct registry *r, slot group, struct bytes name);
-slot find_session(const struct registry *r, uint64_t id);
-slot find_lease(const struct registry *r, uint64_t id);
-slot find_nonce(const struct registry *r, const uint8_t nonce[16]);
+pool_index find_namespace(const struct registry *r, struct bytes name);
+pool_index find_group(const struct registry *r, pool_index namespace_,
+                      struct bytes name);
+pool_index find_device(const struct registry *r, pool_index group,
+                       struct bytes name);
+pool_index find_session(const struct registry *r, uint64_t id);
+pool_index find_lease(const struct registry *r, uint64_t id);
+pool_index find_nonce(const struct registry *r, const uint8_t nonce[16]);
 /* Returns the session that leads the scope; 0: none. */
-slot find_holder(const struct registry *r, struct scope_ref ref);
+pool_index find_holder(const struct registry *r, struct scope_ref ref);
 /* Finds the scope of a path. INVALID: malformed, the reason says which part;
  * NOT_FOUND: no such namespace or scope. */
 MUST_USE enum baton_status find_scope(const struct registry *r,
@@ -33,23 +35,26 @@ static inline struct scope *scope_at(const struct registry *r,
 }
 
 /* Returns the device's delegate if that isn't its leader tab, else 0. */
-static inline slot device_delegate_apart(const struct registry *r, slot device)
+static inline pool_index device_delegate_apart(const struct registry *r,
+                                               pool_index device)
 {
     const struct scope *scope = &device_at(r, device)->scope;
     return scope->extra == 0 ? 0 : scope_extra(r, scope)->delegate;
 }
 
 /* Returns the tab that stands for the device in its group; 0: none. */
-static inline slot device_delegate(const struct registry *r, slot device)
+static inline pool_index device_delegate(const struct registry *r,
+                                         pool_index device)
 {
-    const slot apart = device_delegate_apart(r, device);
+    const pool_index apart = device_delegate_apart(r, device);
     return apart != 0 ? apart : device_at(r, device)->scope.holder;
 }
 
-/* Returns slot or id of the session behind a contender: itself, or its device's
- * delegate. 0: none. */
-static inline slot scope_session_slot(const struct registry *r,
-                                      struct scope_ref ref, slot contender)
+/* Returns the index or id of the session behind a contender: itself, or its
+ * device's delegate. 0: none. */
+static inline pool_index scope_session_index(const struct registry *r,
+                                             struct scope_ref ref,
+                                             pool_index contender)
 {
     if (contender == 0 || ref.device != 0) {
         return contender;
@@ -58,21 +63,21 @@ static inline slot scope_session_slot(const struct registry *r,
 }
 
 static inline uint64_t scope_session(const struct registry *r,
-                                     struct scope_ref ref, slot contender)
+                                     struct scope_ref ref, pool_index contender)
 {
-    slot s = scope_session_slot(r, ref, contender);
+    pool_index s = scope_session_index(r, ref, contender);
     return s == 0 ? 0 : session_at(r, s)->id;
 }
 
 /* Return the namespace of a group or a session. */
 static inline struct namespace_ *group_namespace(const struct registry *r,
-                                                 slot group)
+                                                 pool_index group)
 {
     return namespace_at(r, group_at(r, group)->namespace_);
 }
 
 static inline struct namespace_ *session_namespace(const struct registry *r,
-                                                   slot session)
+                                                   pool_index session)
 {
     const struct device *d = device_at(r, session_at(r, session)->device);
     return group_namespace(r, d->group);

@@ -12,12 +12,12 @@
 
 #include "util/base.h"
 
-/* Hashes a name within its parent's slot (0: none). Clients choose names; the
+/* Hashes a name within its parent's index (0: none). Clients choose names; the
  * seed keeps them from choosing many that fall into one bucket. */
 static inline uint32_t hash_name(uint64_t seed, struct bytes name,
                                  uint32_t parent)
 {
-    /* An odd factor spreads the slot over all bits (2^64 over the golden
+    /* An odd factor spreads the index over all bits (2^64 over the golden
      * ratio). */
     uint64_t below = seed ^ parent * 0x9E3779B97F4A7C15ull;
     return (uint32_t)XXH3_64bits_withSeed(name.data, name.n, below);

@@ -20,7 +20,7 @@
 #include "session/table/find.h"
 #include "session/table/rows.h"
 
-static bool has_slot(const struct registry *r, enum object_kind kind)
+static bool has_space(const struct registry *r, enum object_kind kind)
 {
     return r->pools[kind].live < r->pools[kind].capacity &&
            name_pools_have_spare(&r->names);
@@ -42,7 +42,7 @@ static bool clean_first(struct registry *r, enum object_kind kind)
 
 /* The object has its row: counts the hash. Most objects are cleaned and
  * scheduled now, while they are in the processor's cache. */
-static void loaded(struct registry *r, enum object_kind kind, slot s,
+static void loaded(struct registry *r, enum object_kind kind, pool_index s,
                    uint64_t hash)
 {
     struct object *o = pool_at(&r->pools[kind], s);
@@ -114,7 +114,7 @@ static bool load_namespace(struct registry *r, const Pb__PolicyRow *row,
     int64_t detail = 0;
     struct policy policy;
     if (row == NULL || !check_name(row->namespace_) || row->born == 0 ||
-        !has_slot(r, OBJECT_NAMESPACE) ||
+        !has_space(r, OBJECT_NAMESPACE) ||
         find_namespace(r, check_bytes(row->namespace_)) != 0) {
         return false;
     }
@@ -124,7 +124,7 @@ static bool load_namespace(struct registry *r, const Pb__PolicyRow *row,
             BATON_OK) {
         return false;
     }
-    slot s = make_namespace(r, row->born, check_bytes(row->namespace_));
+    pool_index s = make_namespace(r, row->born, check_bytes(row->namespace_));
     struct namespace_ *ns = namespace_at(r, s);
     ns->policy = policy;
     ns->quota = quota_from_message(row->quota);
@@ -141,10 +141,11 @@ static bool load_lease(struct registry *r, const Pb__LeaseRow *row,
 {
     if (row == NULL || row->id == 0 || row->nonce.len != 16 ||
         check_bytes(row->label).n > NAME_BYTES_MAX ||
-        !has_slot(r, OBJECT_LEASE) || find_lease(r, row->id) != 0) {
+        !has_space(r, OBJECT_LEASE) || find_lease(r, row->id) != 0) {
         return false;
     }
-    slot s = make_lease(r, row->id, row->nonce.data, check_bytes(row->label));
+    pool_index s =
+        make_lease(r, row->id, row->nonce.data, check_bytes(row->label));
     struct lease *l = lease_at(r, s);
     l->ttl_ms = row->ttl_ms;
     l->renewals = row->renewals;
@@ -165,13 +166,13 @@ static bool load_lease(struct registry *r, const Pb__LeaseRow *row,
 static bool load_window(struct registry *r, const Pb__WindowRow *row,
                         uint64_t hash)
 {
-    slot lease = row == NULL ? 0 : find_lease(r, row->lease);
+    pool_index lease = row == NULL ? 0 : find_lease(r, row->lease);
     if (lease == 0 || row->present >> WINDOW_BLOCK != 0 ||
         row->n_replies != (size_t)__builtin_popcount(row->present) ||
-        !has_slot(r, OBJECT_WINDOW)) {
+        !has_space(r, OBJECT_WINDOW)) {
         return false;
     }
-    slot s = window_load(r, lease, row->block);
+    pool_index s = window_load(r, lease, row->block);
     if (s == 0) {
         return false;
     }
@@ -198,7 +199,7 @@ static bool load_window(struct registry *r, const Pb__WindowRow *row,
 
 /* Returns how many parts of the path, from the namespace on, are those of the
  * device: 0 to 3. */
-static uint32_t parts_shared(const struct registry *r, slot device,
+static uint32_t parts_shared(const struct registry *r, pool_index device,
                              const Pb__Path *path)
 {
     const struct device *d = device_at(r, device);
@@ -216,25 +217,25 @@ static uint32_t parts_shared(const struct registry *r, slot device,
 /* Returns the device of a session's path; 0: it is invalid. Creates it and its
  * group if needed, until their own rows follow (born: 0). Names that the last
  * session had need no check and no search. */
-static slot load_place(struct registry *r, const Pb__Path *path)
+static pool_index load_place(struct registry *r, const Pb__Path *path)
 {
-    const slot last = r->pools[OBJECT_SESSION].high;
-    const slot near = last == 0 ? 0 : session_at(r, last)->device;
+    const pool_index last = r->pools[OBJECT_SESSION].high;
+    const pool_index near = last == 0 ? 0 : session_at(r, last)->device;
     const uint32_t shared = near == 0 ? 0 : parts_shared(r, near, path);
     if (shared == 3) {
         return near;
     }
-    const slot near_group = shared == 0 ? 0 : device_at(r, near)->group;
-    const slot ns = shared > 0
-                        ? group_at(r, near_group)->namespace_
-                        : find_namespace(r, check_bytes(path->namespace_));
+    const pool_index near_group = shared == 0 ? 0 : device_at(r, near)->group;
+    const pool_index ns =
+        shared > 0 ? group_at(r, near_group)->namespace_
+                   : find_namespace(r, check_bytes(path->namespace_));
     if (ns == 0 || !check_name(path->group) || !check_name(path->device) ||
-        !has_slot(r, OBJECT_GROUP) || !has_slot(r, OBJECT_DEVICE)) {
+        !has_space(r, OBJECT_GROUP) || !has_space(r, OBJECT_DEVICE)) {
         return 0;
     }
-    slot group =
+    pool_index group =
         shared > 1 ? near_group : find_group(r, ns, check_bytes(path->group));
-    const slot device = find_device(r, group, check_bytes(path->device));
+    const pool_index device = find_device(r, group, check_bytes(path->device));
     if (group == 0) {
         group = make_group(r, 0, ns, check_bytes(path->group));
     }
@@ -242,7 +243,7 @@ static slot load_place(struct registry *r, const Pb__Path *path)
                        : make_device(r, 0, group, check_bytes(path->device));
 }
 
-static void load_session_fields(struct registry *r, slot s,
+static void load_session_fields(struct registry *r, pool_index s,
                                 const Pb__SessionRow *row)
 {
     struct session *session = session_at(r, s);
@@ -290,7 +291,7 @@ static void load_session_fields(struct registry *r, slot s,
     }
 }
 
-static bool may_join(const struct registry *r, slot device,
+static bool may_join(const struct registry *r, pool_index device,
                      const Pb__SessionRow *row)
 {
     const struct device *d = device_at(r, device);
@@ -316,7 +317,7 @@ static bool load_session(struct registry *r, const Pb__SessionRow *row,
     if (row == NULL || row->id == 0 || row->secret.len != 16 ||
         !check_name(row->tab) ||
         check_bytes(row->parent_name).n > NAME_BYTES_MAX ||
-        !has_slot(r, OBJECT_SESSION) || find_session(r, row->id) != 0 ||
+        !has_space(r, OBJECT_SESSION) || find_session(r, row->id) != 0 ||
         !features_are_valid(row->features, row->n_features) ||
         row->path == NULL ||
         (row->contender != NULL &&
@@ -326,19 +327,19 @@ static bool load_session(struct registry *r, const Pb__SessionRow *row,
                            &reason, &detail) != BATON_OK) {
         return false;
     }
-    slot lease = find_lease(r, row->lease);
-    slot device = load_place(r, row->path);
+    pool_index lease = find_lease(r, row->lease);
+    pool_index device = load_place(r, row->path);
     if (lease == 0 || device == 0 || !may_join(r, device, row)) {
         return false;
     }
-    slot s = make_session(r, &(struct session_seed){
-                                 .id = row->id,
-                                 .device = device,
-                                 .lease = lease,
-                                 .tab = check_bytes(row->tab),
-                                 .detached = row->detached,
-                                 .observer = row->observer,
-                             });
+    pool_index s = make_session(r, &(struct session_seed){
+                                       .id = row->id,
+                                       .device = device,
+                                       .lease = lease,
+                                       .tab = check_bytes(row->tab),
+                                       .detached = row->detached,
+                                       .observer = row->observer,
+                                   });
     session_at(r, s)->caps = caps;
     load_session_fields(r, s, row);
     loaded(r, OBJECT_SESSION, s, hash);
@@ -349,17 +350,17 @@ static bool load_session(struct registry *r, const Pb__SessionRow *row,
 /* Finds the contender that a session is, or whose device it leads. Returns
  * false if there is none. */
 static bool load_contender(const struct registry *r, struct scope_ref ref,
-                           uint64_t id, slot *out)
+                           uint64_t id, pool_index *out)
 {
     *out = 0;
     if (id == 0) {
         return true;
     }
-    slot s = find_session(r, id);
+    pool_index s = find_session(r, id);
     if (s == 0) {
         return false;
     }
-    slot device = session_at(r, s)->device;
+    pool_index device = session_at(r, s)->device;
     *out = ref.device != 0 ? s : device;
     if (scope_is_partition(r, ref)) {
         return device == partitions_workers(r, ref.group).device;
@@ -413,12 +414,13 @@ static bool find_row_scope(const struct registry *r, const Pb__ScopeRow *row,
 {
     uint32_t reason = REASON_NONE;
     const Pb__Path *path = row->path;
-    const slot holder = row->holder == 0 ? 0 : find_session(r, row->holder);
+    const pool_index holder =
+        row->holder == 0 ? 0 : find_session(r, row->holder);
     if (holder == 0 || path == NULL ||
         session_is_worker(session_at(r, holder))) {
         return find_scope(r, path, out, &reason) == BATON_OK;
     }
-    const slot device = session_at(r, holder)->device;
+    const pool_index device = session_at(r, holder)->device;
     const bool of_device = path->device[0] != 0;
     *out =
         (struct scope_ref){device_at(r, device)->group, of_device ? device : 0};
@@ -464,7 +466,7 @@ static bool load_scope(struct registry *r, const Pb__ScopeRow *row,
     return good;
 }
 
-static bool load_record(struct registry *r, enum object_kind kind, slot s,
+static bool load_record(struct registry *r, enum object_kind kind, pool_index s,
                         uint64_t hash)
 {
     if (s != 0) {
@@ -587,13 +589,13 @@ static bool make_clean(struct registry *r)
 /* A group's deadline depends on its holder and backup, which lie anywhere in
  * memory. Asks for the devices of later groups, and the sessions of nearer
  * ones. */
-static void fetch_ahead(const struct registry *r, slot group)
+static void fetch_ahead(const struct registry *r, pool_index group)
 {
-    const slot high = r->pools[OBJECT_GROUP].high;
+    const pool_index high = r->pools[OBJECT_GROUP].high;
     const struct scope *far =
-        &group_at(r, (slot)min_u64(group + 16, high))->scope;
+        &group_at(r, (pool_index)min_u64(group + 16, high))->scope;
     const struct scope *near =
-        &group_at(r, (slot)min_u64(group + 8, high))->scope;
+        &group_at(r, (pool_index)min_u64(group + 8, high))->scope;
     if (far->holder != 0 && far->backup != 0) {
         pool_fetch(&r->pools[OBJECT_DEVICE], far->holder);
         pool_fetch(&r->pools[OBJECT_DEVICE], far->backup);
@@ -606,11 +608,11 @@ static void fetch_ahead(const struct registry *r, slot group)
     }
 }
 
-/* Schedules the remaining deadlines. In a fresh registry every slot up to
+/* Schedules the remaining deadlines. In a fresh registry every index up to
  * `high` is in use. */
 static void schedule_rest(struct registry *r)
 {
-    for (slot s = 1; s <= r->pools[OBJECT_NAMESPACE].high; s++) {
+    for (pool_index s = 1; s <= r->pools[OBJECT_NAMESPACE].high; s++) {
         if (namespace_at(r, s)->rescoring) {
             due_rescore_begin(r, s, r->time_ms);
         }
@@ -618,7 +620,7 @@ static void schedule_rest(struct registry *r)
             forgetting_loaded(r, s);
         }
     }
-    for (slot s = 1; s <= r->pools[OBJECT_LEASE].high; s++) {
+    for (pool_index s = 1; s <= r->pools[OBJECT_LEASE].high; s++) {
         const struct lease *l = lease_at(r, s);
         bool closing = (l->object.flags & FLAG_CLOSING) != 0;
         uint32_t swept = closing ? 0 : l->detached_n;
@@ -626,7 +628,7 @@ static void schedule_rest(struct registry *r)
             due_set(r, DUE_LEASE, s, l->ended_ms);
         }
     }
-    for (slot s = 1; s <= r->pools[OBJECT_GROUP].high; s++) {
+    for (pool_index s = 1; s <= r->pools[OBJECT_GROUP].high; s++) {
         fetch_ahead(r, s);
         election_scope_loaded(r, (struct scope_ref){.group = s});
     }

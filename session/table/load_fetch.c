@@ -30,7 +30,7 @@ enum trail_step {
 struct trail {
     enum trail_step step;
     uint32_t hash;
-    slot at;
+    pool_index at;
 };
 
 struct trails {
@@ -39,7 +39,7 @@ struct trails {
 };
 
 static void go(struct trail *t, enum trail_step step, const struct pool *p,
-               slot s)
+               pool_index s)
 {
     t->step = s == 0 ? TRAIL_ENDED : step;
     t->at = s;
@@ -105,7 +105,7 @@ static void begin_places(const struct registry *r, const struct load_row *rows,
 {
     struct bytes last_namespace = {NULL, 0};
     struct bytes last_group = {NULL, 0};
-    slot ns = 0;
+    pool_index ns = 0;
     for (uint32_t i = 0; i < rows_n && rows[i].kind == ROW_SESSION; i++) {
         const Pb__SessionRow *row = rows[i].message;
         if (row == NULL || row->path == NULL) {

@@ -31,8 +31,8 @@ name_ref name_put(struct name_pools *n, struct bytes name)
         return 0;
     }
     uint32_t c = class_for(n, name.n);
-    slot s = pool_take(&n->classes[c]);
-    ASSERT(s <= NAME_SLOT_MASK);
+    pool_index s = pool_take(&n->classes[c]);
+    ASSERT(s <= NAME_INDEX_MASK);
     uint8_t *item = pool_at(&n->classes[c], s);
     item[0] = (uint8_t)name.n;
     memcpy(item + 1, name.data, name.n);
@@ -49,6 +49,6 @@ bool name_is(const struct name_pools *n, name_ref ref, struct bytes name)
 void name_drop(struct name_pools *n, name_ref ref)
 {
     if (ref != 0) {
-        pool_give(&n->classes[ref >> NAME_CLASS_SHIFT], ref & NAME_SLOT_MASK);
+        pool_give(&n->classes[ref >> NAME_CLASS_SHIFT], ref & NAME_INDEX_MASK);
     }
 }

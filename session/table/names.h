@@ -6,10 +6,10 @@
 
 typedef uint32_t name_ref; /* refers to struct name_pools; 0: empty */
 
-/* A reference has the size class in its top two bits, and the slot in that
+/* A reference has the size class in its top two bits, and the index in that
  * pool. */
 #define NAME_CLASS_SHIFT 30
-#define NAME_SLOT_MASK   ((1u << NAME_CLASS_SHIFT) - 1)
+#define NAME_INDEX_MASK  ((1u << NAME_CLASS_SHIFT) - 1)
 
 /* The length before a name, and the NUL after it. */
 #define NAME_FRAME_BYTES 2u
@@ -35,7 +35,7 @@ static inline struct bytes name_get(const struct name_pools *n, name_ref ref)
         return (struct bytes){(const uint8_t *)"", 0};
     }
     const struct pool *p = &n->classes[ref >> NAME_CLASS_SHIFT];
-    const uint8_t *item = pool_at(p, ref & NAME_SLOT_MASK);
+    const uint8_t *item = pool_at(p, ref & NAME_INDEX_MASK);
     ASSERT(item[0] > 0);
     ASSERT((uint32_t)item[0] + NAME_FRAME_BYTES <= p->item_bytes);
     return (struct bytes){item + 1, item[0]};
@@ -44,7 +44,7 @@ static inline struct bytes name_get(const struct name_pools *n, name_ref ref)
 /* Like pool_fetch(). */
 static inline void name_fetch(const struct name_pools *n, name_ref ref)
 {
-    pool_fetch(&n->classes[ref >> NAME_CLASS_SHIFT], ref & NAME_SLOT_MASK);
+    pool_fetch(&n->classes[ref >> NAME_CLASS_SHIFT], ref & NAME_INDEX_MASK);
 }
 
 bool name_is(const struct name_pools *n, name_ref ref, struct bytes name);

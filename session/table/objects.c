@@ -17,7 +17,7 @@
 
 /* The caller has checked that the name or id is new. registry_check() verifies
  * it. */
-static void *make(struct registry *r, enum object_kind kind, slot *out)
+static void *make(struct registry *r, enum object_kind kind, pool_index *out)
 {
     *out = pool_take(&r->pools[kind]);
     r->objects_n[kind]++;
@@ -42,9 +42,9 @@ static void leave_name(struct registry *r, name_ref name)
     r->odd_n -= odd;
 }
 
-slot make_namespace(struct registry *r, uint64_t born, struct bytes name)
+pool_index make_namespace(struct registry *r, uint64_t born, struct bytes name)
 {
-    slot s = 0;
+    pool_index s = 0;
     struct namespace_ *ns = make(r, OBJECT_NAMESPACE, &s);
     ns->born = born;
     ns->name = put_name(r, name);
@@ -54,10 +54,10 @@ slot make_namespace(struct registry *r, uint64_t born, struct bytes name)
     return s;
 }
 
-slot make_group(struct registry *r, uint64_t born, slot namespace_,
-                struct bytes name)
+pool_index make_group(struct registry *r, uint64_t born, pool_index namespace_,
+                      struct bytes name)
 {
-    slot s = 0;
+    pool_index s = 0;
     struct group *g = make(r, OBJECT_GROUP, &s);
     g->born = born;
     g->namespace_ = namespace_;
@@ -74,10 +74,10 @@ slot make_group(struct registry *r, uint64_t born, slot namespace_,
     return s;
 }
 
-static slot make_unlinked_device(struct registry *r, uint64_t born, slot group,
-                                 struct bytes name)
+static pool_index make_unlinked_device(struct registry *r, uint64_t born,
+                                       pool_index group, struct bytes name)
 {
-    slot s = 0;
+    pool_index s = 0;
     struct device *d = make(r, OBJECT_DEVICE, &s);
     d->born = born;
     d->group = group;
@@ -86,12 +86,13 @@ static slot make_unlinked_device(struct registry *r, uint64_t born, slot group,
     return s;
 }
 
-slot make_partition(struct registry *r, slot workers, uint32_t number)
+pool_index make_partition(struct registry *r, pool_index workers,
+                          uint32_t number)
 {
     char name[PARTITION_NAME_BYTES];
     const struct device *of = device_at(r, workers);
-    const slot s = make_unlinked_device(r, of->born, of->group,
-                                        partition_name(number, name));
+    const pool_index s = make_unlinked_device(r, of->born, of->group,
+                                              partition_name(number, name));
     device_at(r, s)->object.flags |= FLAG_PARTITION;
     device_at(r, s)->number = number;
     r->partitions_n++;
@@ -101,10 +102,10 @@ slot make_partition(struct registry *r, slot workers, uint32_t number)
     return s;
 }
 
-slot make_device(struct registry *r, uint64_t born, slot group,
-                 struct bytes name)
+pool_index make_device(struct registry *r, uint64_t born, pool_index group,
+                       struct bytes name)
 {
-    const slot s = make_unlinked_device(r, born, group, name);
+    const pool_index s = make_unlinked_device(r, born, group, name);
     struct group *g = group_at(r, group);
     struct device *d = device_at(r, s);
     d->next = g->devices;
@@ -119,16 +120,16 @@ slot make_device(struct registry *r, uint64_t born, slot group,
 
 /* Adds the session to the lease's ring: at the front, or at the end if it is
  * detached. */
-static void ring_in(struct registry *r, struct lease *l, slot s)
+static void ring_in(struct registry *r, struct lease *l, pool_index s)
 {
     struct session *session = session_at(r, s);
     bool detached = (session->object.flags & FLAG_DETACHED) != 0;
-    slot head = l->sessions;
+    pool_index head = l->sessions;
     if (head == 0) {
         session->lease_next = s;
         session->lease_prev = s;
     } else {
-        slot tail = session_at(r, head)->lease_prev;
+        pool_index tail = session_at(r, head)->lease_prev;
         session->lease_next = head;
         session->lease_prev = tail;
         session_at(r, tail)->lease_next = s;
@@ -143,7 +144,8 @@ static void ring_in(struct registry *r, struct lease *l, slot s)
 }
 
 /* `detached`: as it was when the session was added. */
-static void ring_out(struct registry *r, struct lease *l, slot s, bool detached)
+static void ring_out(struct registry *r, struct lease *l, pool_index s,
+                     bool detached)
 {
     ASSERT(l->sessions_n > 0);
     const struct session *session = session_at(r, s);
@@ -163,10 +165,10 @@ static void ring_out(struct registry *r, struct lease *l, slot s, bool detached)
     stakes_remove(r, s);
 }
 
-slot make_session(struct registry *r, const struct session_seed *seed)
+pool_index make_session(struct registry *r, const struct session_seed *seed)
 {
     ASSERT(seed->id != 0);
-    slot s = 0;
+    pool_index s = 0;
     struct session *session = make(r, OBJECT_SESSION, &s);
     struct device *d = device_at(r, seed->device);
     session->id = seed->id;
@@ -194,11 +196,11 @@ slot make_session(struct registry *r, const struct session_seed *seed)
     return s;
 }
 
-slot make_lease(struct registry *r, uint64_t id, const uint8_t nonce[16],
-                struct bytes label)
+pool_index make_lease(struct registry *r, uint64_t id, const uint8_t nonce[16],
+                      struct bytes label)
 {
     ASSERT(id != 0);
-    slot s = 0;
+    pool_index s = 0;
     struct lease *l = make(r, OBJECT_LEASE, &s);
     l->id = id;
     l->object.hash = hash_id(id);
@@ -210,14 +212,14 @@ slot make_lease(struct registry *r, uint64_t id, const uint8_t nonce[16],
     return s;
 }
 
-void own_lease(struct registry *r, slot lease, uint64_t owner)
+void own_lease(struct registry *r, pool_index lease, uint64_t owner)
 {
     ASSERT(lease_at(r, lease)->window == 0);
     lease_at(r, lease)->owner = owner;
     r->accounts[account_of(owner)].leases_n++;
 }
 
-void remove_namespace_if_empty(struct registry *r, slot namespace_)
+void remove_namespace_if_empty(struct registry *r, pool_index namespace_)
 {
     struct namespace_ *ns = namespace_at(r, namespace_);
     if (ns->groups_n > 0 || ns->forgetting.began != 0 ||
@@ -231,7 +233,7 @@ void remove_namespace_if_empty(struct registry *r, slot namespace_)
     dirty_delete(r, OBJECT_NAMESPACE, namespace_);
 }
 
-static void remove_group_if_empty(struct apply *a, slot group)
+static void remove_group_if_empty(struct apply *a, pool_index group)
 {
     struct registry *r = a->r;
     struct group *g = group_at(r, group);
@@ -262,7 +264,7 @@ static void remove_group_if_empty(struct apply *a, slot group)
     remove_namespace_if_empty(r, g->namespace_);
 }
 
-void remove_partition(struct registry *r, slot partition)
+void remove_partition(struct registry *r, pool_index partition)
 {
     ASSERT(r->partitions_n > 0);
     r->partitions_n--;
@@ -271,7 +273,7 @@ void remove_partition(struct registry *r, slot partition)
     dirty_delete(r, OBJECT_DEVICE, partition);
 }
 
-static void remove_device_if_empty(struct apply *a, slot device)
+static void remove_device_if_empty(struct apply *a, pool_index device)
 {
     struct registry *r = a->r;
     struct device *d = device_at(r, device);
@@ -303,7 +305,7 @@ static void remove_device_if_empty(struct apply *a, slot device)
     remove_group_if_empty(a, d->group);
 }
 
-void remove_session(struct apply *a, slot session)
+void remove_session(struct apply *a, pool_index session)
 {
     struct registry *r = a->r;
     struct session *s = session_at(r, session);
@@ -336,7 +338,7 @@ void remove_session(struct apply *a, slot session)
     remove_device_if_empty(a, s->device);
 }
 
-void remove_lease(struct registry *r, slot lease)
+void remove_lease(struct registry *r, pool_index lease)
 {
     struct lease *l = lease_at(r, lease);
     ASSERT(l->sessions == 0 && l->sessions_n == 0 && l->detached_n == 0);
@@ -348,7 +350,8 @@ void remove_lease(struct registry *r, slot lease)
     dirty_delete(r, OBJECT_LEASE, lease);
 }
 
-void move_session(struct registry *r, slot session, slot lease, bool detached)
+void move_session(struct registry *r, pool_index session, pool_index lease,
+                  bool detached)
 {
     struct session *s = session_at(r, session);
     bool was = (s->object.flags & FLAG_DETACHED) != 0;

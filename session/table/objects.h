@@ -4,8 +4,8 @@
  *    namespace --< group --< device --< session >-- lease --< window
  *                    '- scope  '- scope
  *
- * Objects refer to each other by slots. Frequently used fields come first; data
- * that few objects need is in extras.h. */
+ * Objects refer to each other by pool indexes. Frequently used fields come
+ * first; data that few objects need is in extras.h. */
 #ifndef SESSION_TABLE_OBJECTS_H
 #define SESSION_TABLE_OBJECTS_H
 
@@ -21,9 +21,10 @@ struct apply;
 /* The first fields of every object with a row. */
 struct object {
     uint64_t row_hash; /* of the row as last written; 0: never */
-    slot hash_next;
+    pool_index hash_next;
     uint32_t hash;
-    slot dirty_next; /* next dirty object of its pool; valid if FLAG_DIRTY */
+    /* next dirty object of its pool; valid if FLAG_DIRTY */
+    pool_index dirty_next;
     uint16_t flags;
     uint8_t kind; /* these two only in a record of shared data */
     uint8_t cells_n;
@@ -71,17 +72,17 @@ struct scope {
     uint64_t holder_session;
     uint64_t previous_epoch;
     uint64_t previous_session;
-    slot holder;      /* contender; 0: vacant */
-    slot backup;      /* contender; 0: none */
-    slot extra;       /* struct scope_extra; 0: none */
-    uint32_t heap_at; /* position in the due heap; 0: none */
+    pool_index holder; /* contender; 0: vacant */
+    pool_index backup; /* contender; 0: none */
+    pool_index extra;  /* struct scope_extra; 0: none */
+    uint32_t heap_at;  /* position in the due heap; 0: none */
     uint8_t phase;
     uint8_t reason; /* enum grant_reason */
     bool ranked;    /* its candidates are in a tree: see ranking.h */
     /* The holder doesn't work under this epoch, and needs a new one for that.
      */
     bool idle;
-    slot ranks; /* the tree's root */
+    pool_index ranks; /* the tree's root */
 };
 
 /* Bits of a tier. A lower tier ranks first, whatever the scores are. */
@@ -98,21 +99,21 @@ struct standing {
 /* A candidate in its scope's tree; all zero for other contenders. */
 struct rank {
     struct standing standing;
-    slot above;
-    slot below[2]; /* lower ids, higher ids */
-    slot best;     /* of this one and all below it */
+    pool_index above;
+    pool_index below[2]; /* lower ids, higher ids */
+    pool_index best;     /* of this one and all below it */
 };
 
 /* A session in the table of tabs.h. */
 struct tab_link {
     uint32_t hash;
-    slot next;
+    pool_index next;
 };
 
 /* Names a scope. */
 struct scope_ref {
-    slot group;
-    slot device; /* 0: the group's scope */
+    pool_index group;
+    pool_index device; /* 0: the group's scope */
 };
 
 /* The part of a policy that limits a group's shared data. */
@@ -138,19 +139,19 @@ struct namespace_ {
     uint32_t partitions_n;
     uint32_t states_n; /* for successors */
     uint32_t groups_n;
-    uint32_t heap_at; /* position in the due heap while rescoring */
-    slot groups;      /* head of the list */
-    /* The next device with sessions to rescore. 0: the first one; SLOT_END:
+    uint32_t heap_at;  /* position in the due heap while rescoring */
+    pool_index groups; /* head of the list */
+    /* The next device with sessions to rescore. 0: the first one; RESCORE_END:
      * none is left. A hint of this replica: never in a row or a result. */
-    slot rescore_from;
+    pool_index rescore_from;
     bool rescore_backups; /* only backups are left: see due_rescore() */
     bool rescoring;
     /* see session/forgetting.h */
     struct forgetting {
         uint64_t began; /* index of the running ForgetNamespace; 0: none */
         uint32_t heap_at;
-        /* No reservation of its users is in a lower slot. A hint, as above. */
-        slot search_from;
+        /* No reservation of its users is at a lower index. A hint, as above. */
+        pool_index search_from;
         bool keep_quota;
     } forgetting;
     struct quota quota;
@@ -189,11 +190,11 @@ struct group {
     struct object object; /* hash over (namespace, name) */
     uint64_t born; /* index of the entry that created it: key of its row */
     struct scope scope;
-    slot namespace_;
+    pool_index namespace_;
     name_ref name;
-    slot next; /* in the namespace */
-    slot prev;
-    slot devices; /* head of the list */
+    pool_index next; /* in the namespace */
+    pool_index prev;
+    pool_index devices; /* head of the list */
     uint32_t devices_n;
 };
 
@@ -203,14 +204,14 @@ struct device {
      * one. */
     uint64_t born;
     struct scope scope;
-    slot group;
+    pool_index group;
     name_ref name;
-    slot next; /* in the group; of a partition: the next partition */
+    pool_index next; /* in the group; of a partition: the next partition */
     union {
-        slot prev;
+        pool_index prev;
         uint32_t number; /* of a partition */
     };
-    slot sessions; /* head of the list */
+    pool_index sessions; /* head of the list */
     uint32_t sessions_n;
 };
 
@@ -221,14 +222,14 @@ struct session {
     uint64_t policy_version; /* policy under which `score` was computed */
     uint8_t secret[16];
     struct capabilities caps; /* quantised */
-    slot device;
-    slot lease;
-    slot next; /* on the device */
-    slot prev;
-    slot lease_next; /* ring of the lease's sessions */
-    slot lease_prev;
+    pool_index device;
+    pool_index lease;
+    pool_index next; /* on the device */
+    pool_index prev;
+    pool_index lease_next; /* ring of the lease's sessions */
+    pool_index lease_prev;
     name_ref tab;
-    slot extra; /* struct session_extra; 0: none */
+    pool_index extra; /* struct session_extra; 0: none */
     int32_t score;
     uint32_t attachment; /* from 1, one more with each attach */
     uint32_t heap_at;
@@ -247,13 +248,13 @@ struct lease {
     uint32_t ttl_ms;
     uint32_t sessions_n;
     uint32_t detached_n; /* of them */
-    slot sessions;       /* a ring; detached sessions come last */
-    slot stakes;         /* head of the list: see stakes.h */
+    pool_index sessions; /* a ring; detached sessions come last */
+    pool_index stakes;   /* head of the list: see stakes.h */
     uint32_t stakes_n;
     /* How often a stake was made, or got its first candidate. */
     uint32_t stakes_raised;
-    slot window;     /* newest block; 0: none */
-    slot nonce_next; /* chain of the nonce table */
+    pool_index window;     /* newest block; 0: none */
+    pool_index nonce_next; /* chain of the nonce table */
     uint32_t nonce_hash;
     name_ref label;
     uint32_t window_n; /* replies kept */
@@ -268,42 +269,44 @@ struct window {
     uint64_t lease_id; /* for the row's key, when the lease is gone */
     uint64_t block;
     struct reply replies[WINDOW_BLOCK];
-    slot lease;
-    slot next;        /* older */
+    pool_index lease;
+    pool_index next;  /* older */
     uint32_t present; /* bit i: reply i is there */
 };
 
-slot make_namespace(struct registry *r, uint64_t born, struct bytes name);
-slot make_group(struct registry *r, uint64_t born, slot namespace_,
-                struct bytes name);
-slot make_device(struct registry *r, uint64_t born, slot group,
-                 struct bytes name);
+pool_index make_namespace(struct registry *r, uint64_t born, struct bytes name);
+pool_index make_group(struct registry *r, uint64_t born, pool_index namespace_,
+                      struct bytes name);
+pool_index make_device(struct registry *r, uint64_t born, pool_index group,
+                       struct bytes name);
 /* `workers`: their device. */
-slot make_partition(struct registry *r, slot workers, uint32_t number);
+pool_index make_partition(struct registry *r, pool_index workers,
+                          uint32_t number);
 /* A new session on its device and lease. */
 struct session_seed {
     uint64_t id;
-    slot device;
-    slot lease;
+    pool_index device;
+    pool_index lease;
     struct bytes tab;
     bool detached;
     bool observer;
 };
-slot make_session(struct registry *r, const struct session_seed *seed);
-slot make_lease(struct registry *r, uint64_t id, const uint8_t nonce[16],
-                struct bytes label);
+pool_index make_session(struct registry *r, const struct session_seed *seed);
+pool_index make_lease(struct registry *r, uint64_t id, const uint8_t nonce[16],
+                      struct bytes label);
 /* Call it once for each new lease. */
-void own_lease(struct registry *r, slot lease, uint64_t owner);
-/* Unlink the object at once; a checkpoint frees its slot later. Nothing may
+void own_lease(struct registry *r, pool_index lease, uint64_t owner);
+/* Unlink the object at once; a checkpoint frees its memory later. Nothing may
  * refer to it any more. With the last session, its device and group are
  * removed, too, and its namespace if that has the default policy and no quota.
  */
-void remove_session(struct apply *a, slot session);
-void remove_namespace_if_empty(struct registry *r, slot namespace_);
-void remove_lease(struct registry *r, slot lease);
-void remove_partition(struct registry *r, slot partition);
+void remove_session(struct apply *a, pool_index session);
+void remove_namespace_if_empty(struct registry *r, pool_index namespace_);
+void remove_lease(struct registry *r, pool_index lease);
+void remove_partition(struct registry *r, pool_index partition);
 /* Moves a session to a lease, which may be its own. Sets FLAG_DETACHED, but no
  * times. */
-void move_session(struct registry *r, slot session, slot lease, bool detached);
+void move_session(struct registry *r, pool_index session, pool_index lease,
+                  bool detached);
 
 #endif

@@ -2,20 +2,21 @@
 
 #include "session/table/state.h"
 
-static slot *head_of(const struct registry *r, uint64_t parent)
+static pool_index *head_of(const struct registry *r, uint64_t parent)
 {
     return &r->parents.heads[parent & (r->parents.heads_n - 1)];
 }
 
-static struct session_extra *links_of(const struct registry *r, slot session)
+static struct session_extra *links_of(const struct registry *r,
+                                      pool_index session)
 {
     return pool_at(&r->session_extras, session_at(r, session)->extra);
 }
 
-void parents_add(struct registry *r, slot session, struct parent parent)
+void parents_add(struct registry *r, pool_index session, struct parent parent)
 {
     struct session_extra *own = session_extra_need(r, session_at(r, session));
-    slot *head = head_of(r, parent.head);
+    pool_index *head = head_of(r, parent.head);
     ASSERT(parent.head != 0);
     ASSERT(own->parent.head == 0);
     own->parent = parent;
@@ -26,12 +27,12 @@ void parents_add(struct registry *r, slot session, struct parent parent)
     *head = session;
 }
 
-void parents_remove(struct registry *r, slot session)
+void parents_remove(struct registry *r, pool_index session)
 {
     struct session_extra *own = links_of(r, session);
-    slot *before = own->parent_prev == 0
-                       ? head_of(r, own->parent.head)
-                       : &links_of(r, own->parent_prev)->parent_next;
+    pool_index *before = own->parent_prev == 0
+                             ? head_of(r, own->parent.head)
+                             : &links_of(r, own->parent_prev)->parent_next;
     ASSERT(own->parent.head != 0);
     ASSERT(*before == session);
     *before = own->parent_next;
@@ -43,17 +44,19 @@ void parents_remove(struct registry *r, slot session)
     own->parent_prev = 0;
 }
 
-slot parents_next(const struct registry *r, uint64_t parent, slot after)
+pool_index parents_next(const struct registry *r, uint64_t parent,
+                        pool_index after)
 {
     ASSERT(parent != 0);
-    slot s = after == 0 ? *head_of(r, parent) : links_of(r, after)->parent_next;
+    pool_index s =
+        after == 0 ? *head_of(r, parent) : links_of(r, after)->parent_next;
     while (s != 0 && links_of(r, s)->parent.head != parent) {
         s = links_of(r, s)->parent_next;
     }
     return s;
 }
 
-void parents_check(const struct registry *r, slot session)
+void parents_check(const struct registry *r, pool_index session)
 {
     const struct session_extra *own = session_extra(r, session_at(r, session));
     if (own == NULL) {
@@ -64,7 +67,7 @@ void parents_check(const struct registry *r, slot session)
         ASSERT(own->parent_prev == 0);
         return;
     }
-    const slot *head = head_of(r, own->parent.head);
+    const pool_index *head = head_of(r, own->parent.head);
     if (own->parent_prev == 0) {
         ASSERT(*head == session);
     } else {

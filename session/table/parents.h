@@ -17,7 +17,7 @@
 #define SESSIONS_PER_PARENT_HEAD 64u
 
 struct parents {
-    slot *heads;
+    pool_index *heads;
     uint32_t heads_n; /* a power of two */
 };
 
@@ -29,14 +29,15 @@ static inline struct parent parents_of(const struct registry *r,
 }
 
 /* The session has no parent yet. `parent.head` isn't 0. */
-void parents_add(struct registry *r, slot session, struct parent parent);
+void parents_add(struct registry *r, pool_index session, struct parent parent);
 /* The session has a parent. */
-void parents_remove(struct registry *r, slot session);
+void parents_remove(struct registry *r, pool_index session);
 /* Returns the next session whose parent has that head; `after` 0: the first. 0:
  * the end. */
-slot parents_next(const struct registry *r, uint64_t parent, slot after);
+pool_index parents_next(const struct registry *r, uint64_t parent,
+                        pool_index after);
 
 /* Asserts that the session is linked in its parent's chain, or in none. */
-void parents_check(const struct registry *r, slot session);
+void parents_check(const struct registry *r, pool_index session);
 
 #endif

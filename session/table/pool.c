@@ -4,14 +4,14 @@
 
 #define AHEAD_N 4u
 
-slot pool_take(struct pool *p)
+pool_index pool_take(struct pool *p)
 {
-    slot s = p->free_head;
+    pool_index s = p->free_head;
     if (s != 0) {
         uint8_t *item = pool_at(p, s);
         /* A free object starts with the link to the next one. */
-        memcpy(&p->free_head, item, sizeof(slot));
-        memset(item, 0, sizeof(slot));
+        memcpy(&p->free_head, item, sizeof(pool_index));
+        memset(item, 0, sizeof(pool_index));
         pool_fetch(p, p->free_head);
     } else {
         ASSERT(p->high < p->capacity);
@@ -28,12 +28,12 @@ slot pool_take(struct pool *p)
     return s;
 }
 
-void pool_give(struct pool *p, slot s)
+void pool_give(struct pool *p, pool_index s)
 {
     ASSERT(p->live > 0);
     uint8_t *item = pool_at(p, s);
     memset(item, 0, p->item_bytes);
-    memcpy(item, &p->free_head, sizeof(slot));
+    memcpy(item, &p->free_head, sizeof(pool_index));
     p->free_head = s;
     p->live--;
 }

@@ -30,7 +30,7 @@ static uint64_t hash_of_scope(const struct registry *r, struct scope_ref ref)
 
 static uint64_t namespace_of(const struct registry *r, struct scope_ref ref)
 {
-    const slot ns = group_at(r, ref.group)->namespace_;
+    const pool_index ns = group_at(r, ref.group)->namespace_;
     return registry_command_version(r) < COMMAND_VERSION_TENANTS
                ? 0
                : digest_namespace(

@@ -18,7 +18,7 @@
 /* Returns the key of an object's row. For the cluster's row, pass
  * OBJECT_KINDS. */
 static struct row_key key_of(const struct registry *r, enum object_kind kind,
-                             slot s)
+                             pool_index s)
 {
     struct row_key key = row_key_begin(ROW_CLUSTER);
     switch (kind) {
@@ -164,7 +164,7 @@ static struct bytes encode_cluster(const struct registry *r,
     return encode(arena, &row.base);
 }
 
-static struct bytes encode_namespace(const struct registry *r, slot s,
+static struct bytes encode_namespace(const struct registry *r, pool_index s,
                                      struct arena *arena)
 {
     const struct namespace_ *ns = namespace_at(r, s);
@@ -186,7 +186,7 @@ static struct bytes encode_namespace(const struct registry *r, slot s,
     return encode(arena, &row.base);
 }
 
-static struct bytes encode_lease(const struct registry *r, slot s,
+static struct bytes encode_lease(const struct registry *r, pool_index s,
                                  struct arena *arena)
 {
     const struct lease *l = lease_at(r, s);
@@ -208,7 +208,7 @@ static struct bytes encode_lease(const struct registry *r, slot s,
     return encode(arena, &row.base);
 }
 
-static struct bytes encode_window(const struct registry *r, slot s,
+static struct bytes encode_window(const struct registry *r, pool_index s,
                                   struct arena *arena)
 {
     const struct window *w = window_at(r, s);
@@ -246,7 +246,7 @@ static void fill_path(const struct registry *r, struct scope_ref ref,
     }
 }
 
-static struct bytes encode_session(const struct registry *r, slot s,
+static struct bytes encode_session(const struct registry *r, pool_index s,
                                    struct arena *arena)
 {
     const struct session *session = session_at(r, s);
@@ -257,7 +257,7 @@ static struct bytes encode_session(const struct registry *r, slot s,
     Pb__Capability caps[CAP_END];
     Pb__Capability *pointers[CAP_END];
     char *features[FEATURES_MAX];
-    slot device = session->device;
+    pool_index device = session->device;
     fill_path(r, (struct scope_ref){device_at(r, device)->group, device},
               &path);
     row.id = session->id;
@@ -366,7 +366,7 @@ static struct bytes encode_scope(const struct registry *r, struct scope_ref ref,
 }
 
 static struct bytes encode_object(const struct registry *r,
-                                  enum object_kind kind, slot s,
+                                  enum object_kind kind, pool_index s,
                                   struct arena *arena)
 {
     switch (kind) {
@@ -400,7 +400,7 @@ static struct bytes encode_object(const struct registry *r,
 }
 
 /* --- the walk ------------------------------------------------------------- */
-static void give_back(struct registry *r, enum object_kind kind, slot s)
+static void give_back(struct registry *r, enum object_kind kind, pool_index s)
 {
     name_ref name = 0;
     switch (kind) {
@@ -446,7 +446,7 @@ static void put_key(struct arena *arena, struct row_key key,
 static bool walk_object(struct registry *r, enum object_kind kind,
                         struct arena *arena, struct row_change *out)
 {
-    slot s = r->dirty[kind];
+    pool_index s = r->dirty[kind];
     struct object *o = pool_at(&r->pools[kind], s);
     ASSERT((o->flags & FLAG_DIRTY) != 0);
     r->dirty[kind] = o->dirty_next;
@@ -472,7 +472,7 @@ static bool walk_object(struct registry *r, enum object_kind kind,
     return true;
 }
 
-/* Frees the last one first, so that new objects get the slots in their old
+/* Frees the last one first, so that new objects get the indexes in their old
  * order, which keeps neighbours together. */
 static void free_walked(struct registry *r, enum object_kind kind)
 {
@@ -481,7 +481,7 @@ static void free_walked(struct registry *r, enum object_kind kind)
         shared_free_deleted(r);
     }
     while (r->walked_deleted != 0) {
-        const slot s = r->walked_deleted;
+        const pool_index s = r->walked_deleted;
         const struct object *o = pool_at(&r->pools[kind], s);
         r->walked_deleted = o->dirty_next;
         give_back(r, kind, s);

@@ -91,7 +91,7 @@ bool slot_contender_is_valid(const Pb__Contender *m, const Pb__Path *path,
 /* --- records -------------------------------------------------------------- */
 
 static struct slot_contender *find_record(const struct registry *r,
-                                          slot session)
+                                          pool_index session)
 {
     const struct session_extra *e = session_extra(r, session_at(r, session));
     return e == NULL || e->contender == 0
@@ -99,7 +99,8 @@ static struct slot_contender *find_record(const struct registry *r,
                : pool_at(&r->contenders.pool, e->contender);
 }
 
-static struct slot_contender *record_of(const struct registry *r, slot session)
+static struct slot_contender *record_of(const struct registry *r,
+                                        pool_index session)
 {
     struct slot_contender *c = find_record(r, session);
     ASSERT(c != NULL);
@@ -111,13 +112,14 @@ static uint32_t head_index(const struct registry *r, uint64_t user)
     return (uint32_t)(user & (r->parents.heads_n - 1));
 }
 
-static slot *link_to(const struct registry *r, const struct slot_contender *c)
+static pool_index *link_to(const struct registry *r,
+                           const struct slot_contender *c)
 {
     return c->prev != 0 ? &record_of(r, c->prev)->next
                         : &r->contenders.members[c->chain - 1];
 }
 
-void slot_contender_add(struct registry *r, slot session,
+void slot_contender_add(struct registry *r, pool_index session,
                         struct contender_names names)
 {
     struct session_extra *e = session_extra_need(r, session_at(r, session));
@@ -145,7 +147,7 @@ void slot_contender_add(struct registry *r, slot session,
     }
 }
 
-void slot_contender_remove(struct registry *r, slot session)
+void slot_contender_remove(struct registry *r, pool_index session)
 {
     const struct slot_contender *c = find_record(r, session);
     if (c == NULL) {
@@ -167,7 +169,7 @@ void slot_contender_remove(struct registry *r, slot session)
 }
 
 struct contender_names slot_contender_names(const struct registry *r,
-                                            slot session)
+                                            pool_index session)
 {
     const struct slot_contender *c = find_record(r, session);
     if (c == NULL) {
@@ -183,7 +185,7 @@ struct contender_names slot_contender_names(const struct registry *r,
 
 /* --- members of rooms ----------------------------------------------------- */
 
-struct bytes slot_contender_member(const struct registry *r, slot session)
+struct bytes slot_contender_member(const struct registry *r, pool_index session)
 {
     const struct slot_contender *c = find_record(r, session);
     if (c == NULL) {
@@ -195,13 +197,14 @@ struct bytes slot_contender_member(const struct registry *r, slot session)
         (const char *)name_get(&r->names, c->device).data);
 }
 
-slot slot_contender_next(const struct registry *r, uint64_t user, slot after)
+pool_index slot_contender_next(const struct registry *r, uint64_t user,
+                               pool_index after)
 {
     return after != 0 ? record_of(r, after)->next
                       : r->contenders.members[head_index(r, user)];
 }
 
-void slot_contender_check(const struct registry *r, slot session)
+void slot_contender_check(const struct registry *r, pool_index session)
 {
     const struct slot_contender *c = find_record(r, session);
     if (c != NULL) {

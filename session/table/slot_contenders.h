@@ -17,15 +17,15 @@ struct slot_contender {
     name_ref tab;
     uint32_t number; /* of the slot */
     uint32_t chain;  /* 1 + its index in `members`; 0: it has no member */
-    slot next;       /* sessions in that chain */
-    slot prev;
+    pool_index next; /* sessions in that chain */
+    pool_index prev;
     bool is_role;
     bool per_device;
 };
 
 struct slot_contenders {
     struct pool pool;
-    slot *members; /* as many heads as the parents have */
+    pool_index *members; /* as many heads as the parents have */
 };
 
 /* Convert without copying the names. */
@@ -41,21 +41,23 @@ bool slot_contender_is_valid(const Pb__Contender *m, const Pb__Path *path,
                              const char *parent);
 
 /* The session has its parent's name, and no names of a contender yet. */
-void slot_contender_add(struct registry *r, slot session,
+void slot_contender_add(struct registry *r, pool_index session,
                         struct contender_names names);
 /* Does nothing for a session without such names. */
-void slot_contender_remove(struct registry *r, slot session);
+void slot_contender_remove(struct registry *r, pool_index session);
 /* The names end with the session. All zero: it has none. */
 struct contender_names slot_contender_names(const struct registry *r,
-                                            slot session);
+                                            pool_index session);
 
 /* Returns the session's member; empty: none. */
-struct bytes slot_contender_member(const struct registry *r, slot session);
+struct bytes slot_contender_member(const struct registry *r,
+                                   pool_index session);
 /* Returns the next session in the chain of the user with that digest_parent().
  * Other users share the chain. `after` 0: the first. 0: the end. */
-slot slot_contender_next(const struct registry *r, uint64_t user, slot after);
+pool_index slot_contender_next(const struct registry *r, uint64_t user,
+                               pool_index after);
 
 /* Asserts that a member's contender is linked in its chain. */
-void slot_contender_check(const struct registry *r, slot session);
+void slot_contender_check(const struct registry *r, pool_index session);
 
 #endif

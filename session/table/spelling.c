@@ -79,18 +79,18 @@ uint32_t spelling_hash(const struct registry *r, struct bytes name,
 struct likes {
     const struct registry *r;
     enum object_kind kind;
-    slot parent;
+    pool_index parent;
     struct bytes key;
 };
 
 struct named {
-    slot parent;
+    pool_index parent;
     name_ref name;
     uint64_t born;
 };
 
 static struct named named_at(const struct registry *r, enum object_kind kind,
-                             slot s)
+                             pool_index s)
 {
     if (kind == OBJECT_NAMESPACE) {
         const struct namespace_ *ns = namespace_at(r, s);
@@ -112,7 +112,8 @@ static bool has_key(const struct registry *r, name_ref ref, struct bytes key)
            (r->odd_n > 0 && bytes_same(spelling_key(name, buffer), key));
 }
 
-static slot next_with_hash(const struct likes *l, uint32_t hash, slot after)
+static pool_index next_with_hash(const struct likes *l, uint32_t hash,
+                                 pool_index after)
 {
     const struct registry *r = l->r;
     if (l->kind == OBJECT_DEVICE) {
@@ -126,12 +127,12 @@ static slot next_with_hash(const struct likes *l, uint32_t hash, slot after)
 
 /* Returns the next object after `after` (0: the first), in no particular order;
  * 0: none. */
-static slot next_like(const struct likes *l, slot after)
+static pool_index next_like(const struct likes *l, pool_index after)
 {
     const struct registry *r = l->r;
     const struct pool *p = &r->pools[l->kind];
     const uint32_t hash = hash_name(r->hash_seed, l->key, l->parent);
-    slot s = next_with_hash(l, hash, after);
+    pool_index s = next_with_hash(l, hash, after);
     for (; s != 0; s = next_with_hash(l, hash, s)) {
         const struct object *o = pool_at(p, s);
         const struct named named = named_at(r, l->kind, s);
@@ -146,7 +147,7 @@ static slot next_like(const struct likes *l, slot after)
 /* --- choosing the object -------------------------------------------------- */
 
 struct choice {
-    slot at[ASKED_TAB]; /* namespace, group, device; 0: missing */
+    pool_index at[ASKED_TAB]; /* namespace, group, device; 0: missing */
     uint32_t rank;
     uint64_t born;
 };
@@ -161,18 +162,19 @@ struct choosing {
 static const enum object_kind kinds[ASKED_TAB] = {OBJECT_NAMESPACE,
                                                   OBJECT_GROUP, OBJECT_DEVICE};
 
-static struct bytes name_of(const struct registry *r, size_t part, slot s)
+static struct bytes name_of(const struct registry *r, size_t part, pool_index s)
 {
     return name_get(&r->names, named_at(r, kinds[part], s).name);
 }
 
 /* True if this scope has the session or the epoch that the request names. */
-static bool is_meant(const struct choosing *c, const slot at[ASKED_TAB])
+static bool is_meant(const struct choosing *c, const pool_index at[ASKED_TAB])
 {
     const struct asked *asked = c->asked;
-    const slot s = asked->session == 0 ? 0 : find_session(c->r, asked->session);
+    const pool_index s =
+        asked->session == 0 ? 0 : find_session(c->r, asked->session);
     if (s != 0) {
-        const slot device = session_at(c->r, s)->device;
+        const pool_index device = session_at(c->r, s)->device;
         return device_at(c->r, device)->group == at[ASKED_GROUP] &&
                (at[ASKED_DEVICE] == 0 || at[ASKED_DEVICE] == device);
     }
@@ -182,7 +184,8 @@ static bool is_meant(const struct choosing *c, const slot at[ASKED_TAB])
 
 /* Rates a choice; higher is better. For a new session, an existing group counts
  * most: the others that look the same end by themselves. */
-static uint32_t rank_of(const struct choosing *c, const slot at[ASKED_TAB])
+static uint32_t rank_of(const struct choosing *c,
+                        const pool_index at[ASKED_TAB])
 {
     bool is_whole = true;
     bool is_exact = true;
@@ -206,7 +209,8 @@ static uint32_t rank_of(const struct choosing *c, const slot at[ASKED_TAB])
            (canonical >> ASKED_DEVICE & 1) << 1;
 }
 
-static void consider(struct choosing *c, const slot at[ASKED_TAB], size_t last)
+static void consider(struct choosing *c, const pool_index at[ASKED_TAB],
+                     size_t last)
 {
     const struct choice made = {
         .at = {at[0], at[1], at[2]},
@@ -222,7 +226,7 @@ static void consider(struct choosing *c, const slot at[ASKED_TAB], size_t last)
 /* Considers every path of objects whose names look like the ones asked for. */
 static void choose(struct choosing *c)
 {
-    slot at[ASKED_TAB] = {0};
+    pool_index at[ASKED_TAB] = {0};
     struct likes likes[ASKED_TAB];
     size_t part = 0;
     likes[0] = (struct likes){c->r, kinds[0], 0, c->asked->keys[0]};
@@ -246,13 +250,13 @@ static void choose(struct choosing *c)
 
 /* Returns the chosen device's session whose tab looks like the one asked for;
  * 0: none. */
-static slot find_tab(const struct choosing *c)
+static pool_index find_tab(const struct choosing *c)
 {
-    const slot device = c->best.at[ASKED_DEVICE];
-    slot found = 0;
-    slot s = device == 0 || c->given[ASKED_TAB].n == 0
-                 ? 0
-                 : device_at(c->r, device)->sessions;
+    const pool_index device = c->best.at[ASKED_DEVICE];
+    pool_index found = 0;
+    pool_index s = device == 0 || c->given[ASKED_TAB].n == 0
+                       ? 0
+                       : device_at(c->r, device)->sessions;
     for (; s != 0; s = session_at(c->r, s)->next) {
         const name_ref tab = session_at(c->r, s)->tab;
         if (bytes_same(name_get(&c->r->names, tab),
@@ -274,7 +278,7 @@ static void take_stored(const struct choosing *c, struct asked *asked,
             stored[i] = true;
         }
     }
-    const slot tab = find_tab(c);
+    const pool_index tab = find_tab(c);
     if (tab != 0) {
         const name_ref name = session_at(c->r, tab)->tab;
         asked->parts[ASKED_TAB] =
@@ -327,12 +331,12 @@ uint32_t registry_next_by_key(const struct registry *r,
                               struct bytes namespace_name, struct bytes group,
                               uint32_t after)
 {
-    slot next = 0;
+    pool_index next = 0;
     const struct likes spaces = {r, OBJECT_NAMESPACE, 0, namespace_name};
-    for (slot ns = next_like(&spaces, 0); ns != 0;
+    for (pool_index ns = next_like(&spaces, 0); ns != 0;
          ns = next_like(&spaces, ns)) {
         const struct likes groups = {r, OBJECT_GROUP, ns, group};
-        for (slot s = next_like(&groups, 0); s != 0;
+        for (pool_index s = next_like(&groups, 0); s != 0;
              s = next_like(&groups, s)) {
             next = s > after && (next == 0 || s < next) ? s : next;
         }
@@ -343,17 +347,17 @@ uint32_t registry_next_by_key(const struct registry *r,
 uint32_t registry_next_of(const struct registry *r, struct bytes namespace_name,
                           uint32_t after, uint32_t *out_looked_n)
 {
-    slot next = 0;
+    pool_index next = 0;
     const struct likes spaces = {r, OBJECT_NAMESPACE, 0, namespace_name};
     *out_looked_n = 0;
-    for (slot ns = next_like(&spaces, 0); ns != 0;
+    for (pool_index ns = next_like(&spaces, 0); ns != 0;
          ns = next_like(&spaces, ns)) {
         const uint64_t groups_n = namespace_at(r, ns)->groups_n;
         if (groups_n * groups_n > r->pools[OBJECT_GROUP].high) {
             return after + 1;
         }
         *out_looked_n += (uint32_t)groups_n;
-        for (slot s = namespace_at(r, ns)->groups; s != 0;
+        for (pool_index s = namespace_at(r, ns)->groups; s != 0;
              s = group_at(r, s)->next) {
             next = s > after && (next == 0 || s < next) ? s : next;
         }

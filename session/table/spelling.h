@@ -68,15 +68,15 @@ uint32_t spelling_hash(const struct registry *r, struct bytes name,
 /* Copies the key and terminates it with NUL. */
 void spelling_copy(struct bytes key, char out[NAME_BYTES_MAX + 1]);
 
-/* Returns the next group after slot `after` with these keys, in the order of
- * slots; 0: none. */
+/* Returns the next group after index `after` with these keys, in the order of
+ * indexes; 0: none. */
 uint32_t registry_next_by_key(const struct registry *r,
                               struct bytes namespace_name, struct bytes group,
                               uint32_t after);
-/* True if there is a namespace with that key, or if the group in that slot
+/* True if there is a namespace with that key, or if the group at that index
  * belongs to one. */
 /* The same for any group of these namespaces, if they have few. Otherwise it
- * returns after + 1, because trying each slot is faster. */
+ * returns after + 1, because trying each index is faster. */
 uint32_t registry_next_of(const struct registry *r, struct bytes namespace_name,
                           uint32_t after, uint32_t *out_looked_n);
 bool registry_has_namespace_key(const struct registry *r,

@@ -3,7 +3,8 @@
 #include "session/table/hash.h"
 #include "session/table/state.h"
 
-static slot namespace_of(const struct registry *r, const struct session *s)
+static pool_index namespace_of(const struct registry *r,
+                               const struct session *s)
 {
     return group_at(r, device_at(r, s->device)->group)->namespace_;
 }
@@ -13,15 +14,17 @@ static bool is_candidate(const struct session *s)
     return (s->object.flags & FLAG_OBSERVER) == 0;
 }
 
-static uint32_t hash_of(const struct registry *r, slot lease, slot namespace_)
+static uint32_t hash_of(const struct registry *r, pool_index lease,
+                        pool_index namespace_)
 {
     const struct bytes name = {(const uint8_t *)&namespace_, sizeof namespace_};
     return hash_name(r->hash_seed, name, lease);
 }
 
-static slot find(const struct registry *r, slot lease, slot namespace_)
+static pool_index find(const struct registry *r, pool_index lease,
+                       pool_index namespace_)
 {
-    slot s = lease_at(r, lease)->stakes;
+    pool_index s = lease_at(r, lease)->stakes;
     /* Most leases have only this one. */
     if (s == 0 || stake_at(r, s)->namespace_ == namespace_) {
         return s;
@@ -34,10 +37,11 @@ static slot find(const struct registry *r, slot lease, slot namespace_)
     return s;
 }
 
-static slot make(struct registry *r, slot lease, slot namespace_)
+static pool_index make(struct registry *r, pool_index lease,
+                       pool_index namespace_)
 {
     struct lease *l = lease_at(r, lease);
-    const slot s = pool_take(&r->stakes);
+    const pool_index s = pool_take(&r->stakes);
     *stake_at(r, s) = (struct stake){.hash = hash_of(r, lease, namespace_),
                                      .lease = lease,
                                      .namespace_ = namespace_,
@@ -51,7 +55,7 @@ static slot make(struct registry *r, slot lease, slot namespace_)
     return s;
 }
 
-static void drop(struct registry *r, slot s)
+static void drop(struct registry *r, pool_index s)
 {
     const struct stake *stake = stake_at(r, s);
     struct lease *l = lease_at(r, stake->lease);
@@ -66,11 +70,11 @@ static void drop(struct registry *r, slot s)
     pool_give(&r->stakes, s);
 }
 
-void stakes_add(struct registry *r, slot session)
+void stakes_add(struct registry *r, pool_index session)
 {
     const struct session *s = session_at(r, session);
-    const slot namespace_ = namespace_of(r, s);
-    const slot found = find(r, s->lease, namespace_);
+    const pool_index namespace_ = namespace_of(r, s);
+    const pool_index found = find(r, s->lease, namespace_);
     struct stake *stake =
         stake_at(r, found != 0 ? found : make(r, s->lease, namespace_));
     lease_at(r, s->lease)->stakes_raised +=
@@ -79,10 +83,10 @@ void stakes_add(struct registry *r, slot session)
     stake->candidates_n += is_candidate(s);
 }
 
-void stakes_remove(struct registry *r, slot session)
+void stakes_remove(struct registry *r, pool_index session)
 {
     const struct session *s = session_at(r, session);
-    const slot found = find(r, s->lease, namespace_of(r, s));
+    const pool_index found = find(r, s->lease, namespace_of(r, s));
     struct stake *stake = stake_at(r, found);
     ASSERT(stake->candidates_n >= is_candidate(s));
     stake->sessions_n--;
@@ -94,12 +98,12 @@ void stakes_remove(struct registry *r, slot session)
 
 /* Each session adds its stake's hash to one sum, and each stake takes as much
  * away again. */
-void stakes_check(const struct registry *r, slot lease)
+void stakes_check(const struct registry *r, pool_index lease)
 {
     const struct lease *l = lease_at(r, lease);
     uint64_t sessions = 0;
     uint64_t candidates = 0;
-    slot at = l->sessions;
+    pool_index at = l->sessions;
     for (uint32_t i = 0; i < l->sessions_n; i++) {
         const struct session *s = session_at(r, at);
         const uint32_t hash =
@@ -109,7 +113,7 @@ void stakes_check(const struct registry *r, slot lease)
         at = s->lease_next;
     }
     uint32_t n = 0;
-    slot before = 0;
+    pool_index before = 0;
     for (at = l->stakes; at != 0; at = stake_at(r, at)->next) {
         const struct stake *stake = stake_at(r, at);
         ASSERT(stake->lease == lease);

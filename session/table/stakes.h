@@ -13,22 +13,22 @@
 struct registry;
 
 struct stake {
-    slot hash_next;
+    pool_index hash_next;
     uint32_t hash;
-    slot lease; /* 0: this stake is free */
-    slot namespace_;
-    slot next; /* of the lease */
-    slot prev;
+    pool_index lease; /* 0: this stake is free */
+    pool_index namespace_;
+    pool_index next; /* of the lease */
+    pool_index prev;
     uint32_t sessions_n;
     uint32_t candidates_n; /* those that aren't observers */
 };
 
 /* Count a session for its lease, or no longer. Call both around a change of its
  * lease or of FLAG_OBSERVER. */
-void stakes_add(struct registry *r, slot session);
-void stakes_remove(struct registry *r, slot session);
+void stakes_add(struct registry *r, pool_index session);
+void stakes_remove(struct registry *r, pool_index session);
 
 /* Asserts that the lease's stakes count its sessions. */
-void stakes_check(const struct registry *r, slot lease);
+void stakes_check(const struct registry *r, pool_index lease);
 
 #endif

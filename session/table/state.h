@@ -13,9 +13,9 @@
  *   pool.h     arrays of objects
  *   table.h    hash tables
  *
- * An object is named by its slot in a pool, linked by slots, and found by hash.
- * A million sessions take at most 700 bytes each, including devices, groups,
- * names and tables.
+ * An object is named by its index in a pool, linked by pool indexes, and found
+ * by hash. A million sessions take at most 700 bytes each, including devices,
+ * groups, names and tables.
  *
  * After changing an object, mark it with dirty_*(): the next checkpoint writes
  * its row and updates the state hash. */
@@ -81,9 +81,9 @@ struct registry {
     struct pool pools[OBJECT_KINDS];
     /* without deleted objects that wait for a checkpoint; limits count these */
     uint32_t objects_n[OBJECT_KINDS];
-    slot dirty[OBJECT_KINDS]; /* heads of lists */
-    slot dirty_last[OBJECT_KINDS];
-    slot walked_deleted; /* head of a list, within one walk of the rows */
+    pool_index dirty[OBJECT_KINDS]; /* heads of lists */
+    pool_index dirty_last[OBJECT_KINDS];
+    pool_index walked_deleted; /* head of a list, within one walk of the rows */
     uint32_t dirty_n;
     uint32_t dirty_old_n;           /* those of them that have a row */
     uint64_t unwritten_state_bytes; /* of hand-offs since the last checkpoint */
@@ -106,7 +106,8 @@ struct registry {
     struct table stake_table;
 
     /* Indexes of scopes with at least this many contenders. Their arrays have
-     * the slots of sessions and devices, and are untouched for other scopes. */
+     * an item for each session or device, and are untouched for other scopes.
+     */
     uint32_t large_from;
     struct rank *session_ranks;
     struct rank *device_ranks;
@@ -130,48 +131,49 @@ struct registry {
 
     struct shared_data shared;
     struct { /* see session/access/revoked.h */
-        slot newest;
+        pool_index newest;
         struct table table;
         struct heap expiries;
     } revoked;
     struct placement placement;
 };
 
-static inline struct namespace_ *namespace_at(const struct registry *r, slot s)
+static inline struct namespace_ *namespace_at(const struct registry *r,
+                                              pool_index s)
 {
     return pool_at(&r->pools[OBJECT_NAMESPACE], s);
 }
-static inline struct group *group_at(const struct registry *r, slot s)
+static inline struct group *group_at(const struct registry *r, pool_index s)
 {
     return pool_at(&r->pools[OBJECT_GROUP], s);
 }
-static inline struct device *device_at(const struct registry *r, slot s)
+static inline struct device *device_at(const struct registry *r, pool_index s)
 {
     return pool_at(&r->pools[OBJECT_DEVICE], s);
 }
-static inline struct session *session_at(const struct registry *r, slot s)
+static inline struct session *session_at(const struct registry *r, pool_index s)
 {
     return pool_at(&r->pools[OBJECT_SESSION], s);
 }
-static inline struct lease *lease_at(const struct registry *r, slot s)
+static inline struct lease *lease_at(const struct registry *r, pool_index s)
 {
     return pool_at(&r->pools[OBJECT_LEASE], s);
 }
-static inline struct window *window_at(const struct registry *r, slot s)
+static inline struct window *window_at(const struct registry *r, pool_index s)
 {
     return pool_at(&r->pools[OBJECT_WINDOW], s);
 }
-static inline struct stake *stake_at(const struct registry *r, slot s)
+static inline struct stake *stake_at(const struct registry *r, pool_index s)
 {
     return pool_at(&r->stakes, s);
 }
 
 /* --- dirty.c ----------------------------------------------------------------
  */
-void dirty_mark(struct registry *r, enum object_kind kind, slot s);
+void dirty_mark(struct registry *r, enum object_kind kind, pool_index s);
 void dirty_scope(struct registry *r, struct scope_ref ref);
 /* Marks the object as deleted. The next checkpoint deletes its row and frees
- * its slot. */
-void dirty_delete(struct registry *r, enum object_kind kind, slot s);
+ * its memory. */
+void dirty_delete(struct registry *r, enum object_kind kind, pool_index s);
 
 #endif

@@ -21,9 +21,10 @@ static uint32_t bucket_of(const struct table *t, uint32_t hash)
     return b;
 }
 
-static slot *next_of(const struct table *t, const struct pool *p, slot s)
+static pool_index *next_of(const struct table *t, const struct pool *p,
+                           pool_index s)
 {
-    return (slot *)(void *)((uint8_t *)pool_at(p, s) + t->next_at);
+    return (pool_index *)(void *)((uint8_t *)pool_at(p, s) + t->next_at);
 }
 
 uint32_t table_capacity(uint32_t objects)
@@ -36,8 +37,8 @@ uint32_t table_capacity(uint32_t objects)
     return capacity;
 }
 
-void table_init(struct table *t, slot *heads, uint32_t capacity, size_t hash_at,
-                size_t next_at)
+void table_init(struct table *t, pool_index *heads, uint32_t capacity,
+                size_t hash_at, size_t next_at)
 {
     ASSERT(capacity >= TABLE_BUCKETS_MIN);
     ASSERT((capacity & (capacity - 1)) == 0);
@@ -63,12 +64,12 @@ void table_expect(struct table *t, uint64_t objects)
     ASSERT(buckets(t) == wanted);
 }
 
-slot table_first(const struct table *t, uint32_t hash)
+pool_index table_first(const struct table *t, uint32_t hash)
 {
     return t->heads[bucket_of(t, hash)];
 }
 
-slot table_next(const struct table *t, const struct pool *p, slot s)
+pool_index table_next(const struct table *t, const struct pool *p, pool_index s)
 {
     return *next_of(t, p, s);
 }
@@ -78,7 +79,8 @@ void table_fetch(const struct table *t, uint32_t hash)
     __builtin_prefetch(&t->heads[bucket_of(t, hash)]);
 }
 
-static uint32_t hash_at(const struct table *t, const struct pool *p, slot s)
+static uint32_t hash_at(const struct table *t, const struct pool *p,
+                        pool_index s)
 {
     uint32_t hash = 0;
     memcpy(&hash, (const uint8_t *)pool_at(p, s) + t->hash_at, sizeof hash);
@@ -90,7 +92,7 @@ static uint32_t hash_at(const struct table *t, const struct pool *p, slot s)
 static void fetch_ahead(const struct table *t, const struct pool *p)
 {
     for (uint32_t ahead = 0; ahead < AHEAD_BUCKETS; ahead++) {
-        slot s = t->heads[(t->split + ahead) & (t->capacity - 1)];
+        pool_index s = t->heads[(t->split + ahead) & (t->capacity - 1)];
         for (uint32_t i = ahead + 1; i < AHEAD_BUCKETS && s != 0; i++) {
             s = *next_of(t, p, s);
         }
@@ -107,7 +109,7 @@ static void grow(struct table *t, const struct pool *p)
         return; /* from now on, chains get longer */
     }
     uint32_t from = t->split;
-    slot s = t->heads[from];
+    pool_index s = t->heads[from];
     t->heads[from] = 0;
     t->split++;
     if (t->split == 1u << t->level) {
@@ -115,7 +117,7 @@ static void grow(struct table *t, const struct pool *p)
         t->split = 0;
     }
     while (s != 0) {
-        slot next = *next_of(t, p, s);
+        pool_index next = *next_of(t, p, s);
         uint32_t b = bucket_of(t, hash_at(t, p, s));
         *next_of(t, p, s) = t->heads[b];
         t->heads[b] = s;
@@ -125,7 +127,7 @@ static void grow(struct table *t, const struct pool *p)
     fetch_ahead(t, p);
 }
 
-void table_add(struct table *t, const struct pool *p, slot s)
+void table_add(struct table *t, const struct pool *p, pool_index s)
 {
     ASSERT(*next_of(t, p, s) == 0);
     uint32_t b = bucket_of(t, hash_at(t, p, s));
@@ -138,10 +140,10 @@ void table_add(struct table *t, const struct pool *p, slot s)
     }
 }
 
-void table_remove(struct table *t, const struct pool *p, slot s)
+void table_remove(struct table *t, const struct pool *p, pool_index s)
 {
     ASSERT(t->n > 0);
-    slot *at = &t->heads[bucket_of(t, hash_at(t, p, s))];
+    pool_index *at = &t->heads[bucket_of(t, hash_at(t, p, s))];
     while (*at != s) {
         ASSERT(*at != 0);
         at = next_of(t, p, *at);
@@ -155,7 +157,7 @@ void table_check(const struct table *t, const struct pool *p)
 {
     uint32_t n = 0;
     for (uint32_t b = 0; b < buckets(t); b++) {
-        for (slot s = t->heads[b]; s != 0; s = table_next(t, p, s)) {
+        for (pool_index s = t->heads[b]; s != 0; s = table_next(t, p, s)) {
             ASSERT(bucket_of(t, hash_at(t, p, s)) == b);
             n++;
             ASSERT(n <= t->n);

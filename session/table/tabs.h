@@ -10,12 +10,12 @@
 
 /* Call these after the session joined its device's list, and before it leaves
  * it. */
-void tabs_add(struct registry *r, slot session);
-void tabs_remove(struct registry *r, slot session);
+void tabs_add(struct registry *r, pool_index session);
+void tabs_remove(struct registry *r, pool_index session);
 
 /* Returns the session whose tab has exactly this name; 0: none. Adds the number
  * of sessions that it looked at to *compared_n. */
-slot tabs_find(const struct registry *r, slot device, struct bytes name,
-               uint32_t *compared_n);
+pool_index tabs_find(const struct registry *r, pool_index device,
+                     struct bytes name, uint32_t *compared_n);
 
 #endif

@@ -322,7 +322,7 @@ static void compare_beside_relays(struct shared_oracle *o,
 {
     const struct registry *r = o->registry;
     struct ledger *l = &o->ledger;
-    const slot oldest = r->shared.dedups.first;
+    const pool_index oldest = r->shared.dedups.first;
     const uint64_t horizon = r->shared.dedups_horizon;
     ledger_order_displace(l, horizon,
                           oldest != 0 && record_at(r, oldest)->born == horizon);

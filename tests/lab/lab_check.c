@@ -24,9 +24,9 @@ void lab_check_turn(struct lab_node *node)
 {
     const struct registry *r = node_registry(node->real);
     /* Slots count, because the check also visits those that are free again. */
-    const uint32_t objects_n = registry_lease_slots(r) +
-                               registry_session_slots(r) +
-                               registry_group_slots(r);
+    const uint32_t objects_n = registry_lease_index_max(r) +
+                               registry_session_index_max(r) +
+                               registry_group_index_max(r);
     raft_check(node_raft(node->real));
     if (++node->unchecked_n * OBJECTS_A_TURN >= objects_n) {
         lab_check_last_turn(node);

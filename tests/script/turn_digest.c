@@ -37,11 +37,11 @@ uint64_t turn_digest(const struct registry *r)
 {
     /* A sum doesn't depend on the order of slots. */
     uint64_t sum = registry_time_ms(r);
-    for (uint32_t s = 1; s <= registry_session_slots(r); s++) {
+    for (uint32_t s = 1; s <= registry_session_index_max(r); s++) {
         struct session_view v;
         sum += registry_session_at(r, s, &v) ? hash_of_session(&v) : 0;
     }
-    for (uint32_t s = 1; s <= registry_lease_slots(r); s++) {
+    for (uint32_t s = 1; s <= registry_lease_index_max(r); s++) {
         struct lease_view v;
         if (registry_lease_at(r, s, &v)) {
             const uint64_t numbers[] = {v.id,         v.ttl_ms, v.renewals,
@@ -49,7 +49,7 @@ uint64_t turn_digest(const struct registry *r)
             sum += hash_of_text(v.label, XXH3_64bits(numbers, sizeof numbers));
         }
     }
-    for (uint32_t g = 1; g <= registry_group_slots(r); g++) {
+    for (uint32_t g = 1; g <= registry_group_index_max(r); g++) {
         struct scope_view v;
         uint32_t cursor = 0;
         if (!registry_group_scope(r, g, &v)) {

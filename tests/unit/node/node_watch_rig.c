@@ -453,7 +453,7 @@ void rig_assert_true_belief(const struct rig *r, const struct rig_client *c,
                             struct rig_filter f)
 {
     uint32_t n = 0;
-    for (uint32_t s = 1; s <= registry_session_slots(r->kit.r); s++) {
+    for (uint32_t s = 1; s <= registry_session_index_max(r->kit.r); s++) {
         struct session_view v;
         if (!registry_session_at(r->kit.r, s, &v)) {
             continue;

@@ -69,7 +69,7 @@ static void test_filters(void **state)
     /* The lease's watch also gets the scopes of its sessions. Its tab leads
      * a/g1 now. */
     assert_true(of_lease->synced);
-    for (uint32_t s = 1; s <= registry_session_slots(r->kit.r); s++) {
+    for (uint32_t s = 1; s <= registry_session_index_max(r->kit.r); s++) {
         struct session_view v;
         if (registry_session_at(r->kit.r, s, &v) && v.lease == l2) {
             assert_true(rig_believes(of_lease, v.id));

@@ -241,7 +241,7 @@ static uint32_t add_relay(struct kit *k, uint64_t lease)
 static bool has_offender(const struct kit *k, uint64_t lease)
 {
     struct session_view s;
-    for (uint32_t at = 1; at <= registry_session_slots(k->r); at++) {
+    for (uint32_t at = 1; at <= registry_session_index_max(k->r); at++) {
         if (registry_session_at(k->r, at, &s) && s.lease == lease &&
             s.namespace_name.data[0] != 'o' &&
             (s.namespace_name.data[0] != 's' || !s.observer)) {

@@ -29,15 +29,15 @@ static struct deadlines *make(uint64_t now_ms)
 }
 
 /* Returns the first time, in steps of 10 ms, at which the lease is reported. */
-static uint64_t expires_at(struct deadlines *d, uint32_t slot, uint64_t from_ms,
-                           uint64_t to_ms)
+static uint64_t expires_at(struct deadlines *d, uint32_t index,
+                           uint64_t from_ms, uint64_t to_ms)
 {
     uint32_t out[LEASES];
     for (uint64_t now = from_ms; now <= to_ms; now += 10) {
         uint32_t n = deadlines_expired(d, now, out, countof(out));
         deadlines_check(d);
         for (uint32_t i = 0; i < n; i++) {
-            if (out[i] == slot) {
+            if (out[i] == index) {
                 return now;
             }
         }
@@ -310,9 +310,9 @@ static void test_a_call_looks_at_a_limited_number(void **state)
     void *memory = calloc(1, deadlines_bytes(leases_n));
     assert_non_null(memory);
     struct deadlines *d = deadlines_init(memory, leases_n, 1000);
-    for (uint32_t slot = 1; slot <= leases_n; slot++) {
-        deadlines_logged(d, slot, 2000, 100, 1000);
-        assert_true(slot == 1 || deadlines_heard(d, slot, 200000));
+    for (uint32_t index = 1; index <= leases_n; index++) {
+        deadlines_logged(d, index, 2000, 100, 1000);
+        assert_true(index == 1 || deadlines_heard(d, index, 200000));
     }
     uint32_t out[4];
     uint32_t expired_n = 0;
@@ -404,8 +404,8 @@ static uint64_t plain_deadline(const struct world *w, const struct plain *p)
 
 static void one_step(struct world *w)
 {
-    uint32_t slot = 1 + next_random(&w->x) % LEASES;
-    struct plain *p = &w->leases[slot];
+    uint32_t index = 1 + next_random(&w->x) % LEASES;
+    struct plain *p = &w->leases[index];
     switch (next_random(&w->x) % 8) {
     case 0:
     case 1:
@@ -417,22 +417,22 @@ static void one_step(struct world *w)
         p->heard_ms = w->now_ms;
         p->stood_ms = 0;
         p->marked = false;
-        deadlines_logged(w->d, slot, (uint32_t)p->ttl_ms, w->cluster_ms,
+        deadlines_logged(w->d, index, (uint32_t)p->ttl_ms, w->cluster_ms,
                          w->now_ms);
         break;
     case 2:
-        deadlines_remove(w->d, slot);
+        deadlines_remove(w->d, index);
         *p = (struct plain){.there = false};
         break;
     case 3:
         if (p->there && p->expiring) {
-            deadlines_rearm(w->d, slot, w->now_ms);
+            deadlines_rearm(w->d, index, w->now_ms);
             p->expiring = false;
             p->not_before_ms = w->now_ms;
         }
         break;
     default:
-        assert_int_equal(deadlines_heard(w->d, slot, w->now_ms),
+        assert_int_equal(deadlines_heard(w->d, index, w->now_ms),
                          p->there && !p->expiring);
         if (p->there && !p->expiring) {
             p->heard_ms = w->now_ms;

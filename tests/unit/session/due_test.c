@@ -79,7 +79,7 @@ static void test_commands_in_order(void **state)
     open_many(&k);
     uint32_t x = 9;
     uint64_t at[SESSIONS + 1];
-    for (slot s = 1; s <= SESSIONS; s++) {
+    for (pool_index s = 1; s <= SESSIONS; s++) {
         at[s] = 500 + next_random(&x) % 1000;
         due_set(k.r, DUE_SESSION, s, at[s]);
     }
@@ -123,7 +123,7 @@ static void test_arena_full(void **state)
     struct kit k;
     kit_init(&k);
     open_many(&k);
-    for (slot s = 1; s <= SESSIONS; s++) {
+    for (pool_index s = 1; s <= SESSIONS; s++) {
         due_set(k.r, DUE_SESSION, s, 500);
     }
     arena_init(&arena, memory, sizeof memory);
@@ -206,7 +206,7 @@ static bool is_due(const struct kit *k)
     return registry_due_ms(k->r) <= k->time_ms;
 }
 
-/* There are more slots than one part covers. Rescoring must still reach the
+/* There are more indexes than one part covers. Rescoring must still reach the
  * end. */
 static void test_rescoring_gets_to_the_end(void **state)
 {
@@ -221,7 +221,7 @@ static void test_rescoring_gets_to_the_end(void **state)
     uint64_t lease = kit_lease(&k, 1, "relay");
     for (uint32_t i = 0; i < sessions; i++) {
         char path[64];
-        /* The first slots belong to another namespace. */
+        /* The first indexes belong to another namespace. */
         (void)snprintf(path, sizeof path, "%s/g%u/d%u/t%u",
                        i < 20000 ? "other" : "ns", i % 25, i % 50, i);
         (void)kit_session(&k, lease, path, (int)(i % 100));
@@ -257,7 +257,7 @@ static void test_a_search_counts_as_work(void **state)
         (void)snprintf(path, sizeof path, "ns%u/g/d%u/t%u", i % 2, i % 50, i);
         (void)kit_session(&k, lease, path, 0);
     }
-    for (slot s = 1; s <= 2; s++) {
+    for (pool_index s = 1; s <= 2; s++) {
         namespace_at(k.r, s)->rescoring = true;
         due_rescore_begin(k.r, s, k.time_ms);
     }
@@ -322,7 +322,7 @@ static void test_rescoring_outlives_a_device(void **state)
     assert_int_equal(kit_due_some(&k, 1), 1);
     for (uint32_t i = countof(ids) - 1; i > 0; i--) {
         assert_int_equal(kit_close(&k, lease, ids[i], 0)->status, BATON_OK);
-        kit_checkpoint(&k, &rows); /* other devices may get its slot */
+        kit_checkpoint(&k, &rows); /* other devices may get its index */
     }
     assert_true(is_due(&k));
     for (int parts = 0; is_due(&k); parts++) {

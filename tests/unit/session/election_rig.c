@@ -225,10 +225,10 @@ static void confirm_scope(struct rig *g, struct scope_ref ref)
 
 void rig_confirm(struct rig *g)
 {
-    for (slot s = 1; s <= g->k.r->pools[OBJECT_GROUP].high; s++) {
+    for (pool_index s = 1; s <= g->k.r->pools[OBJECT_GROUP].high; s++) {
         confirm_scope(g, (struct scope_ref){.group = s});
     }
-    for (slot s = 1; s <= g->k.r->pools[OBJECT_DEVICE].high; s++) {
+    for (pool_index s = 1; s <= g->k.r->pools[OBJECT_DEVICE].high; s++) {
         confirm_scope(g, (struct scope_ref){device_at(g->k.r, s)->group, s});
     }
 }

@@ -210,7 +210,7 @@ static void the_head_of_a_digest_is_not_enough(void **state)
 {
     (void)state;
     const uint64_t since = k.index;
-    const slot s = find_session(k.r, reserve("ns", 0)->id);
+    const pool_index s = find_session(k.r, reserve("ns", 0)->id);
     session_extra_need(k.r, session_at(k.r, s))->parent.rest++;
     assert_int_equal(put("ns2/a", since)->status, BATON_OK);
     forget_group("ns/alice");

@@ -26,17 +26,17 @@ static void test_takes_zeroed_items_in_order(void **state)
                      .item_bytes = sizeof(struct item),
                      .capacity = 3};
     memset(items, 0, sizeof items);
-    for (slot want = 1; want <= 3; want++) {
-        slot s = pool_take(&p);
+    for (pool_index want = 1; want <= 3; want++) {
+        pool_index s = pool_take(&p);
         assert_int_equal(s, want);
         struct item *item = pool_at(&p, s);
         memset(item, 0xEE, sizeof *item);
     }
     pool_give(&p, 1);
     pool_give(&p, 3);
-    /* The slot returned last is reused first, and is zeroed. */
+    /* The index returned last is reused first, and is zeroed. */
     static const struct item zero;
-    slot s = pool_take(&p);
+    pool_index s = pool_take(&p);
     assert_int_equal(s, 3);
     assert_memory_equal(pool_at(&p, s), &zero, sizeof zero);
     s = pool_take(&p);

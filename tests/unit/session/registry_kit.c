@@ -368,12 +368,12 @@ static void rewrite_all(struct kit *k)
     uint8_t *memory = must_alloc(ROW_BYTES_MAX);
     struct row_change change;
     for (int kind = 0; kind < OBJECT_KINDS; kind++) {
-        for (slot s = 1; kind != OBJECT_RECORD && s <= k->r->pools[kind].high;
-             s++) {
+        for (pool_index s = 1;
+             kind != OBJECT_RECORD && s <= k->r->pools[kind].high; s++) {
             dirty_mark(k->r, (enum object_kind)kind, s);
         }
     }
-    for (slot s = 0; (s = shared_record_after(k->r, s)) != 0;) {
+    for (pool_index s = 0; (s = shared_record_after(k->r, s)) != 0;) {
         dirty_mark(k->r, OBJECT_RECORD, s);
     }
     arena_init(&arena, memory, ROW_BYTES_MAX);
@@ -535,7 +535,7 @@ static bool same_numbers(const struct event *x, const struct event *y)
            x->backup == y->backup && x->deadline_ms == y->deadline_ms &&
            x->score == y->score && x->attachment == y->attachment &&
            x->state_bytes == y->state_bytes &&
-           (x->group_slot == 0) == (y->group_slot == 0);
+           (x->group_index == 0) == (y->group_index == 0);
 }
 
 static bool same_outcome(struct outcome x, struct outcome y)

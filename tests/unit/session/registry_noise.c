@@ -57,7 +57,7 @@ static void pick_path(struct noise *noise, Pb__Path *out, bool device)
 /* Mostly returns an existing session. */
 static uint64_t pick_session(struct noise *noise)
 {
-    uint32_t high = registry_session_slots(noise->r);
+    uint32_t high = registry_session_index_max(noise->r);
     for (int i = 0; i < 8 && high > 0; i++) {
         struct session_view view;
         if (registry_session_at(noise->r, 1 + noise_below(noise, high),
@@ -70,7 +70,7 @@ static uint64_t pick_session(struct noise *noise)
 
 static uint64_t pick_lease(struct noise *noise)
 {
-    uint32_t high = registry_lease_slots(noise->r);
+    uint32_t high = registry_lease_index_max(noise->r);
     struct lease_view view;
     if (!noise_one_in(noise, 50) && high > 0 &&
         registry_lease_at(noise->r, 1 + noise_below(noise, high), &view)) {

@@ -138,7 +138,7 @@ static void test_walks_see_everything_once(void **state)
     uint64_t seen = 0;
     uint32_t sessions = 0;
     uint32_t devices = 0;
-    for (uint32_t g = 1; g <= registry_group_slots(k.r); g++) {
+    for (uint32_t g = 1; g <= registry_group_index_max(k.r); g++) {
         struct scope_view scope;
         struct session_view session;
         uint32_t device = 0;
@@ -150,7 +150,7 @@ static void test_walks_see_everything_once(void **state)
             devices++;
         }
         while (registry_group_session(k.r, g, &member, &session)) {
-            assert_int_equal(session.group_slot, g);
+            assert_int_equal(session.group_index, g);
             seen += session.id;
             sessions++;
         }
@@ -164,7 +164,7 @@ static void test_walks_see_everything_once(void **state)
     assert_int_equal(n.leases, 1);
     assert_int_equal(n.batons, devices + 4);
     uint32_t by_slot = 0;
-    for (uint32_t s = 1; s <= registry_session_slots(k.r); s++) {
+    for (uint32_t s = 1; s <= registry_session_index_max(k.r); s++) {
         struct session_view session;
         if (registry_session_at(k.r, s, &session)) {
             seen -= session.id;
@@ -173,11 +173,11 @@ static void test_walks_see_everything_once(void **state)
     }
     assert_int_equal(by_slot, opened);
     assert_int_equal(seen, 0);
-    assert_int_equal(registry_lease_slots(k.r), 1);
+    assert_int_equal(registry_lease_index_max(k.r), 1);
     struct lease_view view;
     assert_true(registry_lease_at(k.r, 1, &view));
     assert_int_equal(view.sessions_n, opened);
-    assert_int_equal(view.slot, 1);
+    assert_int_equal(view.index, 1);
     kit_fini(&k);
 }
 
@@ -191,7 +191,7 @@ static void test_empty_slots(void **state)
     uint32_t device = 0;
     uint64_t member = 0;
     kit_init(&k);
-    assert_int_equal(registry_group_slots(k.r), 0);
+    assert_int_equal(registry_group_index_max(k.r), 0);
     assert_false(registry_group_scope(k.r, 1, &scope));
     uint64_t lease = kit_lease(&k, 1, "relay-1");
     (void)kit_session(&k, lease, "ns/g/d/t", 0);

@@ -283,7 +283,7 @@ static void test_a_walk_outlasts_changes(void **state)
     assert_string_equal(next_group(&k, &cursor), "(end)");
     assert_int_equal(forget(&k, "other/x")->status, BATON_OK);
     uint32_t found_n = 0;
-    for (uint32_t at = 1; at <= registry_shared_slots(k.r); at++) {
+    for (uint32_t at = 1; at <= registry_shared_index_max(k.r); at++) {
         found_n += registry_shared_at(k.r, at, &found);
     }
     assert_int_equal(found_n, 1);

@@ -14,12 +14,12 @@
 
 struct item {
     uint32_t hash;
-    slot next;
+    pool_index next;
     uint32_t key;
 };
 
 static struct item items[ITEMS + 1];
-static slot heads[1024];
+static pool_index heads[1024];
 
 static void begin(struct table *t, struct pool *p, uint32_t capacity)
 {
@@ -33,10 +33,10 @@ static void begin(struct table *t, struct pool *p, uint32_t capacity)
                offsetof(struct item, next));
 }
 
-static slot find(const struct table *t, const struct pool *p, uint32_t hash,
-                 uint32_t key)
+static pool_index find(const struct table *t, const struct pool *p,
+                       uint32_t hash, uint32_t key)
 {
-    slot s = table_first(t, hash);
+    pool_index s = table_first(t, hash);
     while (s != 0 && (items[s].hash != hash || items[s].key != key)) {
         s = table_next(t, p, s);
     }
@@ -48,7 +48,7 @@ static uint32_t chain(const struct table *t, const struct pool *p,
                       uint32_t hash)
 {
     uint32_t n = 0;
-    for (slot s = table_first(t, hash); s != 0; s = table_next(t, p, s)) {
+    for (pool_index s = table_first(t, hash); s != 0; s = table_next(t, p, s)) {
         n++;
     }
     return n;
@@ -75,23 +75,23 @@ static void test_finds_all_while_it_grows_and_shrinks(void **state)
         struct table t;
         struct pool p;
         begin(&t, &p, 1024);
-        for (slot s = 1; s <= ITEMS; s++) {
+        for (pool_index s = 1; s <= ITEMS; s++) {
             items[s] = (struct item){.hash = hash_of(kind, s), .key = s};
             table_add(&t, &p, s);
             assert_int_equal(find(&t, &p, hash_of(kind, s), s), s);
         }
         table_check(&t, &p);
-        for (slot s = 1; s <= ITEMS; s++) {
+        for (pool_index s = 1; s <= ITEMS; s++) {
             assert_int_equal(find(&t, &p, hash_of(kind, s), s), s);
             /* With well spread hashes, searches stay short. */
             assert_true(kind != 0 || chain(&t, &p, hash_of(kind, s)) <= 2);
         }
-        for (slot s = 1; s <= ITEMS; s += 2) {
+        for (pool_index s = 1; s <= ITEMS; s += 2) {
             table_remove(&t, &p, s);
         }
         table_check(&t, &p);
-        for (slot s = 1; s <= ITEMS; s++) {
-            slot want = s % 2 == 1 ? 0 : s;
+        for (pool_index s = 1; s <= ITEMS; s++) {
+            pool_index want = s % 2 == 1 ? 0 : s;
             assert_int_equal(find(&t, &p, hash_of(kind, s), s), want);
         }
     }
@@ -103,7 +103,7 @@ static void test_stops_growing_at_its_capacity(void **state)
     struct table t;
     struct pool p;
     begin(&t, &p, 64);
-    for (slot s = 1; s <= ITEMS; s++) {
+    for (pool_index s = 1; s <= ITEMS; s++) {
         items[s] = (struct item){.hash = hash_of(0, s), .key = s};
         table_add(&t, &p, s);
     }
@@ -124,12 +124,12 @@ static void test_expected_objects(void **state)
         struct pool p;
         begin(&t, &p, 1024);
         table_expect(&t, expected[i]);
-        for (slot s = 1; s <= ITEMS; s++) {
+        for (pool_index s = 1; s <= ITEMS; s++) {
             items[s] = (struct item){.hash = hash_of(0, s), .key = s};
             table_add(&t, &p, s);
         }
         table_check(&t, &p);
-        for (slot s = 1; s <= ITEMS; s++) {
+        for (pool_index s = 1; s <= ITEMS; s++) {
             assert_int_equal(find(&t, &p, hash_of(0, s), s), s);
             assert_true(chain(&t, &p, hash_of(0, s)) <= 2);
         }
