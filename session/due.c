@@ -50,7 +50,9 @@ void due_set(struct registry *r, enum due_kind kind, pool_index object,
     uint32_t *place = heap_at_of(r, kind, object);
     struct heap *heap = (struct heap *)(uintptr_t)due_heap(r, kind);
     if (kind == DUE_LEASE) {
-        r->sweeps_n += (uint32_t)((at_ms != UINT64_MAX) - (*place != 0));
+        const bool was_scheduled = *place != 0;
+        const bool is_scheduled = at_ms != UINT64_MAX;
+        r->sweeps_n += (uint32_t)(is_scheduled - was_scheduled);
     }
     if (at_ms == UINT64_MAX) {
         heap_drop(heap, place);
@@ -72,9 +74,22 @@ static bool is_backup(const struct registry *r, pool_index session)
 {
     pool_index device = session_at(r, session)->device;
     const struct device *d = device_at(r, device);
-    return d->scope.backup == session ||
-           (device_delegate(r, device) == session &&
-            group_at(r, d->group)->scope.backup == device);
+    if (d->scope.backup == session) {
+        return true;
+    }
+    return device_delegate(r, device) == session &&
+           group_at(r, d->group)->scope.backup == device;
+}
+
+/* True if the current pass rescores the session. Backups wait for the last
+ * pass, so that a scope doesn't change its backup once for each contender. */
+static bool needs_rescore_now(const struct registry *r,
+                              const struct namespace_ *ns, pool_index session)
+{
+    if (session_at(r, session)->policy_version == ns->policy_version) {
+        return false;
+    }
+    return ns->rescore_backups || !is_backup(r, session);
 }
 
 static pool_index first_device(const struct registry *r, pool_index group)
@@ -99,10 +114,8 @@ struct rescore_part due_rescore(const struct registry *r, pool_index namespace_,
     while (part.next != RESCORE_END && part.looked_n < RESCORE_LOOK_MAX) {
         pool_index s = device_at(r, part.next)->sessions;
         for (; s != 0 && part.n < max; s = session_at(r, s)->next) {
-            const struct session *session = session_at(r, s);
-            if (session->policy_version != ns->policy_version &&
-                (ns->rescore_backups || !is_backup(r, s))) {
-                out[part.n++] = session->id;
+            if (needs_rescore_now(r, ns, s)) {
+                out[part.n++] = session_at(r, s)->id;
             }
             part.looked_n++;
         }
@@ -159,10 +172,17 @@ struct heap_walk {
     uint32_t n;
 };
 
+/* True if the heap has a due item at that position. If not, the walk can skip
+ * the whole subtree, because no child is due before its parent. */
+static bool walk_is_due(const struct heap_walk *w, uint32_t at)
+{
+    return at <= w->heap->n && w->heap->items[at].at <= w->now_ms;
+}
+
 static void walk_add(struct heap_walk *w, uint32_t at)
 {
     const struct heap_item *items = w->heap->items;
-    if (at > w->heap->n || items[at].at > w->now_ms) {
+    if (!walk_is_due(w, at)) {
         return;
     }
     /* Each visited item adds two: at most one more than was visited. */
@@ -227,6 +247,14 @@ static bool due_grace(const struct registry *r, pool_index s, Pb__Command *out,
     return true;
 }
 
+/* A closing lease closes all its sessions. Any other ended lease only detaches
+ * them, so that they can resume, and skips those that are detached already. */
+static bool needs_sweep(const struct lease *l, const struct session *s)
+{
+    return (l->object.flags & FLAG_CLOSING) != 0 ||
+           (s->object.flags & FLAG_DETACHED) == 0;
+}
+
 /* Proposes to sweep a limited number of an ended lease's sessions, from *at on
  * in its ring. Sets *at to the next one, 0 at the end. Sessions that are left
  * to sweep are at the front. */
@@ -245,8 +273,7 @@ static bool due_sweep(const struct registry *r, pool_index s, pool_index *at,
     m->sessions = ids;
     while (*at != 0 && m->n_sessions < SWEEP_MAX) {
         const struct session *session = session_at(r, *at);
-        if ((l->object.flags & FLAG_CLOSING) == 0 &&
-            (session->object.flags & FLAG_DETACHED) != 0) {
+        if (!needs_sweep(l, session)) {
             *at = 0;
             break;
         }
@@ -271,8 +298,11 @@ static uint32_t due_sweeps(const struct registry *r, pool_index s,
     pool_index at = lease_at(r, s)->sessions;
     ASSERT(r->sweeps_n > 0);
     const uint32_t share = (round_sessions - 1) / SWEEP_MAX / r->sweeps_n + 1;
-    while (n < min_u64(space.max, share) && at != 0 &&
-           due_sweep(r, s, &at, &space.commands[n], space.arena)) {
+    const uint64_t parts_max = min_u64(space.max, share);
+    while (n < parts_max && at != 0) {
+        if (!due_sweep(r, s, &at, &space.commands[n], space.arena)) {
+            break; /* the arena is full, or the rest is swept already */
+        }
         n++;
     }
     return n;

@@ -1,3 +1,5 @@
+/* The commands that move a baton gracefully or save its state, and the
+ * deadlines of a scope. election.h shows the phases of a hand-off. */
 #include <string.h>
 
 #include "session/apply.h"
@@ -46,14 +48,21 @@ static void emit_handoff(struct apply *a, enum event_kind kind,
     memset(&e->caps, 0, sizeof e->caps);
 }
 
+/* True if the session gets longer deadlines. Older entries must keep the
+ * deadlines that their release computed. */
+static bool has_slow_link(const struct apply *a, const struct session *s)
+{
+    return a->version >= COMMAND_VERSION_SLOW_LINKS &&
+           s->caps.rtt_ms >= SLOW_RTT_MS;
+}
+
 /* Returns the extra time that a page on a slow link gets for its step of a
  * hand-off. Without it, each offer would lapse and each state would be lost.
  * The capability is rounded down, so the round trip may be twice as long. */
 static uint64_t slow_link_ms(const struct apply *a, uint64_t session)
 {
     const struct session *s = session_at(a->r, find_session(a->r, session));
-    if (a->version < COMMAND_VERSION_SLOW_LINKS ||
-        s->caps.rtt_ms < SLOW_RTT_MS) {
+    if (!has_slow_link(a, s)) {
         return 0;
     }
     return min_u64(2 * (uint64_t)s->caps.rtt_ms, former_long_right_ms(a->r, s));
@@ -134,6 +143,7 @@ static bool held_scope(struct apply *a, const Pb__Path *path, uint64_t epoch,
     return true;
 }
 
+/* Like held_scope(), but epoch 0 matches any epoch. */
 static bool held_scope_any(struct apply *a, const Pb__Path *path,
                            uint64_t epoch, struct scope_ref *out)
 {
@@ -178,11 +188,38 @@ static void answer_holder(struct apply *a, struct scope_ref ref)
     reply->epoch = scope->holder == 0 ? 0 : scope->epoch;
 }
 
+/* An idle successor would lose the baton at once to a holder that has work. */
+static bool would_return_baton(const struct registry *r, struct scope_ref ref,
+                               pool_index contender)
+{
+    return !scope_at(r, ref)->idle && contender_is_idle(r, ref, contender);
+}
+
 bool handoff_may_follow(const struct registry *r, struct scope_ref ref,
                         pool_index contender)
 {
     return contender != 0 && contender_may_lead(r, ref, contender) &&
-           (scope_at(r, ref)->idle || !contender_is_idle(r, ref, contender));
+           !would_return_baton(r, ref, contender);
+}
+
+/* True if the device is the scope's device, or belongs to the group whose scope
+ * this is. A client can name any session of the cluster as the successor. */
+static bool is_in_scope(const struct registry *r, struct scope_ref ref,
+                        pool_index device)
+{
+    return device_at(r, device)->group == ref.group &&
+           (ref.device == 0 || ref.device == device);
+}
+
+/* True if a request may name its contender by this session. The contenders of
+ * a group are devices. A caller may not know a device's delegate, so the leader
+ * tab also identifies the device. */
+static bool names_contender(const struct registry *r, struct scope_ref ref,
+                            pool_index session)
+{
+    const pool_index device = session_at(r, session)->device;
+    return ref.device != 0 || device_delegate(r, device) == session ||
+           device_at(r, device)->scope.holder == session;
 }
 
 /* Returns the contender for the session, or refuses and returns 0 if the baton
@@ -205,8 +242,7 @@ static pool_index offerable(struct apply *a, struct scope_ref ref, uint64_t id)
     }
     pool_index device = session_at(r, s)->device;
     pool_index contender = ref.device != 0 ? s : device;
-    if ((ref.device != 0 && device != ref.device) ||
-        device_at(r, device)->group != ref.group) {
+    if (!is_in_scope(r, ref, device)) {
         apply_refuse(a, BATON_NOT_ALLOWED, REASON_OTHER_SCOPE, 0);
         return 0;
     }
@@ -214,10 +250,7 @@ static pool_index offerable(struct apply *a, struct scope_ref ref, uint64_t id)
         apply_refuse(a, BATON_CONFLICT, REASON_ALREADY_HOLDER, 0);
         return 0;
     }
-    /* The leader tab names its device as well as the delegate does. */
-    const bool stands = scope_session(r, ref, contender) == id ||
-                        device_at(r, device)->scope.holder == s;
-    if (contender == scope->holder || !stands ||
+    if (contender == scope->holder || !names_contender(r, ref, s) ||
         !handoff_may_follow(r, ref, contender)) {
         apply_refuse(a, BATON_CONFLICT, REASON_NOT_ELIGIBLE, 0);
         return 0;
@@ -294,10 +327,24 @@ static bool is_slow(const struct registry *r, uint64_t session)
 static bool challenger_is_slow(const struct apply *a, const struct scope *scope)
 {
     const struct scope_extra *e = scope_extra(a->r, scope);
-    return e->offer_reason == GRANT_BETTER &&
-           slow_link_ms(a, e->offer_session) != 0 &&
-           is_slow(a->r, e->offer_session) &&
-           !is_slow(a->r, scope->holder_session);
+    if (e->offer_reason != GRANT_BETTER) {
+        return false; /* a request or a rotation isn't a challenge */
+    }
+    const bool got_extra_time = slow_link_ms(a, e->offer_session) != 0;
+    const bool only_challenger_is_slow = is_slow(a->r, e->offer_session) &&
+                                         !is_slow(a->r, scope->holder_session);
+    return got_extra_time && only_challenger_is_slow;
+}
+
+/* An answer can arrive after its offer has expired. It must not accept or
+ * decline a later offer, or an offer to another session. */
+static bool answers_open_offer(const struct registry *r,
+                               const struct scope *scope,
+                               const Pb__AnswerOffer *c)
+{
+    const struct scope_extra *e = scope_extra(r, scope);
+    return scope->phase == PHASE_OFFERED && e->offer == c->offer &&
+           e->offer_session == c->session;
 }
 
 void election_answer(struct apply *a, const Pb__Command *command)
@@ -310,9 +357,7 @@ void election_answer(struct apply *a, const Pb__Command *command)
         return;
     }
     struct scope *scope = scope_at(r, ref);
-    const struct scope_extra *e = scope_extra(r, scope);
-    if (scope->phase != PHASE_OFFERED || e->offer != c->offer ||
-        e->offer_session != c->session) {
+    if (!answers_open_offer(r, scope, c)) {
         apply_refuse(a, BATON_CONFLICT, REASON_NO_OFFER, 0);
         return;
     }
@@ -469,20 +514,35 @@ static bool has_left(const struct registry *r, struct scope_ref ref)
 static bool is_awaited(const struct registry *r, struct scope_ref ref)
 {
     const struct scope *scope = scope_at(r, ref);
-    return scope->phase == PHASE_YIELDING ||
-           (session_worker(r, session_at(r, scope->holder)).weight == 0 &&
-            partition_has_successor(r, ref));
+    if (scope->phase == PHASE_YIELDING) {
+        return true;
+    }
+    const bool is_draining =
+        session_worker(r, session_at(r, scope->holder)).weight == 0;
+    return is_draining && partition_has_successor(r, ref);
 }
 
-/* True if a partition's work ran to completion, and nobody needs its last
- * state. An application that saves its progress has asked to keep it. */
+/* True if the holder says that its work ran to completion. Older entries ignore
+ * `finished`, as their release did. */
+static bool reports_finished(const struct apply *a, const Pb__SaveState *c)
+{
+    return c->stopped && c->finished && a->version >= COMMAND_VERSION_FINISHED;
+}
+
+/* True if the application has asked to keep the partition's state by saving its
+ * progress, or if a successor is about to continue from that state. */
+static bool state_is_needed(const struct registry *r, struct scope_ref ref)
+{
+    return progress_is_saved(r, ref) || is_awaited(r, ref);
+}
+
+/* True if a finished partition drops its last state. The next run would mistake
+ * that state for progress, and skip its own work. */
 static bool leaves_nothing(const struct apply *a, struct scope_ref ref,
                            const Pb__SaveState *c)
 {
-    const bool finished =
-        c->stopped && c->finished && a->version >= COMMAND_VERSION_FINISHED;
-    return finished && scope_is_partition(a->r, ref) &&
-           !progress_is_saved(a->r, ref) && !is_awaited(a->r, ref);
+    return reports_finished(a, c) && scope_is_partition(a->r, ref) &&
+           !state_is_needed(a->r, ref);
 }
 
 void election_save(struct apply *a, const Pb__Command *command)
@@ -517,15 +577,21 @@ void election_save(struct apply *a, const Pb__Command *command)
     }
 }
 
+/* All scopes share a few blobs, so a holder has limited time to fetch its
+ * state. Don't call this during a hand-off, which reuses the deadline. */
+static bool blob_has_expired(const struct apply *a, const struct scope *scope)
+{
+    const struct scope_extra *e = scope_extra(a->r, scope);
+    return e != NULL && e->state.blob != 0 && a->time_ms >= e->deadline_ms;
+}
+
 /* Handles a deadline of a scope without a hand-off. Returns false if there was
  * none. */
 static bool due_idle(struct apply *a, struct scope_ref ref)
 {
     struct registry *r = a->r;
     struct scope *scope = scope_at(r, ref);
-    const struct scope_extra *e = scope_extra(r, scope);
-    bool dropped =
-        e != NULL && e->state.blob != 0 && a->time_ms >= e->deadline_ms;
+    const bool dropped = blob_has_expired(a, scope);
     if (dropped) {
         state_record_evict(r, ref);
     }
@@ -533,6 +599,16 @@ static bool due_idle(struct apply *a, struct scope_ref ref)
         return true;
     }
     return dropped || scope->phase != PHASE_IDLE;
+}
+
+/* Other entries can change the scope while a ScopeDue is in flight. The command
+ * only applies to the term and the hand-off for which it was proposed. */
+static bool due_is_current(const struct registry *r, const struct scope *scope,
+                           const Pb__ScopeDue *c)
+{
+    const struct scope_extra *e = scope_extra(r, scope);
+    const uint64_t offer = e == NULL ? 0 : e->offer;
+    return scope->epoch == c->epoch && offer == c->offer;
 }
 
 void election_due(struct apply *a, const Pb__Command *command)
@@ -546,11 +622,9 @@ void election_due(struct apply *a, const Pb__Command *command)
         return;
     }
     const struct scope *scope = scope_at(r, ref);
-    const struct scope_extra *e = scope_extra(r, scope);
-    const bool same =
-        scope->epoch == c->epoch && (e == NULL ? 0 : e->offer) == c->offer;
+    const bool is_current = due_is_current(r, scope, c);
     const bool waited = former_due(a, ref, c->former);
-    if (!same || scope_own_due_ms(r, ref) > a->time_ms) {
+    if (!is_current || scope_own_due_ms(r, ref) > a->time_ms) {
         /* It may have been scheduled under an older policy. */
         scope_schedule(r, ref);
         if (!waited) {
