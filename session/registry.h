@@ -1,27 +1,58 @@
-/* registry.h - the replicated registry: leases, sessions, devices, groups and
- * their leaders. A pure function of the log.
+/* registry.h - the replicated state machine that knows who is connected and who
+ * leads. Start here to read session/.
  *
- *     namespace --< group --< device --< session >-- lease
- *      policy       scope      scope       tab        TTL, client window
- *                 (led by a  (led by a
- *                  device)    session)
+ * Raft gives every node the same log. The registry turns that log into leases,
+ * sessions, leaders and shared data, so any node can take over after a failure.
  *
- * A group's keys and kept messages are independent of its sessions: see
- * shared/records.h.
+ *     namespace --< group --< device --< session >-- lease      --< has many
  *
- * registry_apply() takes one committed entry and returns at most one reply and
- * a limited list of events. Nothing else changes the registry. Its clock is the
- * entries' stamps, which never go back. Results never depend on indexes or on
- * the order of lists and hash tables: these differ between a replica that
- * loaded rows and one that replayed the log.
+ * A *session* is one participant, such as a browser tab or a worker. It depends
+ * on the *lease* of its client, which heartbeats keep alive. Each device and
+ * each group is a *scope*: it elects one leader, the *holder* of its baton.
  *
- * Owns the memory given at init; allocates nothing. Limits that change results
- * are replicated (SetLimits, Policy). The pools are at least twice as large as
- * these limits, so a full pool is a bug and fails an assertion.
+ * For example, a leader tab closes. The node passes the committed CloseSession
+ * to registry_apply(), which removes the session and grants the baton to
+ * another tab. It returns a reply for the client and events for the watchers.
  *
- * The registry remembers which rows changed since the last checkpoint.
- * registry_rows_next() encodes each of them once and updates the state hash, a
- * sum over all rows. */
+ * All replicas must compute the same results, and must stay responsive:
+ *
+ * - Only log entries change the replicated state, and their timestamps are its
+ *   only clock. Even a timeout needs an entry: registry_due() returns the
+ *   commands that the Raft leader should propose.
+ * - Results never depend on pool indexes, or on the order of lists and hash
+ *   tables. These differ between a replica that loaded a checkpoint and a
+ *   replica that replayed the log.
+ * - Limits that affect results are in the log, too.
+ * - New behaviour depends on the command's version, because an old entry must
+ *   have the same effect as in the release that wrote it.
+ * - The work and the events of an entry are limited. A large job, such as
+ *   detaching all sessions of a dead relay, takes many entries.
+ *
+ * Each subfolder has one header that explains it:
+ *
+ *   election/election.h     who leads, and when the baton moves
+ *   handover/handover.h     the state that a holder passes to its successor
+ *   partition/partitions.h  how workers divide partitions among themselves
+ *   shared/shared.h         the keys and kept messages of a group
+ *   access/access.h         authentication and permissions
+ *   capacity/capacity.h     limits that fit the smallest node
+ *   table/state.h           objects in memory, and their rows on disk
+ *
+ * To follow a command, read apply.c, and then the command's row in ops.c. The
+ * other main files in this folder are:
+ *
+ *   leases.c, sessions.c  open and close leases and sessions
+ *   window.c              keeps replies, so that a retry has no second effect
+ *   settings.c, policy.c  limits and policies
+ *   due.h                 deadlines that follow from the log
+ *   deadlines.h           lease expiry, which also depends on heartbeats
+ *   event.h, views.h      what watchers and readers see
+ *   forgetting.h          erases a namespace
+ *   placement.h           decides which namespaces this cluster serves
+ *   recovery.h            prepares a lost cluster's data for a new cluster
+ *
+ * The registry owns the memory given to registry_init(). It allocates nothing
+ * and does no I/O. */
 #ifndef SESSION_REGISTRY_H
 #define SESSION_REGISTRY_H
 

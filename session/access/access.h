@@ -1,18 +1,48 @@
-/* access.h - who a client is, and what its roles allow
- * (docs/operate/security.md).
+/* access.h - who a client is, and what it may do. docs/operate/security.md
+ * describes access control for operators.
  *
- *    token's hash --.
+ * Applications that share a cluster must not read each other's data or take
+ * each other's batons. So a client proves an *identity*, whose *roles* grant
+ * *verbs* (permissions) on namespaces:
+ *
+ *     token hash ---.
  *                    +--> identity --< role --< grant: namespaces, verbs
- *    certificate ---'
+ *     certificate --'
  *
- * Identities and roles are replicated like the rest of the registry; together
- * with the switch that enforces them they are the *rules*. A node judges each
- * request by the rules that it has applied (node/clients/node_access.h). A
- * command names the rules that allowed it, and is void if they have changed
- * before its entry. So applying a command needs no other check.
+ * For example, a dashboard's role grants `read` on the namespace "shop". The
+ * dashboard can watch the leaders there. Its PutKey would need `write`, so the
+ * node refuses that command before proposing it.
  *
- * These functions change nothing. An identity is a pool index, valid until
- * access_rules() changes or the registry is loaded again; 0: none. */
+ * Identities, roles and the switch that enforces them are together the *rules*.
+ * They are replicated, and a node checks each request against the rules that it
+ * has applied (node/clients/node_access.h).
+ *
+ * - An admin may remove a permission while a command is in flight. So a command
+ *   names the revision of the rules that allowed it. If they have changed by
+ *   the time it is applied, it gets BUSY, and its retry is checked again.
+ * - A request that judge.c doesn't list needs `admin`, so a new kind of request
+ *   isn't open to everyone by accident.
+ * - A lease belongs to the identity that opened it. Knowing its id doesn't let
+ *   another tenant use it.
+ * - The registry stores only hashes of tokens, so a snapshot reveals no token.
+ * - While access control is on, admins can't remove their own admin access, so
+ *   a mistake doesn't lock everyone out.
+ *
+ * Browsers have tokens of another kind, which relays verify. This folder only
+ * stores the revocations of those tokens.
+ *
+ *   access.c    finds the identity for a credential, and its verbs
+ *   judge.c     decides whether an identity may make a request
+ *   change.c    applies ChangeAccess
+ *   describe.c  answers GetAccess
+ *   records.c   identities and roles in memory
+ *   rows.c      identities and roles in a checkpoint
+ *   revoked.c   revocations of browser tokens
+ *   author.c    the device behind a command, for the audit history
+ *
+ * The functions below don't change the registry. They refer to an identity by
+ * its pool index (0: none), which is valid until access_rules() changes or the
+ * registry is loaded again. */
 #ifndef SESSION_ACCESS_ACCESS_H
 #define SESSION_ACCESS_ACCESS_H
 

@@ -1,13 +1,32 @@
-/* capacity.h - the cluster's limits in force.
+/* capacity.h - keeps the cluster's limits within what every node can hold.
+ *
+ * Each node has the whole registry in memory, but nodes can differ in size. A
+ * small node can't refuse an entry that the others apply, because its state
+ * would diverge. So all nodes must refuse the request before any node is full.
  *
  *   SetLimits (the operator) ----.
- *                                +--> the lower one: capacity_max()
+ *                                +--> the lower limit: capacity_max()
  *   SetRoom (the Raft leader) ---'
  *
- * The Raft leader lowers a limit to the capacity of the smallest member
- * (node/leader/node_capacity.h). Both commands are in the log, so all replicas
- * refuse the same request. Owns no memory. Only capacity.c changes the
- * registry's capacity. */
+ * For example, the operator allows a million sessions, but node 3 only has
+ * memory for 200,000. That number is its *offer*. The Raft leader logs the
+ * lowest offer (node/leader/node_capacity.h), and every replica then refuses
+ * sessions beyond it. Despite its name, SetRoom has nothing to do with rooms of
+ * users.
+ *
+ * - Applying a command uses only the logged limits, never the node's own offer,
+ *   which differs between replicas.
+ * - Both limits are stored, so the operator's limit applies again once the
+ *   small node has been replaced.
+ * - All kinds of data share a node's memory. The offer for sessions therefore
+ *   falls as shared data grows.
+ * - A limit can fall below the current usage. That closes no session or lease,
+ *   so callers must not assume that capacity_used() <= capacity_max().
+ *
+ *   capacity.c  stores the logged limits, and returns the limit in force
+ *   offer.c     computes the offers of a node from its size
+ *
+ * Owns no memory. Only capacity.c changes the registry's `members_capacity`. */
 #ifndef SESSION_CAPACITY_CAPACITY_H
 #define SESSION_CAPACITY_CAPACITY_H
 

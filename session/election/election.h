@@ -1,29 +1,63 @@
-/* election.h - elects the holder of a scope, for tabs on a device and for
- * devices in a group alike.
+/* election.h - leader election: decides who holds the baton of a scope.
  *
- *   vacant --best candidate--> held --better by more than the margin--> offer
- *   offer --accept--> yielding --yield, or timeout--> held, with a new epoch
- *   offer --decline, timeout, successor gone--> held, as before
+ * A scope needs a new leader quickly when its leader is gone. But each move
+ * interrupts work, so the baton shouldn't follow every small change of a score.
+ * The same code elects a tab on each device, and a device in each group. A
+ * device competes through its *delegate*, which is usually its leader tab.
  *
- * A session is a candidate unless it is an observer, detached or cooling down.
- * A device stands in its group as its delegate does, which is its leader tab
- * unless that is idle for the group (delegate.c). A
- * holder that is detached stays until its grace is over; one that cools down
- * because of another scope stays, too. Candidates rank by: not idle, not
- * demoted, score, then the older session id. The best one besides the holder is
- * the backup, which gets a vacant baton in the same entry (scope_successor() in
- * contenders.c).
+ * For example, a phone leads its group when a laptop with a much higher score
+ * joins. After the phone's minimum tenure, the laptop gets an offer and accepts
+ * it. The phone stops its work and yields, and the laptop gets the baton. Had
+ * the phone closed its session, the laptop would have got the baton at once.
  *
- * Optional moves, to a better candidate or by rotation, respect minimum tenure,
- * cooldown and the breaker, and go through offer, accept and yield. If only
- * time prevents one, the scope waits in the due heap. An idle or demoted holder
- * loses the baton at once to a candidate of a lower tier. An idle holder does
- * no work under its epoch, so it gets a new one when it has work. The state of
- * its predecessor waits until then.
+ *   vacant ---a candidate appears---------------------> held
+ *   held -----better candidate, rotation or request---> offered
+ *   offered --declined, timed out or successor gone---> held, as before
+ *   offered --accepted--------------------------------> yielding
+ *   yielding -yielded or timed out--------------------> held by the successor
  *
- * Invariants (registry_check): S1 one session per (scope, epoch); S2 epoch =
- * index of the granting entry, so it rises; S9 holders and backups exist; a
- * group's holder_session is its holder device's delegate. */
+ * Who wins: a session is a *candidate* unless it is an observer, detached,
+ * leaving or cooling down. Candidates with work rank before idle candidates.
+ * After that, the ranking prefers those that aren't demoted, then the higher
+ * score, then the older session. The best candidate besides the holder is the
+ * *backup*. After each change, the scope *settles*: it updates both choices.
+ *
+ * When the baton moves:
+ *
+ * - If the holder leaves, its successor gets the baton in the same entry. That
+ *   is the target of a running hand-off, or else the backup.
+ * - A detached holder stays for a grace period, because it may reconnect. A
+ *   cooldown that comes from another scope doesn't remove a holder either.
+ * - An idle or demoted holder loses the baton without an offer if a candidate
+ *   ranks higher on those two criteria. An idle holder that stays gets a new
+ *   epoch when it has work again.
+ * - A better candidate must exceed the policy's margin and wait for the minimum
+ *   tenure. A circuit breaker pauses moves and rotation if the baton still
+ *   flaps. The offer comes first, so that an unresponsive candidate never
+ *   interrupts a healthy holder.
+ *
+ * What prevents split brain:
+ *
+ * - The *epoch*, or fencing token, is the log index of the grant, so it always
+ *   rises (S2). A scope grants at most once in an entry, so no two sessions
+ *   share one of its epochs (S1). A second move waits for a later entry.
+ * - A holder may not know yet that it has lost the baton. Its successor waits
+ *   until that holder has stopped, or its right to lead has expired.
+ *
+ * registry_check() also asserts that holders and backups exist (S9), and that a
+ * group's holder_session is the delegate of its leading device.
+ *
+ *   election.c    settles a scope, and grants or vacates its baton
+ *   contenders.c  who may lead, in which order, and when a move is due
+ *   score.c       turns capabilities into a score
+ *   ranking.c     keeps the candidates of a large scope in a tree
+ *   delegate.c    chooses the tab that represents a device
+ *   handoff.c     offer, answer, yield, resign, save; a scope's deadlines
+ *   demote.c      demotion and cooldown; a session's deadlines
+ *   former.c      the wait for a former holder
+ *   outcome.c     the reasons that events report
+ *   explain.c     explains to a client why the holder leads
+ *   settle.h      the functions that these files share */
 #ifndef SESSION_ELECTION_ELECTION_H
 #define SESSION_ELECTION_ELECTION_H
 

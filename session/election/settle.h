@@ -1,16 +1,8 @@
-/* settle.h - functions that the election's files share.
- *
- *     contenders.c  their rights, their order, the successor (read-only)
- *     ranking.c     that order as a tree, for large scopes
- *     election.c    settling a scope: vacancy, succession, backup, challenge
- *     delegate.c    the tab that stands for a device in its group
- *     handoff.c     offer, answer, yield, resign; the scope's deadlines
- *     demote.c      slowness, demotion; a session's deadlines
- *     former.c      the wait for a holder that hasn't stopped
+/* settle.h - functions that the election's files share. Read election.h first.
  *
  * A session's rights depend on state alone: a cooldown or a demotion lasts
  * until an entry ends it (EndGrace), not until a moment in time. So the
- * incremental choice and the full walk agree at every index. */
+ * incremental choice and the full walk agree after every entry. */
 #ifndef SESSION_ELECTION_SETTLE_H
 #define SESSION_ELECTION_SETTLE_H
 

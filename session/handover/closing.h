@@ -15,8 +15,7 @@ bool closing_lists(const struct registry *r, struct scope_ref ref,
  * under the current epoch. `c` may be NULL. */
 bool closing_never_began(const struct registry *r, struct scope_ref ref,
                          const Pb__CloseSession *c);
-/* True if the held scope is a partition whose worker was detached by a close.
- */
+/* True if the held scope is a partition whose worker a close has detached. */
 bool closing_has_detached(const struct registry *r, struct scope_ref ref);
 
 #endif

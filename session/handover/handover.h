@@ -1,26 +1,35 @@
 /* handover.h - the rules for the state that a holder passes to its successors.
  * They are the same for batons, named roles, slots, partitions and jobs.
  *
- * A scope has one record (record.h). Grants and vacancies leave its bytes
- * alone, so a new way to move a baton needs no code to preserve them. Only
- * three things change the record:
- *
- *   1. A write replaces it: a yield, resignation or close with a state, or a
- *      save.
- *   2. A term that may have worked, and ends without a write, outdates it.
- *      Programs take a state for their predecessor's last one, so an older
- * state must not return after a crash. Saved progress is meant to, and stays.
- *   3. The cluster runs out of space or time for it. An event then reports the
- *      loss in `states_lost`, and a close also reports it in Reply.detail.
+ * A new leader should continue where its predecessor stopped. During a
+ * deployment, though, the baton can pass through several holders that never
+ * begin to work. The state must survive those terms, but must not reappear
+ * after another holder has worked past it.
  *
  * For example, A closes with "row 7", and B gets the baton. B is shutting down
  * too, and its close says that it never began, so C receives "row 7". If B had
  * crashed instead, it might have reached row 9, and C would receive nothing.
  *
- *     handover.c  these rules; tests/model/handover.pml is their model
- *     record.c    where the bytes are stored, and what a holder receives
- *     closing.c   what a close says about the terms that it ends
- *     released.c  the rules for entries up to command version 11 */
+ * A scope has one record (record.h). Grants and vacancies leave its bytes
+ * alone, so a new way to move a baton needs no code to preserve them. Only
+ * three things change the record:
+ *
+ *  1. A write replaces it: a yield, resignation or close with a state, or a
+ *     save.
+ *  2. A term that may have worked, and ends without a write, outdates it.
+ *     Programs assume that they receive their predecessor's last state, so an
+ *     older state must not return after a crash. Saved progress stays, because
+ *     its purpose is to survive crashes.
+ *  3. The cluster runs out of space or time for it. An event then reports the
+ *     loss in `states_lost`, and a close also reports it in Reply.detail.
+ *
+ * session/election/election.h decides when the baton moves. This folder only
+ * decides what happens to the state:
+ *
+ *   handover.c  these rules; tests/model/handover.pml is their model
+ *   record.c    where the bytes are stored, and what a holder receives
+ *   closing.c   what a close says about the terms that it ends
+ *   released.c  the rules for entries up to command version 11 */
 #ifndef SESSION_HANDOVER_HANDOVER_H
 #define SESSION_HANDOVER_HANDOVER_H
 
@@ -48,8 +57,8 @@ struct bytes handover_session_closes(struct apply *a, pool_index session,
 void handover_worker_detached(struct apply *a, pool_index worker,
                               const Pb__CloseSession *c);
 /* Call this after a session's SESSION_CLOSED, before its removal. Partitions
- * end with their last worker, so this reports their states that aren't in keys.
- */
+ * end with their last worker, so this reports the states that no key has
+ * preserved. */
 void handover_session_ends(struct apply *a, pool_index session);
 
 #endif

@@ -3,10 +3,10 @@
  * The record is a struct state_record in the scope's extra. Its bytes can be in
  * two places:
  *
- *   a blob  is reserved for hand-offs, but is freed STATE_KEEP_MS after the
- * last grant, and with its scope; a key   of shared data
- * (session/shared/progress.h) outlasts the scope, but counts against the
- * application's limits.
+ * - A *blob* is memory that is reserved for hand-offs. It is freed with its
+ *   scope, or normally STATE_KEEP_MS after the last grant.
+ * - A *key* of shared data (session/shared/progress.h) outlasts the scope, but
+ *   counts against the application's limits.
  *
  * The blob is never older than the key. A record that has neither is lost. */
 #ifndef SESSION_HANDOVER_RECORD_H
@@ -30,8 +30,7 @@ struct received_state {
     uint32_t n;          /* 0: none */
     const uint8_t *data; /* NULL: progress_get() copies it from the key */
 };
-/* Decides what the scope's holder receives. Events, rows and reads all use it.
- */
+/* Decides what the holder receives. Events, rows and reads all use it. */
 struct received_state state_record_received(const struct registry *r,
                                             struct scope_ref ref);
 

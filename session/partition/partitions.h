@@ -1,27 +1,45 @@
-/* partitions.h - N scopes that the workers of a group share by their weights
+/* partitions.h - divides N partitions among the workers of a group, by weight
  * (docs/internals/adr/0042-partitions.md).
  *
- *     group --< device "partitions" --< worker (a session)
- *       '····· partition-0 -> partition-1 -> ...    each held by a worker
+ * Each partition of a queue or table needs one owner at a time. Independent
+ * elections would give all of them to the best worker. So a partition is a
+ * scope with the usual epoch and hand-off state, but this folder chooses its
+ * holder.
  *
- * A partition is a struct device without sessions. It has a name, a scope and
- * a row, but isn't in its group's list, so elections and walks don't see it.
- * Partitions exist from the first worker's opening until the last one's end.
- * A worker is no candidate for its device or its group.
+ * For example, A and B hold six partitions each when C joins with the same
+ * weight. A and B are each asked to yield two, and C receives those four with
+ * their states. Work on the other eight continues without interruption.
  *
  *     vacant --> held --too many--> yielding --yield, or timeout--> held
  *       ^---------'---------------------'   no worker can take it
  *
- * A partition's backup is the worker that it is meant for: the successor in a
- * hand-off, or the worker that replaced its holder.
+ * - A group can have thousands of partitions, but an entry has few events. So a
+ *   change of a worker only schedules a rebalancing. Each ScopeDue then
+ *   computes the shares (shares.h), and takes a limited number of steps.
+ * - Vacant partitions come first, because nobody is doing their work.
+ * - A group runs a limited number of hand-offs at a time, since each pauses
+ *   work and may need memory for a state.
+ * - A hand-off has no offer and is never cancelled, because the holder may have
+ *   stopped already. If the successor is gone, the partition becomes vacant and
+ *   keeps its state for another worker.
+ * - A detached worker keeps its partitions for a grace period, so that a brief
+ *   disconnection moves nothing.
  *
- * A change of a worker only makes the workers' scope due. Its ScopeDue computes
- * the shares (shares.h), and takes a few steps towards them. So an entry walks
- * over a group's partitions a few times, and has few events.
+ * Partitions reuse the registry's ordinary objects:
  *
- *     table.c   makes, finds, removes and checks them
- *     shares.c  how many each worker should have
- *     moves.c   grants and hand-offs */
+ *     group --< device "partitions" --< worker (a session)
+ *       '····· partition-0 -> partition-1 -> ...    each held by a worker
+ *
+ * A partition is a struct device without sessions. It has a name, a scope and a
+ * row, but isn't in its group's list, so elections and walks don't see it. Its
+ * `backup` is the worker that it is meant for: the successor in a hand-off, or
+ * the worker that replaced its holder. The first worker creates the partitions,
+ * and they are removed with the last worker. A worker isn't a candidate for its
+ * device or its group.
+ *
+ *   table.c   creates, finds, removes and checks partitions
+ *   shares.c  computes how many partitions each worker should have
+ *   moves.c   grants partitions, and runs their hand-offs */
 #ifndef SESSION_PARTITION_PARTITIONS_H
 #define SESSION_PARTITION_PARTITIONS_H
 

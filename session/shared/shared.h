@@ -1,6 +1,15 @@
-/* shared.h - the shared data of groups: keys with their versions, and kept
- * messages. This is what the rest of session/ calls; read.h is for nodes.
- * command.proto defines the commands, and records.h the memory.
+/* shared.h - the shared data of groups: versioned keys and kept messages. The
+ * rest of session/ calls this header; nodes read through read.h.
+ *
+ * A user's devices need the same data even if they are never online together.
+ * So the data outlasts the group's last session, until it expires or a Forget
+ * erases it. Each write gets its log index as its *revision*, and a returning
+ * device asks for the changes after the last revision that it saw.
+ *
+ * For example, a phone writes theme=dark, loses its connection, and then writes
+ * theme=light through another relay. The first write may reach the log last.
+ * The phone has numbered its writes, so the registry refuses the older write,
+ * and a laptop that connects tomorrow reads "light".
  *
  * A write takes these steps, all within its one log entry:
  *
@@ -10,10 +19,29 @@
  *   write.c   checks the write's conditions and limits, and stores it
  *   change.c  drops old versions to make space, and adds the event
  *
- * Unlike a baton, the data outlasts its group's last session. It ends when it
- * expires or is forgotten (erase.c). Saved progress (progress.h) and the
- * records of jobs (jobs.h) are hidden keys, so they share these limits and
- * erasures. */
+ * These rules keep the data correct in limited memory:
+ *
+ * - A write passes all checks before it changes data, as there is no rollback.
+ * - A full cluster drops replaced versions and records of deletions. It refuses
+ *   a write rather than evict the current value of a key.
+ * - Limits count fixed costs (cost.h) instead of actual memory, and eviction
+ *   goes by revision. So all replicas refuse and drop the same items.
+ * - A group remembers the newest deletion and message that it has dropped, so a
+ *   reader learns that it has missed something.
+ * - Saved progress and job records are hidden keys, so the same limits and
+ *   erasures cover them.
+ *
+ * The other files:
+ *
+ *   records.h, group_data.c  the records in memory, and their links
+ *   layout.c, blob.c         how a record and its bytes are packed
+ *   read.c                   reads keys and messages
+ *   erase.c, due.c           expiry and Forget, and the commands for them
+ *   family.c, members.c      the sessions and room data that a Forget reaches
+ *   digest.c                 hashes names that must not be kept
+ *   tally.c, usage.c         count and report the usage of each namespace
+ *   progress.c, jobs.c       saved progress and job records
+ *   rows.c, audit.c          checkpoints and invariants */
 #ifndef SESSION_SHARED_SHARED_H
 #define SESSION_SHARED_SHARED_H
 

@@ -1,24 +1,49 @@
-/* state.h - the registry's memory. For the files of session/ alone.
+/* state.h - the registry's objects in memory, and their rows in a checkpoint.
+ * This header is internal to session/.
  *
- *   objects.h  the objects and their relations
- *   extras.h   data that few of them need
- *   find.h     finds them by name or id
- *   tabs.h     finds a device's session by its tab
- *   parents.h  finds sessions by their parent
- *   slot_contenders.h  the names behind a slot's hashes
- *   stakes.h   finds the namespaces of a lease
- *   accounts.h counts leases and revocations by their owners
- *   remnants.h former holders of removed scopes
- *   names.h    names
- *   pool.h     arrays of objects
- *   table.h    hash tables
+ * A node holds millions of sessions. It can't fail an allocation in the middle
+ * of a committed entry, or pause to write all its state to disk. So objects
+ * live in *pools*, arrays that are reserved at startup, and a checkpoint writes
+ * only the objects that have changed, each as one *row*.
  *
- * An object is named by its index in a pool, linked by pool indexes, and found
- * by hash. A million sessions take at most 700 bytes each, including devices,
- * groups, names and tables.
+ * For example, a tab reports a new battery level three times. Each command
+ * finds the session in a hash table, changes it and marks it as dirty. The next
+ * checkpoint encodes the session's row once. After a restart, the node loads
+ * the rows, rebuilds its lists and tables, and replays the rest of the log.
  *
- * After changing an object, mark it with dirty_*(): the next checkpoint writes
- * its row and updates the state hash. */
+ * - After changing an object, mark it with dirty_*(). Otherwise the change is
+ *   missing from the checkpoint and from the *state hash*, the sum of all row
+ *   hashes that reveals a diverged replica.
+ * - Objects refer to each other by pool_index, which is half the size of a
+ *   pointer. Loading can assign other indexes, so rows use ids and names.
+ * - A deleted object is unlinked at once, but keeps its memory until a
+ *   checkpoint has deleted its row. That is why the pools of sessions, devices,
+ *   groups and leases are at least twice as large as their limits.
+ * - A command checks the limits before it creates an object, so a full pool is
+ *   a bug and fails an assertion.
+ * - Data that few objects need goes into *extras*. A million sessions then take
+ *   at most 700 bytes each, including devices, groups, names and tables.
+ *
+ * Read objects.h first. The files, by job:
+ *
+ *   objects   objects.h          the objects and their relations
+ *             extras.h           data that few scopes and sessions need
+ *             features.h         the features of sessions
+ *             slot_contenders.h  the names behind a slot's hashes
+ *             remnants.h         former holders of removed scopes
+ *             accounts.h         counts of leases and revocations by owner
+ *             stored_map.h       the cluster map
+ *   lookups   find.h             objects by name or id
+ *             devices.h, tabs.h  a group's devices, and a device's sessions
+ *             parents.h          sessions by their parent group
+ *             stakes.h           the namespaces of a lease
+ *             spelling.h         the stored spelling of a name
+ *   memory    pool.h, cells.h    objects of one size, and of many sizes
+ *             names.h            strings
+ *             table.h, hash.h    hash tables
+ *   disk      dirty.c, rows.h    track and encode the changed rows
+ *             load.h, census.h   load a checkpoint
+ *   checks    audit.c            the invariants behind registry_check() */
 #ifndef SESSION_TABLE_STATE_H
 #define SESSION_TABLE_STATE_H
 
