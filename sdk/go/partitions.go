@@ -127,6 +127,7 @@ type worker struct {
 	handle, seen  string
 	calm          bool          // the last answer had no news, so the next renewal may wait
 	justListed    bool          // a save doesn't renew, so renewals must come between the saves
+	epochReturned bool          // an answer has listed a yielded epoch
 	toldWeight    any           // nil after an update without an answer
 	listed, until time.Duration // by now(): the last list's request, and the end of its right
 	stalledSince  time.Duration // by now(), while it leaves: since when no state has gone out
@@ -152,6 +153,9 @@ func (w *worker) run() {
 		p.end(ErrLost)
 	}
 	w.running.Wait()
+	if w.epochReturned {
+		w.leaveStates()
+	}
 	if w.handle != "" {
 		_ = w.close(fields{"session": w.handle, "detach": w.keep && w.ctx.Err() != nil, "begun": w.begun})
 	}
@@ -306,6 +310,24 @@ func (w *worker) saveStopped(body fields, p *part) {
 	}
 }
 
+// leaveStates leaves the states for the session that replaces this one.
+func (w *worker) leaveStates() {
+	limit, reachable := shorter(w.ttl, w.client.options.Timeout), true
+	for _, p := range w.parts {
+		p.saved = p.saved || p.unread // the close passes an unread state on
+		if !reachable || !p.hasUnsavedState() {
+			continue
+		}
+		body := p.saveRequest(p.State()).with(fields{"stopped": !p.mustErase()})
+		if err := w.fork().call(context.Background(), sessionsPath, body, 0, limit, &struct{}{}); err != nil {
+			w.saveRefusal, reachable = shown(err), !asError(err).passes()
+		} else {
+			p.saved = true
+		}
+	}
+	w.reportUnsaved()
+}
+
 func (w *worker) reportUnsaved() {
 	n, why := 0, w.saveRefusal
 	for _, p := range w.parts {
@@ -354,6 +376,7 @@ func (w *worker) take(answer *role, sent time.Duration, asked *part) bool {
 		if w.yielded[item.Partition] == item.Epoch {
 			// A relay had lost the cluster. An earlier attempt to yield may
 			// still take effect, so only a new session can work safely.
+			w.epochReturned = true
 			return false
 		}
 		p := w.parts[item.Partition]
@@ -388,8 +411,11 @@ func (w *worker) take(answer *role, sent time.Duration, asked *part) bool {
 	}
 	for _, p := range w.parts {
 		if !listed[p] {
-			p.over, p.unread = true, false
+			p.over = true
 			p.end(ErrLost)
+			if p.unread { // a yield could complete a hand-off without that state
+				delete(w.parts, p.Partition)
+			}
 		}
 	}
 	return true

@@ -376,7 +376,6 @@ static json_t *begun_of(const struct library_session *s)
 
 static void ask_close(struct library_session *s)
 {
-    s->give_up_ms = s->give_up_ms != 0 ? s->give_up_ms : now_of(s) + s->ttl_ms;
     if (has_contenders(s)) {
         post(s, LIBRARY_CLOSE_CONTENDERS, contenders_body(s, "close"));
         return;
@@ -450,7 +449,7 @@ static void ask_as_worker(struct library_session *s)
         ask_renewal(s);
         return;
     }
-    const bool fetches = s->parts[scope].unread && !s->parts[scope].lost;
+    const bool fetches = s->parts[scope].unread;
     json_t *body = body_of(s, fetches ? "renew" : "yield");
     relay_route_put(body, "partition", json_integer(scope));
     if (!fetches) {
@@ -466,7 +465,12 @@ static void ask(struct library_session *s)
 {
     const bool is_open = s->handle[0] != 0;
     if (s->phase == LIBRARY_CLOSES || (is_open && has_contenders(s))) {
-        ask_close(s);
+        if (s->give_up_ms == 0) {
+            s->give_up_ms = now_of(s) + s->ttl_ms;
+        }
+        if (!s->leaves_states || !ask_to_leave_state(s)) {
+            ask_close(s);
+        }
     } else if (is_open && s->job == LIBRARY_PARTITIONS) {
         ask_as_worker(s);
     } else if (is_open) {
@@ -491,6 +495,7 @@ static bool take_grant(struct library_session *s, uint32_t scope,
     const uint64_t epoch = relay_route_number(grant, "epoch");
     /* An earlier attempt to yield may still take effect. */
     if (epoch == part->yielded) {
+        s->leaves_states = has_jobs(s);
         enter(s, LIBRARY_CLOSES);
         return false;
     }
@@ -571,6 +576,10 @@ static void take_role(struct library_session *s, const json_t *role)
         struct library_part *part = &s->parts[scope];
         if (grants[scope] != NULL && take_grant(s, scope, grants[scope])) {
             take_right(s, scope, s->route.sent_ms + leads_ms);
+        } else if (part->unread) {
+            /* A yield could complete a hand-off without the unread state. */
+            *part = (struct library_part){.yielded = part->yielded};
+            s->holder->tasks[scope] = (struct worker_task){0};
         } else if (s->holder->tasks[scope].epoch != 0 && !part->lost) {
             coverage_of(s)->library_losses++;
             part->over = true;
@@ -617,6 +626,7 @@ static void take_contenders(struct library_session *s, const json_t *list)
 static void end_close(struct library_session *s)
 {
     s->give_up_ms = 0;
+    s->leaves_states = false;
     if (s->request == LIBRARY_CLOSE) {
         s->handle[0] = 0;
     } else {
@@ -664,6 +674,7 @@ static void take_answer(struct library_session *s, const json_t *answer)
         s->holder->tasks[s->named] = (struct worker_task){0};
         break;
     case LIBRARY_LEAVE_STATE:
+        s->give_up_ms = 0;
         s->parts[s->named].left = true;
         state_oracle_left(handover_oracle_states(handovers_of(s)),
                           term_of(s, s->named));
@@ -695,6 +706,11 @@ void library_session_take(struct library_session *s,
                                 s->began_us);
         }
         enter(s, LIBRARY_CLOSES);
+    } else if (s->leaves_states && s->request == LIBRARY_LEAVE_STATE) {
+        /* The libraries report the refusal, and go on with the next state. */
+        state_oracle_dropped(handover_oracle_states(handovers_of(s)),
+                             term_of(s, s->named));
+        s->holder->tasks[s->named] = (struct worker_task){0};
     } else {
         /* Its name is still in use, or the cluster is full or new. */
         s->route.due_ms += wait_ms_of(s);

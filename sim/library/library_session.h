@@ -71,6 +71,9 @@ struct library_session {
     uint64_t began_us; /* true time */
     int priority;
     bool tries;
+    /* A yielded epoch has returned, so it leaves its states before it closes.
+     */
+    bool leaves_states;
     bool keeps; /* a worker with a fixed name, which leaves by detaching */
     char handle[REQUEST_HANDLE_BYTES];                   /* empty: none */
     char contenders[WORKER_SLOTS][REQUEST_HANDLE_BYTES]; /* likewise */

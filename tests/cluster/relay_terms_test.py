@@ -320,6 +320,29 @@ def the_last_worker_fetches_nothing(lab: Lab) -> None:
         later.do('close')
 
 
+def a_yield_without_a_handoff(lab: Lab) -> None:
+    site = Site(lab)
+    site.baton('policy', 'set', 'acme', '-', stdin='{"state_bytes_max": 100}')
+    first = Session(site.one, 'mail', partitions=3)
+    epochs = first.epochs(3)
+    second = Session(site.one, 'mail', partitions=3, weight=0)
+    equal('too large', first.write('yield', site.one, partition=0,
+                                   epoch=epochs[0], state='x' * 200)[0], 400)
+    for first.relay in (site.one, site.two):
+        first.do('yield', partition=0, epoch=epochs[0], state='last')
+    first.do('yield', partition=0, epoch=epochs[0])
+    first.do('yield', partition=1, epoch=epochs[1] - 1, state='outdated')
+    second.do('yield', partition=1, epoch=epochs[1], state='not the holder')
+    # After a yield without a state, the work may continue.
+    first.do('yield', partition=2, epoch=epochs[2])
+    first.do('save', partition=2, epoch=epochs[2], state='saved')
+    first.do('close')
+    second.do('update', weight=1)
+    second.epochs(3)
+    equal('the states', [second.fetch(n) for n in range(3)],
+          ['last', None, 'saved'])
+
+
 def a_worker_detaches_before_a_fetch(lab: Lab) -> None:
     relay = Site(lab).one
     leave_states(Session(relay, 'mail', partitions=2), 2)
@@ -631,5 +654,5 @@ if __name__ == '__main__':
          a_try_behind_a_dead_relay, a_silent_worker_returns,
          the_last_worker_fetches_nothing, a_worker_detaches_before_a_fetch,
          lost_states_are_reported, a_close_at_a_former_relay,
-         states_cross_an_upgrade,
+         a_yield_without_a_handoff, states_cross_an_upgrade,
          workers_that_leave_no_states, a_released_relay])

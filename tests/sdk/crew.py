@@ -231,8 +231,12 @@ class Forwarding(http.server.BaseHTTPRequestHandler):
         if b'"yield"' in asked:
             self.server.forgets.discard(place)
         if place in self.server.forgets and answer.status == 200:
-            body = json.dumps(dict(json.loads(body), leads=False, leads_ms=0,
-                                   partitions=[], seen='0.0.0')).encode()
+            role = dict(json.loads(body), seen='0.0.0')
+            if place.startswith('/forgets-one/'):
+                role['partitions'] = role['partitions'][1:]
+            else:
+                role.update(leads=False, leads_ms=0, partitions=[])
+            body = json.dumps(role).encode()
         self.answer(502 if loses else answer.status, body)
 
     def refuse(self, code, error, message):
@@ -260,7 +264,7 @@ class Proxy(http.server.ThreadingHTTPServer):
     /0.5.0                does the same for that release
     a path in `closed`    answers with 503
     a path in `forgets`   shows no partitions until a yield, as if the relay had
-                          lost the cluster"""
+                          lost the cluster. /forgets-one hides only one"""
 
     request_queue_size = 128
 

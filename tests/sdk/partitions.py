@@ -136,12 +136,35 @@ def an_erasure(crew, language, group):
 
 
 def epochs_that_return(crew, language, group):
-    """No work may run under an epoch whose stop the worker has confirmed."""
+    """No work may run under an epoch whose stop the worker has confirmed. The
+    worker opens a new session, which gets all the states."""
     path = '/forgets/' + group
     share = crew.hire(language, crew.proxy.url + path).share(group, N, SHORT_MS)
     before = settle([share], [N])
     crew.proxy.forgets.add(path)
     renewed([share], before)
+    check_moves(before, settle([share], [N]), N)
+
+
+def epochs_that_return_during_work(crew, language, group):
+    """The worker sees a yielded epoch again while its other work still runs."""
+    path = '/forgets-one/' + group
+    share = crew.hire(language, crew.proxy.url + path).share(group, N, SHORT_MS)
+    before = settle([share], [N])
+    crew.proxy.forgets.add(path)
+    renewed([share], before)
+    check_moves(before, settle([share], [N]), N)
+
+
+def epochs_that_return_after_work(crew, language, group):
+    path = '/forgets/' + group
+    share = crew.hire(language, crew.proxy.url + path).share(
+        group, 1, SHORT_MS, returns=True)
+    until('the work returns', lambda: share.has('right_ends'))
+    crew.proxy.forgets.add(path)
+    until('it begins again', lambda: share.has('takes')[1:], EXPIRY_S)
+    first, second = share.has('takes')[:2]
+    equal('state', second.get('state'), state_of(first))
 
 
 def lost_workers(crew, language, group):

@@ -462,7 +462,9 @@ SLOW = (locks.a_silent_relay, slow_work.a_slow_worker, slow_work.a_slow_holder,
         slow_work.a_holder_that_never_stops, slow_work.saved_progress,
         jobs_once.once_that_dies, jobs_once.once_with_lost_answers,
         electors.an_elector_that_is_cut_off, locks.limited_waits,
-        locks.an_older_relay, slow_work.a_state_after_a_loss)
+        locks.an_older_relay, slow_work.a_state_after_a_loss,
+        partitions.epochs_that_return_during_work,
+        partitions.epochs_that_return_after_work)
 ALL_SLOW = (electors.node_rules, jobs_once.once_in_all_languages,
             slow_work.small_groups, roles.roles_of_a_page)
 # An erasure resets each watch that resumes across it, so these come last.

@@ -550,6 +550,17 @@ static bool may_yield(const struct session_op *op, enum session_baton baton)
             stopped == session_op_role(op, reported)->epoch);
 }
 
+/* True if the caller yields a partition that it still holds, with a state. That
+ * happens after a relay has lost the cluster for a moment: its answer listed no
+ * partitions, so the caller stopped them. A worker's close carries no states,
+ * so this request is the only chance to keep the state. */
+static bool must_leave_state(const struct session_op *op)
+{
+    const uint64_t epoch = stopped_epoch(op, OF_PARTITION);
+    return epoch != 0 && epoch == session_op_role(op, OF_PARTITION)->epoch &&
+           !op->yielded[OF_PARTITION] && session_op_params(op)->data.n != 0;
+}
+
 /* The result matters only for a yield or a confirmation. */
 static enum session_baton baton_of(enum session_op_action action)
 {
@@ -586,6 +597,8 @@ static bool action_is_wanted(const struct session_op *op)
     case ACT_YIELD_DEVICE:
     case ACT_YIELD_PARTITION:
         return may_yield(op, baton);
+    case ACT_LEAVE_STATE:
+        return must_leave_state(op);
     case ACT_CONFIRM_GROUP:
     case ACT_CONFIRM_DEVICE:
     case ACT_CONFIRM_PARTITION:
@@ -594,6 +607,14 @@ static bool action_is_wanted(const struct session_op *op)
         break;
     }
     return false;
+}
+
+/* True if a state wasn't left because its term has ended meanwhile, or because
+ * the cluster is too old for the command. The yield still confirms the stop. */
+static bool leave_is_moot(const struct baton_reply *reply)
+{
+    return reply->status == BATON_STALE_EPOCH ||
+           reply->status == BATON_UNSUPPORTED || reply->reason == REASON_OP;
 }
 
 static void on_acted(struct waiter *w, const struct baton_reply *reply)
@@ -616,7 +637,8 @@ static void on_acted(struct waiter *w, const struct baton_reply *reply)
     const bool late =
         yields && (reply->status == BATON_STALE_EPOCH ||
                    reply->status == BATON_CONFLICT || reply_is_gone(reply));
-    if (late || !end_if_refused(op, reply)) {
+    const bool moot = op->action == ACT_LEAVE_STATE && leave_is_moot(reply);
+    if (late || moot || !end_if_refused(op, reply)) {
         op->yielded[baton_of(op->action)] |= yields && !late;
         op->acted = true;
         op->action++;
@@ -652,6 +674,20 @@ static enum baton_status send_close(const struct session_op *op,
     return ops_command(op->client->baton, call, &command.base, NULL);
 }
 
+static enum baton_status send_left_state(const struct session_op *op,
+                                         const struct baton_call *call)
+{
+    const struct baton_handover h =
+        handover_of(op, OF_PARTITION, stopped_epoch(op, OF_PARTITION));
+    Pb__Path path = path_of(&h.scope);
+    Pb__SaveState command = PB__SAVE_STATE__INIT;
+    command.scope = &path;
+    command.epoch = h.epoch;
+    command.state = codec_binary(session_op_params(op)->data);
+    command.stopped = true;
+    return ops_command(op->client->baton, call, &command.base, NULL);
+}
+
 static enum baton_status send_command(const struct session_op *op,
                                       const struct baton_call *call)
 {
@@ -661,6 +697,9 @@ static enum baton_status send_command(const struct session_op *op,
     struct baton *b = op->client->baton;
     if (op->action == ACT_CLOSE) {
         return send_close(op, call);
+    }
+    if (op->action == ACT_LEAVE_STATE) {
+        return send_left_state(op, call);
     }
     if (op->action == ACT_WEIGHT) {
         return baton_worker_weight(b, call, op->key.id, s->weight);

@@ -25,6 +25,8 @@ export class Worker extends Session {
   readonly #retries: boolean;
   /** A yield makes the cluster ask for the next partition, which the last list lacks. */
   #hasYielded = false;
+  /** An answer has listed a yielded epoch, so a new session replaces this one. */
+  #hasEpochReturned = false;
   /** When the last list of partitions arrived. */
   #listed = 0;
   /** Undefined after an update without an answer. */
@@ -66,7 +68,7 @@ export class Worker extends Session {
       this.#weightless = sheds;
     } else if (unasked) {
       await (this.#hasYielded ? this.renew() : this.#leaveState(unasked));
-    } else if (!part || (part.unread && part.over != "lost")) {
+    } else if (!part || part.unread) {
       await this.renew(part && { partition: part.partition });
     } else if (mustErase(part)) {
       await this.#leaveState(part);
@@ -167,9 +169,15 @@ export class Worker extends Session {
     // A yielded epoch returns after a relay had lost the cluster. An earlier
     // attempt to yield may still take effect, so only a new session works safely.
     if (grants.some((one) => this.#yielded.get(one.partition) == one.epoch)) {
-      this.spent = true;
-    } else {
-      super.take(grants, until, read);
+      this.spent = this.#hasEpochReturned = true;
+      return;
+    }
+    super.take(grants, until, read);
+    for (const [partition, { unread, over }] of this.parts) {
+      // A yield could complete a hand-off without the unread state.
+      if (unread && over == "lost") {
+        this.parts.delete(partition);
+      }
     }
   }
 
@@ -221,7 +229,25 @@ export class Worker extends Session {
     }
   }
 
+  /** Leaves the states for the next session, which runs even finished work again. */
+  async #leaveStates(): Promise<void> {
+    const parts = [...this.parts.values()].filter(isToLeave);
+    for (const part of parts) {
+      const save = this.#lastSave({ ...part, isFinished: false });
+      const error = await this.saveLast(save);
+      if (!error) {
+        part.left = {};
+      } else if (passes(error)) {
+        break;
+      }
+    }
+    this.#reportUnsaved(parts);
+  }
+
   protected async finish(): Promise<void> {
+    if (this.#hasEpochReturned) {
+      await this.#leaveStates();
+    }
     const { session, leaving } = this;
     const lost = [...this.parts.values()].find(({ left }) => left?.refusal);
     if (lost) {

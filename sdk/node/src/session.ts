@@ -343,11 +343,13 @@ export abstract class Session implements Holder, Exiting {
     return sleep(ms, this.#wake.signal);
   }
 
-  /** Older relays and clusters refuse it. The close reports other errors. */
-  protected async saveLast(save: Fields): Promise<void> {
-    await this.fork()
-      .call(PATH, save, 0, this.#ttlMs)
-      .catch(() => {});
+  /** Returns its error, because the close must follow. Older relays and clusters refuse it. */
+  protected async saveLast(save: Fields): Promise<unknown> {
+    try {
+      await this.fork().call(PATH, save, 0, this.#ttlMs);
+    } catch (error) {
+      return error;
+    }
   }
 
   /**

@@ -12,7 +12,7 @@ from . import _exit
 from ._relays import LOG, Relays
 from ._route import code_of, passes
 from ._session import Part, Session, process_name
-from ._term import AsyncTerm
+from ._term import PATH, AsyncTerm
 from ._time import now, start
 from ._types import Fields, TermEnded, describe
 
@@ -45,6 +45,7 @@ class Worker(Session):
         self._yielded: dict[int, int] = {}  # each partition's last such epoch
         # Likewise. The close passes on the states of all other grants.
         self._begun: dict[str, int] = {}
+        self._epoch_returned = False  # an answer has listed a yielded epoch
         self._unanswered = False  # a cancellation has cut a request short
         weight = self._opening.get('weight')
         self._weight: int = 1 if weight is None else weight
@@ -108,12 +109,33 @@ class Worker(Session):
         while self.is_working():
             self._woken = asyncio.Future()
             await self._woken
+        if self._epoch_returned:
+            await self._leave_states()
+            self._epoch_returned = False
         if self._last:
             await self._close(session=self._last['session'], begun=self._begun,
                               detach=self._keep and self._leaving)
         self._parts, self._yielded, self._begun, self._last = {}, {}, {}, {}
         self._told_weight = self._weight
         self._opening['id'] = secrets.token_hex(16)
+
+    async def _leave_states(self) -> None:
+        """Leaves the states for the session that replaces this one."""
+        route = self._route.fork()
+        for part in self._parts.values():
+            if part.unread:
+                part.saved = True  # the close passes its state on
+            if not self._is_unsaved(part):
+                continue
+            part.finished = False  # the next session runs the work again
+            try:
+                await route.call(PATH, self._last_save(part), 0,
+                                 min(self._ttl, route.relays.timeout))
+                part.saved = True
+            except Exception as error:
+                if passes(error):
+                    break
+        self._report_unsaved()
 
     async def _step(self) -> bool:
         """Makes one request. False: the session is of no more use."""
@@ -191,7 +213,7 @@ class Worker(Session):
         if (part := due[0]).unread:
             return {'op': 'renew', 'partition': part.number}, part
         if part.must_erase():
-            return dict(self._save(part), partition=part.number), part
+            return self._last_save(part), part
         return {'op': 'yield', 'partition': part.number, 'epoch': part.epoch,
                 'state': part.state}, part
 
@@ -228,12 +250,14 @@ class Worker(Session):
                      if self._owes(part) and self._can_save(part)), None)
         if not part or (self._op == 'save' and self._must_renew()):
             return {'op': 'renew'}, None
+        return self._last_save(part), part
+
+    def _last_save(self, part: Part) -> Fields:
+        save = dict(self._save(part), partition=part.number)
         if part.must_erase():
-            return dict(self._save(part), partition=part.number), part
-        return {'op': 'save', 'partition': part.number, 'epoch': part.epoch,
-                'state': part.state, 'stopped': True,
-                'finished': part.finished or None,
-                'sequence': next(self._sequence)}, part
+            return save
+        return dict(save, state=part.state, stopped=True,
+                    finished=part.finished or None)
 
     async def _survives(self, error: Exception, carrier: Part | None) -> bool:
         """Prepares the next attempt. `carrier` has sent its state."""
@@ -261,6 +285,7 @@ class Worker(Session):
             if self._yielded.get(number) == epoch:
                 # A relay had lost the cluster. An earlier attempt to yield may
                 # still take effect, so only a new session can work safely.
+                self._epoch_returned = True
                 return False
             if number not in self._parts:
                 self._parts[number] = Part(number, epoch, 'state_bytes' in item)
@@ -275,7 +300,9 @@ class Worker(Session):
                 self._start(part, until)
         for part in gone:
             part.end('lost')
-            part.state, part.unread, part.had_state = None, False, False
+            if part.unread:
+                # A yield could complete a hand-off without the unread state.
+                del self._parts[part.number]
         return True
 
     def _start(self, part: Part, until: float) -> None:
