@@ -139,7 +139,7 @@ func (s *candidate) handOver(term *Term) error {
 	}
 	// If no run was due, the state still belongs to another key's unfinished run.
 	finished := term.finished.Load() && (!s.ofJob || term.runKey != "")
-	return s.leave(term.handle, stateWithKey(state, term.runKey), finished)
+	return s.leave(term.handle, term.Epoch, stateWithKey(state, term.runKey), finished)
 }
 
 // pollWait returns for how long a waiter's next renewal may wait for news.
@@ -294,9 +294,9 @@ func (s *candidate) keep(ctx context.Context, term *Term, last *role, wait time.
 }
 
 // leave closes a session, even if its state is refused.
-func (s *candidate) leave(session string, state Payload, finished bool) (refused error) {
+func (s *candidate) leave(session string, epoch uint64, state Payload, finished bool) (refused error) {
 	if len(state) > 0 {
-		body := fields{"session": session, "state_base64": state}
+		body := fields{"session": session, "epoch": epoch, "state_base64": state}
 		if refused = s.close(body.with(fields{"finished": finished})); refused == nil {
 			return nil
 		}
@@ -316,7 +316,7 @@ func (s *candidate) closeOthers(kept *role) {
 		}
 		delete(s.roles, slot)
 		if r.state() != nil {
-			_ = s.leave(r.Session, r.state(), false)
+			_ = s.leave(r.Session, r.Epoch, r.state(), false)
 		} else {
 			// A grant may have come since the last answer. Its state stays, as unseen.
 			rest = append(rest, fields{"session": r.Session, "seen": "0.0.0"})

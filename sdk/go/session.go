@@ -142,9 +142,10 @@ func (s *session) close(body fields) error {
 	if err == nil || asError(err).passes() {
 		return nil
 	}
-	// Relays refuse "begun" before 0.5.0, and "finished" before 0.6.0.
-	if (body["begun"] != nil || body["finished"] != nil) && asError(err).hasCode(400) {
+	// Relays refuse "begun" before 0.5.0, and the others before 0.6.0.
+	if (body["begun"] != nil || body["epoch"] != nil || body["finished"] != nil) && asError(err).hasCode(400) {
 		delete(body, "begun")
+		delete(body, "epoch")
 		delete(body, "finished")
 		return s.close(body)
 	}

@@ -396,6 +396,13 @@ static void ask_close(struct library_session *s)
         relay_route_put(body, "detach", json_boolean(s->keeps));
     } else if (s->holder->tasks[s->first].epoch != 0) {
         relay_route_put(body, "state", state_of(s, s->first));
+        /* Released libraries name no epoch, which must be safe until the next
+         * grant. Only runs with jobs follow the grants. */
+        const struct worker_term term = term_of(s, s->first);
+        if (!has_jobs(s) || handover_oracle_is_over(handovers_of(s), term)) {
+            relay_route_put(body, "epoch",
+                            json_integer((json_int_t)term.epoch));
+        }
     }
     post(s, LIBRARY_CLOSE, body);
 }

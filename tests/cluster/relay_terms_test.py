@@ -4,6 +4,7 @@ import contextlib
 import functools
 import hashlib
 import http.client
+import itertools
 import json
 import os
 import signal
@@ -406,6 +407,31 @@ def a_close_at_a_former_relay(lab: Lab) -> None:
     equal("its successor's", third.lead()['state'], 'new')
 
 
+def a_close_after_a_missed_grant(lab: Lab) -> None:
+    """The caller regains the baton, but never reads the answer that says so."""
+    site = Site(lab)
+    site.baton('policy', 'set', 'acme', '-', stdin='{"cooldown_ms": 1000}')
+    scopes: list[tuple[Json, Json]] = [({}, {}), ({'slots': 1}, {'slot': 0})]
+    for n, ((options, scope), relay, state) in enumerate(itertools.product(
+            scopes, (site.one, site.two), ('new', None))):
+        user = f'missed-{n}'
+        first, second = (Session(site.one, user, **options or {'device': name})
+                         for name in 'ab')
+        epoch = first.lead()['epoch']
+        operate(site.one, 'demote', user=user, reason='test', **scope)
+        first.do('yield', epoch=epoch)
+        second.do('close', epoch=second.lead()['epoch'], state=state)
+        assert first.lead()['epoch'] > epoch
+        first.relay = relay
+        first.do('close', epoch=epoch, state='old')
+        equal(user, Session(relay, user, **options).lead().get('state'), state)
+    for named in ({'session': Session(site.one, 'a', partitions=1).handle},
+                  {'session': Session(site.one, 'b', device_baton=True).handle},
+                  {'sessions': [Session(site.one, 'c').handle]}):
+        equal(named, outcome(site.one, SESSIONS, op='close', epoch=1,
+                             **named)[0], 400)
+
+
 def states_cross_an_upgrade(lab: Lab) -> None:
     """Before each node's upgrade, one state is handed over and one is left."""
     cluster = lab.cluster(start=False, checkpoint_entries=16)
@@ -654,5 +680,6 @@ if __name__ == '__main__':
          a_try_behind_a_dead_relay, a_silent_worker_returns,
          the_last_worker_fetches_nothing, a_worker_detaches_before_a_fetch,
          lost_states_are_reported, a_close_at_a_former_relay,
-         a_yield_without_a_handoff, states_cross_an_upgrade,
+         a_yield_without_a_handoff, a_close_after_a_missed_grant,
+         states_cross_an_upgrade,
          workers_that_leave_no_states, a_released_relay])

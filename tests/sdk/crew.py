@@ -32,6 +32,11 @@ NEWER = {'stop_ms', 'in_order', 'process', 'try', 'repartition', 'sequence',
          'stopped', 'value', 'begun', 'finished'}
 
 
+def is_since_0_6(request):
+    return request.get('finished') or (request.get('op') == 'close'
+                                       and request.get('epoch'))
+
+
 def token(user='server', **claims):
     return ws.token(SECRET, user, baton_scope=PERMISSIONS, **claims)
 
@@ -205,6 +210,8 @@ class Forwarding(http.server.BaseHTTPRequestHandler):
         place, _, path = self.path.partition('/v1/')
         asked = self.rfile.read(int(self.headers['Content-Length']))
         self.server.last[place, path] = asked
+        if b'"close"' in asked:
+            self.server.last[place, 'close'] = asked
         if place in self.server.closed:
             self.refuse(503, 'UNAVAILABLE', 'no majority')
         elif place == '/older' and path == 'jobs':
@@ -212,7 +219,7 @@ class Forwarding(http.server.BaseHTTPRequestHandler):
         elif place == '/older' and path == 'sessions' and any(
                 json.loads(asked).get(name) is not None for name in NEWER):
             self.refuse(400, 'INVALID', 'a field is unknown')
-        elif place == '/0.5.0' and json.loads(asked).get('finished'):
+        elif place in ('/older', '/0.5.0') and is_since_0_6(json.loads(asked)):
             self.refuse(400, 'INVALID', 'a field is unknown')
         else:
             self.forward(place, path, asked)
@@ -272,7 +279,7 @@ class Proxy(http.server.ThreadingHTTPServer):
         super().__init__(('127.0.0.1', 0), Forwarding)
         self.relay, self.forgets = relay, set()
         self.closed, self.asked = set(), set()
-        self.last = {}  # the last body for each place and route
+        self.last = {}  # the last body for each place, by route or "close"
         self.url = 'http://127.0.0.1:%d' % self.server_port
         threading.Thread(target=self.serve_forever, daemon=True).start()
 

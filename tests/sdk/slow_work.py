@@ -185,7 +185,7 @@ def finished_partitions(crew: Crew, language: str, group: str) -> None:
 
 
 def finished_at_an_older_relay(crew: Crew, language: str, group: str) -> None:
-    """The relay refuses `finished`, which must not lose the state."""
+    """The relay refuses `finished` and `epoch`, but the state arrives."""
     worker = crew.hire(language, crew.proxy.url + '/0.5.0')
     holder = worker.lead(group, state=1)
     holder.leads()
@@ -240,6 +240,10 @@ def a_close_names_the_work(crew: Crew, language: str, group: str) -> None:
     share.stop()
     part(json.loads(crew.proxy.last['/' + group, 'sessions']), op='close',
          begun={str(number): term['epoch'] for number, term in held.items()})
+    holder = share.worker.lead(group + '-baton', state=1)
+    epoch = holder.leads()['epoch']
+    equal('its end', holder.end().ends(), None)
+    part(json.loads(crew.proxy.last['/' + group, 'close']), epoch=epoch)
 
 
 def states_without_space(crew: Crew, language: str, group: str) -> None:

@@ -645,8 +645,8 @@ static void on_acted(struct waiter *w, const struct baton_reply *reply)
     }
 }
 
-/* The caller's `seen` or `begun` is better than our record, because the caller
- * may not have read our last answer. */
+/* The caller's `epoch`, `seen` or `begun` is better than our record, because
+ * the caller may not have read our last answer. */
 static enum baton_status send_close(const struct session_op *op,
                                     const struct baton_call *call)
 {
@@ -661,7 +661,11 @@ static enum baton_status send_close(const struct session_op *op,
     if (!command.detach) {
         command.state = codec_binary(r->data);
     }
-    if (r->sessions.named[op - op->request->ops].has_seen) {
+    if (r->epoch != 0) {
+        command.unseen_from = r->epoch + 1;
+        /* The cluster fully trusts unseen_from only with an attachment. */
+        command.attachment = op->watch.session->attachment;
+    } else if (r->sessions.named[op - op->request->ops].has_seen) {
         command.unseen_from = max_u64(seen[OF_GROUP], seen[OF_DEVICE]) + 1;
     } else {
         http_session_put_unseen(op->watch.session, r->sessions.begun, unseen,
@@ -979,9 +983,10 @@ void session_op_begin(struct session_op *op)
     }
     /* The caller's close skips the read, so that the next holder begins sooner.
      * If the session has moved to another relay, the cluster refuses the close,
-     * and on_acted() falls back to a read. */
+     * and on_acted() falls back to a read. The close needs the attachment,
+     * which a record lacks between its first attach and the next read. */
     if (session_op_params(op)->op == OP_CLOSE && !key_is_plain(&op->key) &&
-        key_matches(op, s)) {
+        key_matches(op, s) && s->attachment != 0) {
         http_session_watch(&op->watch, s);
         op->stage = STAGE_ACT;
     }

@@ -408,6 +408,14 @@ static bool read_handoff(const struct request_fields *in, struct api_request *r)
         !field_number(in, F_DEVICE_EPOCH, &r->sessions.device_epoch)) {
         return false;
     }
+    /* One epoch can't describe the terms of several batons. */
+    const uint32_t traits = r->sessions.named[0].key.traits;
+    if (r->op == OP_CLOSE && r->epoch != 0 &&
+        (r->sessions.many ||
+         (traits & (TRAIT_WORKER | TRAIT_DEVICE_BATON)) != 0)) {
+        return fields_refuse(in, "close takes epoch only for one session, "
+                                 "without partitions or device_baton");
+    }
     return r->op != OP_YIELD || r->epoch != 0 ||
            r->sessions.device_epoch != 0 ||
            fields_refuse(in, "yield needs epoch or device_epoch");

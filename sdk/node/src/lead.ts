@@ -213,12 +213,13 @@ class Candidate extends Session {
     if (this.#hasMoved) {
       return closesOf([{ session }]);
     }
-    const state = this.#term?.storedState;
-    const finished =
-      (state != undefined && this.#term?.isFinished) || undefined;
-    return this.#term
-      ? [{ session, state, finished }]
-      : closesOf([{ ...this.parts.get(0), session }, ...this.#contenders]);
+    if (!this.#term) {
+      return closesOf([{ ...this.parts.get(0), session }, ...this.#contenders]);
+    }
+    const { storedState: state, epoch, isFinished } = this.#term;
+    return state == undefined
+      ? [{ session }]
+      : [{ session, state, epoch, finished: isFinished || undefined }];
   }
 
   /** Returns the refusal of a state. */
@@ -234,9 +235,9 @@ class Candidate extends Session {
 function closesOf(roles: Partial<Role>[]): Fields[] {
   const closes: Fields[] = [];
   const sessions = [];
-  for (const { session, state } of roles) {
+  for (const { session, state, epoch } of roles) {
     if (state != undefined) {
-      closes.push({ session, state });
+      closes.push({ session, state, epoch });
     } else if (session) {
       sessions.push({ session, seen: NOTHING_SEEN });
     }

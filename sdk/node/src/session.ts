@@ -178,8 +178,8 @@ export abstract class Session implements Holder, Exiting {
       try {
         const path = fields.op == "finish" ? JOBS_PATH : PATH;
         const mayFail = fields.op == "save" && !fields.stopped; // as in saveLast()
-        const { finished, ...older } = fields;
-        const olderBody = finished ? encodeSync(older, () => {}) : undefined;
+        const older = forOlderRelay(fields);
+        const olderBody = older && encodeSync(older, () => {});
         return { path, body: encodeSync(fields, warn), olderBody, mayFail };
       } catch (error) {
         warn(`a state is lost at the exit: ${error}`);
@@ -377,9 +377,8 @@ export abstract class Session implements Holder, Exiting {
       if (passes(error)) {
         return;
       }
-      const { begun, finished, ...older } = fields;
-      if ((begun || finished) && hasCode(error, 400)) {
-        // Relays refuse `begun` before 0.5.0, and `finished` before 0.6.0.
+      const older = forOlderRelay({ op: "close", ...fields });
+      if (older && hasCode(error, 400)) {
         return this.close(older, mostMs);
       }
       route.relays.report(error);
@@ -389,6 +388,18 @@ export abstract class Session implements Holder, Exiting {
       }
     }
   }
+}
+
+/**
+ * Returns the request without its newer fields, if it has any. Relays refuse
+ * `begun` before 0.5.0, and `finished` and a close's `epoch` before 0.6.0.
+ */
+function forOlderRelay(fields: Fields): Fields | undefined {
+  const { begun, finished, ...older } = fields;
+  if (older.op == "close" && older.epoch) {
+    return { ...older, epoch: undefined };
+  }
+  return begun || finished ? older : undefined;
 }
 
 function end(part: Part, reason: "handoff" | "lost", why?: string): void {

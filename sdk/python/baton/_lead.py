@@ -203,6 +203,7 @@ class Candidate(Session, Turn[AsyncTerm]):
             if role.get('state') is not None:
                 refused = await self._close(session=role['session'],
                                             state=role['state'],
+                                            epoch=role['epoch'],
                                             finished=role.get('finished'))
                 if not refused:
                     del self._roles[n]

@@ -194,10 +194,11 @@ class Session:
                             "raise the policy's keys_max, shared_bytes_max or "
                             'value_bytes_max', self.group, lost)
         except Exception as error:
-            # Relays refuse `begun` before 0.5.0, and `finished` before 0.6.0.
-            for name in ('begun', 'finished'):
-                if code_of(error) == 400 and fields.pop(name, None) is not None:
-                    return await self._close(**fields)
+            # Relays refuse `begun` before 0.5.0, and the others before 0.6.0.
+            newer = [name for name in ('begun', 'epoch', 'finished')
+                     if fields.pop(name, None) is not None]
+            if newer and code_of(error) == 400:
+                return await self._close(**fields)
             if not passes(error):
                 relays.report(error)
                 return error
