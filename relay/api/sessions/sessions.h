@@ -13,6 +13,7 @@
  *                      runs them in rounds. A renewal may wait here for news.
  *   session_op.c       opens or finds the session, attaches it to our lease,
  *                      and sends the request's commands.
+ *   session_command.c  chooses and builds those commands.
  *   session_answer.c   computes the rights, and writes the JSON.
  *
  * `save` and `publish` take a shorter way (session_term.h).
