@@ -69,7 +69,7 @@ static int check_name(const struct cli *c, const char *what, const char *name,
     char has[CANON_FAULT_BYTES];
     struct canon_fault fault;
     const struct bytes given = {(const uint8_t *)name, n};
-    if (canon_name(given, (struct canon_room){room, sizeof room}, &fault)
+    if (canon_name(given, (struct canon_buffer){room, sizeof room}, &fault)
                 .data != NULL ||
         utf8_is_name(given, NAME_BYTES_MAX)) {
         return CLI_DONE;

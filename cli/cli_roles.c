@@ -15,7 +15,7 @@ int cli_roles_check(struct cli *c)
         return CLI_DONE;
     }
     struct canon_fault unused;
-    const struct canon_room room = {c->role.form, sizeof c->role.form};
+    const struct canon_buffer room = {c->role.form, sizeof c->role.form};
     const struct bytes form =
         canon_text(codec_text(c->role.name), room, &unused);
     const char *name = form.n > 0 ? (const char *)form.data : "";

@@ -47,7 +47,7 @@ bool access_is_grant(const Pb__AccessGrant *grant)
     uint8_t room[NAME_BYTES_MAX + 1];
     struct canon_fault fault;
     const struct bytes form =
-        canon_name(pattern, (struct canon_room){room, sizeof room}, &fault);
+        canon_name(pattern, (struct canon_buffer){room, sizeof room}, &fault);
     return form.data != NULL && form.n == pattern.n &&
            memcmp(form.data, pattern.data, form.n) == 0;
 }

@@ -451,7 +451,7 @@ static bool canonicalize(struct bytes in, bool has_slash, struct form *out,
 /* A separate function, because it needs several KiB of stack and few names need
  * it. */
 static __attribute__((noinline)) struct bytes
-make(struct bytes in, bool has_slash, struct canon_room room,
+make(struct bytes in, bool has_slash, struct canon_buffer room,
      struct canon_fault *out_fault)
 {
     struct form form;
@@ -468,7 +468,7 @@ bool canon_is_plain(struct bytes in)
     return in.n > 0 && in.n <= NAME_BYTES_MAX && is_canonical(in, false);
 }
 
-struct bytes canon_name(struct bytes in, struct canon_room room,
+struct bytes canon_name(struct bytes in, struct canon_buffer room,
                         struct canon_fault *out_fault)
 {
     ASSERT(room.data != NULL && room.n > 0);
@@ -485,7 +485,7 @@ struct bytes canon_name(struct bytes in, struct canon_room room,
     return form;
 }
 
-struct bytes canon_text(struct bytes in, struct canon_room room,
+struct bytes canon_text(struct bytes in, struct canon_buffer room,
                         struct canon_fault *out_fault)
 {
     ASSERT(room.data != NULL && room.n > 0);

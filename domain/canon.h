@@ -21,7 +21,7 @@
 #include "util/base.h"
 
 /* Space for a form of up to n - 1 bytes and its NUL. */
-struct canon_room {
+struct canon_buffer {
     uint8_t *data;
     size_t n;
 };
@@ -38,14 +38,14 @@ struct canon_fault {
 /* Returns the canonical form of a namespace's, group's, device's or tab's name:
  * `in` itself if it is canonical, else a copy in `room`. Returns no data if the
  * name is refused; *out_fault says why. The result passes utf8_is_name(). */
-MUST_USE struct bytes canon_name(struct bytes in, struct canon_room room,
+MUST_USE struct bytes canon_name(struct bytes in, struct canon_buffer room,
                                  struct canon_fault *out_fault);
 
 /* True for nearly every name: certainly canonical. False means nothing. */
 bool canon_is_plain(struct bytes in);
 
 /* Like canon_name(), for a label or a key: it may be empty and contain '/'. */
-MUST_USE struct bytes canon_text(struct bytes in, struct canon_room room,
+MUST_USE struct bytes canon_text(struct bytes in, struct canon_buffer room,
                                  struct canon_fault *out_fault);
 
 /* Convert a fault to and from the detail of a refusal (domain/status.h). */

@@ -80,7 +80,7 @@ static int take_grant(const struct cli *c, const char *text,
     if (equals != NULL) {
         name = canon_name(
             (struct bytes){(const uint8_t *)text, (size_t)(equals - text)},
-            (struct canon_room){canonical, sizeof canonical}, &fault);
+            (struct canon_buffer){canonical, sizeof canonical}, &fault);
     }
     if (name.data == NULL) {
         return cli_usage(c, "--allow needs NAMESPACE=VERB,..., not \"%s\"",

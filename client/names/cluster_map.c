@@ -106,7 +106,8 @@ static bool read_pattern(const struct map_reading *r, const char *text,
                                        : "a namespace is missing before an = "
                                          "or beside a |");
     }
-    name = canon_name(name, (struct canon_room){buffer, sizeof buffer}, &fault);
+    name =
+        canon_name(name, (struct canon_buffer){buffer, sizeof buffer}, &fault);
     if (name.data == NULL) {
         const bool known = canon_fault_text(fault, has, sizeof has) > 0;
         return complain(r,

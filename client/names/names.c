@@ -13,7 +13,7 @@ void names_form(const char *given, char out[NAME_BYTES_MAX + 1])
     struct canon_fault fault;
     const struct bytes name = codec_text(given);
     struct bytes form =
-        canon_name(name, (struct canon_room){buffer, sizeof buffer}, &fault);
+        canon_name(name, (struct canon_buffer){buffer, sizeof buffer}, &fault);
     if (form.data == NULL) {
         /* a node has refused the name, or will */
         form = (struct bytes){name.data, min_u64(name.n, NAME_BYTES_MAX)};
@@ -42,6 +42,6 @@ bool names_keep(const char *given, char out[NAME_BYTES_MAX + 1])
     }
     /* Labels may contain '/'; in names, the node refuses it. */
     struct canon_fault fault;
-    const struct canon_room room = {(uint8_t *)out, NAME_BYTES_MAX + 1};
+    const struct canon_buffer room = {(uint8_t *)out, NAME_BYTES_MAX + 1};
     return canon_text(codec_text(given), room, &fault).data != NULL;
 }

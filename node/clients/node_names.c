@@ -17,7 +17,8 @@ static bool canonical_label(Pb__OpenLease *c, struct asked *asked,
                             struct refusal *out)
 {
     struct canon_fault fault;
-    const struct canon_room room = {asked->buffer[0], sizeof asked->buffer[0]};
+    const struct canon_buffer room = {asked->buffer[0],
+                                      sizeof asked->buffer[0]};
     const struct bytes form = canon_text(codec_text(c->label), room, &fault);
     if (form.data == NULL) {
         return refuse(out, REASON_LABEL, canon_fault_detail(fault));
@@ -81,7 +82,7 @@ static bool canonical_contender(struct node *n, Pb__OpenSession *c,
             return false;
         }
         struct canon_fault fault;
-        const struct canon_room room = {buffer, NAME_BYTES_MAX + 1};
+        const struct canon_buffer room = {buffer, NAME_BYTES_MAX + 1};
         const struct bytes given = codec_text(*names[i]);
         const struct bytes form =
             given.n == 0 ? given : canon_name(given, room, &fault);

@@ -266,7 +266,7 @@ void config_name_cluster(struct config *c)
     struct canon_fault fault;
     const struct bytes form =
         canon_text(codec_text(c->cluster),
-                   (struct canon_room){buffer, sizeof buffer}, &fault);
+                   (struct canon_buffer){buffer, sizeof buffer}, &fault);
     memcpy(c->cluster_given, c->cluster, sizeof c->cluster_given);
     if (form.n > 0) {
         memmove(c->cluster, form.data, form.n);

@@ -468,7 +468,7 @@ static bool resolve_role(struct bytes role, Pb__Path *path,
     struct canon_fault fault;
     Pb__Contender names = PB__CONTENDER__INIT;
     names.pool = answer_text(canon_text(
-        role, (struct canon_room){forms[0], sizeof forms[0]}, &fault));
+        role, (struct canon_buffer){forms[0], sizeof forms[0]}, &fault));
     names.device =
         answer_text(spelling_key(codec_text(path->device), forms[1]));
     names.per_device = names.device[0] != '\0';

@@ -210,7 +210,7 @@ bool fields_check(const struct request_fields *in, enum request_op op)
 }
 
 /* Writes a name's canonical form to `out`. `label` begins the error's sentence.
- * A canon_room is a buffer, and unrelated to the rooms that users share. */
+ * A canon_buffer is a buffer, and unrelated to the rooms that users share. */
 static bool value_name(const struct request_fields *in, const char *label,
                        const json_t *value, char out[NAME_BYTES_MAX + 1])
 {
@@ -219,7 +219,7 @@ static bool value_name(const struct request_fields *in, const char *label,
     char digits[JSON_DIGITS_BYTES];
     struct bytes name = json_scan_id(value, digits);
     if (name.data != NULL) {
-        const struct canon_room space = {(uint8_t *)out, NAME_BYTES_MAX + 1};
+        const struct canon_buffer space = {(uint8_t *)out, NAME_BYTES_MAX + 1};
         name = canon_name(name, space, &error);
     }
     if (name.data == NULL) {

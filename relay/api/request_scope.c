@@ -54,8 +54,8 @@ bool fields_read_role(const struct request_fields *in, struct api_request *r)
     struct canon_fault fault;
     struct bytes name = value_string(in->values[F_ROLE]);
     if (name.data != NULL) {
-        const struct canon_room space = {(uint8_t *)r->role.name,
-                                         SLOT_POOL_BYTES_MAX + 1};
+        const struct canon_buffer space = {(uint8_t *)r->role.name,
+                                           SLOT_POOL_BYTES_MAX + 1};
         name = canon_text(name, space, &fault);
     }
     if (name.n > 0) {

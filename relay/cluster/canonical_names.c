@@ -12,7 +12,7 @@
 #include "relay/hub/hub.h"
 
 typedef struct bytes (*canon_function)(struct bytes in,
-                                       struct canon_room buffer,
+                                       struct canon_buffer buffer,
                                        struct canon_fault *out_error);
 
 /* Returns the canonical spelling, of at most `bytes` bytes. Returns `given` if
@@ -25,7 +25,7 @@ static const char *canonical(const char *given, canon_function convert,
     if (in.n == 0 || canon_is_plain(in)) {
         return given;
     }
-    const struct canon_room buffer = {arena_alloc(a, bytes + 1), bytes + 1};
+    const struct canon_buffer buffer = {arena_alloc(a, bytes + 1), bytes + 1};
     if (buffer.data == NULL) {
         return given;
     }

@@ -436,7 +436,7 @@ static bool add_reported(struct relay_config *c, struct bytes given)
     char name[NAME_BYTES_MAX + 1];
     struct canon_fault error;
     const struct bytes canonical = canon_name(
-        given, (struct canon_room){(uint8_t *)name, sizeof name}, &error);
+        given, (struct canon_buffer){(uint8_t *)name, sizeof name}, &error);
     if (canonical.data == NULL || c->reported_n == REPORTED_MAX) {
         return false;
     }
@@ -502,7 +502,7 @@ static bool check_names(const struct relay_check *k)
         const bool is_label = names[i].value == k->c->label;
         const struct bytes canonical = (is_label ? canon_text : canon_name)(
             codec_text(names[i].value),
-            (struct canon_room){buffer, sizeof buffer}, &error);
+            (struct canon_buffer){buffer, sizeof buffer}, &error);
         if (canonical.data != NULL) {
             memmove(names[i].value, canonical.data, canonical.n);
             names[i].value[canonical.n] = '\0';

@@ -82,7 +82,7 @@ static struct token_stamp stamp_of(const struct edge *e,
 {
     char device[NAME_BYTES_MAX + 1] = "";
     struct canon_fault error;
-    const struct canon_room buffer = {(uint8_t *)device, sizeof device};
+    const struct canon_buffer buffer = {(uint8_t *)device, sizeof device};
     const struct bytes canonical =
         canon_name(codec_text(given), buffer, &error);
     if (canonical.data != NULL) {

@@ -158,7 +158,7 @@ static Pb__CloseCode check_token(const struct hub *h, const char *device,
 static void write_canonical(const char *name, char out[NAME_BYTES_MAX + 1])
 {
     struct canon_fault error;
-    const struct canon_room buffer = {(uint8_t *)out, NAME_BYTES_MAX + 1};
+    const struct canon_buffer buffer = {(uint8_t *)out, NAME_BYTES_MAX + 1};
     const struct bytes form = canon_name(codec_text(name), buffer, &error);
     ASSERT(form.data != NULL);
     memmove(out, form.data, form.n);

@@ -55,8 +55,8 @@ const char *hub_name_error(struct hub *h, const char *whose, const char *name)
     uint8_t buffer[NAME_BYTES_MAX + 1];
     char detail[CANON_FAULT_BYTES];
     struct canon_fault error;
-    if (canon_name(codec_text(name), (struct canon_room){buffer, sizeof buffer},
-                   &error)
+    if (canon_name(codec_text(name),
+                   (struct canon_buffer){buffer, sizeof buffer}, &error)
             .data != NULL) {
         return NULL;
     }
@@ -77,7 +77,7 @@ bool hub_name_is_canonical(const char *name)
     uint8_t buffer[NAME_BYTES_MAX + 1];
     struct canon_fault error;
     const struct bytes form = canon_name(
-        codec_text(name), (struct canon_room){buffer, sizeof buffer}, &error);
+        codec_text(name), (struct canon_buffer){buffer, sizeof buffer}, &error);
     return form.data != NULL && bytes_same(form, codec_text(name));
 }
 

@@ -214,8 +214,8 @@ static bool read_name(const json_t *claims, const char *claim,
     const json_t *value = find(claims, claim);
     const struct bytes name = json_scan_id(value, digits);
     struct canon_fault error = {0};
-    /* A canon_room is an output buffer; it is unrelated to Baton's rooms. */
-    const struct canon_room buffer = {(uint8_t *)out, NAME_BYTES_MAX + 1};
+    /* A canon_buffer is an output buffer; it is unrelated to Baton's rooms. */
+    const struct canon_buffer buffer = {(uint8_t *)out, NAME_BYTES_MAX + 1};
     const struct bytes canonical =
         name.data == NULL ? name : canon_name(name, buffer, &error);
     if (canonical.data == NULL) {

@@ -43,11 +43,11 @@ static const char *add_pattern(const char *pattern, const json_t *value,
     uint8_t buffer[NAME_BYTES_MAX + 1];
     struct canon_fault error;
     uint32_t rights = 0;
-    /* Patterns get the same canonical spelling as names. A canon_room is only
+    /* Patterns get the same canonical spelling as names. A canon_buffer is only
      * the output buffer; it is unrelated to Baton's rooms. */
     const struct bytes canonical =
         canon_name(codec_text(pattern),
-                   (struct canon_room){buffer, sizeof buffer}, &error);
+                   (struct canon_buffer){buffer, sizeof buffer}, &error);
     if (canonical.data == NULL ||
         memchr(canonical.data, '*', canonical.n - 1) != NULL) {
         return "names of rooms, without / and with * only at the end";

@@ -233,7 +233,7 @@ void backend_seen(struct backend *b, const struct token_grant *grant,
         return;
     }
     const struct bytes canonical = canon_name(
-        codec_text(device), (struct canon_room){(uint8_t *)name, sizeof name},
+        codec_text(device), (struct canon_buffer){(uint8_t *)name, sizeof name},
         &name_error);
     if (canonical.data != NULL) {
         memmove(name, canonical.data, canonical.n);

@@ -27,7 +27,7 @@ struct bytes spelling_key(struct bytes name, uint8_t buffer[NAME_BYTES_MAX + 1])
 {
     struct canon_fault fault;
     const struct bytes form = canon_name(
-        name, (struct canon_room){buffer, NAME_BYTES_MAX + 1}, &fault);
+        name, (struct canon_buffer){buffer, NAME_BYTES_MAX + 1}, &fault);
     return form.data == NULL ? name : form;
 }
 
@@ -45,7 +45,7 @@ static bool is_odd(struct bytes name)
     uint8_t buffer[NAME_BYTES_MAX + 1];
     struct canon_fault fault;
     const struct bytes form = canon_name(
-        name, (struct canon_room){buffer, NAME_BYTES_MAX + 1}, &fault);
+        name, (struct canon_buffer){buffer, NAME_BYTES_MAX + 1}, &fault);
     return form.data == NULL || !bytes_same(form, name);
 }
 
@@ -297,8 +297,8 @@ enum baton_status registry_ask(const struct registry *r, struct asked *asked,
     bool refused[ASKED_PARTS] = {false};
     bool stored[ASKED_PARTS] = {false};
     for (size_t i = 0; i < ASKED_PARTS; i++) {
-        const struct canon_room buffer = {asked->buffer[i],
-                                          sizeof asked->buffer[i]};
+        const struct canon_buffer buffer = {asked->buffer[i],
+                                            sizeof asked->buffer[i]};
         c.given[i] = check_bytes(asked->parts[i]);
         asked->keys[i] = c.given[i];
         if (c.given[i].n == 0) {

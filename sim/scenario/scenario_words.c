@@ -115,7 +115,7 @@ static void settle_word(struct token *t)
     uint8_t room[TOKEN_BYTES];
     struct canon_fault fault;
     const struct bytes form = canon_text(
-        codec_text(t->text), (struct canon_room){room, sizeof room}, &fault);
+        codec_text(t->text), (struct canon_buffer){room, sizeof room}, &fault);
     if (form.n > 0) {
         memmove(t->text, form.data, form.n);
         t->text[form.n] = 0;

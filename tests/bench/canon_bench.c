@@ -31,7 +31,7 @@ static double best_ns(struct bytes name)
             uint8_t room[NAME_BYTES_MAX + 1];
             struct canon_fault fault;
             const struct bytes form = canon_name(
-                name, (struct canon_room){room, sizeof room}, &fault);
+                name, (struct canon_buffer){room, sizeof room}, &fault);
             ASSERT(form.n > 0);
         }
         const double took = (now_ns() - began) / TIMES;

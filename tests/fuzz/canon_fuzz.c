@@ -10,7 +10,7 @@
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size);
 
-typedef struct bytes (*canon)(struct bytes in, struct canon_room room,
+typedef struct bytes (*canon)(struct bytes in, struct canon_buffer room,
                               struct canon_fault *out_fault);
 
 static void check(canon to_form, struct bytes in, size_t least)
@@ -20,7 +20,7 @@ static void check(canon to_form, struct bytes in, size_t least)
     char why[CANON_FAULT_BYTES];
     struct canon_fault fault;
     const struct bytes form =
-        to_form(in, (struct canon_room){once, sizeof once}, &fault);
+        to_form(in, (struct canon_buffer){once, sizeof once}, &fault);
     if (form.data == NULL) {
         const size_t n = canon_fault_text(fault, why, sizeof why);
         ASSERT(
@@ -32,7 +32,7 @@ static void check(canon to_form, struct bytes in, size_t least)
     ASSERT(form.n >= least && form.n <= NAME_BYTES_MAX);
     ASSERT(utf8_is_text(form, NAME_BYTES_MAX));
     const struct bytes again =
-        to_form(form, (struct canon_room){twice, sizeof twice}, &fault);
+        to_form(form, (struct canon_buffer){twice, sizeof twice}, &fault);
     ASSERT(again.n == form.n);
     ASSERT(form.n == 0 || memcmp(again.data, form.data, form.n) == 0);
 }

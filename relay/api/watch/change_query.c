@@ -138,9 +138,9 @@ static const char *read_group(const char *given, bool room,
     _Static_assert(ROOM_NAME_BYTES_MAX == 117, "as in the sentence");
     char name[NAME_BYTES_MAX + 1] = "";
     struct canon_fault name_error;
-    /* A canon_room is an output buffer, and unrelated to `room`. */
+    /* A canon_buffer is an output buffer, and unrelated to `room`. */
     const struct bytes canonical = canon_name(
-        codec_text(given), (struct canon_room){(uint8_t *)name, sizeof name},
+        codec_text(given), (struct canon_buffer){(uint8_t *)name, sizeof name},
         &name_error);
     if (canonical.data != NULL) {
         memmove(name, canonical.data, canonical.n);

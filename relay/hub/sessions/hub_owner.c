@@ -115,12 +115,12 @@ static bool is_same_name(const char *a, const char *b)
 {
     uint8_t buffers[2][NAME_BYTES_MAX + 1];
     struct canon_fault error;
-    const struct bytes x =
-        canon_name(codec_text(a),
-                   (struct canon_room){buffers[0], sizeof buffers[0]}, &error);
-    const struct bytes y =
-        canon_name(codec_text(b),
-                   (struct canon_room){buffers[1], sizeof buffers[1]}, &error);
+    const struct bytes x = canon_name(
+        codec_text(a), (struct canon_buffer){buffers[0], sizeof buffers[0]},
+        &error);
+    const struct bytes y = canon_name(
+        codec_text(b), (struct canon_buffer){buffers[1], sizeof buffers[1]},
+        &error);
     return x.data == NULL || y.data == NULL
                ? strcmp(a, b) == 0
                : x.n == y.n && memcmp(x.data, y.data, x.n) == 0;

@@ -159,7 +159,7 @@ static void name_of(const char *text, char out[NAME_BYTES_MAX + 1])
 {
     const size_t n = strlen(text);
     struct canon_fault error;
-    const struct canon_room space = {(uint8_t *)out, NAME_BYTES_MAX + 1};
+    const struct canon_buffer space = {(uint8_t *)out, NAME_BYTES_MAX + 1};
     const struct bytes name = canon_name(codec_text(text), space, &error);
     if (name.data != NULL && text[0] != '#') {
         memmove(out, name.data, name.n);

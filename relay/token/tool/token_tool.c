@@ -387,7 +387,7 @@ static int check_options(const struct tool_options *options)
         struct canon_fault error;
         if (options->names[i] != NULL &&
             canon_name(codec_text(options->names[i]),
-                       (struct canon_room){buffer, sizeof buffer}, &error)
+                       (struct canon_buffer){buffer, sizeof buffer}, &error)
                     .data == NULL) {
             const bool known = canon_fault_text(error, has, sizeof has) > 0;
             return tool_usage(options,

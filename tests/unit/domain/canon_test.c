@@ -29,7 +29,7 @@ static const char *form_of(const char *in, bool is_name,
     static char out[2][NAME_BYTES_MAX + 1];
     static int turn;
     turn = 1 - turn;
-    const struct canon_room room = {(uint8_t *)out[turn], sizeof out[turn]};
+    const struct canon_buffer room = {(uint8_t *)out[turn], sizeof out[turn]};
     struct bytes form = is_name ? canon_name(view(in), room, out_fault)
                                 : canon_text(view(in), room, out_fault);
     if (form.data == NULL) {
@@ -301,14 +301,14 @@ static void check_form(struct bytes in)
     uint8_t twice[NAME_BYTES_MAX + 1];
     struct canon_fault fault;
     const struct bytes form =
-        canon_name(in, (struct canon_room){once, sizeof once}, &fault);
+        canon_name(in, (struct canon_buffer){once, sizeof once}, &fault);
     if (form.data == NULL) {
         return;
     }
     assert_in_range(form.n, 1, NAME_BYTES_MAX);
     assert_true(utf8_is_name(form, NAME_BYTES_MAX));
     const struct bytes again =
-        canon_name(form, (struct canon_room){twice, sizeof twice}, &fault);
+        canon_name(form, (struct canon_buffer){twice, sizeof twice}, &fault);
     assert_int_equal(again.n, form.n);
     assert_memory_equal(again.data, form.data, form.n);
 }
