@@ -110,6 +110,8 @@ static void take_answer(struct sim_page *p, uint32_t at,
     struct page_request *r = &m->waiting[at];
     r->id = 0;
     if (page_must_repeat(p, f, &m->retry_ms)) {
+        process_log(&p->process, "message %u must be repeated: %s", r->note,
+                    f->message);
         return;
     }
     process_log(&p->process, "message %u: %s", r->note,

@@ -18,6 +18,7 @@ struct deferred_message {
     uint32_t tab;   /* the client's number for the sending tab */
     bool as_leader; /* the message names an epoch */
     bool in_hello;  /* so the rate limits haven't counted it yet */
+    bool needs_group;
 };
 
 static struct deferred_message *make_message(const Pb__TabSend *send)
@@ -26,6 +27,7 @@ static struct deferred_message *make_message(const Pb__TabSend *send)
     m->send = hub_packet(&send->base);
     m->tab = send->tab;
     m->as_leader = send->epoch != 0;
+    m->needs_group = hub_message_needs_group(send);
     return m;
 }
 
@@ -90,9 +92,15 @@ static bool may_wait(const struct hub *h, const struct browser_conn *c,
            (tab_is_attached(&t->state) || (ns->synced && !h->stale));
 }
 
-bool hub_deferred_add(struct hub *h, struct browser_conn *c,
-                      const Pb__TabSend *send, uint32_t re)
+static bool must_defer(const struct hub *h, const struct browser_conn *c,
+                       const Pb__TabSend *send)
 {
+    /* Such a message could be routed at any time, so it would overtake the
+     * deferred messages of its tab. */
+    if (!hub_message_needs_group(send) && hub_tab_of(c, send->tab) != NULL &&
+        has_earlier(c, send->tab, NULL)) {
+        return true;
+    }
     if (!may_wait(h, c, send->tab)) {
         return false;
     }
@@ -103,7 +111,13 @@ bool hub_deferred_add(struct hub *h, struct browser_conn *c,
     const bool follows_deferred =
         has_earlier(c, send->tab, NULL) &&
         (!c->has_view || tab_is_attached(&hub_tab_of(c, send->tab)->state));
-    if (group_ready(c->group->cached) && !follows_deferred) {
+    return !group_ready(c->group->cached) || follows_deferred;
+}
+
+bool hub_deferred_add(struct hub *h, struct browser_conn *c,
+                      const Pb__TabSend *send, uint32_t re)
+{
+    if (!must_defer(h, c, send)) {
         return false;
     }
     uint64_t bytes = 0;
@@ -118,6 +132,9 @@ bool hub_deferred_add(struct hub *h, struct browser_conn *c,
         hub_answer(h, c, re, BATON_BUSY,
                    "too many messages wait until this relay knows the group: "
                    "try again");
+        if (send->keep) {
+            hub_order_refused(c);
+        }
         return true;
     }
     *at = make_message(send);
@@ -132,8 +149,9 @@ static bool must_wait(const struct hub *h, const struct browser_conn *c,
     if (!c->has_view) {
         /* A hello's messages get no answer, so a refusal would lose them
          * silently. Other messages wait only while the group's state should
-         * come soon. */
-        return m->in_hello || may_wait(h, c, m->tab);
+         * come soon, or to stay in order. */
+        return m->in_hello || may_wait(h, c, m->tab) ||
+               (!m->needs_group && has_earlier(c, m->tab, m));
     }
     /* A leader's message waits for its tab's session. Later messages of that
      * tab wait behind it to stay in order. */

@@ -132,6 +132,10 @@ struct hub_messages {
 const char *hub_sender_error(struct hub *h, const struct browser_conn *c,
                              const struct leader_claim *claim,
                              enum baton_status *status);
+/* True if routing the message needs the group's state. Kept messages and
+ * backend calls need no list of receivers, so they need that state only to
+ * check an epoch. */
+bool hub_message_needs_group(const Pb__TabSend *send);
 /* Checks a tab's message and sends it on its way. `re` is the id of the
  * client's frame, which is answered now or later; 0 asks for no answer. */
 void hub_message_route(struct hub *h, struct browser_conn *c,

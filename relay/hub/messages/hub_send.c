@@ -13,6 +13,7 @@
 #include <xxhash.h>
 
 #include "client/names/slot_names.h"
+#include "domain/retry.h"
 #include "relay/hub/hub_inner.h"
 #include "relay/hub/messages/hub_subscription.h"
 #include "relay/hub/messages/hub_upcall.h"
@@ -114,6 +115,11 @@ static bool is_upcall(const Pb__TabSend *send)
     return send->target == PB__TARGET__TARGET_BACKEND;
 }
 
+bool hub_message_needs_group(const Pb__TabSend *send)
+{
+    return !(is_kept(send) || is_upcall(send)) || send->epoch != 0;
+}
+
 static const char *field_error(struct hub *h, const Pb__TabSend *send)
 {
     if (send->epoch != 0 && send->term_slot[0] == '\0' &&
@@ -197,12 +203,7 @@ static const char *message_error(struct hub *h, const struct browser_conn *c,
                "nodes and relays";
     }
     *status = BATON_UNAVAILABLE;
-    /* Kept messages and backend calls need no list of receivers. They need the
-     * group's state only to check an epoch, or if they would overtake deferred
-     * messages. */
-    const bool needs_group = !(is_kept(send) || is_upcall(send)) ||
-                             send->epoch != 0 || c->deferred != NULL;
-    if (!group_ready(c->group->cached) && needs_group) {
+    if (!group_ready(c->group->cached) && hub_message_needs_group(send)) {
         return "this relay doesn't know the group yet: try again";
     }
     const struct leader_claim claim = {send->tab, send->level, send->epoch,
@@ -360,6 +361,9 @@ void hub_message_route(struct hub *h, struct browser_conn *c,
         hub_answer_too_long(h, c, re, status, error);
     } else {
         hub_answer(h, c, re, status, error);
+        if (is_kept(send) && status_is_temporary(status)) {
+            hub_order_refused(c);
+        }
     }
     h->correlation = before;
 }

@@ -206,6 +206,7 @@ bool hub_owner_buffer(struct hub *h, struct browser_conn *c,
     if (n >= BUFFERED_MAX || bytes > h->o.queue_bytes) {
         hub_answer(h, c, frame->id, BATON_BUSY,
                    "too many requests wait for the tab's session: try again");
+        hub_order_refused(c);
         return true;
     }
     *at = hub_alloc(sizeof **at);
@@ -233,6 +234,7 @@ void hub_owner_abandon(struct hub *h, struct browser_conn *c)
     while (c->owner.buffered != NULL) {
         hub_answer(h, c, c->owner.buffered->re, BATON_UNAVAILABLE,
                    "a tab has left before it got its session: try again");
+        hub_order_refused(c);
         hub_owner_drop_first(c);
     }
 }

@@ -39,6 +39,9 @@ void hub_order_ping(struct browser_conn *c)
 bool hub_order_echo(struct browser_conn *c, uint32_t seq)
 {
     struct conn_order *o = &c->order;
+    if (seq >= o->refusal_ping) {
+        o->refusal_ping = 0;
+    }
     if (o->ping == 0 || seq < o->ping) {
         return false;
     }
@@ -70,6 +73,18 @@ void hub_order_pause(struct hub *h, struct browser_conn *c, uint64_t revision)
      * ping that is already under way no longer counts. */
     c->order.ping = 0;
     hub_order_request_echo(h, c, revision);
+}
+
+void hub_order_refused(struct browser_conn *c)
+{
+    c->order.refusal_ping = c->pings + 1;
+}
+
+bool hub_order_take_refusal(struct browser_conn *c)
+{
+    const bool unread = c->order.refusal_ping != 0;
+    c->order.refusal_ping = 0;
+    return unread;
 }
 
 struct queue_order hub_order_begin(const struct hub *h,

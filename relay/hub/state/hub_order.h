@@ -44,7 +44,11 @@ struct conn_order {
     /* The number of the ping whose echo is awaited, or 0. The echo of a later
      * ping counts, too. */
     uint32_t ping;
-    /* A write queue that is created before that echo must wait for it. */
+    /* The first ping after hub_order_refused(). It is 0 once the client has
+     * echoed that ping, or a job has taken over the wait. */
+    uint32_t refusal_ping;
+    /* A write queue that is created before the echo of `ping` must wait for it.
+     */
     bool paused;
 };
 
@@ -99,6 +103,13 @@ void hub_order_request_echo(struct hub *h, struct browser_conn *c,
 /* Makes the connection's next write queue wait until an echo shows that the
  * client has read all answers so far. */
 void hub_order_pause(struct hub *h, struct browser_conn *c, uint64_t revision);
+/* Call it when the relay itself temporarily refuses a frame that may be a kept
+ * message. A client that misses the refusal repeats that message on its next
+ * connection, so later messages must wait until it has read the refusal. */
+void hub_order_refused(struct browser_conn *c);
+/* True if the client may not have read such a refusal yet. Reports each refusal
+ * once, so the caller must hold back all later messages. */
+MUST_USE bool hub_order_take_refusal(struct browser_conn *c);
 
 /* Returns the state for a new write queue of the connection. */
 struct queue_order hub_order_begin(const struct hub *h,

@@ -62,6 +62,9 @@ struct write_job {
     bool maybe_done;
     /* The job was in the queue while the cluster was unreachable. */
     bool waited;
+    /* The client may not have read the relay's refusal of an earlier message.
+     * From this message on, no job starts or gets an early copy. */
+    bool follows_refusal;
     /* The remaining fields serve a kept message's early copy. The group's
      * revision when the job first went out; 0: it hasn't. */
     uint64_t sent_revision;
@@ -258,12 +261,30 @@ static bool key_is_in_flight(const struct write_queue *w,
 static bool next_may_follow(const struct hub *h, const struct write_queue *w)
 {
     const struct write_job *job = w->last_started->next;
-    return job != NULL && job->id != 0 &&
+    return job != NULL && job->id != 0 && !job->follows_refusal &&
            w->last_started->attempt.place.position != 0 &&
            w->started_n < w->window && !w->awaits_cluster &&
            hub_order_may_follow(h, w->group, &w->order, message_bytes(job)) &&
            hub_call_has_spare(h, w->group, job->packet->n) &&
            !key_is_in_flight(w, job);
+}
+
+/* If a job has `follows_refusal`, makes the queue wait for an echo and returns
+ * true. One echo proves that the client has read all refusals so far. */
+static bool pause_for_refusals(struct hub *h, struct write_queue *w)
+{
+    ASSERT(w->started_n == 0);
+    bool found = false;
+    for (struct write_job *job = w->first; job != NULL; job = job->next) {
+        found |= job->follows_refusal;
+        job->follows_refusal = false;
+    }
+    if (found) {
+        hub_order_pause(h, w->conn, 0);
+        w->order.awaits_echo = true;
+        w->awaits_cluster = false;
+    }
+    return found;
 }
 
 void hub_writes_wake(struct hub *h, struct write_queue *w)
@@ -291,8 +312,10 @@ void hub_writes_wake(struct hub *h, struct write_queue *w)
     while (w->first != NULL && is_history(w->first) && w->conn == NULL) {
         end_first_job(h, w, false);
     }
-    if (w->first == NULL) {
+    if (w->first == NULL || (w->first->follows_refusal && w->conn == NULL)) {
         free_queue(h, w);
+    } else if (w->first->follows_refusal) {
+        (void)pause_for_refusals(h, w);
     } else if (is_history(w->first) && !hub_has_space(h, w->conn, HUB_SHARED)) {
         /* Writing to the socket frees space, which wakes this queue again. */
         h->wants_turn = true;
@@ -516,7 +539,8 @@ static void copy_waiting_messages(struct hub *h, struct write_queue *w,
 {
     uint64_t previous = 0;
     uint32_t n = 0;
-    for (struct write_job *job = w->first; job != NULL && n < COPIES_MAX;
+    for (struct write_job *job = w->first;
+         job != NULL && !job->follows_refusal && n < COPIES_MAX;
          job = job->next) {
         if (!is_message(job)) {
             continue;
@@ -537,6 +561,7 @@ void hub_write_message(struct hub *h, struct browser_conn *c, uint32_t re,
 {
     struct write_job *job = add_job(h, c, re, &copy->message->base);
     if (job == NULL) {
+        hub_order_refused(c);
         return;
     }
     struct write_queue *w = c->writes;
@@ -544,6 +569,7 @@ void hub_write_message(struct hub *h, struct browser_conn *c, uint32_t re,
     job->after = copy->after;
     job->since = copy->since;
     job->waited = w->awaits_cluster;
+    job->follows_refusal = hub_order_take_refusal(c);
     if (w->awaits_cluster) {
         copy_waiting_messages(h, w, false);
     }
@@ -602,7 +628,7 @@ static ProtobufCMessage *post_message(struct hub *h, struct write_queue *w,
 }
 
 /* Handles a message that found the cluster unreachable. Returns true if the
- * message stays in the queue, with a retry scheduled. */
+ * message stays in the queue for a retry. */
 static bool retry_message(struct hub *h, struct write_queue *w)
 {
     const bool again = w->copy_again_ms != 0 && h->now_ms >= w->copy_again_ms;
@@ -619,7 +645,10 @@ static bool retry_message(struct hub *h, struct write_queue *w)
     for (struct write_job *job = w->first; job != NULL; job = job->next) {
         job->waited = true;
     }
-    start_job(h, w, w->first, true);
+    /* Asking for the echo now lets the early copies go on during the outage. */
+    if (!pause_for_refusals(h, w)) {
+        start_job(h, w, w->first, true);
+    }
     return true;
 }
 

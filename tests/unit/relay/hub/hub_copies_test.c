@@ -206,6 +206,100 @@ static void later_messages_wait_until_a_refusal_is_read(void **state)
     assert_int_equal(k->revision, revision + 1);
 }
 
+static void watch_reports(struct kit *k, enum baton_event_type type)
+{
+    const struct baton_event event = {.type = type, .tag = k->watch};
+    hub_event(k->hub, &event, NULL, k->now_ms);
+    kit_turn(k);
+}
+
+static void deferred_messages_survive_a_failed_watch(void **state)
+{
+    struct kit *k = *state;
+    watch_reports(k, BATON_WATCH_RESET);
+    for (uint64_t id = 1; id <= 3; id++) {
+        send_to(k, id, "tablet");
+    }
+    say_expect(k, "");
+    watch_reports(k, BATON_WATCH_FAILED);
+    kit_wait(k, 100);
+    assert_int_equal(k->shelf->n, 3);
+}
+
+/* The leader's message in the hello waits until its session is attached. */
+static void a_message_doesnt_pass_a_deferred_one(void **state)
+{
+    struct kit *k = *state;
+    const struct kit_scope group = *kit_scope(k, "alice", "");
+    kit_take(k, group.holder);
+    kit_wait(k, 100);
+    hub_disconnect(k->hub, 1, k->now_ms);
+    Pb__TabSend first = PB__TAB_SEND__INIT;
+    first.tab = 1;
+    first.id = 1;
+    first.keep = true;
+    first.target = PB__TARGET__TARGET_ALL;
+    first.data = codec_binary(codec_text("1"));
+    first.level = PB__LEVEL__LEVEL_GROUP;
+    first.epoch = group.epoch;
+    k->sends = (Pb__TabSend *[]){&first};
+    k->sends_n = 1;
+    k->away = true;
+    (void)kit_hello(
+        k, &(struct kit_hello){"alice", "laptop", "mail", group.holder});
+    kit_wait(k, 100);
+    send_to(k, 2, "");
+    k->away = false;
+    kit_wait(k, 3000);
+    const char *said = strstr(((struct say *)k->arg)->text, "to 1: 1");
+    assert_non_null(said);
+    assert_non_null(strstr(said, "to 1: 2 kept"));
+}
+
+/* The relay can't check an epoch without the group's state, so it refuses
+ * message 2. The laptop doesn't read that answer, and sends message 3. */
+static void send_after_unread_refusal(struct kit *k)
+{
+    watch_reports(k, BATON_WATCH_FAILED);
+    k->stuck = 1;
+    Pb__TabSend s = PB__TAB_SEND__INIT;
+    s.id = 2;
+    s.level = PB__LEVEL__LEVEL_GROUP;
+    s.epoch = kit_scope(k, "alice", "")->epoch;
+    send_as(k, 1, s);
+    send_to(k, 3, "");
+    kit_wait(k, 300);
+}
+
+static void later_messages_wait_until_the_relays_refusal_is_read(void **state)
+{
+    struct kit *k = *state;
+    send_after_unread_refusal(k);
+    assert_int_equal(k->shelf->n, 0);
+    kit_read(k, 1);
+    assert_int_equal(k->shelf->n, 1);
+}
+
+static void later_copies_wait_until_the_relays_refusal_is_read(void **state)
+{
+    struct kit *k = *state;
+    k->shelf->refusal = BATON_NO_QUORUM;
+    send_to(k, 1, "");
+    send_after_unread_refusal(k);
+    assert_int_equal(hub_count(k->hub).messages_unkept, 1);
+    kit_read(k, 1);
+    assert_int_equal(hub_count(k->hub).messages_unkept, 2);
+}
+
+static void messages_after_an_unread_refusal_end_with_the_client(void **state)
+{
+    struct kit *k = *state;
+    send_after_unread_refusal(k);
+    hub_disconnect(k->hub, 1, k->now_ms);
+    kit_wait(k, 1000);
+    assert_int_equal(k->shelf->n, 0);
+}
+
 static void writes_dont_wait_behind_a_message(void **state)
 {
     struct kit *k = *state;
@@ -435,6 +529,11 @@ int main(void)
         TEST(a_client_without_a_cursor_gets_only_the_copy),
         TEST(a_full_cluster_refuses_but_connected_devices_hear),
         TEST(later_messages_wait_until_a_refusal_is_read),
+        TEST(deferred_messages_survive_a_failed_watch),
+        TEST(a_message_doesnt_pass_a_deferred_one),
+        TEST(later_messages_wait_until_the_relays_refusal_is_read),
+        TEST(later_copies_wait_until_the_relays_refusal_is_read),
+        TEST(messages_after_an_unread_refusal_end_with_the_client),
         TEST(writes_dont_wait_behind_a_message),
         TEST(waiting_messages_end_with_their_connection),
         TEST(a_waiting_message_ends_with_its_term),
