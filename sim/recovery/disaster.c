@@ -21,6 +21,7 @@
 #define LATER_MS       (3ull * 365 * 24 * 3600 * 1000)
 /* About as much work as the nodes of a short run have. */
 #define REHEARSAL_ENTRIES 12000
+#define ARENA_BYTES       ((size_t)8 << 20)
 #define PATIENCE_US       (60 * SIM_S)
 
 _Static_assert(CALLER_ERAS_MAX == DISASTER_ROUNDS_MAX + 1, "one for each era");
@@ -35,6 +36,8 @@ struct disaster *disaster_new(struct sim_world *w)
     }
     struct disaster *d = sim_alloc(sizeof *d);
     d->world = w;
+    d->decoded = malloc(ARENA_BYTES);
+    ASSERT(d->decoded != NULL);
     d->random = sim_random_of(w->options.seed, SIM_FOR_DISASTER, 1);
     d->rehearsals = sim_random_of(w->options.seed, SIM_FOR_DISASTER, 2);
     d->calendar_ms = WALL_BEGINS_MS + LATER_MS;
@@ -49,6 +52,7 @@ void disaster_free(struct disaster *d)
         return;
     }
     backup_fini(&d->backup);
+    free(d->decoded);
     for (uint32_t i = 0; i < d->eras_n; i++) {
         era_fini(&d->eras[i]);
     }
@@ -126,10 +130,51 @@ static void on_append(void *arg, const struct store_entry *entry)
     era_append(disaster_era(n->world->disaster, n->generation), entry);
 }
 
+static void report_entry(struct disaster *d, const struct store_entry *entry,
+                         struct bytes batch)
+{
+    struct arena arena;
+    arena_init(&arena, d->decoded, ARENA_BYTES);
+    struct model_entry e = {.revision = entry->index};
+    if (entry->kind == RAFT_NORMAL) {
+        e.command = codec_decode_command(entry->data, &arena);
+    }
+    if (batch.n > 0) {
+        const Pb__EventBatch *b = codec_decode_event_batch(batch, &arena);
+        ASSERT(b != NULL);
+        e.events = b->events;
+        e.events_n = b->n_events;
+    }
+    relay_world_epilogue_entry(d->world->relays, &e);
+}
+
+/* Reports each entry of the newest generation to the rules for pages, when the
+ * first node has applied it. An entry without events goes with the next one. */
+static void on_event(void *arg, raft_index revision, struct bytes batch)
+{
+    const struct sim_node *n = arg;
+    struct disaster *d = n->world->disaster;
+    const struct relay_world *r = n->world->relays;
+    const struct era *era = &d->eras[d->eras_n - 1];
+    if (r == NULL || n->generation != era->generation) {
+        return;
+    }
+    const raft_index reported = max_u64(r->events_revision, era->floor);
+    for (raft_index i = reported + 1; i <= revision; i++) {
+        const raft_term term = raft_term_at(node_raft(n->real), revision);
+        const struct noted *noted =
+            era_back(era_find(era, (struct raft_pos){revision, term}), i);
+        ASSERT(noted != NULL);
+        report_entry(d, &noted->entry,
+                     i == revision ? batch : (struct bytes){0});
+    }
+}
+
 void disaster_node_started(struct sim_node *n)
 {
-    sim_store_observe(n->store,
-                      &(struct sim_store_hooks){.arg = n, .append = on_append});
+    sim_store_observe(n->store, &(struct sim_store_hooks){.arg = n,
+                                                          .append = on_append,
+                                                          .event = on_event});
 }
 
 void disaster_turn(struct sim_node *n)

@@ -36,6 +36,7 @@ struct disaster {
     raft_index checkpoints[SIM_NODES_MAX + 1]; /* on each node's disk */
     struct backup backup;
     struct callers callers;
+    uint8_t *decoded; /* memory for one entry's command and events; owned */
     bool faults_on;
 };
 

@@ -223,23 +223,30 @@ void relay_world_take_events(struct relay_world *r, Pb__EventBatch *batch)
     batch->n_events = n;
 }
 
+/* Notes the commands that change what a page may see. */
+static void note_admin_order(struct relay_world *r, const Pb__Command *c,
+                             uint64_t revision)
+{
+    room_oracle_command(r->rooms, c, revision);
+    for (uint32_t user = 0; user < RELAY_GROUPS_MAX; user++) {
+        if (c->op_case == PB__COMMAND__OP_FORGET &&
+            strcmp(c->forget->group->group, relay_user_name(user).text) == 0) {
+            page_oracle_forgotten(r->oracle, user, revision);
+        }
+    }
+}
+
 static void note_command(struct relay_world *r, const Pb__Command *c,
                          uint64_t revision)
 {
     r->world->coverage.relay_old_commands +=
         c->version >= COMMAND_VERSION_FORMER && c->version < COMMAND_VERSION;
     state_oracle_version(handover_oracle_states(r->handovers), c->version);
-    room_oracle_command(r->rooms, c, revision);
+    note_admin_order(r, c, revision);
     page_oracle_command(r->oracle, c);
     if (c->op_case == PB__COMMAND__OP_FORGET &&
         strcmp(c->forget->group->group, WORKER_GROUP) == 0) {
         handover_oracle_forgotten(r->handovers, revision);
-    }
-    for (uint32_t user = 0; user < RELAY_GROUPS_MAX; user++) {
-        if (c->op_case == PB__COMMAND__OP_FORGET &&
-            strcmp(c->forget->group->group, relay_user_name(user).text) == 0) {
-            page_oracle_forgotten(r->oracle, user, revision);
-        }
     }
 }
 
@@ -263,4 +270,22 @@ struct model_entry relay_world_take_entry(struct relay_world *r,
         e->command = NULL;
     }
     return ours;
+}
+
+void relay_world_epilogue_entry(struct relay_world *r,
+                                const struct model_entry *e)
+{
+    uint64_t opened = 0;
+    for (size_t i = 0; i < e->events_n; i++) {
+        if (is_ours(r, e->events[i])) {
+            room_oracle_event(r->rooms, e->events[i]);
+        }
+    }
+    const Pb__Command *c = e->command;
+    if (c != NULL && c->lease != 0 &&
+        facts_get(&r->leases, c->lease, &opened)) {
+        note_admin_order(r, c, e->revision);
+    }
+    r->events_revision = e->revision;
+    r->events_n = 0;
 }

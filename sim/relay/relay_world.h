@@ -90,6 +90,10 @@ void relay_world_take_events(struct relay_world *r, Pb__EventBatch *batch);
  * if one of its processes sent it. That command is removed from `e`. */
 struct model_entry relay_world_take_entry(struct relay_world *r,
                                           struct model_entry *e);
+/* Replaces those two during a disaster. An order to forget, admit or remove a
+ * user may still be under way when the disaster begins. */
+void relay_world_epilogue_entry(struct relay_world *r,
+                                const struct model_entry *e);
 
 /* Pages, servers and oracles treat a room like a user. Its number comes after
  * those of the users. */
