@@ -28,6 +28,7 @@
 
 #include "domain/retry.h"
 #include "relay/hub/hub_inner.h"
+#include "relay/hub/state/hub_command.h"
 
 /* The memory of all queues' jobs. Jobs pile up while the cluster is slow;
  * beyond these limits, clients get BUSY. */
@@ -599,34 +600,6 @@ static bool message_is_fenced(struct hub *h, const struct write_queue *w,
            group_holder(w->group->cached, device).epoch > d->epoch;
 }
 
-static ProtobufCMessage *post_message(struct hub *h, struct write_queue *w,
-                                      const struct write_job *job)
-{
-    const Pb__KeptMessage *m = unpack_job(h, job);
-    Pb__PostMessage *post = &h->shared.op.post;
-    pb__post_message__init(post);
-    post->group = hub_shared_path(h, w->group);
-    post->payload =
-        codec_binary((struct bytes){job->packet->data, job->packet->n});
-    /* The cluster drops repeats by this id. In a room it is hashed with the
-     * device, so that no member can use another's id. */
-    post->write_id = hub_id_for_cluster(w->group, w->device, m->delivery->id);
-    /* The receiver is the addressed user of a room, or else empty. */
-    hub_receiver_of(post->group->group, m, h->shared.op.receiver);
-    post->receiver = h->shared.op.receiver;
-    post->sender = w->device;
-    post->sender_tab = m->delivery->tab;
-    post->sender_session = m->delivery->session;
-    post->kind = m->delivery->kind;
-    post->device_key = device_key_of(w);
-    post->order =
-        hub_order_of(h, &w->order,
-                     (struct client_order){w->device, true, m->delivery->writer,
-                                           m->delivery->sequence},
-                     job->attempt.place);
-    return &post->base;
-}
-
 /* Handles a message that found the cluster unreachable. Returns true if the
  * message stays in the queue for a retry. */
 static bool retry_message(struct hub *h, struct write_queue *w)
@@ -754,47 +727,6 @@ void hub_write(struct hub *h, struct browser_conn *c, uint32_t re,
     hub_writes_wake(h, c->writes);
 }
 
-static ProtobufCMessage *put_key(struct hub *h, struct write_queue *w,
-                                 const struct write_job *job)
-{
-    const Pb__TabPut *request = unpack_job(h, job);
-    Pb__PutKey *put = &h->shared.op.put;
-    pb__put_key__init(put);
-    put->group = hub_shared_path(h, w->group);
-    put->key = request->key;
-    put->erase = request->deleted;
-    put->conditional = request->conditional;
-    put->expected = request->conditional ? request->based_on : 0;
-    put->epoch = request->epoch;
-    if (request->term_slot[0] != '\0') {
-        hub_slot_group(w->group, request->term_slot, h->shared.op.fence_group);
-        put->fence = &h->shared.op.fence;
-        *put->fence = *put->group;
-        put->fence->group = h->shared.op.fence_group;
-        put->fence->device = (char *)SLOT_DEVICE;
-    }
-    /* PutKey.writer is the writing device's name. */
-    put->writer = w->device;
-    put->device_key = device_key_of(w);
-    put->base_revision = request->based_on;
-    put->write_id = request->id;
-    /* TabPut.writer is the id of the page's series of writes. In a room it is
-     * hashed with the device, so that no member can use another's id. */
-    const uint64_t writer =
-        hub_id_for_cluster(w->group, w->device, request->writer);
-    put->order = hub_order_of(
-        h, &w->order,
-        (struct client_order){w->device, false, writer, request->sequence},
-        job->attempt.place);
-    if (!request->deleted) {
-        put->value = request->value;
-        put->ttl_ms = request->ttl_ms;
-        put->leader_only = request->leader_only;
-    }
-    h->counts.state_writes++;
-    return &put->base;
-}
-
 static ProtobufCMessage *get_history(struct hub *h, const struct write_queue *w)
 {
     const Pb__TabHistory *history = unpack_job(h, w->first);
@@ -845,7 +777,14 @@ ProtobufCMessage *hub_write_begin(struct hub *h,
     if (next_may_follow(h, w)) {
         start_job(h, w, job->next, false);
     }
-    return is_message(job) ? post_message(h, w, job) : put_key(h, w, job);
+    const struct write_origin from = {.group = w->group,
+                                      .device = w->device,
+                                      .device_key = device_key_of(w),
+                                      .order = &w->order,
+                                      .place = job->attempt.place};
+    const struct bytes encoded = {job->packet->data, job->packet->n};
+    return is_message(job) ? hub_command_post(h, &from, encoded)
+                           : hub_command_put(h, &from, encoded);
 }
 
 static void put_done(struct hub *h, struct write_queue *w,
