@@ -313,6 +313,7 @@ static void take_frame(struct sim_page *p, const Pb__RelayFrame *f)
             f->ping->right_ms != 0 && f->ping->next_ms > LEADER_PING_MS;
         p->failures = f->ping->echoes > 0 ? 0 : p->failures;
     } else if (body == PB__RELAY_FRAME__BODY_GO_AWAY) {
+        p->process.world->coverage.pages_sent_away++;
         if (p->trial != 0) {
             process_close(&p->process, &p->next);
             p->trial = 0;

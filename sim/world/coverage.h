@@ -206,6 +206,7 @@
     X(relay_mesh_lost)                                                         \
     X(page_grants)                                                             \
     X(page_sessions_resumed)                                                   \
+    X(pages_sent_away)                                                         \
     X(page_moves)                                                              \
     X(page_joins)                                                              \
     X(page_joins_refused)                                                      \
