@@ -82,11 +82,13 @@ func (c *Client) LeadPartitions(ctx context.Context, group string, n int, o Part
 // first term has no right, so work begins as it does after an expiry.
 type part struct {
 	*Term
-	busy   atomic.Bool // the work runs
-	unread bool        // the predecessor's state is still in the cluster
-	over   bool        // asked for or gone, so a yield is due
+	busy     atomic.Bool // the work runs
+	unread   bool        // the predecessor's state is still in the cluster
+	over     bool        // asked for or gone, so a yield is due
+	vanished bool        // an answer has lacked it
 
-	// A worker that leaves saves the states that nobody has asked for.
+	// A worker saves the states that nobody has asked for when it leaves, or
+	// when their partitions vanish.
 	saved       bool
 	saveRefused bool
 
@@ -253,6 +255,7 @@ func (w *worker) next() (fields, *part) {
 	if leaving && !w.keep || w.isTooSlow() {
 		weight = 0
 	}
+	maySave := w.justListed || now()-w.listed < w.wait
 	switch {
 	case leaving && !busy && now() >= w.stalledSince+grace:
 		return nil, nil
@@ -263,13 +266,19 @@ func (w *worker) next() (fields, *part) {
 		return fields{"op": "update", "session": w.handle, "weight": weight}, nil
 	case due != nil && due.mustErase():
 		return due.saveRequest(nil), due
+	case due != nil && due.vanished && due.hasUnsavedState() && !due.saveRefused:
+		// The session may still hold the partition. No hand-off waits then, so
+		// the yield alone would drop the state.
+		if maySave {
+			return due.saveRequest(due.State()).with(fields{"stopped": true}), due
+		}
 	case due != nil:
 		body := fields{"op": "yield", "session": w.handle, "partition": due.Partition, "epoch": due.Epoch}
 		if state := due.State(); len(state) > 0 {
 			body["state_base64"] = state
 		}
 		return body, due
-	case leaving && !busy && unsaved != nil && (w.justListed || now()-w.listed < w.wait):
+	case leaving && !busy && unsaved != nil && maySave:
 		body := unsaved.saveRequest(unsaved.State())
 		if !unsaved.mustErase() {
 			body.with(fields{"stopped": true, "finished": unsaved.finished.Load()})
@@ -305,8 +314,13 @@ func (w *worker) saveStopped(body fields, p *part) {
 	case err == nil || p.mustErase():
 		p.saved, w.stalledSince = true, 0
 		p.hadState.Store(false)
+	case p.vanished && asError(err).hasCode(409): // STALE_EPOCH: it's really lost
+		p.saved, w.stalledSince = true, 0
 	default:
 		p.saveRefused, w.saveRefusal = true, shown(err)
+		if p.vanished { // the yield removes the part before reportUnsaved sees it
+			w.client.report(err)
+		}
 	}
 }
 
@@ -411,7 +425,7 @@ func (w *worker) take(answer *role, sent time.Duration, asked *part) bool {
 	}
 	for _, p := range w.parts {
 		if !listed[p] {
-			p.over = true
+			p.over, p.vanished = true, true
 			p.end(ErrLost)
 			if p.unread { // a yield could complete a hand-off without that state
 				delete(w.parts, p.Partition)

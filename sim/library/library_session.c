@@ -420,15 +420,20 @@ static uint32_t most_urgent(const struct library_session *s)
     return unread;
 }
 
+static void ask_last_save(struct library_session *s, uint32_t scope)
+{
+    json_t *body = library_session_save(s, scope);
+    relay_route_put(body, "state", state_of(s, scope));
+    relay_route_put(body, "stopped", json_true());
+    post(s, LIBRARY_LEAVE_STATE, body);
+}
+
 /* Returns false if no stopped work has a state to leave. */
 static bool ask_to_leave_state(struct library_session *s)
 {
     for (uint32_t scope = s->first; scope < s->end; scope++) {
         if (has_state(s, scope) && !s->holder->tasks[scope].leads) {
-            json_t *body = library_session_save(s, scope);
-            relay_route_put(body, "state", state_of(s, scope));
-            relay_route_put(body, "stopped", json_true());
-            post(s, LIBRARY_LEAVE_STATE, body);
+            ask_last_save(s, scope);
             return true;
         }
     }
@@ -456,7 +461,14 @@ static void ask_as_worker(struct library_session *s)
         ask_renewal(s);
         return;
     }
-    const bool fetches = s->parts[scope].unread;
+    /* The session may still hold a partition that has vanished from an answer.
+     * No hand-off waits then, so the yield alone would drop the state. */
+    const struct library_part *part = &s->parts[scope];
+    if (has_jobs(s) && part->lost && !part->refused && has_state(s, scope)) {
+        ask_last_save(s, scope);
+        return;
+    }
+    const bool fetches = part->unread;
     json_t *body = body_of(s, fetches ? "renew" : "yield");
     relay_route_put(body, "partition", json_integer(scope));
     if (!fetches) {
@@ -718,6 +730,14 @@ void library_session_take(struct library_session *s,
         state_oracle_dropped(handover_oracle_states(handovers_of(s)),
                              term_of(s, s->named));
         s->holder->tasks[s->named] = (struct worker_task){0};
+    } else if (s->request == LIBRARY_LEAVE_STATE && s->parts[s->named].lost) {
+        /* The yield follows. The libraries report all other refusals. */
+        s->parts[s->named].refused = true;
+        if (strcmp(relay_route_text(answer.json, "error"), "STALE_EPOCH") !=
+            0) {
+            state_oracle_dropped(handover_oracle_states(handovers_of(s)),
+                                 term_of(s, s->named));
+        }
     } else {
         /* Its name is still in use, or the cluster is full or new. */
         s->route.due_ms += wait_ms_of(s);

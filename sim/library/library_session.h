@@ -50,6 +50,7 @@ struct library_part {
     bool over;        /* asked for, or lost: no work begins under this epoch */
     bool lost;        /* an answer has lacked it */
     bool left;        /* the cluster has its state for the next holder */
+    bool refused;     /* a save of that state has failed after the loss */
     uint64_t state;   /* the predecessor's; 0: none */
     uint64_t yielded; /* the last such epoch */
 };

@@ -322,26 +322,26 @@ def the_last_worker_fetches_nothing(lab: Lab) -> None:
 
 
 def a_yield_without_a_handoff(lab: Lab) -> None:
+    """The yield is harmless. Only a save with `stopped` keeps the state."""
     site = Site(lab)
-    site.baton('policy', 'set', 'acme', '-', stdin='{"state_bytes_max": 100}')
     first = Session(site.one, 'mail', partitions=3)
     epochs = first.epochs(3)
     second = Session(site.one, 'mail', partitions=3, weight=0)
-    equal('too large', first.write('yield', site.one, partition=0,
-                                   epoch=epochs[0], state='x' * 200)[0], 400)
+    first.do('yield', partition=0, epoch=epochs[0], state='ignored')
+    first.do('save', partition=0, epoch=epochs[0], state='saved')
+    first.do('yield', partition=1, epoch=epochs[1], state='ignored')
+    equal('a lost partition', first.write(
+        'save', site.one, partition=1, epoch=epochs[1] - 1, state='outdated',
+        stopped=True)[0], 409)
     for first.relay in (site.one, site.two):
-        first.do('yield', partition=0, epoch=epochs[0], state='last')
-    first.do('yield', partition=0, epoch=epochs[0])
-    first.do('yield', partition=1, epoch=epochs[1] - 1, state='outdated')
-    second.do('yield', partition=1, epoch=epochs[1], state='not the holder')
-    # After a yield without a state, the work may continue.
-    first.do('yield', partition=2, epoch=epochs[2])
-    first.do('save', partition=2, epoch=epochs[2], state='saved')
+        first.do('save', partition=2, epoch=epochs[2], state='last',
+                 stopped=True)
+        first.do('yield', partition=2, epoch=epochs[2], state='last')
     first.do('close')
     second.do('update', weight=1)
     second.epochs(3)
     equal('the states', [second.fetch(n) for n in range(3)],
-          ['last', None, 'saved'])
+          ['saved', None, 'last'])
 
 
 def a_worker_detaches_before_a_fetch(lab: Lab) -> None:

@@ -221,6 +221,8 @@ class Forwarding(http.server.BaseHTTPRequestHandler):
             self.refuse(400, 'INVALID', 'a field is unknown')
         elif place in ('/older', '/0.5.0') and is_since_0_6(json.loads(asked)):
             self.refuse(400, 'INVALID', 'a field is unknown')
+        elif place.startswith('/never-saves/') and b'"save"' in asked:
+            self.refuse(400, 'INVALID', 'op is unknown')
         else:
             self.forward(place, path, asked)
 
@@ -237,7 +239,7 @@ class Forwarding(http.server.BaseHTTPRequestHandler):
         relay.close()
         if b'"yield"' in asked:
             self.server.forgets.discard(place)
-        if place in self.server.forgets and answer.status == 200:
+        if place in self.server.forgets and b'"partitions"' in body:
             role = dict(json.loads(body), seen='0.0.0')
             if place.startswith('/forgets-one/'):
                 role['partitions'] = role['partitions'][1:]
@@ -269,6 +271,7 @@ class Proxy(http.server.ThreadingHTTPServer):
     /stutters/NAME        loses the first answer to each request about jobs
     /older                refuses what a relay of 0.4.0 doesn't know
     /0.5.0                does the same for that release
+    /never-saves/NAME     refuses saves, like an older relay behind a balancer
     a path in `closed`    answers with 503
     a path in `forgets`   shows no partitions until a yield, as if the relay had
                           lost the cluster. /forgets-one hides only one"""

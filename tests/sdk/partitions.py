@@ -167,6 +167,15 @@ def epochs_that_return_after_work(crew, language, group):
     equal('state', second.get('state'), state_of(first))
 
 
+def epochs_that_return_without_saves(crew, language, group):
+    """A refused save must not keep the worker from yielding and going on."""
+    path = '/never-saves/' + group
+    share = crew.hire(language, crew.proxy.url + path).share(group, N, SHORT_MS)
+    before = settle([share], [N])
+    crew.proxy.forgets.add(path)
+    renewed([share], before)
+
+
 def lost_workers(crew, language, group):
     """The others take over from a paused worker, and from a killed one."""
     one = crew.hire(language)

@@ -464,7 +464,8 @@ SLOW = (locks.a_silent_relay, slow_work.a_slow_worker, slow_work.a_slow_holder,
         electors.an_elector_that_is_cut_off, locks.limited_waits,
         locks.an_older_relay, slow_work.a_state_after_a_loss,
         partitions.epochs_that_return_during_work,
-        partitions.epochs_that_return_after_work)
+        partitions.epochs_that_return_after_work,
+        partitions.epochs_that_return_without_saves)
 ALL_SLOW = (electors.node_rules, jobs_once.once_in_all_languages,
             slow_work.small_groups, roles.roles_of_a_page)
 # An erasure resets each watch that resumes across it, so these come last.

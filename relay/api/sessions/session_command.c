@@ -54,17 +54,6 @@ static bool may_yield(const struct session_op *op, enum session_baton baton)
             stopped == session_op_role(op, reported)->epoch);
 }
 
-/* True if the caller yields a partition that it still holds, with a state. That
- * happens after a relay has lost the cluster for a moment: its answer listed no
- * partitions, so the caller stopped them. A worker's close carries no states,
- * so this request is the only chance to keep the state. */
-static bool must_leave_state(const struct session_op *op)
-{
-    const uint64_t epoch = stopped_epoch(op, OF_PARTITION);
-    return epoch != 0 && epoch == session_op_role(op, OF_PARTITION)->epoch &&
-           !op->yielded[OF_PARTITION] && session_op_params(op)->data.n != 0;
-}
-
 enum session_baton session_command_baton(enum session_op_action action)
 {
     if (action == ACT_YIELD_GROUP || action == ACT_CONFIRM_GROUP) {
@@ -100,8 +89,6 @@ bool session_command_is_wanted(const struct session_op *op)
     case ACT_YIELD_DEVICE:
     case ACT_YIELD_PARTITION:
         return may_yield(op, baton);
-    case ACT_LEAVE_STATE:
-        return must_leave_state(op);
     case ACT_CONFIRM_GROUP:
     case ACT_CONFIRM_DEVICE:
     case ACT_CONFIRM_PARTITION:
@@ -145,20 +132,6 @@ static enum baton_status send_close(const struct session_op *op,
     return ops_command(op->client->baton, call, &command.base, NULL);
 }
 
-static enum baton_status send_left_state(const struct session_op *op,
-                                         const struct baton_call *call)
-{
-    const struct baton_handover h = session_command_handover(
-        op, OF_PARTITION, stopped_epoch(op, OF_PARTITION));
-    Pb__Path path = path_of(&h.scope);
-    Pb__SaveState command = PB__SAVE_STATE__INIT;
-    command.scope = &path;
-    command.epoch = h.epoch;
-    command.state = codec_binary(session_op_params(op)->data);
-    command.stopped = true;
-    return ops_command(op->client->baton, call, &command.base, NULL);
-}
-
 enum baton_status session_command_send(const struct session_op *op,
                                        const struct baton_call *call)
 {
@@ -168,9 +141,6 @@ enum baton_status session_command_send(const struct session_op *op,
     struct baton *b = op->client->baton;
     if (op->action == ACT_CLOSE) {
         return send_close(op, call);
-    }
-    if (op->action == ACT_LEAVE_STATE) {
-        return send_left_state(op, call);
     }
     if (op->action == ACT_WEIGHT) {
         return baton_worker_weight(b, call, op->key.id, s->weight);

@@ -499,14 +499,6 @@ static void read_session(struct session_op *op)
 
 /* --- commands ------------------------------------------------------------- */
 
-/* True if a state wasn't left because its term has ended meanwhile, or because
- * the cluster is too old for the command. The yield still confirms the stop. */
-static bool leave_is_moot(const struct baton_reply *reply)
-{
-    return reply->status == BATON_STALE_EPOCH ||
-           reply->status == BATON_UNSUPPORTED || reply->reason == REASON_OP;
-}
-
 static void on_acted(struct waiter *w, const struct baton_reply *reply)
 {
     struct session_op *op = end_call(w);
@@ -527,8 +519,7 @@ static void on_acted(struct waiter *w, const struct baton_reply *reply)
     const bool late =
         yields && (reply->status == BATON_STALE_EPOCH ||
                    reply->status == BATON_CONFLICT || reply_is_gone(reply));
-    const bool moot = op->action == ACT_LEAVE_STATE && leave_is_moot(reply);
-    if (late || moot || !end_if_refused(op, reply)) {
+    if (late || !end_if_refused(op, reply)) {
         op->yielded[session_command_baton(op->action)] |= yields && !late;
         op->acted = true;
         op->action++;

@@ -54,9 +54,6 @@ enum session_op_action {
     ACT_YIELD_GROUP,
     ACT_YIELD_DEVICE,
     ACT_YIELD_PARTITION,
-    /* Keeps a yielded partition's state for its next holder, if no hand-off has
-     * taken the state. */
-    ACT_LEAVE_STATE,
     /* These replace the yield if there is nothing to hand over, as when the
      * cluster has already taken the baton away. They report that the caller has
      * stopped working, which the next holder may be waiting for. */

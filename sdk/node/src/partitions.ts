@@ -72,6 +72,8 @@ export class Worker extends Session {
       await this.renew(part && { partition: part.partition });
     } else if (mustErase(part)) {
       await this.#leaveState(part);
+    } else if (part.over == "lost" && isToLeave(part)) {
+      await this.#saveVanished(part);
     } else {
       await this.#yield(part);
     }
@@ -145,6 +147,28 @@ export class Worker extends Session {
       part.left = mustErase(part) ? {} : { refusal };
     }
     part.hadState = false;
+    await this.#passedOn();
+  }
+
+  /**
+   * The session may still hold a partition that has vanished from an answer.
+   * No hand-off waits then, so the yield alone would drop the state.
+   */
+  async #saveVanished(part: Part): Promise<void> {
+    try {
+      // The next holder runs even finished work again.
+      await this.post(this.#lastSave({ ...part, isFinished: false }));
+      part.left = {};
+    } catch (refusal) {
+      if (!isRefusal(refusal)) {
+        throw refusal;
+      }
+      // STALE_EPOCH means that the partition is really lost.
+      part.left = hasCode(refusal, 409) ? {} : { refusal };
+      if (part.left.refusal) {
+        this.route.relays.report(refusal);
+      }
+    }
     await this.#passedOn();
   }
 

@@ -62,7 +62,7 @@ export interface Part extends Grant {
   done?: boolean;
   /** The work has succeeded while its term lasted. */
   isFinished?: boolean;
-  /** The outcome of leaving its state in the cluster, when the worker stops. */
+  /** The outcome of leaving its state in the cluster for the next holder. */
   left?: { refusal?: unknown };
   /** Asked for, or gone. */
   over?: "handoff" | "lost";

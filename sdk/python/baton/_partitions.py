@@ -173,7 +173,8 @@ class Worker(Session):
             if fields.get('finished') and code_of(error) == 400:
                 part.finished = False  # relays before 0.6.0 refuse the field
                 return True
-            if not part.must_erase():
+            is_lost = part.vanished and code_of(error) == 409  # STALE_EPOCH
+            if not part.must_erase() and not is_lost:
                 self._route.relays.report(error)
                 part.save_refused = True
                 return True
@@ -213,6 +214,11 @@ class Worker(Session):
         if (part := due[0]).unread:
             return {'op': 'renew', 'partition': part.number}, part
         if part.must_erase():
+            return self._last_save(part), part
+        if part.vanished and self._is_unsaved(part) and self._can_save(part):
+            # The session may still hold the partition. No hand-off waits then,
+            # so the yield alone would drop the state.
+            part.finished = False  # the next holder runs the work again
             return self._last_save(part), part
         return {'op': 'yield', 'partition': part.number, 'epoch': part.epoch,
                 'state': part.state}, part
@@ -299,6 +305,7 @@ class Worker(Session):
                               or part.over or part.resting):
                 self._start(part, until)
         for part in gone:
+            part.vanished = True
             part.end('lost')
             if part.unread:
                 # A yield could complete a hand-off without the unread state.

@@ -46,6 +46,7 @@ class Part:
     done: bool = False  # the work has returned, and not because it expired
     finished: bool = False  # the work has succeeded while its term lasted
     over: bool = False  # asked for or gone, so a yield is due
+    vanished: bool = False  # an answer has lacked this partition
     task: asyncio.Task[Any] | None = None  # runs a candidate's block
     backoff: Backoff = dataclasses.field(default_factory=Backoff)
     resting: bool = False  # the work has failed, and waits for its retry
