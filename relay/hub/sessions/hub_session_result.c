@@ -188,7 +188,14 @@ static void attach_done(struct hub *h, struct tab *t,
         return;
     }
     update_doubt(t, r->status);
-    if (r->status == BATON_OK) {
+    if (r->status == BATON_OK && t->state.session == 0) {
+        /* The tab has lost its session and ended while this call was under way.
+         * The call has brought the session back to this relay's lease, so a
+         * CLOSE must follow, unless another tab has the session by now. */
+        if (map_get(&h->sessions.by_id, r->id) == NULL) {
+            attach_session(h, t, r->id);
+        }
+    } else if (r->status == BATON_OK) {
         resume(h, t);
     } else if (status_is_temporary(r->status) || r->status == BATON_EXPIRED) {
         /* An open tab may move to another relay, so its retry waits for a new

@@ -124,6 +124,32 @@ static void a_grant_behind_a_late_move_reaches_the_tab(void **state)
     assert_true(t->lead[HUB_DEVICE].announced);
 }
 
+static bool end_tab_during_attach(struct kit *k, const struct hub_call *call)
+{
+    const struct baton_event taken = {
+        .type = BATON_SESSION_TAKEN, .session = PHONE_SESSION, .revision = 1};
+    const struct tab *t = map_get(&k->hub->sessions.by_id, PHONE_SESSION);
+    if (call->type == HUB_ATTACH) {
+        hub_disconnect(k->hub, t->conn->id, k->now_ms);
+        hub_event(k->hub, &taken, NULL, k->now_ms);
+        k->on_call = NULL;
+    }
+    return false;
+}
+
+/* The tab ends because of an old move, while its attach is under way. The
+ * session is on our lease then, and nobody else would ever close it. */
+static void a_session_that_returns_to_an_ended_tab_is_closed(void **state)
+{
+    struct kit *k = *state;
+    k->on_call = end_tab_during_attach;
+    hub_disconnect(k->hub, 2, k->now_ms);
+    (void)kit_hello(k, &phone);
+    kit_wait(k, 10000);
+    assert_null(k->on_call);
+    assert_false(kit_session(k, PHONE_SESSION)->open);
+}
+
 static void an_earlier_connection_doesnt_take_the_tab(void **state)
 {
     struct kit *k = *state;
@@ -450,6 +476,7 @@ int main(void)
         TEST(a_return_to_the_same_relay_voids_other_attaches),
         TEST(a_tab_recovers_from_an_attach_that_came_first),
         TEST(a_grant_behind_a_late_move_reaches_the_tab),
+        TEST(a_session_that_returns_to_an_ended_tab_is_closed),
         TEST(an_earlier_connection_doesnt_take_the_tab),
         TEST(a_reopened_tab_leads_once_the_cluster_knows),
         TEST(a_late_connections_goodbye_waits_for_the_tab),
