@@ -107,4 +107,8 @@ if __name__ == '__main__':
     # terminal tests need them.
     signal.signal(signal.SIGINT, signal.default_int_handler)
     signal.signal(signal.SIGQUIT, signal.SIG_DFL)
+    # Under nohup, a handler keeps the runner alive, and the tests don't inherit
+    # the ignored signal.
+    if signal.getsignal(signal.SIGHUP) == signal.SIG_IGN:
+        signal.signal(signal.SIGHUP, lambda *_: None)
     sys.exit(main())
