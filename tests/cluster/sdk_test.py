@@ -1,8 +1,8 @@
 """The libraries of sdk/ pass the same scenarios (tests/sdk/), all at once on
 one cluster. At the end, no two of their rights may have overlapped.
 
-    sdk_test.py [NAME...]    a NAME is a scenario, its module, a language, or
-                             SCENARIO-LANGUAGE"""
+    sdk_test.py [NAME...]    a NAME is a scenario, its module, a language,
+                             SCENARIO-LANGUAGE or MODULE-LANGUAGE"""
 import concurrent.futures
 import os
 import sys
@@ -13,6 +13,7 @@ from lab import run
 TESTS = os.path.dirname(os.path.dirname(os.path.abspath(__file__)))
 sys.path += [os.path.join(TESTS, name) for name in ('sdk', 'fault')]
 import progress  # noqa: E402
+import safe_forms  # noqa: E402
 import scenarios  # noqa: E402
 import workers  # noqa: E402
 from crew import Crew  # noqa: E402
@@ -36,7 +37,8 @@ def play(crew, scenario, *language):
 def is_chosen(scenario, *language):
     return not NAMES or NAMES & {
         scenario.__name__, scenario.__module__, *language,
-        '-'.join((scenario.__name__,) + language)}
+        '-'.join((scenario.__name__,) + language),
+        '-'.join((scenario.__module__,) + language)}
 
 
 def in_each_language(chosen):
@@ -50,9 +52,9 @@ def rights_never_overlap(lab):
     good = []
     for threads, plays in (
             (1, in_each_language(scenarios.ALONE)),
-            (12, in_each_language(scenarios.BUSY)),
+            (12, in_each_language(scenarios.BUSY + safe_forms.BUSY)),
             (64, [(scenario,) for scenario in scenarios.ALL]
-             + in_each_language(scenarios.WAITING)),
+             + in_each_language(scenarios.WAITING + safe_forms.WAITING)),
             (64, [(scenario,) for scenario in scenarios.ALL_SLOW]
              + in_each_language(scenarios.SLOW)),
             (64, [(scenario,) for scenario in progress.ALL]

@@ -75,11 +75,11 @@ def once_in_local_time(crew: Crew, language: str, job: str) -> None:
 
 def once_that_fails(crew: Crew, language: str, job: str) -> None:
     one, two = crew.pair(language)
-    first = one.once(job, key='a', attempts=2, fails=True)
+    first = one.once(job, key='a', attempts=2, backoff_ms=0, fails=True)
     epoch = first.leads()['epoch']
-    second = two.once(job, key='a', attempts=2, fails=True)
+    second = two.once(job, key='a', attempts=2, backoff_ms=0, fails=True)
     crew.joined(job, 2)
-    third = one.once(job, key='a', attempts=2)
+    third = one.once(job, key='a', attempts=2, backoff_ms=0)
     crew.joined(job, 3)
     equal('its end', first.end().ends(), 'other')
     part(second.leads(), attempt=2)
@@ -89,7 +89,7 @@ def once_that_fails(crew: Crew, language: str, job: str) -> None:
     equal('records', [(outcome, 'the work fails' in error) for outcome, error
                       in runs(crew, job, 'outcome', 'error')],
           [('failed', True)] * 2)
-    one_has_run([one.once(job, key='a', attempts=3, hold_ms=1)])
+    one_has_run([one.once(job, key='a', attempts=3, backoff_ms=0, hold_ms=1)])
 
 
 def once_that_skips(crew: Crew, language: str, job: str) -> None:
@@ -114,14 +114,14 @@ def once_with_progress(crew: Crew, language: str, job: str) -> None:
     """A state reaches the next attempt of its key, and no other key."""
     one, two = crew.pair(language)
     for key, state in (('a', {'row_id': 7}), ('b', {'hex': 'ff00'})):
-        first = one.once(job, key=key, fails=True)
+        first = one.once(job, key=key, backoff_ms=0, fails=True)
         part(first.leads(), state=None)
         first.use('save', value=state)
         equal('its end', first.end().ends(), 'other')
-        second = two.once(job, key=key, fails=True)
+        second = two.once(job, key=key, backoff_ms=0, fails=True)
         part(second.leads(), state=state)
         equal('its end', second.end(state='left').ends(), 'other')
-        third = one.once(job, key=key)
+        third = one.once(job, key=key, backoff_ms=0)
         part(third.leads(), state='left')
         one_has_run([third.end()])
 

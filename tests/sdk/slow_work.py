@@ -128,7 +128,7 @@ def states_without_a_waiter(crew: Crew, language: str, group: str) -> None:
     """Work that was stopped or has failed resumes in its next run."""
     one, two = crew.pair(language)
     elector = one.elect(group, state=1)
-    run = one.once(group + '-job', key='a', state=2, fails=True)
+    run = one.once(group + '-job', key='a', state=2, fails=True, backoff_ms=0)
     lead = one.lead(group + '-lead', state=3, fails=True)
     slot = one.lead(group + '-pool', slots=1, state=4, fails=True)
     for holder, error in ((elector, None), (run, 'other'), (lead, 'other'),
@@ -138,7 +138,7 @@ def states_without_a_waiter(crew: Crew, language: str, group: str) -> None:
     part(two.lead(group).leads(), state=1)
     part(two.lead(group + '-lead').leads(), state=3)
     part(two.lead(group + '-pool', slots=1).leads(), state=4)
-    run = two.once(group + '-job', key='a', state=5)
+    run = two.once(group + '-job', key='a', state=5, backoff_ms=0)
     part(run.leads(), state=2)
     equal('its end', run.end().ends(), None)
     part(one.once(group + '-job', key='b').leads(), state=None)

@@ -40,10 +40,21 @@ ms.
     hook     secret, header, body
     rules    only in Go: the value lists the broken rules of go_rules.go
 
+    field     of a lead or a once
+    safe      calls `lock`, one time even with `hold_ms`, or the safe form of
+              `once`, whose value may have only `ran`
+    handle    acquires and releases the lock in two calls
+    nested    the work calls `lock` again, and passes its error on
+    block_ms  the work blocks its thread that long, and ignores its term
+    quits     the work returns without an error when its term ends
+
     option                          of
     wait_ms                         lead, once: limits the wait; 0 tries
     stop_timeout_ms                 lead, once, elect, share
     key, every_ms, attempts, skip   once
+    skip_busy, time_zone            once
+    backoff_ms                      once: 0 turns the backoff off
+    max_run_ms                      once, and a safe lead
     value                           elect: to publish. `leader`: true reads it
     role                            lead, elect, observe, and calls
     retry, repartition              share
