@@ -1,4 +1,5 @@
 """An HTTP proxy between the workers and a relay, which injects faults."""
+import contextlib
 import http.client
 import http.server
 import json
@@ -42,12 +43,9 @@ class Forwarding(http.server.BaseHTTPRequestHandler):
         if place.startswith('/stutters/') and path == 'jobs':
             loses = asked not in self.server.asked
             self.server.asked.add(asked)
-        relay = http.client.HTTPConnection(self.server.relay.address)
-        relay.request('POST', '/v1/' + path, asked,
-                      {'Authorization': self.headers['Authorization']})
-        answer = relay.getresponse()
-        body = b'<h1>Bad Gateway</h1>' if loses else answer.read()
-        relay.close()
+        code, body = self.ask_relay(path, asked)
+        if loses:
+            code, body = 502, b'<h1>Bad Gateway</h1>'
         if b'"yield"' in asked:
             self.server.forgets.discard(place)
         if place in self.server.forgets and b'"partitions"' in body:
@@ -57,11 +55,20 @@ class Forwarding(http.server.BaseHTTPRequestHandler):
             else:
                 role.update(leads=False, leads_ms=0, partitions=[])
             body = json.dumps(role).encode()
-        self.answer(502 if loses else answer.status, body)
+        self.answer(code, body)
 
-    def refuse(self, code, error, message):
-        self.answer(code,
-                    json.dumps({'error': error, 'message': message}).encode())
+    def ask_relay(self, path, asked):
+        """Returns the status and the body of the relay's reply."""
+        with contextlib.closing(http.client.HTTPConnection(
+                self.server.relay.address)) as relay:
+            relay.request('POST', '/v1/' + path, asked,
+                          {'Authorization': self.headers['Authorization']})
+            answer = relay.getresponse()
+            return answer.status, answer.read()
+
+    def refuse(self, code, error, message, **more):
+        self.answer(code, json.dumps(
+            dict(more, error=error, message=message)).encode())
 
     def answer(self, code, body):
         self.send_response(code)
@@ -89,8 +96,8 @@ class Proxy(http.server.ThreadingHTTPServer):
 
     request_queue_size = 128
 
-    def __init__(self, relay):
-        super().__init__(('127.0.0.1', 0), Forwarding)
+    def __init__(self, relay, handler=Forwarding):
+        super().__init__(('127.0.0.1', 0), handler)
         self.relay, self.forgets = relay, set()
         self.closed, self.asked = set(), set()
         self.last = {}  # the last body for each place, by route or "close"

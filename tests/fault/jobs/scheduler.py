@@ -28,6 +28,8 @@ SAVE_EVERY_US = 500000
 # The most that a job may have. No key meets so many faults.
 ATTEMPTS = 100
 FAILING_SHARE = 0.05
+# With the default of 5 s, most faults would meet an idle job.
+BACKOFF_MS = 50
 # These calls name any earlier key, like a replica whose clock is behind.
 LATE_SHARE = 0.1
 
@@ -120,6 +122,7 @@ class Scheduler(threading.Thread):
         return Order(worker, 'once', job=JOB, hold_ms=RUN_MS,
                      fails=self.dice.random() < FAILING_SHARE,
                      options={'key': 'k%d' % number, 'attempts': ATTEMPTS,
+                              'backoff_ms': BACKOFF_MS,
                               'ttl_ms': worker.ttl_ms})
 
     def finish_key(self, key: str) -> None:
