@@ -2,6 +2,8 @@
 
 #include <xxhash.h>
 
+#include "domain/job_warnings.h"
+#include "util/backoff.h"
 #include "util/text/utf8.h"
 
 #define ENTRY_BYTES    8u
@@ -17,6 +19,11 @@ _Static_assert(JOBS_ATTEMPTS_MAX <= ENTRY_ATTEMPT, "an attempt fits an entry");
 #define BEHIND_MAX_MS (30 * PERIOD_DAY_MS)
 /* This covers the hour of daylight saving time, and further attempts. */
 #define GRACE_MAX_MS (2 * PERIOD_HOUR_MS)
+/* The pause between attempts doubles up to this. */
+#define PAUSE_MAX_MS 60000u
+/* A period can't run once the next one has begun. So a pause takes at most this
+ * part of it. */
+#define PAUSE_PERIOD_PART 4u
 
 /* The most that a finish adds to a record: an error, and four fields of up to
  * 11 bytes. A begin reserves that, because a full namespace still accepts a
@@ -76,6 +83,27 @@ const char *jobs_outcome(const Pb__JobRun *run, uint64_t epoch)
         return has_finished(run) ? "finished" : "failed";
     }
     return is_running(run, epoch) ? "running" : "lost";
+}
+
+/* Returns the number of runs without an outcome; -1: it isn't a record. */
+static int count_open_runs(struct bytes value)
+{
+    struct jobs_memory memory;
+    const Pb__JobRecord *record = jobs_decode(value, &memory);
+    if (record == NULL) {
+        return -1;
+    }
+    int open_n = 0;
+    for (size_t i = 0; i < record->n_runs; i++) {
+        open_n += !record->runs[i]->ended;
+    }
+    return open_n;
+}
+
+bool jobs_is_finish(struct bytes before, struct bytes after)
+{
+    const int open_n = after.n <= before.n ? count_open_runs(after) : -1;
+    return open_n >= 0 && count_open_runs(before) == open_n + 1;
 }
 
 static void put_run(struct json_writer *w, const Pb__JobRun *run,
@@ -227,6 +255,7 @@ struct deciding {
     const struct jobs_call *call;
     const Pb__JobInfo *info;
     uint64_t wall_ms;
+    uint64_t cluster_ms; /* 0: unknown */
     Pb__JobRecord *record;
     struct jobs_decision *out;
 };
@@ -304,19 +333,13 @@ static enum baton_status finish(const struct deciding *d)
     if (has_finished(run)) {
         d->record->finished_ms = d->wall_ms;
         d->record->took_ms = run->took_ms;
+    } else {
+        run->failed_cluster_ms = d->cluster_ms;
     }
     return write_record(d, d->record);
 }
 
 /* --- beginning a run ------------------------------------------------------ */
-
-/* Compares a call with the newest period that has begun. */
-enum period_order {
-    ORDER_NO_PERIOD,
-    ORDER_OLDER,
-    ORDER_SAME,
-    ORDER_NEWER
-};
 
 static struct period_clock newest_clock(const Pb__JobRecord *record)
 {
@@ -373,6 +396,28 @@ static uint64_t find_entry(const struct deciding *d)
     return entry == 0 && archived ? d->info->archived : entry;
 }
 
+/* Returns the rest of the pause after a failed run. Cluster time doesn't jump
+ * with any machine's clock, but programs of 0.5.0 only give the wall clock. */
+static uint64_t pause_left_ms(const struct deciding *d, const Pb__JobRun *run)
+{
+    const struct jobs_call *call = d->call;
+    const struct backoff pauses = {
+        (uint32_t)call->backoff_ms,
+        (uint32_t)max_u64(call->backoff_ms, PAUSE_MAX_MS)};
+    const uint64_t pause_ms = min_u64(
+        backoff_ms(pauses, (uint32_t)max_u64(run->attempt, 1)),
+        is_by_period(call) ? call->every_ms / PAUSE_PERIOD_PART : UINT64_MAX);
+    const bool steady = run->failed_cluster_ms != 0 && d->cluster_ms != 0;
+    const uint64_t now_ms = steady ? d->cluster_ms : d->wall_ms;
+    const uint64_t failed_ms =
+        steady ? run->failed_cluster_ms : run->began_ms + run->took_ms;
+    /* A clock that was far ahead must not stop the job. */
+    if (since(now_ms, failed_ms) > pause_ms) {
+        return 0;
+    }
+    return pause_ms - min_u64(pause_ms, since(failed_ms, now_ms));
+}
+
 static void set_status(const struct deciding *d, enum period_order order)
 {
     struct jobs_decision *out = d->out;
@@ -389,7 +434,18 @@ static void set_status(const struct deciding *d, enum period_order order)
     } else {
         out->status = JOBS_DUE;
         out->attempt++;
+        out->retry_ms = run != NULL && run->ended ? pause_left_ms(d, run) : 0;
+        out->busy = d->record->n_runs > 0 &&
+                    is_running(d->record->runs[0], d->info->epoch);
     }
+}
+
+static void begin_lap(Pb__JobRecord *record, uint64_t wall_ms)
+{
+    if (record->lap_began_ms != 0) {
+        record->lap_took_ms = max_u64(since(record->lap_began_ms, wall_ms), 1);
+    }
+    record->lap_began_ms = wall_ms;
 }
 
 /* Turns the oldest run into an entry. `entries` is the space for all. */
@@ -398,6 +454,9 @@ static void archive_run(const struct deciding *d, Pb__JobRecord *next,
 {
     struct bytes kept = codec_bytes(next->entries);
     if (kept.n == JOBS_PAGE_BYTES) {
+        if (next->pages % JOBS_PAGES_MAX == 0) {
+            begin_lap(next, d->wall_ms);
+        }
         name_page(next->pages++, d->out->page_key);
         (void)add_write(d, d->out->page_key, kept);
         kept.n = 0;
@@ -454,6 +513,7 @@ static enum baton_status begin(const struct deciding *d)
     const uint64_t epoch = d->call->epoch;
     const enum period_order order = order_of(d);
     ASSERT(d->call->attempts <= JOBS_ATTEMPTS_MAX);
+    ASSERT(d->call->backoff_ms <= JOBS_BACKOFF_MAX_MS);
     if (epoch != 0 && epoch != d->info->epoch) {
         return refuse(d->out, BATON_STALE_EPOCH,
                       "the job's group isn't led under this epoch");
@@ -478,17 +538,20 @@ static enum baton_status begin(const struct deciding *d)
                       "the key has failed under this epoch: the next attempt "
                       "needs a new one");
     }
-    if (d->record->n_runs > 0 && is_running(d->record->runs[0], epoch)) {
+    if (d->out->busy) {
         return refuse(d->out, BATON_CONFLICT,
                       "another key runs under this epoch: finish it first");
     }
-    return add_run(d, order);
+    return d->out->retry_ms != 0 ? BATON_OK : add_run(d, order);
 }
 
 enum baton_status jobs_decide(const struct jobs_call *call,
                               const Pb__JobsResult *found,
                               struct jobs_decision *out)
 {
+    out->retry_ms = 0;
+    out->busy = false;
+    out->warnings_n = 0;
     if (found->n_jobs != 1) {
         return refuse(out, BATON_UNSUPPORTED,
                       "the node's answer lacks the job");
@@ -497,6 +560,7 @@ enum baton_status jobs_decide(const struct jobs_call *call,
         .call = call,
         .info = found->jobs[0],
         .wall_ms = found->wall_ms,
+        .cluster_ms = found->cluster_ms,
         .record =
             jobs_decode(codec_bytes(found->jobs[0]->record), &out->memory),
         .out = out,
@@ -506,5 +570,17 @@ enum baton_status jobs_decide(const struct jobs_call *call,
     }
     out->writes_n = 0;
     key_of(call, out->key);
-    return call->finishes ? finish(&d) : begin(&d);
+    if (call->finishes) {
+        return finish(&d);
+    }
+    const enum baton_status status = begin(&d);
+    if (status == BATON_OK) {
+        const struct job_facts facts = {.call = call,
+                                        .record = d.record,
+                                        .run = find_run(&d, 0),
+                                        .order = order_of(&d),
+                                        .wall_ms = d.wall_ms};
+        job_warnings_add(&facts, out);
+    }
+    return status;
 }

@@ -22,12 +22,15 @@
 #include "proto/codec.h"
 #include "util/text/json.h"
 
-#define JOBS_RECORD_KEY       ".baton/job"
-#define JOBS_PAGE_KEY_BYTES   (sizeof JOBS_RECORD_KEY "/00")
-#define JOBS_KEY_BYTES_MAX    128
-#define JOBS_ERROR_BYTES_MAX  200
-#define JOBS_ATTEMPTS_DEFAULT 3
-#define JOBS_ATTEMPTS_MAX     100
+#define JOBS_RECORD_KEY         ".baton/job"
+#define JOBS_PAGE_KEY_BYTES     (sizeof JOBS_RECORD_KEY "/00")
+#define JOBS_KEY_BYTES_MAX      128
+#define JOBS_ERROR_BYTES_MAX    200
+#define JOBS_ATTEMPTS_DEFAULT   3
+#define JOBS_ATTEMPTS_MAX       100
+#define JOBS_BACKOFF_DEFAULT_MS 5000u
+#define JOBS_BACKOFF_MAX_MS     PERIOD_DAY_MS
+#define JOBS_WARNINGS_MAX       2u
 /* These three numbers are part of the stored format. */
 #define JOBS_RUNS_MAX   16u
 #define JOBS_PAGE_BYTES 2048u
@@ -54,6 +57,10 @@ uint64_t jobs_overdue_ms(const Pb__JobRecord *record, uint64_t wall_ms);
 /* Returns "running", "finished", "failed" or "lost". The job's group is led
  * under `epoch`. */
 const char *jobs_outcome(const Pb__JobRun *run, uint64_t epoch);
+
+/* True if writing `after` over `before` records the outcome of a run. Such a
+ * write shrinks the record, and each begin makes only one of them possible. */
+bool jobs_is_finish(struct bytes before, struct bytes after);
 
 /* An escape takes up to 6 bytes, and the fields of a run less than 256. */
 #define JOBS_JSON_BYTES(record_n)                                              \
@@ -87,6 +94,7 @@ struct jobs_call {
     uint64_t every_ms; /* 0: none */
     struct period_clock clock;
     uint32_t attempts;
+    uint64_t backoff_ms; /* the pause after a key's first failure; 0: none */
     char device[NAME_BYTES_MAX + 1];
     /* for a finish; empty: the run has succeeded */
     char error[JOBS_ERROR_BYTES_MAX + 1];
@@ -104,6 +112,12 @@ enum jobs_status {
 };
 const char *jobs_status_name(enum jobs_status status);
 
+/* Both texts are static. Programs decide by the code. */
+struct jobs_warning {
+    const char *code;
+    const char *message;
+};
+
 /* It points into itself, so don't copy it. */
 struct jobs_decision {
     const char *refusal; /* a static sentence */
@@ -112,6 +126,12 @@ struct jobs_decision {
     enum jobs_status status;
     char key[JOBS_KEY_BYTES_MAX + 1];
     uint32_t attempt;
+    /* With JOBS_DUE: the rest of the backoff. Until it is 0, even the lock's
+     * holder begins no run. */
+    uint64_t retry_ms;
+    bool busy; /* with JOBS_DUE: another key is running */
+    struct jobs_warning warnings[JOBS_WARNINGS_MAX];
+    uint32_t warnings_n;
     /* The caller sets their `group`, and sends one after the other. */
     Pb__PutKey writes[2];
     uint32_t writes_n;

@@ -84,3 +84,80 @@ void period_name(struct period_clock clock, uint64_t every_ms,
     }
     *at = '\0';
 }
+
+/* --- two ticks in one period ---------------------------------------------- */
+
+/* A scheduler's ticks reach Baton with about the same delay. */
+static bool is_about(uint64_t a_ms, uint64_t b_ms, uint64_t every_ms)
+{
+    return max_u64(a_ms, b_ms) - min_u64(a_ms, b_ms) <=
+           min_u64(every_ms / 50, MINUTE_MS);
+}
+
+/* Baton doesn't know the scheduler's zone. Without this table, a caller that
+ * tries a daily job every hour would get a warning every day. */
+static bool spans_start_of_dst(const struct period_calls *calls)
+{
+    static const struct {
+        uint8_t month; /* the first Sunday from this date, counted from 1 */
+        uint8_t day;
+        uint8_t hour; /* in UTC, since the start of the Saturday before it */
+    } starts[] = {
+        {3, 8, 31},  /* North America */
+        {3, 25, 25}, /* Europe */
+        {9, 2, 28},  /* Chile */
+        {9, 24, 14}, /* New Zealand */
+        {10, 1, 16}, /* Australia */
+    };
+    const uint64_t since_saturday_ms =
+        (calls->second.utc_ms + SINCE_MONDAY_MS + 2 * PERIOD_DAY_MS) % WEEK_MS;
+    const uint64_t saturday_ms = calls->second.utc_ms - since_saturday_ms;
+    const struct date sunday = date_of(saturday_ms / PERIOD_DAY_MS + 1);
+    for (size_t i = 0; i < countof(starts); i++) {
+        const uint64_t at_ms = saturday_ms + starts[i].hour * PERIOD_HOUR_MS;
+        if (sunday.month + 1 == starts[i].month &&
+            sunday.day + 1 - starts[i].day < 7 && calls->first.utc_ms < at_ms &&
+            at_ms <= calls->second.utc_ms) {
+            return true;
+        }
+    }
+    return false;
+}
+
+bool period_ticks_span_dst(const struct period_calls *calls)
+{
+    const uint64_t every_ms = calls->every_ms;
+    const uint64_t early_ms = every_ms - PERIOD_HOUR_MS;
+    const uint64_t utc_ms = calls->second.utc_ms - calls->first.utc_ms;
+    const uint64_t local_ms = calls->second.local_ms - calls->first.local_ms;
+    if (!is_local(every_ms) || !is_about(local_ms, early_ms, every_ms)) {
+        return false;
+    }
+    /* The caller's clock went back, or the scheduler's went forward. */
+    return is_about(utc_ms, every_ms, every_ms) ||
+           (utc_ms == local_ms && spans_start_of_dst(calls));
+}
+
+/* Returns the time since cron last started counting steps of `step_ms`. */
+static uint64_t since_restart_ms(struct period_clock clock, uint64_t step_ms)
+{
+    const uint64_t at_ms = clock.local_ms + EARLY_MAX_MS;
+    if (step_ms == PERIOD_DAY_MS) {
+        return date_of(at_ms / step_ms).day * step_ms + at_ms % step_ms;
+    }
+    return at_ms % (step_ms == PERIOD_HOUR_MS ? PERIOD_DAY_MS : PERIOD_HOUR_MS);
+}
+
+bool period_ticks_span_restart(const struct period_calls *calls)
+{
+    const uint64_t every_ms = calls->every_ms;
+    const uint64_t step_ms = every_ms > PERIOD_DAY_MS ? PERIOD_DAY_MS
+                             : is_local(every_ms)     ? PERIOD_HOUR_MS
+                                                      : MINUTE_MS;
+    const uint64_t first_ms = since_restart_ms(calls->first, step_ms);
+    const uint64_t second_ms = since_restart_ms(calls->second, step_ms);
+    const bool monthly = every_ms > 28 * PERIOD_DAY_MS;
+    return every_ms % step_ms == 0 && (monthly || second_ms < step_ms) &&
+           calls->second.local_ms > calls->first.local_ms + step_ms / 2 &&
+           is_about(first_ms % every_ms, second_ms, every_ms);
+}

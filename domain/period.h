@@ -29,4 +29,18 @@ uint64_t period_start(struct period_clock clock, uint64_t every_ms);
 void period_name(struct period_clock clock, uint64_t every_ms,
                  char out[PERIOD_NAME_BYTES]);
 
+/* Two calls of a periodic job. */
+struct period_calls {
+    struct period_clock first;
+    struct period_clock second;
+    uint64_t every_ms;
+};
+
+/* For calls within one period: true if they look like two successive ticks of a
+ * scheduler, rather than a tick and a late replica. The reason is a change to
+ * or from daylight saving time, */
+bool period_ticks_span_dst(const struct period_calls *calls);
+/* or that cron starts counting again with each hour, day or month. */
+bool period_ticks_span_restart(const struct period_calls *calls);
+
 #endif

@@ -264,6 +264,7 @@ static enum baton_status build_jobs(struct node *n, const struct read *read,
     turn_charge(n, WORK_STEP,
                 registry_jobs(n->registry, &get, &n->answer, &b->result.jobs));
     b->result.jobs.wall_ms = n->wall_ms;
+    b->result.jobs.cluster_ms = node_cluster_ms(n);
     b->message.result_case = PB__CLIENT_MESSAGE__RESULT_JOBS;
     b->message.jobs = &b->result.jobs;
     return BATON_OK;

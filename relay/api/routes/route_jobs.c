@@ -13,6 +13,7 @@
 
 _Static_assert(API_BEGIN_ATTEMPTS_MAX == JOBS_ATTEMPTS_MAX &&
                    API_BEGIN_ATTEMPTS_DEFAULT == JOBS_ATTEMPTS_DEFAULT &&
+                   API_BEGIN_BACKOFF_MS_MAX == JOBS_BACKOFF_MAX_MS &&
                    API_BEGIN_EVERY_MS_MIN == PERIOD_MIN_MS &&
                    API_BEGIN_EVERY_MS_MAX == PERIOD_MAX_MS,
                "openapi.json has the limits of the rules");
@@ -46,6 +47,7 @@ static bool read_begin(const struct request_fields *in, struct api_request *r)
     uint64_t attempts = JOBS_ATTEMPTS_DEFAULT;
     if (!field_in_range(in, F_ATTEMPTS, &attempts) ||
         !field_in_range(in, F_EVERY_MS, &r->run.every_ms) ||
+        !field_in_range(in, F_BACKOFF_MS, &r->run.backoff_ms) ||
         !read_clock(in, &r->run.clock)) {
         return false;
     }
@@ -110,14 +112,40 @@ static const Pb__JobsResult *result_of(struct backend_job *job,
 static void read_record(struct backend_job *job);
 static void write_next(struct backend_job *job);
 
+static void put_warnings(struct json_writer *w, const struct jobs_decision *d)
+{
+    json_key(w, "warnings");
+    json_array_begin(w);
+    for (uint32_t i = 0; i < d->warnings_n; i++) {
+        json_object_begin(w);
+        json_put_text(w, "code", d->warnings[i].code);
+        json_put_text(w, "message", d->warnings[i].message);
+        json_object_end(w);
+    }
+    json_array_end(w);
+}
+
 static void answer_decision(struct backend_job *job)
 {
     const struct jobs_decision *d = job->jobs.decision;
-    struct json_writer w = answer_begin(6 * sizeof d->key);
+    size_t text_bytes = sizeof d->key;
+    for (uint32_t i = 0; i < d->warnings_n; i++) {
+        text_bytes += strlen(d->warnings[i].message);
+    }
+    struct json_writer w = answer_begin(6 * text_bytes);
     if (job->request.op == OP_BEGIN) {
         json_put_text(&w, "status", jobs_status_name(d->status));
         json_put_text(&w, "key", d->key);
         json_put_number(&w, "attempt", d->attempt);
+    }
+    if (d->retry_ms != 0) {
+        json_put_number(&w, "retry_ms", d->retry_ms);
+    }
+    if (d->busy) {
+        json_put_flag(&w, "busy", true);
+    }
+    if (d->warnings_n > 0) {
+        put_warnings(&w, d);
     }
     job_answer(job, &w);
 }

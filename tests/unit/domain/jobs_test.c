@@ -16,6 +16,7 @@
 
 static struct {
     uint64_t wall_ms;
+    uint64_t cluster_ms; /* 0: a node of 0.5.0 */
     Pb__JobInfo info;
     uint8_t record[JOBS_RECORD_BYTES_MAX];
     uint8_t pages[JOBS_PAGES_MAX][JOBS_PAGE_BYTES];
@@ -62,8 +63,10 @@ static const char *decide(struct jobs_call call)
 {
     static char text[256];
     Pb__JobInfo *info = &group.info;
-    const Pb__JobsResult found = {
-        .n_jobs = 1, .jobs = &info, .wall_ms = group.wall_ms};
+    const Pb__JobsResult found = {.n_jobs = 1,
+                                  .jobs = &info,
+                                  .wall_ms = group.wall_ms,
+                                  .cluster_ms = group.cluster_ms};
     const enum baton_status status = jobs_decide(&call, &found, &decision);
     for (uint32_t i = 0; i < decision.writes_n; i++) {
         assert_int_not_equal(call.epoch, 0);
@@ -295,6 +298,203 @@ static void the_longest_record_fits_and_a_damaged_one_is_refused(void **state)
     assert_string_equal(decide(locked(keyed(1))), "INVALID");
 }
 
+static void attempts_back_off_whatever_the_wall_clock_does(void **state)
+{
+    (void)state;
+    static const uint64_t pauses_ms[] = {5000,  10000, 20000,
+                                         40000, 60000, 60000};
+    struct jobs_call call = keyed(1);
+    call.attempts = 10;
+    call.backoff_ms = JOBS_BACKOFF_DEFAULT_MS;
+    group.cluster_ms = 1;
+    for (size_t i = 0; i < countof(pauses_ms); i++) {
+        run(call, "broken");
+        group.wall_ms = i % 2 == 0 ? START + DAY : START - DAY;
+        assert_memory_equal(ask(call), "due", 3);
+        assert_int_equal(decision.retry_ms, pauses_ms[i]);
+        group.cluster_ms += pauses_ms[i] - 1;
+        assert_memory_equal(ask(locked(call)), "due", 3);
+        assert_int_equal(decision.retry_ms, 1);
+        assert_int_equal(decision.writes_n, 0);
+        group.cluster_ms++;
+    }
+    /* A lost run causes no pause, and a released library can't wait. */
+    assert_string_equal(ask(locked(call)), "begun k1 7");
+    run(call, "broken");
+    call.backoff_ms = 0;
+    run(call, NULL);
+}
+
+static void backoff_fits_the_period_and_works_with_released_nodes(void **state)
+{
+    (void)state;
+    struct jobs_call call = periodic(4000, START);
+    call.backoff_ms = JOBS_BACKOFF_DEFAULT_MS;
+    run(call, "broken");
+    group.wall_ms += 300;
+    (void)ask(call);
+    assert_int_equal(decision.retry_ms, 700);
+    group.wall_ms -= MINUTE;
+    run(call, NULL);
+}
+
+static void a_job_is_busy_only_while_a_run_has_the_lock(void **state)
+{
+    (void)state;
+    (void)ask(locked(keyed(1)));
+    assert_string_equal(ask(keyed(2)), "due k2 1");
+    assert_true(decision.busy);
+    group.info.epoch++;
+    (void)ask(keyed(2));
+    assert_false(decision.busy);
+}
+
+static struct {
+    unsigned runs_n;
+    unsigned warnings_n;
+} ticks;
+
+/* Runs the key if it is due. Returns the code of the warning, or "". */
+static const char *tick(struct jobs_call call)
+{
+    call = locked(call);
+    (void)ask(call);
+    const char *code = decision.warnings_n > 0 ? decision.warnings[0].code : "";
+    ticks.warnings_n += decision.warnings_n;
+    if (decision.status == JOBS_BEGUN) {
+        ticks.runs_n++;
+        memcpy(call.key, decision.key, sizeof call.key);
+        assert_string_equal(finish(call, NULL), "OK");
+    }
+    return code;
+}
+
+static const char *tick_at(uint64_t every_ms, uint64_t since_start_ms)
+{
+    group.wall_ms = START + since_start_ms;
+    return tick(periodic(every_ms, group.wall_ms));
+}
+
+static const char *tick_key(const char *key, uint64_t every_ms)
+{
+    struct jobs_call call = {.attempts = 2, .every_ms = every_ms};
+    (void)snprintf(call.key, sizeof call.key, "%s", key);
+    return tick(call);
+}
+
+static void a_fixed_key_warns_and_a_backfill_does_not(void **state)
+{
+    (void)state;
+    assert_string_equal(tick_key("north", DAY), "");
+    assert_string_equal(tick_key("2027-01-01", DAY), "");
+    group.wall_ms += 23 * HOUR;
+    assert_string_equal(tick_key("north", DAY), "");
+    group.wall_ms += 2 * HOUR;
+    assert_string_equal(tick_key("2027-01-01", DAY), "");
+    assert_string_equal(tick_key("2027-01-02", DAY), "");
+    assert_string_equal(tick_key("north", DAY), "fixed_key");
+    assert_string_equal(tick_key("north", 0), "");
+    group.wall_ms += 2 * DAY;
+    assert_string_equal(tick_key("2027-01-02", DAY), "fixed_key");
+}
+
+static void a_tick_that_daylight_saving_time_drops_warns(void **state)
+{
+    (void)state;
+    /* 00:05 in London, from March 28, on a machine with UTC */
+    const uint64_t spring_ms = 86 * DAY + 5 * MINUTE;
+    assert_string_equal(tick_at(DAY, spring_ms), "");
+    assert_string_equal(tick_at(DAY, spring_ms + 23 * HOUR), "skipped_period");
+    assert_string_equal(tick_at(DAY, spring_ms + 47 * HOUR), "skipped_period");
+    assert_string_equal(tick_at(DAY, spring_ms + 71 * HOUR), "");
+    /* 23:05 in UTC, from October 30, on a machine in London */
+    const uint64_t autumn_ms = 303 * DAY - 55 * MINUTE;
+    group.wall_ms = START + autumn_ms;
+    struct jobs_call call = periodic(DAY, group.wall_ms);
+    call.clock.local_ms += HOUR;
+    assert_string_equal(tick(call), "");
+    assert_string_equal(tick_at(DAY, autumn_ms + DAY), "skipped_period");
+}
+
+static void each_tick_of_cron_runs_or_warns(void **state)
+{
+    static const uint8_t days[] = {31, 28, 31, 30, 31, 30,
+                                   31, 31, 30, 31, 30, 31};
+    static const uint64_t periods_ms[] = {7 * MINUTE, 5 * HOUR, 2 * DAY,
+                                          31 * DAY};
+    for (size_t i = 0; i < countof(periods_ms); i++) {
+        const uint64_t every_ms = periods_ms[i];
+        uint64_t restart_ms = 0;
+        unsigned dropped_n = 0;
+        (void)reset(state);
+        for (unsigned n = 0; n < 72; n++) {
+            const uint64_t month_ms =
+                (days[n % 12] + (n % 48 == 13 ? 1u : 0u)) * DAY;
+            const uint64_t span_ms = every_ms > DAY    ? month_ms
+                                     : every_ms > HOUR ? DAY
+                                                       : HOUR;
+            for (uint64_t ms = n % 3 * UINT64_C(900); ms < span_ms;
+                 ms += every_ms) {
+                const unsigned runs_n = ticks.runs_n;
+                const char *code = tick_at(every_ms, restart_ms + ms);
+                if (ticks.runs_n == runs_n) {
+                    assert_string_equal(code, "skipped_period");
+                    dropped_n++;
+                } else {
+                    assert_string_equal(
+                        tick_at(every_ms, restart_ms + ms + 2000), "");
+                }
+            }
+            restart_ms += span_ms;
+        }
+        assert_true(dropped_n > 0);
+    }
+}
+
+static void gaps_and_late_replicas_cause_no_warning(void **state)
+{
+    (void)state;
+    ticks.warnings_n = 0;
+    for (uint64_t hour = 0; hour < UINT64_C(24) * 60; hour++) {
+        if (hour / 24 % 7 < 5) {
+            (void)tick_at(DAY, hour * HOUR + 5 * MINUTE);
+        }
+    }
+    assert_int_equal(ticks.warnings_n, 0);
+    assert_string_equal(tick(periodic(DAY, START + 53 * DAY)), "");
+    assert_string_equal(tick(periodic(DAY, START + 54 * DAY)),
+                        "skipped_period");
+}
+
+static void forgetting_recent_keys_warns(void **state)
+{
+    (void)state;
+    for (unsigned i = 0; i < JOBS_RUNS_MAX + 256 * (JOBS_PAGES_MAX + 1); i++) {
+        group.wall_ms += 1000;
+        run(keyed(i), NULL);
+    }
+    assert_string_equal(ask(keyed(0)), "finished k0 1");
+    assert_string_equal(tick_key("replaces a page", 0), "");
+    assert_string_equal(tick_key("k0", 0), "keys_forgotten");
+    assert_string_equal(tick_key("one for each second", 1000), "");
+    group.wall_ms += 31 * DAY;
+    assert_string_equal(tick_key("much later", 0), "");
+}
+
+static void two_spellings_of_a_key_warn(void **state)
+{
+    (void)state;
+    assert_string_equal(tick_key("v42", 0), "");
+    assert_string_equal(tick_key("v42 ", 0), "key_spelling");
+    assert_string_equal(tick_key("v\u200b42", 0), "key_spelling");
+    assert_string_equal(tick_key("cafe\u0301", 0), "");
+    assert_string_equal(tick_key("caf\u00e9", 0), "key_spelling");
+    for (unsigned i = 0; i < JOBS_RUNS_MAX; i++) {
+        assert_string_equal(tick(keyed(i)), "");
+    }
+    assert_string_equal(tick_key("\ufeffv42", 0), "key_spelling");
+}
+
 int main(void)
 {
 #define CASE(name) cmocka_unit_test_setup(name, reset)
@@ -307,6 +507,15 @@ int main(void)
         CASE(a_wrong_clock_is_refused_and_blocks_nothing),
         CASE(only_a_finished_run_delays_the_alert),
         CASE(the_longest_record_fits_and_a_damaged_one_is_refused),
+        CASE(attempts_back_off_whatever_the_wall_clock_does),
+        CASE(backoff_fits_the_period_and_works_with_released_nodes),
+        CASE(a_job_is_busy_only_while_a_run_has_the_lock),
+        CASE(a_fixed_key_warns_and_a_backfill_does_not),
+        CASE(a_tick_that_daylight_saving_time_drops_warns),
+        CASE(each_tick_of_cron_runs_or_warns),
+        CASE(gaps_and_late_replicas_cause_no_warning),
+        CASE(forgetting_recent_keys_warns),
+        CASE(two_spellings_of_a_key_warn),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
