@@ -37,7 +37,7 @@ static void event_free(struct event_node *n)
 static struct event_node *take(struct baton *b)
 {
     struct event_node *n = pop(&b->events);
-    while (n != NULL && n->event.type == BATON_GRANTED && !roles_fetch(b, n)) {
+    while (n != NULL && !roles_fetch(b, n)) {
         event_free(n);
         n = pop(&b->events);
     }

@@ -46,6 +46,7 @@ struct client_role {
     bool yielding;       /* we were asked to hand over */
     /* The program knows that it leads, and not yet that this ended. */
     bool told;
+    bool grant_fetched; /* the last BATON_GRANTED reached the program */
 };
 
 /* Takes news with its epoch (GRANTED, LOST: the granted or ended one; OFFERED:

@@ -386,15 +386,24 @@ static bool leads(const struct own_session *m, bool group, uint64_t epoch)
     return r->told && r->epoch == epoch;
 }
 
-bool roles_fetch(struct baton *b, struct event_node *granted)
+bool roles_fetch(struct baton *b, struct event_node *n)
 {
-    struct baton_event *e = &granted->event;
-    struct own_session *m =
-        own_session_on(&b->own, e->session, granted->names[0]);
-    if (m == NULL || !leads(m, e->group_scope, e->epoch)) {
+    struct baton_event *e = &n->event;
+    if (e->type != BATON_GRANTED && e->type != BATON_YIELD) {
+        return true;
+    }
+    struct own_session *m = own_session_on(&b->own, e->session, n->names[0]);
+    if (m == NULL) {
         return false;
     }
     struct client_role *r = e->group_scope ? &m->group : &m->device;
+    if (e->type == BATON_YIELD) {
+        return r->grant_fetched;
+    }
+    r->grant_fetched = leads(m, e->group_scope, e->epoch);
+    if (!r->grant_fetched) {
+        return false;
+    }
     if (r->told_epoch == e->epoch) {
         e->state_bytes = 0;
     }

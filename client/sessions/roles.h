@@ -35,11 +35,12 @@ void roles_drop_all(struct baton *b);
  * never wait. */
 void roles_opened(struct baton *b, uint64_t id);
 bool roles_any_leads(const struct baton *b);
-/* The application is about to fetch this BATON_GRANTED. False: the grant has
- * ended meanwhile, and on_lost may have been called for it, so drop the event.
- * After a lapse the application already has the previous leader's state, and
- * has changed it since. */
-bool roles_fetch(struct baton *b, struct event_node *granted);
+/* The application is about to fetch this event. Returns false if the caller
+ * must drop it: a grant that has ended meanwhile, for which on_lost may have
+ * been called, or the request to yield such a grant. A grant that returns after
+ * a lapse comes without the previous leader's state, because the application
+ * has changed that state since. */
+bool roles_fetch(struct baton *b, struct event_node *n);
 /* True if the application knows that the session leads that scope under that
  * epoch, and not yet that this ended. */
 bool roles_leads_scope(const struct baton *b, const struct baton_handover *h);

@@ -407,6 +407,9 @@ static void asked_to_yield(struct hub *h, struct tab *t,
 {
     const Pb__Level level = level_of(e);
     struct lead *l = hub_lead_of(t, level);
+    if (l->epoch == 0) {
+        return; /* an answer has overtaken this event, and shown the loss */
+    }
     l->yield_ms = h->now_ms + e->deadline_ms;
     l->yield_reason = (uint8_t)end_reason_find(e->message);
     if (t->conn == NULL) {

@@ -252,6 +252,30 @@ static void a_state_waits_for_a_slow_program(void **state)
     expect_nothing();
 }
 
+/* A program that never saw a grant has nothing to hand over, even if it led
+ * under the same epoch before a lapse. */
+static void a_missed_grant_brings_no_request_to_yield(void **state)
+{
+    (void)state;
+    Pb__SessionInfo row = leading_row();
+    row.device_yield_ms = 2000;
+    for (uint32_t i = 0; i < 3; i++) {
+        const bool polls_in_time = i == 1;
+        tell_row(&row);
+        if (polls_in_time) {
+            expect(BATON_GRANTED, 10, 12);
+        }
+        (void)pthread_mutex_lock(&b->lock);
+        roles_lapse(b);
+        (void)pthread_mutex_unlock(&b->lock);
+        if (polls_in_time) {
+            expect(BATON_YIELD, 10, 12);
+        }
+        expect(BATON_LOST, 10, 12);
+    }
+    expect_nothing();
+}
+
 static void group_and_device_are_two(void **state)
 {
     (void)state;
@@ -640,6 +664,7 @@ int main(void)
         WITH(a_hand_over_outlives_the_watch),
         WITH(a_state_outlives_the_watch),
         WITH(a_state_waits_for_a_slow_program),
+        WITH(a_missed_grant_brings_no_request_to_yield),
         WITH(group_and_device_are_two),
         WITH(sessions_missing_in_the_state_are_removed),
         WITH(many),
