@@ -54,6 +54,7 @@ enum finding_kind {
     FINDING_QUOTA,
     FINDING_DATA_KEYS,
     /* The set-up. */
+    FINDING_JOB_COLLISION,
     FINDING_LEARNER,
     FINDING_STRANGER,
     FINDING_EVEN_VOTERS,
@@ -72,6 +73,8 @@ enum finding_kind {
     /* The recent past. */
     FINDING_ELECTIONS,
     FINDING_FALSE_CLAIM,
+    /* Possibly intended. */
+    FINDING_LOCK_COLLISION,
     FINDING_KINDS,
 };
 
@@ -84,6 +87,7 @@ enum finding_effect {
     /* About the set-up. It tells a stranger where the cluster is weak. */
     EFFECT_ADVICE = 16,
     EFFECT_PAST = 32, /* it is over, so it changes no exit code */
+    EFFECT_HINT = 64, /* it may be intended, so it changes no exit code */
 };
 #define FINDINGS_OF_HEALTH (EFFECT_ALARMS | EFFECT_DEGRADES | EFFECT_NO_SPARE)
 /* Also of `baton top`, and of a node's page and metrics. */

@@ -142,6 +142,10 @@ static const struct finding_type types[FINDING_KINDS] = {
          "Give all nodes the same data-key-file, and restart them one at a "
          "time: see disks.md in the manual. Keep each key while a backup "
          "needs it."},
+    [FINDING_JOB_COLLISION] =
+        {"job_collision", "warning", EFFECT_ADVICE,
+         "Move the job to a namespace in the relays' backend-namespaces, such "
+         "as jobs, and retire its old record: see tokens.md in the manual."},
     [FINDING_LEARNER] =
         {"learner", "warning", EFFECT_ADVICE,
          "Give it a vote with baton member promote, or repeat an interrupted "
@@ -206,6 +210,12 @@ static const struct finding_type types[FINDING_KINDS] = {
         {"false_claim", "note", EFFECT_PAST,
          "baton top has the evidence. Check that your storage refuses old "
          "epochs."},
+    [FINDING_LOCK_COLLISION] =
+        {"lock_collision", "note", EFFECT_HINT,
+         "Move the lock to a namespace in the relays' backend-namespaces, such "
+         "as jobs: see tokens.md in the manual. If the server is meant to "
+         "stand in for this user's pages, use a named role or a negative "
+         "priority."},
 };
 
 const struct finding_type *finding_type(enum finding_kind kind)

@@ -240,8 +240,9 @@ static bool start(struct dev *d, const char *data)
         return false;
     }
     if (!dev_greet(&d->site, data, d->cli->json)) {
-        (void)snprintf(d->error, sizeof d->error, "%s/env can't be written: %s",
-                       d->site.data, strerror(errno));
+        (void)snprintf(d->error, sizeof d->error,
+                       "%s/env or jobs can't be written: %s", d->site.data,
+                       strerror(errno));
         return false;
     }
     return true;

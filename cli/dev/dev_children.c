@@ -120,12 +120,14 @@ static bool relay_command(const struct dev_site *s,
         s, file,
         "endpoints = %s\nlisten = %s\nmesh-listen = 127.0.0.1:%u\n"
         "label = %s\norigin = *\ndrain-ms = %d\nsecret-file = %s%s%s\n"
-        "web = %s%s%s\ndemo = %s%s%s\n",
+        "web = %s%s%s\ndemo = %s%s%s\n%s",
         dev_addresses(s, DEV_PORT_CLIENTS, "", endpoints),
         dev_listen(s, DEV_PORT_RELAY, child->at, c->texts[1]),
         dev_port(s, DEV_PORT_MESH, child->at), child->name,
         s->relays_n > 1 ? 500 : 0, q[0], dev_path(s, "secret", secret), q[0],
-        q[1], s->web, q[1], q[2], s->demo, q[2]);
+        q[1], s->web, q[1], q[2], s->demo, q[2],
+        s->reserves_jobs ? "backend-namespaces = " DEV_JOBS_NAMESPACE "\n"
+                         : "");
 }
 
 /* Runs in the child, and doesn't return. */

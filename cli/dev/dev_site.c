@@ -247,6 +247,22 @@ static bool read_secret(struct dev_site *s, char error[DEV_ERROR_BYTES])
     return true;
 }
 
+/* Only a new folder reserves the namespace. In a folder from a release before
+ * 0.6.0, pages may be using it. */
+static bool reserve_jobs(struct dev_site *s, char error[DEV_ERROR_BYTES])
+{
+    static const char mark[] = "jobs.reserved";
+    if (!has_file(s, "r1") &&
+        !dev_write(s, mark,
+                   "While this file exists, browser tokens can't enter the "
+                   "namespace " DEV_JOBS_NAMESPACE ".\n")) {
+        return fail(error, "%s/%s can't be written: %s", s->data, mark,
+                    strerror(errno));
+    }
+    s->reserves_jobs = has_file(s, mark);
+    return true;
+}
+
 static int remove_one(const char *path, const struct stat *about, int kind,
                       struct FTW *place)
 {
@@ -411,7 +427,7 @@ bool dev_site_open(struct dev_site *s, const struct dev_wishes *wishes,
            make_folder(s, wishes->data, error) &&
            lock_folder(s, &after_kill, error) &&
            hold_ports(s, wishes->free_ports, after_kill, error) &&
-           read_secret(s, error);
+           read_secret(s, error) && reserve_jobs(s, error);
 }
 
 void dev_site_close(struct dev_site *s)

@@ -4,6 +4,8 @@
  *    DATA/pid                   of `baton dev`, which locks it
  *    DATA/secret                signs the tokens
  *    DATA/env                   variables for a shell
+ *    DATA/jobs                  the same, for the namespace `jobs`
+ *    DATA/jobs.reserved         if it exists, that namespace admits no pages
  *    DATA/n1 n2 n3 r1 r2        a child's pid, log, and data or settings
  *    DATA/single                the same for the node that runs alone
  *
@@ -15,6 +17,8 @@
 #include <limits.h>
 
 #include "util/base.h"
+
+#define DEV_JOBS_NAMESPACE "jobs"
 
 #define DEV_NODES_MAX    3
 #define DEV_RELAYS_MAX   2
@@ -58,6 +62,7 @@ struct dev_site {
     char data[PATH_MAX];
     bool container;
     bool temporary;
+    bool reserves_jobs;
     int lock_fd; /* of DATA/pid */
     /* Bound but not listening, so that the kernel gives these ports to no other
      * socket while a child starts or is down. */

@@ -106,6 +106,12 @@ void relay_wishes_write(struct setup *s, const struct relay_wishes *w,
     put_given(&t, "issuer", w->issuer);
     put_given(&t, "audience", w->audience);
     put_given(&t, "namespace", w->namespace_name);
+    /* --namespace may have given this name to the pages. */
+    if (w->namespace_name == NULL || strcmp(w->namespace_name, "jobs") != 0) {
+        setup_put(&t, "\n# For your servers' jobs and locks. Browser tokens "
+                      "can't enter it.\n"
+                      "backend-namespaces = jobs\n");
+    }
     setup_put(&t, "\n# The sites whose pages may connect.\n%s",
               w->origin == NULL ? "#origin = https://app.example\n" : "");
     put_given(&t, "origin", w->origin);

@@ -1,6 +1,7 @@
 /* `baton doctor`: all findings, also about what isn't wrong yet. */
 #include <string.h>
 
+#include "cli/status/cli_collisions.h"
 #include "cli/status/cli_finding.h"
 #include "cli/status/cli_relays.h"
 #include "cli/status/cluster_status.h"
@@ -96,17 +97,20 @@ int cli_doctor(struct cli *c)
     cluster_status_take_overview(
         c, (struct status_question){.timeout_ms = c->timeout_ms}, &cs);
     if (cs.best != NULL && cluster_status_refusal(&cs) == NULL) {
-        (void)health_examine(&cs, &findings);
+        /* Reads could delay the report about a broken node. */
+        if (health_examine(&cs, &findings).nodes_good) {
+            collisions_examine(c, &findings);
+        }
         if (cs.reached_n > 1 && !findings.skipped[FINDING_CLOCK_RATE]) {
             compare_rates(c, &findings);
         }
         print(c, &cs, &findings);
     }
     rc = cli_status_exit(c, &cs);
-    /* Notes about the past come last. */
+    /* Notes come last. */
     const bool found =
-        findings.n > 0 &&
-        finding_type(findings.all[0].kind)->effect != EFFECT_PAST;
+        findings.n > 0 && (finding_type(findings.all[0].kind)->effect &
+                           (EFFECT_PAST | EFFECT_HINT)) == 0;
     rc = rc == CLI_DONE && found ? CLI_REFUSED : rc;
     cluster_status_free(&cs);
     return rc;

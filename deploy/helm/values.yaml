@@ -79,6 +79,9 @@ relays:
     # The number of addresses that the ingress appends to X-Forwarded-For. Set 2
     # on GKE: Google's balancer appends the client's address and its own.
     forwarded: 1
+    # Keeps browsers out of the namespace for jobs and locks. A folder from
+    # `baton init` 0.6.0 or later already sets it.
+    # backend-namespaces: jobs
   # limits.memory is 2Gi, or the request if that is more; "": none.
   resources:
     requests: { cpu: 250m, memory: 256Mi }

@@ -44,6 +44,7 @@ static const struct setting table[] = {
     {"keys-url-ca", SET_PATH(keys_url_ca), "", "PEM file of the authority for keys-url. Empty: the system's authorities."},
     {"secret-file", SET_PATH(secret_file), "", "File with the secret that signs tokens by HS256 to HS512, in one line."},
     {"namespace", SET_TEXT(namespace_name), "", "Namespace for tokens without one. Empty: tokens must name it."},
+    {"backend-namespaces", SET_LIST(backend_namespaces), "", "Namespaces that admit only backend tokens, up to 64. They keep jobs and locks apart from users with the same names."},
     {"audience", SET_TEXT(audience), "", "Required audience of tokens (aud). Empty: tokens must have none."},
     {"issuer", SET_TEXT(issuer), "", "Required issuer of tokens (iss). Empty: any."},
     {"user-claim", SET_TEXT(user_claim), "", "Token claim with the user: a name, or a path such as user.id. Empty: sub."},
@@ -150,6 +151,8 @@ struct token_rules relay_config_rules(const struct relay_config *c)
     return (struct token_rules){.audience = c->audience,
                                 .issuer = c->issuer,
                                 .namespace_name = c->namespace_name,
+                                .backend_namespaces = c->backends_only,
+                                .backend_namespaces_n = c->backends_only_n,
                                 .user_claim = c->user_claim,
                                 .namespace_claim = c->namespace_claim,
                                 .scope_claim = c->scope_claim,
@@ -429,27 +432,45 @@ static bool check_webhook(const struct relay_check *k)
            complain(k, "webhook-ca", "needs webhook-url or backend-url");
 }
 
-/* Adds a namespace of webhook-namespaces, unless it is there already. Returns
+/* Adds a namespace to the *n in `list`, unless it is there already. Returns
  * false if the name isn't allowed, or the list is full. */
-static bool add_reported(struct relay_config *c, struct bytes given)
+static bool add_namespace(char list[][NAME_BYTES_MAX + 1], uint32_t *n,
+                          struct bytes given)
 {
     char name[NAME_BYTES_MAX + 1];
     struct canon_fault error;
     const struct bytes canonical = canon_name(
         given, (struct canon_buffer){(uint8_t *)name, sizeof name}, &error);
-    if (canonical.data == NULL || c->reported_n == REPORTED_MAX) {
+    if (canonical.data == NULL || *n == LISTED_NAMESPACES_MAX) {
         return false;
     }
     memmove(name, canonical.data, canonical.n);
     name[canonical.n] = 0;
-    for (uint32_t i = 0; i < c->reported_n; i++) {
-        if (strcmp(c->reported[i], name) == 0) {
+    for (uint32_t i = 0; i < *n; i++) {
+        if (strcmp(list[i], name) == 0) {
             return true;
         }
     }
-    memcpy(c->reported[c->reported_n++], name, canonical.n + 1);
+    memcpy(list[(*n)++], name, canonical.n + 1);
     return strchr(name, '*') == NULL &&
            !namespace_is_reserved(codec_text(name));
+}
+
+static const char expected_namespaces[] =
+    "expected up to 64 names of your namespaces, without *";
+
+static bool check_backend_namespaces(const struct relay_check *k)
+{
+    struct relay_config *c = k->c;
+    struct bytes rest = codec_text(c->backend_namespaces);
+    c->backends_only_n = 0;
+    while (rest.n > 0) {
+        if (!add_namespace(c->backends_only, &c->backends_only_n,
+                           http_take_item(&rest, ','))) {
+            return complain(k, "backend-namespaces", expected_namespaces);
+        }
+    }
+    return true;
 }
 
 static bool check_webhook_events(const struct relay_check *k)
@@ -468,15 +489,15 @@ static bool check_webhook_events(const struct relay_check *k)
         return complain(k, "webhook-events", "expected " CHANGE_TYPES_TEXT);
     }
     if (rest.n == 0) {
-        return add_reported(c, codec_text(c->namespace_name)) ||
+        return add_namespace(c->reported, &c->reported_n,
+                             codec_text(c->namespace_name)) ||
                complain(k, "webhook-events",
                         "needs webhook-namespaces or namespace");
     }
     while (rest.n > 0) {
-        if (!add_reported(c, http_take_item(&rest, ','))) {
-            return complain(k, "webhook-namespaces",
-                            "expected up to 64 names of your namespaces, "
-                            "without *");
+        if (!add_namespace(c->reported, &c->reported_n,
+                           http_take_item(&rest, ','))) {
+            return complain(k, "webhook-namespaces", expected_namespaces);
         }
     }
     return true;
@@ -529,7 +550,7 @@ static bool check(const struct relay_check *k)
     if (!check_pairs(k) || !check_origins(k) || !check_addresses(k)) {
         return false;
     }
-    if (!check_keys(k) || !check_webhook(k)) {
+    if (!check_keys(k) || !check_backend_namespaces(k) || !check_webhook(k)) {
         return false;
     }
     if (!check_names(k) || !check_map(k) || !check_webhook_events(k)) {

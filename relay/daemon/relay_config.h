@@ -11,8 +11,8 @@
 #include "host/settings/settings.h"
 #include "relay/token/token.h"
 
-#define REPORTED_MAX 64  /* namespaces in webhook-namespaces */
-#define UPCALLS_MAX  256 /* POSTs to backend-url at once */
+#define LISTED_NAMESPACES_MAX 64  /* in one setting */
+#define UPCALLS_MAX           256 /* POSTs to backend-url at once */
 
 /* A field for each setting; the table in relay_config.c describes them. An
  * empty string means that the setting isn't given. */
@@ -38,6 +38,7 @@ struct relay_config {
     char keys_url[SETTINGS_PATH_BYTES];
     char keys_url_ca[SETTINGS_PATH_BYTES];
     char namespace_name[SETTINGS_PATH_BYTES];
+    char backend_namespaces[SETTINGS_LIST_BYTES];
     char audience[SETTINGS_PATH_BYTES];
     char issuer[SETTINGS_PATH_BYTES];
     char user_claim[SETTINGS_PATH_BYTES];
@@ -99,7 +100,10 @@ struct relay_config {
      * reported to the webhook. */
     uint32_t reported_types;
     uint32_t reported_n;
-    char reported[REPORTED_MAX][NAME_BYTES_MAX + 1];
+    char reported[LISTED_NAMESPACES_MAX][NAME_BYTES_MAX + 1];
+    /* The canonical names in backend-namespaces. */
+    uint32_t backends_only_n;
+    char backends_only[LISTED_NAMESPACES_MAX][NAME_BYTES_MAX + 1];
 
     settings_where where[SETTINGS_MAX]; /* each setting's source, for errors */
 };

@@ -131,7 +131,7 @@ static bool refuse_token(struct edge *e, struct edge_call *call,
         memcpy(text + strlen(text), advice, sizeof advice);
     }
     edge_note_refused_token(e, call->access, why);
-    const uint32_t code = why->verdict == TOKEN_RESERVED ? 403 : 401;
+    const uint32_t code = token_is_forbidden(why->verdict) ? 403 : 401;
     return refuse(e, call, VERDICT(code, BATON_NOT_ALLOWED, text));
 }
 

@@ -183,9 +183,8 @@ static void refuse_token(struct edge *e, const struct socket *s,
                                                    : END_REASON(TOKEN_REVOKED));
     }
     refuse(e, s,
-           why->verdict == TOKEN_WRONG_ORIGIN || why->verdict == TOKEN_RESERVED
-               ? PB__CLOSE_CODE__CLOSE_FORBIDDEN
-               : PB__CLOSE_CODE__CLOSE_TOKEN,
+           token_is_forbidden(why->verdict) ? PB__CLOSE_CODE__CLOSE_FORBIDDEN
+                                            : PB__CLOSE_CODE__CLOSE_TOKEN,
            reason);
 }
 

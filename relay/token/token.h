@@ -104,6 +104,9 @@ struct token_rules {
     const char *issuer;
     /* default for tokens without a namespace; NULL: they need one */
     const char *namespace_name;
+    /* namespaces that admit only tokens with TOKEN_SCOPE_BACKEND */
+    const char (*backend_namespaces)[NAME_BYTES_MAX + 1];
+    uint32_t backend_namespaces_n;
     /* Names or paths of the claims to read (token_claims.h). */
     const char *user_claim;      /* NULL: `sub` */
     const char *namespace_claim; /* NULL: `ns` */
@@ -130,7 +133,12 @@ enum token_verdict {
     TOKEN_TOO_LONG,
     TOKEN_UNPROVEN, /* it is bound to a key, and has no proof or a wrong one */
     TOKEN_RESERVED, /* its namespace is one of Baton's own */
+    TOKEN_BACKENDS_ONLY, /* a user's token names one of backend-namespaces */
 };
+
+/* True if the token is genuine, but isn't allowed here. A renewed token would
+ * be refused too, so the client shouldn't retry. */
+bool token_is_forbidden(enum token_verdict verdict);
 
 #define TOKEN_CLAIM_BYTES 64
 #define TOKEN_FOUND_BYTES 128

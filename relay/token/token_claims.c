@@ -317,20 +317,38 @@ static bool read_names(const json_t *claims, const struct token_rules *rules,
             read_name(claims, "dev", grant->device, why));
 }
 
+static bool is_for_backends(const struct token_rules *rules, const char *name)
+{
+    for (uint32_t i = 0; i < rules->backend_namespaces_n; i++) {
+        if (strcmp(rules->backend_namespaces[i], name) == 0) {
+            return true;
+        }
+    }
+    return false;
+}
+
 /* A page in one of Baton's own namespaces could pose as a relay, or end other
- * tenants' reservations. Every token passes here, whatever it is used for. */
+ * tenants' reservations. In a backend namespace, it could take the lock of a
+ * job with its user's name. Every token passes here, whatever it is used for.
+ */
 static enum token_verdict check_namespace(const json_t *claims,
                                           const struct token_rules *rules,
                                           const struct token_grant *grant,
                                           struct token_refusal *why)
 {
-    if (!namespace_is_reserved(codec_text(grant->namespace_name))) {
-        return TOKEN_OK;
-    }
     const char *claim =
         choose_claim(claims, grant, rules->namespace_claim, "ns");
-    return token_refuse(why, TOKEN_RESERVED, claim, find(claims, claim),
-                        "a namespace of your app");
+    if (namespace_is_reserved(codec_text(grant->namespace_name))) {
+        return token_refuse(why, TOKEN_RESERVED, claim, find(claims, claim),
+                            "a namespace of your app");
+    }
+    if ((grant->scopes & TOKEN_SCOPE_BACKEND) == 0 &&
+        is_for_backends(rules, grant->namespace_name)) {
+        return token_refuse(
+            why, TOKEN_BACKENDS_ONLY, claim, find(claims, claim),
+            "a namespace outside the relay's backend-namespaces");
+    }
+    return TOKEN_OK;
 }
 
 /* --- scope ---------------------------------------------------------------- */

@@ -32,6 +32,12 @@ enum token_verdict token_refuse(struct token_refusal *why,
     return verdict;
 }
 
+bool token_is_forbidden(enum token_verdict verdict)
+{
+    return verdict == TOKEN_WRONG_ORIGIN || verdict == TOKEN_RESERVED ||
+           verdict == TOKEN_BACKENDS_ONLY;
+}
+
 const char *token_verdict_text(enum token_verdict verdict)
 {
     switch (verdict) {
@@ -61,6 +67,8 @@ const char *token_verdict_text(enum token_verdict verdict)
         return "the token is bound to a device's key";
     case TOKEN_RESERVED:
         return "the token's namespace is the relays' own";
+    case TOKEN_BACKENDS_ONLY:
+        return "the token's namespace is only for backends";
     case TOKEN_BAD_CLAIMS:
         break;
     }

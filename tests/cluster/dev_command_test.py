@@ -12,7 +12,9 @@ import socket
 import subprocess
 import urllib.parse
 
-from lab import BIN, PATIENCE, clean_environment, equal, free_port, run, until
+import ws
+from lab import (BIN, PATIENCE, Lab, clean_environment, equal, free_port, run,
+                 until)
 
 ROOT = pathlib.Path(__file__).resolve().parents[2]
 BATON = os.path.abspath(os.path.join(BIN, 'baton'))
@@ -154,6 +156,39 @@ def an_apps_own_files_stay(lab):
     own.write_text('mine')
     says(refusal(lab, '--free-ports', '--data', '.'), 'a folder of its own')
     equal('the file', own.read_text(), 'mine')
+    own = own.rename(own.with_name('jobs'))
+    Dev(lab, '--free-ports', '--data', '.')
+    equal('the file', own.read_text(), 'mine')
+
+
+def only_a_new_folder_reserves_jobs(lab: Lab) -> None:
+    def admits_pages(dev: Dev) -> bool:
+        says((dev.data / 'jobs').read_text(),
+             'BATON_BACKEND_TOKEN=' + dev.said['jobs_token'])
+        says((dev.data / 'env').read_text(),
+             'BATON_JOBS_TOKEN=' + dev.said['jobs_token'])
+        dev.state(dev.said['jobs_token'], op='set', value='dark')
+        equal('in acme',
+              dev.state(dev.said['backend_token'], op='get')['revision'], 0)
+        token = ask(dev.control, '/token?ns=jobs&user=%d' % dev.process.pid)[1]
+        try:
+            ws.Device('127.0.0.1:%d' % dev.port, token).grant()
+            return True
+        except ws.Closed as closed:
+            says(closed.reason, 'backend-namespaces')
+            return False
+        finally:
+            dev.stop()
+
+    for start in ('first', 'second'):
+        assert not admits_pages(Dev(lab, '--free-ports')), start
+    assert admits_pages(
+        Dev(lab, '--test', env={'BATON_RELAY_BACKEND_NAMESPACES': 'cron'}))
+    # A folder of 0.5.0 has neither file.
+    for name in ('jobs', 'jobs.reserved'):
+        pathlib.Path(lab.folder, '.baton', name).unlink()
+    for start in ('first', 'second'):
+        assert admits_pages(Dev(lab, '--free-ports')), start
 
 
 def damaged_data_is_named(lab):
@@ -315,7 +350,7 @@ def the_counter_sees_two_leaders(lab):
 if __name__ == '__main__':
     run([data_and_tokens_outlast_a_restart, children_end_after_kill_9,
          a_test_server_ends_with_its_input, failures_are_named,
-         an_apps_own_files_stay,
+         an_apps_own_files_stay, only_a_new_folder_reserves_jobs,
          damaged_data_is_named, a_relays_files_are_in_the_current_folder,
          it_ends_with_npms_launcher, it_runs_from_an_installed_tree,
          it_prints_install_commands_for_any_folder,

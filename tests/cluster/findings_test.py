@@ -214,7 +214,8 @@ def each_has_a_test_and_a_row(_lab):
         read('docs', 'reference', 'status.md'), re.M), kinds)
     units = glob.glob(os.path.join(wire.ROOT, 'tests/unit/health/*.c'))
     tests = (read(os.path.abspath(__file__)) + ''.join(map(read, units))
-             + read('tests', 'cluster', 'health_test.py'))
+             + read('tests', 'cluster', 'health_test.py')
+             + read('tests', 'cluster', 'jobs_namespace_test.py'))
     # That test expects FINDING:RELAY.
     of_relays = re.findall(r'(relay_\w+):\w',
                            read('tests', 'unit', 'node', 'relay_table_test.c'))

@@ -13,6 +13,7 @@ from manual_blocks import ROOT, blocks, without_delays
 BATON = os.path.abspath(os.path.join(BIN, 'baton'))
 BLOCKS = {kind: blocks('docs/build/testing.md#Pages and data', kind)[0]
           for kind in ('js', 'python', 'go')}
+TWO_CLIENTS = 'docs/build/tokens.md#An app with both users and jobs'
 GO_HEAD = '''package app
 import ("context"; "fmt"; "os"; "testing")
 import baton "baton.example/baton.git/sdk/go"
@@ -87,6 +88,7 @@ def node(lab):
     app.write('app.mjs', '''
 import assert from "node:assert";
 import { connect } from "%s/build/web/node.js";
+import { Baton } from "@baton/server";
 import { startServer } from "@baton/server/testing";
 const [server, other] = await Promise.all([startServer(), startServer()]);
 const token = server.token("bob");
@@ -94,7 +96,12 @@ const page = await connect(server.url, { device: "pc", token });
 const { epoch } = await new Promise((leads) => page.lead("user", leads));
 assert.ok(await server.client().verify("bob", epoch));
 assert.ok(!(await other.client().verify("bob", epoch)));
-await page.close();''' % ROOT)
+assert.ok(!(await server.jobs().verify("bob", epoch)));
+Object.assign(process.env, server.env);
+%s
+assert.ok(await users.verify("bob", epoch));
+assert.ok(!(await jobs.verify("bob", epoch)));
+await page.close();''' % (ROOT, blocks(TWO_CLIENTS, 'js')[0]))
     app.ends_with_the_test(0)
 
 
@@ -109,7 +116,12 @@ token = server.token('job', permissions=['baton:backend'])
 with baton.Client(server.url, token) as own, server.client() as client:
     own.set_state('bob', 'n', 7)
     assert client.get_state('bob', 'n')['value'] == 7
-os.kill(os.getpid(), 9)''')
+os.environ.update(server.env)
+%s
+jobs.set_state('bob', 'n', 8)
+assert users.get_state('bob', 'n')['value'] == 7
+assert server.jobs().get_state('bob', 'n')['value'] == 8
+os.kill(os.getpid(), 9)''' % blocks(TWO_CLIENTS, 'python')[0])
     app.ends_with_the_test(-9)
 
 
@@ -126,6 +138,10 @@ func TestExit(t *testing.T) {
         Relays: []string{server.URL}, Token: token})
     ctx := context.Background()
     own.SetState(ctx, "bob", "n", 7, baton.WriteOptions{})
+    apart, err := server.Jobs.GetState(ctx, "bob", "n")
+    if err != nil || apart.Revision > 0 {
+        t.Fatal(apart, err)
+    }
     if got, _ := server.Client.GetState(ctx, "bob", "n"); got.Revision > 0 {
         os.Exit(7)
     }

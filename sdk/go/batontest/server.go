@@ -12,6 +12,7 @@ import (
 	"strings"
 	"syscall"
 	"testing"
+	"time"
 
 	baton "baton.example/baton.git/sdk/go"
 )
@@ -28,10 +29,12 @@ type Server struct {
 	URL string
 	// Secret is the text of the relays' secret-file.
 	Secret string
-	// Env sets BATON_RELAYS, BATON_BACKEND_TOKEN and BATON_ENDPOINTS, for your app.
+	// Env sets BATON_RELAYS, BATON_BACKEND_TOKEN, BATON_ENDPOINTS and BATON_JOBS_TOKEN, for your app.
 	Env []string
 	// Client is a backend's client for the namespace acme.
 	Client *baton.Client
+	// Jobs is a client for jobs and locks, in the namespace jobs.
+	Jobs *baton.Client
 
 	t         testing.TB
 	namespace string
@@ -109,6 +112,14 @@ func Start(t testing.TB, o Options) *Server {
 	s.Client, err = baton.New(baton.Options{Relays: strings.Split(r.Relays, ","), Token: r.BackendToken})
 	must(err)
 	t.Cleanup(s.Client.Close)
+	// Signed here, because a baton before 0.6.0 prints no such token.
+	jobsToken := s.Token(baton.Claims{
+		Namespace: "jobs", User: "backend", Permissions: []string{"baton:backend"}, TTL: 30 * 24 * time.Hour,
+	})
+	s.Env = append(s.Env, "BATON_JOBS_TOKEN="+jobsToken)
+	s.Jobs, err = baton.New(baton.Options{Relays: strings.Split(r.Relays, ","), Token: jobsToken})
+	must(err)
+	t.Cleanup(s.Jobs.Close)
 	return s
 }
 

@@ -13,12 +13,14 @@ export interface Server {
   readonly url: string;
   /** The text of the relays' `secret-file`. */
   readonly secret: string;
-  /** `BATON_RELAYS`, `BATON_BACKEND_TOKEN` and `BATON_ENDPOINTS`, for your app. */
+  /** `BATON_RELAYS`, `BATON_BACKEND_TOKEN`, `BATON_JOBS_TOKEN` and `BATON_ENDPOINTS`, for your app. */
   readonly env: Record<string, string>;
   /** Returns a page's token, by default in the namespace `acme`. */
   token(user: string, claims?: Omit<Claims, "user">): string;
   /** Returns a backend's client for that namespace. */
   client(): Baton;
+  /** Returns a client for jobs and locks, in the namespace `jobs`. */
+  jobs(): Baton;
   /** Resolves when the processes and their data are gone. */
   stop(): Promise<void>;
 }
@@ -46,16 +48,25 @@ function findProgram(folder: string): string {
 function serverOf(ready: Ready, stop: () => Promise<void>): Server {
   const { url, relays, namespace, backend_token: token } = ready;
   const secret = readFileSync(ready.secret_file, "utf8").trim();
+  // Signed here, because a `baton` before 0.6.0 prints no such token.
+  const jobsToken = signToken(secret, {
+    namespace: "jobs",
+    user: "backend",
+    permissions: ["baton:backend"],
+    ttlMs: 30 * 86_400_000,
+  });
   return {
     url,
     secret,
     env: {
       BATON_RELAYS: relays,
       BATON_BACKEND_TOKEN: token,
+      BATON_JOBS_TOKEN: jobsToken,
       BATON_ENDPOINTS: ready.endpoints,
     },
     token: (user, claims) => signToken(secret, { namespace, ...claims, user }),
     client: () => new Baton({ relays, token }),
+    jobs: () => new Baton({ relays, token: jobsToken }),
     stop,
   };
 }

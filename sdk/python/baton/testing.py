@@ -27,8 +27,8 @@ class Server:
     it. It ends with `stop`, with a `with` block, or with this process.
 
     `url` is the first relay, for a page's connect(). `secret` is the text of
-    the relays' secret-file. `env` has BATON_RELAYS, BATON_BACKEND_TOKEN and
-    BATON_ENDPOINTS, for your app."""
+    the relays' secret-file. `env` has BATON_RELAYS, BATON_BACKEND_TOKEN,
+    BATON_JOBS_TOKEN and BATON_ENDPOINTS, for your app."""
 
     def __init__(self, *, nodes: int = 1) -> None:
         program = os.environ.get('BATON_CLI') or _find_program()
@@ -49,8 +49,12 @@ class Server:
             raise
         self._namespace = ready['namespace']
         self.url = ready['url']
+        # Signed here, because a `baton` before 0.6.0 prints no such token.
+        jobs_token = self.token('backend', namespace='jobs', ttl=30 * 86400,
+                                permissions=['baton:backend'])
         self.env = {'BATON_RELAYS': ready['relays'],
                     'BATON_BACKEND_TOKEN': ready['backend_token'],
+                    'BATON_JOBS_TOKEN': jobs_token,
                     'BATON_ENDPOINTS': ready['endpoints']}
 
     def _await_ready(self) -> dict[str, str]:
@@ -76,6 +80,10 @@ class Server:
     def client(self) -> Client:
         """Returns a backend's client for that namespace."""
         return Client(self.env['BATON_RELAYS'], self.env['BATON_BACKEND_TOKEN'])
+
+    def jobs(self) -> Client:
+        """Returns a client for jobs and locks, in the namespace jobs."""
+        return Client(self.env['BATON_RELAYS'], self.env['BATON_JOBS_TOKEN'])
 
     def stop(self) -> None:
         """Returns when the processes and their data are gone."""

@@ -11,6 +11,8 @@
 
 /** The snippets that need more than a page, and the files that run them. */
 export const ELSEWHERE = {
+  "docs/build/tokens.md: An app with both users and jobs":
+    "tests/cluster/sdk_testing_test.py",
   "docs/build/web.md: Your first leading tab": "tests/apps/frameworks.mjs",
   "docs/build/web.md: Sync in one tab, show in all":
     "tests/apps/frameworks.mjs",

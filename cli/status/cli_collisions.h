@@ -1,0 +1,18 @@
+/* cli_collisions.h - finds users who have the name of a job, lock or elector.
+ *
+ * All of these are groups, so such a user's pages contend for the servers'
+ * lock. The nodes' statuses don't show that. This search reads the open
+ * sessions and the jobs of each namespace, and only `baton doctor` pays for it.
+ */
+#ifndef CLI_STATUS_CLI_COLLISIONS_H
+#define CLI_STATUS_CLI_COLLISIONS_H
+
+#include "cli/cli.h"
+#include "health/finding.h"
+
+/* Adds the findings job_collision and lock_collision, for the namespaces that
+ * the caller may read. It begins no read after c->timeout_ms, and says on
+ * stderr if the search is incomplete. */
+void collisions_examine(struct cli *c, struct findings *out);
+
+#endif
