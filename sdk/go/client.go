@@ -10,7 +10,6 @@ import (
 	"crypto/rand"
 	"errors"
 	"fmt"
-	"log"
 	"net/http"
 	"net/url"
 	"os"
@@ -36,17 +35,19 @@ type Options struct {
 	Timeout time.Duration
 	// HTTPClient must have no Timeout, because some requests wait.
 	HTTPClient *http.Client
-	// OnError gets the errors that the client handles by itself. Default: the
-	// standard logger, at most once in 10 s.
+	// OnError gets the errors that the client handles by itself, and its warnings.
+	// It must not block. Default: the standard logger, which gets each warning,
+	// but at most one other error in 10 s.
 	OnError func(error)
 }
 
 // Client talks to the relays of one namespace.
 type Client struct {
-	options Options
-	relay   atomic.Int32 // where new requests begin
-	quiet   atomic.Int64 // the log's next line waits for this reading of now()
-	closer  closer
+	options  Options
+	relay    atomic.Int32 // where new requests begin
+	quiet    atomic.Int64 // the log's next line waits for this reading of now()
+	warnings recentWarnings
+	closer   closer
 
 	dialer       *dialer // nil if the app's HTTPClient has its own
 	prefetched   sync.Once
@@ -107,87 +108,10 @@ func (c *Client) leave(relay int32, failed *link) int32 {
 	return c.relay.Load()
 }
 
-func (c *Client) report(err error) {
-	if c.options.OnError != nil {
-		c.options.OnError(err)
-	} else if due(&c.quiet, 10*time.Second) {
-		log.Print(err)
-	}
-}
-
 // due is true for one caller in each interval. next is a reading of now().
 func due(next *atomic.Int64, interval time.Duration) bool {
 	at, was := now(), next.Load()
 	return int64(at) >= was && next.CompareAndSwap(was, int64(at+interval))
-}
-
-// A limited wait for a baton ends with an error that matches one of these.
-var (
-	// ErrHeld says that a relay has just found another holder.
-	ErrHeld = errors.New("baton: another worker holds the baton")
-	// ErrUnavailable matches each *Error with the status UNAVAILABLE.
-	ErrUnavailable = errors.New("baton: no relay or no majority answers")
-)
-
-// Error is a relay's refusal, or the lack of an answer.
-type Error struct {
-	// Status is a word such as CONFLICT. After UNKNOWN, the call may have
-	// taken effect.
-	Status  string `json:"error"`
-	Message string `json:"message"`
-	// Code is the HTTP status, or 0 if no relay answered.
-	Code int `json:"code"`
-	// Revision is the key's current revision after a CONFLICT.
-	Revision uint64 `json:"revision"`
-
-	origin origin
-	held   bool  // a try has found a holder
-	cause  error // what TokenFunc has returned
-}
-
-type origin int
-
-const (
-	fromRelay origin = iota // also for the lack of an answer
-	fromProxy               // or from whatever a wrong URL names
-	fromTokenFunc
-)
-
-func (e *Error) Error() string { return "baton: " + e.Status + ": " + e.Message }
-
-// Is lets errors.Is match ErrUnavailable.
-func (e *Error) Is(target error) bool { return target == ErrUnavailable && e.Status == "UNAVAILABLE" }
-
-// passes reports whether a repeat can succeed.
-func (e *Error) passes() bool {
-	if e.origin == fromProxy {
-		// With these codes, it may refuse one request for its size or content.
-		return e.Code != 400 && e.Code != 403 && e.Code != 413 && e.Code != 414 && e.Code != 431
-	}
-	return e.Code == 0 || e.Code == 503 || e.Code == 429 && e.Status == "BUSY"
-}
-
-// asError gives the code -1 to nil, and to errors that come from no relay.
-func asError(err error) *Error {
-	e := &Error{Code: -1}
-	errors.As(err, &e)
-	return e
-}
-
-// hasCode ignores a proxy's codes, because they say nothing about a session.
-func (e *Error) hasCode(code int) bool { return e.origin == fromRelay && e.Code == code }
-
-// shown returns the error for the app, which gets that of its TokenFunc as it was.
-func shown(err error) error {
-	if cause := asError(err).cause; cause != nil {
-		return cause
-	}
-	return err
-}
-
-func ask[T any](ctx context.Context, c *Client, path string, body fields, wait time.Duration) (out T, err error) {
-	err = c.newRoute().call(ctx, path, body, wait, c.options.Timeout, &out)
-	return out, err
 }
 
 // fields are a request's body.
@@ -230,6 +154,8 @@ func newID() string {
 	}
 	return fmt.Sprintf("%x", id)
 }
+
+func ms(n int64) time.Duration { return time.Duration(n) * time.Millisecond }
 
 func shorter(a, b time.Duration) time.Duration {
 	if a < b {

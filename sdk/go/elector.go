@@ -13,7 +13,8 @@ import (
 type ElectorOptions struct {
 	// LeadOptions must have no Wait.
 	LeadOptions
-	// Value is published at the start of each term, as by Term.Publish.
+	// Value is published at the start of each term, as by Term.Publish. If that
+	// fails, the elector leads anyway, reports the error and keeps trying.
 	Value any
 	// OnElected may work until its context ends. If it returns nil sooner, the
 	// term goes on. An error ends the term, and goes to Options.OnError.
@@ -111,16 +112,26 @@ func (e *Elector) contend(ctx context.Context, value Payload) {
 	}
 }
 
+// publish waits only for the first attempt. The retries keep its sequence number,
+// so they can't replace a value that the work has published meanwhile.
+func (e *Elector) publish(ctx context.Context, term *Term, value Payload) {
+	r, body := term.session.fork(), term.publishRequest(value)
+	err := r.post(ctx, sessionsPath, body, attempt{least: patience, deadline: never, expects: "{"}, nil)
+	go func() {
+		for pauses := (backoff{}); err != nil && ctx.Err() == nil; err = term.call(ctx, body) {
+			e.client.warn("publish", e.group, fmt.Errorf("baton: the elector of %q leads, but can't publish its value yet: %w", e.group, shown(err)))
+			sleep(ctx, pauses.failed(0))
+		}
+	}()
+}
+
 // serve lasts for one term. The end of that term is no error.
 func (e *Elector) serve(ctx context.Context, term *Term, value Payload) (err error) {
 	if value != nil {
-		err = term.Publish(ctx, value)
+		e.publish(ctx, term, value)
 	}
 	if term.Check() != nil {
 		return nil
-	}
-	if err != nil {
-		return err
 	}
 	e.term.Store(term)
 	if e.options.OnElected != nil {

@@ -182,10 +182,14 @@ func (r *route) send(ctx context.Context, method, path string, header http.Heade
 	defer answer.Body.Close()
 	var refusal struct {
 		Error
-		Held bool
+		Held    bool
+		RetryMs int64 `json:"retry_ms"`
 	}
 	if e := &refusal.Error; json.NewDecoder(answer.Body).Decode(&refusal) == nil && isStatus(e.Status) && e.Message != "" {
 		e.Code, e.held = code, refusal.Held
+		if code == http.StatusTooManyRequests {
+			e.retryAfter = ms(refusal.RetryMs)
+		}
 		return nil, e
 	}
 	if code >= 500 || code == 429 {
@@ -254,29 +258,6 @@ func (r *route) fetch(ctx context.Context, path string, header http.Header, body
 	return text, nil
 }
 
-// call repeats a request until it is answered, or the timeout is over. The
-// relay itself may need the time wait.
-func (r *route) call(ctx context.Context, path string, body fields, wait, timeout time.Duration, out any) error {
-	deadline := now() + wait + timeout
-	a := attempt{wait: wait, least: patience, deadline: shorter(deadline, deadlineOf(ctx)), expects: "{"}
-	r.isCall = true
-	for unknown := false; ; {
-		err := r.post(ctx, path, body, a, out)
-		if err == nil {
-			return nil
-		}
-		if final := r.retry(ctx, err); final != nil {
-			return final
-		}
-		if e := asError(err); unknown || e.Status == "UNKNOWN" {
-			unknown, e.Status = true, "UNKNOWN" // an earlier attempt may have taken effect
-		}
-		if now() >= deadline {
-			return err
-		}
-	}
-}
-
 // retry prepares the next attempt, or returns the error that forbids one.
 func (r *route) retry(ctx context.Context, err error) error {
 	if ctx.Err() != nil {
@@ -320,6 +301,12 @@ func (r *route) moveOn(ctx context.Context, err error) {
 			r.tokenRefused = true // it may have expired on its way
 			return
 		}
+	}
+	if e.retryAfter > 0 {
+		// All relays share the namespace's rate limit, so stay at this relay.
+		c.report(err)
+		sleep(ctx, e.retryAfter+jittered(e.retryAfter/2))
+		return
 	}
 	if r.paused {
 		return // the timeout says nothing about the relay

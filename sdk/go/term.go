@@ -142,9 +142,13 @@ func (t *Term) Publish(ctx context.Context, value any) error {
 	if err != nil {
 		return err
 	}
+	return t.call(ctx, t.publishRequest(text))
+}
+
+func (t *Term) publishRequest(value Payload) fields {
 	body := t.request("publish")
-	body["value"] = json.RawMessage(text)
-	return t.call(ctx, body)
+	body["value"] = json.RawMessage(value)
+	return body
 }
 
 // Verify asks the cluster whether this term's epoch is the current one.
