@@ -36,7 +36,7 @@ type Options struct {
 	// HTTPClient must have no Timeout, because some requests wait.
 	HTTPClient *http.Client
 	// OnError gets the errors that the client handles by itself, and its warnings.
-	// It must not block. Default: the standard logger, which gets each warning,
+	// Default: the standard logger, which gets each warning,
 	// but at most one other error in 10 s.
 	OnError func(error)
 }
@@ -47,7 +47,13 @@ type Client struct {
 	relay    atomic.Int32 // where new requests begin
 	quiet    atomic.Int64 // the log's next line waits for this reading of now()
 	warnings recentWarnings
-	closer   closer
+
+	account    any // equal for clients that are known to use the same namespace
+	alarms     alarms
+	lockTokens tokens // locks share their requests, and so their last token
+	opens      gate
+	renewer    renewer
+	closer     closer
 
 	dialer       *dialer // nil if the app's HTTPClient has its own
 	prefetched   sync.Once
@@ -77,7 +83,13 @@ func New(o Options) (*Client, error) {
 	if o.Timeout == 0 {
 		o.Timeout = 10 * time.Second
 	}
-	c := &Client{options: o}
+	c := &Client{options: o, opens: newGate()}
+	if c.account = c; o.TokenFunc == nil {
+		c.account = fmt.Sprint(o.Relays, o.Token)
+	}
+	c.lockTokens.client = c
+	c.renewer = renewer{alarms: &c.alarms, lanes: map[laneKey]*lane{}}
+	c.closer = closer{spareAlarm: alarm{ring: c.keepSpare}, alone: newGate()}
 	c.options.HTTPClient, c.dialer = withDialer(o.HTTPClient)
 	return c, nil
 }

@@ -11,7 +11,7 @@ import (
 
 // ElectorOptions describe an Elector. Its callbacks run one at a time.
 type ElectorOptions struct {
-	// LeadOptions must have no Wait.
+	// LeadOptions must have no Wait or MaxRun.
 	LeadOptions
 	// Value is published at the start of each term, as by Term.Publish. If that
 	// fails, the elector leads anyway, reports the error and keeps trying.
@@ -45,10 +45,10 @@ func (c *Client) Elector(group string, o ElectorOptions) *Elector {
 // Start returns at once. The elector contends until ctx ends or Stop is called.
 // It reports each error to Options.OnError, and retries after up to 30 s.
 func (e *Elector) Start(ctx context.Context) error {
-	if e.options.Wait != 0 {
-		return errors.New("baton: an elector takes no Wait")
+	if e.options.Wait != 0 || e.options.MaxRun != 0 {
+		return errors.New("baton: an elector takes no Wait or MaxRun")
 	}
-	if err := checkTimes(e.options.TTL, e.options.StopTimeout); err != nil {
+	if err := e.options.check(); err != nil {
 		return err
 	}
 	value, err := newPayload(e.options.Value)
@@ -101,7 +101,7 @@ func (e *Elector) contend(ctx context.Context, value Payload) {
 		var led time.Duration
 		err := e.client.Lead(ctx, e.group, e.options.LeadOptions, func(ctx context.Context, term *Term) error {
 			defer func(began time.Duration) { led = now() - began }(now())
-			return e.serve(ctx, term, value)
+			return survive(func() error { return e.serve(ctx, term, value) })
 		})
 		if err == nil || errors.Is(err, ctx.Err()) {
 			pauses = backoff{}
@@ -135,7 +135,7 @@ func (e *Elector) serve(ctx context.Context, term *Term, value Payload) (err err
 	}
 	e.term.Store(term)
 	if e.options.OnElected != nil {
-		err = term.explain(e.options.OnElected(ctx, term))
+		err = term.explain(survive(func() error { return e.options.OnElected(ctx, term) }))
 	}
 	if err == nil {
 		<-ctx.Done()

@@ -50,6 +50,12 @@ func (r Room) Lead(ctx context.Context, o LeadOptions, work Work) error {
 	return r.client.Lead(ctx, r.name, o, work)
 }
 
+// Lock is like Client.Lock, and needs a Role.
+func (r Room) Lock(ctx context.Context, o LeadOptions, work Work) error {
+	o.inRoom = true
+	return r.client.Lock(ctx, r.name, o, work)
+}
+
 // Elector is like Client.Elector, and needs a Role.
 func (r Room) Elector(o ElectorOptions) *Elector {
 	o.inRoom = true

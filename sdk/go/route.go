@@ -15,6 +15,8 @@ import (
 	"strings"
 	"sync/atomic"
 	"time"
+
+	"baton.example/baton.git/sdk/go/internal/machine"
 )
 
 // docs/reference/libraries.md has the rules for attempts and retries.
@@ -26,18 +28,23 @@ const (
 	// A call that is cancelled after so much silence counts against its relay.
 	suspect = 250 * time.Millisecond
 
-	never = time.Duration(math.MaxInt64)
+	never = machine.Never
 )
 
 // A route is one goroutine's way through the relays. It stays at a relay while
 // that answers, because moving a session costs a write in the cluster.
 type route struct {
-	client       *Client
-	tokens       *tokens
+	client *Client
+	tokens *tokens
+	isCall bool // a call has an end, unlike a session or a watch
+	progress
+}
+
+// progress is what a route has learned from its attempts.
+type progress struct {
 	relay        int32
 	roundTrip    time.Duration
 	hasSucceeded bool
-	isCall       bool // a call has an end, unlike a session or a watch
 
 	// Since the last success:
 	failures, timeouts, refusals int
@@ -98,8 +105,8 @@ func (l *link) close() {
 
 func (c *Client) newRoute() *route {
 	return &route{
-		client: c, tokens: &tokens{client: c}, link: &link{},
-		relay: c.relay.Load(), roundTrip: time.Duration(c.roundTrip.Load()),
+		client: c, tokens: &tokens{client: c},
+		progress: progress{link: &link{}, relay: c.relay.Load(), roundTrip: time.Duration(c.roundTrip.Load())},
 	}
 }
 

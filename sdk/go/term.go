@@ -8,6 +8,8 @@ import (
 	"sync"
 	"sync/atomic"
 	"time"
+
+	"baton.example/baton.git/sdk/go/internal/machine"
 )
 
 // ErrTermEnded matches each of the reasons below, by errors.Is.
@@ -20,9 +22,6 @@ var (
 	ErrExpired = fmt.Errorf("%w: the right ran out before a renewal", ErrTermEnded)
 	ErrClosed  = fmt.Errorf("%w: the work has returned", ErrTermEnded)
 )
-
-// Timers stand still while the machine sleeps, so a term reads the clock this often.
-const lookEvery = 250 * time.Millisecond
 
 // Term is one time as the leader. It is safe for concurrent use.
 type Term struct {
@@ -49,28 +48,46 @@ type Term struct {
 	hadState atomic.Bool // it began with a state or has saved one
 	// The work ran to completion, so a later run must not inherit its state.
 	finished atomic.Bool
+
+	runLimit       atomic.Pointer[overrunError] // nil without MaxRun
+	isWorking      atomic.Bool                  // from the start of the work to its return, or to the release
+	mayHaveNoticed atomic.Bool                  // the work has seen the term's end, or has a channel for it
 }
 
-// Work runs for one term. Its context ends before another worker can lead.
-type Work = func(context.Context, *Term) error
-
-// newTerm returns a term without a right.
-func (s *session) newTerm(ctx context.Context, handle string, grant *role, state Payload) *Term {
-	t := &Term{Epoch: grant.Epoch, Slot: grant.Slot, Partition: grant.Partition, session: s, handle: handle}
+func (s *session) newTerm(ctx context.Context, b machine.Begin) *Term {
+	t := &Term{Epoch: b.Epoch, Slot: b.Slot, Partition: b.Partition, session: s, handle: b.Session}
 	t.ctx, t.cancel = context.WithCancel(ctx)
-	t.state.Store(&state)
-	t.hadState.Store(len(state) > 0)
+	t.state.Store((*Payload)(&b.State))
+	t.hadState.Store(b.HadState || len(b.State) > 0)
+	t.extend(b.Until)
 	return t
 }
 
-// mustErase reports whether an empty save is due, because a yield or close without
-// a state leaves the saved one. Older relays and clusters refuse it, but have none.
-func (t *Term) mustErase() bool { return t.hadState.Load() && len(t.State()) == 0 }
+// result returns what the work leaves for the successor.
+func (t *Term) result() machine.Result {
+	r := machine.Result{HadState: t.hadState.Load(), Finished: t.finished.Load()}
+	if state := t.State(); len(state) > 0 {
+		r.State = stateWithKey(state, t.runKey)
+	}
+	return r
+}
 
 // Check returns nil while the term lasts, and then the reason of its end.
 func (t *Term) Check() error {
+	reason := t.ended()
+	if reason != nil {
+		t.mayHaveNoticed.Store(true)
+	}
+	return reason
+}
+
+// ended is Check for the library itself.
+func (t *Term) ended() error {
 	if t.left() > 0 && t.ctx.Err() == nil {
 		return nil
+	}
+	if overrun := t.overrun(); overrun != nil {
+		return t.endFor(overrun, "max_run")
 	}
 	return t.end(ErrExpired)
 }
@@ -164,7 +181,7 @@ func (t *Term) scope() Scope {
 		return RoleScope(Scope{Room: s.group}, s.roleName)
 	case s.roleName != "":
 		return RoleScope(Scope{User: s.group}, s.roleName)
-	case s.slots > 0:
+	case s.hasSlots:
 		return SlotScope(s.group, s.pool, t.Slot)
 	default:
 		return Scope{User: s.group}
@@ -191,7 +208,15 @@ func (t *Term) call(ctx context.Context, body fields) error {
 	return t.session.fork().call(ctx, sessionsPath, body, 0, t.session.client.options.Timeout, &struct{}{})
 }
 
-func (t *Term) left() time.Duration { return time.Duration(t.until.Load()) - now() }
+func (t *Term) rightUntil() time.Duration { return time.Duration(t.until.Load()) }
+
+// left also counts MaxRun, because the lock passes on at that time.
+func (t *Term) left() time.Duration {
+	if limit := t.runLimit.Load(); limit != nil {
+		return shorter(t.rightUntil(), limit.at) - now()
+	}
+	return t.rightUntil() - now()
+}
 
 // extend has one caller at a time. An earlier right holds even if a later answer gives less.
 func (t *Term) extend(until time.Duration) {
@@ -213,41 +238,8 @@ func (t *Term) endFor(reason error, why string) error {
 	return t.reason
 }
 
-// run ends the work's context in time, whatever the renewals wait for. The
-// reason is nil if the work returned while its term lasted.
-func (t *Term) run(work Work) (reason, err error) {
-	go func() {
-		for t.Check() == nil {
-			sleep(t.ctx, shorter(t.left(), lookEvery))
-		}
-	}()
-	defer t.end(ErrClosed)
-	err = work(termContext{t.ctx, t}, t)
-	reason = t.Check()
-	t.finished.Store(reason == nil && err == nil)
-	return reason, t.explain(err)
+var endReasons = map[machine.Outcome]error{
+	machine.Handoff: ErrHandoff, machine.Lost: ErrLost, machine.Expired: ErrExpired, machine.Stopped: context.Canceled,
 }
 
-// explain replaces the error of the term's context by the reason of its end.
-func (t *Term) explain(err error) error {
-	if reason := t.Check(); reason != nil && errors.Is(err, context.Canceled) {
-		return reason
-	}
-	return err
-}
-
-// termContext reads the clock, because the work may resume before a timer.
-type termContext struct {
-	context.Context
-	term *Term
-}
-
-func (c termContext) Done() <-chan struct{} {
-	_ = c.term.Check()
-	return c.Context.Done()
-}
-
-func (c termContext) Err() error {
-	_ = c.term.Check()
-	return c.Context.Err()
-}
+func (t *Term) obey(end machine.End) { t.endFor(endReasons[end.Reason], end.Why) }

@@ -3,42 +3,57 @@ package baton
 import (
 	"context"
 	"time"
+
+	"baton.example/baton.git/sdk/go/internal/machine"
 )
 
-// A waitLimit ends the wait for a baton. It cuts no request short, because only
-// an answer tells a free baton from a held one.
-type waitLimit struct {
-	until time.Duration // by now()
-	tries bool          // the caller doesn't queue at all
-	// The requests in a row that have brought no decision.
-	undecided int
+// deadlineAfter returns the reading of now() at which a limit ends. Zero is no limit.
+func deadlineAfter(limit time.Duration) time.Duration {
+	if limit == 0 {
+		return never
+	}
+	return now() + shorter(longer(limit, 0), never/2)
 }
 
-func newWaitLimit(wait time.Duration) *waitLimit {
-	if wait == 0 {
-		return &waitLimit{until: never}
+// waitError returns the error of a call that has ended before its work. failure
+// is the error of its last request, if any.
+func waitError(ctx context.Context, outcome machine.Outcome, failure error) error {
+	switch {
+	case outcome == machine.Cancelled:
+		return ctx.Err()
+	case outcome == machine.Held:
+		return ErrHeld
+	case outcome == machine.Refused, asError(failure).retryAfter > 0:
+		return shown(failure)
+	case failure != nil:
+		return &Error{Status: "UNAVAILABLE", Message: asError(failure).Message}
 	}
-	return &waitLimit{until: now() + shorter(longer(wait, 0), never/2), tries: wait < 0}
+	return &Error{Status: "UNAVAILABLE", Message: "no relay has given a right in time"}
 }
 
-func (l *waitLimit) left() time.Duration { return longer(l.until-now(), 0) }
+// A gate limits concurrent requests. Without it, thousands of locks that begin or
+// end together would each open a connection, and the relay would refuse most.
+type gate chan struct{}
 
-// missed counts a request without a decision, and returns an error if the wait
-// ends with it. However small the limit is, each relay gets an attempt. One more
-// makes up for an idle connection that has died.
-func (l *waitLimit) missed(c *Client, why string) error {
-	if l.undecided++; l.left() > 0 || l.undecided <= len(c.options.Relays) {
-		return nil
-	}
-	return &Error{Status: "UNAVAILABLE", Message: why}
-}
+func newGate() gate { return make(gate, 64) }
 
-// retry is route.retry within the limit.
-func (l *waitLimit) retry(ctx context.Context, r *route, err error) error {
-	if final := r.retry(ctx, err); final != nil {
-		return final
+// enter waits for a place. At the deadline or the end of ctx, the caller goes on
+// without a place, so that silent relays can't hold it beyond its own limit.
+func (g gate) enter(ctx context.Context, deadline time.Duration) (leave func()) {
+	select {
+	case g <- struct{}{}:
+		return func() { <-g }
+	default:
 	}
-	return l.missed(r.client, asError(err).Message)
+	timer := time.NewTimer(deadline - now())
+	defer timer.Stop()
+	select {
+	case g <- struct{}{}:
+		return func() { <-g }
+	case <-timer.C:
+	case <-ctx.Done():
+	}
+	return func() {}
 }
 
 const backoffFirst, backoffMax = 250 * time.Millisecond, 30 * time.Second

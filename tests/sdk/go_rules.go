@@ -70,7 +70,7 @@ func heldIsNotUnavailable(ctx context.Context, c *checker) {
 }
 
 func unfinishedRunsAreRecorded(ctx context.Context, c *checker) {
-	options := baton.OnceOptions{Key: "a", Attempts: 2, Every: 24 * time.Hour}
+	options := baton.OnceOptions{Key: "a", Attempts: 2, Every: 24 * time.Hour, Backoff: -1}
 	func() {
 		defer func() { c.equal("the panic", recover(), "boom") }()
 		client.Once(ctx, "go-job", options, func(context.Context, *baton.Run) error { panic("boom") })
@@ -93,7 +93,7 @@ func unfinishedRunsAreRecorded(ctx context.Context, c *checker) {
 			failures = append(failures, run.Error)
 		}
 	}
-	c.equal("the records", failures, []string{"context canceled", "the work has panicked"})
+	c.equal("the records", failures, []string{"context canceled", "the work has panicked or called Goexit"})
 }
 
 func daysAreLocal(ctx context.Context, c *checker) {

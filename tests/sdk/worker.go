@@ -11,6 +11,7 @@ import (
 	"net/http"
 	"os"
 	"sync"
+	"sync/atomic"
 	"syscall"
 	"time"
 	"unsafe"
@@ -29,6 +30,8 @@ type order struct {
 	StopMs                              int64 `json:"stop_ms"`
 	CancelMs                            int64 `json:"cancel_ms"`
 	inRoom                              bool  // Group is a room
+	BlockMs                             int64 `json:"block_ms"`
+	Safe, Quits, Nested, Handle         bool
 	Returns, Fails                      bool
 	Args                                []any
 	Options                             struct {
@@ -36,6 +39,10 @@ type order struct {
 		StopTimeoutMs                               int64   `json:"stop_timeout_ms"`
 		EveryMs                                     int64   `json:"every_ms"`
 		WaitMs                                      *int64  `json:"wait_ms"`
+		MaxRunMs                                    int64   `json:"max_run_ms"`
+		BackoffMs                                   *int64  `json:"backoff_ms"`
+		SkipBusy                                    bool    `json:"skip_busy"`
+		TimeZone                                    string  `json:"time_zone"`
 		IfRevision                                  *uint64 `json:"if_revision"`
 		LeaderOnly                                  bool    `json:"leader_only"`
 		Partition, Slot                             *int
@@ -127,6 +134,13 @@ func (o order) run(ctx context.Context, run *baton.Run) error {
 	if o.State != nil {
 		term.SetState(taken(o.State))
 	}
+	if o.BlockMs > 0 {
+		time.Sleep(ms(o.BlockMs))
+		return nil
+	}
+	if o.Nested {
+		return client.Lock(ctx, o.Group, o.leadOptions(), idle)
+	}
 	var held <-chan time.Time
 	if o.HoldMs > 0 {
 		held = time.After(ms(o.HoldMs))
@@ -136,7 +150,9 @@ func (o order) run(ctx context.Context, run *baton.Run) error {
 		o.note("right", names, record{"from_us": nowUs(), "until_us": until, "by": "Right()"})
 		select {
 		case <-ctx.Done():
-			time.Sleep(ms(o.StopMs))
+			if time.Sleep(ms(o.StopMs)); o.Quits {
+				return nil
+			}
 			return ctx.Err()
 		case state := <-ended:
 			if state != nil {
@@ -154,7 +170,7 @@ func (o order) leadOptions() baton.LeadOptions {
 	p := o.Options
 	options := baton.LeadOptions{
 		TTL: ms(p.TTLMs), StopTimeout: ms(p.StopTimeoutMs), Slots: p.Slots, Pool: p.Pool,
-		Priority: p.Priority, Device: p.Device, Features: p.Features, Role: p.Role,
+		Priority: p.Priority, Device: p.Device, Features: p.Features, Role: p.Role, MaxRun: ms(p.MaxRunMs),
 	}
 	if p.WaitMs != nil {
 		options.Wait = ms(*p.WaitMs)
@@ -174,6 +190,9 @@ func (o order) lead(ctx context.Context) error {
 		}
 		return errWork
 	}
+	if o.Safe {
+		return o.lock(ctx, work)
+	}
 	if o.inRoom {
 		return client.Room(o.Group).Lead(ctx, o.leadOptions(), work)
 	}
@@ -189,14 +208,49 @@ func (o order) lead(ctx context.Context) error {
 	}
 }
 
+func (o order) lock(ctx context.Context, work baton.Work) error {
+	options := o.leadOptions()
+	if o.tries() {
+		options.Wait = -1
+	}
+	if o.inRoom {
+		return client.Room(o.Group).Lock(ctx, options, work)
+	}
+	if !o.Handle {
+		return client.Lock(ctx, o.Group, options, work)
+	}
+	lock, err := client.Acquire(ctx, o.Group, options)
+	if err != nil {
+		return err
+	}
+	if err = work(lock.Context(), lock.Term); errors.Is(err, context.Canceled) {
+		err = lock.Check()
+	}
+	if lost := lock.Release(); lost != nil {
+		return lost
+	}
+	return err
+}
+
 func (o order) once(ctx context.Context) (any, error) {
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
 	ends.Store(o.N, func(any) { cancel() })
 	p, lock := o.Options, o.leadOptions()
 	options := baton.OnceOptions{
-		Key: p.Key, Every: ms(p.EveryMs), Attempts: p.Attempts, Skip: p.Skip,
-		Wait: lock.Wait, TTL: lock.TTL, StopTimeout: lock.StopTimeout, Device: lock.Device,
+		Key: p.Key, Every: ms(p.EveryMs), Attempts: p.Attempts, Skip: p.Skip, SkipBusy: p.SkipBusy,
+		Wait: lock.Wait, TTL: lock.TTL, StopTimeout: lock.StopTimeout, Device: lock.Device, MaxRun: lock.MaxRun,
+	}
+	if p.BackoffMs != nil {
+		if options.Backoff = ms(*p.BackoffMs); options.Backoff == 0 {
+			options.Backoff = -1
+		}
+	}
+	if p.TimeZone != "" {
+		var err error
+		if options.Location, err = time.LoadLocation(p.TimeZone); err != nil {
+			return nil, err
+		}
 	}
 	if o.tries() {
 		options.Wait = -1
@@ -205,12 +259,19 @@ func (o order) once(ctx context.Context) (any, error) {
 		options.Key = baton.Date(day)
 	}
 	o.Group = o.Job
-	result, err := client.Once(ctx, o.Job, options, func(ctx context.Context, run *baton.Run) error {
+	var ran atomic.Bool
+	work := func(ctx context.Context, run *baton.Run) error {
+		ran.Store(true)
 		if err := o.run(ctx, run); err != nil || !o.Fails {
 			return err
 		}
 		return errWork
-	})
+	}
+	if o.Safe {
+		err := client.RunOnce(ctx, o.Job, options, work)
+		return record{"ran": ran.Load()}, err
+	}
+	result, err := client.Once(ctx, o.Job, options, work)
 	if errors.Is(err, baton.ErrNoAttempts) {
 		// Go returns the error that the other libraries report.
 		order{}.note("report", record{"message": err.Error()})
@@ -507,11 +568,11 @@ func described(err error) record {
 		return record{"status": e.Status, "code": e.Code, "revision": e.Revision, "message": err.Error()}
 	}
 	for status, known := range map[string]error{
-		"handoff": baton.ErrHandoff, "lost": baton.ErrLost,
+		"handoff": baton.ErrHandoff, "lost": baton.ErrLost, "FAILED": baton.ErrNoAttempts,
 		"expired": baton.ErrExpired, "cancelled": context.Canceled, "held": baton.ErrHeld,
 	} {
 		if errors.Is(err, known) {
-			return record{"status": status}
+			return record{"status": status, "message": err.Error()}
 		}
 	}
 	return record{"status": "other", "message": err.Error()}
