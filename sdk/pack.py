@@ -22,7 +22,8 @@ def copy_of(name: str, scratch: pathlib.Path) -> pathlib.Path:
     """The tools write beside the sources, and need the license there."""
     folder = scratch / name
     shutil.copytree(SDK / name, folder, ignore=shutil.ignore_patterns(
-        '.*', '__pycache__', '*.egg-info', 'build', 'dist', 'node_modules'))
+        '.*', '__pycache__', '*.egg-info', 'build', 'dist', 'node_modules',
+        '*_test.go'))
     shutil.copy(SDK.parent / 'LICENSE', folder)
     return folder
 

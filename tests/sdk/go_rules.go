@@ -205,13 +205,25 @@ func secretsInUTF16(_ context.Context, c *checker) {
 	}
 }
 
+// brokenRules checks the rules concurrently, because most of them only wait.
 func brokenRules(ctx context.Context) []string {
-	c := &checker{broken: []string{}}
-	for _, rule := range []func(context.Context, *checker){
+	rules := []func(context.Context, *checker){
 		locksReuseConnections, heldIsNotUnavailable, unfinishedRunsAreRecorded, daysAreLocal,
 		electorsOutlastErrors, secretsInUTF16, noStateErasesProgress, keysFinishDuringTheWait,
-	} {
-		rule(ctx, c)
+		panicsAndGoexitRelease, handlesOutlastTheirContext, nestedCallsAreNoticed, hungWorkIsLeftBehind,
+		onlyNoticedInterruptionsCount, outlivedTermsAreReported, jobsWorkAtAnOlderRelay,
+		electorsPublishLater, errorsNameTheLock, locksShareRenewals,
 	}
-	return c.broken
+	results, broken := make(chan []string), []string{}
+	for _, rule := range rules {
+		go func(rule func(context.Context, *checker)) {
+			c := &checker{}
+			rule(ctx, c)
+			results <- c.broken
+		}(rule)
+	}
+	for range rules {
+		broken = append(broken, <-results...)
+	}
+	return broken
 }
