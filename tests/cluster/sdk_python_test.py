@@ -12,7 +12,8 @@ import signal
 import sys
 from typing import Any, Callable
 
-from gateway import Gateway, backend_token
+import ws
+from gateway import SECRET, Gateway, backend_token
 from lab import Lab, Process, equal, free_port, run, until
 
 ROOT = pathlib.Path(__file__).resolve().parents[2]
@@ -40,7 +41,8 @@ class Site:
         process = self.lab.spawn(
             group, command, os.path.join(self.lab.folder, group + '.log'),
             dict(env, GROUP=group, BATON_RELAYS='http://' + self.relay.address,
-                 BATON_BACKEND_TOKEN=backend_token(),
+                 BATON_BACKEND_TOKEN=ws.token(
+                     SECRET, 'app', baton_scope='baton:backend baton:forget'),
                  PYTHONPATH='%s:%s' % (ROOT / 'sdk/python', APPS),
                  PYTHONDONTWRITEBYTECODE='1'), os.setpgrp)
         self.lab.undo.append(end_children)
@@ -150,6 +152,21 @@ def requests_that_fail(lab: Lab) -> None:
         ends_well(site.program(name))
 
 
+def check_rules(lab: Lab, *cases: str, gevent: bool = False) -> None:
+    python = [DEBIAN, '-m', 'gevent.monkey'] if gevent else [PYTHON, '-Wd']
+    ends_well(Site(lab).start('rules', [
+        *python, str(APPS / 'locks_and_jobs.py'), *cases],
+        OTHER_TOKEN=backend_token(ns='other')))
+
+
+def locks_and_jobs(lab: Lab) -> None:
+    check_rules(lab)
+
+
+def locks_under_gevent(lab: Lab) -> None:
+    check_rules(lab, 'Finalizers', 'Locks', gevent=True)
+
+
 def an_exit_finishes_only_complete_jobs(lab: Lab) -> None:
     site = Site(lab)
     ends_well(site.program('jobs_at_an_exit'))
@@ -199,4 +216,4 @@ if __name__ == '__main__':
     run([gunicorn_with_django, uvicorn, programs_check_themselves,
          an_exit_hands_over, work_that_goes_on_keeps_its_right,
          requests_that_fail, an_exit_finishes_only_complete_jobs,
-         a_child_hides_no_dead_waiter])
+         a_child_hides_no_dead_waiter, locks_and_jobs, locks_under_gevent])

@@ -241,13 +241,24 @@ def survives(order):
     return contextlib.suppress(*[baton.TermEnded] * ('hold_ms' in order))
 
 
+def blocks(order, term):
+    """Work that neither yields nor looks at its term."""
+    with Work(order, term, threading.Event()):
+        time.sleep(order['block_ms'] / 1000)
+    assert not order.get('fails'), 'the work fails'
+
+
 def hold(order, term):
     def wake():
         with contextlib.suppress(baton.TermEnded):
             term.sleep()
         work.ended.set()
 
+    if 'block_ms' in order:
+        return blocks(order, term)
     with Work(order, term, threading.Event()) as work:
+        if order.get('nested'):
+            order['client'].lock(order['group']).acquire()
         threading.Thread(target=wake, daemon=True).start()
         try:
             while work.goes_on():
@@ -255,12 +266,28 @@ def hold(order, term):
             term.check()
         except baton.TermEnded:
             time.sleep(order.get('stop_ms', 0) / 1000)
-            raise
+            if not order.get('quits'):
+                raise
         assert not order.get('fails'), 'the work fails'
+
+
+def lock(client, order):
+    order['client'] = client
+    handle = client.lock(order['group'], **order['options'])
+    if not order.get('handle'):
+        with handle as term:
+            return hold(order, term)
+    term = handle.acquire()
+    try:
+        hold(order, term)
+    finally:
+        handle.release()
 
 
 def lead(client, order):
     ends[order['n']] = lambda _: client.close()
+    if order.get('safe'):
+        return lock(client, order)
     while True:
         with survives(order), \
                 client.lead(order['group'], **order['options']) as term:
@@ -271,6 +298,12 @@ def lead(client, order):
 
 def once(client, order):
     ends[order['n']] = lambda _: client.close()
+    if order.get('safe'):
+        @client.once(order['job'], **order['options'])
+        def job(run):
+            hold(order, run)
+            return True
+        return {'ran': bool(job())}
     with client.once(order['job'], **order['options']) as run:
         if run:
             hold(order, run)
@@ -311,20 +344,45 @@ def obey(client, order):
 
 async def hold_async(order, term):
     """Never calls check(), so only the cancellation can end its work."""
+    if 'block_ms' in order:
+        return blocks(order, term)
     with Work(order, term, asyncio.Event()) as work:
+        if order.get('nested'):
+            await order['client'].lock(order['group']).acquire()
         try:
             while work.goes_on():
                 with contextlib.suppress(asyncio.TimeoutError):
                     await asyncio.wait_for(work.ended.wait(), work.pause())
         except asyncio.CancelledError:
             await asyncio.sleep(order.get('stop_ms', 0) / 1000)
-            raise
+            if not order.get('quits'):
+                raise
         assert not order.get('fails'), 'the work fails'
+
+
+async def lock_async(client, order):
+    order['client'] = client
+    handle = client.lock(order['group'], **order['options'])
+    if not order.get('handle'):
+        async with handle as term:
+            return await hold_async(order, term)
+    term = await handle.acquire()
+    try:
+        # A handle cancels no task by itself.
+        work = asyncio.create_task(hold_async(order, term))
+        while term.right() and not work.done():
+            await asyncio.wait([work], timeout=0.1)
+        work.cancel()
+        await work
+    finally:
+        await handle.release()
 
 
 async def lead_async(client, order):
     task = asyncio.current_task()
     ends[order['n']] = lambda _: task.cancel()
+    if order.get('safe'):
+        return await lock_async(client, order)
     while True:
         with survives(order):
             async with client.lead(order['group'], **order['options']) as term:
@@ -336,6 +394,12 @@ async def lead_async(client, order):
 async def once_async(client, order):
     task = asyncio.current_task()
     ends[order['n']] = lambda _: task.cancel()
+    if order.get('safe'):
+        @client.once(order['job'], **order['options'])
+        async def job(run):
+            await hold_async(order, run)
+            return True
+        return {'ran': bool(await job())}
     async with client.once(order['job'], **order['options']) as run:
         if run:
             await hold_async(order, run)

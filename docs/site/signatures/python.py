@@ -9,8 +9,8 @@ import baton.testing
 
 WIDTH = 80
 # Private classes that calls return, as their callers use them.
-RESULTS = {'Candidate': 'AsyncContextManager[AsyncTerm]',
-           'Once': 'AsyncContextManager[AsyncRun]'}
+RESULTS = {'TaskTurn[AsyncTerm]': 'AsyncContextManager[AsyncTerm]',
+           'Once': 'Decorator'}
 Entry = dict[str, str]
 
 

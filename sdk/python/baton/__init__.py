@@ -1,25 +1,26 @@
 """Lead, ask who leads, watch changes and reach pages, through Baton's relays.
 
-    with baton.once('nightly-report', key=date.today()) as run:
-        if run:                                  # on one of the replicas
-            report(fence=run.epoch)
+    @baton.once('nightly-report', every='1d')    # on one of the replicas
+    def report():
+        send_report()
 
-    with baton.lead('importer') as term:         # waits for its turn
+    with baton.lock('importer') as term:         # waits for its turn
         for step in steps:
             term.check()                         # raises once the term ends
             write(step, fence=term.epoch)
 """
 from ._asyncio import AsyncClient
 from ._elector import AsyncElector, Elector
+from ._lock import AsyncLock, Lock
 from ._sign import check_webhook, sign_token
 from ._term import AsyncRun, AsyncTerm, Run, Term
-from ._threads import Client, elector, lead, lead_partitions, once
+from ._threads import Client, elector, lead, lead_partitions, lock, once
 from ._types import (BatonError, Device, Event, HeldError, Job, JobRun, Leader,
                      Presence, Room, Sent, Tab, TermEnded, Version)
 
 __all__ = [
-    'AsyncClient', 'AsyncElector', 'AsyncRun', 'AsyncTerm', 'BatonError',
-    'Client', 'Device', 'Elector', 'Event', 'HeldError', 'Job', 'JobRun',
-    'Leader', 'Presence', 'Room', 'Run', 'Sent', 'Tab', 'Term', 'TermEnded',
-    'Version', 'check_webhook', 'elector', 'lead', 'lead_partitions', 'once',
-    'sign_token']
+    'AsyncClient', 'AsyncElector', 'AsyncLock', 'AsyncRun', 'AsyncTerm',
+    'BatonError', 'Client', 'Device', 'Elector', 'Event', 'HeldError', 'Job',
+    'JobRun', 'Leader', 'Lock', 'Presence', 'Room', 'Run', 'Sent', 'Tab',
+    'Term', 'TermEnded', 'Version', 'check_webhook', 'elector', 'lead',
+    'lead_partitions', 'lock', 'once', 'sign_token']

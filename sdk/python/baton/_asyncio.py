@@ -10,17 +10,21 @@ from typing import (Any, AsyncGenerator, Callable, Coroutine, Literal, Sequence,
                     cast)
 from urllib.parse import urlencode
 
+from ._claim import Claim, max_run_of, timeout_of
+from ._durations import Duration, milliseconds_of, seconds_of
 from ._elector import AsyncElector
 from ._http import fields_of
-from ._lead import Candidate
-from ._once import Key, Once, text_of
+from ._lock import AsyncLock
+from ._once import Key, Once, zone_of
 from ._partitions import Worker
 from ._relays import Relays
 from ._route import Route
-from ._session import process_name
+from ._run import JobOptions
+from ._session import SessionOptions
 from ._term import AsyncTerm
-from ._time import milliseconds, now, within
+from ._time import now, within
 from ._tokens import Token
+from ._turn import TaskTurn
 from ._types import (BatonError, Consistency, Event, Fields, Group, Job, Leader,
                      Presence, Reason, Right, Room, Sent, Version, named)
 
@@ -67,12 +71,14 @@ class AsyncClient:
     `relays` are tried in their order; the default is BATON_RELAYS, with commas.
     `token` has the permission baton:backend, and may be a function that is
     called for each request; the default is BATON_BACKEND_TOKEN. A call begins
-    no retry after `timeout`. All times are in seconds."""
+    no retry after `timeout`. A duration is a number of seconds, a timedelta, or
+    text such as '500ms', '30s', '1h30m' or '1d'."""
 
     def __init__(self, relays: str | Sequence[str] | None = None,
-                 token: Token | None = None, *, timeout: float = 10,
+                 token: Token | None = None, *, timeout: Duration = 10,
                  tls: ssl.SSLContext | None = None) -> None:
-        self._relays = Relays(relays, token, timeout, tls)
+        self._relays = Relays(relays, token, seconds_of('timeout', timeout),
+                              tls)
 
     async def __aenter__(self) -> AsyncClient:
         return self
@@ -82,14 +88,38 @@ class AsyncClient:
 
     async def aclose(self) -> None:
         """Closes the idle connections."""
-        self._relays.close_idle()
+        for pool in self._relays.pools:
+            pool.close_idle_everywhere()
 
-    def lead(self, group: Group, *, ttl: float = 8, device: str | None = None,
+    def lock(self, name: Group, *, timeout: Duration | None = None,
+             max_run: Duration | None = None, ttl: Duration = 8,
+             device: str | None = None, priority: int | None = None,
+             features: Sequence[str] | None = None, slots: int | None = None,
+             pool: str | None = None, stop_timeout: Duration | None = None,
+             role: str | None = None) -> AsyncLock:
+        """A distributed lock: a context manager that also has acquire() and
+        release(). It contends with lead(), which explains the other keywords.
+
+        A background thread renews the lock, so the work may block an event
+        loop. Releasing it raises TermEnded if it was lost during the work. A
+        thread or task that already holds it gets a BatonError with the status
+        INVALID.
+
+        After `max_run`, the term ends and the lock passes on, even if the work
+        never returns."""
+        options = SessionOptions(
+            name, ttl, stop_timeout, device=device, priority=priority,
+            features=features, slots=slots, pool=pool, role=role)
+        return AsyncLock(Claim(self._relays, options, timeout_of(timeout),
+                               max_run_of(max_run), is_safe=True))
+
+    def lead(self, group: Group, *, ttl: Duration = 8,
+             device: str | None = None,
              priority: int | None = None, features: Sequence[str] | None = None,
              slots: int | None = None, pool: str | None = None,
-             timeout: float | None = None,
-             stop_timeout: float | None = None,
-             role: str | None = None) -> Candidate:
+             timeout: Duration | None = None,
+             stop_timeout: Duration | None = None,
+             role: str | None = None) -> TaskTurn[AsyncTerm]:
         """A context manager that waits until this worker leads, and runs its
         block for one term. When the block ends, the successor leads at once,
         and gets term.state. With asyncio, the term's end cancels the block,
@@ -107,30 +137,56 @@ class AsyncClient:
         `timeout` limits only the wait, and 0 tries. Then it raises HeldError if
         another has the baton, or else a BatonError with the status UNAVAILABLE.
         Both are TimeoutErrors."""
-        return Candidate(self._relays, group, ttl, timeout, device=device,
-                         priority=priority, features=features, slots=slots,
-                         pool=pool, role=role, stop_timeout=stop_timeout)
+        options = SessionOptions(
+            group, ttl, stop_timeout, device=device, priority=priority,
+            features=features, slots=slots, pool=pool, role=role)
+        return TaskTurn(Claim(self._relays, options, timeout_of(timeout)),
+                        AsyncTerm)
 
-    def once(self, job: str, *, key: Key | None = None,
-             every: float | datetime.timedelta | None = None,
-             utc_offset: float | datetime.timedelta | None = None,
-             attempts: int = 3, skip: bool = False,
-             timeout: float | None = None, ttl: float = 8,
+    def once(self, job: str, *, key: Key | Callable[..., Key] | None = None,
+             every: Duration | None = None,
+             time_zone: str | datetime.tzinfo | None = None,
+             utc_offset: Duration | None = None, attempts: int = 3,
+             backoff: Duration = 5, max_run: Duration | None = None,
+             skip: bool = False, skip_busy: bool = False,
+             timeout: Duration | None = None, ttl: Duration = 8,
              device: str | None = None,
-             stop_timeout: float | None = None) -> Once:
-        """A context manager whose run is true on one replica for each `key`.
-        Work only `if run:`. If that block raises or its process dies, a waiting
-        or later caller gets the next of the `attempts`.
+             stop_timeout: Duration | None = None) -> Once:
+        """A decorator that runs a function on one replica for each `key`. A
+        call returns the function's value, or None if it ran elsewhere. The
+        function may be `async`, and gets the Run if it has a parameter `run`.
+        `key` may be a function of the call's arguments.
 
-        Without `key`, the key is the present period of the length `every`, in
-        local time or at `utc_offset`. With `key`, `every` only says when the
-        job is overdue. With `skip`, the caller doesn't wait while this key runs
-        elsewhere. lead() explains the other keywords."""
-        return Once(self._relays, {
-            'job': job, 'key': text_of(key), 'every_ms': milliseconds(every),
-            'utc_offset_ms': milliseconds(utc_offset), 'attempts': attempts,
-            'device': device or process_name(),
-        }, skip, timeout, ttl=ttl, device=device, stop_timeout=stop_timeout)
+        Without `key`, the key is the present period of the length `every`: in
+        `time_zone`, at `utc_offset`, or else in local time. With `key`, `every`
+        only says when the job is overdue.
+
+        If the work raises, exceeds `max_run`, or its process dies, a waiting or
+        later caller gets the next of the `attempts`. A failed attempt is
+        followed by a pause of `backoff`, which doubles up to a minute. With no
+        attempt left, a call raises a BatonError with the status FAILED.
+
+        With `skip`, a call doesn't wait while this key runs elsewhere. With
+        `skip_busy`, it doesn't wait while any key of the job runs. lead()
+        explains the other keywords.
+
+        It also is a context manager, whose block runs on every replica and must
+        work only `if run:`. That form only logs the lack of attempts."""
+        if time_zone is not None and utc_offset is not None:
+            raise ValueError('expected time_zone or utc_offset, not both')
+        backoff_ms = milliseconds_of('backoff', backoff)
+        if not 0 <= (backoff_ms or 0) <= 86400000:
+            raise ValueError('expected a backoff of 0 to 86,400 seconds, '
+                             f'not {backoff!r}')
+        options = SessionOptions(job, ttl, stop_timeout, device=device)
+        limits = timeout_of(timeout), max_run_of(max_run)
+        fields = {'job': job, 'every_ms': milliseconds_of('every', every),
+                  'utc_offset_ms': milliseconds_of('utc_offset', utc_offset),
+                  'attempts': attempts, 'backoff_ms': backoff_ms or 0,
+                  'device': device}
+        return Once(lambda: Claim(self._relays, options, *limits),
+                    JobOptions(fields, zone_of(time_zone), skip, skip_busy),
+                    key)
 
     async def jobs(self, job: str | None = None) -> list[Job]:
         """Returns all jobs or one, each with its last runs, newest first."""
@@ -139,34 +195,34 @@ class AsyncClient:
     def elector(self, group: Group, *, value: Any = None,
                 on_elected: Callable[[AsyncTerm], object] | None = None,
                 on_lost: Callable[[Reason], object] | None = None,
-                ttl: float = 8, device: str | None = None,
+                ttl: Duration = 8, device: str | None = None,
                 priority: int | None = None,
                 features: Sequence[str] | None = None,
                 slots: int | None = None, pool: str | None = None,
-                stop_timeout: float | None = None,
+                stop_timeout: Duration | None = None,
                 role: str | None = None) -> AsyncElector:
         """Returns an elector that contends in a task. The callbacks may be
         `async`, and the term's end cancels `on_elected`. Client.elector()
         explains the rest."""
-        return AsyncElector(lambda: self.lead(
+        return AsyncElector(self.lead(
             group, ttl=ttl, device=device, priority=priority, features=features,
-            slots=slots, pool=pool, role=role, stop_timeout=stop_timeout),
+            slots=slots, pool=pool, role=role, stop_timeout=stop_timeout).claim,
             value, on_elected, on_lost)
 
     async def lead_partitions(
             self, group: str, count: int,
             work: Callable[[AsyncTerm], Coroutine[Any, Any, object]], *,
-            ttl: float = 8, weight: int = 1, name: str | None = None,
+            ttl: Duration = 8, weight: int = 1, name: str | None = None,
             keep: bool = False, retry: bool = False, repartition: bool = False,
-            stop_timeout: float | None = None) -> None:
+            stop_timeout: Duration | None = None) -> None:
         """Runs `work` in a task for each partition that this worker gets, and
         cancels that when its term ends. Cancel this call to stop the worker.
         Client.lead_partitions() explains the rest."""
         failure = await Worker(
-            self._relays, group, ttl, keep, AsyncTerm,
-            lambda term: asyncio.create_task(work(term)), retry,
-            partitions=count, weight=weight, tab=name,
-            repartition=repartition or None, stop_timeout=stop_timeout).run()
+            self._relays, AsyncTerm,
+            lambda term: asyncio.create_task(work(term)), group, count, ttl=ttl,
+            weight=weight, name=name, keep=keep, retry=retry,
+            repartition=repartition, stop_timeout=stop_timeout).run()
         if failure:
             raise failure
 
@@ -208,7 +264,7 @@ class AsyncClient:
             try:
                 answer = await route.post('/v1/leader', dict(
                     named(user), role=role, value=True, seen=seen,
-                    wait_ms=milliseconds(wait) or None),
+                    wait_ms=milliseconds_of('wait', wait) or None),
                     wait=wait, deadline=math.inf, expects=b'"seen"')
             except BatonError as error:
                 await route.retry(error)
@@ -270,16 +326,17 @@ class AsyncClient:
             role=role, urgency=urgency, id=id or _new_id(), writer=writer,
             sequence=sequence))
 
-    async def request(self, user: Group, data: Any, *, wait: float = 10,
+    async def request(self, user: Group, data: Any, *, wait: Duration = 10,
                       device: str | None = None, tab: str | None = None,
                       to: Literal['leader', 'backup'] | None = None,
                       kind: str | None = None, id: str | None = None,
                       role: str | None = None) -> Any:
         """Returns a page's answer: by default, the leader's."""
+        wait = seconds_of('wait', wait)
         answer = await self._ask(
             'send', wait, **named(user), data=data, device=device, tab=tab,
             to=to or (None if device else 'leader'), role=role, kind=kind,
-            id=id or _new_id(), wait_ms=milliseconds(wait))
+            id=id or _new_id(), wait_ms=milliseconds_of('wait', wait))
         return answer.get('data')
 
     async def get_state(self, user: Group, key: str) -> Version | None:
@@ -301,7 +358,7 @@ class AsyncClient:
 
     async def set_state(self, user: Group, key: str, value: Any, *,
                         if_revision: int | None = None,
-                        epoch: int | None = None, ttl: float | None = None,
+                        epoch: int | None = None, ttl: Duration | None = None,
                         leader_only: bool = False, id: str | None = None,
                         writer: str | None = None,
                         sequence: int | None = None,
@@ -316,7 +373,7 @@ class AsyncClient:
                         pool=pool, role=role)
         answer = await self._ask(
             'state', op='set', **fence, key=key, value=value,
-            if_revision=if_revision, ttl_ms=milliseconds(ttl),
+            if_revision=if_revision, ttl_ms=milliseconds_of('ttl', ttl),
             leader_only=leader_only or None, id=id or _new_id(), writer=writer,
             sequence=sequence)
         return int(answer['revision'])
@@ -362,29 +419,30 @@ class AsyncClient:
         await self._ask('forget', OPERATOR, **named(user))
 
     async def admit(self, room: Room, user: str, rights: Sequence[Right], *,
-                    ttl: float | None = None, id: str | None = None,
+                    ttl: Duration | None = None, id: str | None = None,
                     writer: str | None = None,
                     sequence: int | None = None) -> None:
         """Lets a user join the room, or replaces the user's rights there."""
         await self._ask('admit', room=room.name, user=user, rights=rights,
-                        ttl_ms=milliseconds(ttl), id=id or _new_id(),
+                        ttl_ms=milliseconds_of('ttl', ttl), id=id or _new_id(),
                         writer=writer, sequence=sequence)
 
-    async def remove(self, room: Room, user: str, *, ttl: float | None = None,
+    async def remove(self, room: Room, user: str, *,
+                     ttl: Duration | None = None,
                      id: str | None = None, writer: str | None = None,
                      sequence: int | None = None) -> None:
         """Puts a user out of the room until the next admit(), whatever the
         token says."""
         await self._ask('remove', room=room.name, user=user,
-                        ttl_ms=milliseconds(ttl), id=id or _new_id(),
+                        ttl_ms=milliseconds_of('ttl', ttl), id=id or _new_id(),
                         writer=writer, sequence=sequence)
 
     async def revoke(self, user: str, *, device: str | None = None,
-                     ttl: float | None = None) -> None:
+                     ttl: Duration | None = None) -> None:
         """Refuses the tokens that a user or device has got so far: by default,
         for 30 days."""
         await self._ask('revoke', REVOKE, user=user, device=device,
-                        ttl_ms=milliseconds(ttl))
+                        ttl_ms=milliseconds_of('ttl', ttl))
 
     async def _move(self, verb: str, user: Group, scope: Fields,
                     epoch: int | None, **more: Any) -> int:

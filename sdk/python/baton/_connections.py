@@ -270,3 +270,8 @@ class Pool:
 
     def close_idle(self) -> None:
         _Idle.here().close_pool(self._key)
+
+    def close_idle_everywhere(self) -> None:
+        """Other loops close their connections as soon as they run."""
+        self.close_idle()
+        _Idle.close_everywhere(self._key)

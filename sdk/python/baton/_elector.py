@@ -3,22 +3,28 @@ from __future__ import annotations
 
 import asyncio
 import concurrent.futures
+import contextlib
 import inspect
 import os
 import threading
 import weakref
 from typing import Any, Callable, Generic, TypeVar
 
-from . import _background, _exit, _gevent
+from . import _background, _exit, _gevent, _reloader
+from ._claim import Claim
 from ._json import encode
-from ._lead import Candidate
-from ._relays import LOG
+from ._latch import Latch
+from ._log import LOG
 from ._session import STOP_TIMEOUT
 from ._term import AsyncTerm, Term
-from ._time import Backoff, start
+from ._time import Backoff, start, within
+from ._turn import TaskTurn, ThreadTurn
 from ._types import Reason, TermEnded
 
 T = TypeVar('T', bound=AsyncTerm)
+
+# on_elected waits at most this long for the value to be published.
+PUBLISH_WAIT = 2.0
 
 _electors: weakref.WeakSet[_Elector[Any]] = weakref.WeakSet()
 
@@ -33,13 +39,15 @@ if hasattr(os, 'register_at_fork'):
 
 
 class _Elector(Generic[T]):
-    def __init__(self, candidate: Callable[[], Candidate], value: Any,
+    def __init__(self, claim: Claim, value: Any,
                  on_elected: Callable[[T], object] | None,
                  on_lost: Callable[[Reason], object] | None) -> None:
         # Wrong arguments must fail here, and not in the background.
         encode({'value': value})
-        self._candidate = candidate()
-        self._new_candidate, self._value = candidate, value
+        self._claim, self._value = claim, value
+        self._group = claim.options.name
+        self._stop_timeout = claim.options.stop_timeout or STOP_TIMEOUT
+        self._publishing: asyncio.Future[None] | None = None
         self._on_elected, self._on_lost = on_elected, on_lost
         self._term: T | None = None
         self._backoff = Backoff()
@@ -60,7 +68,7 @@ class _Elector(Generic[T]):
             LOG.warning('baton: the elector of %s was started before a fork, '
                         'so only the parent contends; call start() in each '
                         "worker instead, as in gunicorn's post_worker_init",
-                        self._candidate.group)
+                        self._group)
         term = self._term
         return term if term and term.right() else None
 
@@ -70,15 +78,42 @@ class _Elector(Generic[T]):
             # Under gevent, the child has a copy of the running work.
             self._term._until = 0
 
+    async def _begin_publishing(self, term: T) -> None:
+        """Waits for the first attempt. A full namespace refuses the value, but
+        must not leave the app without a leader."""
+        async def publish() -> None:
+            backoff = Backoff()
+            while term._left() and not term._has_published:
+                try:
+                    return await term._write('publish', value=self._value)
+                except Exception as error:
+                    self._claim.relays.warn(
+                        (self._group, 'publish'), 'the elector of '
+                        f"{self._group} leads, but can't publish its value "
+                        f'yet: {error}')
+                finally:
+                    attempted.set()
+                await asyncio.sleep(backoff.failed())
+            attempted.set()
+
+        attempted = asyncio.Event()
+        self._publishing = start(publish())
+        with contextlib.suppress(TimeoutError):
+            await within(PUBLISH_WAIT, attempted.wait())
+
+    def _end_publishing(self) -> None:
+        if self._publishing:
+            self._publishing.cancel()
+
     def _pause_after(self, error: Exception) -> float:
         pause = self._backoff.failed()
         LOG.error('baton: the elector of %s contends again in %.1f s: %s',
-                  self._candidate.group, pause, error, exc_info=error)
+                  self._group, pause, error, exc_info=error)
         return pause
 
     def _report_slow_stop(self) -> None:
         LOG.warning('baton: the elector of %s still waits for its callbacks to '
-                    'return', self._candidate.group)
+                    'return', self._group)
 
 
 class Elector(_Elector[Term]):
@@ -94,11 +129,13 @@ class Elector(_Elector[Term]):
         """Begins to contend, unless it does so already. Returns at once."""
         if not self._started:
             self._started, self._inherited = True, False
-            self._stopped = threading.Event()
+            self._stopped = Latch()
+            self._turn = ThreadTurn(self._claim, Term)
             self._thread = threading.Thread(
                 target=self._contend, args=(self._stopped,), daemon=True,
-                name=f'baton {self._candidate.group}')
+                name=f'baton {self._group}')
             self._thread.start()
+            _reloader.warn_in_parent(self._group, self._stopped)
         return self
 
     def stop(self) -> None:
@@ -109,25 +146,24 @@ class Elector(_Elector[Term]):
         self._stopped.set()
         if term := self._term:
             term._end('stopped')
-        _background.call_soon(self._candidate.stop)
+        _background.call_soon(self._turn.stop)
         thread = self._thread
-        if thread is not threading.current_thread():
-            thread.join(self._candidate.stop_timeout or STOP_TIMEOUT)
+        if thread is not threading.current_thread() and _background.can_wait():
+            thread.join(self._stop_timeout)
             if thread.is_alive():
                 self._report_slow_stop()
                 thread.join()
 
-    def _contend(self, stopped: threading.Event) -> None:
+    def _contend(self, stopped: Latch) -> None:
         owner = os.getpid()
         try:
             while os.getpid() == owner:
-                # In this order, stop() finds the candidate or we find its flag.
-                self._candidate = self._new_candidate()
-                self._candidate.exit_wait = _exit.WAIT
+                # In this order, stop() finds the turn or we find its flag.
+                self._turn = ThreadTurn(self._claim, Term)
                 if stopped.is_set():
                     return
                 try:
-                    with self._candidate.hold(Term) as term:
+                    with self._turn.held(exit_wait=_exit.WAIT) as term:
                         self._lead(term, owner)
                 except Exception as error:
                     if not (stopped.is_set() and isinstance(
@@ -141,7 +177,7 @@ class Elector(_Elector[Term]):
 
     def _lead(self, term: Term, owner: int) -> None:
         if self._value is not None:
-            term.publish(self._value)
+            _background.run(self._begin_publishing(term))
         if not term.right():
             return
         self._term = term
@@ -154,8 +190,10 @@ class Elector(_Elector[Term]):
                 raise
         finally:
             term._end('closed')
-            if self._on_lost and os.getpid() == owner:
-                self._on_lost(term._error().reason)
+            if os.getpid() == owner:
+                _background.call_soon(self._end_publishing)
+                if self._on_lost:
+                    self._on_lost(term._error().reason)
 
 
 async def _call(callback: Callable[[Any], object] | None, given: Any) -> None:
@@ -178,6 +216,7 @@ class AsyncElector(_Elector[AsyncTerm]):
             loop = asyncio.get_running_loop()
             self._started, self._inherited = True, False
             self._stopped = asyncio.Event()
+            self._turn = TaskTurn(self._claim, AsyncTerm)
             self._task: asyncio.Task[None] = loop.create_task(self._contend())
         return self
 
@@ -187,12 +226,11 @@ class AsyncElector(_Elector[AsyncTerm]):
         if not self._started or self._task.done():
             return
         self._stopped.set()
-        self._candidate.stop()
+        self._turn.stop()
         task = self._task
         if task is asyncio.current_task():
             return await asyncio.sleep(0)  # takes the term's cancellation
-        await asyncio.wait(
-            [task], timeout=self._candidate.stop_timeout or STOP_TIMEOUT)
+        await asyncio.wait([task], timeout=self._stop_timeout)
         if not task.done():
             self._report_slow_stop()
             await asyncio.wait([task])
@@ -203,9 +241,9 @@ class AsyncElector(_Elector[AsyncTerm]):
         ending = start(self._stopped.wait())
         try:
             while not self._stopped.is_set() and not ending.done():
-                self._candidate = self._new_candidate()
+                self._turn = TaskTurn(self._claim, AsyncTerm)
                 try:
-                    async with self._candidate as term:
+                    async with self._turn as term:
                         await self._lead(term, ending)
                 except Exception as error:
                     await asyncio.wait([ending],
@@ -216,7 +254,7 @@ class AsyncElector(_Elector[AsyncTerm]):
     async def _lead(self, term: AsyncTerm, ending: asyncio.Future[Any]) -> None:
         try:
             if self._value is not None:
-                await term.publish(self._value)
+                await self._begin_publishing(term)
             term.check()
             self._term = term
             await _call(self._on_elected, term)
@@ -224,7 +262,7 @@ class AsyncElector(_Elector[AsyncTerm]):
             await asyncio.wait([ending])
             term._end('stopped')
         except (TermEnded, asyncio.CancelledError) as error:
-            self._candidate.spare_block()
+            self._turn.spare_block()
             await asyncio.sleep(0)  # lets the loop's end reach `ending`
             if ending.done():
                 term._end('stopped')
@@ -232,7 +270,8 @@ class AsyncElector(_Elector[AsyncTerm]):
                 raise RuntimeError('on_elected was interrupted while its term '
                                    'lasted') from error
         finally:
-            self._candidate.spare_block()
+            self._turn.spare_block()
             term._end('closed')
+            self._end_publishing()
             if self._term is term:
                 await _call(self._on_lost, term._error().reason)

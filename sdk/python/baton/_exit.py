@@ -9,10 +9,11 @@ import os
 import signal
 import threading
 import traceback
-from typing import Callable, Iterator, NamedTuple
+from typing import Callable
 
 from . import _background
-from ._relays import LOG
+from ._latch import Latch
+from ._log import LOG
 from ._time import now
 from ._types import TermEnded
 
@@ -21,39 +22,37 @@ WAIT = 10.0
 # Plain locks and partitions often have such work, and get only this long.
 BRIEF = 2.0
 
-
-class _Block(NamedTuple):
-    group: str
-    stop: Callable[[], object]
-    is_working: Callable[[], bool]
-    wait: float
-    process: int
-    thread: threading.Thread
-    ended: threading.Event
-
-
-_blocks: set[_Block] = set()
+_blocks: set[Block] = set()
 _exiting: threading.Thread | None = None
 
 
-@contextlib.contextmanager
-def awaits(group: str, stop: Callable[[], object],
-           is_working: Callable[[], bool], wait: float) -> Iterator[None]:
-    """An exit calls `stop` in the background loop, and waits for the block.
-    SystemExit then ends the block's thread quietly, so that it doesn't contend
-    again."""
-    block = _Block(group, stop, is_working, wait, os.getpid(),
-                   threading.current_thread(), threading.Event())
-    _blocks.add(block)
-    try:
-        _end_other_thread()
-        yield
-    except (TermEnded, concurrent.futures.CancelledError):
-        _end_other_thread()
-        raise
-    finally:
-        _blocks.discard(block)
-        block.ended.set()
+class Block:
+    """A thread's wait for a baton, and its work. An exit calls `stop` in the
+    background loop, and waits for end(). SystemExit then ends the thread
+    quietly, so that it doesn't contend again."""
+
+    def __init__(self, group: str, stop: Callable[[], object],
+                 is_working: Callable[[], bool], wait: float) -> None:
+        self.group, self.stop, self.is_working = group, stop, is_working
+        self.wait, self.ended = wait, Latch()
+        self.process, self.thread = os.getpid(), threading.current_thread()
+        _blocks.add(self)
+        if _is_another_exiting():
+            self.end(TermEnded('stopped'))
+
+    def __enter__(self) -> None:
+        pass
+
+    def __exit__(self, _: object, error: BaseException | None,
+                 __: object) -> None:
+        self.end(error)
+
+    def end(self, error: BaseException | None) -> None:
+        _blocks.discard(self)
+        self.ended.set()
+        if _is_another_exiting() and isinstance(
+                error, (TermEnded, concurrent.futures.CancelledError)):
+            raise SystemExit
 
 
 def is_success(error: BaseException | None) -> bool:
@@ -74,12 +73,11 @@ def is_success(error: BaseException | None) -> bool:
     return error.code in (None, 0)
 
 
-def _end_other_thread() -> None:
-    if _exiting not in (None, threading.current_thread()):
-        raise SystemExit
+def _is_another_exiting() -> bool:
+    return _exiting not in (None, threading.current_thread())
 
 
-def _await_end(block: _Block, until: float) -> None:
+def _await_end(block: Block, until: float) -> None:
     while not block.ended.is_set() and now() < until:
         # gevent passes a greenlet's SystemExit on to the main greenlet.
         with contextlib.suppress(SystemExit):

@@ -14,6 +14,14 @@ def has_patched() -> bool:
     return bool(monkey and monkey.is_module_patched('threading'))
 
 
+def is_in_hub() -> bool:
+    """The hub schedules all greenlets, so it can't wait for any of them."""
+    if not has_patched():
+        return False
+    gevent = sys.modules['gevent']
+    return gevent.getcurrent() is gevent.get_hub()
+
+
 def halt() -> None:
     """Stops a forked child's copy of a thread for good. It must not return,
     because the module threading has forgotten it."""

@@ -10,7 +10,7 @@ import re
 
 from ._connections import Connection, Pool
 from ._time import now, within
-from ._types import BatonError, HeldError
+from ._types import BatonError, Fields, HeldError
 
 # The time that a relay may add to a request's wait, while answers are fast.
 PATIENCE = 2.0
@@ -21,6 +21,14 @@ BROKEN = (OSError, EOFError, ValueError, asyncio.LimitOverrunError)
 
 class ForeignAnswer(BatonError):
     """An answer that is no relay's: a proxy's, or that of a wrong URL."""
+
+
+def refusal_of(said: Fields, code: int) -> BatonError:
+    kind = HeldError if said.get('held') else BatonError
+    error = kind(said['error'], said['message'], code, said.get('revision'))
+    if error.status == 'LIMIT' and 'retry_ms' in said:
+        error._retry_after = max(said['retry_ms'], 1) / 1000
+    return error
 
 
 @dataclasses.dataclass
@@ -74,9 +82,7 @@ class Exchange:
         with contextlib.suppress(ValueError, KeyError, TypeError):
             said = json.loads(text)
             if re.fullmatch('[A-Z_]+', said['error']):
-                kind = HeldError if said.get('held') else BatonError
-                raise kind(said['error'], said['message'], code,
-                           said.get('revision'))
+                raise refusal_of(said, code)
         if code >= 500 or code == 429:
             raise ConnectionError(f'HTTP {code}')
         raise ForeignAnswer('INVALID', f'{url.netloc} says HTTP {code}', code)

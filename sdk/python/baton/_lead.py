@@ -1,216 +1,163 @@
-"""A candidate waits for a grant, renews its right, and closes its session."""
+"""Drives a LockMachine for one call of lead() or lock(), or for a job."""
 from __future__ import annotations
 
 import asyncio
-import contextlib
-import math
-import secrets
-from typing import Any, TypeVar
+from typing import Any
 
-from . import _exit
-from ._http import PATIENCE
-from ._relays import Relays
-from ._route import code_of
-from ._session import EXPECTED, Part, Session, process_name
-from ._term import PATH, AsyncTerm
-from ._time import milliseconds, now, start
-from ._turn import Turn
-from ._types import BatonError, Fields, Group, HeldError, Unreachable
-
-T = TypeVar('T', bound=AsyncTerm)
-
-# A close with this `seen` leaves any granted state for the next holder.
-NEVER_LED = '0.0.0'
-# A lock that is held more briefly needs no renewal, and no second connection.
-FIRST_RENEWAL = 0.02
-# A grant from just before the wait's limit has this long to arrive.
-LATE = 0.25
+from ._claim import Claim, ClaimDriver
+from ._http import refusal_of
+from ._machine.lock import LockFailure, LockMachine, LockOutcome
+from ._renewals import Renewals
+from ._route import Route
+from ._session import Session, process_name
+from ._term import AsyncTerm
+from ._time import now, now_ms
+from ._types import Fields, HeldError, Reason, TermEnded
 
 
-class Candidate(Session, Turn[AsyncTerm]):
-    """Has one session, or one in each slot until it has won one."""
+class LockDriver(ClaimDriver[LockMachine]):
+    """With `insists`, and for a try, the relays get at least the client's
+    timeout to answer, however short the wait for the holder is."""
 
-    _kind = AsyncTerm
-    exit_wait = _exit.BRIEF
-    _moved = False  # another may have led, so the term's state is outdated
+    def __init__(self, claim: Claim, route: Route, term_class: type[AsyncTerm],
+                 insists: bool = False) -> None:
+        options, relays = claim.options, claim.relays
+        is_try = claim.timeout <= 0
+        wait_until = now() + claim.timeout
+        # An answer is of no use after this: a holder's is the end of its right.
+        self.deadline = wait_until
+        if insists or is_try:
+            self.deadline = max(wait_until, now() + relays.timeout)
+        super().__init__(
+            LockMachine(options.ttl_ms, len(relays.pools), wait_until * 1000,
+                        self.deadline * 1000), claim, route)
 
-    def __init__(self, relays: Relays, group: Group, ttl: float,
-                 timeout: float | None, **more: Any) -> None:
-        super().__init__(relays, group, ttl, **more)
-        if more.get('device') is None and not more.get('slots'):
-            self._opening['device'] = process_name()
-            self._defaults['in_order'] = True
-        self._timeout = math.inf if timeout is None else timeout
-        # If so, the relays get the client's timeout, whatever the limit is.
-        self.insists = self._timeout <= 0
-        if self._timeout <= 0:
-            self._defaults['try'] = True
-        self._limit = math.inf  # of the wait for the holder
-        self._deadline = math.inf  # of the wait for a relay
-        self._roles: dict[int, Fields] = {}  # of the living sessions, by slot
-        self._opened: asyncio.Future[Fields] | None = None
-        self._keeping: asyncio.Future[None] | None = None
+        defaults: Fields = {'try': True} if is_try else {}
+        device = options.fields.get('device')
+        if device is None and not options.fields.get('slots'):
+            device, defaults['in_order'] = process_name(), True
+        self._session = Session(route, options, defaults, device=device)
+        self._term_class = term_class
+        self.state_refusal: Exception | None = None
 
-    async def win(self, kind: type[T]) -> T:
-        relays = self._route.relays
-        relays.prefetch()
-        self._limit = self._deadline = now() + self._timeout
-        if self.insists:
-            self._deadline = max(self._limit, now() + relays.timeout)
-        await self._contend()
-        slot = self._last['slot']
-        term = kind(self._last['epoch'], self._last.get('state'), self._until(),
-                    slot=slot)
-        term._linked = (self._link(slot=slot, pool=self._opening['pool'])
-                        if self._opening.get('slots')
-                        else self._link(role=self._opening.get('role')))
-        self._term: AsyncTerm = term
-        self.part = self._parts[0] = Part(slot, term.epoch, term=term)
-        self._start_keeping(self.part)
-        self._timer = asyncio.get_running_loop().call_later(0, self._guard)
-        return term
+        # Only locks of one kind share renewals. Older relays refuse roles.
+        self.kind = (id(asyncio.get_running_loop()), options.ttl_ms,
+                     bool(options.fields.get('role')))
+        self.to_renew: list[Fields | str] = []
+        self._renewals: Renewals | None = None
 
-    async def leave(self, failure: BaseException | None) -> Exception | None:
-        """Closes all sessions. Returns the error if the state was refused."""
-        # The close overtakes the waiting renewal, which saves its connection.
-        self._leaving = True
-        if self.part:
-            self._timer.cancel()
-            self.part.end('closed')
-            role = self._roles[self._term.slot]
-            if self._moved:
-                role.update(state=None, seen=NEVER_LED)
-            else:
-                role['state'] = self.part.state = self._term._stored()
-                role['finished'] = self._term._finished or None
-                self.part.had_state = self._term._had_state
+    # The caller's side
+
+    def release(self, failure: str | None = None) -> None:
+        if self.machine.holds or self.machine.state == 'lost':
+            term = self.begun.result()
+            term._end('closed')
+            self.step('returned', **term._result()._asdict())
+        else:
+            self.stop()
+
+    def _error_after_work(self, outcome: str) -> Exception | None:
+        if outcome == 'released':
+            return self._error_for_state(self.state_refusal)
+        term = self.begun.result()
+        loss = term._error()
+        if loss.reason != outcome:
+            loss = TermEnded('lost' if outcome == 'lost' else 'expired')
+        if self.claim.is_safe:
+            return loss
+        if not term._end_seen:
+            name = self.options.name
+            self.claim.relays.warn(
+                (name, 'outlived'), f'the work on {name} outlived its term '
+                f'({loss}), so another holder may have run at the same time; '
+                'use lock(), which survives a blocked event loop and raises '
+                'an error after a loss')
+        return self._error_for_state(self.state_refusal)
+
+    # Answers
+
+    def take_renewal(self, sent: float, roles: list[Fields],
+                     crowded: bool) -> None:
+        if self.machine.state == 'closing':
+            return  # the close has overtaken this renewal
+        if len(roles) > 1 or 'error' not in roles[0]:
+            self.step('answered', sent=sent, roles=roles, crowded=crowded)
+        elif roles[0]['error'] == 'EXPIRED':
+            self.step('failed', failure='gone')
+        else:
+            self._send(lambda: self._recover(refusal_of(roles[0], 503)))
+
+    def fail(self, failure: LockFailure, error: BaseException) -> None:
+        self.error = error
+        self.step('failed', failure=failure)
+
+    async def _recover(self, error: Exception) -> None:
+        refusal = await self.route.recover(error)
+        self.fail('refused' if refusal else 'retry', refusal or error)
+
+    # The machine's actions
+
+    def _do_open(self, new_id: bool) -> None:
+        if new_id:
+            self._session.change_id()
+        self._send(self._open)
+
+    async def _open(self) -> None:
         try:
-            if self.part:
-                await self._erase_if_emptied(self.part)
-            if self._opened and not self._opened.done():
-                await asyncio.wait([self._opened])
-            return await self._close_all_but(None)
-        finally:
-            if self._keeping:
-                self._keeping.cancel()
-                await asyncio.wait([self._keeping])
+            async with self.claim.relays.limit('open'):
+                self.route.catch_up()
+                sent = now_ms()
+                answer = await self._session.open(self.deadline)
+        except HeldError as error:
+            self.fail('held', error)
+        except Exception as error:
+            await self._recover(error)
+        else:
+            self.step('answered', sent=sent,
+                      roles=answer.get('sessions', [answer]))
 
-    async def _erase_if_emptied(self, part: Part) -> None:
-        if part.must_erase():
-            with contextlib.suppress(Exception):  # the close reports it
-                await self._route.fork().call(
-                    PATH, dict(self._save(part), state=part.state), 0,
-                    min(self._ttl, self._route.relays.timeout))
+    def _do_renew(self, sessions: list[str], seen: str | None,
+                  answer_by: float) -> None:
+        self.to_renew = ([{'session': sessions[0], 'seen': seen}] if seen
+                         else [*sessions])
+        self._renewals = Renewals.of(self)
+        self._renewals.step('add', lock=self, sessions=len(sessions),
+                            answer_by=answer_by)
 
-    async def _ask(self, fields: Fields, wait: float = 0) -> Fields:
-        answer = await self._route.post(
-            PATH, fields, wait=wait, least=self._patience if wait else PATIENCE,
-            deadline=self._deadline, expects=EXPECTED)
-        for n, role in enumerate(answer.setdefault('sessions', [dict(answer)])):
-            role.setdefault('slot', n)
-            if 'error' not in role:
-                self._roles[role['slot']] = role
-        return answer
+    def _do_begin(self, session: str, slot: int, epoch: int, state: Any,
+                  until: float) -> None:
+        fields = self.options.fields
+        scope = ({'slot': slot, 'pool': fields['pool']} if fields.get('slots')
+                 else {'role': fields.get('role')})
+        self.deadline = until / 1000
+        term = self._term_class(epoch, state, self.deadline, slot=slot)
+        term._linked = self._session.link(session, **scope)
+        self._begin_work(term)
 
-    async def _await_grant(self) -> Fields:
-        wait = max(0, min(self._wait, self._limit - now()))
-        # Without `seen`, each grant comes with its state.
-        return await self._ask({
-            'op': 'renew', 'wait_ms': milliseconds(wait),
-            'sessions': [self._roles[slot]['session']
-                         for slot in sorted(self._roles)]}, wait)
+    def _do_extend(self, until: float) -> None:
+        term = self.begun.result()
+        term._until = self.deadline = until / 1000
+        if term._block_loop and term._block_loop.is_closed():
+            self.release()  # the block can never end
 
-    async def _contend(self) -> None:
-        """Ends with a fresh grant as the last answer, and only its session."""
-        complete = False
-        while True:
-            self._sent, opens = now(), not complete
-            # Even the shortest limit must leave the time to get a free baton.
-            latest = self._deadline + LATE if self._opened else math.inf
-            try:
-                if opens:
-                    # This also renews the living sessions. Only its answer
-                    # tells which sessions to close.
-                    self._opened = start(self._open(self._ask))
-                    answer = await asyncio.shield(self._opened)
-                else:
-                    answer = await self._await_grant()
-            except BatonError as error:
-                await self._route.retry(error)
-                self._check_deadline(error.message)
-                continue
-            self._note_latency(now() - self._sent)
-            roles = answer['sessions']
-            grants = [role for role in roles if role.get('leads')]
-            if grants:
-                self._last = max(grants, key=lambda role: 'state' in role)
-                await self._close_all_but(self._last['slot'])
-                if self._is_fresh() and now() < latest:
-                    return
-                if self._is_too_slow():
-                    # The grant is of no use here, so pass it on.
-                    await self._close_all_but(None)
-                    self._opening['id'] = secrets.token_hex(16)
-            complete = not grants and not any('error' in role for role in roles)
-            if not complete:
-                self._check_deadline('no relay has given a right in time')
-            elif now() >= self._limit:
-                raise HeldError('CONFLICT', f'another holds {self.group}', 409)
-            if grants or answer.get('crowded') or (opens and not complete):
-                await asyncio.sleep(self._pause)
+    def _do_end(self, reason: Reason, why: str) -> None:
+        self.begun.result()._end(reason, why)
 
-    def _check_deadline(self, why: str) -> None:
-        if now() >= self._deadline:
-            raise Unreachable('UNAVAILABLE', why)
+    def _do_late(self, took_ms: float) -> None:
+        self._session.report_late(took_ms)
 
-    def _start_keeping(self, part: Part) -> None:
-        # The loop's end cancels all tasks, while the block may still tidy up.
-        def restart(keeping: asyncio.Future[None]) -> None:
-            if (keeping.cancelled() and not self._leaving
-                    and part.task and not part.task.done()):
-                self._start_keeping(part)
+    def _do_close(self, requests: list[Fields], hurry: bool) -> None:
+        if self._renewals:
+            self._renewals.step('remove', lock=self)
+        self._send(lambda: self._close(requests, hurry))
 
-        self._keeping = start(self._keep(part, self._term))
-        self._keeping.add_done_callback(restart)
+    async def _close(self, requests: list[Fields], hurry: bool) -> None:
+        # The close ends a waiting renewal, which saves that connection.
+        self.state_refusal = await self._session.close(requests, hurry)
+        if self._renewals and (abandoned := self._renewals.leave(self)):
+            await asyncio.wait([abandoned])
+        self.step('closed')
 
-    async def _keep(self, part: Part, term: AsyncTerm) -> None:
-        """Renews until the work has returned, or the baton is gone."""
-        part.follow(self._last, term._until)
-        await asyncio.sleep(FIRST_RENEWAL)
-        while not self._leaving and now() < term._until:
-            try:
-                await self._post({'op': 'renew', 'seen': self._last['seen']},
-                                 self._calm)
-            except Exception as error:
-                if self._leaving or code_of(error) == 410:
-                    break
-                # The right holds, and another relay may renew it.
-                await self._route.retry(error, insists=True)
-                continue
-            if self._last['epoch'] != part.epoch:
-                self._moved = True
-                break
-            part.follow(self._last, self._until())
-        part.end('lost' if term._left() else 'expired',
-                 self._last.get('end_reason', ''))
-
-    async def _close_all_but(self, slot: int | None) -> Exception | None:
-        """Passes on each granted state. A session is closed even if its state
-        is refused; then this returns the error."""
-        refused = None
-        others = {n: role for n, role in self._roles.items() if n != slot}
-        for n, role in others.items():
-            if role.get('state') is not None:
-                refused = await self._close(session=role['session'],
-                                            state=role['state'],
-                                            epoch=role['epoch'],
-                                            finished=role.get('finished'))
-                if not refused:
-                    del self._roles[n]
-        if rest := [role for n, role in self._roles.items() if n != slot]:
-            await self._close(sessions=[
-                {'session': role['session'],
-                 'seen': role['seen'] if self.part else NEVER_LED}
-                for role in rest])
-        self._roles = {} if slot is None else {slot: self._roles[slot]}
-        return refused
+    def _do_done(self, outcome: LockOutcome) -> None:
+        self._hang_up()
+        self.done.set_result(outcome)

@@ -1,370 +1,280 @@
-"""A worker sends one request at a time, because each renews its session and
-lists all its partitions: so the last answer is the truth."""
+"""Drives a PartitionsMachine for each session of a worker."""
 from __future__ import annotations
 
 import asyncio
+import collections
+import dataclasses
+import math
 import os
 import secrets
 import socket
 from typing import Any, Callable
 
 from . import _exit
-from ._relays import LOG, Relays
-from ._route import code_of, passes
-from ._session import Part, Session, process_name
+from ._driver import Driver
+from ._durations import Duration
+from ._log import LOG
+from ._machine.partitions import PartitionsFailure, PartitionsMachine
+from ._relays import Relays
+from ._route import Route, code_of, passes
+from ._session import (EXPECTED, Session, SessionOptions, process_name,
+                       without_newer_fields)
 from ._term import PATH, AsyncTerm
-from ._time import now, start
-from ._types import Fields, TermEnded, describe
+from ._time import Backoff, now, now_ms, start
+from ._types import Fields, Reason, TermEnded, describe
 
-# A worker that can't save its states waits this long for each request to yield.
-# The last worker gets none.
-LEAVE = 5.0
 # The key that shows a failure outlasts three of the longest pauses.
 FAILING_MS = 90000
 
 
-class Worker(Session):
-    """`begin` starts the work for a term of the class `kind`. If it returns a
-    task, the term's end cancels that."""
+class Worker:
+    """One call of lead_partitions(). `begin` starts the work for a term. If it
+    returns a task, the term's end cancels that task."""
 
-    def __init__(self, relays: Relays, group: str, ttl: float, keep: bool,
-                 kind: type[AsyncTerm],
-                 begin: Callable[[Any], asyncio.Future[Any]],
-                 retry: bool, **more: Any) -> None:
-        if keep and not more['tab']:
+    def __init__(self, relays: Relays, term_class: type[AsyncTerm],
+                 begin: Callable[[Any], asyncio.Future[Any]], group: str,
+                 count: int, *, ttl: Duration, weight: int, name: str | None,
+                 keep: bool, retry: bool, repartition: bool,
+                 stop_timeout: Duration | None) -> None:
+        if keep and not name:
             raise ValueError('keep needs a name')
-        process = more['tab'] or process_name()
-        more['tab'] = more['tab'] or (
-            f'{os.getpid()}@{socket.gethostname()}.{secrets.token_hex(3)}')
-        super().__init__(relays, group, ttl, **more)
-        self._keep, self._kind, self._begin = keep, kind, begin
-        self._defaults['process'] = process
-        self._retry = retry
-        self._unshown: dict[int, Fields] = {}  # each partition's last failure
-        self._showing: asyncio.Future[None] | None = None
-        self._yielded: dict[int, int] = {}  # each partition's last such epoch
-        # Likewise. The close passes on the states of all other grants.
-        self._begun: dict[str, int] = {}
-        self._epoch_returned = False  # an answer has listed a yielded epoch
-        self._unanswered = False  # a cancellation has cut a request short
-        weight = self._opening.get('weight')
-        self._weight: int = 1 if weight is None else weight
-        # None after an update without an answer.
-        self._told_weight: int | None = self._weight
-        self._op = ''  # of the last request
-        self._stalled: float | None = None  # since when no state has gone out
-        self._failure: BaseException | None = None
-        self._woken: asyncio.Future[None] | None = None
+        unique = f'{os.getpid()}@{socket.gethostname()}.{secrets.token_hex(3)}'
+        self.options = SessionOptions(
+            group, ttl, stop_timeout, partitions=count, weight=weight,
+            tab=name or unique, repartition=repartition or None)
+        self.route = Route(relays)
+        self.process = name or process_name()
+        self.term_class, self.begin = term_class, begin
+        self.weight = 1 if weight is None else weight
+        self.keep, self.retry = keep, retry
+        self.failures = _FailureKeys(self.route, group)
+        self._driver: PartitionsDriver | None = None
+        self._is_leaving = False
+        self._cause: BaseException | None = None
 
     async def run(self) -> BaseException | None:
-        """Returns why the worker has left. It runs in the caller's task, so it
-        can hand over also when the loop's end cancels all tasks at once."""
-        self._route.relays.prefetch()
-        self._guard()
-        # Nothing but the loop's end cancels this task.
-        self._witness = witness = start(asyncio.Event().wait())
+        """Returns why the worker has left."""
+        # Only the end of asyncio.run() cancels this task, with all others.
+        self.loop_end = start(asyncio.Event().wait())
         try:
-            while not self._leaving:
-                await self._serve()
+            while not self._is_leaving:
+                self._driver = driver = PartitionsDriver(self)
+                driver.step('start')
+                await driver.done.wait()
         except asyncio.CancelledError as error:
-            await asyncio.sleep(0)
-            if witness.done():
-                # The work is cancelled already. A second cancellation would
-                # break into its clean-up.
-                for part in self._parts.values():
-                    part.cancel = None
+            await asyncio.sleep(0)  # lets the cancellation reach `loop_end`
             self.leave(error)
-            await self._serve()
+            await driver.done.wait()
         finally:
-            witness.cancel()
-            if self._showing:
-                self._showing.cancel()
-            self._timer.cancel()
-        return self._failure
+            self.loop_end.cancel()
+            self.failures.cancel()
+        return self._cause
 
-    def leave(self, failure: BaseException | None = None) -> None:
-        self._failure = self._failure or failure
-        self._leaving = True
-        for part in self._parts.values():
-            part.end('stopped')
-        self._wake()
+    def leave(self, cause: BaseException | None = None) -> None:
+        self._is_leaving, self._cause = True, self._cause or cause
+        if self._driver:
+            self._driver.step('stop')
 
     def is_working(self) -> bool:
         """Any thread may ask."""
-        return any(part.term for part in self._parts.copy().values())
+        return bool(self._driver and self._driver.works)
 
-    def _wake(self) -> None:
-        if self._woken and not self._woken.done():
-            self._woken.set_result(None)
 
-    async def _serve(self) -> None:
-        """Lasts for one session."""
+@dataclasses.dataclass
+class _Work:
+    """The work on one partition, until the machine learns of its return."""
+    term: AsyncTerm
+    future: asyncio.Future[Any]
+    retry_timer: asyncio.TimerHandle | None = None  # after a failure
+
+
+class PartitionsDriver(Driver[PartitionsMachine]):
+    def __init__(self, worker: Worker) -> None:
+        self._worker, self._route = worker, worker.route
+        self._options = worker.options
+        super().__init__(PartitionsMachine(
+            self._options.ttl_ms, self._route.relays.timeout * 1000,
+            worker.weight, worker.keep))
+        self.done = asyncio.Event()
+        self.works: dict[int, _Work] = {}
+        self._session = Session(self._route, self._options,
+                                {'process': worker.process})
+        self._backoffs: dict[int, Backoff] = collections.defaultdict(Backoff)
+        self._refusal: BaseException | None = None  # the last one
+
+    # Requests
+
+    def _do_send(self, request: Fields) -> None:
+        self._send(lambda: self._exchange(request))
+
+    def _do_cancel(self) -> None:
+        self._hang_up()
+
+    async def _exchange(self, request: Fields) -> None:
+        """Makes one attempt, and passes its result to the machine."""
+        sent = now_ms()
         try:
-            while await self._step():
-                pass
+            role = await self._post(request)
         except Exception as error:
-            self.leave(error)
-        for part in self._parts.values():
-            part.end('lost')
-        while self.is_working():
-            self._woken = asyncio.Future()
-            await self._woken
-        if self._epoch_returned:
-            await self._leave_states()
-            self._epoch_returned = False
-        if self._last:
-            await self._close(session=self._last['session'], begun=self._begun,
-                              detach=self._keep and self._leaving)
-        self._parts, self._yielded, self._begun, self._last = {}, {}, {}, {}
-        self._told_weight = self._weight
-        self._opening['id'] = secrets.token_hex(16)
+            if older := without_newer_fields(request, error):
+                await self._exchange(older)
+            else:
+                self.step('failed', failure=await self._recover(request, error))
+        else:
+            self.step('answered', sent=sent, role=role,
+                      crowded=role.get('crowded', False))
 
-    async def _leave_states(self) -> None:
-        """Leaves the states for the session that replaces this one."""
-        route = self._route.fork()
-        for part in self._parts.values():
-            if part.unread:
-                part.saved = True  # the close passes its state on
-            if not self._is_unsaved(part):
-                continue
-            part.finished = False  # the next session runs the work again
-            try:
-                await route.call(PATH, self._last_save(part), 0,
-                                 min(self._ttl, route.relays.timeout))
-                part.saved = True
-            except Exception as error:
-                if passes(error):
-                    break
-        self._report_unsaved()
+    async def _post(self, request: Fields) -> Fields:
+        op, until = request['op'], self.machine.until / 1000
+        if op == 'open':
+            return await self._session.open(math.inf)
+        # Parsing thousands of partitions for each yield would delay the next.
+        return await self._route.post(
+            PATH, self._session.numbered(self._addressed(request)),
+            wait=request.get('wait_ms', 0) / 1000,
+            least=self._options.renewal_patience,
+            deadline=until if now() < until else math.inf,
+            expects=b'{' if op == 'save' else EXPECTED,
+            skips=op in ('save', 'yield'))
 
-    async def _step(self) -> bool:
-        """Makes one request. False: the session is of no more use."""
-        self._woken = woken = asyncio.get_running_loop().create_future()
-        fields, part = self._next()
-        if not fields:
-            self._report_unsaved()
-            return False
-        self._op = fields['op']
-        if self._op == 'update':
-            self._told_weight = None
-        waits = self._calm and fields['op'] == 'renew' and not part
-        # Thousands of partitions in each answer would make later yields late.
-        skips = fields['op'] == 'save' or (
-            fields['op'] == 'yield' and not self._must_renew())
-        request = start(
-            self._post(fields, waits, skips) if self._last
-            else self._open(lambda opening: self._post(opening, False)))
-        self._unanswered = True
-        try:
-            await asyncio.wait([request, woken] if waits else [request],
-                               return_when=asyncio.FIRST_COMPLETED)
-        finally:
-            request.cancel()
-        self._unanswered = False
-        if not request.done():
-            return True
-        try:
-            request.result()
-        except Exception as error:
-            if (not part or fields['op'] != 'save' or passes(error)
-                    or code_of(error) == 401):
-                return await self._survives(
-                    error, None if fields.get('state') is None else part)
-            if fields.get('finished') and code_of(error) == 400:
-                part.finished = False  # relays before 0.6.0 refuse the field
-                return True
-            is_lost = part.vanished and code_of(error) == 409  # STALE_EPOCH
-            if not part.must_erase() and not is_lost:
-                self._route.relays.report(error)
-                part.save_refused = True
-                return True
-        if fields['op'] == 'update':
-            self._told_weight = fields['weight']
-        if part and fields['op'] == 'yield':
-            del self._parts[part.number]
-            self._yielded[part.number], self._stalled = part.epoch, None
-        elif part and fields['op'] == 'save':
-            part.saved, part.had_state, self._stalled = True, False, None
-        return skips or self._take(part)
+    def _addressed(self, request: Fields) -> Fields:
+        return dict(request, session=self.machine.session)
 
-    def _must_renew(self) -> bool:
-        return now() - self._sent >= self._wait / 2
-
-    def _next(self) -> tuple[Fields, Part | None]:
-        """Returns the most urgent request and its part. The request is empty
-        if the worker can close."""
-        parts = self._parts.values()
-        stopped = self._leaving and not any(part.term for part in parts)
-        if stopped:
-            self._stalled = self._stalled or now()
-            if now() >= self._stalled + self._grace():
-                return {}, None
-        if not self._last:
-            return self._opening, None
-        # Without stop_ms, the hand-offs wouldn't wait for the work.
-        leaves = (self._leaving and not self._keep
-                  and (stopped or self._has_defaults))
-        weight = 0 if leaves or self._is_too_slow() else self._weight
-        if weight != self._told_weight:
-            return {'op': 'update', 'weight': weight}, None
-        due = ([part for part in parts if part.over and not part.term]
-               or [part for part in parts if part.unread])
-        if not due:
-            return self._next_save() if stopped else ({'op': 'renew'}, None)
-        if (part := due[0]).unread:
-            return {'op': 'renew', 'partition': part.number}, part
-        if part.must_erase():
-            return self._last_save(part), part
-        if part.vanished and self._is_unsaved(part) and self._can_save(part):
-            # The session may still hold the partition. No hand-off waits then,
-            # so the yield alone would drop the state.
-            part.finished = False  # the next holder runs the work again
-            return self._last_save(part), part
-        return {'op': 'yield', 'partition': part.number, 'epoch': part.epoch,
-                'state': part.state}, part
-
-    def _grace(self) -> float:
-        """A worker that leaves has this long to pass the next state on."""
-        grace = LEAVE if self._unanswered else 0
-        for part in filter(self._owes, self._parts.values()):
-            if part.over or part.unread or self._can_save(part):
-                return max(LEAVE, self._route.relays.timeout)
-            grace = LEAVE
-        return grace
-
-    def _report_unsaved(self) -> None:
-        if n := sum(map(self._is_unsaved, self._parts.values())):
-            LOG.warning("baton: the states of %d partitions of %s weren't "
-                        'handed over', n, self.group)
-
-    def _is_unsaved(self, part: Part) -> bool:
-        return not part.saved and (part.unread or part.state is not None
-                                   or part.must_erase())
-
-    def _owes(self, part: Part) -> bool:
-        """True if the part has a state that can still reach a successor."""
-        return (self._is_unsaved(part)
-                and (part.over or not self._keep or self._can_save(part)))
-
-    def _can_save(self, part: Part) -> bool:
-        return part.must_erase() or self._has_defaults and not part.save_refused
-
-    def _next_save(self) -> tuple[Fields, Part | None]:
-        """Leaves a state that nobody has asked for in the cluster. A save
-        doesn't renew, so a long row has renewals in between."""
-        part = next((part for part in self._parts.values()
-                     if self._owes(part) and self._can_save(part)), None)
-        if not part or (self._op == 'save' and self._must_renew()):
-            return {'op': 'renew'}, None
-        return self._last_save(part), part
-
-    def _last_save(self, part: Part) -> Fields:
-        save = dict(self._save(part), partition=part.number)
-        if part.must_erase():
-            return save
-        return dict(save, state=part.state, stopped=True,
-                    finished=part.finished or None)
-
-    async def _survives(self, error: Exception, carrier: Part | None) -> bool:
-        """Prepares the next attempt. `carrier` has sent its state."""
+    async def _recover(self, request: Fields,
+                       error: Exception) -> PartitionsFailure:
         code = code_of(error)
         if code == 410:
-            return False
-        if code == 409 and not self._last:
-            # Another worker has our name, or another number of partitions.
-            self._route.relays.report(error)
-            await asyncio.sleep(self._pause)
-        elif carrier and not passes(error) and code != 401:
-            self._route.relays.report(error)
-            carrier.state, carrier.had_state = None, False
-        else:
+            return 'gone'
+        has_state = request['op'] == 'save' or request.get('state') is not None
+        refusal: BaseException | None = error
+        if not has_state or passes(error) or code == 401:
             # A right outlasts any error, and another relay may renew it.
-            await self._route.retry(error, insists=now() < self._until())
-        return True
+            refusal = await self._route.recover(
+                error, insists=now_ms() < self.machine.until)
+        if not refusal:
+            return 'retry'
+        self._refusal = refusal
+        return 'conflict' if code == 409 else 'refused'
 
-    def _take(self, asked: Part | None) -> bool:
-        """Follows the answer to a request that named the part `asked`."""
-        until, fresh = self._until(), self._is_fresh() and not self._leaving
-        gone = set(self._parts.values())
-        for item in self._last['partitions']:
-            number, epoch = item['partition'], item['epoch']
-            if self._yielded.get(number) == epoch:
-                # A relay had lost the cluster. An earlier attempt to yield may
-                # still take effect, so only a new session can work safely.
-                self._epoch_returned = True
-                return False
-            if number not in self._parts:
-                self._parts[number] = Part(number, epoch, 'state_bytes' in item)
-            if (part := self._parts[number]).epoch != epoch:
-                continue
-            gone.discard(part)
-            if part is asked:
-                part.state, part.unread = item.get('state'), False
-            part.follow(item, until)
-            if fresh and not (part.term or part.unread or part.done
-                              or part.over or part.resting):
-                self._start(part, until)
-        for part in gone:
-            part.vanished = True
-            part.end('lost')
-            if part.unread:
-                # A yield could complete a hand-off without the unread state.
-                del self._parts[part.number]
-        return True
+    def _do_close(self, requests: list[Fields]) -> None:
+        async def close() -> None:
+            await self._session.close(list(map(self._addressed, requests)))
+            self.step('closed')
 
-    def _start(self, part: Part, until: float) -> None:
-        def returned(work: asyncio.Future[Any]) -> None:
-            error = (asyncio.CancelledError() if work.cancelled()
-                     else work.exception())
-            lasted = term.right() > 0
-            term._end('closed')
-            part.term = part.cancel = None
-            part.had_state |= term._had_state
-            part.state, part.done = term.state, term._reasons[0] != 'expired'
-            # At the loop's end, work may catch its cancellation and return.
-            part.finished = lasted and not self._witness.done() and (
-                error is None or _exit.is_success(error))
-            if isinstance(error, Exception) and lasted and self._retry:
-                self._retry_later(part, error)
-            elif error and lasted:
-                self.leave(error)
-            elif (isinstance(error, Exception)
-                  and not isinstance(error, TermEnded)):
-                self._route.relays.report(error)
-            self._wake()
+        self._send(close)
 
-        term = self._kind(part.epoch, part.state, until, partition=part.number)
-        term._linked = self._link(partition=part.number)
-        self._begun[str(part.number)] = part.epoch
-        work = self._begin(term)
-        work.add_done_callback(returned)
-        part.term = term
-        part.cancel = work.cancel if isinstance(work, asyncio.Task) else None
+    def _do_done(self, outcome: str) -> None:
+        if outcome == 'refused':
+            self._worker.leave(self._refusal)
+        self.done.set()
 
-    def _retry_later(self, part: Part, error: Exception) -> None:
-        def resume() -> None:
-            part.resting = False
-            self._wake()
+    # The work
 
-        pause = part.backoff.failed()
-        part.done, part.resting = False, True
-        asyncio.get_running_loop().call_later(pause, resume)
+    def _do_begin(self, partition: int, epoch: int, state: Any, had_state: bool,
+                  until: float) -> None:
+        assert self.machine.session
+        term = self._worker.term_class(epoch, state, until / 1000,
+                                       partition=partition)
+        term._had_state |= had_state
+        term._linked = self._session.link(self.machine.session,
+                                          partition=partition)
+        try:
+            future = self._worker.begin(term)
+        except Exception as error:
+            future = asyncio.Future()
+            future.set_exception(error)
+        work = self.works[partition] = _Work(term, future)
+        future.add_done_callback(lambda _: self._judge(work))
+
+    def _do_extend(self, until: float) -> None:
+        for work in self.works.values():
+            work.term._until = max(work.term._until, until / 1000)
+
+    def _do_end(self, partition: int, reason: Reason, why: str) -> None:
+        if not (work := self.works.get(partition)):
+            return  # it has just returned
+        work.term._end(reason, why)
+        if work.retry_timer:
+            work.retry_timer.cancel()
+            self._return(work, runs_again=True)
+        elif (isinstance(work.future, asyncio.Task)
+              and not self._worker.loop_end.done()):
+            # After the loop's cancellation, ours would interrupt the clean-up.
+            work.future.cancel()
+
+    def _judge(self, work: _Work) -> None:
+        term, worker = work.term, self._worker
+        error = (asyncio.CancelledError() if work.future.cancelled()
+                 else work.future.exception())
+        has_lasted = term._left() > 0
+        term._end('closed')
+        # At the loop's end, work may catch its cancellation and return.
+        term._finished = has_lasted and not worker.loop_end.done() and (
+            error is None or _exit.is_success(error))
+        if has_lasted and worker.retry and isinstance(error, Exception):
+            self._retry_later(work, error)
+            return
+        if has_lasted and error:
+            worker.leave(error)
+        elif isinstance(error, Exception) and not isinstance(error, TermEnded):
+            self._route.relays.report(error)
+        self._return(work, runs_again=term._error().reason == 'expired')
+
+    def _retry_later(self, work: _Work, error: Exception) -> None:
+        backoff = self._backoffs[work.term.partition]
+        pause = backoff.failed()
+        work.retry_timer = asyncio.get_running_loop().call_later(
+            pause, lambda: self._return(work, runs_again=True))
         LOG.error('baton: partition %d of %s runs again in %.1f s: %s',
-                  part.number, self.group, pause, error, exc_info=error)
-        self._unshown[part.number] = {
-            'op': 'set', 'user': self.group, 'partition': part.number,
-            'epoch': part.epoch, 'key': f'failing/partition-{part.number}',
-            'ttl_ms': FAILING_MS, 'value': {
-                'error': describe(error), 'failures': part.backoff.failures}}
-        if not self._showing or self._showing.done():
-            self._showing = start(self._show_failures())
+                  work.term.partition, self._options.name, pause, error,
+                  exc_info=error)
+        self._worker.failures.show(work.term, error, backoff.failures)
 
-    async def _show_failures(self) -> None:
-        """Writes the keys that `baton partitions` prints: one at a time,
-        because thousands of partitions can fail together."""
+    def _return(self, work: _Work, runs_again: bool) -> None:
+        del self.works[work.term.partition]
+        self.step('returned', partition=work.term.partition, expired=runs_again,
+                  **work.term._result()._asdict())
+
+    # Reports
+
+    def _do_late(self, took_ms: float) -> None:
+        self._session.report_late(took_ms)
+
+    def _do_report(self) -> None:
+        assert self._refusal
+        self._route.relays.report(self._refusal)
+
+    def _do_unsaved(self, count: int) -> None:
+        LOG.warning("baton: the states of %d partitions of %s weren't handed "
+                    'over', count, self._options.name)
+
+
+class _FailureKeys:
+    """Writes the keys that `baton partitions` prints: one at a time, because
+    thousands of partitions can fail together."""
+
+    def __init__(self, route: Route, group: str) -> None:
+        self._route, self._group = route, group
+        self._unwritten: dict[int, Fields] = {}
+        self._writing: asyncio.Future[None] | None = None
+
+    def show(self, term: AsyncTerm, error: Exception, failures: int) -> None:
+        self._unwritten[term.partition] = {
+            'op': 'set', 'user': self._group, 'partition': term.partition,
+            'epoch': term.epoch, 'key': f'failing/partition-{term.partition}',
+            'ttl_ms': FAILING_MS,
+            'value': {'error': describe(error), 'failures': failures}}
+        if not self._writing or self._writing.done():
+            self._writing = start(self._write())
+
+    def cancel(self) -> None:
+        if self._writing:
+            self._writing.cancel()
+
+    async def _write(self) -> None:
         relays = self._route.relays
-        while self._unshown:
-            write = self._unshown.pop(next(iter(self._unshown)))
+        while self._unwritten:
+            write = self._unwritten.pop(next(iter(self._unwritten)))
             try:
                 await self._route.fork().call('/v1/state', write, 0,
                                               relays.timeout)

@@ -1,19 +1,25 @@
 """A client's relays."""
 from __future__ import annotations
 
+import asyncio
 import logging
 import os
 import ssl
-from typing import Sequence
+import weakref
+from typing import Hashable, Sequence
 from urllib.parse import urlsplit
 
 from ._connections import Connection, Pool
+from ._log import LOG
 from ._time import now
 from ._tokens import Token
 
-LOG = logging.getLogger('baton')
 # A busy relay must not get a new connection for each of its refusals.
 RECONNECT = 1.0
+# A warning is repeated after this time, or after so many other warnings.
+WARN_AGAIN, WARNINGS_MAX = 60.0, 1000
+# Thousands of locks that open or close together share so many connections.
+CONCURRENT_MAX = 64
 
 
 class Relays:
@@ -34,18 +40,37 @@ class Relays:
         if tls is None and any(url.scheme == 'https' for url in urls):
             tls = ssl.create_default_context()
         self.pools = [Pool(url, tls) for url in urls]
+        # Equal for clients that are known to reach the same namespace.
+        self.key = (frozenset(urls), self.token if isinstance(self.token, str)
+                    else id(self.token))
         self.timeout = timeout
         self.current = 0  # where new requests begin
         self.round_trip = 0.0  # the latest estimate of any caller
         self.has_succeeded = False  # so the URLs and the token were right
         self._prefetched = False
         self._quiet_until = self._reconnect_at = 0.0
+        self._warn_again_at: dict[Hashable, float] = {}
+        self._limits: weakref.WeakValueDictionary[Hashable, asyncio.Semaphore]
+        self._limits = weakref.WeakValueDictionary()
 
     def report(self, error: BaseException) -> None:
         loud = now() >= self._quiet_until
         if loud:
             self._quiet_until = now() + 10
         LOG.log(logging.WARNING if loud else logging.DEBUG, 'baton: %s', error)
+
+    def warn(self, topic: Hashable, text: str) -> None:
+        """Points out a mistake. No other topic or report can suppress it."""
+        if now() >= self._warn_again_at.get(topic, 0):
+            if len(self._warn_again_at) >= WARNINGS_MAX:
+                self._warn_again_at.clear()
+            self._warn_again_at[topic] = now() + WARN_AGAIN
+            LOG.warning('baton: %s', text)
+
+    def limit(self, op: str) -> asyncio.Semaphore:
+        """Limits the running loop's concurrent requests of this kind."""
+        key = op, id(asyncio.get_running_loop())
+        return self._limits.setdefault(key, asyncio.Semaphore(CONCURRENT_MAX))
 
     def prefetch(self) -> None:
         """A holder that must change relays has no time for a slow look-up."""

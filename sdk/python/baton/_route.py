@@ -4,7 +4,7 @@ from __future__ import annotations
 import asyncio
 import math
 import random
-from typing import Any
+from typing import Any, Hashable
 
 from ._http import PATIENCE, Exchange, ForeignAnswer
 from ._json import decode, encode, with_bytes
@@ -34,20 +34,40 @@ def passes(error: Exception) -> bool:
     if isinstance(error, ForeignAnswer):
         return error.code not in ABOUT_THE_REQUEST
     return isinstance(error, BatonError) and (
-        error.code in (0, 503) or (error.code, error.status) == (429, 'BUSY'))
+        error.code in (0, 503) or (error.code, error.status) == (429, 'BUSY')
+        or error._retry_after > 0)
+
+
+def _is_read(path: str, fields: Fields) -> bool:
+    return (path in ('/v1/leader', '/v1/verify', '/v1/presence')
+            or fields.get('op') in ('get', 'list', 'versions'))
+
+
+def _proves_no_effect(error: Exception, path: str, fields: Fields) -> bool:
+    """True if this refusal also holds for an earlier, unanswered attempt."""
+    if passes(error):
+        return False
+    if _is_read(path, fields) or code_of(error) in (400, 413):
+        return True
+    # This route recognizes a repeat before it checks its conditions. But a
+    # writer's later request may have overtaken the repeat.
+    return (code_of(error) == 409 and path == '/v1/state'
+            and not fields.get('writer'))
 
 
 class Route:
     """One caller's way through the relays. It stays at a relay while that
     answers, because moving a session costs a write in the cluster."""
 
-    def __init__(self, relays: Relays) -> None:
+    def __init__(self, relays: Relays,
+                 app_loop: asyncio.AbstractEventLoop | None = None) -> None:
         self.relays = relays
         self._relay = relays.current
-        self._tokens = Tokens(relays.token, relays.report)
+        self._tokens = Tokens(relays.token, relays.report, app_loop)
         self._round_trip = relays.round_trip
         self._has_succeeded = False
         self._is_call = False  # a call has an end, unlike a session or a watch
+        self._unknown: BatonError | None = None  # a call may have taken effect
         # Since the last success:
         self._failures = self._refusals = 0
         self._backoff = 1.0
@@ -61,6 +81,22 @@ class Route:
         route = Route(self.relays)
         route._relay, route._tokens = self._relay, self._tokens
         return route
+
+    def destination(self) -> Hashable:
+        """Equal for routes that can share a request."""
+        return id(self.relays), self._relay, self._tokens.identity
+
+    def follow(self, other: Route) -> None:
+        """Takes over what another route has learned from a shared request."""
+        self._relay, self._round_trip = other._relay, other._round_trip
+        self._failures, self._refusals = other._failures, other._refusals
+        self._backoff, self._exchange = other._backoff, other._exchange
+        self._tokens.follow(other._tokens)
+
+    def catch_up(self) -> None:
+        """Skips the relays that have failed while a first request queued."""
+        if not self._exchange:
+            self._relay = self.relays.current
 
     def succeeded(self) -> None:
         self._has_succeeded = self.relays.has_succeeded = True
@@ -121,9 +157,23 @@ class Route:
 
     async def call(self, path: str, fields: Fields, wait: float,
                    timeout: float, expects: bytes = b'{') -> Any:
-        """Repeats a request until it is answered, or the time is over."""
-        deadline = now() + wait + timeout
-        self._is_call, unknown = True, None
+        """Repeats a request until it is answered, or the time is over. Any
+        error but UNKNOWN means that no attempt has taken effect."""
+        self._is_call = True
+        try:
+            return await self._repeat(path, fields, wait,
+                                      now() + wait + timeout, expects)
+        except Exception as error:
+            unknown = self._unknown
+            if (unknown is None or unknown is error
+                    or _proves_no_effect(error, path, fields)):
+                raise
+            raise BatonError(
+                'UNKNOWN', f'{unknown.message}; the retry failed with {error}',
+                unknown.code) from error
+
+    async def _repeat(self, path: str, fields: Fields, wait: float,
+                      deadline: float, expects: bytes) -> Fields:
         while True:
             began = now()
             try:
@@ -135,15 +185,23 @@ class Route:
                     self.relays.leave(self._relay, self._exchange.connection)
                 raise
             except BatonError as error:
-                unknown = error if error.status == 'UNKNOWN' else unknown
+                if error.status == 'UNKNOWN':
+                    self._unknown = error
+                if error._retry_after > max(deadline - now(), 0):
+                    raise
                 await self.retry(error)
                 if now() >= deadline:
-                    raise unknown or error
+                    raise
 
     async def retry(self, error: Exception, insists: bool = False) -> None:
         """Takes the next relay, and pauses once all of them have failed. Raises
         an error that a repeat can't cure, unless the caller `insists`."""
         relays, exchange = self.relays, self._exchange
+        if isinstance(error, BatonError) and error._retry_after:
+            # All relays share the namespace's rate limit.
+            relays.report(error)
+            await asyncio.sleep(error._retry_after * random.uniform(1, 1.25))
+            return
         if isinstance(error, BatonError) and error.code == 401:
             self._tokens.discard()
             if not self._token_refused:
@@ -164,6 +222,15 @@ class Route:
         if self._failures >= len(relays.pools) or not exchange:
             await asyncio.sleep(min(0.05 * self._failures, 0.5)
                                 * random.uniform(0.5, 1))
+
+    async def recover(self, error: Exception,
+                      insists: bool = False) -> Exception | None:
+        """Like retry(), but returns the error that a repeat can't cure."""
+        try:
+            await self.retry(error, insists)
+        except Exception as refusal:
+            return refusal
+        return None
 
     def _outlasts(self, error: Exception) -> bool:
         """Until the client's first success, an error may mean a wrong URL or

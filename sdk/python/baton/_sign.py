@@ -8,6 +8,7 @@ import re
 import time
 from typing import Any, Mapping, Sequence
 
+from ._durations import Duration, seconds_of
 from ._http import fields_of
 
 # The characters that relays refuse, drop or replace in a file of text, as in
@@ -54,7 +55,7 @@ def _part(raw: bytes) -> str:
 
 def sign_token(secret: str | bytes, user: str, *, namespace: str | None = None,
                device: str | None = None,
-               permissions: Sequence[str] | None = None, ttl: float = 600,
+               permissions: Sequence[str] | None = None, ttl: Duration = 600,
                more: Mapping[str, Any] | None = None) -> str:
     """Returns a JSON Web Token for a page or a backend.
 
@@ -66,7 +67,8 @@ def sign_token(secret: str | bytes, user: str, *, namespace: str | None = None,
         raise ValueError('expected a secret of at least 32 bytes')
     at = int(time.time())
     claims = {'sub': user, 'ns': namespace, 'dev': device, 'iat': at,
-              'exp': int(at + ttl), 'baton_scope': permissions, **(more or {})}
+              'exp': int(at + seconds_of('ttl', ttl)),
+              'baton_scope': permissions, **(more or {})}
     text = '.'.join(_part(json.dumps(part).encode()) for part in (
         {'alg': 'HS256', 'typ': 'JWT'},
         {name: value for name, value in claims.items() if value is not None}))

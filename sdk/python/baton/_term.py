@@ -1,11 +1,14 @@
 from __future__ import annotations
 
+import asyncio
 import contextlib
-import threading
-from typing import Any, Iterator, NamedTuple, TypeVar
+from typing import Any, Callable, Iterator, NamedTuple, TypeVar
 
 from . import _background
+from ._durations import Duration, seconds_of
 from ._json import with_bytes, without_bytes
+from ._latch import Latch
+from ._machine.session import Result
 from ._route import Route, passes
 from ._time import now
 from ._types import Fields, Reason, Status, TermEnded
@@ -15,7 +18,7 @@ R = TypeVar('R', bound='AsyncRun')
 PATH = '/v1/sessions'
 
 
-def is_empty(state: Any) -> bool:
+def _is_empty(state: Any) -> bool:
     return state is None or (
         isinstance(state, (bytes, bytearray, memoryview)) and not state)
 
@@ -41,6 +44,8 @@ class AsyncTerm:
     ends."""
 
     _linked: Link | None = None
+    _block_loop: asyncio.AbstractEventLoop | None = None  # of `async with`
+    _has_published = False  # so an elector's own value is outdated
 
     def __init__(self, epoch: int, state: Any, until: float, *, slot: int = 0,
                  partition: int = 0) -> None:
@@ -53,7 +58,7 @@ class AsyncTerm:
         self._finished = False
         self._reasons: list[Reason] = []  # if threads race, the first counts
         self._whys: dict[Reason, str] = {}  # as a relay explains them
-        self._ended = threading.Event()
+        self._ended = Latch()
 
     def right(self) -> float:
         """Returns for how many seconds no other worker can lead, or 0 after
@@ -93,6 +98,7 @@ class AsyncTerm:
     async def publish(self, value: Any) -> None:
         """Shows followers up to 4 KiB of JSON, such as the leader's URL, until
         the term ends. None removes it."""
+        self._has_published = True
         await self._write('publish', value=value)
 
     async def verify(self) -> bool:
@@ -115,6 +121,11 @@ class AsyncTerm:
         """Returns the state as the cluster keeps it."""
         return self.state
 
+    def _result(self) -> Result:
+        state = self._stored()
+        return Result(None if _is_empty(state) else state, self._had_state,
+                      self._finished)
+
     def _error(self) -> TermEnded:
         reason = self._reasons[0]
         return TermEnded(reason, why=self._whys.get(reason, ''))
@@ -124,15 +135,24 @@ class AsyncTerm:
             self._whys[reason] = why
             self._reasons.append(reason)
             self._ended.set()
+            if self._block_loop and reason != 'closed':
+                with contextlib.suppress(RuntimeError):  # it has closed
+                    self._block_loop.call_soon_threadsafe(self._at_end)
+
+    def _call_at_end(self, loop: asyncio.AbstractEventLoop,
+                     callback: Callable[[], None]) -> None:
+        self._at_end, self._block_loop = callback, loop
+        if self._reasons:
+            loop.call_soon(callback)
 
 
 class Term(AsyncTerm):
     """One time as the leader, for threads."""
 
-    def sleep(self, seconds: float | None = None) -> None:
+    def sleep(self, seconds: Duration | None = None) -> None:
         """Sleeps, but raises TermEnded as soon as the term ends. Without
         `seconds`, it only waits for that."""
-        self._ended.wait(seconds)
+        self._ended.wait(seconds_of('seconds', seconds))
         self.check()
 
     def save(self, state: Any) -> None:  # type: ignore[override]
@@ -155,8 +175,10 @@ class AsyncRun(AsyncTerm):
     key = ''
     attempt = 0
     status: Status = 'running'
+    _is_tested = False
 
     def __bool__(self) -> bool:
+        self._is_tested = True
         return self.epoch != 0
 
     def _begin(self, answer: Fields) -> None:

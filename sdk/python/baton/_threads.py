@@ -3,20 +3,25 @@ from __future__ import annotations
 
 import asyncio
 import atexit
-import concurrent.futures
+import contextlib
 import functools
 import inspect
 import ssl
 from typing import (TYPE_CHECKING, Any, AsyncGenerator, Callable,
-                    ContextManager, Coroutine, Generator, Sequence, TypeVar)
+                    ContextManager, Coroutine, Generator, Iterator, Sequence,
+                    TypeVar)
 
 from . import _background, _exit
 from ._asyncio import AsyncClient
+from ._durations import Duration
 from ._elector import Elector
-from ._lead import Candidate
+from ._lock import AsyncLock, Lock
 from ._once import Once
 from ._partitions import Worker
-from ._term import Run, Term
+from ._relays import Relays
+from ._term import AsyncTerm, Term
+from ._tokens import InThread
+from ._turn import TaskTurn, ThreadTurn
 from ._types import Group, Reason
 
 if TYPE_CHECKING:
@@ -49,32 +54,18 @@ def _iterating(
     return _adapted(method, lambda client, items: client._iterate(items))
 
 
-class _Block:
-    """Is no decorator, unlike its `inner`: a decorated job would run on every
-    replica, because it can't look at its run."""
-
-    def __init__(self, inner: ContextManager[Run]) -> None:
-        self._inner = inner
-
-    def __enter__(self) -> Run:
-        return self._inner.__enter__()
-
-    def __exit__(self, *failure: Any) -> None:
-        self._inner.__exit__(*failure)
-
-
 class Client:
     """Has the options and methods of AsyncClient. Any thread may use it, and
     so may a forked child. A function as `token` runs in a thread of its own."""
 
     def __init__(self, relays: str | Sequence[str] | None = None,
                  token: str | Callable[[], str] | None = None, *,
-                 timeout: float = 10,
+                 timeout: Duration = 10,
                  tls: ssl.SSLContext | None = None) -> None:
         self._client = AsyncClient(
-            relays, (lambda: asyncio.to_thread(token)) if callable(token)
-            else token, timeout=timeout, tls=tls)
-        self._waiting: set[concurrent.futures.Future[Any]] = set()
+            relays, InThread(token) if callable(token) else token,
+            timeout=timeout, tls=tls)
+        self._waiting: set[_background.Call[Any]] = set()
 
     def __enter__(self) -> Client:
         return self
@@ -85,22 +76,22 @@ class Client:
     def close(self) -> None:
         """Closes the idle connections. Calls that wait in other threads raise
         concurrent.futures.CancelledError; terms and electors go on."""
-        for future in self._waiting.copy():
-            future.cancel()
+        for call in self._waiting.copy():
+            call.cancel()
         self._close_idle()
 
     def elector(self, group: Group, *, value: Any = None,
                 on_elected: Callable[[Term], object] | None = None,
                 on_lost: Callable[[Reason], object] | None = None,
-                ttl: float = 8, device: str | None = None,
+                ttl: Duration = 8, device: str | None = None,
                 priority: int | None = None,
                 features: Sequence[str] | None = None,
                 slots: int | None = None, pool: str | None = None,
-                stop_timeout: float | None = None,
+                stop_timeout: Duration | None = None,
                 role: str | None = None) -> Elector:
         """Returns an elector, which contends in a thread from its start() to
         its stop() or the process's exit. Each term begins by publishing
-        `value`.
+        `value`. If that fails, the elector leads anyway and keeps trying.
 
         `on_elected` may work until the term ends, or return at once; the term
         goes on then. If it raises, the elector hands over, and contends again
@@ -108,17 +99,17 @@ class Client:
         waits for both. lead() explains the other keywords."""
         if any(map(inspect.iscoroutinefunction, (on_elected, on_lost))):
             raise TypeError('an async callback needs AsyncClient.elector()')
-        return Elector(lambda: self._client.lead(
+        return Elector(self._client.lead(
             group, ttl=ttl, device=device, priority=priority, features=features,
-            slots=slots, pool=pool, role=role, stop_timeout=stop_timeout),
+            slots=slots, pool=pool, role=role, stop_timeout=stop_timeout).claim,
             value, on_elected, on_lost)
 
     def lead_partitions(self, group: str, count: int,
-                        work: Callable[[Term], object], *, ttl: float = 8,
+                        work: Callable[[Term], object], *, ttl: Duration = 8,
                         weight: int = 1, name: str | None = None,
                         keep: bool = False, retry: bool = False,
                         repartition: bool = False,
-                        stop_timeout: float | None = None) -> None:
+                        stop_timeout: Duration | None = None) -> None:
         """Shares `count` partitions with the group's other workers, by their
         weights. Runs `work` in a thread for each one that this worker gets.
         The partition moves when `work` has ended; if that returns earlier, the
@@ -135,16 +126,16 @@ class Client:
             return asyncio.get_running_loop().run_in_executor(None, work, term)
 
         async def has_left() -> None:
-            await asyncio.wait([asyncio.wrap_future(running)])
+            await asyncio.wait([running.task])
 
-        worker = Worker(self._client._relays, group, ttl, keep, Term, begin,
-                        retry, partitions=count, weight=weight, tab=name,
-                        repartition=repartition or None,
+        worker = Worker(self._client._relays, Term, begin, group, count,
+                        ttl=ttl, weight=weight, name=name, keep=keep,
+                        retry=retry, repartition=repartition,
                         stop_timeout=stop_timeout)
-        with _exit.awaits(group, lambda: worker.leave(SystemExit()),
-                          worker.is_working,
-                          max(_exit.BRIEF, stop_timeout or 0)):
-            running = _background.submit(worker.run())
+        with _exit.Block(group, lambda: worker.leave(SystemExit()),
+                         worker.is_working,
+                         max(_exit.BRIEF, worker.options.stop_timeout or 0)):
+            running = _background.Call(worker.run())
             try:
                 self._run(has_left())
             finally:
@@ -156,11 +147,20 @@ class Client:
     def _run(self, work: Coroutine[Any, Any, T]) -> T:
         return _background.run(work, self._waiting)
 
-    def _hold(self, candidate: Candidate) -> ContextManager[Term]:
-        return candidate.hold(Term, self._waiting)
+    def _lead(self, turn: TaskTurn[AsyncTerm]) -> ContextManager[Term]:
+        # As a decorator, it needs a new turn for each call.
+        @contextlib.contextmanager
+        def lead() -> Iterator[Term]:
+            with ThreadTurn(turn.claim, Term).held(self._waiting) as term:
+                yield term
+        return lead()
 
-    def _hold_once(self, once: Once) -> ContextManager[Run]:
-        return _Block(once.hold(Run, self._waiting))
+    def _lock(self, lock: AsyncLock) -> Lock:
+        return Lock(lock._claim, self._waiting)
+
+    def _once(self, once: Once) -> Once:
+        once._waiting = self._waiting
+        return once
 
     def _iterate(self,
                  items: AsyncGenerator[T, None]) -> Generator[T, None, None]:
@@ -170,8 +170,9 @@ class Client:
         while True:
             yield self._run(step())
 
-    lead = _adapted(AsyncClient.lead, _hold)
-    once = _adapted(AsyncClient.once, _hold_once)
+    lead = _adapted(AsyncClient.lead, _lead)
+    lock = _adapted(AsyncClient.lock, _lock)
+    once = _adapted(AsyncClient.once, _once)
     watch = _iterating(AsyncClient.watch)
     observe = _iterating(AsyncClient.observe)
     jobs = _blocking(AsyncClient.jobs)
@@ -195,7 +196,7 @@ class Client:
 
     def _close_idle(self) -> None:
         if _background.is_running():
-            _background.submit(self._client.aclose()).result()
+            _background.finish(self._client.aclose())
 
 
 @functools.cache
@@ -212,8 +213,21 @@ def _of_default(method: Callable[Concatenate[Client, P], T]) -> Callable[P, T]:
     return call
 
 
+class _Deferred(AsyncClient):
+    """Reads the environment only when a job runs, so that a module with
+    decorated jobs can be imported without it."""
+
+    def __init__(self) -> None:
+        pass
+
+    @property
+    def _relays(self) -> Relays:  # type: ignore[override]
+        return _default()._client._relays
+
+
 # With the relays and the token of the environment.
 lead = _of_default(Client.lead)
 lead_partitions = _of_default(Client.lead_partitions)
-once = _of_default(Client.once)
+lock = _of_default(Client.lock)
+once = _Deferred().once
 elector = _of_default(Client.elector)

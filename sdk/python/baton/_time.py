@@ -1,7 +1,6 @@
 from __future__ import annotations
 
 import asyncio
-import datetime
 import random
 import sys
 import time
@@ -22,10 +21,9 @@ def now() -> float:
         return time.monotonic()
 
 
-def milliseconds(seconds: float | datetime.timedelta | None) -> int | None:
-    if isinstance(seconds, datetime.timedelta):
-        seconds = seconds.total_seconds()
-    return None if seconds is None else round(seconds * 1000)
+def now_ms() -> float:
+    """The time of the state machines."""
+    return now() * 1000
 
 
 def start(work: Awaitable[T]) -> asyncio.Future[T]:

@@ -2,6 +2,8 @@
 from __future__ import annotations
 
 import asyncio
+import base64
+import json
 from typing import Awaitable, Callable, Union
 
 from ._http import PATIENCE
@@ -16,6 +18,8 @@ FRESH = 0.25
 # After these times, a call of the function counts as hung, and is cancelled.
 HUNG = 5.0
 CANCEL = 60.0
+# These claims differ between the tokens of one caller.
+PASSING_CLAIMS = ('exp', 'iat', 'nbf', 'jti')
 
 
 class NoToken(BatonError):
@@ -32,13 +36,41 @@ def _checked(token: str) -> str:
     return token.strip()
 
 
+def _identity_of(token: str) -> str:
+    try:
+        claims = json.loads(
+            base64.urlsafe_b64decode(token.split('.')[1] + '=='))
+        return repr({**claims, **dict.fromkeys(PASSING_CLAIMS)})
+    except (IndexError, TypeError, ValueError):
+        return token
+
+
+class InThread:
+    """A token function that may block."""
+
+    def __init__(self, function: Callable[[], str]) -> None:
+        self._function = function
+
+    def __call__(self) -> Awaitable[str]:
+        return asyncio.to_thread(self._function)
+
+
+async def _fetch(function: TokenFunction) -> str:
+    token = function()
+    return token if isinstance(token, str) else await token
+
+
 class Tokens:
     """One caller's tokens. The last one stands in while the function fails or
-    hangs."""
+    hangs. With `app_loop`, the function runs in that event loop."""
 
-    def __init__(self, token: Token,
-                 report: Callable[[Exception], None]) -> None:
+    def __init__(self, token: Token, report: Callable[[Exception], None],
+                 app_loop: asyncio.AbstractEventLoop | None) -> None:
         self._token, self._report = token, report
+        self._app_loop = None if isinstance(token, InThread) else app_loop
+        # Equal for callers that can use each other's tokens. A function may
+        # give each caller a token for another namespace.
+        self.identity = ''
         self._last: str | None = None
         self._running: asyncio.Future[Exception | None] | None = None
         self._began = 0.0
@@ -46,6 +78,10 @@ class Tokens:
     def discard(self) -> None:
         """A relay has refused the last token."""
         self._last = None
+
+    def follow(self, other: Tokens) -> None:
+        if other._last and other.identity == self.identity:
+            self._last = other._last
 
     async def next(self, limit: float) -> str:
         if isinstance(self._token, str):
@@ -69,11 +105,17 @@ class Tokens:
     async def _call(self, function: TokenFunction) -> Exception | None:
         """A late token still serves the next request."""
         try:
-            token = function()
-            self._last = _checked(token if isinstance(token, str)
-                                  else await within(CANCEL, token))
+            token = _checked(await within(CANCEL, self._start(function)))
+            if token != self._last:
+                self._last, self.identity = token, _identity_of(token)
         except Exception as error:
             if self._last is None:
                 return error
             self._report(error)
         return None
+
+    def _start(self, function: TokenFunction) -> Awaitable[str]:
+        if not self._app_loop or self._app_loop.is_closed():
+            return _fetch(function)
+        return asyncio.wrap_future(
+            asyncio.run_coroutine_threadsafe(_fetch(function), self._app_loop))

@@ -1,132 +1,218 @@
-"""Runs a block of the app for one term, in a task or in a thread."""
+"""The app's side of a lock or a job: a thread or task waits for its turn, does
+the work, and leaves. The driver usually runs in the background loop."""
 from __future__ import annotations
 
-import abc
 import asyncio
-import concurrent.futures
 import contextlib
 import os
 import sys
-from typing import Any, Generic, Iterator, TypeVar, cast
+from typing import Any, Callable, Generic, Iterator, TypeVar, cast
 
-from . import _background, _exit
-from ._session import Part
+from . import _background, _exit, _nesting
+from ._claim import Claim, ClaimDriver
+from ._lead import LockDriver
+from ._route import Route
 from ._term import AsyncTerm
+from ._types import BatonError, describe
 
 T = TypeVar('T', bound=AsyncTerm)
-U = TypeVar('U', bound=AsyncTerm)
 
 
-class Turn(abc.ABC, Generic[T]):
-    """Call win(), and then in any case leave(). hold() does both for a thread.
-    `async with` does both, and cancels its block at the term's end, as
-    asyncio.timeout() does at its deadline."""
+class Turn(Generic[T]):
+    term: T
 
-    group: str
-    stop_timeout: float | None
-    part: Part | None = None  # of the term that the block works under
-    _kind: type[T]  # of the term for `async with`
-    exit_wait = _exit.WAIT  # for a thread's block
-    _stopped = _cancelled = _working = False
-    _winning: asyncio.Task[Any] | None = None
+    def __init__(self, claim: Claim, term_class: type[T],
+                 new_driver: Callable[..., ClaimDriver[Any]] = LockDriver
+                 ) -> None:
+        self.claim = claim
+        self.mark: _nesting.Mark | None = None  # while the work holds the lock
+        self._term_class, self._new_driver = term_class, new_driver
+        self._driver: ClaimDriver[Any] | None = None
+        self._is_stopped = False
 
-    @abc.abstractmethod
-    async def win(self, kind: type[Any]) -> Any:
-        """Returns a term of that class, and renews it from now on."""
-
-    @abc.abstractmethod
-    async def leave(self, failure: BaseException | None) -> Exception | None:
-        """Takes the block's error. Returns the error to raise without one."""
+    # In the driver's loop
 
     def stop(self) -> None:
         """Cancels the wait, or ends the term."""
-        if self._winning and not self._stopped:
-            self._winning.cancel()
-        if self.part:
-            self.part.end('stopped')
-        self._stopped = True
+        self._is_stopped = True
+        if self._driver:
+            self._driver.stop()
+
+    async def _win(self, app_loop: asyncio.AbstractEventLoop | None) -> T:
+        self._driver = None
+        if self._is_stopped:
+            raise asyncio.CancelledError
+        self._driver = self._new_driver(
+            self.claim, Route(self.claim.relays, app_loop), self._term_class)
+        return cast(T, await self._driver.win())
+
+    async def _leave(self, failure: str | None) -> Exception | None:
+        return await self._driver.leave(failure) if self._driver else None
+
+    # In the app's thread or task
+
+    def _prepare(self) -> None:
+        self._process = os.getpid()
+        claim, name = self.claim, self.claim.options.name
+        if _nesting.is_held_by_caller(claim.lock_key(),
+                                      claim.options.fields.get('slots') or 1):
+            text = (f'this thread or task already holds {name}, and locks are '
+                    'not re-entrant')
+            if claim.is_safe:
+                raise BatonError('INVALID', text)
+            if claim.timeout > 0:
+                claim.relays.warn((name, 'nested'), f'{text}, so the nested '
+                                  'call waits for itself; lock() refuses that')
+
+    def _begin_work(self, term: T) -> T:
+        self.term = term
+        if term.epoch:
+            self.mark = _nesting.Mark(self.claim.lock_key(), term.slot)
+        return term
+
+    def _end_work(self, error: BaseException | None) -> str | None:
+        """Ends the term, and describes the work's failure, if any."""
+        failure = None
+        if error is not None and not _exit.is_success(error):
+            failure = describe(error)
+        if self.mark:
+            self.mark.remove()
+            self.mark = None
+            self.term._finished = not failure and self.term._left() > 0
+            self.term._end('closed')
+        return failure
+
+    def _may_leave(self) -> bool:
+        """A forked child must not release its parent's lock."""
+        return not sys.is_finalizing() and os.getpid() == self._process
+
+
+class ThreadTurn(Turn[T]):
+    def enter(self, waiting: set[_background.Call[Any]] | None = None,
+              exit_wait: float = _exit.BRIEF) -> T:
+        """An exit waits up to `exit_wait` for the work of a daemon thread."""
+        options = self.claim.options
+        self._prepare()
+        self._block = _exit.Block(
+            options.name, self.stop, lambda: self.mark is not None,
+            max(exit_wait, options.stop_timeout or 0))
+        try:
+            return self._begin_work(_background.run(self._win(None), waiting))
+        except BaseException as error:
+            self.exit(error)
+            raise
+
+    def exit(self, error: BaseException | None) -> None:
+        """Takes the work's error. It is safe in finalizers, on any thread."""
+        if not self._may_leave():
+            return
+        try:
+            problem = _background.finish(self._leave(self._end_work(error)))
+        finally:
+            self._block.end(error)
+        if problem:
+            raise problem
+
+    @contextlib.contextmanager
+    def held(self, waiting: set[_background.Call[Any]] | None = None,
+             exit_wait: float = _exit.BRIEF) -> Iterator[T]:
+        term = self.enter(waiting, exit_wait)
+        try:
+            yield term
+        except BaseException as error:
+            self.exit(error)
+            raise
+        self.exit(None)
+
+
+class TaskTurn(Turn[T]):
+    """`async with` cancels its block at the term's end, as asyncio.timeout()
+    does at its deadline. The driver runs in the task's own loop, so a leader
+    whose loop hangs is replaced."""
+
+    _task: asyncio.Task[Any] | None = None  # that runs the block
+    _may_cancel = _has_cancelled = False
+
+    async def __aenter__(self) -> T:
+        term = await self.enter()
+        self._task = task = cast('asyncio.Task[Any]', asyncio.current_task())
+        self._may_cancel, self._has_cancelled = True, False
+        if sys.version_info >= (3, 11):
+            self._earlier_cancellations = task.cancelling()
+        term._call_at_end(task.get_loop(), self._cancel_block)
+        return term
+
+    async def __aexit__(self, _: object, error: BaseException | None,
+                        __: object) -> None:
+        await self.exit(error)
+
+    async def enter(self) -> T:
+        self._prepare()
+        self._task = None
+        try:
+            return self._begin_work(await self._await_term())
+        except BaseException as error:
+            await self.exit(error)
+            raise
+
+    async def exit(self, error: BaseException | None) -> None:
+        self.spare_block()
+        if not self._may_leave():
+            return
+        ended = None
+        is_cancelled_by_app = self._is_cancelled_by_app()
+        if (self._has_cancelled and not is_cancelled_by_app
+                and isinstance(error, asyncio.CancelledError)):
+            ended = self.term._error()
+        failure = self._end_work(ended or error)
+        if is_cancelled_by_app:
+            # The block may have caught that cancellation, and returned early.
+            self.term._finished = False
+        problem = await self._await_leave(failure)
+        if raised := ended or problem:
+            raise raised
 
     def spare_block(self) -> None:
         """From now on, the term's end doesn't cancel the block."""
-        if self.part:
-            self.part.cancel = None
+        self._may_cancel = False
 
-    async def __aenter__(self) -> T:
+    def _cancel_block(self) -> None:
+        if self._may_cancel and self._task and self.term.epoch:
+            self._may_cancel, self._has_cancelled = False, True
+            self.term._end_seen = True
+            self._task.cancel()
+
+    def _is_cancelled_by_app(self) -> bool:
+        """Withdraws our own cancellation, and looks for others."""
+        if sys.version_info >= (3, 11) and self._task:
+            if self._has_cancelled:
+                self._task.uncancel()
+            return self._task.cancelling() > self._earlier_cancellations
+        return False
+
+    async def _await_term(self) -> T:
+        return await self._win(None)
+
+    async def _await_leave(self, failure: str | None) -> Exception | None:
+        return await self._leave(failure)
+
+
+class BackgroundTaskTurn(TaskTurn[T]):
+    """The driver runs in the background, so the work may block its loop."""
+
+    async def _await_term(self) -> T:
+        call = _background.Call(self._win(asyncio.get_running_loop()))
         try:
-            self._entered = await self._enter(self._kind)
-        except BaseException as error:
-            await self.leave(error)
-            raise
-        self._task = cast('asyncio.Task[Any]', asyncio.current_task())
-        if sys.version_info >= (3, 11):
-            self._others = self._task.cancelling()
-        if self.part:
-            self.part.cancel, self.part.task = self._cancel, self._task
-        return self._entered
-
-    async def __aexit__(self, kind: object, failure: BaseException | None,
-                        _: object) -> None:
-        self.spare_block()
-        ours = self._cancelled
-        # The block may have caught its cancellation, and returned early.
-        interrupted = False
-        if sys.version_info >= (3, 11):
-            ours = ours and self._task.uncancel() <= self._others
-            interrupted = self._task.cancelling() > self._others
-        if not interrupted:
-            self._note_outcome(failure)
-        if ours and kind is asyncio.CancelledError:
-            ended = self._entered._error()
-            await self.leave(ended)
-            raise ended
-        refused = await self.leave(failure)
-        if refused and not failure:
-            raise refused
-
-    @contextlib.contextmanager
-    def hold(self, kind: type[U],
-             waiting: set[concurrent.futures.Future[Any]] | None = None
-             ) -> Iterator[U]:
-        failure, refused, owner = None, None, os.getpid()
-        with _exit.awaits(self.group, self.stop, lambda: self._working,
-                          max(self.exit_wait, self.stop_timeout or 0)):
-            try:
-                term = _background.run(self._enter(kind), waiting)
-                self._working = True
-                yield term
-            except BaseException as error:
-                failure = error
-                raise
-            finally:
-                self._working = False
-                if os.getpid() == owner and not sys.is_finalizing():
-                    self._note_outcome(failure)
-                    refused = _background.submit(self._leave(failure)).result()
-        if refused:
-            raise refused
-
-    def _note_outcome(self, failure: BaseException | None) -> None:
-        """Work has finished if it succeeds before anything ends its term."""
-        if self.part and (term := self.part.term):
-            term._finished = term._left() > 0 and (
-                failure is None or _exit.is_success(failure))
-
-    async def _enter(self, kind: type[U]) -> U:
-        if self._stopped:
-            raise asyncio.CancelledError
-        self._winning = asyncio.current_task()
-        try:
-            return cast(U, await self.win(kind))
+            return await call.result_async()
         finally:
-            self._winning = None
+            call.cancel()
 
-    async def _leave(self, failure: BaseException | None) -> Exception | None:
-        """A thread stops waiting before its cancellation reaches win()."""
-        if winning := self._winning:
-            self.stop()
-            await asyncio.wait([winning])
-        return await self.leave(failure)
-
-    def _cancel(self) -> None:
-        self._cancelled = True
-        self._task.cancel()
+    async def _await_leave(self, failure: str | None) -> Exception | None:
+        call = _background.Call(self._leave(failure))
+        try:
+            return await call.result_async()
+        except asyncio.CancelledError:
+            # The process may be about to exit, and an unrecorded job would run
+            # again. A second cancellation does end this wait.
+            await call.result_async()
+            raise

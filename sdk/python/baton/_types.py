@@ -35,6 +35,7 @@ class BatonError(Exception):
     message: str
     code: int = 0
     revision: int | None = None
+    _retry_after = 0.0  # the seconds until a rate limit admits the request
 
     def __str__(self) -> str:
         return f'{self.status}: {self.message}'
@@ -64,7 +65,7 @@ def describe(error: BaseException) -> str:
 @dataclasses.dataclass(eq=False)
 class TermEnded(Exception):
     """The work must stop. `why` is the word of `baton why`, such as `demoted`
-    or `outranked`."""
+    or `outranked`, or `max_run` after the maximum run time."""
     reason: Reason
     why: str = dataclasses.field(default='', repr=False)
 
@@ -73,6 +74,8 @@ class TermEnded(Exception):
         self.why = self.why or usual.get(self.reason, self.reason)
 
     def __str__(self) -> str:
+        if self.why == 'max_run':
+            return 'the work exceeded its maximum run time'
         return {'handoff': 'a successor waits',
                 'lost': 'the baton was taken away',
                 'expired': 'the right ran out before a renewal',

@@ -35,14 +35,23 @@ def descriptors():
 
 
 def a_loop_for_each_task():
-    async def task(key):
+    async def lead():
+        async with client.lead(GROUP, **LONG):
+            await asyncio.sleep(0.03)
+
+    async def job(key):
         async with client.once(GROUP, key=key // 2, **LONG) as run:
             return bool(run)
 
     client, before = baton.AsyncClient(), descriptors()
-    for n in range(10):
-        check.assertEqual(asyncio.run(task(n)), n % 2 == 0)
+    for _ in range(5):
+        asyncio.run(lead())
         check.assertEqual(descriptors(), before)
+    for n in range(20):
+        check.assertEqual(asyncio.run(job(n)), n % 2 == 0)
+    # Jobs share the background loop's three descriptors and two connections.
+    check.assertLessEqual(descriptors(), before + 5)
+    before = descriptors()
     # These loops end without closing their generators, or never.
     warnings.simplefilter('ignore', ResourceWarning)
     for closes, most in ((True, 1), (False, 40)):
@@ -141,7 +150,7 @@ def exits_in_a_job():
                                (sys.exit, 1, 'failed'),
                                (sys.exit, 0, 'finished')):
         with check.assertRaises(SystemExit), \
-                baton.once(GROUP, key='k', **LONG) as run:
+                baton.once(GROUP, key='k', backoff=0, **LONG) as run:
             end(given)
         check.assertEqual(run.status, status)
 
@@ -160,7 +169,7 @@ def a_slow_begin():
     async def expire(fields):
         if fields['op'] == 'begin' and 'epoch' in fields and not expired:
             expired.append(True)
-            once._lock.part.end('expired')
+            once._task_turn._driver._run._end('expired')
 
     async def main():
         async with client, once as run:
@@ -173,13 +182,13 @@ def a_slow_begin():
 
 
 def a_limit_in_an_outage():
-    """The relay is back for a second attempt, but that would be too late."""
+    """The relay is back for a third attempt, but that would be too late."""
     async def fail(_):
         if errors:
             await asyncio.sleep(0.02)
             raise errors.pop()
 
-    errors = [baton.BatonError('UNAVAILABLE', 'no majority', 503)]
+    errors = [baton.BatonError('UNAVAILABLE', 'no majority', 503)] * 2
     with before_requests(fail), check.assertRaises(TimeoutError), \
             baton.lead(GROUP, timeout=0.01):
         pass
@@ -313,7 +322,7 @@ def mistakes():
         for kind, mistake in (
                 (ValueError, lambda: client.once('j')),
                 (ValueError, lambda: client.once('j', key=1, stop_timeout=-1)),
-                (TypeError, lambda: client.once('j', key=1)(print)),
+                (TypeError, lambda: client.once('j', key=str).__enter__()),
                 (TypeError,
                  lambda: client.once('j', key=datetime.datetime.now())),
                 (TypeError, lambda: client.elector('e', value=object())),
