@@ -179,8 +179,8 @@ MUST_USE int cli_parse(struct cli *c, const struct option_row *options,
  * at any place before "--". */
 MUST_USE int cli_parse_globals(struct cli *c, int *argc, char **argv,
                                bool *out_help, bool *out_version);
-/* Reads a whole number with a unit (ms, s, m, h), or 0. False: invalid, or over
- * 24 h. */
+/* Parses a duration as cli_time_duration() does. False: it is invalid, or
+ * longer than 24 hours. */
 bool cli_duration(const char *text, uint32_t *out_ms);
 /* cli_limits.c: reads a number from 1; `in_bytes` allows a unit behind it. */
 bool cli_amount(const char *text, bool in_bytes, uint64_t *out);

@@ -6,6 +6,7 @@
 
 #include "cli/cli.h"
 #include "cli/cli_roles.h"
+#include "cli/cli_time.h"
 #include "client/calls/calls.h"
 #include "client/logic/logic_route.h"
 #include "client/names/names.h"
@@ -44,11 +45,8 @@ int cli_usage(const struct cli *c, const char *format, ...)
 
 bool cli_duration(const char *text, uint32_t *out_ms)
 {
-    static const struct decimal_unit units[] = {
-        {"ms", 1}, {"s", 1000}, {"m", 60000}, {"h", 3600000}, {NULL, 0}};
     uint64_t ms = 0;
-    if (!decimal_read(text, 0, &ms) &&
-        !decimal_read_with_unit(text, units, DAY_MS, &ms)) {
+    if (!cli_time_duration(text, DAY_MS, &ms)) {
         return false;
     }
     *out_ms = (uint32_t)ms;
@@ -116,7 +114,7 @@ static int take_duration(const struct cli *c, const struct option_row *o,
     if (!cli_duration(value, &ms)) {
         return cli_usage(c,
                          "%s must be a duration such as 500ms, 10s or 1m, "
-                         "not \"%s\"",
+                         "up to 1d, not \"%s\"",
                          o->name, value);
     }
     if (o->type == CLI_TTL &&

@@ -5,6 +5,21 @@
 #include <time.h>
 
 #include "domain/period.h"
+#include "util/text/digits.h"
+#include "util/text/value.h"
+
+#define DIGITS "0123456789"
+/* Far beyond the range of any option, and small enough to add up safely. */
+#define DURATION_PART_MAX_MS (1000000 * PERIOD_DAY_MS)
+
+/* Copies the text without the blanks and quotes around it. */
+static bool trim(const char *text, char out[VALUE_BYTES_MAX + 1])
+{
+    const struct bytes in = {(const uint8_t *)text, strlen(text)};
+    size_t n = 0;
+    return in.n <= VALUE_BYTES_MAX &&
+           value_plain(in, VALUE_ONE, out, &n) == NULL;
+}
 
 /* Each take_ function moves *at past what it accepts. */
 
@@ -36,17 +51,34 @@ static bool read_age(const char *at, uint64_t *out_ms)
                  {"m", 60000}, {"h", PERIOD_HOUR_MS}, {"d", PERIOD_DAY_MS}};
     *out_ms = 0;
     do {
-        const int n = take_number(&at, 6);
+        const struct bytes digits = {(const uint8_t *)at, strspn(at, DIGITS)};
+        at += digits.n;
+        uint64_t n = 0;
         size_t i = 0;
         while (i < countof(units) && !take_word(&at, units[i].name)) {
             i++;
         }
-        if (n < 0 || i == countof(units)) {
+        if (i == countof(units) ||
+            !decimal_read_bytes(digits, DURATION_PART_MAX_MS / units[i].ms,
+                                &n)) {
             return false;
         }
-        *out_ms += (uint64_t)n * units[i].ms;
+        *out_ms += n * units[i].ms;
     } while (*at != '\0' && !take_word(&at, "ago"));
     return *at == '\0';
+}
+
+bool cli_time_duration(const char *text, uint64_t max_ms, uint64_t *out_ms)
+{
+    char plain[VALUE_BYTES_MAX + 1];
+    uint64_t ms = 0;
+    /* Only lower-case units, because "1M" could be meant as a month. */
+    if (!trim(text, plain) || plain[strspn(plain, DIGITS "dhimns")] != '\0' ||
+        !(decimal_read(plain, 0, &ms) || read_age(plain, &ms)) || ms > max_ms) {
+        return false;
+    }
+    *out_ms = ms;
+    return true;
 }
 
 static bool take_date(const char **at, struct tm *out)
@@ -121,7 +153,12 @@ static time_t seconds_of(struct tm t, bool has_zone, time_t offset_s)
 
 bool cli_time_read(const char *text, uint64_t now_ms, struct typed_time *out)
 {
+    char plain[VALUE_BYTES_MAX + 1];
     uint64_t age_ms = 0;
+    if (!trim(text, plain)) {
+        return false;
+    }
+    text = plain;
     if (strcasecmp(text, "now") == 0 || read_age(text, &age_ms)) {
         *out = (struct typed_time){now_ms - min_u64(age_ms, now_ms - 1), 1000};
         return true;

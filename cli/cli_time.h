@@ -1,9 +1,14 @@
-/* cli_time.h - times of day as people type and read them, in the local zone
- * (TZ). All numbers are ms since 1970. */
+/* cli_time.h - durations and times of day, as people type and read them. Times
+ * are in the local zone (TZ), and are stored as ms since 1970. */
 #ifndef CLI_CLI_TIME_H
 #define CLI_CLI_TIME_H
 
 #include "util/base.h"
+
+/* Parses the duration of any option: 0, 500ms, 10s, 5m, 5min, 1h30m or 7d.
+ * Ignores blanks and quotes around it. False: invalid, or above max_ms. */
+MUST_USE bool cli_time_duration(const char *text, uint64_t max_ms,
+                                uint64_t *out_ms);
 
 /* "14:02" means a whole minute, and "14:02:07" a second. */
 struct typed_time {

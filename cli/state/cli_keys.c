@@ -4,9 +4,9 @@
 #include <string.h>
 #include <unistd.h>
 
+#include "cli/cli_time.h"
 #include "client/client.h"
 #include "domain/json_version.h"
-#include "util/text/digits.h"
 #include "util/text/utf8.h"
 
 #define SHOWN_BYTES 100
@@ -42,11 +42,7 @@ int cli_take_key(struct cli *c, const struct option_row *options,
 
 bool cli_long_duration(const char *text, uint64_t *out_ms)
 {
-    static const struct decimal_unit units[] = {{"ms", 1},       {"s", 1000},
-                                                {"m", 60000},    {"h", 3600000},
-                                                {"d", 86400000}, {NULL, 0}};
-    return decimal_read_with_unit(text, units, KEY_TTL_MAX_MS, out_ms) &&
-           *out_ms > 0;
+    return cli_time_duration(text, KEY_TTL_MAX_MS, out_ms) && *out_ms > 0;
 }
 
 int cli_fail_shared(const struct cli *c, const struct baton_reply *r)

@@ -24,7 +24,7 @@ MUST_USE int cli_take_key(struct cli *c, const struct option_row *options,
 
 /* Like cli_fail(), for the reply to a call about shared data. */
 int cli_fail_shared(const struct cli *c, const struct baton_reply *r);
-/* Reads a duration from 1ms to 3650d. Unlike a lease's, it may be in days. */
+/* Reads a duration from 1ms to 3650d. */
 bool cli_long_duration(const char *text, uint64_t *out_ms);
 
 /* Copies of versions, which it owns. Zeroed, it's empty. */

@@ -19,14 +19,19 @@ static void durations(void **state)
         bool ok;
         uint32_t ms;
     } rows[] = {
-        {"10s", true, 10000}, {"500ms", true, 500},
-        {"1m", true, 60000},  {"24h", true, 86400000},
-        {"0", true, 0},       {"0s", true, 0},
-        {"", false, 0},       {"10", false, 0},
-        {"s", false, 0},      {"-1s", false, 0},
-        {"+1s", false, 0},    {"1.5s", false, 0},
-        {"10 s", false, 0},   {"10sec", false, 0},
-        {"25h", false, 0},    {"99999999999999999999s", false, 0},
+        {"10s", true, 10000},     {"500ms", true, 500},
+        {"1m", true, 60000},      {"24h", true, 86400000},
+        {"0", true, 0},           {"0s", true, 0},
+        {"", false, 0},           {"10", false, 0},
+        {"s", false, 0},          {"-1s", false, 0},
+        {"+1s", false, 0},        {"1.5s", false, 0},
+        {"10 s", false, 0},       {"10sec", false, 0},
+        {"25h", false, 0},        {"99999999999999999999s", false, 0},
+        {"1d", true, 86400000},   {"86400000ms", true, 86400000},
+        {"1h30m", true, 5400000}, {"5min", true, 300000},
+        {" 10s ", true, 10000},   {"0\r", true, 0},
+        {"1d1ms", false, 0},      {"1M", false, 0},
+        {"1h30", false, 0},       {"1h ago", false, 0},
     };
     for (size_t i = 0; i < countof(rows); i++) {
         uint32_t ms = 7;
