@@ -335,8 +335,8 @@ const struct verb cli_verbs[] = {
      "  baton revoke acme/alice --lift\n",
      cli_revoke},
     {"elect",
-     "NS/G [--wait D] [--stop-timeout D] [--role NAME] [--slots N [--pool "
-     "NAME]] "
+     "NS/G [--wait D] [--max-run D] [--stop-timeout D] [--role NAME] "
+     "[--slots N [--pool NAME]] "
      "[--partitions N [--weight N] [--retry] [--repartition]] [--feature "
      "NAME]... [--tab NAME] [--ttl 10s] -- COMMAND...",
      "runs COMMAND only while it leads",
@@ -347,10 +347,12 @@ const struct verb cli_verbs[] = {
      "Options after -- belong to COMMAND. The file BATON_STATE_FILE has the\n"
      "predecessor's state, and the successor gets what COMMAND leaves in it.\n"
      "\n"
-     "  --wait     waits at most this long; 0 only tries. Exit code 75:\n"
-     "             another session holds the baton. 3: the cluster is away\n"
-     "  --stop-timeout  COMMAND's time from SIGTERM to SIGKILL at a hand-off,\n"
-     "             if it needs more than the policy's yield_ms\n"
+     "  --wait     waits at most this long, even if the cluster is down; 0\n"
+     "             only tries. Exit code 75: another session holds the\n"
+     "             baton. 3: the cluster is still unreachable\n"
+     "  --max-run  stops COMMAND after this time, and exits with 124\n"
+     "  --stop-timeout  COMMAND's time from SIGTERM to SIGKILL at a hand-off\n"
+     "             or --max-run, and its children's time to finish\n"
      "  --role     waits for the group's named role, beside its pages\n"
      "  --slots    up to N workers run at once, 1 to 256; give all the same N. "
      "Each\n"
@@ -381,8 +383,8 @@ const struct verb cli_verbs[] = {
      "\n"
      "Before the right to lead ends, COMMAND's process group gets SIGTERM, and "
      "then all\n"
-     "its descendants get SIGKILL. Processes that COMMAND leaves behind are "
-     "killed, too.\n"
+     "its descendants get SIGKILL. After COMMAND has exited with 0, its\n"
+     "children have 10 s to finish under the lock. Then they are killed.\n"
      "\n"
      "In a terminal, COMMAND has the keyboard, and Ctrl-C, Ctrl-Z, fg and bg "
      "work as\n"
@@ -413,25 +415,35 @@ const struct verb cli_verbs[] = {
      "  baton elect jobs/mail --partitions 64 --retry -- ./deliver\n",
      cli_elect},
     {"once",
-     "NS/JOB [--every D] [--key KEY] [--attempts 3] [--skip] [--wait D] "
-     "[--stop-timeout 5m] [--ttl 10s] -- COMMAND...",
+     "NS/JOB [KEY] [@PERIOD] [--time-zone NAME] [--max-run D] [--attempts 3] "
+     "[--backoff 5s] [--skip] [--skip-busy] [--wait D] [--stop-timeout D] "
+     "[--ttl 10s] -- COMMAND...",
      "runs COMMAND on one machine, once for each period or key",
      "Start it on all machines, from any scheduler. One runs COMMAND, and the\n"
-     "others wait. If COMMAND fails or its machine dies, the next one tries.\n"
-     "Once it has exited with 0, the others exit with 0, too, also later.\n"
-     "Exit code 4: the key has no attempt left.\n"
+     "others wait. If COMMAND fails, is interrupted or its machine dies, the\n"
+     "next one tries. Once it has finished, all callers exit with 0.\n"
+     "Exit code 4: the key has no attempt left, or COMMAND was cut short.\n"
+     "\n"
+     "A KEY such as v42 runs only once. A period such as @5m, @1h or @1d runs\n"
+     "once in each period, by this machine's clock. If you give both, the\n"
+     "period only decides when the job is overdue.\n"
      "\n"
      "COMMAND runs as under baton elect, which explains the other options.\n"
      "It also gets BATON_JOB_KEY and BATON_JOB_ATTEMPT.\n"
      "\n"
-     "  --every     the period, such as 5m, 1h or 1d, by this machine's clock\n"
-     "  --key       instead of the period, which then only serves the alert\n"
-     "  --attempts  for one key, by all machines; raise it to rerun a failed "
-     "key\n"
-     "  --skip      exits with 0 if this key is running elsewhere\n"
+     "  --time-zone  the scheduler's time zone, such as Europe/London\n"
+     "  --attempts   for one key, by all machines; raise it to rerun a key\n"
+     "  --backoff    the pause after a failure, which doubles up to 1m; 0: "
+     "none\n"
+     "  --skip       exits with 0 if this key is running elsewhere\n"
+     "  --skip-busy  exits with 0 if any key of the job is running\n"
+     "  --key KEY    for older scripts: like KEY, but an interrupted COMMAND\n"
+     "               that exits with 0 counts as finished\n"
+     "  --every D    for older scripts: like @PERIOD, with the same risk\n"
      "\n"
-     "  baton once jobs/nightly --every 1d -- ./report\n"
-     "  baton once jobs/migrate --key v42 -- ./migrate\n",
+     "  baton once jobs/nightly @1d -- ./report\n"
+     "  baton once jobs/migrate v42 -- ./migrate\n"
+     "  baton once jobs/sync @5m --skip-busy --max-run 1h -- ./sync\n",
      cli_once},
     {"jobs", "NS[/JOB] [--retire]", "shows the last runs of jobs",
      "A run is running, finished, failed, or lost if its holder died. A\n"
@@ -664,7 +676,7 @@ const struct verb cli_verbs[] = {
      "socket\n"
      "\n"
      "  baton auth add root --role admin --out root.token\n"
-     "  baton auth role jobs --allow jobs=read,register,lead\n"
+     "  baton auth role jobs --allow jobs=read,register,lead,write\n"
      "  baton auth add worker --role jobs --out worker.token\n"
      "  baton --token-file root.token auth enable\n",
      cli_auth},

@@ -151,6 +151,12 @@ bool cli_terminal_sent(int signo)
     return (terminal_sent >> signo & 1) != 0;
 }
 
+bool cli_signal_interrupts(int signo)
+{
+    return signo != SIGTSTP && signo != SIGTTIN && signo != SIGTTOU &&
+           signo != SIGCONT;
+}
+
 /* The signal is blocked; unblocks it for a moment to deliver it. */
 static void raise_now(int signo)
 {

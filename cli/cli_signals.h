@@ -35,6 +35,8 @@ bool cli_signalled_by_terminal(void);
 /* Reads all new signals. True if a terminal has sent this one since the
  * start. */
 bool cli_terminal_sent(int signo);
+/* False for the signals that only suspend or resume a job. */
+bool cli_signal_interrupts(int signo);
 
 /* Stops like after Ctrl-Z, and returns when resumed. Returns at once if no
  * shell could resume us. */

@@ -3,63 +3,13 @@
 #include <poll.h>
 #include <stdlib.h>
 #include <string.h>
-#include <time.h>
 #include <unistd.h>
 
 #include "cli/cli_signals.h"
 #include "cli/sessions/cli_name.h"
-#include "cli/state/cli_keys.h"
 #include "client/system.h"
-#include "host/system_clock.h"
-#include "util/text/utf8.h"
 
 #define RETRY_MS 200
-
-static struct period_clock read_clock(void)
-{
-    const uint64_t utc_ms = system_clock_ms(CLOCK_REALTIME);
-    const time_t seconds = (time_t)(utc_ms / 1000);
-    struct tm local = {0};
-    tzset();
-    (void)localtime_r(&seconds, &local);
-    return (struct period_clock){utc_ms,
-                                 utc_ms + (uint64_t)(local.tm_gmtoff * 1000)};
-}
-
-int cli_run_prepare(struct cli_run *r)
-{
-    struct jobs_call *call = &r->call;
-    if (r->every == NULL && r->key == NULL) {
-        return cli_usage(r->c, "--every or --key is missing");
-    }
-    if (r->every != NULL && (!cli_long_duration(r->every, &call->every_ms) ||
-                             call->every_ms < PERIOD_MIN_MS)) {
-        return cli_usage(r->c,
-                         "--every must be a duration from 1s to 3650d, such as "
-                         "5m, 1h or 1d, not \"%s\"",
-                         r->every);
-    }
-    if (r->key != NULL &&
-        (r->key[0] == '\0' ||
-         !utf8_is_text(codec_text(r->key), JOBS_KEY_BYTES_MAX))) {
-        return cli_usage(r->c,
-                         "--key must be 1 to %d bytes of UTF-8 without control "
-                         "characters",
-                         JOBS_KEY_BYTES_MAX);
-    }
-    if (r->attempts > JOBS_ATTEMPTS_MAX) {
-        return cli_usage(r->c, "--attempts must be from 1 to %d",
-                         JOBS_ATTEMPTS_MAX);
-    }
-    (void)snprintf(call->key, sizeof call->key, "%s",
-                   r->key != NULL ? r->key : "");
-    (void)snprintf(call->device, sizeof call->device, "%s", r->device);
-    call->attempts = (uint32_t)r->attempts;
-    call->clock = read_clock();
-    return CLI_DONE;
-}
-
-/* --- calls ---------------------------------------------------------------- */
 
 struct run_result {
     enum baton_status status;
@@ -118,17 +68,65 @@ static void call_once(const struct cli_run *r, struct run_result *out)
     }
 }
 
-/* Repeats a call that writes, until the patience ends or a signal comes. */
-static void call_patiently(const struct cli_run *r, struct run_result *out)
+/* Cron mails any output, so routine notes go only to a terminal or --json. */
+static void say_routine(const struct cli_run *r, const char *text)
 {
-    const uint64_t until_ms = client_now_ms() + r->patience_ms;
+    if (r->c->json || isatty(STDERR_FILENO)) {
+        cli_say(r->c, text);
+    }
+}
+
+/* Repeats a call through outages and rate limits, until the time is over or a
+ * signal comes. */
+static void call_until(const struct cli_run *r, uint64_t until_ms,
+                       struct run_result *out)
+{
+    char text[BATON_MESSAGE_BYTES + 64];
     struct pollfd signals = {.fd = cli_signal_fd(), .events = POLLIN};
+    bool told = false;
     do {
         call_once(r, out);
-    } while (
-        r->call.epoch != 0 &&
-        (cli_may_pass(out->status) || out->reason == REASON_KEY_REVISION) &&
-        client_now_ms() < until_ms && poll(&signals, 1, RETRY_MS) <= 0);
+        const uint64_t now_ms = client_now_ms();
+        const bool raced = out->reason == REASON_KEY_REVISION;
+        if (now_ms >= until_ms || !(raced || cli_may_pass(out->status))) {
+            return;
+        }
+        if (!told && !raced) {
+            (void)snprintf(text, sizeof text, "retrying for up to %s: %s",
+                           cli_span(until_ms - now_ms), out->message);
+            say_routine(r, text);
+            told = true;
+        }
+    } while (poll(&signals, 1, RETRY_MS) <= 0);
+}
+
+/* A waiter's later reads aren't repeated here, because it must handle events.
+ */
+static void call_patiently(const struct cli_run *r, struct run_result *out)
+{
+    uint64_t until_ms = r->asked ? 0 : r->retry_until_ms;
+    if (r->call.epoch != 0) {
+        until_ms = max_u64(r->retry_until_ms, client_now_ms() + r->patience_ms);
+    }
+    call_until(r, until_ms, out);
+}
+
+/* A waiter asks many times, but prints each warning once. */
+static void warn(struct cli_run *r, const char *key,
+                 const struct jobs_warning *warning)
+{
+    char text[1024];
+    for (uint32_t i = 0; i < r->warned_n; i++) {
+        if (strcmp(r->warned[i], warning->code) == 0) {
+            return;
+        }
+    }
+    if (r->warned_n < countof(r->warned)) {
+        r->warned[r->warned_n++] = warning->code;
+    }
+    (void)snprintf(text, sizeof text, "the job %s, key %s: %s",
+                   cli_scope_text(r->job), key, warning->message);
+    cli_say(r->c, text);
 }
 
 /* Reports why COMMAND doesn't run, and returns the exit code. */
@@ -140,20 +138,30 @@ static int report_not_run(const struct cli_run *r,
         (void)snprintf(text, sizeof text,
                        "%s has failed at attempt %u, and %s: see baton jobs %s",
                        d->key, d->attempt,
-                       d->attempt >= r->attempts
+                       d->attempt >= r->call.attempts
                            ? "runs again only with more --attempts"
                            : "a newer period has begun",
                        cli_scope_text(r->job));
         return cli_fail(r->c, BATON_LIMIT, text);
     }
-    /* Cron mails any output, and this is the usual case. */
-    if (r->c->json || isatty(STDERR_FILENO)) {
-        (void)snprintf(text, sizeof text, "%s %s", d->key,
-                       d->status == JOBS_FINISHED ? "has finished already"
-                                                  : "is running elsewhere");
-        cli_say(r->c, text);
-    }
+    const char *why = d->status == JOBS_RUNNING
+                          ? "is running elsewhere"
+                          : "is skipped, because another key is running";
+    (void)snprintf(text, sizeof text, "%s %s", d->key,
+                   d->status == JOBS_FINISHED ? "has finished already" : why);
+    say_routine(r, text);
     return CLI_DONE;
+}
+
+static enum run_next back_off(struct cli_run *r, const struct jobs_decision *d)
+{
+    char text[JOBS_KEY_BYTES_MAX + 128];
+    r->pause_ms = d->retry_ms;
+    (void)snprintf(text, sizeof text,
+                   "%s has failed before: waiting %s for attempt %u", d->key,
+                   cli_span(d->retry_ms), d->attempt);
+    say_routine(r, text);
+    return RUN_BACK_OFF;
 }
 
 enum run_next cli_run_begin(struct cli_run *r, uint64_t epoch)
@@ -172,26 +180,32 @@ enum run_next cli_run_begin(struct cli_run *r, uint64_t epoch)
         return RUN_EXIT;
     }
     r->asked = true;
+    for (uint32_t i = 0; i < d->warnings_n; i++) {
+        warn(r, d->key, &d->warnings[i]);
+    }
     if (d->status == JOBS_BEGUN) {
         memcpy(r->call.key, d->key, sizeof r->call.key);
         r->attempt = d->attempt;
         return RUN_START;
     }
-    if (d->status == JOBS_DUE || (d->status == JOBS_RUNNING && !r->skip)) {
+    if (d->status == JOBS_DUE && !(d->busy && r->args.skip_busy)) {
+        return d->retry_ms > 0 ? back_off(r, d) : RUN_WAIT;
+    }
+    if (d->status == JOBS_RUNNING && !r->args.skip) {
         return RUN_WAIT;
     }
     r->code = report_not_run(r, d);
     return RUN_EXIT;
 }
 
-int cli_run_finish(struct cli_run *r, struct guard_end end)
+int cli_run_finish(struct cli_run *r, const char *error)
 {
     struct run_result result;
     char text[BATON_MESSAGE_BYTES + 128];
     ASSERT(r->attempt != 0);
     r->call.finishes = true;
-    if (end.code != 0 || end.error != 0) {
-        jobs_set_error(&r->call, codec_text(guard_end_text(end)));
+    if (error != NULL) {
+        jobs_set_error(&r->call, codec_text(error));
     }
     call_patiently(r, &result);
     if (result.status == BATON_OK) {
@@ -200,6 +214,6 @@ int cli_run_finish(struct cli_run *r, struct guard_end end)
     (void)snprintf(text, sizeof text,
                    "the command has ended (%s), but recording that failed, so "
                    "it may run again: %s",
-                   guard_end_text(end), result.message);
+                   error != NULL ? error : "exit code 0", result.message);
     return cli_fail(r->c, result.status, text);
 }

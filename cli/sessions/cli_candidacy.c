@@ -83,13 +83,14 @@ static bool close_unseen(const struct candidacy *y, uint64_t session,
     return term_state_pass_on(y->c, &op);
 }
 
-void candidacy_close(const struct candidacy *y)
+bool candidacy_close(const struct candidacy *y)
 {
     bool closed = true;
     for (size_t i = 0; closed && i < countof(y->sessions); i++) {
         const uint64_t session = atomic_load(&y->sessions[i]);
         closed = session == 0 || close_unseen(y, session, END_REASON(CLOSED));
     }
+    return closed;
 }
 
 /* Only a session's own lease may close it. */

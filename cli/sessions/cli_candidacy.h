@@ -22,9 +22,10 @@ void candidacy_free(struct candidacy *y);
 const uint8_t *candidacy_secret(const struct candidacy *y);
 /* Records elect's session in the group (0: none), and its slots' contenders. */
 void candidacy_note(struct candidacy *y, uint64_t session, int slots_n);
-/* elect exits before COMMAND has begun: closes the sessions, and their states
- * pass on. The lease's close would drop them. */
-void candidacy_close(const struct candidacy *y);
+/* elect exits or backs off before COMMAND has begun: closes the sessions, and
+ * their states pass on. The lease's close would drop them. True: all are gone.
+ */
+bool candidacy_close(const struct candidacy *y);
 /* The guard's last act: closes the sessions, and their states pass on. It ends
  * the process if that takes longer than the lease's TTL. */
 void candidacy_withdraw(const struct candidacy *y);

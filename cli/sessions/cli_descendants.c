@@ -21,6 +21,7 @@ struct process {
     pid_t pid;
     pid_t parent;
     pid_t group;
+    char name[DESCENDANTS_NAME_BYTES];
 };
 
 struct processes {
@@ -43,10 +44,13 @@ static bool read_process(const char *pid, struct process *out)
     ssize_t n = read(fd, text, sizeof text - 1);
     (void)close(fd);
     text[n > 0 ? n : 0] = '\0';
+    const char *name = strchr(text, '(');
     const char *name_end = strrchr(text, ')');
-    if (name_end == NULL || strlen(name_end) < 5) {
+    if (name == NULL || name_end == NULL || strlen(name_end) < 5) {
         return false;
     }
+    (void)snprintf(out->name, sizeof out->name, "%.*s",
+                   (int)(name_end - name - 1), name + 1);
     char *rest = NULL;
     out->pid = (pid_t)strtol(pid, NULL, 10);
     out->parent = (pid_t)strtol(name_end + 4, &rest, 10);
@@ -122,8 +126,22 @@ void descendants_signal(const struct hit *hit)
     free(p.all);
 }
 
-/* Reaps the children that have ended. Returns false if none is left. */
-static bool has_children(void)
+void descendants_name(char out[DESCENDANTS_NAME_BYTES])
+{
+    const pid_t self = getpid();
+    struct processes p = {NULL, 0, 0};
+    list_processes(&p);
+    size_t i = 0;
+    while (i < p.n && p.all[i].parent != self) {
+        i++;
+    }
+    const bool named = i < p.n && p.all[i].name[0] != '\0';
+    (void)snprintf(out, DESCENDANTS_NAME_BYTES, "%s",
+                   named ? p.all[i].name : "?");
+    free(p.all);
+}
+
+bool descendants_remain(void)
 {
     pid_t reaped = 0;
     do {
@@ -139,12 +157,12 @@ void descendants_sweep(void)
 {
     const struct hit kill_it = {.signo = SIGKILL};
     struct processes p = {NULL, 0, 0};
-    for (int idle = 0; idle < SWEEP_IDLE_MAX && has_children(); idle++) {
+    for (int idle = 0; idle < SWEEP_IDLE_MAX && descendants_remain(); idle++) {
         list_processes(&p);
         if (signal_below(&p, getpid(), &kill_it, 0)) {
             idle = 0;
         }
-        if (has_children()) {
+        if (descendants_remain()) {
             (void)poll(NULL, 0, DESCENDANTS_SWEEP_MS);
         }
     }

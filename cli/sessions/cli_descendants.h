@@ -8,6 +8,8 @@
 
 /* interval of checks for remaining processes */
 #define DESCENDANTS_SWEEP_MS 10
+/* The kernel's limit for a process name, including the NUL. */
+#define DESCENDANTS_NAME_BYTES 16
 
 struct hit {
     int signo;
@@ -18,6 +20,10 @@ struct hit {
  * has children already, which would look like such orphans. */
 bool descendants_adopt(void);
 void descendants_signal(const struct hit *hit);
+/* Reaps the children that have ended. Returns false if none is left. */
+bool descendants_remain(void);
+/* Writes the name of one child for a message, or "?" if it finds none. */
+void descendants_name(char out[DESCENDANTS_NAME_BYTES]);
 /* Kills them until none is left that we may kill, and reaps our children. */
 void descendants_sweep(void);
 

@@ -15,7 +15,8 @@
  * cli_worker.c takes over for --partitions.
  *
  * once also asks the job's record (cli_run.h): before the campaign, between the
- * grant and COMMAND, and after COMMAND. */
+ * grant and COMMAND, and after COMMAND. While its key backs off after a failed
+ * attempt, it has no session, so that other keys can run. */
 #include <errno.h>
 #include <poll.h>
 #include <signal.h>
@@ -30,25 +31,32 @@
 #include "cli/sessions/cli_features.h"
 #include "cli/sessions/cli_guard.h"
 #include "cli/sessions/cli_name.h"
+#include "cli/sessions/cli_nesting.h"
+#include "cli/sessions/cli_outcome.h"
 #include "cli/sessions/cli_term_state.h"
 #include "cli/sessions/cli_wait.h"
 #include "cli/sessions/cli_worker.h"
+#include "cli/state/cli_keys.h"
 #include "client/baton.h"
 #include "client/calls/token.h"
 #include "client/client.h"
 #include "client/names/names.h"
+#include "client/names/slot_names.h"
 #include "client/system.h"
 #include "domain/reasons.h"
 
-#define SLOTS_POLL_MS 500
-#define FEATURES_TAG  1
-#define TTL_MS        10000
-#define WAIT_FOREVER  UINT32_MAX
+#define RETRY_MS     500
+#define FEATURES_TAG 1
+#define TTL_MS       10000
+#define WAIT_FOREVER UINT32_MAX
 /* A waiter with --skip, or beyond --wait, reads this often. */
 #define LOOK_MS      500
 #define ONCE_STOP_MS 300000
 /* An unrecorded run may be repeated, so once retries for this many TTLs. */
 #define ONCE_PATIENCE_TTLS 6
+/* From SIGTERM to SIGKILL at --max-run, unless --stop-timeout is given. */
+#define OVERRUN_STOP_MS 3000
+#define NOT_GIVEN       UINT32_MAX
 
 struct election {
     struct cli *c;
@@ -63,7 +71,13 @@ struct election {
     bool retry;
     bool repartition;
     const char *given_tab;  /* of --tab; NULL: none */
-    uint32_t stop_ms;       /* of --stop-timeout; 0: the policy's time */
+    uint32_t given_stop_ms; /* of --stop-timeout; 0: none */
+    uint32_t stop_ms;    /* the same with its default; 0: the policy's time */
+    const char *max_run; /* as given; NULL: none */
+    uint64_t max_run_ms; /* 0: no limit */
+    uint64_t began_ms;
+    uint64_t resume_ms; /* when the job's backoff ends; 0: there is none */
+    enum outcome_rule rule;
     uint32_t wait_ms;       /* of --wait */
     uint64_t wait_until_ms; /* UINT64_MAX: no limit */
     uint64_t look_ms;       /* when a waiter reads next; UINT64_MAX: never */
@@ -74,7 +88,8 @@ struct election {
     struct candidacy *candidacy;
     struct guard guard;
     uint64_t session;           /* 0: none */
-    bool campaigned;            /* has campaigned before */
+    bool reached;               /* the cluster has answered before */
+    bool refused;               /* the last campaign met another session */
     struct baton_handover held; /* the grant that started COMMAND */
     bool began;                 /* COMMAND has started */
     bool running;               /* COMMAND is running */
@@ -84,6 +99,7 @@ struct election {
     bool lost;
     bool asked;        /* COMMAND was told to stop for a successor */
     bool signalled;    /* a signal came for COMMAND */
+    bool overran;      /* COMMAND has reached --max-run */
     bool yield_device; /* yield the device's baton instead of the group's */
     uint64_t yield_epoch;
     bool over; /* `code` is set */
@@ -125,12 +141,25 @@ static void exit_with(struct election *e, int code)
     e->code = code;
 }
 
+/* The pause doesn't count against --wait. */
+static void back_off(struct election *e, uint64_t pause_ms)
+{
+    const uint64_t now_ms = client_now_ms();
+    e->resume_ms = now_ms + pause_ms;
+    if (e->wait_ms != WAIT_FOREVER) {
+        e->wait_until_ms = max_u64(e->wait_until_ms, now_ms) + pause_ms;
+    }
+    e->look_ms = max_u64(e->look_ms, e->resume_ms + LOOK_MS);
+}
+
 /* True if the job's run has begun. With the epoch 0, it only asks. */
 static bool begin_job(struct election *e, uint64_t epoch)
 {
     const enum run_next next = cli_run_begin(e->job, epoch);
     if (next == RUN_EXIT) {
         exit_with(e, e->job->code);
+    } else if (next == RUN_BACK_OFF) {
+        back_off(e, e->job->pause_ms);
     } else if (next == RUN_START) {
         term_state_select(&e->state, e->c, e->job->call.key);
         guard_job(&e->guard, e->job->attempt, e->job->call.key);
@@ -155,6 +184,7 @@ static void start(struct election *e, const struct baton_event *grant)
         return;
     }
     e->began = e->running = true;
+    e->began_ms = client_now_ms();
     atomic_store(&running, e->guard.pid);
     guard_start(&e->guard, grant->epoch, right_until(e));
 }
@@ -223,15 +253,21 @@ static void look_at_guard(struct election *e)
     if (cli_terminal_sent(end.signo)) {
         e->c->end_by = end.signo;
     }
-    e->code = end.error == 0
-                  ? end.code
-                  : cli_fail(e->c, BATON_UNAVAILABLE, strerror(end.error));
+    /* So does a service manager's SIGTERM to all our processes. */
+    const int signo = cli_signalled();
+    e->signalled = e->signalled || (signo != 0 && cli_signal_interrupts(signo));
+    const struct outcome_facts facts = {.end = end,
+                                        .signalled = e->signalled,
+                                        .overran = e->overran,
+                                        .rule = e->rule};
+    const struct command_outcome outcome = outcome_decide(e->c, &facts);
+    e->code = outcome.code;
     if (!e->asked && !e->lost && !e->signalled && e->c->end_by == 0) {
         e->c->b->end_reason =
             e->code == 0 ? END_REASON(FINISHED) : END_REASON(FAILED);
     }
     if (e->job != NULL && e->job->attempt != 0) {
-        const int rc = cli_run_finish(e->job, end);
+        const int rc = cli_run_finish(e->job, outcome.error);
         e->code = rc != CLI_DONE ? rc : e->code;
     }
     char why[BATON_MESSAGE_BYTES];
@@ -277,7 +313,7 @@ static void take_event(struct election *e, const struct baton_event *ev)
     }
     switch (ev->type) {
     case BATON_GRANTED:
-        if (ours && !e->running && !e->over) {
+        if (ours && !e->running && !e->over && e->resume_ms == 0) {
             start(e, ev);
         }
         break;
@@ -320,6 +356,16 @@ static void take_event(struct election *e, const struct baton_event *ev)
     }
 }
 
+/* Without --wait, a cluster that has never answered is an error, because its
+ * address may be wrong. BUSY is an answer: a rate limit, for example. */
+static bool retries_campaign(const struct election *e, enum baton_status status)
+{
+    const bool waits =
+        e->wait_ms != WAIT_FOREVER && client_now_ms() < e->wait_until_ms;
+    return cli_may_pass(status) &&
+           (e->reached || waits || status == BATON_BUSY);
+}
+
 /* Opens a session. CLI_DONE: it's open, or a retry makes sense, or a signal
  * came, or --wait is over. */
 static int campaign(struct election *e)
@@ -337,26 +383,36 @@ static int campaign(struct election *e)
     enum baton_status status =
         cli_open_with(e->c, &o, more, e->wait_until_ms, &r);
     int rc = CLI_DONE;
+    e->refused = status == BATON_CONFLICT;
     if (status == BATON_OK) {
         e->session = r.id;
-        e->campaigned = true;
+        e->reached = true;
         candidacy_note(e->candidacy, e->session, (int)e->slots_n);
         status = cli_features_set(e->c, &e->features, &r);
         retry_features(e, status);
         if (status != BATON_OK && !cli_may_pass(status)) {
             rc = cli_fail(e->c, status, r.message);
         }
-    } else if (status != BATON_CONFLICT &&
-               (!e->campaigned || !cli_may_pass(status))) {
+    } else if (!e->refused && !retries_campaign(e, status)) {
         rc = cli_fail(e->c, status, r.message);
     }
     baton_reply_free(&r);
     return rc;
 }
 
-static bool stops(int signo)
+/* Leaves the queue or releases the lock during a backoff, and asks the job's
+ * record again at its end. A close that fails is repeated at the next call. */
+static void sit_out_backoff(struct election *e)
 {
-    return signo == SIGTSTP || signo == SIGTTIN || signo == SIGTTOU;
+    if (e->session != 0) {
+        term_state_leave(&e->state, e->c, &e->held);
+        e->state.filed = false;
+        e->session = candidacy_close(e->candidacy) ? 0 : e->session;
+    }
+    if (e->session == 0 && client_now_ms() >= e->resume_ms) {
+        e->resume_ms = 0;
+        (void)begin_job(e, 0);
+    }
 }
 
 /* Passes the signal to COMMAND if it runs, unless the terminal has sent it
@@ -366,11 +422,13 @@ static void take_signal(struct election *e)
     const int signo = cli_signalled();
     const bool by_terminal = cli_signalled_by_terminal();
     if (e->running) {
-        e->signalled = e->signalled || !stops(signo);
+        e->signalled = e->signalled || cli_signal_interrupts(signo);
         if (!by_terminal || !e->guard.in_job) {
             guard_signal(&e->guard, signo);
+        } else if (e->signalled) {
+            guard_signal(&e->guard, 0);
         }
-    } else if (stops(signo)) {
+    } else if (!cli_signal_interrupts(signo)) {
         cli_stop();
     } else {
         exit_with(e, 128 + signo);
@@ -378,19 +436,36 @@ static void take_signal(struct election *e)
     }
 }
 
+/* Returns when COMMAND must be stopped for --max-run; UINT64_MAX: never. */
+static uint64_t overrun_ms(const struct election *e)
+{
+    return e->max_run_ms == 0 || e->overran ? UINT64_MAX
+                                            : e->began_ms + e->max_run_ms;
+}
+
 static int patience_ms(const struct election *e)
 {
+    const uint64_t now_ms = client_now_ms();
     uint64_t tick_ms = e->ttl_ms / 20;
-    if (e->c->slots != NULL) {
-        tick_ms = min_u64(tick_ms, SLOTS_POLL_MS);
-    } else if (!e->running && e->session != 0 && e->look_ms == UINT64_MAX) {
+    uint64_t due_ms = e->running ? overrun_ms(e) : e->look_ms;
+    if (e->c->slots != NULL || e->session == 0 || e->resume_ms != 0) {
+        tick_ms = min_u64(tick_ms, RETRY_MS);
+    } else if (!e->running && due_ms == UINT64_MAX) {
         return -1;
     }
-    if (!e->running) {
-        tick_ms =
-            min_u64(tick_ms, e->look_ms - min_u64(e->look_ms, client_now_ms()));
+    if (e->resume_ms > now_ms) {
+        due_ms = e->resume_ms;
     }
-    return (int)tick_ms;
+    return (int)min_u64(tick_ms, due_ms - min_u64(due_ms, now_ms));
+}
+
+static void look_while_running(struct election *e)
+{
+    guard_extend(&e->guard, right_until(e));
+    if (client_now_ms() >= overrun_ms(e)) {
+        e->overran = true;
+        stop(e, e->given_stop_ms != 0 ? e->given_stop_ms : OVERRUN_STOP_MS);
+    }
 }
 
 /* Ends the wait if the job needs no run from us, or --wait is over. Replicas
@@ -400,10 +475,13 @@ static void look_while_waiting(struct election *e)
     if (e->job != NULL) {
         (void)begin_job(e, 0);
     }
+    if (client_now_ms() < e->resume_ms) {
+        return;
+    }
     const bool is_late = client_now_ms() >= e->wait_until_ms;
     if (!e->over && is_late) {
         const struct cli_wait wait = {&e->pool, (uint32_t)e->slots_n,
-                                      e->session, e->wait_until_ms};
+                                      e->session, e->wait_until_ms, e->refused};
         e->code = cli_wait_check(e->c, &wait);
         e->over = e->code != CLI_DONE;
     }
@@ -425,19 +503,34 @@ static bool next_event(struct election *e, struct baton_event *out)
     return got;
 }
 
+/* Starts the time of --wait. once then asks whether its job is due. */
+static void begin_wait(struct election *e)
+{
+    const uint64_t now_ms = client_now_ms();
+    const bool limited = e->wait_ms != WAIT_FOREVER;
+    e->look_ms = e->wait_until_ms = limited ? now_ms + e->wait_ms : UINT64_MAX;
+    if (e->job == NULL) {
+        return;
+    }
+    if (e->job->args.skip) {
+        e->look_ms = min_u64(e->look_ms, now_ms + LOOK_MS);
+    }
+    if (limited) {
+        e->job->retry_until_ms = e->wait_until_ms;
+    } else if (e->rule == OUTCOME_FAIL) {
+        e->job->retry_until_ms = now_ms + e->job->patience_ms;
+    }
+    (void)begin_job(e, 0);
+    e->reached = true;
+    /* Even after a late answer, a free lock has all of --timeout to arrive. */
+    e->wait_until_ms = max_u64(e->wait_until_ms, client_now_ms());
+}
+
 static int run(struct election *e)
 {
-    if (e->job != NULL) {
-        (void)begin_job(e, 0);
-    }
-    const uint64_t now_ms = client_now_ms();
-    const bool skips = e->job != NULL && e->job->skip;
-    e->wait_until_ms =
-        e->wait_ms == WAIT_FOREVER ? UINT64_MAX : now_ms + e->wait_ms;
-    e->look_ms =
-        min_u64(e->wait_until_ms, skips ? now_ms + LOOK_MS : UINT64_MAX);
+    begin_wait(e);
     while (!e->over) {
-        if (e->session == 0 && !e->running) {
+        if (e->session == 0 && !e->running && e->resume_ms == 0) {
             int rc = campaign(e);
             if (rc != CLI_DONE) {
                 return rc;
@@ -458,16 +551,34 @@ static int run(struct election *e)
             take_event(e, &ev);
         }
         if (e->running) {
-            guard_extend(&e->guard, right_until(e));
+            look_while_running(e);
         } else if (!e->over && client_now_ms() >= e->look_ms) {
             look_while_waiting(e);
+        }
+        if (!e->over && e->resume_ms != 0) {
+            sit_out_backoff(e);
         }
     }
     term_state_leave(&e->state, e->c, &e->held);
     if (!e->began && baton_right_ms(e->c->b) > 0) {
-        candidacy_close(e->candidacy);
+        (void)candidacy_close(e->candidacy);
     }
     return e->code;
+}
+
+static void name_candidate(struct election *e)
+{
+    if (gethostname(e->device, sizeof e->device - 1) != 0 ||
+        e->device[0] == '\0') {
+        (void)snprintf(e->device, sizeof e->device, "localhost");
+    }
+    if (e->given_tab != NULL) {
+        const bool kept = names_keep(e->given_tab, e->tab);
+        ASSERT(kept); /* checked when the option was read */
+    } else {
+        (void)snprintf(e->tab, sizeof e->tab, "%s-%d", e->c->verb->name,
+                       (int)getpid());
+    }
 }
 
 static int take_args(struct election *e, const struct option_row *options,
@@ -487,7 +598,17 @@ static int take_args(struct election *e, const struct option_row *options,
     if (n == 0) {
         return cli_usage(c, "NAMESPACE/GROUP is missing");
     }
-    if (n > 1) {
+    if (e->max_run != NULL && !cli_long_duration(e->max_run, &e->max_run_ms)) {
+        return cli_usage(c,
+                         "--max-run must be a duration from 1ms to 3650d, such "
+                         "as 10m or 2h, not \"%s\"",
+                         e->max_run);
+    }
+    if (e->job != NULL) {
+        for (int i = 1; i < n; i++) {
+            e->job->args.words[e->job->args.words_n++] = args[i];
+        }
+    } else if (n > 1) {
         return cli_usage(c,
                          "too many arguments, from \"%s\" on: COMMAND goes "
                          "behind --",
@@ -497,17 +618,7 @@ static int take_args(struct election *e, const struct option_row *options,
         return cli_usage(c, "-- COMMAND is missing");
     }
     *out_command = &c->argv[at + 1];
-    if (gethostname(e->device, sizeof e->device - 1) != 0 ||
-        e->device[0] == '\0') {
-        (void)snprintf(e->device, sizeof e->device, "localhost");
-    }
-    if (e->given_tab != NULL) {
-        const bool kept = names_keep(e->given_tab, e->tab);
-        ASSERT(kept); /* checked when the option was read */
-    } else {
-        (void)snprintf(e->tab, sizeof e->tab, "%s-%d", c->verb->name,
-                       (int)getpid());
-    }
+    name_candidate(e);
     rc = cli_parse_group(c, args[0], 2, &e->scope);
     e->pool.namespace_name = e->scope.namespace_name;
     e->pool.group = e->scope.group;
@@ -591,8 +702,8 @@ static int elect_partitions(const struct election *e, char **command)
     if (e->slots_n != 0 || e->features.n != 0) {
         return cli_usage(e->c, "--partitions takes no --slots or --feature");
     }
-    if (e->wait_ms != WAIT_FOREVER) {
-        return cli_usage(e->c, "--partitions takes no --wait");
+    if (e->wait_ms != WAIT_FOREVER || e->max_run != NULL) {
+        return cli_usage(e->c, "--partitions takes no --wait or --max-run");
     }
     (void)snprintf(name, sizeof name, "%s@%s", e->tab, e->device);
     const struct cli_worker worker = {
@@ -621,8 +732,13 @@ static int elect_guarded(struct election *e, char **command)
     if (e->job != NULL || getenv("BATON_PARTITION") == NULL) {
         term_state_open(&e->state);
     }
+    if (e->slots_n <= 1) {
+        const char *pool =
+            e->pool.name != NULL ? e->pool.name : SLOT_POOL_DEFAULT;
+        nesting_enter(e->c, &e->scope, e->slots_n == 1 ? pool : NULL);
+    }
     const struct guard_leftovers left = {e->state.open ? &e->state.files : NULL,
-                                         e->candidacy};
+                                         e->candidacy, e->given_stop_ms};
     const int rc =
         guard_open(&e->guard, cli_scope_text(&e->scope), command, left)
             ? elect(e)
@@ -643,6 +759,7 @@ int cli_elect(struct cli *c)
         {"--ttl", CLI_TTL, &e.ttl_ms},
         {"--wait", CLI_MS, &e.wait_ms},
         {"--stop-timeout", CLI_MS, &e.stop_ms},
+        {"--max-run", OPTION_TEXT, &e.max_run},
         {"--feature", CLI_LIST, &e.features},
         {"--slots", CLI_ID, &e.slots_n},
         {"--pool", OPTION_TEXT, &e.pool.name},
@@ -658,6 +775,7 @@ int cli_elect(struct cli *c)
         return rc;
     }
     ASSERT(command != NULL);
+    e.given_stop_ms = e.stop_ms;
     /* Those of a once around us would make `baton save` store a run's state. */
     (void)unsetenv("BATON_JOB_KEY");
     (void)unsetenv("BATON_JOB_ATTEMPT");
@@ -672,26 +790,34 @@ int cli_elect(struct cli *c)
 
 int cli_once(struct cli *c)
 {
-    struct election e = {.c = c,
-                         .ttl_ms = TTL_MS,
-                         .wait_ms = WAIT_FOREVER,
-                         .stop_ms = ONCE_STOP_MS};
+    struct election e = {.c = c, .ttl_ms = TTL_MS, .wait_ms = WAIT_FOREVER};
     struct cli_run job = {.c = c,
                           .job = &e.scope,
-                          .device = e.device,
-                          .attempts = JOBS_ATTEMPTS_DEFAULT};
-    const struct option_row options[] = {{"--every", OPTION_TEXT, &job.every},
-                                         {"--key", OPTION_TEXT, &job.key},
-                                         {"--attempts", CLI_ID, &job.attempts},
-                                         {"--skip", OPTION_FLAG, &job.skip},
-                                         {"--ttl", CLI_TTL, &e.ttl_ms},
-                                         {"--wait", CLI_MS, &e.wait_ms},
-                                         {"--stop-timeout", CLI_MS, &e.stop_ms},
-                                         {NULL, OPTION_FLAG, NULL}};
-    char **command = NULL;
-    int rc = take_args(&e, options, &command);
-    rc = rc == CLI_DONE ? cli_run_prepare(&job) : rc;
-    job.patience_ms = ONCE_PATIENCE_TTLS * e.ttl_ms;
+                          .args = {.device = e.device,
+                                   .attempts = JOBS_ATTEMPTS_DEFAULT,
+                                   .backoff_ms = JOBS_BACKOFF_DEFAULT_MS}};
+    struct run_args *args = &job.args;
+    uint32_t stop_ms = NOT_GIVEN;
+    const struct option_row options[] = {
+        {"--every", OPTION_TEXT, &args->every},
+        {"--key", OPTION_TEXT, &args->key},
+        {"--time-zone", OPTION_TEXT, &args->time_zone},
+        {"--attempts", CLI_ID, &args->attempts},
+        {"--backoff", CLI_MS, &args->backoff_ms},
+        {"--skip", OPTION_FLAG, &args->skip},
+        {"--skip-busy", OPTION_FLAG, &args->skip_busy},
+        {"--ttl", CLI_TTL, &e.ttl_ms},
+        {"--wait", CLI_MS, &e.wait_ms},
+        {"--stop-timeout", CLI_MS, &stop_ms},
+        {"--max-run", OPTION_TEXT, &e.max_run},
+        {NULL, OPTION_FLAG, NULL}};
     e.job = &job;
-    return rc == CLI_DONE ? elect_guarded(&e, command) : rc;
+    int rc = take_args(&e, options, &args->command);
+    rc = rc == CLI_DONE ? run_args_read(c, args, &job.call) : rc;
+    args->skip = args->skip || args->skip_busy;
+    job.patience_ms = ONCE_PATIENCE_TTLS * e.ttl_ms;
+    e.given_stop_ms = stop_ms != NOT_GIVEN ? stop_ms : 0;
+    e.stop_ms = stop_ms != NOT_GIVEN ? stop_ms : ONCE_STOP_MS;
+    e.rule = args->words_n > 0 ? OUTCOME_FAIL : OUTCOME_WARN;
+    return rc == CLI_DONE ? elect_guarded(&e, args->command) : rc;
 }

@@ -15,12 +15,18 @@
 #include <sys/wait.h>
 #include <unistd.h>
 
-#include "cli/sessions/cli_descendants.h"
+#include "cli/cli_signals.h"
 #include "client/events.h"
 #include "client/system.h"
 
 #define YIELD_MARGIN_MS 2000u
 #define DAY_MS          86400000u
+/* How long children may outlive a successful COMMAND by default. A script that
+ * leaves a daemon behind keeps the lock this much longer. */
+#define CHILDREN_MS 10000u
+/* After a failure or an interruption, a successor should start soon. This is
+ * enough for a filter to write COMMAND's last output. */
+#define CHILDREN_FLUSH_MS 1000u
 
 enum order_kind {
     ORDER_START = 1,
@@ -59,11 +65,16 @@ struct ward {
     char **command;
     pid_t elect;
     pid_t job;    /* COMMAND's process group; 0: its own */
-    pid_t child;  /* 0: not running */
+    pid_t child;  /* COMMAND; 0: neither it nor its children run */
     bool asked;   /* we sent it SIGTERM */
     bool stopped; /* elect knows, and has stopped too */
     struct guard_until until;
-    uint64_t stop_ms; /* time of SIGKILL by an order to stop; 0: none */
+    uint64_t stop_ms; /* time of SIGKILL, even if the right lasts; 0: none */
+    bool signalled;   /* elect got a signal that asks COMMAND to end */
+    bool killed;      /* we sent SIGKILL to all */
+    uint32_t children_ms;
+    bool exited; /* COMMAND is reaped and `end` is set, but children may run */
+    struct guard_end end;
 };
 
 /* --- the guard ------------------------------------------------------------ */
@@ -112,20 +123,21 @@ static void report(const struct ward *w, enum guard_news news,
     (void)send(w->fd, &r, sizeof r, MSG_NOSIGNAL);
 }
 
-static void report_end(const struct ward *w, int state)
+static struct guard_end end_of(const struct ward *w, int state)
 {
     const int signo = WIFSIGNALED(state) ? WTERMSIG(state) : 0;
-    report(w, GUARD_ENDED,
-           (struct guard_end){.code =
+    return (struct guard_end){.code =
                                   signo != 0 ? 128 + signo : WEXITSTATUS(state),
-                              .signo = signo});
+                              .signo = signo,
+                              .asked = w->asked};
 }
 
 static void start(struct ward *w, uint64_t epoch)
 {
     pid_t guard = getpid();
     if (client_now_ms() >= w->until.kill_ms) {
-        report_end(w, SIGKILL); /* the baton is lost already */
+        /* The baton is lost already. */
+        report(w, GUARD_ENDED, end_of(w, SIGKILL));
         return;
     }
     pid_t pid = fork();
@@ -146,15 +158,36 @@ static void start(struct ward *w, uint64_t epoch)
 }
 
 /* Signals COMMAND's process group. A shell as COMMAND may create another group,
- * also in a terminal. */
+ * also in a terminal. Children that outlive COMMAND get no signal but SIGKILL,
+ * so that an exit before then means that they have finished. */
 static void signal_command(const struct ward *w, int signo)
 {
-    if (w->child != 0 && w->job == 0) {
+    if (w->child == 0 || w->exited) {
+        return;
+    }
+    if (w->job == 0) {
         (void)kill(-w->child, signo);
-    } else if (w->child != 0) {
+    } else {
         descendants_signal(
             &(struct hit){.signo = signo, .groups = {w->job, w->child}});
     }
+}
+
+/* Kills COMMAND's own process group, which works even without /proc. The id
+ * can't have been reused while one of our children is in that group. */
+static void kill_group(const struct ward *w)
+{
+    siginfo_t info;
+    if (w->child != 0 && w->job == 0 &&
+        waitid(P_PGID, (id_t)w->child, &info, WEXITED | WNOHANG | WNOWAIT) ==
+            0) {
+        (void)kill(-w->child, SIGKILL);
+    }
+}
+
+static void kill_by(struct ward *w, uint64_t at_ms)
+{
+    w->stop_ms = w->stop_ms == 0 ? at_ms : min_u64(w->stop_ms, at_ms);
 }
 
 static void ask_to_end(struct ward *w)
@@ -188,10 +221,10 @@ static void obey(struct ward *w, const struct order *o)
         break;
     case ORDER_STOP:
         ask_to_end(w);
-        w->stop_ms = w->stop_ms == 0 ? o->until.kill_ms
-                                     : min_u64(w->stop_ms, o->until.kill_ms);
+        kill_by(w, o->until.kill_ms);
         break;
     case ORDER_SIGNAL:
+        w->signalled = w->signalled || cli_signal_interrupts(o->signo);
         signal_command(w, o->signo);
         break;
     case ORDER_JOB:
@@ -244,37 +277,52 @@ static void look_whether_stopped(struct ward *w)
     }
 }
 
-/* Reaps orphans and COMMAND. When COMMAND has ended, kills everything that it
- * left behind. */
+/* Reaps orphans and COMMAND. */
 static void reap(struct ward *w)
 {
-    siginfo_t info = {0};
-    while (w->child != 0 &&
-           waitid(P_ALL, 0, &info, WEXITED | WNOHANG | WNOWAIT) == 0 &&
-           info.si_pid != 0) {
-        int state = 0;
-        pid_t pid = info.si_pid;
-        if (pid == w->child && w->job == 0) {
-            /* The pid isn't reaped yet, so the group's id can't be reused. */
-            (void)kill(-pid, SIGKILL);
+    int state = 0;
+    while (w->child != 0 && !w->exited) {
+        const pid_t pid = waitpid(-1, &state, WNOHANG);
+        if (pid <= 0) {
+            return;
         }
-        (void)waitpid(pid, &state, 0);
         if (pid == w->child) {
-            descendants_sweep();
-            w->child = 0;
-            report_end(w, state);
-            wake_elect(w);
+            w->exited = true;
+            w->end = end_of(w, state);
         }
-        info.si_pid = 0;
     }
 }
 
-/* Kills everything once without waiting; reap() does the rest. */
+/* After COMMAND's exit, reports the end as soon as its children have finished
+ * or their time is over. */
+static void look_at_children(struct ward *w)
+{
+    if (w->child == 0 || !w->exited) {
+        return;
+    }
+    const uint64_t now_ms = client_now_ms();
+    kill_by(w, now_ms + (w->children_ms != 0 ? w->children_ms : CHILDREN_MS));
+    if (w->end.code != 0 || w->asked || w->signalled) {
+        kill_by(w, now_ms + CHILDREN_FLUSH_MS);
+    }
+    if (!w->killed && descendants_remain()) {
+        return;
+    }
+    kill_group(w);
+    descendants_sweep();
+    w->child = 0;
+    report(w, GUARD_ENDED, w->end);
+    wake_elect(w);
+}
+
+/* Kills everything once without waiting; look_at_children() does the rest. */
 static void kill_all(struct ward *w)
 {
-    if (w->job == 0) {
-        (void)kill(-w->child, SIGKILL);
+    if (w->exited) {
+        descendants_name(w->end.killed_child);
     }
+    w->killed = true;
+    kill_group(w);
     descendants_signal(&(struct hit){.signo = SIGKILL});
 }
 
@@ -329,14 +377,14 @@ static _Noreturn void guard_run(struct ward *w)
         while (read(child_fd, &info, sizeof info) > 0) {
         }
         (void)!read(w->timer_fd, &times, sizeof times);
-        there = take_orders(w);
         look_whether_stopped(w);
+        /* An order to stop doesn't interrupt a COMMAND that has exited. */
         reap(w);
+        there = take_orders(w);
+        look_at_children(w);
         look_at_clock(w);
     }
-    if (w->child != 0 && w->job == 0) {
-        (void)kill(-w->child, SIGKILL);
-    }
+    kill_group(w);
     descendants_sweep();
     if (w->files != NULL) {
         state_files_close(w->files);
@@ -411,6 +459,7 @@ bool guard_open(struct guard *g, const char *scope, char **command,
 {
     struct ward w = {.files = left.files,
                      .candidacy = left.candidacy,
+                     .children_ms = left.children_ms,
                      .command = command,
                      .job = has_terminal() ? getpgrp() : 0};
     /* If the guard is killed, COMMAND's processes become our children. */
@@ -423,7 +472,9 @@ bool guard_open(struct guard *g, const char *scope, char **command,
 bool guard_open_for(struct guard *g, const char *scope, char **command,
                     struct guard_partition partition)
 {
-    struct ward w = {.command = command, .partition = partition};
+    struct ward w = {.command = command,
+                     .partition = partition,
+                     .children_ms = partition.children_ms};
     return fork_guard(g, scope, &w);
 }
 

@@ -13,6 +13,10 @@
  * work. The guard calls the cluster only if elect is killed before COMMAND has
  * begun (cli_candidacy.h).
  *
+ * A shell doesn't wait for background jobs or for filters such as >(gzip). So
+ * after COMMAND has exited, the guard gives its children a limited time to
+ * finish. It reports the end only when they are gone.
+ *
  * In a terminal, COMMAND belongs to elect's process group, the job that the
  * shell knows. So it reads from the terminal and gets Ctrl-C and Ctrl-Z as it
  * would without elect. Elsewhere it has its own process group. */
@@ -23,6 +27,7 @@
 #include <sys/types.h>
 
 #include "cli/sessions/cli_candidacy.h"
+#include "cli/sessions/cli_descendants.h"
 #include "cli/sessions/cli_state_files.h"
 
 struct guard {
@@ -44,6 +49,8 @@ struct guard_until {
 struct guard_leftovers {
     struct state_files *files;         /* NULL: none */
     const struct candidacy *candidacy; /* likewise */
+    /* How long children may outlive a successful COMMAND; 0: the default. */
+    uint32_t children_ms;
 };
 MUST_USE bool guard_open(struct guard *g, const char *scope, char **command,
                          struct guard_leftovers left);
@@ -55,6 +62,7 @@ struct guard_partition {
     uint32_t of_n;
     struct rlimit files; /* COMMAND's RLIMIT_NOFILE */
     const char *state_file;
+    uint32_t children_ms; /* as in guard_leftovers */
 };
 MUST_USE bool guard_open_for(struct guard *g, const char *scope, char **command,
                              struct guard_partition partition);
@@ -70,7 +78,7 @@ void guard_extend(const struct guard *g, struct guard_until u);
 /* Sends SIGTERM now, and SIGKILL by kill_ms, regardless of guard_extend(). */
 void guard_stop(const struct guard *g, uint64_t kill_ms);
 /* Signals COMMAND's process group; if that's ours, only COMMAND's processes in
- * it. */
+ * it. With 0, it only notes that the terminal has interrupted COMMAND. */
 void guard_signal(const struct guard *g, int signo);
 enum guard_news {
     GUARD_SILENT,
@@ -81,9 +89,12 @@ enum guard_news {
     GUARD_ENDED,
 };
 struct guard_end {
-    int code;  /* COMMAND's exit code, or 128 + signal */
-    int signo; /* the signal that ended it; 0: it exited */
-    int error; /* errno if it couldn't be started */
+    int code;   /* COMMAND's exit code, or 128 + signal */
+    int signo;  /* the signal that ended it; 0: it exited */
+    int error;  /* errno if it couldn't be started */
+    bool asked; /* the guard had sent SIGTERM before COMMAND exited */
+    /* A child that outlived COMMAND and had to be killed; empty: none. */
+    char killed_child[DESCENDANTS_NAME_BYTES];
 };
 /* Follows the name of a COMMAND that was asked to stop, and ended by SIGKILL.
  */

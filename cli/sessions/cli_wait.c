@@ -1,5 +1,6 @@
 #include "cli/sessions/cli_wait.h"
 
+#include "client/client.h"
 #include "client/system.h"
 
 /* A new worker holds all free slots for a moment, until it has chosen one. */
@@ -54,17 +55,53 @@ read_baton(const struct cli *c, const struct cli_wait *w, struct baton_reply *r)
                                                           : status;
 }
 
+/* An identity without the verb `read` can still read its own sessions. OK: all
+ * of them wait behind others. NOT_FOUND: one leads, or isn't open yet. */
+static enum baton_status read_own(const struct cli *c, const struct cli_wait *w,
+                                  uint64_t settled_ms, struct baton_reply *r)
+{
+    if (w->session == 0) {
+        return w->refused ? BATON_OK : BATON_NOT_FOUND;
+    }
+    const bool pooled = w->slots_n != 0;
+    for (uint32_t i = 0; i < max_u64(w->slots_n, 1); i++) {
+        const struct baton_query q = {
+            .session = pooled ? slots_contender(c->slots, (int)i) : w->session};
+        baton_reply_free(r);
+        const enum baton_status status = q.session != 0
+                                             ? baton_sessions(c->b, NULL, &q, r)
+                                             : BATON_NOT_FOUND;
+        if (status != BATON_OK) {
+            return status;
+        }
+        if (r->sessions_n != 1 || r->sessions[0].group_leader ||
+            r->sessions[0].role == BATON_ROLE_NONE ||
+            (pooled && r->sessions[0].opened_ms < settled_ms)) {
+            return BATON_NOT_FOUND;
+        }
+    }
+    return BATON_OK;
+}
+
 int cli_wait_check(const struct cli *c, const struct cli_wait *w)
 {
     char text[BATON_MESSAGE_BYTES] = "other workers hold all slots";
     const bool last = client_now_ms() >= w->until_ms + c->timeout_ms;
+    const uint64_t settled_ms = last ? 0 : SLOT_SETTLES_MS;
     struct baton_reply r = {0};
-    const enum baton_status status =
-        w->slots_n != 0 ? read_slots(c, w, last ? 0 : SLOT_SETTLES_MS, &r)
-                        : read_baton(c, w, &r);
+    enum baton_status status = w->slots_n != 0
+                                   ? read_slots(c, w, settled_ms, &r)
+                                   : read_baton(c, w, &r);
+    const bool may_read = r.reason != REASON_VERB;
+    if (!may_read) {
+        status = read_own(c, w, settled_ms, &r);
+    }
     int rc = CLI_DONE;
     if (status == BATON_OK) {
-        if (w->slots_n == 0) {
+        if (w->slots_n == 0 && !may_read) {
+            (void)snprintf(text, sizeof text,
+                           "another session holds the baton");
+        } else if (w->slots_n == 0) {
             (void)snprintf(text, sizeof text,
                            "%s/%s holds the baton, under epoch %llu", r.device,
                            r.tab, (unsigned long long)r.epoch);

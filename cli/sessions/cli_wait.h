@@ -13,6 +13,7 @@ struct cli_wait {
     uint32_t slots_n;              /* 0: the baton is the group's */
     uint64_t session;              /* ours in the group; 0: none */
     uint64_t until_ms;             /* the limit, which has passed */
+    bool refused; /* another session has just kept ours from opening */
 };
 
 /* CLI_DONE: wait a little, and call it again. Otherwise it has reported why the

@@ -19,6 +19,7 @@
 #include "cli/sessions/cli_descendants.h"
 #include "cli/sessions/cli_guard.h"
 #include "cli/sessions/cli_name.h"
+#include "cli/sessions/cli_outcome.h"
 #include "cli/sessions/cli_state_files.h"
 #include "cli/sessions/cli_term_state.h"
 #include "client/events.h"
@@ -154,7 +155,7 @@ static void start(struct working *w, struct partition *p)
                    p->name);
     const struct guard_partition which = {
         (uint32_t)(p - w->all), w->o->partitions_n, w->files,
-        state_files_path(&w->states, p->name)};
+        state_files_path(&w->states, p->name), w->o->stop_ms};
     if (!guard_open_for(&p->guard, scope, w->o->command, which)) {
         fail_to_start(w, p, errno);
         return;
@@ -331,6 +332,7 @@ static void look_at_guard(struct working *w, struct partition *p)
         return;
     }
     guard_close(&p->guard);
+    outcome_report_children(w->c, &end);
     if (p->asked && end.signo == SIGKILL) {
         (void)fprintf(stderr,
                       "baton: the command of %s " GUARD_KILLED_TEXT "\n",

@@ -265,7 +265,7 @@ def a_lock_in_a_partition_saves_nothing(lab: Lab) -> None:
 def a_killed_waiter_passes_the_state_on(lab: Lab) -> None:
     sh = Commands(lab, lab.cluster(1))
     for i, (verb, more) in enumerate((('elect', ''), ('elect', '--slots 1'),
-                                      ('once', '--key k'))):
+                                      ('once', '--key k --backoff 0'))):
         lock = f'{verb} jobs/{i} {more} --ttl 5m'
         holder = sh.start(lock, f'''note $BATON_SCOPE; await end{i}
                                     echo 7 > "$BATON_STATE_FILE"; false''')

@@ -133,7 +133,7 @@ def one_of_three_commands_runs(lab: Lab) -> None:
 
 def a_waiting_command_takes_over(lab: Lab) -> None:
     sh = Commands(lab, lab.cluster(1))
-    once = 'once jobs/a --key k --attempts '
+    once = 'once jobs/a --key k --backoff 0 --attempts '
     tell = 'note $BATON_JOB_KEY $BATON_JOB_ATTEMPT $(cat "$BATON_STATE_FILE");'
     first = sh.start(once + '2 --ttl 12s', 'echo row > "$BATON_STATE_FILE"; '
                      'baton save; note saved; await never')
@@ -160,7 +160,7 @@ def a_json_file_is_json_for_the_libraries(lab: Lab) -> None:
     sh = Commands(lab, lab.cluster(1))
     text = ' [0.10, 12345678901234567890123]\n'
     (sh.folder / 'given').write_text(text)
-    once = 'once jobs/a --key k'
+    once = 'once jobs/a --key k --backoff 0'
     sh.start(once, 'cp given "$BATON_STATE_FILE"; baton save; false').ended()
     sh.start('elect jobs/a', 'cp "$BATON_STATE_FILE" stored').ended()
     equal('stored', json.loads((sh.folder / 'stored').read_text()),

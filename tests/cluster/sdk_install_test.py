@@ -139,7 +139,7 @@ def follow_jobs(desk, folder):
         '#!/bin/sh\necho under epoch $BATON_EPOCH')
     (folder / 'report.sh').chmod(0o755)
     crontab, = blocks('docs/build/workers.md', 'crontab')
-    line = crontab.split(maxsplit=5)[5].strip()
+    line = crontab.splitlines()[-1].split(maxsplit=5)[5].strip()
     assert line in (ROOT / 'README.md').read_text(), line
     for command in ('python3 readme.py', line + '.sh'):
         made = desk.shell(folder, (
