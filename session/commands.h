@@ -32,6 +32,8 @@ void session_update(struct apply *a, const Pb__Command *command);
 void session_close(struct apply *a, const Pb__Command *command);
 void session_attach(struct apply *a, const Pb__Command *command);
 void session_end_grace(struct apply *a, const Pb__Command *command);
+/* True if the tab has an attached session with this secret already. */
+bool session_open_is_repeat(const struct registry *r, const Pb__OpenSession *c);
 /* Sorts a few sessions by id, since pool indexes differ between replicas. */
 void sessions_sort(const struct registry *r, pool_index *sessions, uint32_t n);
 /* Close or detach several sessions, in the order given. All are marked first,

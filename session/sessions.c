@@ -54,6 +54,19 @@ static void find_place(const struct registry *r, const Pb__OpenSession *c,
     out->tab_session = s == 0 ? 0 : session_at(r, s)->id;
 }
 
+bool session_open_is_repeat(const struct registry *r, const Pb__OpenSession *c)
+{
+    struct session_place place;
+    find_place(r, c, &place);
+    if (place.tab_session == 0) {
+        return false;
+    }
+    const struct session *s = session_at(r, find_session(r, place.tab_session));
+    return (s->object.flags & FLAG_DETACHED) == 0 &&
+           bytes_same(codec_bytes(c->secret),
+                      (struct bytes){s->secret, sizeof s->secret});
+}
+
 /* A count and its limit. */
 struct ceiling {
     uint64_t n;

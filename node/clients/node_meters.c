@@ -3,6 +3,7 @@
 #include <xxhash.h>
 
 #include "node/node_state.h"
+#include "session/exempt.h"
 #include "session/ops.h"
 #include "session/usage.h"
 
@@ -149,26 +150,34 @@ static bool is_hopeless(const struct node *n, const Pb__Command *c,
 bool node_meters_admit(struct node *n, const Pb__Command *command,
                        struct refusal *out)
 {
-    if ((op_of(command)->traits & OP_METERED) == 0) {
+    if ((op_of(command)->traits & OP_METERED) == 0 ||
+        exempt_is_receipt(command)) {
         return true;
     }
     const struct bytes name = namespace_of(n, command);
     const uint64_t quota = registry_quota(n->registry, name).of[QUOTA_WRITES];
     struct meter *m = meter_need(n, name, quota);
-    if (is_empty(m->refused, REFUSALS_A_SECOND) &&
-        is_hopeless(n, command, out)) {
-        n->counters.commands_throttled++;
-        return false;
-    }
-    if (quota != 0 && is_empty(m->spent, quota)) {
-        n->counters.commands_throttled++;
+    bool throttled =
+        is_empty(m->refused, REFUSALS_A_SECOND) && is_hopeless(n, command, out);
+    if (!throttled && quota != 0 && is_empty(m->spent, quota)) {
+        throttled = true;
         *out =
             (struct refusal){BATON_BUSY, REASON_WRITES_QUOTA, (int64_t)quota};
-        return false;
     }
-    m->spent += quota != 0 ? WRITE_TOKENS : 0;
-    m->now_n++;
-    return true;
+    if (!throttled) {
+        m->spent += quota != 0 ? WRITE_TOKENS : 0;
+        m->now_n++;
+        return true;
+    }
+    if (exempt_from_throttle(n->registry, command)) {
+        return true;
+    }
+    /* A new leader may not have applied what makes the command exempt. */
+    if (!node_leads(n)) {
+        *out = (struct refusal){BATON_BUSY, REASON_NONE, 0};
+    }
+    n->counters.commands_throttled++;
+    return false;
 }
 
 void node_meters_refused(struct node *n, const Pb__Command *command,

@@ -6,6 +6,7 @@
  * A new leader begins with full ones. A refusal is BUSY, because the leader
  * can't know whether an earlier attempt of the command has taken effect, or
  * still will. Only the client knows that (docs/internals/adr/0046-quotas.md).
+ * Some commands pass even an empty bucket: see session/exempt.h.
  *
  * Owner of `struct meters`. There are twice as many meters as namespaces, and
  * a new name takes the least recently used one. */

@@ -109,6 +109,8 @@ struct backend_job {
     } jobs;
     struct { /* route_send.c */
         bool caller_gave_id;
+        uint64_t id_revision; /* of the reply to record_id() */
+        uint32_t checks_n;    /* of the receipt */
     } send;
     struct { /* route_verify.c */
         uint64_t current_epoch;
@@ -149,6 +151,7 @@ struct backend {
     struct list waiting;     /* jobs in wait_for() */
     struct webhook *webhook; /* NULL: no webhook-url is set */
     bool stopping;           /* backend_stop() was called */
+    struct waiter receipts;  /* route_send.c: for calls that no job awaits */
     struct absent_lookups lookups;
     struct forgotten_users forgotten;
     struct upcall_sender upcalls;
@@ -268,6 +271,13 @@ void job_fail(struct backend_job *job, enum baton_status status,
  * have begun, where the 503 of job_fail() would invite a retry. */
 void job_fail_with_code(struct backend_job *job, uint32_t code,
                         const char *error, const char *message);
+/* In the `done` of a call, returns the pause that a rate limit asks for; 0: the
+ * reply is no such refusal. */
+uint32_t backend_retry_ms(const struct backend_client *c,
+                          const struct baton_reply *reply);
+/* Ends the job with 429 and `retry_ms`. */
+void job_throttled(struct backend_job *job, const char *message,
+                   uint32_t retry_ms);
 /* Ends the job with 413. */
 void job_too_long(struct backend_job *job, const char *message);
 /* If the cluster's reply is an error, ends the job with it and returns true. */

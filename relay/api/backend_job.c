@@ -309,6 +309,25 @@ void job_too_long(struct backend_job *job, const char *message)
     job_finish(job, 413, backend_error(BATON_LIMIT, message));
 }
 
+uint32_t backend_retry_ms(const struct backend_client *c,
+                          const struct baton_reply *reply)
+{
+    if (reply->reason != REASON_WRITES_QUOTA) {
+        return 0;
+    }
+    const Pb__ClientMessage *m =
+        (const Pb__ClientMessage *)client_polled(c->baton);
+    return m != NULL ? m->retry_ms : 0;
+}
+
+void job_throttled(struct backend_job *job, const char *message,
+                   uint32_t retry_ms)
+{
+    json_t *error = error_of(BATON_LIMIT, message);
+    (void)json_object_set_new(error, "retry_ms", json_integer(retry_ms));
+    job_finish(job, http_status(BATON_LIMIT), backend_dump(error));
+}
+
 bool job_refused(struct backend_job *job, const struct baton_reply *reply)
 {
     if (reply->status == BATON_OK) {
@@ -317,6 +336,11 @@ bool job_refused(struct backend_job *job, const struct baton_reply *reply)
     if (reply->reason == REASON_VALUE_BYTES ||
         reply->reason == REASON_MESSAGE_BYTES) {
         job_too_long(job, reply->message);
+        return true;
+    }
+    const uint32_t retry_ms = backend_retry_ms(job->client, reply);
+    if (retry_ms != 0) {
+        job_throttled(job, reply->message, retry_ms);
         return true;
     }
     /* This relay's own lease has ended. The HTTP caller would take a 410 for

@@ -160,5 +160,8 @@ void election_check_scope(const struct registry *r, struct scope_ref ref);
 
 /* The command SaveState. */
 void election_save(struct apply *a, const Pb__Command *command);
+/* True if the save erases the progress, leaves a partition's last state, or is
+ * a repeat (session/exempt.h). */
+bool election_save_is_exempt(const struct apply *a, const Pb__SaveState *c);
 
 #endif

@@ -577,6 +577,17 @@ void election_save(struct apply *a, const Pb__Command *command)
     }
 }
 
+bool election_save_is_exempt(const struct apply *a, const Pb__SaveState *c)
+{
+    struct scope_ref ref = {0, 0};
+    uint32_t reason = REASON_NONE;
+    if (find_scope(a->r, c->scope, &ref, &reason) != BATON_OK ||
+        scope_at(a->r, ref)->epoch != c->epoch || has_left(a->r, ref)) {
+        return false;
+    }
+    return c->stopped || c->state.len == 0 || progress_is_repeat(a, ref, c);
+}
+
 /* All scopes share a few blobs, so a holder has limited time to fetch its
  * state. Don't call this during a hand-off, which reuses the deadline. */
 static bool blob_has_expired(const struct apply *a, const struct scope *scope)

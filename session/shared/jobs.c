@@ -106,6 +106,38 @@ uint32_t registry_jobs(const struct registry *r, const Pb__GetJobs *ask,
     return n;
 }
 
+/* Returns the revision of the record's newest archive page; 0: none. */
+static uint64_t page_revision(const struct registry *r, pool_index data,
+                              struct bytes value)
+{
+    struct jobs_memory memory;
+    char key[JOBS_PAGE_KEY_BYTES];
+    const Pb__JobRecord *record = jobs_decode(value, &memory);
+    const pool_index s = record != NULL && jobs_page_key(record, 0, key)
+                             ? find_present(r, data, key)
+                             : 0;
+    return s == 0 ? 0 : item_at(r, s)->revision;
+}
+
+bool registry_job_write_completes(const struct registry *r, const Pb__PutKey *c)
+{
+    struct value_buffer buffer;
+    struct shared_place p;
+    if (!c->conditional || c->expected == 0 ||
+        !bytes_same(codec_text(c->key), codec_text(JOBS_RECORD_KEY))) {
+        return false;
+    }
+    place_of_path(r, c->group, &p);
+    const pool_index s = find_present(r, p.group_data, JOBS_RECORD_KEY);
+    if (s == 0 || c->expected > item_at(r, s)->revision) {
+        return false;
+    }
+    /* An outdated write only gets the conflict that makes it read again. */
+    return c->expected < item_at(r, s)->revision ||
+           jobs_is_finish(value_of(r, s, &buffer), codec_bytes(c->value)) ||
+           page_revision(r, p.group_data, codec_bytes(c->value)) > c->expected;
+}
+
 uint32_t registry_job_index_max(const struct registry *r)
 {
     return r->shared.group_data_ids.high;

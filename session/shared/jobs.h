@@ -14,6 +14,11 @@
 uint32_t registry_jobs(const struct registry *r, const Pb__GetJobs *ask,
                        struct arena *arena, Pb__JobsResult *out);
 
+/* True if the write completes what a counted write began (session/exempt.h): it
+ * records a run's outcome, or the archive page that was just written. */
+bool registry_job_write_completes(const struct registry *r,
+                                  const Pb__PutKey *c);
+
 struct job_view {
     char namespace_name[NAME_BYTES_MAX + 1];
     char job[NAME_BYTES_MAX + 1];

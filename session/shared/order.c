@@ -239,6 +239,30 @@ bool order_admit(struct apply *a, struct ordered_write *w)
            refuse_late(a);
 }
 
+bool order_is_repeat(const struct apply *a, struct ordered_write w)
+{
+    if (w.kept != 0 || a->version < COMMAND_VERSION_WRITERS) {
+        return w.kept != 0;
+    }
+    const struct short_digest group =
+        digest_of(a, w.place->namespace_name, w.place->group_name);
+    const uint64_t forgotten = write_forgotten_at(a, &w, group);
+    const uint64_t head = w.admits ? name_of(group.head, 0) : group.head;
+    uint64_t id_name = name_of(head, id_number(&w));
+    w.rest = group.rest;
+    if (w.write_id != 0 && find_first(a->r, &w, forgotten, &id_name) != NULL) {
+        return true;
+    }
+    if (w.order == NULL || w.order->source != 0) {
+        return false;
+    }
+    const struct shared_record *last = valid_dedup(
+        a->r, find(a->r, DEDUP_WRITER, name_of(head, w.order->writer), w.rest),
+        forgotten);
+    return last != NULL && last->dedup.source == 0 && last->dedup.applied &&
+           last->dedup.sequence == w.order->sequence;
+}
+
 /* --- leaving dedup records ------------------------------------------------ */
 
 /* The new dedup record replaces the one with its name, or else the oldest of

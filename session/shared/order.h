@@ -33,6 +33,8 @@ struct ordered_write {
 
 /* Returns false if the write must change nothing. The reply is then set. */
 bool order_admit(struct apply *a, struct ordered_write *w);
+/* True if the write has been applied before. It sets no reply. */
+bool order_is_repeat(const struct apply *a, struct ordered_write w);
 /* Leaves the dedup records of an admitted write, whose reply is final. */
 void order_note(struct apply *a, const struct ordered_write *w);
 /* Lets the next write of the pipeline follow, if the reply allows that. */

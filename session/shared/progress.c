@@ -6,6 +6,7 @@
 #include "proto/codec.h"
 #include "session/partition/partitions.h"
 #include "session/shared/change.h"
+#include "session/shared/order.h"
 #include "session/shared/shared.h"
 #include "session/table/find.h"
 
@@ -180,6 +181,22 @@ void progress_save(struct apply *a, struct scope_ref ref,
         return;
     }
     put_key(a, &k, k.numbering, c);
+}
+
+bool progress_is_repeat(const struct apply *a, struct scope_ref ref,
+                        const Pb__SaveState *c)
+{
+    struct progress_key k;
+    struct shared_place p;
+    if (c->sequence == 0 || !key_of(a->r, ref, &k)) {
+        return false;
+    }
+    place_find(a->r, k.namespace_name, k.group, &p);
+    Pb__WriteOrder order = PB__WRITE_ORDER__INIT;
+    order.writer = order_name(c->epoch, k.key);
+    order.sequence = c->sequence;
+    return order_is_repeat(
+        a, (struct ordered_write){.place = &p, .order = &order});
 }
 
 void progress_replace(struct apply *a, struct scope_ref ref, struct bytes state)

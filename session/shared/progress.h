@@ -35,6 +35,9 @@ bool progress_is_saved(const struct registry *r, struct scope_ref ref);
 /* Writes the progress of a held scope, and sets the reply as PutKey does. */
 void progress_save(struct apply *a, struct scope_ref ref,
                    const Pb__SaveState *c);
+/* True if a save with this epoch and sequence has been applied. */
+bool progress_is_repeat(const struct apply *a, struct scope_ref ref,
+                        const Pb__SaveState *c);
 /* The holder leaves this state for its successor. It also replaces the saved
  * progress, if there is one, which would otherwise be older after the next
  * crash. If a limit refuses that, the older progress stays. */

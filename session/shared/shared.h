@@ -68,6 +68,8 @@ void shared_post(struct apply *a, const Pb__Command *command);
 void shared_forget(struct apply *a, const Pb__Command *command);
 void shared_sweep(struct apply *a, const Pb__Command *command);
 void shared_expire(struct apply *a, const Pb__Command *command);
+/* True if a PutKey or PostMessage has been applied before. */
+bool shared_is_repeat(const struct apply *a, const Pb__Command *command);
 /* Erases a group's data as a part of its namespace, unless it has sessions or
  * its own Forget runs. */
 void shared_forget_part(struct apply *a, struct bytes namespace_name,

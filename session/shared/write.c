@@ -343,20 +343,30 @@ static void put(struct apply *a, struct shared_place *p, const Pb__PutKey *c,
         ->epoch = c->epoch;
 }
 
+static struct ordered_write order_of_put(const struct registry *r,
+                                         const struct shared_place *p,
+                                         const Pb__PutKey *c, pool_index newest)
+{
+    const struct bytes key = check_bytes(c->key);
+    return (struct ordered_write){
+        .place = p,
+        .order = c->order,
+        .key = key,
+        .member = room_member_in(c->group->group, c->writer),
+        .admits = shared_has_shares(r) && is_admission(key),
+        .write_id = c->write_id,
+        .fingerprint = c->fingerprint,
+        .kept = first_revision(r, newest, c->write_id)};
+}
+
 void shared_put(struct apply *a, const Pb__Command *command)
 {
     const Pb__PutKey *c = command->put_key;
     struct shared_place p;
     place_of_path(a->r, c->group, &p);
-    struct ordered_write w = {.place = &p,
-                              .order = c->order,
-                              .key = check_bytes(c->key),
-                              .write_id = c->write_id,
-                              .fingerprint = c->fingerprint};
-    w.member = room_member_in(c->group->group, c->writer);
-    w.admits = shared_has_shares(a->r) && is_admission(w.key);
-    const pool_index newest = item_find_key(a->r, p.group_data, w.key);
-    w.kept = first_revision(a->r, newest, c->write_id);
+    const pool_index newest =
+        item_find_key(a->r, p.group_data, check_bytes(c->key));
+    struct ordered_write w = order_of_put(a->r, &p, c, newest);
     if (order_admit(a, &w)) {
         put(a, &p, c, newest);
         order_note(a, &w);
@@ -436,18 +446,26 @@ static void post(struct apply *a, struct shared_place *p,
     (void)change_emit(a, p, EVENT_MESSAGE_KEPT, check_bytes(NULL));
 }
 
+static struct ordered_write order_of_post(const struct registry *r,
+                                          const struct shared_place *p,
+                                          const Pb__PostMessage *c)
+{
+    const pool_index first = item_find_message(r, p->group_data, c->write_id);
+    return (struct ordered_write){
+        .place = p,
+        .order = c->order,
+        .member = room_member_in(c->group->group, c->sender),
+        .write_id = c->write_id,
+        .fingerprint = c->fingerprint,
+        .kept = first == 0 ? 0 : item_at(r, first)->revision};
+}
+
 void shared_post(struct apply *a, const Pb__Command *command)
 {
     const Pb__PostMessage *c = command->post_message;
     struct shared_place p;
     place_of_path(a->r, c->group, &p);
-    struct ordered_write w = {.place = &p,
-                              .order = c->order,
-                              .write_id = c->write_id,
-                              .fingerprint = c->fingerprint};
-    w.member = room_member_in(c->group->group, c->sender);
-    const pool_index first = item_find_message(a->r, p.group_data, c->write_id);
-    w.kept = first == 0 ? 0 : item_at(a->r, first)->revision;
+    struct ordered_write w = order_of_post(a->r, &p, c);
     if (order_admit(a, &w)) {
         post(a, &p, command);
         order_note(a, &w);
@@ -455,7 +473,22 @@ void shared_post(struct apply *a, const Pb__Command *command)
     order_advance(a, &w);
 }
 
-/* --- a forecast ----------------------------------------------------------- */
+/* --- forecasts ------------------------------------------------------------ */
+
+bool shared_is_repeat(const struct apply *a, const Pb__Command *command)
+{
+    struct shared_place p;
+    if (command->op_case == PB__COMMAND__OP_POST_MESSAGE) {
+        place_of_path(a->r, command->post_message->group, &p);
+        return order_is_repeat(a,
+                               order_of_post(a->r, &p, command->post_message));
+    }
+    const Pb__PutKey *c = command->put_key;
+    place_of_path(a->r, c->group, &p);
+    const pool_index newest =
+        item_find_key(a->r, p.group_data, check_bytes(c->key));
+    return order_is_repeat(a, order_of_put(a->r, &p, c, newest));
+}
 
 bool registry_write_exceeds(const struct registry *r,
                             const Pb__Command *command)

@@ -12,6 +12,8 @@
 #define OLD_KEY_PERMILLE 250u
 #define FAILS_PERMILLE   250u
 #define LATE_PERMILLE    200u
+/* One of so many holders acts like a library of 0.5.0. */
+#define RELEASED_EVERY 5u
 
 static struct once_oracle *oracle_of(const struct once_caller *c)
 {
@@ -36,6 +38,7 @@ static void start(struct once_caller *c, uint64_t epoch)
     c->run = (struct once_run){.key = key,
                                .epoch = epoch,
                                .fails = process_chance(p, FAILS_PERMILLE),
+                               .backs_off = epoch % RELEASED_EVERY != 1,
                                .asked_us = p->world->now_us};
     c->phase = ONCE_BEGINS;
     c->route.due_ms = p->now_ms;
@@ -60,6 +63,9 @@ static void ask(struct once_caller *c)
                   WORKER_LOCK_GROUP, "key", json_sprintf("k%u", c->run.key));
     if (c->run.epoch != 0) {
         relay_route_put(body, "epoch", json_integer((json_int_t)c->run.epoch));
+    }
+    if (begins && c->run.backs_off) {
+        relay_route_put(body, "backoff_ms", json_integer(ONCE_BACKOFF_MS));
     }
     if (begins) {
         relay_route_put(body, "attempts", json_integer(ONCE_ATTEMPTS));
@@ -86,7 +92,13 @@ void once_caller_take(struct once_caller *c, const struct process_input *in)
         return;
     }
     const char *status = relay_route_text(answer.json, "status");
-    if (lacks_space(answer.json)) {
+    const uint64_t retry_ms = relay_route_number(answer.json, "retry_ms");
+    if (retry_ms != 0 && answer.status == ROUTE_OK) {
+        once_oracle_paused(oracle_of(c), &c->run, retry_ms);
+    }
+    if (retry_ms != 0 && c->phase == ONCE_FINISHES) {
+        once_oracle_throttled(oracle_of(c), &c->run);
+    } else if (lacks_space(answer.json)) {
         once_oracle_no_space(oracle_of(c), &c->run, c->phase != ONCE_BEGINS);
     } else if (answer.status != ROUTE_OK) {
         p->world->coverage.once_fenced += answer.status == ROUTE_CONFLICT;

@@ -6,7 +6,8 @@
  *
  * Without the lock, it sometimes asks for a key's status. Some keys are old,
  * and some runs fail. Unlike a library, it repeats its requests after its right
- * has ended, and sometimes releases the lock before `finish`. */
+ * has ended, asks again during a backoff, and sometimes releases the lock
+ * before `finish`. */
 #ifndef SIM_LIBRARY_ONCE_CALLER_H
 #define SIM_LIBRARY_ONCE_CALLER_H
 

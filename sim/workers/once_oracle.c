@@ -3,6 +3,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "domain/jobs.h"
 #include "sim/relay/server.h"
 
 /* A run of a minute then has more keys than a job lists. */
@@ -12,15 +13,21 @@ struct key_record {
     uint64_t epochs[ONCE_ATTEMPTS]; /* of each attempt; 0: none is known */
     uint64_t finished_epoch;        /* of the acknowledged success; 0: none */
     uint64_t finished_us;           /* when a caller first knew; 0: none does */
-    uint32_t asked_n;               /* holders that may have used an attempt */
-    bool worked;                    /* a run has succeeded */
-    bool failed;                    /* an answer has said so */
-    bool no_space;                  /* the last holder couldn't begin */
+    uint64_t
+        failure_us;    /* when the first attempt's work failed; 0: it hasn't */
+    uint64_t retry_us; /* when a caller with backoff began the second attempt */
+    bool failure_recorded;
+    uint32_t begins_before_n; /* the job's, when the key was first asked for */
+    uint32_t asked_n;         /* holders that may have used an attempt */
+    bool worked;              /* a run has succeeded */
+    bool failed;              /* an answer has said so */
+    bool no_space;            /* the last holder couldn't begin */
 };
 
 struct once_oracle {
     struct sim_world *world;
     uint32_t key;
+    uint32_t begins_n; /* by holders, for all keys */
     struct key_record keys[ONCE_KEYS_MAX];
 };
 
@@ -48,7 +55,39 @@ uint32_t once_oracle_key(struct once_oracle *o, bool advances)
 
 void once_oracle_asks(struct once_oracle *o, const struct once_run *run)
 {
-    o->keys[run->key].asked_n += run->epoch != 0;
+    struct key_record *k = &o->keys[run->key];
+    if (k->asked_n == 0) {
+        k->begins_before_n = o->begins_n;
+    }
+    k->asked_n += run->epoch != 0;
+    o->begins_n += run->epoch != 0;
+}
+
+/* W18. Cluster time follows the Raft leader's clock, which may run fast. */
+static void check_pause(struct once_oracle *o, uint32_t key)
+{
+    const struct key_record *k = &o->keys[key];
+    const uint64_t least_us = (ONCE_BACKOFF_MS - 2) * SIM_MS *
+                              UINT64_C(1000000) /
+                              (UINT64_C(1000000) + o->world->drift_ppm);
+    if (k->failure_recorded && k->retry_us != 0 &&
+        k->retry_us < k->failure_us + least_us) {
+        sim_world_fail(o->world, SIM_UNSAFE, "W18",
+                       "key %u runs again within %u ms of its failure", key,
+                       ONCE_BACKOFF_MS);
+    }
+}
+
+void once_oracle_paused(struct once_oracle *o, const struct once_run *run,
+                        uint64_t retry_ms)
+{
+    o->world->coverage.once_paused++;
+    if (!run->backs_off || o->keys[run->key].failure_us == 0 ||
+        retry_ms > ONCE_BACKOFF_MS) {
+        sim_world_fail(o->world, SIM_UNSAFE, "W18",
+                       "key %u must wait for %llu ms, without such a backoff",
+                       run->key, (unsigned long long)retry_ms);
+    }
 }
 
 /* W14 */
@@ -89,6 +128,12 @@ static void on_begun(struct once_oracle *o, const struct once_run *run,
     k->epochs[attempt - 1] = run->epoch;
     k->no_space = false;
     o->world->coverage.once_retries += attempt > 1;
+    /* The archive doesn't know when a run failed. */
+    if (attempt == 2 && run->backs_off &&
+        o->begins_n - k->begins_before_n <= JOBS_RUNS_MAX) {
+        k->retry_us = o->world->now_us;
+        check_pause(o, run->key);
+    }
     check_last(o, run->key);
 }
 
@@ -128,7 +173,11 @@ void once_oracle_answered(struct once_oracle *o, const struct once_run *run,
 
 void once_oracle_worked(struct once_oracle *o, const struct once_run *run)
 {
-    o->keys[run->key].worked |= !run->fails;
+    struct key_record *k = &o->keys[run->key];
+    k->worked |= !run->fails;
+    if (run->fails && run->epoch == k->epochs[0]) {
+        k->failure_us = o->world->now_us;
+    }
 }
 
 void once_oracle_recorded(struct once_oracle *o, const struct once_run *run)
@@ -139,7 +188,18 @@ void once_oracle_recorded(struct once_oracle *o, const struct once_run *run)
         k->finished_epoch = run->epoch;
         note_finished(o, k);
         check_last(o, run->key);
+    } else if (run->epoch == k->epochs[0]) {
+        k->failure_recorded = true;
+        check_pause(o, run->key);
     }
+}
+
+void once_oracle_throttled(struct once_oracle *o, const struct once_run *run)
+{
+    sim_world_fail(o->world, SIM_NOT_LIVE, "W16",
+                   "key %u has run under epoch %llu, but the write rate limit "
+                   "refuses its outcome",
+                   run->key, (unsigned long long)run->epoch);
 }
 
 void once_oracle_no_space(struct once_oracle *o, const struct once_run *run,

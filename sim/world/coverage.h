@@ -260,6 +260,7 @@
     X(lock_tries_refused)                                                      \
     X(once_finished)                                                           \
     X(once_skipped)                                                            \
+    X(once_paused)                                                             \
     X(once_retries)                                                            \
     X(once_failed)                                                             \
     X(once_fenced)                                                             \

@@ -35,6 +35,23 @@ class Jobs:
         self.ask('finish', job=job, epoch=epoch, key=begun['key'])
 
 
+def begin_reports_backoff_busy_and_warnings(lab: Lab) -> None:
+    jobs = Jobs(lab)
+    call = {'job': 'migrate', 'key': 'v42'}
+    first = jobs.lock('migrate')
+    jobs.ask('begin', epoch=first['epoch'], **call)
+    jobs.ask('finish', epoch=first['epoch'], error='down', **call)
+    jobs.relay.ok('/v1/sessions', op='close', session=first['session'])
+    epoch = jobs.lock('migrate')['epoch']
+    paused = jobs.ask('begin', epoch=epoch, backoff_ms=DAY_MS, **call)
+    assert paused['status'] == 'due' and 0 < paused['retry_ms'] <= DAY_MS, paused
+    equal('a released library', jobs.ask('begin', **call),
+          {'status': 'due', 'key': 'v42', 'attempt': 2})
+    other = jobs.ask('begin', job='migrate', key='v42 ', epoch=epoch)
+    equal('codes', [one['code'] for one in other['warnings']], ['key_spelling'])
+    assert jobs.ask('begin', **call)['busy']
+
+
 def runs_over_http(lab: Lab) -> None:
     jobs = Jobs(lab)
     now_ms = int(time.time()) * 1000
@@ -193,7 +210,8 @@ def an_end_is_recorded_late_or_reported(lab: Lab) -> None:
 
 
 if __name__ == '__main__':
-    run([runs_over_http, records_and_the_alert_outlast_a_restart,
+    run([begin_reports_backoff_busy_and_warnings,
+         runs_over_http, records_and_the_alert_outlast_a_restart,
          one_of_three_commands_runs, a_waiting_command_takes_over,
          a_json_file_is_json_for_the_libraries,
          an_end_is_recorded_late_or_reported])

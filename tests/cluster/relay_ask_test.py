@@ -312,5 +312,27 @@ def permissions(lab):
     equal('keys', relay.ok('/v1/state', op='list', user='alice'), {'keys': []})
 
 
+def a_repeat_confirms_only_what_was_sent(lab):
+    cluster = lab.cluster(size=1)
+    relay = DescribedGateway(lab, cluster, ttl_ms=60000).start()
+    page = Page(lab, relay, 'laptop')
+    message = {'user': 'alice', 'to': 'leader', 'id': 'first', 'data': 'first'}
+    until('a leader', lambda: relay.post('/v1/send', message)[0] == 200)
+    # The node records the id after the relay has given up.
+    late = dict(message, id='late', data='late')
+    node = cluster.leader()
+    node.process.signal(signal.SIGSTOP)
+    equal('no answer', refusal(relay, '/v1/send', **late), (503, 'UNKNOWN'))
+    node.process.signal(signal.SIGCONT)
+    status = relay.post('/v1/send', late)[0]
+    lab.baton(cluster, 'quota', 'set', 'acme', 'writes_per_second=1')
+    last = dict(message, id='last', data='last')
+    relay.ok('/v1/send', **last)
+    assert relay.ok('/v1/send', **last)['repeated']
+    until('the last one arrives', lambda: 'last' in page.data('message'))
+    equal('the repeat', status, 200 if 'late' in page.data('message') else 504)
+
+
 if __name__ == '__main__':
-    run([leaders, without_a_majority, pages, permissions])
+    run([leaders, without_a_majority, pages, permissions,
+         a_repeat_confirms_only_what_was_sent])

@@ -8,11 +8,14 @@
  * sends it to one tab that is connected now. With `wait_ms` it's a *request*,
  * and the job waits for the page's answer.
  *
- *   find_tab() --> record_id() --> send_now() --> await_page()
+ *   find_tab() --> record_id() --> send_now() --> await_page() --> a receipt
+ *                       '-- a repeat --> check_receipt()
  *
  * A retry may reach another relay, and find another leader. So only the cluster
  * can recognize a repeated direct message: record_id() uses the message's id as
- * that of a write to a hidden key. */
+ * that of a write to a hidden key. But a relay can fail between recording the
+ * id and sending. So a repeat succeeds only if the first attempt has left a
+ * *receipt* in the cluster. */
 #include <inttypes.h>
 #include <stdio.h>
 #include <stdlib.h>
@@ -22,12 +25,17 @@
 
 #include "client/calls/calls.h"
 #include "client/system.h"
+#include "domain/receipt.h"
 #include "relay/api/routes/routes.h"
 
 /* The hidden key for record_id(). It expires, so that it doesn't count against
  * an idle user's limits forever. */
 #define SENT_KEY    HUB_OWN_KEYS "sent"
 #define SENT_KEY_MS 3600000
+/* A repeat may overtake the first attempt's receipt, so it looks several times.
+ */
+#define RECEIPT_CHECKS_MAX 4
+#define RECEIPT_PAUSE_MS   150
 /* The browser's library cuts the text of a handler's error to this length. */
 #define REASON_BYTES 1000
 
@@ -331,6 +339,71 @@ static void answer_of_page(struct backend_job *job, const Pb__Delivery *d)
     }
 }
 
+/* --- direct messages: receipts -------------------------------------------- */
+
+/* With `only_checks`, the write has a condition that always fails. It then
+ * succeeds only as a repeat of the real receipt. */
+static enum baton_status submit_receipt(const struct backend_job *job,
+                                        const struct baton_call *call,
+                                        bool only_checks)
+{
+    Pb__WriteOrder order = PB__WRITE_ORDER__INIT;
+    order.writer = order_name(job->request.id, RECEIPT_KEY);
+    order.sequence = 1;
+    order.since = job->send.id_revision;
+    const struct baton_write write = {.scope = job_group(job),
+                                      .key = RECEIPT_KEY,
+                                      .conditional = only_checks,
+                                      .expected = only_checks ? UINT64_MAX : 0};
+    return ops_delete(job->client->baton,
+                      (struct ops_ordered){.call = call, .order = &order},
+                      &write, NULL);
+}
+
+/* A lost receipt only makes a repeat end with UNKNOWN. */
+static void on_receipt_left(struct waiter *w, const struct baton_reply *reply)
+{
+    (void)w;
+    (void)reply;
+}
+
+/* The caller's answer doesn't wait for the receipt. */
+static void leave_receipt(const struct backend_job *job)
+{
+    struct waiter *w = &job->backend->receipts;
+    const struct baton_call call = waiter_call(w, on_receipt_left);
+    waiter_submitted(w, submit_receipt(job, &call, false));
+}
+
+static bool check_receipt(struct backend_job *job, uint64_t now_ms);
+
+static void on_receipt_checked(struct waiter *w,
+                               const struct baton_reply *reply)
+{
+    struct backend_job *job = job_of(w);
+    if (reply->status == BATON_OK) {
+        answer_sent(job, true);
+    } else if (++job->send.checks_n < RECEIPT_CHECKS_MAX &&
+               !wait_is_cancelled(job)) {
+        wait_for(job, check_receipt, client_now_ms() + RECEIPT_PAUSE_MS);
+    } else {
+        job_fail_with_code(
+            job, 504, status_name(BATON_UNKNOWN),
+            "an earlier attempt has used this id, but may not have sent the "
+            "message: to send it again, use a new id");
+    }
+}
+
+static bool check_receipt(struct backend_job *job, uint64_t now_ms)
+{
+    if (now_ms < job->wait.due_ms) {
+        return false;
+    }
+    const struct baton_call call = job_call(job, on_receipt_checked);
+    waiter_submitted(&job->waiter, submit_receipt(job, &call, true));
+    return true;
+}
+
 /* --- direct messages: steps, the last one first --------------------------- */
 
 /* Waits until the message has left this relay, or until the page has answered
@@ -341,6 +414,9 @@ static bool await_page(struct backend_job *job, uint64_t now_ms)
     const struct hub_subscription *subscription = job->wait.subscription;
     const Pb__Delivery *answer =
         hub_subscription_answer(wait_hub(job), subscription);
+    /* A caller that has left will repeat its message, and needs the receipt. */
+    const bool cancelled =
+        is_request(job) ? wait_is_cancelled(job) : job->backend->stopping;
     if (answer != NULL) {
         answer_of_page(job, answer);
     } else if (subscription->awaited_n == 0 &&
@@ -348,8 +424,11 @@ static bool await_page(struct backend_job *job, uint64_t now_ms)
         job_fail_with_code(job, 502, status_name(subscription->status),
                            subscription->message);
     } else if (subscription->awaited_n == 0) {
+        if (job->send.caller_gave_id) {
+            leave_receipt(job);
+        }
         answer_sent(job, false);
-    } else if (now_ms >= job->wait.due_ms || wait_is_cancelled(job)) {
+    } else if (now_ms >= job->wait.due_ms || cancelled) {
         job_fail_with_code(
             job, 504, status_name(BATON_UNKNOWN),
             job->backend->stopping
@@ -395,6 +474,7 @@ static void on_id_recorded(struct backend_job *job,
         return;
     }
     const bool repeated = reply->detail == 1;
+    job->send.id_revision = reply->revision;
     if (!repeated) {
         wait_for(job, send_recorded, 0);
     } else if (is_request(job)) {
@@ -402,7 +482,7 @@ static void on_id_recorded(struct backend_job *job,
                  "a request had this id before, and may have been done; its "
                  "answer isn't kept");
     } else {
-        answer_sent(job, true);
+        wait_for(job, check_receipt, 0);
     }
 }
 

@@ -321,6 +321,9 @@ static void put_session(struct json_writer *w, const struct session_op *op)
         const struct baton_reply failure = failure_of(op);
         json_put_text(w, "error", status_name(failure.status));
         json_put_text(w, "message", failure.message);
+        if (op->retry_ms != 0) {
+            json_put_number(w, "retry_ms", op->retry_ms);
+        }
         return;
     }
     http_session_answered(op->watch.session);
@@ -396,6 +399,8 @@ void sessions_answer(struct session_job *request)
         const struct baton_reply failure = failure_of(failed);
         if (found_held(failed)) {
             (void)job_refused(job, &failure);
+        } else if (failed->retry_ms != 0) {
+            job_throttled(job, failure.message, failed->retry_ms);
         } else {
             job_fail(job, failure.status, failure.message);
         }

@@ -145,6 +145,7 @@ static bool end_if_refused(struct session_op *op,
              "this relay had lost the cluster: try again");
     } else {
         fail(op, reply->status, reply->message);
+        op->retry_ms = backend_retry_ms(op->client, reply);
     }
     return true;
 }
@@ -512,6 +513,14 @@ static void on_acted(struct waiter *w, const struct baton_reply *reply)
         } else if (!end_if_refused(op, reply)) {
             op->stage = STAGE_ENDED;
         }
+        return;
+    }
+    /* LIMIT would deny the effect of the request's earlier commands. */
+    if (reason_is_throttle(reply->reason) &&
+        (op->acted || session_op_params(op)->op == OP_OPEN)) {
+        fail(op, BATON_UNKNOWN,
+             "the namespace's write rate allowed only a part of this request: "
+             "repeat it");
         return;
     }
     /* A yield that comes after the hand-off's end is no error. A confirmation

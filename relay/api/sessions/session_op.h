@@ -126,6 +126,7 @@ struct session_op {
     /* Allocated in STAGE_FAILED. It has only a status, a message, and perhaps
      * REASON_HELD. */
     struct baton_reply *failure;
+    uint32_t retry_ms; /* not 0: the failure is a rate limit */
 };
 
 /* A request to /v1/sessions, from its start until its answer. */
