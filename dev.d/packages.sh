@@ -200,6 +200,13 @@ need_postgres() {
     ln -s "usr/lib/postgresql/$version/bin" "$folder/bin"
 }
 
+# The schedulers of docs/build/schedulers.md. Installing cron would start it.
+need_schedulers() {
+    need_packages "${SCHEDULER_PACKAGES[@]}"
+    [[ -x build/cron/usr/sbin/cron ]] || unpack_package cron build/cron
+    need_modules tests/schedulers
+}
+
 # Debian 12 has no Valkey. Where none can be had, its test is skipped.
 need_valkey() {
     local folder=$PWD/build/valkey

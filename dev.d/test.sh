@@ -32,7 +32,8 @@ prepare_tests() {
     elif [[ " $* " =~ \ --(all|slow|full)\  ]]; then
         need_node "${packages[@]}" "${TEST_PACKAGES[@]}" \
             "${BROWSER_PACKAGES[@]}" "${WEB_PACKAGES[@]}" \
-            "${FAULT_PACKAGES[@]}" "${DEPLOY_PACKAGES[@]}" "${SDK_PACKAGES[@]}"
+            "${FAULT_PACKAGES[@]}" "${DEPLOY_PACKAGES[@]}" \
+            "${SDK_PACKAGES[@]}" "${SCHEDULER_PACKAGES[@]}"
     else
         need_node "${packages[@]}" "${WEB_PACKAGES[@]}"
     fi

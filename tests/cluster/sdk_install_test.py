@@ -154,7 +154,7 @@ def follow_nightly(desk, folder):
     for start in starts:
         made = desk.shell(folder, start + start + show)
         equal(start, re.findall(r'page (\d) under', made.stdout), list('01234'))
-        assert re.search(r'^(acme/)?report .*finished', made.stdout, re.M), made
+        assert re.search(r'^(jobs/)?report .*finished', made.stdout, re.M), made
         assert not re.search('Traceback|Error', made.stderr), made
     sys.stdout.write('ok nightly\n')
     # These come afterwards, because one builds the same program.
@@ -171,7 +171,7 @@ def follow_lock(desk, folder):
         equal(start, made.stdout.split(), ['migrating'] + ['serving'] * 3)
     (folder / 'lock.py').write_text(blocks(page, 'python')[-1])
     made = desk.shell(folder, 'python3 lock.py\n'
-                      'baton elect acme/reindex -- python3 lock.py')
+                      'baton elect jobs/reindex -- python3 lock.py')
     assert re.fullmatch(r'reindexing under epoch \d+\nanother replica .*\n',
                         made.stdout), made
     sys.stdout.write('ok lock\n')
@@ -292,7 +292,7 @@ def follow_partitions(desk):
 
 def from_empty_folders(lab):
     desk = Desk(lab)
-    folder = install_for_guide(desk, 'acme')
+    folder = install_for_guide(desk, 'jobs')
     with concurrent.futures.ThreadPoolExecutor(2) as pool:
         for done in [pool.submit(follow_partitions, desk)] + [
                 pool.submit(follow, desk, folder)
