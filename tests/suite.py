@@ -214,6 +214,21 @@ def checks() -> list[Test]:
           for name in catalog.examples())]
 
 
+def trace_tests() -> list[Test]:
+    """The server libraries replay tests/sdk/traces/ on a fake clock."""
+    return [
+        script('traces/python', QUICK, 'tests/sdk/replay.py',
+               read=read_exit_code),
+        Test('traces/node', QUICK,
+             [[PYTHON, '-c', 'import workers; workers.build_node()'],
+              ['node', 'tests/sdk/replay.mjs']], read_exit_code,
+             env={'PYTHONPATH': ROOT + '/tests/sdk'},
+             needs=['modules sdk/node']),
+        Test('traces/go', FULL,
+             [['env', '-C', 'sdk/go', 'go', 'test', '-count=1', './...']],
+             read_exit_code, env={'GOPROXY': 'off'}, needs=['sdk'])]
+
+
 def simulation(title: str, tier: str, program: str, line: str,
                **more: Any) -> Test:
     return Test(title, tier, [[program, *line.split()]], read_exit_code,
@@ -351,8 +366,9 @@ def browser_tests(variant: str, options: Namespace) -> list[Test]:
 def all_tests(options: Namespace) -> list[Test]:
     servers = ('coverage' if options.coverage
                else 'debug' if options.debug else 'release')
-    tests = (c_tests(options) + checks() + simulator_tests(options)
-             + cluster_tests(servers) + browser_tests(servers, options))
+    tests = (c_tests(options) + checks() + trace_tests()
+             + simulator_tests(options) + cluster_tests(servers)
+             + browser_tests(servers, options))
     for test in tests:
         if test.tier != QUICK:
             test.needs = ['test_tools', *test.needs]

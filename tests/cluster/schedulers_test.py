@@ -14,9 +14,10 @@ from lab import Lab, run
 from manual_blocks import ROOT
 from postgres import Server, Session
 
-sys.path.append(str(ROOT / 'tests/schedulers'))
+sys.path += [str(ROOT / 'tests' / name) for name in ('schedulers', 'sdk')]
 from replicas import (REPLICAS_N, TABLE, Celery, Cron, NodeCron,  # noqa: E402
                       Replicas)
+from workers import build_node  # noqa: E402
 
 PATIENCE_S = 360
 TABLES = '''CREATE TABLE attempts (job text, began timestamptz);
@@ -96,8 +97,7 @@ def can_run_cron() -> bool:
 
 
 def effects_appear_once_or_failures_show(lab: Lab) -> None:
-    subprocess.run(['npm', 'run', '--silent', 'prepare'], check=True,
-                   cwd=ROOT / 'sdk/node')
+    build_node()
     cluster = lab.cluster(size=1)
     relay = Gateway(lab, cluster).start()
     with Server() as url:

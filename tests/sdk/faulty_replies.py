@@ -1,11 +1,14 @@
 """A proxy that spoils the nth reply to one worker."""
 from __future__ import annotations
 
+import contextlib
 import enum
 import itertools
 import json
 import select
+import threading
 import time
+from collections.abc import Callable, Iterator
 from typing import Any
 
 from gateway import Gateway
@@ -21,7 +24,7 @@ class Fault(enum.Enum):
     DROPPED = 'the connection closes instead of the reply'
     REPLACED = "a load balancer's 502 replaces the reply"
     DELAYED = 'the reply is late'
-    DROPPED_AT_QUOTA = 'the reply is dropped, at one write a second'
+    DROPPED_AT_QUOTA = 'the reply is dropped, and a write quota begins'
     DROPPED_THEN_FULL = 'the reply is dropped, and the retry gets a final 429'
     DROPPED_THEN_DOWN = 'the reply is dropped, and the relay is down'
 
@@ -44,6 +47,7 @@ class Plan:
 
 class Spoiling(Forwarding):
     server: FaultyProxy
+    wbufsize = -1  # sends each reply in one packet, which saves CPU time
 
     def forward(self, place: str, path: str, asked: bytes) -> None:
         plan, request = self.server.plan, json.loads(asked)
@@ -70,6 +74,9 @@ class Spoiling(Forwarding):
         if plan.fault is Fault.RATE_LIMITED:
             self.refuse(429, 'LIMIT', 'too many writes', retry_ms=50)
             return
+        with self.server.lock:
+            if plan.fault is Fault.DROPPED_AT_QUOTA and plan is self.server.plan:
+                self.server.set_quota(1)
         reply = self.ask_relay(path, asked)
         if plan.fault is Fault.REPLACED:
             self.answer(502, b'<h1>Bad Gateway</h1>')
@@ -85,6 +92,20 @@ class Spoiling(Forwarding):
 
 
 class FaultyProxy(Proxy):
-    def __init__(self, relay: Gateway) -> None:
+    def __init__(self, relay: Gateway,
+                 set_quota: Callable[[object], None]) -> None:
+        self.set_quota = set_quota
+        self.lock = threading.Lock()  # so that no quota outlasts its plan
         self.plan: Plan | None = None
         super().__init__(relay, Spoiling)
+
+    @contextlib.contextmanager
+    def following(self, plan: Plan) -> Iterator[None]:
+        self.plan = plan
+        try:
+            yield
+        finally:
+            with self.lock:
+                self.plan = None
+            if plan.fault is Fault.DROPPED_AT_QUOTA and plan.victim:
+                self.set_quota('none')

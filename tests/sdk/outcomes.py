@@ -6,7 +6,6 @@ a fault, and then looks for the effect without any fault."""
 from __future__ import annotations
 
 import contextlib
-from collections.abc import Iterator
 from typing import Any
 
 from crew import EXPIRY_S, Crew, Lead, token, until
@@ -26,7 +25,7 @@ class Caller:
     def __init__(self, crew: Crew, language: str, namespace: str) -> None:
         self.crew, self.namespace = crew, namespace
         self.token = token(ns=namespace)
-        self.proxy = FaultyProxy(crew.relay)
+        self.proxy = FaultyProxy(crew.relay, self.set_quota)
         self.worker = crew.hire(language, self.proxy.url, bearer=self.token,
                                 IMPATIENT='1', REPORTS='1')
 
@@ -43,18 +42,8 @@ class Trial:
         self.group = '%s-%s-%s-%d' % (self.worker.name, name,
                                       plan.fault.name.lower(), plan.n)
 
-    @contextlib.contextmanager
-    def fault(self) -> Iterator[None]:
-        at_quota = self.plan.fault is Fault.DROPPED_AT_QUOTA
-        if at_quota:
-            self.caller.set_quota(1)
-        self.caller.proxy.plan = self.plan
-        try:
-            yield
-        finally:
-            self.caller.proxy.plan = None
-            if at_quota:
-                self.caller.set_quota('none')
+    def fault(self) -> contextlib.AbstractContextManager[None]:
+        return self.caller.proxy.following(self.plan)
 
     def post(self, route: str, **body: object) -> Record:
         """Asks the relay directly."""
@@ -135,7 +124,8 @@ def save(trial: Trial) -> None:
             'term', of=holder.n, name='save', value='half'))
     # The library's own close would pass the state on, even if it isn't saved.
     trial.post('sessions', op='close', session=next(
-        one['session'] for one in trial.plan.requests if one['op'] == 'save'))
+        one['session'] for one in trial.plan.requests
+        if one.get('op') == 'save'))
     successor = trial.worker.lead(trial.group)
     inherited = successor.leads(EXPIRY_S).get('state')
     successor.end().ends()

@@ -50,6 +50,8 @@ def a_lost_lock(crew: Crew, language: str, group: str) -> None:
         name = '%s-%s' % (group, handle)
         holder = worker.lead(name, safe=True, handle=handle, quits=True)
         holder.leads()
+        worker.lead(name, device='successor')
+        crew.joined(name, 2)
         worker.order('call', name='demote', args=[name, 'stuck'])
         equal('its end', holder.ends(), 'lost')
 

@@ -76,10 +76,12 @@ another has the baton, or `cancelled`, or `other`.
     OWN_CLIENT   the app's own agent or HTTP client: `plain`, or Go's `default`
 """
 import collections
+import fcntl
 import functools
 import itertools
 import json
 import os
+import pathlib
 import re
 import subprocess
 import sys
@@ -102,10 +104,22 @@ def now_us():
     return time.clock_gettime_ns(time.CLOCK_BOOTTIME) // 1000
 
 
+def build_node():
+    """Leaves a current build alone, because another test may be loading it."""
+    folder = pathlib.Path(ROOT, 'sdk', 'node')
+    with open(folder / 'tsconfig.json', 'rb') as settings:
+        fcntl.flock(settings, fcntl.LOCK_EX)
+        sources = [settings.name, *folder.glob('src/**/*.ts')]
+        built = folder / 'dist/index.js'
+        if not built.exists() or os.path.getmtime(built) < max(
+                map(os.path.getmtime, sources)):
+            subprocess.run(['npm', 'run', '--silent', 'prepare'], check=True,
+                           cwd=folder)
+
+
 @functools.cache
 def build():
-    subprocess.run(['npm', 'run', '--silent', 'prepare'], check=True,
-                   cwd=os.path.join(ROOT, 'sdk', 'node'))
+    build_node()
     subprocess.run(['go', 'build', '-buildvcs=false', '-o', GO_WORKER],
                    cwd=HERE, check=True, env=dict(os.environ, GOPROXY='off'))
 
