@@ -37,7 +37,7 @@ function work(term) {
 /** The exit comes when the library begins its next request. */
 function returnAndExit(run) {
   process.on("exit", () => console.error(run.right() > 0));
-  Route.prototype.call = () => process.exit();
+  Route.prototype.post = () => process.exit();
 }
 
 const orders = {

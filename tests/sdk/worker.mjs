@@ -50,6 +50,18 @@ async function work(order, term) {
   terms.set(`${n}/0`, term);
   note("begins", n, { ...names, slot, key, attempt, state: term.state });
   term.state = state ?? term.state;
+  if (order.nested) {
+    await baton.lock(group, () => {});
+  }
+  if (order.block_ms) {
+    const cell = new Int32Array(new SharedArrayBuffer(4));
+    Atomics.wait(cell, 0, 0, order.block_ms);
+    note("right_ends", n, names);
+    if (order.fails) {
+      throw new Error("the work fails");
+    }
+    return;
+  }
   const wake = new AbortController();
   term.signal.addEventListener("abort", () => wake.abort());
   ends.set(n, (left) => {
@@ -59,10 +71,13 @@ async function work(order, term) {
   });
   try {
     while (!ended && now() < last) {
+      if (order.quits && !term.right()) {
+        return;
+      }
       term.check();
       const until_us = now() + Math.floor(term.right() * 1000);
       note("right", n, { ...names, from_us: now(), until_us, by: "right()" });
-      const pauseMs = job && hold_ms ? hold_ms : Infinity;
+      const pauseMs = (job || order.safe) && hold_ms ? hold_ms : Infinity;
       await sleep(Math.min(options.ttlMs / 40, pauseMs), 0, wake).catch(
         () => {},
       );
@@ -115,6 +130,13 @@ const orders = {
     const waiting = new AbortController();
     const options = { ...order.options, signal: waiting.signal };
     ends.set(order.n, () => waiting.abort({ status: "cancelled" }));
+    if (order.handle) {
+      const lock = await baton.lock(order.group, options);
+      return work(order, lock).finally(() => lock.release());
+    }
+    if (order.safe) {
+      return baton.lock(order.group, (term) => work(order, term), options);
+    }
     do {
       await baton
         .lead(order.group, (term) => work(order, term), options)
@@ -131,7 +153,10 @@ const orders = {
       signal: waiting.signal,
     };
     ends.set(order.n, () => waiting.abort({ status: "cancelled" }));
-    return baton.once(order.job, (run) => work(order, run), options);
+    const each = (run) => work(order, run);
+    return order.safe
+      ? baton.once(order.job, options, each)
+      : baton.once(order.job, each, options);
   },
   elect(order) {
     const elector = baton.elector(order.group, {

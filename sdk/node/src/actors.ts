@@ -7,6 +7,7 @@ import type { Worker } from "node:worker_threads";
 // Node's list of resources lacks the children and threads after an unref().
 const children = new Set<ChildProcess>();
 let endedThreads = 0;
+let ownThreads = 0;
 
 subscribe("child_process", (message) => {
   const child = (message as { process: ChildProcess }).process;
@@ -17,11 +18,17 @@ subscribe("worker_threads", (message) => {
   (message as { worker: Worker }).worker.once("exit", () => endedThreads++);
 });
 
+/** A thread of the library does none of the app's work. */
+export function noteOwnThread(thread: Worker): void {
+  ownThreads++;
+  thread.once("exit", () => ownThreads--);
+}
+
 /**
- * Node counts its threads, so a new one gets this id only if all others have
- * ended. That also covers those that are older than this module.
+ * Node counts its threads, so a new one gets this id only if all the app's
+ * threads have ended. That also covers those that are older than this module.
  */
-export const loneThreadId = () => endedThreads + 1;
+export const loneThreadId = () => endedThreads + ownThreads + 1;
 
 /** Linux also knows the children that are older than this module. */
 function hasChildren(): boolean {

@@ -1,9 +1,10 @@
 import { randomUUID } from "node:crypto";
 
 import { BackgroundElector } from "./elector.js";
-import { BatonError, TermEnded } from "./errors.js";
+import { BatonError } from "./errors.js";
 import { fieldOf, type Group, type Room } from "./group.js";
-import { lead, toCompletion } from "./lead.js";
+import { lead, type Work } from "./lead.js";
+import { lock } from "./lock.js";
 import { observe } from "./observe.js";
 import { Once } from "./once.js";
 import { Worker } from "./partitions.js";
@@ -45,26 +46,74 @@ export class Baton {
     work: t.Work<State, T | Promise<T>>,
     options: t.LeadOptions = {},
   ): Promise<T> {
-    const job = {
-      ...options,
-      ...fieldOf(group),
-      work: toCompletion(work as t.Work),
-    };
-    return (await lead(this.#relays, job)) as T;
+    const claim = { ...options, ...fieldOf(group) };
+    return lead(this.#relays, claim, work as Work<T>);
+  }
+
+  /**
+   * Runs `work` under a distributed lock, and returns or throws what it does.
+   * It contends with `lead`, but keeps the lock while `work` blocks the event
+   * loop, throws `TermEnded` if the lock was lost, and refuses a nested call.
+   */
+  lock<T, State = unknown>(
+    name: Group,
+    work: t.Work<State, T | Promise<T>>,
+    options?: t.LockOptions,
+  ): Promise<T>;
+  /** Takes the lock, and holds it until `release()` or the end of `await using`. */
+  lock<State = unknown>(
+    name: Group,
+    options?: t.LockOptions,
+  ): Promise<t.Lock<State>>;
+  async lock(
+    name: Group,
+    second?: t.Work | t.LockOptions,
+    options?: t.LockOptions,
+  ) {
+    if (typeof second == "function") {
+      return lock(this.#relays, { ...options, ...fieldOf(name) }, second);
+    }
+    // Otherwise the lock would be taken for good, and the work wouldn't run under it.
+    if (options !== undefined || "then" in Object(second)) {
+      throw new TypeError("expected lock(name, work, options), with a function");
+    }
+    return lock(this.#relays, { ...second, ...fieldOf(name) });
   }
 
   /**
    * Runs `work` on one of the replicas that call this with the same key or in
    * the same period. The others wait, and one takes over if it throws or dies.
-   * Throws what `work` does.
+   * Throws what `work` does, `TermEnded` if it returned after it was told to
+   * stop, and a `BatonError` with `FAILED` if no attempt is left.
    */
-  async once<T, State = unknown>(
+  once<T, State = unknown>(
+    job: string,
+    keyOrOptions: string | number | t.OnceOptions,
+    work: (run: t.Run<State>) => T | Promise<T>,
+  ): Promise<t.OnceResult<T>>;
+  /**
+   * Prefer the form with the work last. Here, any return of `work` finishes the
+   * key, and a key without attempts only has the status `failed`.
+   */
+  once<T, State = unknown>(
     job: string,
     work: (run: t.Run<State>) => T | Promise<T>,
     options: t.OnceOptions,
-  ): Promise<t.OnceResult<T>> {
-    const call = new Once<T>(this.#relays, job, options);
-    return call.run((run) => work(run as t.Run<State>));
+  ): Promise<t.OnceResult<T>>;
+  async once(job: string, second: unknown, third: unknown, more?: unknown) {
+    const safe = typeof second != "function";
+    const [which, work] = safe ? [second, third] : [third, second];
+    if (typeof work != "function" || (safe && more !== undefined)) {
+      throw new TypeError("expected once(job, key or options, work)");
+    }
+    const isKey = typeof which != "object" || which instanceof Date;
+    const options = (safe && isKey ? { key: which } : which) ?? {};
+    return new Once(this.#relays, {
+      job,
+      options: options as t.OnceOptions,
+      work: work as t.Work,
+      safe,
+    }).run();
   }
 
   /** Returns the last runs of all jobs, or of one. */
@@ -100,10 +149,9 @@ export class Baton {
     work: t.Work<State>,
     options: t.PartitionOptions = {},
   ): Promise<void> {
-    const fields = { user: group, partitions: count, work: work as t.Work };
+    const share = { ...options, user: group, partitions: count };
     while (!options.signal?.aborted) {
-      const worker = new Worker(this.#relays, { ...options, ...fields });
-      await worker.run(options.signal, new TermEnded("stopped"));
+      await new Worker(this.#relays, share, work as t.Work).run();
     }
   }
 

@@ -1,7 +1,8 @@
 import { Backoff } from "./backoff.js";
+import { deferred } from "./driver.js";
 import { TermEnded } from "./errors.js";
 import { describeScope, fieldOf, type Group } from "./group.js";
-import { lead } from "./lead.js";
+import { runTerm } from "./lead.js";
 import type { Relays } from "./relays.js";
 import { checkTimes } from "./session.js";
 import { type HeldTerm, isEndOf } from "./term.js";
@@ -54,15 +55,15 @@ export class BackgroundElector implements Elector {
     const { value, onElected, onLost, ...options } = this.#options;
     const work = async (term: HeldTerm) => {
       if (value != undefined) {
-        await term.publish(value, { signal: term.signal });
+        await this.#publish(term, value);
       }
       await this.#serve(term, { onElected, onLost });
     };
-    const job = { ...options, ...fieldOf(this.#group), work, signal };
+    const job = { ...options, ...fieldOf(this.#group), signal };
     const backoff = new Backoff();
     while (!signal.aborted) {
       try {
-        await lead(this.#relays, job);
+        await runTerm(this.#relays, job, work);
       } catch (error) {
         if (error !== signal.reason) {
           this.#relays.reportFailure(
@@ -74,6 +75,29 @@ export class BackgroundElector implements Elector {
         }
       }
     }
+  }
+
+  /** A leader without its value is better than none, so retries run in the background. */
+  async #publish(term: HeldTerm, value: unknown): Promise<void> {
+    const { signal } = term;
+    const tried = deferred<void>();
+    const keepTrying = async () => {
+      const backoff = new Backoff();
+      // A value that the callbacks have published meanwhile must stay.
+      for (let ours = 0; !signal.aborted && term.publications == ours; ours++) {
+        try {
+          return await term.publish(value, { signal });
+        } catch (error) {
+          if (backoff.failed() == 1 && !signal.aborted) {
+            const what = `publishing the value of ${describeScope(term.fence)}`;
+            this.#relays.reportFailure(what, error);
+          }
+          tried.resolve();
+          await backoff.pause(signal);
+        }
+      }
+    };
+    await Promise.race([keepTrying(), tried.promise]);
   }
 
   /** Returns when the term has ended and both callbacks have settled. */

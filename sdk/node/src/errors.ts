@@ -29,6 +29,17 @@ export class HeldError extends BatonError {
 /** An answer that is no relay's: a proxy's, or that of a wrong URL. */
 export class ForeignAnswer extends BatonError {}
 
+/** A refusal that passes: the namespace has reached its rate of writes. */
+export class RateLimited extends BatonError {
+  constructor(
+    status: string,
+    message: string,
+    readonly retryMs: number,
+  ) {
+    super(status, message, 429);
+  }
+}
+
 /** The app's function hangs, or has thrown the `cause`. */
 export class NoToken extends BatonError {
   constructor(thrown?: { cause: unknown }) {
@@ -44,7 +55,8 @@ const ABOUT_THE_REQUEST = [400, 403, 413, 414, 431];
 export const passes = (error: unknown): boolean =>
   error instanceof ForeignAnswer
     ? !ABOUT_THE_REQUEST.includes(error.code)
-    : hasCode(error, 0, 503) ||
+    : error instanceof RateLimited ||
+ hasCode(error, 0, 503) ||
       (hasCode(error, 429) && (error as BatonError).status == "BUSY");
 
 /** A proxy's codes don't count, because they say nothing about a session. */
@@ -63,6 +75,17 @@ export function messageOf(error: unknown): string {
   // The cut must not leave half of a surrogate pair.
   return Buffer.from(text.slice(0, MESSAGE_MAX)).toString();
 }
+
+/** The error of a limited wait in which no attempt has brought a decision. */
+export const unreachable = (last: unknown): BatonError =>
+  last instanceof RateLimited
+    ? last
+    : new BatonError("UNAVAILABLE", `Baton can't be reached: ${messageOf(last)}`);
+
+const MAX_RUN = "max_run";
+
+/** The end of a term at its maximum run time. */
+export const overrun = () => new TermEnded("expired", MAX_RUN);
 
 const REASONS = {
   handoff: "a successor waits",
@@ -90,6 +113,6 @@ export class TermEnded extends Error {
     /** In the words of `baton why`, such as `demoted` or `outranked`. */
     readonly why: string = USUAL_WHY[reason],
   ) {
-    super(`the term has ended: ${REASONS[reason]}`);
+    super(why == MAX_RUN ? "the work has exceeded its maximum run time" : `the term has ended: ${REASONS[reason]}`);
   }
 }

@@ -5,6 +5,7 @@ import * as https from "node:https";
 import { now } from "./clock.js";
 import { BatonError, messageOf } from "./errors.js";
 import { Resolver } from "./resolver.js";
+import { Semaphore } from "./semaphore.js";
 import type { Options } from "./types.js";
 
 /** What a relay may add to a request's own waiting, while answers are fast. */
@@ -16,10 +17,20 @@ const RECONNECT_MS = 1000;
 /** Warnings may have the app's ids, so their number has no end. */
 const WARNINGS_MAX = 1000;
 
+/** A loop over many keys or locks would repeat an alert for each of them. */
+const ALERT_MS = 60_000;
+/** A burst of thousands of locks must not open a connection for each. */
+const CONCURRENCY = 64;
+
+let clients = 0;
+
 const isHttp = (url: string) => /^https?:\/\//.test(url) && URL.canParse(url);
 
 /** The shared state of a client's calls. */
 export class Relays {
+  readonly id = ++clients;
+  readonly opens = new Semaphore(CONCURRENCY);
+  readonly closes = new Semaphore(CONCURRENCY);
   readonly urls: string[];
   readonly timeoutMs: number;
   readonly token: NonNullable<Options["token"]>;
@@ -34,6 +45,8 @@ export class Relays {
   readonly #plain: http.Agent;
   readonly #secure: http.Agent;
   readonly #warnings = new Set<string>();
+  /** Until when each topic of an alert stays quiet. */
+  readonly #alerts = new Map<string, number>();
   #prefetched = false;
   #quietUntil = -Infinity;
   #reconnectAt = -Infinity;
@@ -109,6 +122,22 @@ export class Relays {
     if (!this.#warnings.has(text) && this.#warnings.size < WARNINGS_MAX) {
       this.#warnings.add(text);
       console.warn(`baton: ${text}`);
+    }
+  }
+
+  /** Warns about a job or lock. No other topic or error can suppress it. */
+  alert(message: string, { topic = message, quietMs = ALERT_MS } = {}): void {
+    if (now() < (this.#alerts.get(topic) ?? -Infinity)) {
+      return;
+    }
+    if (this.#alerts.size >= WARNINGS_MAX) {
+      this.#alerts.clear();
+    }
+    this.#alerts.set(topic, now() + quietMs);
+    if (this.#options.onError) {
+      this.report(Object.assign(new Error(message), { name: "Warning" }));
+    } else {
+      console.warn(`baton: ${message}`);
     }
   }
 

@@ -11,10 +11,12 @@ import {
   HeldError,
   NoToken,
   passes,
+  RateLimited,
 } from "./errors.js";
 import { PATIENCE_MS, type Relays } from "./relays.js";
 import { reset } from "./reset.js";
 import { Tokens } from "./tokens.js";
+import { afterUnknown } from "./unknown.js";
 import type { Abortable } from "./types.js";
 import { decode, encode } from "./wire.js";
 
@@ -29,9 +31,10 @@ const NOT_SENT = ["connect", "getaddrinfo"];
 export type Refusal = Omit<BatonError, "status"> & {
   error: string;
   held?: boolean;
+  retryMs?: number;
 };
 
-interface Attempt extends Abortable {
+export interface Attempt extends Abortable {
   /** For how long the relay itself may wait before it answers. */
   waitMs: number;
   /** The least patience beyond that. */
@@ -64,6 +67,7 @@ export class Route {
   #timeouts = 0;
   #refusals = 0;
   #tokenRefused = false;
+  #limitedSince?: number;
 
   // Of the last attempt:
   #address?: string;
@@ -89,6 +93,31 @@ export class Route {
     route.#relay = this.#relay;
     route.#tokens = this.#tokens;
     return route;
+  }
+
+  /** Goes on from where a request on another route has left this caller's session. */
+  follow(other: Route): void {
+    this.#relay = other.#relay;
+    this.#tokens = other.#tokens;
+    this.#roundTripMs = other.#roundTripMs;
+    this.#failures = other.#failures;
+    this.#timeouts = other.#timeouts;
+    this.#refusals = other.#refusals;
+    this.#tokenRefused = other.#tokenRefused;
+  }
+
+  /** Skips the relays that other callers have left meanwhile. */
+  rejoin(): void {
+    this.#relay = this.relays.current;
+  }
+
+  get isCurrent(): boolean {
+    return this.#relay == this.relays.current;
+  }
+
+  /** Callers with the same identity are in the same namespace. */
+  get identity(): string {
+    return this.#tokens.identity;
   }
 
   /** Returns what another thread needs to go on with this route. */
@@ -151,10 +180,12 @@ export class Route {
     const sent = now();
     const limitMs = attempt.waitMs + this.#patienceMs(attempt);
     let timedOut = false;
-    const late = () => {
+    const giveUp = () => {
       timedOut = true;
       reset(request, "timeout");
     };
+    // After a blocked loop, timers fire before a waiting answer is read.
+    const late = (): void => void (timer = setTimeout(giveUp, 1));
     let timer = setTimeout(late, limitMs);
     let answer: http.IncomingMessage;
     let refusal = "";
@@ -193,6 +224,9 @@ export class Route {
 
   #refusal(code: number, said?: Refusal): BatonError {
     if (typeof said?.message == "string" && /^[A-Z_]+$/.test(said.error)) {
+      if (code == 429 && said.error == "LIMIT" && said.retryMs != undefined) {
+        return new RateLimited(said.error, said.message, said.retryMs);
+      }
       return said.held
         ? new HeldError(said.message)
         : new BatonError(said.error, said.message, code, said.revision);
@@ -243,7 +277,11 @@ export class Route {
         if (this.signal?.aborted && this.#tookMs > waitMs + SUSPECT_MS) {
           this.relays.leave(this.#relay, this.#address);
         }
-        await this.retry(error);
+        await this.retry(error).catch((refusal) => {
+          throw unknown && !this.signal?.aborted
+            ? afterUnknown(path, fields, refusal)
+            : refusal;
+        });
         if (now() >= deadline && !this.signal?.aborted) {
           throw unknown ?? error;
         }
@@ -255,6 +293,25 @@ export class Route {
     this.#hasSucceeded = this.relays.hasSucceeded = true;
     this.#failures = this.#timeouts = this.#refusals = 0;
     this.#tokenRefused = false;
+    this.#limitedSince = undefined;
+  }
+
+  /** True for a rate limit that hasn't yet lasted for the client's timeout. */
+  waitsOut(error: unknown): boolean {
+    return (
+      error instanceof RateLimited &&
+      now() - (this.#limitedSince ??= now()) < this.relays.timeoutMs
+    );
+  }
+
+  /** `retry` in the words of the state machines. */
+  async recover(error: unknown, insists = false) {
+    try {
+      await this.retry(error, insists);
+      return { failure: "retry" as const, cause: error };
+    } catch (cause) {
+      return { failure: "refused" as const, cause };
+    }
   }
 
   /**
@@ -264,6 +321,12 @@ export class Route {
   async retry(error: unknown, insists = false): Promise<void> {
     const { relays } = this;
     this.signal?.throwIfAborted();
+    if (error instanceof RateLimited) {
+      // The limit is the cluster's, so another relay wouldn't help.
+      relays.report(error);
+      const pauseMs = Math.max(error.retryMs, 10) * (1 + Math.random() / 2);
+      return sleep(Math.min(pauseMs, relays.timeoutMs), this.signal);
+    }
     if (error instanceof BatonError && error.code == 401) {
       this.#tokens.discard();
       if (!this.#tokenRefused) {

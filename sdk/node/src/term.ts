@@ -1,28 +1,19 @@
 import { now } from "./clock.js";
-import { passes, TermEnded } from "./errors.js";
-import type { Route } from "./route.js";
+import { overrun, passes, TermEnded } from "./errors.js";
+import type { Grant, Request, Result } from "./machine/session.js";
+import type { Session } from "./session.js";
 import type { Abortable, Run, Term } from "./types.js";
 import { copyBytes, isBinary, isBlob } from "./values.js";
 import type { Fields } from "./wire.js";
 
-/** A baton or a partition in a relay's answer. */
-export interface Grant extends Partial<Pick<Term, "slot" | "partition">> {
-  epoch: number;
-  state?: unknown;
-  /** True if an earlier term under this grant had one. */
-  hadState?: boolean;
-  stateBytes?: number;
-  yieldMs?: number;
-}
-
-/** What a term needs of its session. */
-export interface Holder {
-  /** Returns a route for a request beside the renewals. */
-  fork(signal?: AbortSignal): Route;
-  /** Returns the fields that name the term's scope. */
-  scopeOf(term: Term): Fields;
-  /** Sends a `save` or `publish`. */
-  write(term: Term, fields: Fields, signal?: AbortSignal): Promise<void>;
+/** What a term needs of its driver. */
+interface Holder {
+  session: Session;
+  handle: string;
+  /** The fields that name the baton, slot or partition. */
+  scope: Fields;
+  /** Updates the term without the event loop. */
+  catchUp?(): void;
 }
 
 /** Each look at the term reads the clock, because work may resume before a timer. */
@@ -32,53 +23,82 @@ export class HeldTerm implements Term {
   readonly slot: number;
   readonly partition: number;
   state: unknown;
-  /** It began with a state or has saved one, which the cluster may still have. */
-  hadState: boolean;
-  /** The work ran to completion, so a later run must not inherit its state. */
-  isFinished = false;
-  /** Records a run's end. Work that hasn't returned has exited the process. */
-  finish?: { fields: Fields; hasReturned: boolean };
+  /** The end of the maximum run time. */
+  deadline = Infinity;
+  /** Counts the calls of `publish`. */
+  publications = 0;
+  /** An app that logs a term must not log the session's handle, so it is private. */
   readonly #holder: Holder;
   #until: number;
+  #hadState: boolean;
+  #isFinished = false;
+  /** The work has taken the signal, or a call has shown it the term's end. */
+  #isWatched = false;
   /** Only the run of a job has one. */
   #key?: string;
 
-  constructor(holder: Holder, grant: Grant, until: number) {
+  constructor(holder: Holder, grant: Grant & Result & { until: number }) {
     this.#holder = holder;
     this.epoch = grant.epoch;
     this.slot = grant.slot ?? 0;
     this.partition = grant.partition ?? 0;
     this.state = grant.state;
-    this.hadState = grant.hadState || grant.state != undefined;
-    this.#until = until;
+    this.#hadState = grant.hadState || grant.state != undefined;
+    this.#until = grant.until;
   }
 
   get signal(): AbortSignal {
-    this.right();
-    return this.#controller.signal;
+    this.#isWatched = true;
+    return this.ended;
   }
 
   check(): void {
-    this.signal.throwIfAborted();
+    if (!this.right()) {
+      throw this.#controller.signal.reason;
+    }
   }
 
-  /** `time` lets thousands of terms share one reading of the clock. */
-  right(time = now()): number {
-    const left = this.#until - time;
-    if (left <= 0 && !this.#controller.signal.aborted) {
-      this.#controller.abort(new TermEnded("expired"));
+  right(): number {
+    const leftMs = this.leftMs();
+    this.#isWatched ||= !leftMs;
+    return leftMs;
+  }
+
+  /** `signal` for the library, whose looks don't count as the work's. */
+  get ended(): AbortSignal {
+    this.leftMs();
+    return this.#controller.signal;
+  }
+
+  /** Likewise for `right`. */
+  leftMs(time?: number): number {
+    this.#holder.catchUp?.();
+    time ??= now();
+    const leftMs = Math.min(this.#until, this.deadline) - time;
+    if (leftMs <= 0 && !this.#controller.signal.aborted) {
+      const isOverrun = time >= this.deadline;
+      this.#controller.abort(isOverrun ? overrun() : new TermEnded("expired"));
     }
-    return this.#controller.signal.aborted ? 0 : left;
+    return this.#controller.signal.aborted ? 0 : leftMs;
+  }
+
+  /** True if the term has ended, and the work may have returned early for that. */
+  get mayHaveSeenEnd(): boolean {
+    return this.#isWatched && !this.leftMs();
+  }
+
+  get hasOverrun(): boolean {
+    return this.deadline < Infinity && now() >= this.deadline;
   }
 
   async save(state: unknown, options?: Abortable): Promise<void> {
     const former = this.state;
     // Otherwise the hand-over would replace the progress by an older state.
     this.state = state;
-    this.hadState ||= state != undefined;
-    const fields = { op: "save", state: this.storedState ?? undefined };
+    this.#hadState ||= state != undefined;
+    const fields = { op: "save", state: this.#storedState ?? undefined };
     try {
-      await this.#holder.write(this, fields, options?.signal);
+      await this.#write(fields, options?.signal);
     } catch (error) {
       // The hand-over would refuse this state, too.
       if (!passes(error) && !options?.signal?.aborted && this.state === state) {
@@ -95,12 +115,20 @@ export class HeldTerm implements Term {
     const bytes = own.state_base64;
     this.state =
       typeof bytes == "string" ? Buffer.from(bytes, "base64") : own.state;
-    this.hadState = this.state != undefined;
+    this.#hadState = this.state != undefined;
     this.#key = key;
     return Object.assign(this, { key, attempt });
   }
 
-  get storedState(): unknown {
+  get result(): Result {
+    const stored = this.#storedState ?? undefined;
+    const isBytes = isBinary(stored) && !isBlob(stored);
+    const isEmpty = isBytes && !(stored as ArrayBuffer).byteLength;
+    const state = isEmpty ? undefined : stored;
+    return { state, hadState: this.#hadState, finished: this.#isFinished };
+  }
+
+  get #storedState(): unknown {
     const [key, state] = [this.#key, this.state];
     if (key == undefined || state == undefined) {
       return state;
@@ -112,32 +140,40 @@ export class HeldTerm implements Term {
 
   publish(value: unknown, options?: Abortable): Promise<void> {
     const fields = { op: "publish", value: value ?? null };
-    return this.#holder.write(this, fields, options?.signal);
+    this.publications++;
+    return this.#write(fields, options?.signal);
+  }
+
+  #write(request: Request, signal?: AbortSignal): Promise<void> {
+    const { session, handle, scope } = this.#holder;
+    const { partition } = scope;
+    const own = { session: handle, partition, epoch: this.epoch };
+    return session.write({ ...request, ...own }, signal);
   }
 
   async verify(options?: Abortable): Promise<boolean> {
-    const route = this.#holder.fork(options?.signal);
+    const route = this.#holder.session.route.fork(options?.signal);
     const answer = await route.call<Fields>("/v1/verify", this.fence);
+    this.#isWatched ||= !answer.valid;
     return answer.valid === true;
   }
 
-  /** An app that logs a term must not log the session's token, so it is no field. */
-  get holder(): Holder {
-    return this.#holder;
+  /** The end of the right, which lasts while the work stops. */
+  get until(): number {
+    return this.#until;
   }
 
   get fence(): Fields {
-    return { ...this.#holder.scopeOf(this), epoch: this.epoch };
+    return { ...this.#holder.scope, epoch: this.epoch };
   }
 
-  /** Unlike `right`, it stays true while the work stops. */
   get isHeld(): boolean {
     return now() < this.#until;
   }
 
   /** Work that returns after its term has ended may have stopped early. */
   noteSuccess(): void {
-    this.isFinished = this.right() > 0;
+    this.#isFinished = this.leftMs() > 0;
   }
 
   /** An earlier right holds even if a later answer gives less. */
@@ -147,24 +183,18 @@ export class HeldTerm implements Term {
 
   /** An expiry that no timer has noticed yet stays the reason. */
   end(reason: unknown): void {
-    this.right();
+    this.leftMs();
     this.#controller.abort(reason);
   }
 }
 
-/** A yield or close without a state would leave the saved one. */
-export const mustErase = ({ state, hadState }: Partial<Grant>): boolean =>
-  Boolean(hadState) &&
-  (state == undefined ||
-    (isBinary(state) && !isBlob(state) && !(state as ArrayBuffer).byteLength));
-
 /** True if the work has only passed on the end of its term. */
-export const isEndOf = (term: Term, error: unknown): boolean =>
-  term.signal.aborted && unwrapped(error, term) === term.signal.reason;
+export const isEndOf = (term: HeldTerm, error: unknown): boolean =>
+  term.ended.aborted && unwrapped(error, term) === term.ended.reason;
 
 /** Node's own functions wrap the reason of a signal. */
-export function unwrapped(error: unknown, term: Term): unknown {
+export function unwrapped(error: unknown, term: HeldTerm): unknown {
   const cause =
     error instanceof Error && error.name == "AbortError" && error.cause;
-  return cause && cause === term.signal.reason ? cause : error;
+  return cause && cause === term.ended.reason ? cause : error;
 }

@@ -8,6 +8,7 @@ import { PATIENCE_MS, type Relays } from "./relays.js";
 const FRESH_MS = 250;
 /** After this time, a call of the app's function counts as hung. */
 const HUNG_MS = 5000;
+const FLEETING = /^(exp|iat|jti|nbf)$/;
 
 /** One caller's tokens. The last one stands in while the app's function fails or hangs. */
 export class Tokens {
@@ -20,6 +21,23 @@ export class Tokens {
   get last(): string | undefined {
     const { token } = this.relays;
     return typeof token == "string" ? token.trim() : this.#last;
+  }
+
+  /**
+   * A token function may serve several namespaces, and the relay's settings say
+   * which claim names them. So this has all claims that stay with a new token.
+   */
+  get identity(): string {
+    if (this.#last == undefined) {
+      return "";
+    }
+    try {
+      const json = Buffer.from(this.#last.split(".")[1], "base64url");
+      const claims = Object.entries(JSON.parse(json.toString()));
+      return JSON.stringify(claims.filter(([name]) => !FLEETING.test(name)));
+    } catch {
+      return this.#last;
+    }
   }
 
   /** A relay has refused the last token. */

@@ -14,7 +14,7 @@ export interface Options {
   timeoutMs?: number;
   /** For your own authority or proxy. It should keep connections alive. */
   agent?: Agent;
-  /** Gets errors that the client handles. Default: the console, once in 10 s. */
+  /** Gets warnings, and errors that the client handles. Default: the console. */
   onError?: (error: unknown) => void;
 }
 
@@ -50,6 +50,21 @@ export interface LeadOptions extends WorkOptions {
   pool?: string;
 }
 
+export interface LockOptions extends LeadOptions {
+  /**
+   * After this time, the lock passes on and the call throws, even if the work
+   * hangs. Default: no limit.
+   */
+  maxRunMs?: number;
+}
+
+/** A lock that you release yourself, or with `await using`. */
+export interface Lock<State = unknown> extends Term<State> {
+  /** Throws `TermEnded` if the lock was lost meanwhile. A second call does nothing. */
+  release(): Promise<void>;
+  [Symbol.asyncDispose](): Promise<void>;
+}
+
 export interface PartitionOptions extends WorkOptions {
   /** Sets the worker's share: up to 1,000. Default: 1. */
   weight?: number;
@@ -66,19 +81,30 @@ export interface PartitionOptions extends WorkOptions {
   repartition?: boolean;
 }
 
-/** Needs `key`, `everyMs` or both. */
+/** Needs `key`, a period or both. */
 export interface OnceOptions
-  extends WorkOptions, Pick<LeadOptions, "device" | "waitMs"> {
+  extends WorkOptions, Pick<LockOptions, "device" | "waitMs" | "maxRunMs"> {
   /** Names the run alike on all replicas, such as "2027-01-31". */
   key?: string | number;
-  /** The job's period. Without `key`, the job runs once in each period. */
+  /** The job's period, such as "5m" or "1d". Without `key`, it runs once in each. */
+  every?: string;
+  /** The period as a number. */
   everyMs?: number;
-  /** The periods' time zone: its time minus UTC. Default: the local one. */
+  /** Your scheduler's time zone, such as "Europe/Berlin". Default: the local one. */
+  timeZone?: string;
+  /** A fixed time zone instead: its time minus UTC. */
   utcOffsetMs?: number;
   /** How often a key may begin, on all replicas together. Default: 3. */
   attempts?: number;
   /** Returns instead of waiting while another replica runs this key. */
   skip?: boolean;
+  /** Returns instead of waiting while any key of this job runs. */
+  skipBusy?: boolean;
+  /**
+   * The pause after a key's first failed attempt, on all replicas. It doubles up
+   * to a minute, and 0 turns it off. Default: 5,000.
+   */
+  backoffMs?: number;
 }
 
 /** The term in which a job runs. */
@@ -114,7 +140,7 @@ export interface ElectorOptions<State = unknown> extends Omit<
   LeadOptions,
   "waitMs"
 > {
-  /** Published in each term, before `onElected`. */
+  /** Published before `onElected`. If that fails, the elector leads and retries. */
   value?: unknown;
   /** May return at once, or work until the term ends. If it throws, the term ends. */
   onElected?: Work<State>;

@@ -55,7 +55,9 @@ export type LockEvent =
   | { type: "start" | "tick" | "stop" | "closed" }
   | ({ type: "answered" } & Answer)
   | { type: "failed"; failure: LockFailure }
-  | ({ type: "returned" } & Result);
+  | ({ type: "returned" } & Result)
+  // Only in Node.js: another thread has renewed while the event loop was blocked.
+  | { type: "kept"; sent: number; role: Role };
 
 export type LockAction =
   | { type: "open"; newId: boolean }
@@ -119,6 +121,9 @@ export class LockMachine {
   step(now: number, event: LockEvent): LockAction[] {
     this.#now = now;
     this.#actions = [];
+    if (this.holds && event.type == "kept") {
+      this.#takeRenewal(event.sent, event.role);
+    }
     if (this.holds && now >= this.#until) {
       this.#lose("expired");
     }
@@ -148,6 +153,13 @@ export class LockMachine {
         this.#onClosed();
     }
     return this.#actions;
+  }
+
+  /** Only for Node.js, whose exit can't wait for answers or for running work. */
+  lastRequests(result?: Result): Request[] {
+    return result && this.#roles.length
+      ? this.#handOver(result)
+      : unusedCloses(this.#roles);
   }
 
   #onAnswer(answer: Answer): void {
@@ -303,18 +315,24 @@ export class LockMachine {
   // During the term
 
   #keep({ sent, roles: [role], crowded }: Answer): void {
+    this.#takeRenewal(sent, role);
+    if (this.holds) {
+      this.#roles[0].seen = role.seen;
+      this.#proceed(crowded);
+    }
+  }
+
+  #takeRenewal(sent: number, role: Role): void {
     if (role.epoch != this.#roles[0].epoch) {
       this.#hasMoved = true;
       return this.#lose("lost", role.endReason);
     }
-    this.#roles[0].seen = role.seen;
     // An earlier right holds even if a later answer gives less.
     this.#until = Math.max(this.#until, this.timing.rightUntil(sent, role));
     this.#actions.push({ type: "extend", until: this.#until });
     if (role.yieldMs) {
       this.#endTerm("handoff", role.endReason);
     }
-    this.#proceed(crowded);
   }
 
   /** Renewals go on, because the work needs its right while it stops. */

@@ -446,7 +446,8 @@ export class PartitionsMachine {
       .map((part) => ({ ...part, ...resultOf(part.partition) }))
       .filter(needsSave)
       .map((part) => saveOf(part, part.finished));
-    return this.session ? [...saves, this.#closeRequest()] : [];
+    const close = { ...this.#closeRequest(), detach: this.#options.keep };
+    return this.session ? [...saves, close] : [];
   }
 }
 
