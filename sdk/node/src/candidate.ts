@@ -3,7 +3,13 @@ import { setMaxListeners } from "node:events";
 
 import { now } from "./clock.js";
 import { deferred, Driver } from "./driver.js";
-import { hasCode, HeldError, TermEnded, unreachable } from "./errors.js";
+import {
+  hasCode,
+  HeldError,
+  messageOf,
+  TermEnded,
+  unreachable,
+} from "./errors.js";
 import { closeAtExit, type Exiting, type LastRequests } from "./exit.js";
 import { describeScope } from "./group.js";
 import { keep, type KeptLock } from "./keeper.js";
@@ -40,7 +46,10 @@ export function checkMaxRun(ms?: number): void {
   }
 }
 
-export class Candidate extends Driver<LockEvent, LockAction> implements Exiting {
+export class Candidate
+  extends Driver<LockEvent, LockAction>
+  implements Exiting
+{
   term?: HeldTerm;
   /** The error with which a relay refused the term's last state. */
   stateRefusal?: unknown;
@@ -118,6 +127,15 @@ export class Candidate extends Driver<LockEvent, LockAction> implements Exiting 
       this.send(term ? { type: "returned", ...term.result } : { type: "stop" });
     }
     return this.done;
+  }
+
+  /** The work is done, so an error would make its caller repeat it. */
+  warnOfRefusedState(): void {
+    if (this.stateRefusal) {
+      this.route.relays.alert(
+        `${describeScope(this.#claim)} passed on without its state: ${messageOf(this.stateRefusal)}`,
+      );
+    }
   }
 
   /** Returns the error of a call that ended without a term. */

@@ -75,7 +75,9 @@ export class Baton {
     }
     // Otherwise the lock would be taken for good, and the work wouldn't run under it.
     if (options !== undefined || "then" in Object(second)) {
-      throw new TypeError("expected lock(name, work, options), with a function");
+      throw new TypeError(
+        "expected lock(name, work, options), with a function",
+      );
     }
     return lock(this.#relays, { ...second, ...fieldOf(name) });
   }

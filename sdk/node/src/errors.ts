@@ -56,7 +56,7 @@ export const passes = (error: unknown): boolean =>
   error instanceof ForeignAnswer
     ? !ABOUT_THE_REQUEST.includes(error.code)
     : error instanceof RateLimited ||
- hasCode(error, 0, 503) ||
+      hasCode(error, 0, 503) ||
       (hasCode(error, 429) && (error as BatonError).status == "BUSY");
 
 /** A proxy's codes don't count, because they say nothing about a session. */
@@ -80,7 +80,10 @@ export function messageOf(error: unknown): string {
 export const unreachable = (last: unknown): BatonError =>
   last instanceof RateLimited
     ? last
-    : new BatonError("UNAVAILABLE", `Baton can't be reached: ${messageOf(last)}`);
+    : new BatonError(
+        "UNAVAILABLE",
+        `Baton can't be reached: ${messageOf(last)}`,
+      );
 
 const MAX_RUN = "max_run";
 
@@ -113,6 +116,10 @@ export class TermEnded extends Error {
     /** In the words of `baton why`, such as `demoted` or `outranked`. */
     readonly why: string = USUAL_WHY[reason],
   ) {
-    super(why == MAX_RUN ? "the work has exceeded its maximum run time" : `the term has ended: ${REASONS[reason]}`);
+    super(
+      why == MAX_RUN
+        ? "the work has exceeded its maximum run time"
+        : `the term has ended: ${REASONS[reason]}`,
+    );
   }
 }

@@ -110,7 +110,5 @@ async function release({ candidate, term }: Held): Promise<void> {
   if (outcome == "lost" || outcome == "expired") {
     throw new TermEnded(outcome);
   }
-  if (candidate.stateRefusal) {
-    throw candidate.stateRefusal;
-  }
+  candidate.warnOfRefusedState();
 }

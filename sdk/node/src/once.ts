@@ -119,9 +119,10 @@ export class Once<T> extends Driver<RunEvent, RunAction> {
     const key = this.#key;
     switch (outcome) {
       case "succeeded":
-        if (this.#lock?.stateRefusal) {
-          throw this.#lock.stateRefusal;
+        if (this.#lock!.stateRefusal && !this.#call.safe) {
+          throw this.#lock!.stateRefusal;
         }
+        this.#lock!.warnOfRefusedState();
         return { ran: true, status: "finished", key, value: this.#value as T };
       case "failed":
         this.#noteNoAttemptLeft();
@@ -141,7 +142,10 @@ export class Once<T> extends Driver<RunEvent, RunAction> {
       case "held":
         throw this.#lock!.errorOf("held");
       case "unavailable":
-        throw this.#lockError ?? unreachable(this.#requestError);
+        throw (
+          this.#lockError ??
+          unreachable(this.#requestError ?? "no relay has recorded the run")
+        );
       case "refused":
         throw this.#lockError ?? this.#requestError;
       case "cancelled":
@@ -202,7 +206,9 @@ export class Once<T> extends Driver<RunEvent, RunAction> {
   // Requests
 
   /** Makes one attempt, in place of a pending request. */
-  async #request(post: (signal: AbortSignal) => Promise<Answer>): Promise<void> {
+  async #request(
+    post: (signal: AbortSignal) => Promise<Answer>,
+  ): Promise<void> {
     this.#pending?.abort();
     const { signal } = (this.#pending = new AbortController());
     let event: RunEvent | undefined;
@@ -231,7 +237,8 @@ export class Once<T> extends Driver<RunEvent, RunAction> {
     // Relays before 0.6.0 don't say which of their limits pass.
     const insists = this.machine.state == "finishing" && hasCode(error, 429);
     const { failure, cause } = await this.#route.recover(error, insists);
-    const isStale = cause instanceof BatonError && cause.status == "STALE_EPOCH";
+    const isStale =
+      cause instanceof BatonError && cause.status == "STALE_EPOCH";
     const holds = this.#lock?.term?.isHeld;
     this.#requestError = cause;
     return this.#route.waitsOut(error)
@@ -360,7 +367,8 @@ export class Once<T> extends Driver<RunEvent, RunAction> {
   #finishRequest(how: WorkEnd): Request {
     const { job } = this.#call;
     const { epoch } = this.#term;
-    const error = how == "succeeded" ? undefined : messageOf(this.#errorOf(how));
+    const error =
+      how == "succeeded" ? undefined : messageOf(this.#errorOf(how));
     return { op: "finish", job, epoch, key: this.#key, error };
   }
 }

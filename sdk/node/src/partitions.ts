@@ -249,7 +249,10 @@ export class Worker
   async #showFailure(term: HeldTerm, error: unknown, failures: number) {
     const { relays, route } = this.#session;
     const { partition, ended } = term;
-    relays.reportFailure(`partition ${partition} of ${this.#share.user}`, error);
+    relays.reportFailure(
+      `partition ${partition} of ${this.#share.user}`,
+      error,
+    );
     try {
       await route.fork(ended).call("/v1/state", {
         ...term.fence,

@@ -120,7 +120,9 @@ export class Renewals extends Driver<
     this.send({ type: "settled", sent, sessions: items.length });
     list.wanted.forEach(({ lock }) => lock.route.follow(route));
     if ("failure" in result) {
-      list.wanted.forEach(({ lock }) => lock.fail(result.failure, result.cause));
+      list.wanted.forEach(({ lock }) =>
+        lock.fail(result.failure, result.cause),
+      );
     } else {
       distribute(renewals, list, sent, result);
     }

@@ -361,7 +361,9 @@ export class LockMachine {
     if (state != undefined) {
       return [{ ...close, epoch, state, finished: finished || undefined }];
     }
-    return mustErase(result) ? [{ op: "save", session, epoch }, close] : [close];
+    return mustErase(result)
+      ? [{ op: "save", session, epoch }, close]
+      : [close];
   }
 
   // Requests

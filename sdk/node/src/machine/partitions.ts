@@ -14,12 +14,7 @@ import {
 const LEAVE_MS = 5000;
 
 export type PartitionsState =
-  | "opening"
-  | "serving"
-  | "leaving"
-  | "draining"
-  | "closing"
-  | "closed";
+  "opening" | "serving" | "leaving" | "draining" | "closing" | "closed";
 
 /** `conflict` is a 409. `refused` is any other error that a repeat can't cure. */
 export type PartitionsFailure = "retry" | "gone" | "conflict" | "refused";
@@ -45,7 +40,12 @@ export type PartitionsEvent =
 export type PartitionsAction =
   | { type: "send"; request: Request }
   | { type: "cancel" }
-  | ({ type: "begin"; partition: number; epoch: number; until: number } & Result)
+  | ({
+      type: "begin";
+      partition: number;
+      epoch: number;
+      until: number;
+    } & Result)
   | { type: "extend"; until: number }
   | { type: "end"; partition: number; reason: EndReason; why?: string }
   | { type: "close"; requests: Request[] }
@@ -67,7 +67,8 @@ interface Part extends Result {
   save?: "saved" | "refused";
 }
 
-const isRunning = ({ phase }: Part) => phase == "working" || phase == "stopping";
+const isRunning = ({ phase }: Part) =>
+  phase == "working" || phase == "stopping";
 const needsSave = (part: Part) =>
   !part.save && (part.state != undefined || mustErase(part));
 const isUnsaved = (part: Part) => part.phase == "unread" || needsSave(part);
@@ -466,7 +467,10 @@ function requestFor(part: Part): Request {
 }
 
 /** Leaves the state for the next holder, or erases the saved state. */
-function saveOf({ partition, epoch, state }: Part, finished?: boolean): Request {
+function saveOf(
+  { partition, epoch, state }: Part,
+  finished?: boolean,
+): Request {
   const save = { op: "save", partition, epoch };
   return state == undefined
     ? save

@@ -79,6 +79,8 @@ export class RunMachine {
   #pausedMs = 0;
   /** Requests in a row without an answer. */
   #failures = 0;
+  /** Terms that were lost before their attempt was recorded. */
+  #falseStarts = 0;
   #pollMs = 0;
   /** The wait for the lock has reached its limit. */
   #wasHeld = false;
@@ -119,7 +121,7 @@ export class RunMachine {
         break;
       case "ended":
         if (this.state == "beginning") {
-          this.#unlock();
+          this.#startOver();
         }
         break;
       case "returned":
@@ -202,9 +204,10 @@ export class RunMachine {
         return this.#schedulePoll();
       case "beginning":
         // The attempt may be recorded, so the wait's limit no longer applies.
-        return mayRetry
-          ? this.#enter("beginning", { type: "begin" })
-          : this.#unlock(failure == "stale" ? undefined : "refused");
+        if (mayRetry) {
+          return this.#enter("beginning", { type: "begin" });
+        }
+        return failure == "stale" ? this.#startOver() : this.#unlock("refused");
       case "finishing":
         return mayRetry && (holds || this.#now < this.#finishUntil)
           ? this.#enter("finishing", { type: "finish", how: this.#how })
@@ -213,10 +216,20 @@ export class RunMachine {
   }
 
   /** However short the wait is, each relay gets an attempt, as for a lock. */
-  #askAgain(): void {
+  #givesUp(attempts: number): boolean {
     const { relays, waitUntil = Infinity, retryUntil } = this.#options;
     const limit = (retryUntil ?? waitUntil) + this.#pausedMs;
-    if (++this.#failures > relays && this.#now >= limit) {
+    return attempts > relays && this.#now >= limit;
+  }
+
+  #startOver(): void {
+    this.#unlock(
+      this.#givesUp(++this.#falseStarts) ? "unavailable" : undefined,
+    );
+  }
+
+  #askAgain(): void {
+    if (this.#givesUp(++this.#failures)) {
       this.#done("unavailable");
     } else {
       this.#enter("asking", { type: "ask" });
