@@ -62,20 +62,20 @@ func (c *Client) contend(parent context.Context, group string, o LeadOptions, wa
 func (l *contender) dispatch(event machine.Event) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	l.step(event)
+	l.step(now(), event)
 }
 
 // step needs the mutex, and never blocks.
-func (l *contender) step(event machine.Event) {
+func (l *contender) step(at time.Duration, event machine.Event) {
 	held := l.machine.Holds()
-	for _, action := range l.machine.Step(now(), event) {
+	for _, action := range l.machine.Step(at, event) {
 		switch a := action.(type) {
 		case machine.Renew:
 			l.renewal = &renewal{Renew: a, owner: l, route: *l.route, until: never}
 			if l.machine.Holds() {
 				l.renewal.until = l.term.rightUntil()
 			}
-			l.client.renewer.add(l.renewal)
+			l.client.renewer.add(at, l.renewal)
 		case machine.Begin:
 			l.term = l.newTerm(l.parent, a)
 			l.tasks <- a
@@ -109,12 +109,12 @@ func (l *contender) warnOutlived() {
 }
 
 // renewed takes the result of a renewal, unless a close has overtaken it.
-func (l *contender) renewed(r *renewal, used *route, result machine.Event, failure error) {
+func (l *contender) renewed(at time.Duration, r *renewal, used *route, result machine.Event, failure error) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	if l.renewal == r {
 		l.renewal, l.failure, l.progress = nil, failure, used.progress
-		l.step(result)
+		l.step(at, result)
 	}
 }
 

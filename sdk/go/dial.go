@@ -44,7 +44,7 @@ func withDialer(given *http.Client) (*http.Client, *dialer) {
 	d := &dialer{hosts: map[string]*host{}}
 	if given == nil {
 		return &http.Client{
-			// Each call of Lead keeps a connection. DialContext also turns HTTP/2
+			// Each waiting request keeps a connection. DialContext also turns HTTP/2
 			// off, where all terms would depend on one connection.
 			Transport: &http.Transport{
 				DialContext: d.dial, TLSHandshakeTimeout: patienceMax,

@@ -48,17 +48,23 @@ type renewer struct {
 	lanes  map[laneKey]*lane
 }
 
-func (n *renewer) add(r *renewal) {
+func (n *renewer) newLane(key laneKey) *lane {
+	options := machine.RenewalsOptions{Wait: machine.NewTiming(key.ttl).Wait, Holders: key.holds}
+	l := &lane{key: key, machine: machine.NewRenewals(options)}
+	l.alarm.ring = func() { n.tick(l) }
+	return l
+}
+
+func (n *renewer) add(at time.Duration, r *renewal) {
 	n.mu.Lock()
 	defer n.mu.Unlock()
 	key := r.key()
-	if n.lanes[key] == nil {
-		options := machine.RenewalsOptions{Wait: machine.NewTiming(key.ttl).Wait, Holders: key.holds}
-		l := &lane{key: key, machine: machine.NewRenewals(options)}
-		l.alarm.ring = func() { n.tick(l) }
+	l := n.lanes[key]
+	if l == nil {
+		l = n.newLane(key)
 		n.lanes[key] = l
 	}
-	n.step(n.lanes[key], machine.Add{Lock: r, Sessions: len(r.Sessions), AnswerBy: r.AnswerBy})
+	n.step(at, l, machine.Add{Lock: r, Sessions: len(r.Sessions), AnswerBy: r.AnswerBy})
 }
 
 // remove leaves a request that is under way alone, because hanging up would close
@@ -68,7 +74,7 @@ func (n *renewer) remove(r *renewal) {
 	n.mu.Lock()
 	defer n.mu.Unlock()
 	if l := n.lanes[r.key()]; l != nil {
-		n.step(l, machine.Remove{Lock: r})
+		n.step(now(), l, machine.Remove{Lock: r})
 	}
 }
 
@@ -76,13 +82,13 @@ func (n *renewer) tick(l *lane) {
 	n.mu.Lock()
 	defer n.mu.Unlock()
 	if l.delivering == 0 {
-		n.step(l, machine.Tick{})
+		n.step(now(), l, machine.Tick{})
 	}
 }
 
 // step needs the mutex.
-func (n *renewer) step(l *lane, event machine.Event) {
-	for _, action := range l.machine.Step(now(), event) {
+func (n *renewer) step(at time.Duration, l *lane, event machine.Event) {
+	for _, action := range l.machine.Step(at, event) {
 		go n.send(l, newRenewalList(action.(machine.SendList)))
 	}
 	if l.delivering == 0 {
@@ -104,8 +110,8 @@ func (n *renewer) send(l *lane, list *renewalList) {
 	n.mu.Lock()
 	defer n.mu.Unlock()
 	l.delivering--
-	n.step(l, machine.Settled{Sent: list.sent, Sessions: len(list.sessions)})
-	n.step(l, machine.Tick{})
+	n.step(now(), l, machine.Settled{Sent: list.sent, Sessions: len(list.sessions)})
+	n.step(now(), l, machine.Tick{})
 }
 
 // A renewalList is one shared request.
@@ -120,7 +126,7 @@ type renewalList struct {
 }
 
 func newRenewalList(send machine.SendList) *renewalList {
-	list := &renewalList{wait: send.Wait}
+	list := &renewalList{wait: send.Wait, sessions: make([]machine.Listed, 0, len(send.Locks))}
 	for _, lock := range send.Locks {
 		r := lock.(*renewal)
 		list.members = append(list.members, r)
@@ -151,8 +157,8 @@ func (list *renewalList) post() {
 	}
 	ctx, a := context.Background(), list.members[0].owner.attempt(list.wait, until)
 	body := fields{"op": "renew", "sessions": list.sessions}.with(fields{"wait_ms": list.wait.Milliseconds()})
-	list.answer.Sessions = make([]sessionAnswer, 0, len(list.sessions))
 	list.route, list.sent = worstRoute(list.members), now()
+	list.answer.Sessions = make([]sessionAnswer, 0, len(list.sessions))
 	list.err = list.route.post(ctx, sessionsPath, body, a, &list.answer)
 	if list.err == nil && len(list.answer.Sessions) != len(list.sessions) {
 		list.err = list.route.noAnswer(errors.New("the body is no relay's"))
@@ -177,9 +183,10 @@ func (list *renewalList) isAwaited() bool {
 
 // deliver gives each member its own items of the answer. It never blocks.
 func (list *renewalList) deliver() {
+	at := now() // once, because it costs a system call
 	if list.err != nil {
 		for _, r := range list.members {
-			r.owner.renewed(r, &list.route, machine.Failed{Failure: list.failure}, list.err)
+			r.owner.renewed(at, r, &list.route, machine.Failed{Failure: list.failure}, list.err)
 		}
 		return
 	}
@@ -190,9 +197,9 @@ func (list *renewalList) deliver() {
 		item, own := &list.answer.Sessions[next], roles[next:next+len(r.Sessions)]
 		switch next += len(own); {
 		case item.Error == "" || len(own) > 1:
-			r.owner.renewed(r, &list.route, machine.Answered{Sent: list.sent, Roles: own, Crowded: list.answer.Crowded}, nil)
+			r.owner.renewed(at, r, &list.route, machine.Answered{Sent: list.sent, Roles: own, Crowded: list.answer.Crowded}, nil)
 		case item.Error == "EXPIRED":
-			r.owner.renewed(r, &list.route, machine.Failed{Failure: machine.Gone}, nil)
+			r.owner.renewed(at, r, &list.route, machine.Failed{Failure: machine.Gone}, nil)
 		case !r.isDropped.Load():
 			failed, err = append(failed, r), item.refusal()
 		}
@@ -207,6 +214,6 @@ func retryItems(failed []*renewal, err error) {
 	next := worstRoute(failed)
 	next.moveOn(context.Background(), err)
 	for _, r := range failed {
-		r.owner.renewed(r, &next, machine.Failed{Failure: machine.Retry}, err)
+		r.owner.renewed(now(), r, &next, machine.Failed{Failure: machine.Retry}, err)
 	}
 }

@@ -258,11 +258,11 @@ func (r *route) fetch(ctx context.Context, path string, header http.Header, body
 		return nil, err
 	}
 	defer answer.Close()
-	text, err := io.ReadAll(answer)
-	if err != nil {
+	var text bytes.Buffer // it grows in fewer steps than that of io.ReadAll
+	if _, err := text.ReadFrom(answer); err != nil {
 		return nil, r.noAnswer(err)
 	}
-	return text, nil
+	return text.Bytes(), nil
 }
 
 // retry prepares the next attempt, or returns the error that forbids one.

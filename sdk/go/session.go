@@ -21,6 +21,7 @@ const (
 // of a session's partitions.
 type sessionAnswer struct {
 	Session     string          `json:"session"`
+	TTLMs       int64           `json:"ttl_ms"` // unused, but an unknown field slows the decoder
 	Leads       bool            `json:"leads"`
 	Epoch       uint64          `json:"epoch"`
 	LeadsMs     int64           `json:"leads_ms"`
