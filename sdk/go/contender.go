@@ -108,6 +108,14 @@ func (l *contender) warnOutlived() {
 		"stop when the context ends, and use Lock to get an error", l.group))
 }
 
+// warnOfRefusedState is for the safe forms, where an error would suggest that the
+// work hasn't been done.
+func (l *contender) warnOfRefusedState() {
+	if l.stateRefusal != nil {
+		l.client.warn("state", l.group, fmt.Errorf("baton: the lock %q was released without its state: %w", l.group, l.stateRefusal))
+	}
+}
+
 // renewed takes the result of a renewal, unless a close has overtaken it.
 func (l *contender) renewed(at time.Duration, r *renewal, used *route, result machine.Event, failure error) {
 	l.mu.Lock()

@@ -59,7 +59,9 @@ func (c *Client) Lead(ctx context.Context, group string, o LeadOptions, work Wor
 	if err != nil {
 		return err
 	}
-	err = l.hold(work, o.MaxRun)
+	if err = l.hold(work, o.MaxRun); err == nil {
+		err = l.stateRefusal
+	}
 	if l.loss() != nil && !l.term.mayHaveNoticed.Load() {
 		l.warnOutlived()
 	}
@@ -93,12 +95,8 @@ func (c *Client) win(ctx, parent context.Context, group string, o LeadOptions) (
 }
 
 // hold calls the work, and releases the baton even after a panic or Goexit.
-func (l *contender) hold(work Work, maxRun time.Duration) (err error) {
-	defer func() {
-		if l.release(); err == nil {
-			err = l.stateRefusal
-		}
-	}()
-	_, err = l.term.run(work, maxRun)
+func (l *contender) hold(work Work, maxRun time.Duration) error {
+	defer l.release()
+	_, err := l.term.run(work, maxRun)
 	return err
 }

@@ -8,12 +8,13 @@ import (
 )
 
 // Lock waits for a distributed lock, calls work, and releases the lock, even
-// after a panic. It contends with Lead, and differs from it in two ways:
+// after a panic. It contends with Lead, and differs from it in these ways:
 //
 //   - If the lock was lost during the work, the error matches ErrTermEnded even
 //     though work returned nil. A hand-off that waited for the work is no loss.
 //   - If ctx comes from work that still holds this lock, Lock fails with the
 //     status INVALID instead of waiting for itself.
+//   - A state that the cluster refuses causes a warning, because the work is done.
 func (c *Client) Lock(ctx context.Context, name string, o LeadOptions, work Work) error {
 	if err := c.checkReentry(ctx, name, o); err != nil {
 		return err
@@ -23,6 +24,7 @@ func (c *Client) Lock(ctx context.Context, name string, o LeadOptions, work Work
 		return err
 	}
 	err = l.hold(work, o.MaxRun)
+	l.warnOfRefusedState()
 	return withLoss(err, l.loss())
 }
 
@@ -85,8 +87,9 @@ func (l *Lock) Release() error {
 		l.err = l.overrun()
 		l.finished.Store(l.ended() == nil)
 		if l.contender.release(); l.err == nil {
-			l.err = withLoss(l.contender.stateRefusal, l.contender.loss())
+			l.err = l.contender.loss()
 		}
+		l.contender.warnOfRefusedState()
 	})
 	return l.err
 }

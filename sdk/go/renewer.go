@@ -65,6 +65,9 @@ func (n *renewer) add(at time.Duration, r *renewal) {
 		n.lanes[key] = l
 	}
 	n.step(at, l, machine.Add{Lock: r, Sessions: len(r.Sessions), AnswerBy: r.AnswerBy})
+	if l.delivering == 0 {
+		n.step(at, l, machine.Tick{}) // a new waiter's grant shouldn't wait for the timer
+	}
 }
 
 // remove leaves a request that is under way alone, because hanging up would close

@@ -244,7 +244,11 @@ func (r *runner) warn(w machine.Warn) {
 func (r *runner) conclude(outcome machine.Outcome) (_ OnceResult, err error) {
 	switch outcome {
 	case machine.Succeeded:
-		r.result.Status, err = "finished", r.lock.stateRefusal
+		if r.result.Status = "finished"; r.isSafe {
+			r.lock.warnOfRefusedState()
+		} else {
+			err = r.lock.stateRefusal
+		}
 	case machine.KeyFinished, machine.KeyRunning:
 		r.result.Status = string(outcome)
 	case machine.KeyFailed:

@@ -212,7 +212,7 @@ func brokenRules(ctx context.Context) []string {
 		electorsOutlastErrors, secretsInUTF16, noStateErasesProgress, keysFinishDuringTheWait,
 		panicsAndGoexitRelease, handlesOutlastTheirContext, nestedCallsAreNoticed, hungWorkIsLeftBehind,
 		onlyNoticedInterruptionsCount, outlivedTermsAreReported, jobsWorkAtAnOlderRelay,
-		electorsPublishLater, errorsNameTheLock, locksShareRenewals,
+		electorsPublishLater, refusedStatesOnlyWarn, errorsNameTheLock, locksShareRenewals,
 	}
 	results, broken := make(chan []string), []string{}
 	for _, rule := range rules {

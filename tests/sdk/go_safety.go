@@ -241,6 +241,14 @@ func electorsPublishLater(ctx context.Context, c *checker) {
 	})
 }
 
+func refusedStatesOnlyWarn(ctx context.Context, c *checker) {
+	own := newSpy(passAll)
+	c.is("a lock", own.Lock(ctx, "go-large", lasting, func(_ context.Context, term *baton.Term) error {
+		return term.SetState(strings.Repeat("x", 2000))
+	}), nil)
+	c.equal("its warning", own.hasReported("without its state"), true)
+}
+
 func errorsNameTheLock(ctx context.Context, c *checker) {
 	text := fmt.Sprint(client.Lock(ctx, "tenant/7", lasting, idle))
 	c.equal(text, strings.Contains(text, "tenant/7") && !strings.Contains(text, "user"), true)
