@@ -35,6 +35,7 @@ type Run struct {
 	warned      map[string]bool
 	paused      time.Duration // the time spent in backoff, which doesn't count against the wait
 	failures    int           // requests in a row without an answer
+	falseStarts int           // terms that were lost before their attempt was recorded
 	poll        time.Duration
 	wasHeld     bool // the wait for the lock has reached its limit
 	how         Outcome
@@ -72,7 +73,7 @@ func (m *Run) Step(now time.Duration, event Event) []Action {
 		}
 	case Ended:
 		if m.state == StateBeginning {
-			m.unlock("")
+			m.startOver()
 		}
 	case Returned:
 		if m.state == StateRunning {
@@ -162,7 +163,7 @@ func (m *Run) onFailure(f Failed) {
 		// The attempt may be recorded, so the wait's limit no longer applies.
 		m.enter(StateBeginning, Begin{})
 	case m.state == StateBeginning && f.Failure == Stale:
-		m.unlock("")
+		m.startOver()
 	case m.state == StateBeginning:
 		m.unlock(Refused)
 	case m.state == StateFinishing && mayRetry && (f.Holds || m.now < m.finishUntil):
@@ -176,9 +177,21 @@ func (m *Run) onFailure(f Failed) {
 	}
 }
 
-// askAgain gives each relay an attempt, however short the wait is, as a Lock does.
+// givesUp gives each relay an attempt, however short the wait is, as a Lock does.
+func (m *Run) givesUp(attempts int) bool {
+	return attempts > m.options.Relays && m.now >= m.afterPauses(m.options.RetryUntil)
+}
+
+func (m *Run) startOver() {
+	if m.falseStarts++; m.givesUp(m.falseStarts) {
+		m.unlock(Unavailable)
+	} else {
+		m.unlock("")
+	}
+}
+
 func (m *Run) askAgain() {
-	if m.failures++; m.failures > m.options.Relays && m.now >= m.afterPauses(m.options.RetryUntil) {
+	if m.failures++; m.givesUp(m.failures) {
 		m.done(Unavailable)
 	} else {
 		m.enter(StateAsking, Ask{})
