@@ -118,8 +118,11 @@ class LockDriver(ClaimDriver[LockMachine]):
 
     def _do_renew(self, sessions: list[str], seen: str | None,
                   answer_by: float) -> None:
-        self.to_renew = ([{'session': sessions[0], 'seen': seen}] if seen
-                         else [*sessions])
+        to_renew: list[Fields | str] = (
+            [{'session': sessions[0], 'seen': seen}] if seen else [*sessions])
+        # Thousands of new long-lived lists would keep the collector busy.
+        if to_renew != self.to_renew:
+            self.to_renew = to_renew
         self._renewals = Renewals.of(self)
         self._renewals.step('add', lock=self, sessions=len(sessions),
                             answer_by=answer_by)

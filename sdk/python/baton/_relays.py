@@ -47,6 +47,7 @@ class Relays:
         self.current = 0  # where new requests begin
         self.round_trip = 0.0  # the latest estimate of any caller
         self.has_succeeded = False  # so the URLs and the token were right
+        self.succeeded_at = 0.0
         self._prefetched = False
         self._quiet_until = self._reconnect_at = 0.0
         self._warn_again_at: dict[Hashable, float] = {}

@@ -24,12 +24,11 @@ class _Batch:
     def __init__(self, locks: list[LockDriver], wait_ms: int) -> None:
         self.sent, self.wait_ms = now_ms(), wait_ms
         self.sessions: list[Fields | str] = []
-        # The locks that still want the answer, and the places of their items.
-        self.locks: dict[LockDriver, slice] = {}
+        # The locks that still want the answer, and where their items begin.
+        self.locks: dict[LockDriver, int] = {}
         for lock in locks:
-            first = len(self.sessions)
+            self.locks[lock] = len(self.sessions)
             self.sessions += lock.to_renew
-            self.locks[lock] = slice(first, len(self.sessions))
 
 
 class Renewals(Driver[RenewalsMachine]):
@@ -82,9 +81,10 @@ class Renewals(Driver[RenewalsMachine]):
             return
         self._settle(batch)
         roles, crowded = answer['sessions'], answer.get('crowded', False)
-        for lock, items in batch.locks.items():
+        for lock, first in batch.locks.items():
+            own = roles[first:first + len(lock.to_renew)]
             lock.route.follow(sender.route)
-            lock.take_renewal(batch.sent, roles[items], crowded)
+            lock.take_renewal(batch.sent, own, crowded)
 
     async def _post(self, batch: _Batch, sender: LockDriver) -> Fields:
         is_urgent = self._holders or batch.wait_ms

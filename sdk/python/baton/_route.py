@@ -100,6 +100,7 @@ class Route:
 
     def succeeded(self) -> None:
         self._has_succeeded = self.relays.has_succeeded = True
+        self.relays.succeeded_at = now()
         self._failures = self._refusals = 0
         self._backoff = 1.0
         self._token_refused = False

@@ -140,8 +140,10 @@ class Session:
             raise
 
     async def _call(self, request: Fields, timeout: float) -> None:
-        deadline = now() + timeout
-        async with self._route.relays.limit('close'):
+        relays, queued_at = self._route.relays, now()
+        async with relays.limit('close'):
+            # The time in the queue only counts while no relay answers.
+            deadline = max(queued_at, relays.succeeded_at) + timeout
             if now() > deadline + PATIENCE:
                 raise BatonError('UNAVAILABLE', 'no relay has closed the '
                                  f'session of {self._options.name} in time')
