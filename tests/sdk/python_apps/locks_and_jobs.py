@@ -244,7 +244,7 @@ class Tasks(Case):
             self.client.forget(f'{self.name}-0')
             await asyncio.to_thread(until, lambda: not terms[0].right())
             await asyncio.to_thread(
-                until, lambda: sum(size >= 10 for size in sizes) >= 4)
+                until, lambda: sum(size >= 5 for size in sizes) >= 4)
             with self.assertRaises(baton.TermEnded):
                 await locks[0].release()
             await asyncio.gather(*(lock.release() for lock in locks[1:]))

@@ -49,6 +49,7 @@ class RunMachine(Machine):
         self._poll_ms = 0
         self._warned: set[str] = set()
         self._failures = 0  # requests in a row without an answer
+        self._false_starts = 0  # terms that ended before the work began
         self._was_held = False  # the wait for the lock has reached its limit
         self._how: WorkEnd = 'succeeded'
         self._finish_until = 0.0
@@ -102,8 +103,10 @@ class RunMachine(Machine):
         elif self.state == 'beginning' and may_retry:
             # The attempt may be recorded, so the wait limit no longer applies.
             self._enter('beginning', 'begin')
+        elif self.state == 'beginning' and failure == 'stale':
+            self._start_over()
         elif self.state == 'beginning':
-            self._unlock(None if failure == 'stale' else 'refused')
+            self._unlock('refused')
         elif self.state == 'finishing':
             if may_retry and (holds or self._now < self._finish_until):
                 self._enter('finishing', 'finish', how=self._how)
@@ -116,7 +119,7 @@ class RunMachine(Machine):
 
     def _on_ended(self) -> None:
         if self.state == 'beginning':
-            self._unlock()
+            self._start_over()
 
     def _on_returned(self, how: WorkEnd) -> None:
         if self.state != 'running':
@@ -178,10 +181,18 @@ class RunMachine(Machine):
         self._ask_at = self._now + self._poll_ms
         self._poll_ms = min(2 * self._poll_ms, POLL_LONGEST_MS)
 
-    def _ask_again(self) -> None:
+    def _gives_up(self, attempts: int) -> bool:
         """However short the wait is, each relay gets an attempt."""
+        return attempts > self._relays and self._now >= self._retry_until
+
+    def _start_over(self) -> None:
+        self._false_starts += 1
+        gives_up = self._gives_up(self._false_starts)
+        self._unlock('unavailable' if gives_up else None)
+
+    def _ask_again(self) -> None:
         self._failures += 1
-        if self._failures > self._relays and self._now >= self._retry_until:
+        if self._gives_up(self._failures):
             self._done('unavailable')
         else:
             self._enter('asking', 'ask')
@@ -199,7 +210,7 @@ class RunMachine(Machine):
             self._warned.add(code)
             self._emit('warn', code=code, message=message)
 
-    def _unlock(self, outcome: RunOutcome | None = None) -> None:
+    def _unlock(self, outcome: RunOutcome | None) -> None:
         self._outcome = outcome
         self._enter('unlocking', 'unlock')
 
