@@ -165,7 +165,7 @@ def doctor_needs_no_history(lab: Lab) -> None:
 def a_moved_job_skips_its_finished_period(lab: Lab) -> None:
     site = Site(lab)
     daily = {'every_ms': 86400000, 'time_ms': int(time.time() * 1000)}
-    site.baton(f'once jobs/report --key {site.begin(**daily)["key"]} -- true')
+    site.baton(f'once jobs/report {site.begin(**daily)["key"]} -- true')
     equal('today', site.begin(**daily)['status'], 'finished')
 
 
