@@ -13,6 +13,7 @@ import { fileURLToPath } from "node:url";
 import { Baton, BatonError, signToken } from "../../sdk/node/dist/index.js";
 import { Route } from "../../sdk/node/dist/route.js";
 import { startLink } from "../browser/link.mjs";
+import "./node_locks.mjs";
 
 const { BATON_RELAYS, SECURE } = process.env;
 const ttlMs = 240_000;
