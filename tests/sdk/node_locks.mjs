@@ -94,7 +94,9 @@ test("work runs in its caller's async context", async () => {
     await baton.lock("node-context", read, long),
     (await baton.once("node-context", n, read)).value,
   ];
-  const found = await Promise.all([1, 2, 3].map((n) => request.run(n, both(n))));
+  const found = await Promise.all(
+    [1, 2, 3].map((n) => request.run(n, both(n))),
+  );
   assert.deepEqual(found.flat(), [1, 1, 2, 2, 3, 3]);
 });
 

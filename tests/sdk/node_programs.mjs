@@ -31,7 +31,10 @@ async function queued(n) {
 const rivals = {
   take: () => baton.lock(name, () => {}),
   "wait in vain": () =>
-    assert.rejects(baton.lock(name, assert.fail, { waitMs: 3 * ttlMs }), HeldError),
+    assert.rejects(
+      baton.lock(name, assert.fail, { waitMs: 3 * ttlMs }),
+      HeldError,
+    ),
   async demote() {
     const taken = rivals.take();
     await queued(2);

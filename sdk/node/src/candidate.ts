@@ -219,7 +219,7 @@ export class Candidate
       case "extend":
         return this.term!.extend(action.until);
       case "end":
-        return this.term!.end(
+        return this.term!.abort(
           action.reason == "stopped"
             ? this.#claim.signal?.reason
             : new TermEnded(action.reason, action.why),

@@ -184,6 +184,11 @@ export class HeldTerm implements Term {
   /** An expiry that no timer has noticed yet stays the reason. */
   end(reason: unknown): void {
     this.leftMs();
+    this.abort(reason);
+  }
+
+  /** For a machine, which has already judged whether the expiry came first. */
+  abort(reason: unknown): void {
     this.#controller.abort(reason);
   }
 }
