@@ -44,7 +44,8 @@ def begin_reports_backoff_busy_and_warnings(lab: Lab) -> None:
     jobs.relay.ok('/v1/sessions', op='close', session=first['session'])
     epoch = jobs.lock('migrate')['epoch']
     paused = jobs.ask('begin', epoch=epoch, backoff_ms=DAY_MS, **call)
-    assert paused['status'] == 'due' and 0 < paused['retry_ms'] <= DAY_MS, paused
+    equal('status', paused['status'], 'due')
+    assert 0 < paused['retry_ms'] <= DAY_MS, paused
     equal('a released library', jobs.ask('begin', **call),
           {'status': 'due', 'key': 'v42', 'attempt': 2})
     other = jobs.ask('begin', job='migrate', key='v42 ', epoch=epoch)
