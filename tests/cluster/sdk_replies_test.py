@@ -59,7 +59,7 @@ def check(crew: Crew, language: str, calls: list[Call]) -> bool:
 
 def results_match_effects(lab: Lab) -> None:
     workers.build()
-    crew = Crew(lab)
+    crew = Crew(lab, with_regulars=False)
     names = chosen([call.__name__ for row in CALLS for call in row])
     rows = [[call for call in row if call.__name__ in names] for row in CALLS]
     with concurrent.futures.ThreadPoolExecutor(64) as pool:

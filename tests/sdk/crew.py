@@ -200,7 +200,7 @@ class Hand(Worker):
 
 
 class Crew:
-    def __init__(self, lab):
+    def __init__(self, lab, with_regulars=True):
         self.lab = lab
         self.cluster = lab.cluster(size=1)
         lab.baton(self.cluster, 'policy', 'set', 'acme', '-',
@@ -220,7 +220,8 @@ class Crew:
         self.secure = self.new_relay(tls_cert=own, tls_key=own)
         self.secure.url = 'https://' + self.secure.address
         self.hiring = threading.Semaphore(2)
-        self.replace_workers()
+        if with_regulars:
+            self.replace_workers()
 
     def replace_workers(self):
         """Scenarios leave their work running. Over a whole test, that would
