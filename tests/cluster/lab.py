@@ -40,7 +40,7 @@ class Skip(Exception):
     """The machine can't run this test. The text has the reason."""
 
 
-def until(what, condition, patience=PATIENCE):
+def until(what, condition, patience=PATIENCE, pause_s=0.01):
     """Polls `condition` until it returns a true value, and returns that."""
     deadline = time.monotonic() + patience
     while True:
@@ -49,7 +49,7 @@ def until(what, condition, patience=PATIENCE):
             return found
         if time.monotonic() > deadline:
             raise AssertionError('%s: not within %.1f s' % (what, patience))
-        time.sleep(0.01)
+        time.sleep(pause_s)
 
 
 def equal(what, found, expected):

@@ -6,11 +6,10 @@ Baton's own records. No constraint protects those rows from a repeated run."""
 import collections
 import subprocess
 import sys
-import time
 from typing import NamedTuple
 
 from gateway import Gateway, backend_token
-from lab import Lab, run
+from lab import Lab, run, until
 from manual_blocks import ROOT
 from postgres import Server, Session
 
@@ -57,8 +56,8 @@ class Seen(NamedTuple):
 def observe(schedulers: list[Replicas], database: Session) -> dict[str, Seen]:
     # The rows are read last, so they include the effect of each success.
     outcomes = {one: one.outcomes() for one in schedulers}
-    effects, attempts = (
-        collections.Counter(database.run(f'SELECT job FROM {table};')[1].split())
+    effects, attempts = (collections.Counter(
+        database.run(f'SELECT job FROM {table};')[1].split())
         for table in ('effects', 'attempts'))
     found = {}
     for scheduler, ends in outcomes.items():
@@ -72,21 +71,23 @@ def observe(schedulers: list[Replicas], database: Session) -> dict[str, Seen]:
 
 def judge(schedulers: list[Replicas], database: Session) -> None:
     problems: dict[str, str] = {}
-    deadline = time.monotonic() + PATIENCE_S
-    while True:
-        jobs = observe(schedulers, database)
+    jobs: dict[str, Seen] = {}
+
+    def all_are_decided() -> bool:
+        jobs.update(observe(schedulers, database))
         for name, seen in jobs.items():
             if seen.violation():
                 problems.setdefault(name, seen.violation())
-        pending = [name for name, seen in jobs.items()
-                   if name not in problems and not seen.is_complete()]
-        if not pending or time.monotonic() > deadline:
-            break
-        time.sleep(1)
-    problems.update(dict.fromkeys(pending, 'the job never completes'))
-    for name, seen in jobs.items():
-        print(f'not ok {name}: {problems[name]}: {seen}' if name in problems
-              else f'ok {name}')
+        return all(name in problems or seen.is_complete()
+                   for name, seen in jobs.items())
+    try:
+        until('all jobs complete', all_are_decided, PATIENCE_S, pause_s=1)
+    finally:
+        for name, seen in jobs.items():
+            if not seen.is_complete():
+                problems.setdefault(name, 'the job is incomplete')
+            print(f'not ok {name}: {problems[name]}: {seen}' if name in problems
+                  else f'ok {name}')
     assert not problems, 'failed jobs: ' + ', '.join(problems)
 
 

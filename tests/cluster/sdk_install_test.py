@@ -205,7 +205,7 @@ def follow_progress(desk, folder):
     """The first attempt kills itself in the work of its fourth page."""
     (folder / 'batches.py').write_text(
         'import os\n' + (folder / 'report.py').read_text().replace(
-            'report', 'import').replace(
+            'report', 'batches').replace(
             'time.sleep', '(run.attempt, page) == (1, 3) and os._exit'))
     made = desk.shell(folder, 'python3 batches.py || python3 batches.py')
     equal('pages', ''.join(re.findall(r'page (\d)', made.stdout)), '012334')
@@ -243,8 +243,8 @@ def follow_manual(desk, folder):
     first = desk.start(folder, 'python3 worker.py')
     until('Python leads', lambda: steps(first), 60)
     second = desk.start(folder, './reports')
-    backup = until('Go waits', lambda: desk.relay.ok(
-        '/v1/leader', user='sales')['backup'], 60)
+    backup = until('Go waits', lambda: desk.relay.post(
+        '/v1/leader', {'user': 'sales'}, ns='jobs')[1]['backup'], 60)
     desk.shell(folder, hand_off.replace('17', str(backup['session'])))
     step, epoch = until('Go leads', lambda: steps(second))[0]
     equal('the next step', step, steps(first)[-1][0] + 1)

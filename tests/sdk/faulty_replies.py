@@ -75,7 +75,8 @@ class Spoiling(Forwarding):
             self.refuse(429, 'LIMIT', 'too many writes', retry_ms=50)
             return
         with self.server.lock:
-            if plan.fault is Fault.DROPPED_AT_QUOTA and plan is self.server.plan:
+            if (plan.fault is Fault.DROPPED_AT_QUOTA
+                    and plan is self.server.plan):
                 self.server.set_quota(1)
         reply = self.ask_relay(path, asked)
         if plan.fault is Fault.REPLACED:

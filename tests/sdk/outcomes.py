@@ -9,7 +9,7 @@ import contextlib
 from typing import Any
 
 from crew import EXPIRY_S, Crew, Lead, token, until
-from faulty_replies import BRIEF, Fault, FaultyProxy, Plan
+from faulty_replies import BRIEF, FaultyProxy, Plan
 from lab import equal
 from partitions import settle
 
