@@ -25,7 +25,7 @@ func (s *session) closeAll(requests []machine.Request) (stateRefusal error) {
 		switch {
 		case request.Op == "save":
 			if !asError(saveFailure).passes() { // otherwise no relay answers
-				saveFailure = s.lastCall(s.bodyOf(request), nil)
+				saveFailure = s.lastCall(s.bodyOf(request), &struct{}{})
 			}
 			if saveFailure != nil && request.State != nil {
 				s.client.report(s.stateLost(saveFailure))

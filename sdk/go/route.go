@@ -209,7 +209,8 @@ func isStatus(word string) bool {
 	return word != "" && strings.Trim(word, "ABCDEFGHIJKLMNOPQRSTUVWXYZ_") == ""
 }
 
-// post makes one attempt. With a nil out, it doesn't decode the answer.
+// post makes one attempt. out is a pointer for the answer's JSON, a function that
+// decodes the answer, or nil.
 func (r *route) post(ctx context.Context, path string, body fields, a attempt, out any) error {
 	text, err := marshal(body)
 	if err != nil {
@@ -238,10 +239,13 @@ func (r *route) post(ctx context.Context, path string, body fields, a attempt, o
 	if !bytes.Contains(text, []byte(a.expects)) {
 		return r.noAnswer(errors.New("the body is no relay's"))
 	}
-	if out != nil {
-		if err := json.Unmarshal(text, out); err != nil {
-			return r.noAnswer(err)
-		}
+	if decode, ok := out.(func([]byte) error); ok {
+		err = decode(text)
+	} else if out != nil {
+		err = json.Unmarshal(text, out)
+	}
+	if err != nil {
+		return r.noAnswer(err)
 	}
 	// A wait that news has ended tells nothing about the round trip.
 	if took >= a.wait && !r.paused {

@@ -52,9 +52,10 @@ func (m *Lock) WakeAt() time.Duration {
 	return m.resumeAt
 }
 
-// Step applies an event, and returns the actions that follow from it.
+// Step applies an event, and returns the actions that follow from it. The next
+// Step reuses that slice.
 func (m *Lock) Step(now time.Duration, event Event) []Action {
-	m.now, m.actions = now, nil
+	m.now, m.actions = now, m.actions[:0]
 	if m.Holds() && now >= m.until {
 		m.lose(Expired, "")
 	}
