@@ -59,20 +59,39 @@ export function encodeSync(fields: object, warn: (loss: string) => void) {
   return JSON.stringify(body);
 }
 
-/** Works in place, because an answer may list thousands of partitions. */
-function revive(json: unknown): unknown {
-  const fields = (typeof json == "object" && json ? json : {}) as Fields;
-  for (const name of Object.keys(fields)) {
-    const value = OPAQUE.includes(name) ? fields[name] : revive(fields[name]);
-    if (name.includes("_")) {
-      const bytes = name.endsWith(BYTES);
-      const stem = bytes ? name.slice(0, -BYTES.length) : name;
-      const camel = stem.replace(/_(.)/g, (_, small) => small.toUpperCase());
-      fields[camel] = bytes ? Buffer.from(`${value}`, "base64") : value;
-      delete fields[name];
+/** An answer may repeat its names for thousands of sessions or partitions. */
+const camelNames = new Map<string, string>();
+const NAMES_MAX = 1000;
+
+function camelCase(name: string): string {
+  let camel = camelNames.get(name);
+  if (camel == undefined) {
+    const stem = name.endsWith(BYTES) ? name.slice(0, -BYTES.length) : name;
+    camel = stem.replace(/_(.)/g, (_, small) => small.toUpperCase());
+    if (camelNames.size < NAMES_MAX) {
+      camelNames.set(name, camel);
     }
   }
-  return json;
+  return camel;
+}
+
+function revive(json: unknown): unknown {
+  if (typeof json != "object" || !json) {
+    return json;
+  }
+  if (Array.isArray(json)) {
+    return json.map(revive);
+  }
+  const fields: Fields = {};
+  for (const name of Object.keys(json)) {
+    const value = (json as Fields)[name];
+    if (typeof value == "string" && name.endsWith(BYTES)) {
+      fields[camelCase(name)] = Buffer.from(value, "base64");
+    } else {
+      fields[camelCase(name)] = OPAQUE.includes(name) ? value : revive(value);
+    }
+  }
+  return fields;
 }
 
 /** Returns undefined for a text that is no JSON. */
