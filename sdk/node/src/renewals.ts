@@ -95,7 +95,9 @@ export class Renewals extends Driver<
   protected perform({ locks, waitMs }: RenewalsAction<Renewal>): void {
     // A lock that has just left a failed relay must not be taken back there.
     const { lock } = locks.find((one) => one.lock.route.isCurrent) ?? locks[0];
-    lock.context.runInAsyncScope(() => this.#renew(lock.route, locks, waitMs));
+    void lock.context.runInAsyncScope(() =>
+      this.#renew(lock.route, locks, waitMs),
+    );
   }
 
   async #renew(route: Route, renewals: Renewal[], waitMs: number) {
