@@ -238,7 +238,9 @@ def simulation(title: str, tier: str, program: str, line: str,
 def scenario(path: str, program: str, all_seeds: bool) -> list[Test]:
     """The full tier runs the first seeds, and the soak tier all of them."""
     name, text = Path(path).stem, Path(ROOT, path).read_text('utf-8')
-    first, last = map(int, re.findall(r'^seeds (\d+)\.\.(\d+)', text, re.M)[0])
+    # A scenario from `baton-sim shrink` names a single seed.
+    seeds = re.findall(r'^seeds ([\d.]+)', text, re.M)[0].split('..')
+    first, last = int(seeds[0]), int(seeds[-1])
     line = 'run %s --jobs 1' % path
     few = ' --seeds %d..%d' % (first, first + SCENARIO_SEEDS - 1)
     # Some expectations are about all seeds together.
