@@ -19,8 +19,13 @@ void library_init(struct library *l, struct sim_process *p, uint32_t number)
     l->holder = (struct worker_holder){.process = p};
     (void)snprintf(l->holder.name, sizeof l->holder.name, "s%u-%u", p->number,
                    number);
+    shared_renewals_init(&l->renewals, &route);
+    const bool shares = has_jobs(l) && (p->number + number) % 2 == 1;
     for (enum library_job job = 0; job < sessions_n(l); job++) {
         library_session_init(&l->sessions[job], &l->holder, job, &route);
+        if (shares && job != LIBRARY_PARTITIONS) {
+            l->sessions[job].renewals = &l->renewals;
+        }
     }
     watcher_init(&l->watcher, l->holder.name, &route);
     l->once = (struct once_caller){.route = route, .holder = &l->holder};
@@ -37,6 +42,7 @@ void library_take(struct library *l, const struct process_input *in)
     for (size_t i = 0; i < sessions_n(l); i++) {
         library_session_take(&l->sessions[i], in);
     }
+    shared_renewals_take(&l->renewals, in);
     watcher_take(&l->watcher, in);
     once_caller_take(&l->once, in);
     saver_take(&l->saver, in);
@@ -52,7 +58,7 @@ uint64_t library_turn(struct library *l)
     for (size_t i = 0; i < sessions_n(l); i++) {
         next_ms = min_u64(next_ms, library_session_turn(&l->sessions[i]));
     }
-    return next_ms;
+    return min_u64(next_ms, shared_renewals_turn(&l->renewals));
 }
 
 bool library_has_left(const struct library *l)

@@ -3,7 +3,8 @@
  * contends for the baton of the workers' group and for a slot, shares the
  * workers' partitions (library_session.h), and watches (watcher.h). In a run
  * with `jobs`, it also runs a job under a lock (once_caller.h), and saves
- * progress (saver.h). */
+ * progress (saver.h). Every second library then renews its locks together
+ * (shared_renewals.h). */
 #ifndef SIM_LIBRARY_LIBRARY_H
 #define SIM_LIBRARY_LIBRARY_H
 
@@ -15,6 +16,7 @@
 struct library {
     struct worker_holder holder;
     struct library_session sessions[LIBRARY_JOBS_N];
+    struct shared_renewals renewals;
     struct http_watcher watcher;
     struct once_caller once;
     struct library_saver saver;

@@ -9,6 +9,7 @@
 #include "sim/workers/lock_oracle.h"
 #include "sim/workers/once_oracle.h"
 #include "sim/workers/worker_oracle.h"
+#include "util/list.h"
 
 /* as in the libraries */
 #define DEFAULT_TTL_MS 10000u
@@ -159,6 +160,10 @@ static void end_wait(struct library_session *s)
     if (s->route.waits && s->may_wait) {
         relay_route_abort(&s->route);
     }
+    /* Only a close may be sent beside a list that waits. */
+    if (s->phase == LIBRARY_CLOSES) {
+        shared_renewal_leave(&s->renewal);
+    }
 }
 
 /* Never goes back to an earlier phase. */
@@ -213,27 +218,38 @@ static json_t *body_of(const struct library_session *s, const char *op)
     return json_pack("{s:s, s:s}", "op", op, "session", s->handle);
 }
 
+static uint64_t patience_ms_of(const struct library_session *s)
+{
+    const uint64_t round_trip_ms = s->route.round_trip_ms;
+    return max_u64(max_u64(ROUTE_PATIENCE_MS, round_trip_ms * 3 / 2),
+                   min_u64(6 * round_trip_ms, s->ttl_ms / 4));
+}
+
+static void note_request(struct library_session *s,
+                         enum library_request request, bool may_wait)
+{
+    s->request = request;
+    s->named = WORKER_SCOPES;
+    s->may_wait = may_wait;
+    s->calm = false;
+    s->hang_up_ms = UINT64_MAX;
+}
+
 /* Frees `body`. */
 static void post(struct library_session *s, enum library_request request,
                  json_t *body)
 {
     struct relay_route *r = &s->route;
     const uint64_t wait_ms = relay_route_number(body, "wait_ms");
-    const uint64_t patience_ms =
-        max_u64(max_u64(ROUTE_PATIENCE_MS, r->round_trip_ms * 3 / 2),
-                min_u64(6 * r->round_trip_ms, s->ttl_ms / 4));
-    s->request = request;
-    s->named = json_object_get(body, "partition") != NULL
-                   ? (uint32_t)relay_route_number(body, "partition")
-                   : WORKER_SCOPES;
-    s->may_wait = wait_ms > 0;
-    s->calm = false;
-    s->hang_up_ms = UINT64_MAX;
+    note_request(s, request, wait_ms > 0);
+    if (json_object_get(body, "partition") != NULL) {
+        s->named = (uint32_t)relay_route_number(body, "partition");
+    }
     relay_route_write(r, "/v1/sessions", body);
     if (process_chance(r->process, MOVE_PERMILLE)) {
         relay_route_retry(r);
     }
-    relay_route_ask(r, wait_ms + patience_ms);
+    relay_route_ask(r, wait_ms + patience_ms_of(s));
 }
 
 static void put_job_options(const struct library_session *s, json_t *body)
@@ -280,8 +296,30 @@ static void ask_open(struct library_session *s)
     post(s, s->job == LIBRARY_SLOT ? LIBRARY_CONTEND : LIBRARY_RENEW, body);
 }
 
+static void on_list_item(struct shared_renewal *renewal,
+                         const struct route_answer *answer);
+
+static void join_list(struct library_session *s)
+{
+    s->renewal = (struct shared_renewal){.route = &s->route,
+                                         .handle = s->handle,
+                                         .seen = s->calm ? s->seen : NULL,
+                                         .wait_ms = wait_ms_of(s),
+                                         .patience_ms = patience_ms_of(s),
+                                         .answered = on_list_item};
+    note_request(s, LIBRARY_RENEW, s->calm);
+    if (process_chance(process_of(s), MOVE_PERMILLE)) {
+        relay_route_retry(&s->route);
+    }
+    shared_renewals_add(s->renewals, &s->renewal);
+}
+
 static void ask_renewal(struct library_session *s)
 {
+    if (s->renewals != NULL) {
+        join_list(s);
+        return;
+    }
     json_t *body = body_of(s, "renew");
     if (s->calm) {
         relay_route_put(body, "seen", json_string(s->seen));
@@ -698,20 +736,20 @@ static void take_answer(struct library_session *s, const json_t *answer)
         state_oracle_left(handover_oracle_states(handovers_of(s)),
                           term_of(s, s->named));
         break;
-    case LIBRARY_CLOSE_CONTENDERS:
     case LIBRARY_CLOSE:
+        if (s->renewals != NULL) {
+            memcpy(s->renewals->closed, s->handle, sizeof s->handle);
+        }
+        end_close(s);
+        break;
+    case LIBRARY_CLOSE_CONTENDERS:
         end_close(s);
         break;
     }
 }
 
-void library_session_take(struct library_session *s,
-                          const struct process_input *in)
+static void take_response(struct library_session *s, struct route_answer answer)
 {
-    struct route_answer answer;
-    if (!relay_route_take_answer(&s->route, in, &answer)) {
-        return;
-    }
     (void)end_due_work(s);
     if (answer.status == ROUTE_OK) {
         take_answer(s, answer.json);
@@ -742,7 +780,27 @@ void library_session_take(struct library_session *s,
         /* Its name is still in use, or the cluster is full or new. */
         s->route.due_ms += wait_ms_of(s);
     }
-    json_decref(answer.json);
+}
+
+static void on_list_item(struct shared_renewal *renewal,
+                         const struct route_answer *answer)
+{
+    take_response(LIST_OWNER(renewal, struct library_session, renewal),
+                  *answer);
+}
+
+void library_session_take(struct library_session *s,
+                          const struct process_input *in)
+{
+    struct route_answer answer;
+    if (relay_route_take_answer(&s->route, in, &answer)) {
+        take_response(s, answer);
+        json_decref(answer.json);
+    }
+    /* The end of an idle connection must not begin a second renewal. */
+    if (s->renewal.place != NULL) {
+        s->route.due_ms = UINT64_MAX;
+    }
 }
 
 /* --- the turn ------------------------------------------------------------- */
@@ -826,7 +884,9 @@ uint64_t library_session_turn(struct library_session *s)
     }
     if (s->phase == LIBRARY_CLOSED) {
         const struct relay_route route = s->route;
+        struct shared_renewals *renewals = s->renewals;
         library_session_init(s, s->holder, s->job, &route);
+        s->renewals = renewals;
     }
     ask(s);
     return min_u64(work_ms, min_u64(s->route.due_ms, s->hang_up_ms));

@@ -17,6 +17,7 @@
 
 #include "relay/api/request.h"
 #include "sim/library/relay_route.h"
+#include "sim/library/shared_renewals.h"
 #include "sim/workers/worker.h"
 
 enum library_job {
@@ -57,6 +58,8 @@ struct library_part {
 
 struct library_session {
     struct relay_route route;
+    struct shared_renewals *renewals; /* NULL: it renews alone */
+    struct shared_renewal renewal;
     struct worker_holder *holder;
     enum library_job job;
     enum library_phase phase;

@@ -239,6 +239,8 @@
     X(library_states)                                                          \
     X(library_losses)                                                          \
     X(library_expiries)                                                        \
+    X(lists_renewed)                                                           \
+    X(lists_partly_expired)                                                    \
     X(stops_slow)                                                              \
     X(stops_lapsed)                                                            \
     X(states_unseen)                                                           \
