@@ -29,8 +29,8 @@ TOO_NEW = {'0.1.0': 'format', '0.3.0': 'version', '0.4.0': 'version',
 
 
 class Rivals(threading.Thread):
-    """Two devices that take a baton from each other, so that old and new nodes
-    must agree on elections, too."""
+    """Two devices that pass a baton and its state to each other, so that old
+    and new nodes must agree on elections and hand-offs, too."""
 
     def __init__(self, cluster):
         super().__init__(daemon=True)
@@ -46,10 +46,14 @@ class Rivals(threading.Thread):
             while not self.stopping:
                 rival = self.relay.open(
                     'rivals/g/d%d' % ((len(self.epochs) + 1) % 2), 'tab').id
-                equal('closing', self.relay.command(
-                    'close_session', {'session': holder}).status, 'OK')
+                state = b'state of session %d' % holder
+                equal('closing', self.relay.command('close_session', {
+                    'session': holder, 'state': state}).status, 'OK')
                 leader = self.relay.leader('rivals/g')
                 equal('the successor', leader.session, rival)
+                equal('its state', self.relay.ask(get_state={
+                    'scope': path_of('rivals/g'), 'session': rival,
+                    'epoch': leader.epoch}).state.state, state)
                 self.epochs.append(leader.epoch)
                 holder = rival
         except Exception as error:  # finish() reports it
