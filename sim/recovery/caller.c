@@ -248,8 +248,11 @@ static void take_grant(struct sim_caller *c, const struct baton_event *e)
 {
     struct disaster *d = c->disaster;
     struct callers *all = &d->callers;
-    const uint64_t key =
-        XXH3_64bits_withSeed(e->scope, strlen(e->scope), e->epoch);
+    /* As a seed, the epoch would collide: XXH3 mixes it into a short name so
+     * lightly that the next epoch of a similar name can have the same hash. */
+    const uint64_t parts[] = {XXH3_64bits(e->scope, strlen(e->scope)),
+                              e->epoch};
+    const uint64_t key = XXH3_64bits(parts, sizeof parts);
     if (facts_first(&all->holders, key, e->session) != e->session ||
         disaster_generation_at(d, e->epoch) < c->generation) {
         sim_world_fail(d->world, SIM_UNSAFE, "S63",

@@ -622,20 +622,27 @@ static void await_admin(struct disaster *d)
     }
 }
 
-/* Ends the run's faults and its clients in sim/world/, and starts its members
- * again with this version. Frequent checkpoints, short pages and a short
- * history give a save more to meet.
- */
-static void begin(struct disaster *d, uint32_t nodes)
+/* Returns the sound members afterwards. A membership change may commit while
+ * the admin works, and a removed node would keep the relays' restrictions. */
+static uint32_t end_faults(struct disaster *d)
 {
     struct sim_world *w = d->world;
-    struct sim_options *o = &w->options;
     sim_operator_stop(w->operator);
     sim_act(w, &(struct sim_action){.verb = SIM_HEAL,
                                     .v = (2ll << w->nodes_n) - 2});
     if (w->relays != NULL && w->tenants != NULL && !w->quiet) {
         await_admin(d);
     }
+    return sound_members(w);
+}
+
+/* Ends the run's clients in sim/world/, and starts its members again with this
+ * version. Frequent checkpoints, short pages and a short history give a save
+ * more to meet. */
+static void begin(struct disaster *d, uint32_t nodes)
+{
+    struct sim_world *w = d->world;
+    struct sim_options *o = &w->options;
     for (uint32_t i = 0; i < w->clients_n; i++) {
         sim_client_kill(w->clients[i]);
     }
@@ -666,14 +673,26 @@ static void begin(struct disaster *d, uint32_t nodes)
     callers_start(d);
 }
 
+static void run_rounds(struct disaster *d, uint32_t nodes)
+{
+    begin(d, nodes);
+    for (uint64_t n = sim_between(&d->random, 1, DISASTER_ROUNDS_MAX);
+         n > 0 && nodes != 0; n--) {
+        nodes = round_of(d, nodes);
+    }
+    if (nodes != 0 && save_surely(d, nodes)) {
+        callers_check(d);
+    }
+    callers_fini(&d->callers, d->world);
+}
+
 void disaster_run(struct disaster *d)
 {
     if (d == NULL || d->world->failure.verdict != SIM_PASS) {
         return;
     }
     struct sim_world *w = d->world;
-    uint32_t nodes = is_too_new(w) ? 0 : sound_members(w);
-    if (nodes == 0) {
+    if (is_too_new(w) || sound_members(w) == 0) {
         return;
     }
     /* The seed alone repeats the epilogue, and a drawing ends before it. */
@@ -685,15 +704,10 @@ void disaster_run(struct disaster *d)
     if (w->log != NULL) {
         w->log(w, 0, "disaster");
     }
-    begin(d, nodes);
-    for (uint64_t n = sim_between(&d->random, 1, DISASTER_ROUNDS_MAX);
-         n > 0 && nodes != 0; n--) {
-        nodes = round_of(d, nodes);
+    const uint32_t nodes = end_faults(d);
+    if (nodes != 0) {
+        run_rounds(d, nodes);
     }
-    if (nodes != 0 && save_surely(d, nodes)) {
-        callers_check(d);
-    }
-    callers_fini(&d->callers, w);
     w->options = options;
     w->trace = trace;
 }

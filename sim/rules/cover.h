@@ -93,6 +93,8 @@
  * library_batons, library_slots, library_partitions: a library's work began
  * library_waits_ended, library_losses, library_expiries: a waiting renewal
  *     brought news; an answer lacked a part; a right ran out amid the work
+ * lists_renewed, lists_partly_expired: a request renewed several sessions; only
+ *     some of them had ended
  * stops_slow, stops_lapsed: a hand-off waited beyond the policy's yield_ms;
  *     the holder's own limit ended it
  * states_unseen, states_left: a grant followed a holder that had a state and

@@ -68,6 +68,10 @@ static void take_news(struct sim_worker *k, uint32_t partition,
 {
     struct sim_process *p = &k->process;
     struct worker_task *t = &k->holder.tasks[partition];
+    /* A grant returns after a lapse, even while its yield is under way. */
+    if (e->epoch == k->yielded[partition]) {
+        return;
+    }
     if (e->type == BATON_GRANTED) {
         process_log(p, "gets %s under %llu", e->device,
                     (unsigned long long)e->epoch);
@@ -100,6 +104,7 @@ static void work(struct sim_worker *k, uint32_t partition)
             (unsigned long long)worker_state(partition, t->epoch));
         (void)(t->leads ? baton_yield(p->batons[0], &call, &h, NULL)
                         : baton_stopped(p->batons[0], &call, &h));
+        k->yielded[partition] = t->leads ? t->epoch : k->yielded[partition];
         *t = (struct worker_task){0};
     } else if (t->leads) {
         t->until_ms = p->now_ms + baton_leads_ms(p->batons[0], &h);

@@ -47,6 +47,7 @@ struct worker_holder {
 struct sim_worker {
     struct sim_process process;
     struct worker_holder holder;
+    uint64_t yielded[SIM_PARTITIONS_MAX]; /* the last such epoch of each */
     uint8_t secret[BATON_SECRET_BYTES];
     uint64_t session;   /* 0: none */
     bool may_be_open;   /* an opening has ended as UNKNOWN */
