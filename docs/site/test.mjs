@@ -59,7 +59,7 @@ test("each library has its signatures", () => {
   for (const [name, signature] of Object.entries({
     browser: /claim\(key: string, .*\): Promise/,
     node: /leadPartitions.*\(\s*group: string/,
-    python: /\ndef once\(\s*job: str,[^)]*\) -&gt; ContextManager\[Run\]/,
+    python: /\ndef once\(\s*job: str,[^)]*\) -&gt; Decorator/,
     go: /func \(c \*Client\) Once\(ctx context.Context/,
   })) {
     const text = files.get(`api/${name}.html`).replace(/<[^>]*>/g, "");
