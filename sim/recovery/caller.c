@@ -85,7 +85,12 @@ static enum caller_op draw_op(struct sim_caller *c)
         CALLER_OPEN,   CALLER_OPEN,    CALLER_OPEN,   CALLER_OPEN,
         CALLER_FORGET, CALLER_POLICY,  CALLER_VERIFY, CALLER_VERIFY,
         CALLER_WATCH,  CALLER_CHANGES, CALLER_CHANGES};
-    return ops[sim_below(&c->random, countof(ops))];
+    const enum caller_op op = ops[sim_below(&c->random, countof(ops))];
+    /* The rules for progress assume that the load has ended. A tight cluster
+     * has so few dedup records that these writes could replace all of them
+     * within a page's round trip, which makes each write of the page late. */
+    const bool writes = op == CALLER_PUT || op == CALLER_POST;
+    return writes && c->disaster->world->load_off ? CALLER_VERIFY : op;
 }
 
 /* Watches from a recent revision on, as a program does that has stored it. */
