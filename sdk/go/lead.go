@@ -97,6 +97,7 @@ func (c *Client) win(ctx, parent context.Context, group string, o LeadOptions) (
 // hold calls the work, and releases the baton even after a panic or Goexit.
 func (l *contender) hold(work Work, maxRun time.Duration) error {
 	defer l.release()
+	defer noteHolder(l.term)()
 	_, err := l.term.run(work, maxRun)
 	return err
 }

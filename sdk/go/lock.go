@@ -3,7 +3,6 @@ package baton
 import (
 	"context"
 	"errors"
-	"fmt"
 	"sync"
 )
 
@@ -19,6 +18,7 @@ func (c *Client) Lock(ctx context.Context, name string, o LeadOptions, work Work
 	if err := c.checkReentry(ctx, name, o); err != nil {
 		return err
 	}
+	defer c.watchWait(name, o)()
 	l, err := c.win(ctx, ctx, name, o)
 	if err != nil {
 		return err
@@ -50,10 +50,11 @@ func withLoss(err, loss error) error {
 // Lock is a lock that Acquire has taken. It is safe for concurrent use.
 type Lock struct {
 	*Term
-	contender *contender
-	stopLimit func()
-	releasing sync.Once
-	err       error
+	contender    *contender
+	stopLimit    func()
+	removeHolder func()
+	releasing    sync.Once
+	err          error
 }
 
 // Acquire is Client.Lock for code that releases the lock itself. ctx limits only
@@ -63,16 +64,19 @@ func (c *Client) Acquire(ctx context.Context, name string, o LeadOptions) (*Lock
 	if err := c.checkReentry(ctx, name, o); err != nil {
 		return nil, err
 	}
+	defer c.watchWait(name, o)()
 	l, err := c.win(ctx, valuesOnly{context.Background(), ctx}, name, o)
 	if err != nil {
 		return nil, err
 	}
 	l.term.isWorking.Store(true)
+	removeHolder := noteHolder(l.term)
 	stopLimit := l.term.limit(o.MaxRun, func() {
+		removeHolder()
 		go c.warn("max_run", name, l.term.overrun())
 		l.release()
 	})
-	return &Lock{Term: l.term, contender: l, stopLimit: stopLimit}, nil
+	return &Lock{Term: l.term, contender: l, stopLimit: stopLimit, removeHolder: removeHolder}, nil
 }
 
 // Context returns the context for the work under this lock. It ends before another
@@ -84,6 +88,7 @@ func (l *Lock) Context() context.Context { return termContext{l.ctx, l.Term} }
 func (l *Lock) Release() error {
 	l.releasing.Do(func() {
 		l.stopLimit()
+		l.removeHolder()
 		l.err = l.overrun()
 		l.finished.Store(l.ended() == nil)
 		if l.contender.release(); l.err == nil {
@@ -92,37 +97,4 @@ func (l *Lock) Release() error {
 		l.contender.warnOfRefusedState()
 	})
 	return l.err
-}
-
-// A lockName identifies a baton or a pool. As a context's key, it finds the
-// innermost term of that lock.
-type lockName struct {
-	account               any // stands for the cluster and the namespace
-	group, pool, roleName string
-	inRoom, hasSlots      bool
-}
-
-func (c *Client) lockName(group string, o LeadOptions) lockName {
-	return lockName{c.account, group, o.Pool, o.Role, o.inRoom, o.Slots > 0}
-}
-
-// checkReentry returns an error if a call could only wait for its own callers.
-func (c *Client) checkReentry(ctx context.Context, group string, o LeadOptions) error {
-	name, held := c.lockName(group, o), 0
-	for term, ok := ctx.Value(name).(*Term); ok; term, ok = term.ctx.Value(name).(*Term) {
-		if term.isWorking.Load() {
-			held++
-		}
-	}
-	if held == 0 || held < o.Slots {
-		return nil
-	}
-	return &Error{Status: "INVALID", Message: fmt.Sprintf("this context already holds the lock %q, so a nested call would wait for itself", group)}
-}
-
-// warnOfReentry is for Lead and Once, which wait anyway. safe names their safe form.
-func (c *Client) warnOfReentry(ctx context.Context, group string, o LeadOptions, safe string) {
-	if err := c.checkReentry(ctx, group, o); err != nil && o.Wait >= 0 {
-		c.warn("nested", group, fmt.Errorf("%w; %s fails instead", err, safe))
-	}
 }

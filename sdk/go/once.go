@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"regexp"
 	"time"
 
 	"baton.example/baton.git/sdk/go/internal/machine"
@@ -17,9 +18,17 @@ const (
 // ErrNoAttempts says that all attempts at a job's key have failed before.
 var ErrNoAttempts = errors.New("baton: no attempt is left")
 
+// The same rule as in baton once. A commit hash such as 012345d is no period.
+var (
+	periodLike = regexp.MustCompile(`^@?(?:(?:\d+(?:ms|s|min|m|h|d))+|(?i:hourly|daily|nightly|weekly|monthly|yearly|` +
+		`[\d. ]+(?:s|sec|seconds|m|min|minutes?|h|hr|hours?|d|days?|w|weeks?|mo|months?|y|year)))$|\* \*`)
+	hashLike = regexp.MustCompile(`^[[:xdigit:]]{7,}$`)
+)
+
 // OnceOptions need Key, Every or both.
 type OnceOptions struct {
 	// Key names what must happen once, such as a Date or a migration's version.
+	// RunOnce refuses a Key that looks like a period, such as "1d" or "daily".
 	Key string
 	// Every is the job's period, by which it can be overdue. Without a Key, the
 	// current period is the key.
@@ -104,14 +113,18 @@ type OnceResult struct {
 // RunOnce calls work unless a replica has finished the key. Runs of one job never
 // overlap. It returns nil if the key is finished, here or elsewhere, or skipped.
 //
-// The attempt fails if work returns an error or panics. It also fails if the
-// context of work has ended and work may have noticed, because work may then have
-// returned early. A waiting or later call makes the next attempt.
+// The attempt fails if work returns an error or panics. It also fails if work may
+// have returned early: because ctx has ended, or because the context of work has
+// ended and work may have noticed. A waiting or later call makes the next attempt.
 //
 // RunOnce returns the error of work as Lead does, or one that matches
 // ErrNoAttempts, ErrHeld or ErrUnavailable. If it can't record a finished run, it
 // fails with the status UNKNOWN.
 func (c *Client) RunOnce(ctx context.Context, job string, o OnceOptions, work func(context.Context, *Run) error) error {
+	if periodLike.MatchString(o.Key) && !hashLike.MatchString(o.Key) {
+		return fmt.Errorf("baton: the Key %q looks like a period, but would run only once; set Every instead, or give the key a prefix", o.Key)
+	}
+	defer c.watchWait(job, o.ofLock())()
 	_, err := c.once(&runner{ctx: ctx, job: job, options: o, work: work, isSafe: true})
 	return err
 }

@@ -195,6 +195,7 @@ func (r *runner) perform() machine.Event {
 	_ = run.SetState(stateOfKey(run.State(), run.Key))
 	run.hadState.Store(len(run.State()) > 0)
 	r.result.Ran = true
+	defer noteHolder(r.term)()
 	hasReturned := false
 	defer func() {
 		if r.returnedAt = now(); !hasReturned {
@@ -204,12 +205,18 @@ func (r *runner) perform() machine.Event {
 	}()
 	reason, err := run.run(func(ctx context.Context, _ *Term) error { return r.work(ctx, run) }, r.options.MaxRun)
 	hasReturned, r.workErr = true, err
+	mayHaveStopped := reason != nil && run.mayHaveNoticed.Load()
+	// The work may watch the caller's context, which ends a moment before its own.
+	if r.isSafe && !mayHaveStopped && r.ctx.Err() != nil {
+		mayHaveStopped, reason = true, r.ctx.Err()
+		run.finished.Store(false)
+	}
 	switch {
 	case err != nil && errors.Is(err, run.overrun()):
 		return machine.Returned{How: machine.Overran}
 	case err != nil:
 		return machine.Returned{How: machine.Threw}
-	case reason != nil && run.mayHaveNoticed.Load():
+	case mayHaveStopped:
 		r.workErr = fmt.Errorf("baton: the work was interrupted, so it may be incomplete: %w", reason)
 		return machine.Returned{How: machine.Interrupted}
 	}

@@ -211,7 +211,8 @@ func brokenRules(ctx context.Context) []string {
 		locksReuseConnections, heldIsNotUnavailable, unfinishedRunsAreRecorded, daysAreLocal,
 		electorsOutlastErrors, secretsInUTF16, noStateErasesProgress, keysFinishDuringTheWait,
 		panicsAndGoexitRelease, handlesOutlastTheirContext, nestedCallsAreNoticed, hungWorkIsLeftBehind,
-		onlyNoticedInterruptionsCount, outlivedTermsAreReported, jobsWorkAtAnOlderRelay,
+		cancelledRunsFail, unnoticedEndsDontCount, periodsAreNoKeys, longWaitsForTheOwnProcess,
+		outlivedTermsAreReported, jobsWorkAtAnOlderRelay,
 		electorsPublishLater, refusedStatesOnlyWarn, errorsNameTheLock, locksShareRenewals,
 	}
 	results, broken := make(chan []string), []string{}

@@ -165,7 +165,8 @@ func hungWorkIsLeftBehind(ctx context.Context, c *checker) {
 	c.equal("its reason", lock.Why(), "max_run")
 }
 
-func onlyNoticedInterruptionsCount(ctx context.Context, c *checker) {
+// Work that ignores its own context may still watch the caller's.
+func cancelledRunsFail(ctx context.Context, c *checker) {
 	for _, looks := range []bool{false, true} {
 		own, job := newSpy(passAll), fmt.Sprint("go-interrupted-", looks)
 		interrupted := func() (context.Context, func(context.Context, *baton.Run) error) {
@@ -178,10 +179,74 @@ func onlyNoticedInterruptionsCount(ctx context.Context, c *checker) {
 			}
 		}
 		stopping, work := interrupted()
-		c.equal("RunOnce fails", own.RunOnce(stopping, job, baton.OnceOptions{Key: "a"}, work) != nil, looks)
+		options := baton.OnceOptions{Key: "a", Attempts: 1}
+		c.is("RunOnce", own.RunOnce(stopping, job, options, work), context.Canceled)
+		c.is("its record", own.RunOnce(ctx, job, options, idleRun), baton.ErrNoAttempts)
 		stopping, work = interrupted()
 		result, err := own.Once(stopping, job, baton.OnceOptions{Key: "b"}, work)
 		c.equal("Once only warns", []any{result.Status, err, own.hasReported("RunOnce")}, []any{"finished", nil, looks})
+	}
+}
+
+func unnoticedEndsDontCount(ctx context.Context, c *checker) {
+	var hasBegun atomic.Bool
+	own := newSpy(func(request string) (int, string) {
+		switch {
+		case strings.Contains(request, `"renew"`) && hasBegun.Load():
+			return 200, `{"sessions":[{"error":"EXPIRED"}]}`
+		case strings.Contains(request, `"finish"`):
+			return 200, `{}`
+		}
+		return 0, ""
+	})
+	c.is("a run", own.RunOnce(ctx, "go-unnoticed", baton.OnceOptions{Key: "a", TTL: 4 * time.Second}, func(context.Context, *baton.Run) error {
+		hasBegun.Store(true)
+		c.eventually("its term ends", func() bool { return own.hasReported("outlived") })
+		return nil
+	}), nil)
+}
+
+func periodsAreNoKeys(ctx context.Context, c *checker) {
+	for _, key := range []string{"1d", "@1d", "daily", "@Daily", "1h30m", "500ms", "1.5 h", "2 weeks", "1M", "0 3 * * *", "24h0m0s"} {
+		err := client.RunOnce(ctx, "go-periods", baton.OnceOptions{Key: key}, idleRun)
+		c.equal(key+" is refused", strings.Contains(fmt.Sprint(err), "Every"), true)
+	}
+	for _, key := range []string{"012345d", "42", "d", "v1d", "daily-7", "@alice"} {
+		c.is(key, client.RunOnce(ctx, "go-periods", baton.OnceOptions{Key: key}, idleRun), nil)
+	}
+	result, err := client.Once(ctx, "go-periods", baton.OnceOptions{Key: "daily"}, idleRun)
+	c.equal("Once takes any key", []any{result.Ran, err}, []any{true, nil})
+}
+
+// These nested calls don't get the holder's context, so only a warning is possible.
+func longWaitsForTheOwnProcess(ctx context.Context, c *checker) {
+	warns := func(what string, wait func(context.Context, *baton.Client) error) error {
+		waiting, stop := context.WithTimeout(ctx, 20*time.Second)
+		defer stop()
+		own := newClient(baton.Options{Timeout: 2 * time.Second, OnError: func(err error) {
+			if strings.Contains(err.Error(), "this process holds") {
+				stop()
+			}
+		}})
+		c.is(what, wait(waiting, own), context.Canceled)
+		return nil
+	}
+	const name = "go-own-process"
+	c.is("a lock", client.Lock(ctx, name, lasting, func(context.Context, *baton.Term) error {
+		return warns("a job in a lock", func(ctx context.Context, own *baton.Client) error {
+			return own.RunOnce(ctx, name, baton.OnceOptions{Key: "a"}, idleRun)
+		})
+	}), nil)
+	c.is("a job", client.RunOnce(ctx, name, baton.OnceOptions{Key: "b"}, func(context.Context, *baton.Run) error {
+		return warns("a handle in a job", func(ctx context.Context, own *baton.Client) error {
+			_, err := own.Acquire(ctx, name, lasting)
+			return err
+		})
+	}), nil)
+	lock, err := client.Acquire(ctx, name, lasting)
+	if c.is("a handle", err, nil); err == nil {
+		defer lock.Release()
+		warns("a lock behind a handle", func(ctx context.Context, own *baton.Client) error { return own.Lock(ctx, name, lasting, idle) })
 	}
 }
 
