@@ -57,8 +57,24 @@ class Block:
 
 def is_success(error: BaseException | None) -> bool:
     """True for the work's own sys.exit(0), but not for a signal handler's."""
-    if not isinstance(error, SystemExit) or _exiting:
-        return False
+    return (isinstance(error, SystemExit) and error.code in (None, 0)
+            and not _exiting and not _comes_from_signal(error))
+
+
+def follows_interruption(error: BaseException) -> bool:
+    """True if the error was raised while handling Ctrl-C, a cancellation, a
+    signal handler's exception or a failing exit. Ordinary exceptions don't
+    count, because Click ends each successful command with one."""
+    seen = {id(error)}
+    while (earlier := error.__context__) and id(earlier) not in seen:
+        if (_comes_from_signal(earlier) if isinstance(earlier, Exception)
+                else not is_success(earlier)):
+            return True
+        seen.add(id(error := earlier))
+    return False
+
+
+def _comes_from_signal(error: BaseException) -> bool:
     handlers = [getattr(signal.getsignal(number), '__code__', None)
                 for number in signal.valid_signals()]
     caller: object = object()
@@ -68,9 +84,9 @@ def is_success(error: BaseException | None) -> bool:
                   for one in (value if type(value) is tuple else [value])]
         if (frame.f_code in handlers or any(one is caller for one in values)
                 or 'gevent' in frame.f_code.co_filename):
-            return False
+            return True
         caller = frame
-    return error.code in (None, 0)
+    return False
 
 
 def _is_another_exiting() -> bool:

@@ -1,17 +1,16 @@
 """Finds callers that ask for a lock which they already hold."""
 from __future__ import annotations
 
+import asyncio
 import contextvars
 import os
 from typing import Hashable
 
-# The marks of the locks that this process holds, by lock and slot.
+# The marks of the locks that this process holds, by lock and slot. A forked
+# child also has those that its parent held at the fork.
 _marks: dict[tuple[Hashable, int], Mark] = {}
 # A context never forgets a variable, so released marks pass theirs on.
 _spare_variables: list[contextvars.ContextVar[Mark]] = []
-
-if hasattr(os, 'register_at_fork'):
-    os.register_at_fork(after_in_child=_marks.clear)
 
 
 class Mark:
@@ -25,18 +24,33 @@ class Mark:
             self._variable = contextvars.ContextVar('baton')
         self._variable.set(self)
         self._key = lock, slot
+        self._process, self._loop = os.getpid(), asyncio._get_running_loop()
         _marks[self._key] = self
 
     def is_on_caller(self) -> bool:
-        return self._variable.get(None) is self
+        return self._variable.get(None) is self and not self.is_inherited()
+
+    def is_in_callers_loop(self) -> bool:
+        return (self._loop is not None and not self.is_inherited()
+                and self._loop is asyncio._get_running_loop())
+
+    def is_inherited(self) -> bool:
+        return self._process != os.getpid()
+
+    def is_current(self) -> bool:
+        return _marks.get(self._key) is self
 
     def remove(self) -> None:
-        if _marks.get(self._key) is self:
+        if self.is_current():
             _marks.pop(self._key, None)
         _spare_variables.append(self._variable)
 
 
-def is_held_by_caller(lock: Hashable, slots: int) -> bool:
-    """True if the caller holds every slot, and so would wait for itself."""
-    marks = (_marks.get((lock, slot)) for slot in range(slots))
-    return all(mark and mark.is_on_caller() for mark in marks)
+def holders_of(lock: Hashable, slots: int) -> list[Mark]:
+    """Returns the mark of each slot, or nothing if any slot has no mark."""
+    marks = []
+    for slot in range(slots):
+        if not (mark := _marks.get((lock, slot))):
+            return []
+        marks.append(mark)
+    return marks

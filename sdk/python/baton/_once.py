@@ -1,14 +1,17 @@
 """What once() returns: a decorator, and a context manager."""
 from __future__ import annotations
 
+import asyncio
+import concurrent.futures
 import dataclasses
 import datetime
 import functools
 import inspect
+import re
 import zoneinfo
 from typing import Any, Callable, Coroutine, TypeVar, Union, overload
 
-from . import _exit
+from . import _exit, _subtask
 from ._background import Call
 from ._claim import Claim
 from ._run import JobOptions, RunDriver
@@ -17,6 +20,13 @@ from ._turn import BackgroundTaskTurn, ThreadTurn, Turn
 
 Key = Union[str, int, datetime.date]
 T = TypeVar('T')
+
+# The same rule as in `baton once`. A commit hash such as 012345d is no period.
+PERIOD_LIKE = re.compile(
+    r'@?((\d+(ms|s|min|m|h|d))+|(?i:hourly|daily|nightly|weekly|monthly|yearly|'
+    r'[\d. ]+(s|sec|seconds|m|min|minutes?|h|hr|hours?|d|days?|w|weeks?|mo|'
+    r'months?|y|year)))|.*\* \*.*', re.ASCII)
+HASH_LIKE = re.compile('[0-9a-fA-F]{7,}')
 
 
 def _text_of(key: object) -> str:
@@ -29,6 +39,32 @@ def _text_of(key: object) -> str:
     if isinstance(key, str):
         return key
     raise TypeError(f'expected a str, an int or a date as key, not {key!r}')
+
+
+def _refuse_period(key: object) -> None:
+    if (isinstance(key, str) and PERIOD_LIKE.fullmatch(key)
+            and not HASH_LIKE.fullmatch(key)):
+        raise ValueError(
+            f'the key {key!r} looks like a period, but would run only once; '
+            "give a period as in every='1d', or give the key a prefix")
+
+
+def _refuse_unfinished(value: object) -> None:
+    """Raises TypeError if a job's result stands for work that is still to do.
+    It stops that work, which would otherwise run without the lock."""
+    if inspect.iscoroutine(value):
+        value.close()
+        raise TypeError('the job has only returned a coroutine; await it, and '
+                        'put @once directly above `async def`')
+    if (inspect.isgenerator(value) and value.gi_frame
+            or inspect.isasyncgen(value) and value.ag_frame):
+        raise TypeError('the job has returned a generator, whose body would '
+                        'run after the job has ended; consume it in the job')
+    if (isinstance(value, (asyncio.Future, concurrent.futures.Future))
+            and not value.done()):
+        value.cancel()
+        raise TypeError("the job has returned a task or future that isn't "
+                        'done; wait for it in the job')
 
 
 def zone_of(zone: str | datetime.tzinfo | None) -> datetime.tzinfo | None:
@@ -98,27 +134,33 @@ class Once:
     def __call__(self, function: Callable[..., Any]) -> Callable[..., Any]:
         def turn_for(turn_class: type[Any], run_class: type[AsyncRun],
                      args: tuple[Any, ...], kwargs: dict[str, Any]) -> Any:
-            key = self._key
+            key: object = self._key
+            if callable(key):
+                _refuse_period(key := key(*args, **kwargs))
             return turn_class(
                 dataclasses.replace(self._new_claim(), is_safe=True), run_class,
-                self._driver_for(key(*args, **kwargs) if callable(key)
-                                 else key))
+                self._driver_for(key))
 
         def in_thread(*args: Any, **kwargs: Any) -> Any:
             turn = turn_for(ThreadTurn, Run, args, kwargs)
             with turn.held(self._waiting, _exit.WAIT) as run:
                 value = work.call(run, args, kwargs) if run else None
-                if inspect.iscoroutine(value):
-                    value.close()
-                    raise TypeError('the job has only returned a coroutine; '
-                                    'put @once directly above `async def`')
+                _refuse_unfinished(value)
                 return value
 
         async def in_task(*args: Any, **kwargs: Any) -> Any:
-            turn = turn_for(BackgroundTaskTurn, AsyncRun, args, kwargs)
-            async with turn as run:
-                return await work.call(run, args, kwargs) if run else None
+            async def attempt() -> Any:
+                async with turn as run:
+                    value = await work.call(run, args, kwargs) if run else None
+                    _refuse_unfinished(value)
+                    if turn.was_cancelled:  # the job may have returned early
+                        raise asyncio.CancelledError
+                    return value
 
+            turn = turn_for(BackgroundTaskTurn, AsyncRun, args, kwargs)
+            return await _subtask.run(attempt, turn.note_cancellation)
+
+        _refuse_period(self._key)
         work = _Work(function)
         is_async = inspect.iscoroutinefunction(function)
         wrapper = functools.wraps(function)(in_task if is_async else in_thread)

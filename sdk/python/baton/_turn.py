@@ -9,11 +9,14 @@ import sys
 from typing import Any, Callable, Generic, Iterator, TypeVar, cast
 
 from . import _background, _exit, _nesting
+from ._alarms import Alarms
 from ._claim import Claim, ClaimDriver
 from ._lead import LockDriver
+from ._log import LOG
 from ._route import Route
-from ._term import AsyncTerm
-from ._types import BatonError, describe
+from ._term import AsyncRun, AsyncTerm, Term
+from ._time import now_ms
+from ._types import BatonError, TermEnded, describe
 
 T = TypeVar('T', bound=AsyncTerm)
 
@@ -28,7 +31,9 @@ class Turn(Generic[T]):
         self.mark: _nesting.Mark | None = None  # while the work holds the lock
         self._term_class, self._new_driver = term_class, new_driver
         self._driver: ClaimDriver[Any] | None = None
+        self.was_cancelled = False  # by the caller of an async job
         self._is_stopped = False
+        self._ahead: list[_nesting.Mark] = []  # the holders in this process
 
     # In the driver's loop
 
@@ -44,7 +49,26 @@ class Turn(Generic[T]):
             raise asyncio.CancelledError
         self._driver = self._new_driver(
             self.claim, Route(self.claim.relays, app_loop), self._term_class)
-        return cast(T, await self._driver.win())
+        if not (self._ahead and self.claim.is_safe):
+            return cast(T, await self._driver.win())
+        alarms = Alarms.here()
+        alarm = alarms.set(now_ms() + self.claim.relays.timeout * 1000,
+                           self._warn_of_long_wait)
+        try:
+            return cast(T, await self._driver.win())
+        finally:
+            alarms.cancel(alarm)
+
+    def _warn_of_long_wait(self) -> None:
+        """The holder may be waiting for this thread or child process."""
+        if all(mark.is_current() for mark in self._ahead):
+            name = self.claim.options.name
+            holder = ('the parent process held at the fork'
+                      if self._ahead[0].is_inherited()
+                      else 'this process holds')
+            self.claim.relays.warn(
+                (name, 'waiting'), f'a call is still waiting for {name}, which '
+                f'{holder}; check for a missing release() or a nested lock')
 
     async def _leave(self, failure: str | None) -> Exception | None:
         return await self._driver.leave(failure) if self._driver else None
@@ -54,8 +78,9 @@ class Turn(Generic[T]):
     def _prepare(self) -> None:
         self._process = os.getpid()
         claim, name = self.claim, self.claim.options.name
-        if _nesting.is_held_by_caller(claim.lock_key(),
-                                      claim.options.fields.get('slots') or 1):
+        self._ahead = _nesting.holders_of(
+            claim.lock_key(), claim.options.fields.get('slots') or 1)
+        if self._ahead and all(mark.is_on_caller() for mark in self._ahead):
             text = (f'this thread or task already holds {name}, and locks are '
                     'not re-entrant')
             if claim.is_safe:
@@ -72,9 +97,7 @@ class Turn(Generic[T]):
 
     def _end_work(self, error: BaseException | None) -> str | None:
         """Ends the term, and describes the work's failure, if any."""
-        failure = None
-        if error is not None and not _exit.is_success(error):
-            failure = describe(error)
+        failure = None if error is None else self._failure_for(error)
         if self.mark:
             self.mark.remove()
             self.mark = None
@@ -82,9 +105,33 @@ class Turn(Generic[T]):
             self.term._end('closed')
         return failure
 
+    def _failure_for(self, error: BaseException) -> str | None:
+        if not _exit.is_success(error):
+            return describe(error)
+        if self.claim.is_safe and (self.was_cancelled
+                                   or _exit.follows_interruption(error)):
+            if self.mark and isinstance(self.term, AsyncRun):
+                LOG.warning('baton: the job %s exits with status 0 after an '
+                            'interruption, which counts as a failed attempt',
+                            self.claim.options.name)
+            return 'exited after an interruption'
+        return None
+
     def _may_leave(self) -> bool:
         """A forked child must not release its parent's lock."""
         return not sys.is_finalizing() and os.getpid() == self._process
+
+    def _check_inherited_term(self, error: BaseException | None) -> None:
+        """A forked child gets no renewals and no news, so only the cluster can
+        tell whether its parent has held the lock until now."""
+        if (self.claim.is_safe and self.mark and not sys.is_finalizing()
+                and (error is None or _exit.is_success(error))):
+            try:
+                is_held = _background.run(AsyncTerm.verify(self.term))
+            except BatonError as failure:
+                raise TermEnded('expired') from failure
+            if not is_held:
+                raise TermEnded('lost')
 
 
 class ThreadTurn(Turn[T]):
@@ -93,6 +140,7 @@ class ThreadTurn(Turn[T]):
         """An exit waits up to `exit_wait` for the work of a daemon thread."""
         options = self.claim.options
         self._prepare()
+        self._refuse_to_block_holder()
         self._block = _exit.Block(
             options.name, self.stop, lambda: self.mark is not None,
             max(exit_wait, options.stop_timeout or 0))
@@ -102,9 +150,21 @@ class ThreadTurn(Turn[T]):
             self.exit(error)
             raise
 
+    def _refuse_to_block_holder(self) -> None:
+        """A try doesn't wait, and a job may be finished or skipped."""
+        claim = self.claim
+        if (claim.is_safe and claim.timeout > 0 and self._term_class is Term
+                and self._ahead
+                and all(mark.is_in_callers_loop() for mark in self._ahead)):
+            raise BatonError(
+                'INVALID', 'another task of this event loop holds '
+                f"{claim.options.name}, and can't release it while this call "
+                'blocks the loop; use `async with`')
+
     def exit(self, error: BaseException | None) -> None:
         """Takes the work's error. It is safe in finalizers, on any thread."""
         if not self._may_leave():
+            self._check_inherited_term(error)
             return
         try:
             problem = _background.finish(self._leave(self._end_work(error)))
@@ -158,6 +218,7 @@ class TaskTurn(Turn[T]):
     async def exit(self, error: BaseException | None) -> None:
         self.spare_block()
         if not self._may_leave():
+            self._check_inherited_term(error)
             return
         ended = None
         is_cancelled_by_app = self._is_cancelled_by_app()
@@ -171,6 +232,9 @@ class TaskTurn(Turn[T]):
         problem = await self._await_leave(failure)
         if raised := ended or problem:
             raise raised
+
+    def note_cancellation(self) -> None:
+        self.was_cancelled = True
 
     def spare_block(self) -> None:
         """From now on, the term's end doesn't cancel the block."""

@@ -3,6 +3,7 @@ them against a relay, some also under gevent."""
 from __future__ import annotations
 
 import asyncio
+import concurrent.futures
 import contextlib
 import contextvars
 import datetime
@@ -19,7 +20,7 @@ import threading
 import time
 import unittest
 import warnings
-from typing import Any, Callable, Iterator
+from typing import Any, AsyncIterator, Callable, Iterator
 from unittest import mock
 
 import baton
@@ -179,6 +180,50 @@ class Locks(Case):
             os._exit(0)
         self.assertEqual(self.outcomes(), ['finished'])
 
+    def test_a_child_outlives_the_lock(self) -> None:
+        for leave in (lambda: None, sys.exit):
+            ours, theirs = socket.socketpair()
+            child, status = -1, 1
+            try:
+                with self.client.lock(self.name):
+                    if (child := fork()) == 0:
+                        theirs.recv(1)
+                        leave()
+            except baton.TermEnded:
+                status = 0
+            finally:
+                if child == 0:
+                    os._exit(status)
+            with ours, theirs:
+                ours.send(b'x')
+                self.assertEqual(os.waitpid(child, 0)[1], 0)
+
+    def test_a_long_wait_for_the_own_process(self) -> None:
+        def wait() -> None:
+            with client.lock(self.name):
+                pass
+
+        with baton.Client(timeout=2) as client:
+            waiter = threading.Thread(target=wait)
+            with client.lock(self.name), self.logs('this process holds'):
+                waiter.start()
+            waiter.join()
+
+    def test_a_long_wait_for_the_parent(self) -> None:
+        class Handler(logging.Handler):
+            def emit(self, record: logging.LogRecord) -> None:
+                if 'parent process' in record.getMessage():
+                    os._exit(0)
+
+        with baton.Client(timeout=2) as client, client.lock(self.name):
+            if (child := fork()) == 0:
+                try:
+                    LOG.addHandler(Handler())
+                    client.lock(self.name, timeout=PATIENCE).acquire()
+                finally:
+                    os._exit(1)
+            self.assertEqual(os.waitpid(child, 0)[1], 0)
+
     def test_lead_warns_of_work_that_outlives_its_term(self) -> None:
         with self.logs('outlived'), baton.lead(self.name) as term:
             self.client.forget(self.name)
@@ -215,6 +260,28 @@ class Tasks(Case):
             await asyncio.gather(detached, take(), take())
 
         asyncio.run(main())
+
+    def test_a_wait_that_would_block_the_holder(self) -> None:
+        async def other(holding: asyncio.Event) -> None:
+            await holding.wait()
+            self.assertRaisesRegex(
+                baton.BatonError, 'INVALID.*async with',
+                baton.lock(self.name, timeout=PATIENCE).acquire)
+            self.assertRaises(baton.HeldError,
+                              baton.lock(self.name, timeout=0).acquire)
+
+        async def main(is_async: bool) -> None:
+            task = asyncio.create_task(other(holding := asyncio.Event()))
+            async with contextlib.AsyncExitStack() as stack:
+                if is_async:
+                    await stack.enter_async_context(baton.lock(self.name))
+                else:
+                    stack.enter_context(baton.lock(self.name))
+                holding.set()
+                await task
+
+        for is_async in (False, True):
+            asyncio.run(main(is_async))
 
     def test_the_token_function_stays_in_its_loop(self) -> None:
         async def token() -> str:
@@ -291,6 +358,109 @@ class Jobs(Case):
         self.assertRaises(TypeError, once(lambda: asyncio.sleep(0)))
         self.assertEqual(self.outcomes(), ['failed'])
 
+    def test_results_whose_work_is_still_to_do(self) -> None:
+        async def stream() -> AsyncIterator[None]:
+            yield
+
+        async def forward(start: Callable[[], object]) -> object:
+            return start()
+
+        once = baton.once(self.name, key=1, attempts=20, backoff=0)
+        starts: list[Callable[[], object]] = [
+            lambda: asyncio.sleep(0), lambda: (yield), stream,
+            concurrent.futures.Future]
+        for start in starts:
+            self.assertRaises(TypeError, once(lambda: start()))
+        starts.append(lambda: asyncio.create_task(asyncio.sleep(0)))
+        for start in starts:
+            self.assertRaises(TypeError, asyncio.run, once(forward)(start))
+        self.assertEqual(self.outcomes(), ['failed'] * 9)
+        done: concurrent.futures.Future[int] = concurrent.futures.Future()
+        done.set_result(1)
+        self.assertIs(once(lambda: done)(), done)
+
+    def test_an_exit_after_an_interruption(self) -> None:
+        def throw(error: BaseException) -> None:
+            raise error
+
+        @baton.once(self.name, key=1, attempts=9, backoff=0)
+        def job(work: Callable[[], object]) -> None:
+            try:
+                work()
+            finally:
+                sys.exit(0)
+
+        signal.signal(signal.SIGUSR1, lambda *_: throw(RuntimeError('stop')))
+        with self.logs('failed attempt'):
+            for work in (lambda: throw(KeyboardInterrupt()),
+                         lambda: signal.raise_signal(signal.SIGUSR1),
+                         lambda: sys.exit(1)):
+                self.assertRaises(SystemExit, job, work)
+        # Click ends each successful command this way.
+        self.assertRaises(SystemExit, job, lambda: throw(RuntimeError('exit')))
+        self.assertEqual(self.outcomes(), ['finished'] + ['failed'] * 3)
+
+    def test_a_swallowed_cancellation(self) -> None:
+        @baton.once(self.name, key=1, backoff=0)
+        async def job(cancel: Callable[[], object],
+                      leave: Callable[[], object]) -> None:
+            with contextlib.suppress(asyncio.CancelledError):
+                asyncio.get_running_loop().call_soon(cancel)
+                await asyncio.sleep(PATIENCE)
+            leave()
+
+        async def main(leave: Callable[[], object], error: Any) -> None:
+            task: Any = asyncio.current_task()
+            with self.assertRaises(error):
+                await job(task.cancel, leave)
+
+        asyncio.run(main(lambda: None, asyncio.CancelledError))
+        asyncio.run(main(sys.exit, SystemExit))
+        self.assertEqual(self.outcomes(), ['failed'] * 2)
+
+    def test_the_end_of_the_loop_cancels_a_job_once(self) -> None:
+        @baton.once(self.name, key=1)
+        async def job(began: asyncio.Event) -> None:
+            with contextlib.suppress(asyncio.CancelledError):
+                began.set()
+                await asyncio.sleep(PATIENCE)
+            await asyncio.sleep(0.01)
+            steps.append('cleaned up')
+
+        async def main() -> object:
+            task = asyncio.create_task(job(began := asyncio.Event()))
+            await began.wait()
+            return task
+
+        steps: list[str] = []
+        asyncio.run(main())
+        self.assertEqual((steps, self.outcomes()), (['cleaned up'], ['failed']))
+
+    def test_a_timeout_inside_a_job(self) -> None:
+        """Many libraries cancel their own task, and never call uncancel()."""
+        @baton.once(self.name, key=1)
+        async def job() -> str:
+            task: Any = asyncio.current_task()
+            with contextlib.suppress(asyncio.CancelledError):
+                task.cancel()
+                await asyncio.sleep(PATIENCE)
+            return 'done'
+
+        self.assertEqual((asyncio.run(job()), self.outcomes()),
+                         ('done', ['finished']))
+
+    def test_a_period_is_no_key(self) -> None:
+        for key in ('1d', '@1d', 'daily', '@Daily', '1h30m', '500ms', '1.5 h',
+                    '2 weeks', '1M', '0 3 * * *'):
+            with self.assertRaisesRegex(ValueError, 'every='):
+                baton.once(self.name, key=key)(lambda: None)
+            with self.assertRaisesRegex(ValueError, 'every='):
+                baton.once(self.name, key=str)(lambda _: None)(key)
+        for key in ('012345d', '42', 'd', 'v1d', 'daily-7', '@alice'):
+            self.assertTrue(baton.once(self.name, key=key)(lambda: True)())
+        with baton.once(self.name, key='daily') as run:
+            self.assertTrue(run)
+
     def test_a_forgotten_if(self) -> None:
         with self.logs('without testing'):
             for _ in range(2):
@@ -299,7 +469,7 @@ class Jobs(Case):
 
     def test_durations(self) -> None:
         for every in ('1h30m', '90 min', 5400, datetime.timedelta(hours=1.5)):
-            baton.once(self.name, key=str(every), every=every, ttl='8s',
+            baton.once(self.name, key=f'v-{every}', every=every, ttl='8s',
                        timeout=every, utc_offset='-5h')(lambda: None)()
             self.assertEqual(self.client.jobs(self.name)[0]['every_ms'], 54e5)
         for wrong in ('', '5', 'daily', '1M', float('nan'), float('inf')):
