@@ -4,14 +4,13 @@
 
 readonly PEERS=build/peers
 
-# build_load NAME PACKAGE [FILE...]: builds a load generator in Go, with Debian's
-# package of the client library.
+# build_load NAME GOPATH [FILE...]: builds a load generator in Go, with the client
+# library in that folder.
 build_load() {
     local sources=("$1.go" load.go "${@:3}")
     sources=("${sources[@]/#/tests/bench/peers/}")
-    need_packages golang-go "$2"
     [[ -x $PEERS/$1 && -z $(find "${sources[@]}" -newer "$PEERS/$1") ]] ||
-        GO111MODULE=off GOPATH=/usr/share/gocode GOCACHE=$PWD/$PEERS/go \
+        GO111MODULE=off GOPATH=$2 GOCACHE=$PWD/$PEERS/go \
             go build -o "$PEERS/$1" "${sources[@]}"
 }
 
@@ -22,7 +21,8 @@ need_etcd() {
     [[ -d $PEERS/etcd ]] || unpack_from sid etcd-server "$PEERS/etcd" || true
     "$PEERS/etcd/usr/bin/etcd" --version >/dev/null 2>&1 ||
         unpack_package etcd-server "$PEERS/etcd"
-    build_load etcd_load golang-etcd-server-dev servers.go etcd_servers.go
+    need_packages golang-go golang-etcd-server-dev
+    build_load etcd_load /usr/share/gocode servers.go etcd_servers.go reads.go
 }
 
 # Debian 12's NATS can't sync each write, and conda-forge has none. Debian 13's
@@ -30,7 +30,8 @@ need_etcd() {
 need_nats() {
     [[ -d $PEERS/nats ]] || unpack_from trixie nats-server "$PEERS/nats" ||
         return 1
-    build_load nats_load golang-github-nats-io-go-nats-dev
+    need_packages golang-go golang-github-nats-io-go-nats-dev
+    build_load nats_load /usr/share/gocode
 }
 
 # from_conda_forge NAME PROGRAM[=VERSION]: installs it into build/NAME/bin.
@@ -53,9 +54,41 @@ need_zookeeper() {
         -lzookeeper_mt -lpthread
 }
 
+# Only Debian's unstable release has a current go-redis. Its package depends on 2 GB
+# of other sources, of which the library imports two folders. It also imports
+# `slices`, which Go has only since 1.21, and x/exp had before.
+need_go_redis() {
+    local gopath=$PEERS/go-redis unpacked=$PEERS/go-redis.deb
+    local from=$unpacked/usr/share/gocode/src to=$gopath/src
+    if [[ ! -d $gopath ]]; then
+        rm -rf "$unpacked"
+        unpack_from sid golang-github-redis-go-redis-dev "$unpacked" || return 1
+        rm -rf "$from/golang.org/x/exp"
+        unpack_package golang-golang-x-exp-dev "$unpacked"
+        mkdir -p "$to"/{github.com/redis/go-redis,golang.org/x/exp}
+        mv "$from/github.com/redis/go-redis" "$to/github.com/redis/go-redis/v9"
+        mv "$from"/github.com/{cespare,dgryski} "$to/github.com"
+        mv "$from/golang.org/x/exp/slices" "$to"
+        mv "$from/golang.org/x/exp/constraints" "$to/golang.org/x/exp"
+        rm -r "$unpacked"
+    fi
+    build_load redis_load "$PWD/$gopath" reads.go
+}
+
+# Debian 12's redis-py is from 2022. Debian 13's is plain Python, and runs on both.
+need_redis_py() {
+    [[ -d $PEERS/redis-py ]] || unpack_from trixie python3-redis "$PEERS/redis-py"
+}
+
 need_servers() {
+    mkdir -p "$PEERS"
     need_packages openssl golang-go
+    need_modules sdk/node
+    need_modules tests/bench
+    need_newest_valkey
     (need_etcd) || say "dev: without etcd"
+    (need_go_redis) || say "dev: without go-redis"
+    (need_redis_py) || say "dev: without redis-py"
 }
 
 need_apps() {

@@ -2,7 +2,7 @@
 # run.sh [OP ...] - measures the figures of tests/bench/README.md: three nodes and
 # the load on this machine, release build, default durability. `run.sh relay` is
 # about relays (relay.py), `run.sh peers` compares with other services
-# (peers/compare.py), `run.sh servers` compares the Go library with etcd's
+# (peers/compare.py), `run.sh servers` the libraries with their rivals
 # (peers/servers.py), `run.sh growth` measures large clusters (growth.py),
 # `run.sh neighbours` a relay beside other relays (neighbours.py),
 # `run.sh users` the shared data of a million users (users.py),

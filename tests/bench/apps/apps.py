@@ -10,42 +10,24 @@ works.py has the works, and tests/bench/README.md their method."""
 import argparse
 import json
 import os
-import re
-import statistics
 import subprocess
 import sys
 import time
 import traceback
 from concurrent.futures import ThreadPoolExecutor
-from typing import NamedTuple
 
 sys.path.insert(0, os.path.join(os.path.dirname(os.path.abspath(__file__)),
                                 '..', 'peers'))
 from compare import ROUNDS, some  # noqa: E402
 import pages  # noqa: E402
 import wire  # noqa: E402
-from relay import machine  # noqa: E402
-from servers import new_lab  # noqa: E402
-from works import BRIEF, BUSY, LONG, Found, Works  # noqa: E402
+from goals import Rounds, Row, about_machine, number, table  # noqa: E402
+from sides import new_lab  # noqa: E402
+from works import BRIEF, BUSY, LONG, Works  # noqa: E402
 
 RESULTS = os.path.join(wire.ROOT, 'build/bench/apps.json')
 BEGIN = '<!-- ./dev bench apps --docs makes this table -->\n'
 START_GAP_S = 1.5  # between long works, whose starts need the cores
-
-Rounds = dict[str, list[Found]]  # by work
-
-
-class Row(NamedTuple):
-    """`ours` and `theirs` name figures of the work. The texts may name its
-    sizes and versions. With `theirs`, the goal is for the ratio."""
-    work: str
-    text: str
-    ours: str
-    unit: str
-    most: float | None = None
-    least: float | None = None
-    theirs: str = ''
-    peer: str = ''
 
 
 def beside_bun(work: str, text: str) -> list[Row]:
@@ -94,83 +76,26 @@ ROWS = (
         'percent', ' % of a core'),
     Row('idle', "a relay's load with {users:,} simulated ones", 'percent',
         ' % of a core'),
-    Row('idle', 'at that rate, one core keeps', 'per_core', ' devices'),
+    Row('idle', 'idle leading devices for each core of a relay', 'per_core',
+        ' devices', least=100000),
     Row('idle', "the relay's memory for each connection", 'bytes', ' bytes'))
 WORKS = tuple(dict.fromkeys(row.work for row in ROWS))
-HEAD = ['work', 'Baton', 'beside', '', 'ratio', 'goal', 'met', 'command']
 
 
-# --- the table ---------------------------------------------------------------
-
-def number(value: float) -> str:
-    return format(round(value), ',') if value >= 100 else '%.3g' % value
+def quote(whole: str) -> str:
+    return pages.excerpt(whole, lambda line: bool(line.goal), 4)
 
 
-def spread(values: list[float], unit: str = '') -> str:
-    return '%s%s (%s to %s)' % (number(statistics.median(values)), unit,
-                                number(min(values)), number(max(values)))
+def write_table(rounds: Rounds, run: str, about: str) -> None:
+    """A work keeps its old lines unless all of its rounds were measured."""
+    pages.store(pages.dated(table(ROWS, {
+        work: found for work, found in rounds.items()
+        if len(found) >= ROUNDS}), run), WORKS, BEGIN, about)
+    whole = pages.stored(BEGIN)
+    pages.write('docs/reference/sizing.md', pages.excerpt(
+        whole, lambda line: line.work in ('leaders', 'idle'), 2), BEGIN)
+    pages.write(pages.MANUAL, quote(whole), BEGIN)
 
-
-def goal_cells(row: Row, judged: list[float]) -> list[str]:
-    value = statistics.median(judged)
-    if row.most is not None:
-        goal, met = 'at most %g' % row.most, value <= row.most
-    elif row.least is not None:
-        goal, met = 'at least %g' % row.least, value >= row.least
-    else:
-        return ['', '']
-    return [goal, 'yes' if met else 'no']
-
-
-def cells(row: Row, rounds: list[Found]) -> list[str]:
-    """A ratio is the median of the rounds' ratios, because a busy machine slows
-    a whole round. Without its peer, a row has no goal."""
-    text = row.text.format(**rounds[0])
-    ours = [found[row.ours] for found in rounds]
-    if row.theirs not in rounds[0]:
-        return [text, spread(ours, row.unit), '', '', '',
-                *(['', ''] if row.theirs else goal_cells(row, ours))]
-    theirs = [found[row.theirs] for found in rounds]
-    ratios = [one / other for one, other in zip(ours, theirs)]
-    return [text, number(statistics.median(ours)) + row.unit,
-            row.peer.format(**rounds[0]),
-            number(statistics.median(theirs)) + row.unit, spread(ratios),
-            *goal_cells(row, ratios)]
-
-
-def table(rounds: Rounds) -> str:
-    lines = [HEAD, ['---'] * len(HEAD)]
-    last = None
-    for row in ROWS:
-        if rounds.get(row.work):
-            lines.append(cells(row, rounds[row.work]) + [
-                '' if row.work == last else '`--only %s`' % row.work])
-            last = row.work
-    return '\n'.join(map(pages.line_of, lines))
-
-
-def write_table(rounds: Rounds, about: str) -> None:
-    """A work keeps its old lines unless all of its rounds were measured. The
-    manual quotes the medians."""
-    new = table({work: found for work, found in rounds.items()
-                 if len(found) >= ROUNDS})
-    old = pages.parts(pages.PAGE, BEGIN)[1].split('\n\n')[0]
-    works = pages.by_work(old) | pages.by_work(new)
-    lines = new.splitlines()[:2] + [
-        line for work in WORKS for line in works.get(work, [])]
-    pages.write(pages.PAGE, '\n'.join(lines + ['', about]), BEGIN)
-    idle = works.get('leaders', []) + works.get('idle', [])
-    goals = [line for line in lines[2:]
-             if pages.cells_of(line)[HEAD.index('goal')]]
-    for path, quoted, columns in (('docs/reference/sizing.md', idle, 2),
-                                  ('docs/start/performance.md', goals, 4)):
-        pages.write(path, '\n'.join(
-            pages.line_of([re.sub(r' \(\S+ to \S+\)$', '', cell)
-                           for cell in pages.cells_of(line)[:columns]])
-            for line in lines[:2] + quoted), BEGIN)
-
-
-# --- the rounds --------------------------------------------------------------
 
 def measure(options: argparse.Namespace) -> Rounds:
     """A failed work gets no further rounds, and leaves the others' figures."""
@@ -233,15 +158,14 @@ def options_of(arguments: list[str]) -> argparse.Namespace:
 
 
 def main(options: argparse.Namespace) -> None:
-    about = ('%(cpu)s, %(cores)d cores; Linux %(linux)s, Node.js %(node)s; '
-             'load average before the last run: %(load_before).1f.' % machine())
+    run, about = pages.this_run(), about_machine()
     rounds = measure(options)
     os.makedirs(os.path.dirname(os.path.abspath(options.out)), exist_ok=True)
     with open(options.out, 'w', encoding='utf-8') as file:
         json.dump(rounds, file, indent=2)
-    print('\n%s\n\n%s' % (table(rounds), about))
+    print('\n%s\n\n%s' % (table(ROWS, rounds), about))
     if options.docs:
-        write_table(rounds, about)
+        write_table(rounds, run, about)
     failed = [work for work in rounds if len(rounds[work]) < options.rounds]
     if failed:
         sys.exit('these failed, so the table lacks their rounds, and no page '

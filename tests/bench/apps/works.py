@@ -10,6 +10,7 @@ import relay
 import wire
 from contestants import output_of, result_of
 from gateway import SECRET, Gateway
+from goals import Found
 from lab import BIN, Lab, until
 from secured import NAMESPACE, Certificates, Secured
 
@@ -22,8 +23,6 @@ LONG = ('radio', 'cursor', 'encrypt')
 BRIEF = ('burst', 'keys', 'update')
 SENDERS = 10
 PING_S = 1.5  # an idle relay is measured for whole periods of its pings
-
-Found = dict[str, Any]  # figures, sizes and versions
 
 
 class Works:

@@ -1,15 +1,23 @@
-// baton_load does the works of servers.go with sdk/go. It prints its result as
-// a line of JSON. BATON_BACKEND_TOKEN has the token, and SSL_CERT_FILE names the
-// relay's authority, so that the library keeps its own HTTP client.
+// baton_load does the works of servers.go and reads.go with sdk/go. It prints its
+// result as a line of JSON. BATON_BACKEND_TOKEN has the token, and SSL_CERT_FILE
+// names the relay's authority, so that the library keeps its own HTTP client.
 //
 //	baton_load -endpoints URL -scopes N -rounds N succeed|stream|lock
+//	baton_load -endpoints URL leader|verify|bare|hold PLAN
 package main
 
 import (
+	"bytes"
 	"context"
+	"encoding/json"
 	"flag"
 	"fmt"
+	"io"
 	"log"
+	"net/http"
+	"os"
+	"sync"
+	"sync/atomic"
 	"time"
 
 	baton "baton.example/baton.git/sdk/go"
@@ -44,16 +52,21 @@ type batonHost struct {
 }
 
 func (h batonHost) lead(scope string, work func()) {
-	h.hold(scope, baton.LeadOptions{Device: h.name}, work)
-}
-
-func (h batonHost) lock(name string, work func()) { h.hold(name, baton.LeadOptions{}, work) }
-
-func (h batonHost) hold(scope string, o baton.LeadOptions, work func()) {
-	must(h.client.Lead(background, scope, o, func(_ context.Context, term *baton.Term) error {
+	options := baton.LeadOptions{Device: h.name}
+	must(h.client.Lead(background, scope, options, func(_ context.Context, term *baton.Term) error {
 		work()
 		return term.Check()
 	}))
+}
+
+func (h batonHost) lock(name string, work func()) { must(h.tryToKeep(name, work)) }
+
+// tryToKeep fails if the lock couldn't be taken, or was lost during the work.
+func (h batonHost) tryToKeep(name string, work func()) error {
+	return h.client.Lock(background, name, baton.LeadOptions{}, func(context.Context, *baton.Term) error {
+		work()
+		return nil
+	})
 }
 
 func (h batonHost) watch(ctx context.Context, changed func(change)) {
@@ -82,11 +95,81 @@ func (h batonHost) watch(ctx context.Context, changed func(change)) {
 
 func (h batonHost) close() { h.client.Close() }
 
+// hold says "held" when each lock is taken or has failed, and holds the locks
+// until the input ends.
+func hold(h batonHost, locks int) {
+	over := make(chan struct{})
+	var taken, ended sync.WaitGroup
+	var kept atomic.Int64
+	taken.Add(locks)
+	ended.Add(locks)
+	for i := 0; i < locks; i++ {
+		go func(name string) {
+			defer ended.Done()
+			var settled sync.Once
+			defer settled.Do(taken.Done)
+			if h.tryToKeep(name, func() { settled.Do(taken.Done); <-over }) == nil {
+				kept.Add(1)
+			}
+		}(fmt.Sprint(scopePrefix, i))
+	}
+	taken.Wait()
+	fmt.Println("held")
+	_, err := io.ReadAll(os.Stdin)
+	must(err)
+	close(over)
+	ended.Wait()
+	report(map[string]float64{"kept": float64(kept.Load())})
+}
+
+func (known knownLeader) is(leader baton.Leader) bool {
+	return leader.Epoch == known.Epoch && leader.Holder != nil && leader.Holder.Device == known.Device
+}
+
+func (s batonService) leader(known knownLeader) (bool, error) {
+	leader, err := s.client.Leader(background, baton.Scope{User: known.User}, baton.Linearizable)
+	return known.is(leader), err
+}
+
+func (s batonService) verify(known knownLeader) (bool, error) {
+	valid, err := s.client.Verify(background, baton.Scope{User: known.User}, known.Claimed)
+	return valid == (known.Claimed == known.Epoch), err
+}
+
+var authorization = "Bearer " + os.Getenv("BATON_BACKEND_TOKEN")
+
+// bare asks who leads with net/http alone.
+func bare(known knownLeader) (bool, error) {
+	body, err := json.Marshal(map[string]string{"user": known.User})
+	must(err)
+	request, err := http.NewRequest("POST", *endpoints+"/v1/leader", bytes.NewReader(body))
+	must(err)
+	request.Header.Set("Authorization", authorization)
+	request.Header.Set("Content-Type", "application/json")
+	answer, err := http.DefaultClient.Do(request)
+	must(err)
+	defer answer.Body.Close()
+	text, err := io.ReadAll(answer.Body)
+	must(err)
+	var leader baton.Leader
+	err = json.Unmarshal(text, &leader)
+	return known.is(leader), err
+}
+
 func main() {
 	flag.Parse()
-	work, known := map[string]func(service){"succeed": succeed, "stream": stream, "lock": lock}[flag.Arg(0)]
+	s := batonService{newClient()}
+	work, known := map[string]func(){
+		"succeed": func() { succeed(s) },
+		"stream":  func() { stream(s) },
+		"lock":    func() { lock(s) },
+		"leader":  func() { readPlan().measureReads(s.leader) },
+		"verify":  func() { readPlan().measureReads(s.verify) },
+		"bare":    func() { readPlan().measureReads(bare) },
+		"hold":    func() { hold(batonHost{client: s.client}, readPlan().Locks) },
+	}[flag.Arg(0)]
 	if !known {
-		log.Fatal("which work? succeed, stream or lock")
+		log.Fatal("which work? succeed, stream, lock, leader, verify, bare or hold")
 	}
-	work(batonService{newClient()})
+	work()
 }

@@ -8,8 +8,8 @@ other, in several rounds.
     ./dev bench peers network       the works that depend on TLS and HTTP, shorter
     ./dev bench peers --only open,leader --beside etcd
     ./dev bench peers --out FILE    writes the figures there, as JSON
-    ./dev bench peers --table       writes the last run to tests/bench/README.md
-                                    and the pages that quote it
+    ./dev bench peers --table       writes the last run's works to
+                                    tests/bench/README.md and its quotes
     ./dev bench peers --docs        measures, and then does the same
 
 A missing contestant is skipped. Ratios say more than figures: other work on the
@@ -58,7 +58,7 @@ ROWS = {
     'lookup': Row('who leads, one at a time, p50', 'ms', 3, False,
                   {PLAIN: 1.25}),
     'crowd': Row('who leads, {crowd} clients with one in flight each', '/s', 0,
-                 True, {PLAIN: 0.8}),
+                 True, {PLAIN: 0.8, 'Valkey': 0.8}),
     'http': Row('who leads, by HTTP at a node, 64 connections', '/s', 0, True,
                 {'nginx': 0.5}),
     'get': Row('reads of state by HTTP at a relay, 64 connections', '/s', 0,
@@ -288,14 +288,16 @@ def titles() -> dict[str, str]:
 
 
 def write_table(path: str) -> None:
-    """The pages never join figures of several runs."""
+    """Replaces the works that the last run has measured."""
     results = load(path)
-    found = {one['row'] for one in results if 'quick' not in one['words']}
-    missing = [key for key in ROWS if key not in found]
-    if missing:
-        sys.exit('the pages need one whole run, but the last one lacks %s: '
-                 './dev bench peers --docs' % ', '.join(missing))
-    pages.write_all(table(results), titles())
+    if not results or not all(one.get('run') for one in results):
+        sys.exit('the pages need a run without a failure, and without `quick` '
+                 'or `network`: ./dev bench peers --docs')
+    pages.store(pages.dated(table(results), results[0]['run']),
+                list(dict.fromkeys(WORK_OF.get(key, key) for key in ROWS)))
+    for page, words in pages.QUOTES.items():
+        pages.write(page, pages.quote(pages.stored(), words, titles()))
+    pages.write_chart(titles())
 
 
 def some(allowed):
@@ -333,8 +335,9 @@ def options_of(arguments):
     parser.add_argument('--table', action='store_true',
                         help='write the last figures to the pages')
     options = parser.parse_args(arguments)
-    if options.docs and (options.kind or options.only):
-        parser.error('--docs needs all works; --percent shortens them')
+    if options.docs and options.kind:
+        parser.error('--docs needs the full sizes; --only chooses works, and '
+                     '--percent shortens them')
     return options
 
 
@@ -374,6 +377,7 @@ def main(options):
     works = options.only or (NETWORK if options.kind == 'network' else WORKS)
     present = present_for(works, options)
     versions = {one.name: one.version() for one in present}
+    run = pages.this_run()
     rounds = []
     failed = []
     for number in range(1 if quick else ROUNDS):
@@ -381,7 +385,8 @@ def main(options):
         rounds.append(measure_round(present, works, sizes, failed))
         # Storing the sessions takes about as long as all other works.
         works = [work for work in works if work not in contestants.STORING]
-    results = [dict(one, version=versions.get(one['peer'], ''))
+    results = [dict(one, version=versions.get(one['peer'], ''),
+                    run=None if options.kind or failed else run)
                for one in compare(rounds, sizes)]
     save(options.out, results)
     print(table(results))

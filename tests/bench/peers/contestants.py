@@ -6,7 +6,6 @@ is a method that returns its figures by name (ROWS in compare.py). Stores have
 the works of Contestant; some have these:
 
     lookup      time of a linearizable look-up, one at a time
-    crowd       look-ups of many clients with one in flight each
     alive       processor time for keeping LIVE sessions alive for a minute
     kill        time without a committed write after kill -9 of the leader
     succession  the leaders of SCOPES scopes close at once: time until a
@@ -40,6 +39,7 @@ LOAD = os.path.join(wire.ROOT, 'build/release/tests/bench/load')
 TICKS = os.sysconf('SC_CLK_TCK')
 MINUTE_S = 60
 LIVE = 100000       # sessions to keep alive
+CROWD_READS = 250000  # of the work `crowd`, at its full length
 GROUPS = 10000      # whose leaders `baton bench leader` looks up
 SCOPES = 100        # whose leaders go at once
 AUDIENCE = (10, 100)  # connections, and watches of each
@@ -274,6 +274,12 @@ class Contestant(Entrant):
     def reads(self):
         return self.many
 
+    def crowd(self) -> Figures:
+        """Look-ups of many clients, with one in flight each."""
+        done = self.load('leader', self.sizes.crowd, 1,
+                         round(CROWD_READS * self.sizes.share))
+        return {'crowd': done['per_second']}
+
     def memory(self) -> Figures:
         """Memory of a server for each live session: its own, and with the
         pages of files, which the kernel can reclaim."""
@@ -381,10 +387,6 @@ class Baton(Replicated):
     def lookup(self) -> Figures:
         done = self.load('leader', 1, 1, max(self.many // 20, 100))
         return {'lookup': done['p50_us'] / 1000}
-
-    def crowd(self) -> Figures:
-        done = self.load('leader', self.sizes.crowd, 1, self.many // 2)
-        return {'crowd': done['per_second']}
 
     def notice(self, *arguments: object) -> Figures:
         return result_of(self.acting_as('notice')

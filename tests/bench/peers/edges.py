@@ -82,13 +82,13 @@ class Relays(Sockets):
         """Each relay gets a new cluster, because it would copy the sessions of
         earlier relays."""
         files = self.certificates
-        secured = Secured(self.lab, files, self.programs)
+        self.secured = Secured(self.lab, files, self.programs)
         return relay.Relays(
-            self.lab, cluster=secured.cluster,
+            self.lab, cluster=self.secured.cluster,
             certificate=files.server if tls else None,
             program=os.path.join(self.programs, 'baton-relay'),
             cluster_tls_ca=files.ca, cluster_tls_cert_key=files.server,
-            cluster_token_file=secured.tokens['relay'], **settings)
+            cluster_token_file=self.secured.tokens['relay'], **settings)
 
 
 class Api(Http, Relays):

@@ -10,6 +10,7 @@
 //	etcd_load -endpoints H:P,... -clients 1 gap|leads
 //	etcd_load -endpoints H:P -clients 1 -total N serves
 //	etcd_load -endpoints H:P -clients 1 -scopes N -rounds N -way WAY succeed|stream|lock
+//	etcd_load -endpoints H:P -clients 1 get PLAN
 package main
 
 import (
@@ -379,10 +380,11 @@ func main() {
 		"succeed":    func() { succeed(etcdService{}) },
 		"stream":     func() { stream(etcdService{}) },
 		"lock":       func() { lock(etcdService{}) },
+		"get":        etcdReads,
 	}
 	work, known := works[flag.Arg(0)]
 	if !known {
-		log.Fatal("which work? open, leader, fill, renew, succession, relay, leases, watchers, serves, gap, leads, succeed, stream or lock")
+		log.Fatal("which work? open, leader, fill, renew, succession, relay, leases, watchers, serves, gap, leads, succeed, stream, lock or get")
 	}
 	for i := 0; i < *clients; i++ {
 		connections = append(connections, connect())

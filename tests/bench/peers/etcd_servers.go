@@ -1,4 +1,4 @@
-// etcd's side of servers.go, with clientv3/concurrency.
+// etcd's side of servers.go and reads.go, with clientv3/concurrency.
 package main
 
 import (
@@ -93,4 +93,17 @@ func (h *etcdHost) watch(ctx context.Context, changed func(change)) {
 func (h *etcdHost) close() {
 	h.closeShared()
 	h.client.Close()
+}
+
+// etcdReads uses Get with its default, which is linearizable.
+func etcdReads() {
+	p, client := readPlan(), connections[0]
+	measure(connections, func(_ *clientv3.Client, at int64) error {
+		_, err := client.Put(background, p.Leaders[at].User, p.Leaders[at].Device)
+		return err
+	}, 0, int64(len(p.Leaders)))
+	p.measureReads(func(known knownLeader) (bool, error) {
+		found, err := client.Get(background, known.User)
+		return err == nil && found.Count == 1 && string(found.Kvs[0].Value) == known.Device, err
+	})
 }

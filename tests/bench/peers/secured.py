@@ -116,6 +116,12 @@ class Secured:
             for path in paths:
                 root.open(path, 'tab')
 
+    def elect(self, devices: dict[str, str]) -> dict[str, int]:
+        """Lets one device lead each group, and returns the groups' epochs."""
+        self.open(['%s/%s' % pair for pair in devices.items()])
+        with Admin(self) as root:
+            return {group: root.leader(group).epoch for group in devices}
+
 
 class Admin(Relay):
     """The lab's client, with the admin's certificate."""

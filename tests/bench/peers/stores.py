@@ -329,7 +329,7 @@ class Nats(Contestant):
 class Redis(Contestant):
     """One server, which replicates nothing."""
     name = 'Redis'
-    works = ('open', 'one', 'leader', 'alive', 'memory')
+    works: tuple[str, ...] = ('open', 'one', 'leader', 'alive', 'memory')
     many = 2000000
     commands = {'open': 'SET session:__rand_int__ %s NX PX 60000' % ('x' * 256),
                 'fill': 'SET session:__rand_int__ ' + 'x' * 256,
@@ -383,12 +383,16 @@ class Redis(Contestant):
                   total: int) -> Figures:
         said = output_of(self.command(
             'benchmark', '-c', clients, '-P', pipeline, '-n', total, '-r', keys,
-            '--csv', *self.commands[work].split()))
+            '--csv', *self.flags(clients), *self.commands[work].split()))
         words = said.strip().splitlines()[-1].split(',')
         per_second, p50_ms, p99_ms = (
             float(words[at].strip('"')) for at in (-7, -4, -2))
         return {'per_second': per_second, 'p50_us': 1000 * p50_ms,
                 'p99_us': 1000 * p99_ms}
+
+    def flags(self, clients: int) -> list[str]:
+        """Returns further options of the load generator."""
+        return []
 
     def reads(self) -> int:
         return 2 * self.many
@@ -413,3 +417,12 @@ class Redis(Contestant):
 
 class Valkey(Redis):
     name = 'Valkey'
+    works = (*Redis.works, 'crowd')
+
+    def flags(self, clients: int) -> list[str]:
+        """`baton bench` connects before it measures. A crowd's TLS handshakes
+        would count here without the warm-up, which Valkey 8 lacks."""
+        said = subprocess.run([self.program('benchmark'), '--help'], text=True,
+                              check=False, capture_output=True).stdout
+        return (['--warmup', '1'] if clients > 10 and '--warmup' in said
+                else [])
