@@ -17,7 +17,6 @@ import (
 	"net/http"
 	"os"
 	"sync"
-	"sync/atomic"
 	"time"
 
 	baton "baton.example/baton.git/sdk/go"
@@ -59,14 +58,11 @@ func (h batonHost) lead(scope string, work func()) {
 	}))
 }
 
-func (h batonHost) lock(name string, work func()) { must(h.tryToKeep(name, work)) }
-
-// tryToKeep fails if the lock couldn't be taken, or was lost during the work.
-func (h batonHost) tryToKeep(name string, work func()) error {
-	return h.client.Lock(background, name, baton.LeadOptions{}, func(context.Context, *baton.Term) error {
+func (h batonHost) lock(name string, work func()) {
+	must(h.client.Lock(background, name, baton.LeadOptions{}, func(context.Context, *baton.Term) error {
 		work()
 		return nil
-	})
+	}))
 }
 
 func (h batonHost) watch(ctx context.Context, changed func(change)) {
@@ -95,31 +91,29 @@ func (h batonHost) watch(ctx context.Context, changed func(change)) {
 
 func (h batonHost) close() { h.client.Close() }
 
-// hold says "held" when each lock is taken or has failed, and holds the locks
-// until the input ends.
-func hold(h batonHost, locks int) {
-	over := make(chan struct{})
-	var taken, ended sync.WaitGroup
-	var kept atomic.Int64
-	taken.Add(locks)
-	ended.Add(locks)
-	for i := 0; i < locks; i++ {
-		go func(name string) {
-			defer ended.Done()
-			var settled sync.Once
-			defer settled.Do(taken.Done)
-			if h.tryToKeep(name, func() { settled.Do(taken.Done); <-over }) == nil {
-				kept.Add(1)
-			}
-		}(fmt.Sprint(scopePrefix, i))
+// hold says "held" when each lock is taken or has failed. It counts the locks
+// when the input ends.
+func (s batonService) hold(n int) {
+	locks := make([]*baton.Lock, n)
+	var all sync.WaitGroup
+	for i := range locks {
+		all.Add(1)
+		go func(i int) {
+			defer all.Done()
+			locks[i], _ = s.client.Acquire(background, fmt.Sprint(scopePrefix, i), baton.LeadOptions{})
+		}(i)
 	}
-	taken.Wait()
+	all.Wait()
 	fmt.Println("held")
 	_, err := io.ReadAll(os.Stdin)
 	must(err)
-	close(over)
-	ended.Wait()
-	report(map[string]float64{"kept": float64(kept.Load())})
+	kept := 0.0
+	for _, lock := range locks {
+		if lock != nil && lock.Check() == nil {
+			kept++
+		}
+	}
+	report(map[string]float64{"kept": kept})
 }
 
 func (known knownLeader) is(leader baton.Leader) bool {
@@ -166,7 +160,7 @@ func main() {
 		"leader":  func() { readPlan().measureReads(s.leader) },
 		"verify":  func() { readPlan().measureReads(s.verify) },
 		"bare":    func() { readPlan().measureReads(bare) },
-		"hold":    func() { hold(batonHost{client: s.client}, readPlan().Locks) },
+		"hold":    func() { s.hold(readPlan().Locks) },
 	}[flag.Arg(0)]
 	if !known {
 		log.Fatal("which work? succeed, stream, lock, leader, verify, bare or hold")

@@ -95,22 +95,24 @@ async function measure(read) {
   };
 }
 
-/** Says `held` when each lock is taken or has failed, and holds until the input ends. */
+/** Says `held` when each lock is taken or has failed. Counts them when the input ends. */
 async function hold() {
   const baton = await newClient();
-  const over = once(process.stdin.resume(), "end");
-  const outcomes = [];
-  await each(plan.locks, (at) => {
-    return new Promise((taken) => {
-      const held = baton.lock(`lock${process.pid}-${at}`, () => {
-        taken();
-        return over;
-      });
-      outcomes.push(held.then(() => true, () => false).finally(taken));
-    });
-  });
+  const locks = await each(plan.locks, (at) =>
+    baton.lock(`lock${process.pid}-${at}`).catch(() => undefined),
+  );
   console.log("held");
-  return { kept: (await Promise.all(outcomes)).filter(Boolean).length };
+  await once(process.stdin.resume(), "end");
+  return { kept: locks.filter(lasts).length };
+}
+
+function lasts(lock) {
+  try {
+    lock?.check();
+    return lock != undefined;
+  } catch {
+    return false;
+  }
 }
 
 const result =

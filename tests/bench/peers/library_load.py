@@ -42,7 +42,8 @@ def bare_headers() -> dict[str, str]:
 def valkey_options(plan: Fields) -> Fields:
     valkey = plan['valkey']
     return {'host': valkey['host'], 'port': valkey['port'], 'ssl': True,
-            'ssl_certfile': valkey['certificate']}
+            'ssl_certfile': valkey['certificate'],
+            'ssl_keyfile': valkey['certificate']}
 
 
 def keys_of(plan: Fields) -> dict[str, str]:
@@ -174,30 +175,27 @@ async def call_in_tasks(read: AsyncRead, plan: Fields,
         *(caller() for _ in range(plan['callers'])))))
 
 
-async def hold(locks: int) -> Fields:
-    """Says `held` when each lock is taken or has failed, and holds the locks
-    until the input ends."""
-    client = baton.AsyncClient()
-    over = asyncio.Event()
+def lasts(term: Any) -> bool:
+    if isinstance(term, BaseException):
+        return False
+    try:
+        term.check()
+    except baton.TermEnded:
+        return False
+    return True
 
-    async def keeps(name: str, taken: asyncio.Event) -> bool:
-        try:
-            async with client.lock(name):
-                taken.set()
-                await over.wait()
-            return True
-        except (baton.BatonError, baton.TermEnded):
-            taken.set()
-            return False
-    events = [asyncio.Event() for _ in range(locks)]
-    outcomes = asyncio.gather(*(keeps('lock%d-%d' % (os.getpid(), at), taken)
-                                for at, taken in enumerate(events)))
-    for taken in events:
-        await taken.wait()
+
+async def hold(count: int) -> Fields:
+    """Says `held` when each lock is taken or has failed. Counts the locks when
+    the input ends."""
+    client = baton.AsyncClient()
+    locks = [client.lock('lock%d-%d' % (os.getpid(), at))
+             for at in range(count)]
+    terms = await asyncio.gather(*(lock.acquire() for lock in locks),
+                                 return_exceptions=True)
     print('held', flush=True)
     await asyncio.to_thread(sys.stdin.read)
-    over.set()
-    return {'kept': sum(await outcomes)}
+    return {'kept': sum(map(lasts, terms))}
 
 
 async def with_asyncio(work: str, plan: Fields) -> Fields:
@@ -212,7 +210,7 @@ def main(way: str, work: str, path: str) -> None:
     with open(path, encoding='utf-8') as file:
         plan = json.load(file)
     print(json.dumps(with_threads(work, plan) if way == 'threads'
-                     else asyncio.run(with_asyncio(work, plan))))
+                     else asyncio.run(with_asyncio(work, plan))), flush=True)
 
 
 if __name__ == '__main__':

@@ -22,7 +22,7 @@ LANGUAGES = {'node': 'Node.js', 'asyncio': 'Python with asyncio',
 HOLDERS = ('node', 'asyncio', 'go')  # 10,000 threads would measure the kernel
 CONTENDERS = 16
 LOCKS_A_TURN = 75
-HOLD_PATIENCE_S = 120
+HOLD_PATIENCE_S = 60
 
 Side = TypeVar('Side')
 
@@ -52,15 +52,17 @@ def connections_of(pid: int) -> int:
 
 def observe_holder(command: list[str], seconds: float) -> Figures:
     """Measures from outside, so that all languages have one instrument. The
-    first third of the time lets the burst of the opens pass."""
+    first third of the time lets the burst of the opens pass. The process is
+    killed at the end, and its locks expire."""
     with subprocess.Popen(command, env=clean_environment(), text=True,
                           stdin=subprocess.PIPE, stdout=subprocess.PIPE) as load:
-        assert load.stdout
+        assert load.stdin and load.stdout
         patience = threading.Timer(HOLD_PATIENCE_S + seconds, load.kill)
         patience.start()
         try:
             began = time.monotonic()
-            assert load.stdout.readline() == 'held\n', 'no locks were taken'
+            assert load.stdout.readline() == 'held\n', \
+                'the load failed, or needed over %d s' % HOLD_PATIENCE_S
             taking_s = time.monotonic() - began
             time.sleep(seconds / 3)
             began, before = time.monotonic(), relay.cpu_seconds([load.pid])
@@ -69,8 +71,9 @@ def observe_holder(command: list[str], seconds: float) -> Figures:
             figures = {'percent': 100 * used / (time.monotonic() - began),
                        'connections': connections_of(load.pid),
                        'taking_s': taking_s}
-            said, _ = load.communicate()
-            assert load.returncode == 0, 'the locks were not released'
+            load.stdin.close()
+            said = load.stdout.readline()
+            assert said, 'the load did not count its locks'
             return figures | json.loads(said)
         finally:
             patience.cancel()
@@ -172,7 +175,6 @@ class Works:
         locks = self.options.locks
         found: Found = {}
         for language in HOLDERS:
-            figures = observe_holder(self.baton.command(
-                language, 'hold', {'locks': locks}), self.options.hold)
-            found |= named(language, figures)
+            found |= named(language, observe_holder(self.baton.command(
+                language, 'hold', {'locks': locks}), self.options.hold))
         return found

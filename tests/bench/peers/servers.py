@@ -38,7 +38,7 @@ SIZES = {
     'seconds': (1.0, 'length of a run of reads, after its warm-up'),
     'locks': (10000, 'that one process holds'),
     'hold': (9.0, 'seconds for which it holds them'),
-    'turns': (8, 'times that a run of successions replaces all holders; '
+    'turns': (6, 'times that a run of successions replaces all holders; '
               'watching takes fewer, and locking %d locks for each'
               % LOCKS_A_TURN),
     'scopes': (SCOPES, 'elections'),
