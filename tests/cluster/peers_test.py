@@ -81,7 +81,7 @@ def measures_servers(lab: Lab) -> None:
         '--out', out])
     with open(out, encoding='utf-8') as file:
         rounds = json.load(file)
-    equal('samples', [rounds[work][0]['baton_%stotal' % run] for work, run in (
+    equal('samples', [rounds[work][0]['baton_%stotal' % row] for work, row in (
         ('succession', ''), ('watching', 'steady_'), ('watching', 'burst_'),
         ('locking', 'alone_'), ('locking', 'contended_'))],
           [8, 12, 12, 150, 150])
@@ -98,19 +98,20 @@ def measures_servers(lab: Lab) -> None:
 def servers_face_etcds_faster_way(_lab: Lab) -> None:
     def round_of(baton: int, resign: int, close: int) -> goals.Found:
         found: goals.Found = {'scopes': 100, 'etcd': '3.5'}
-        for run, us in (('baton', baton), ('resign', resign), ('close', close)):
-            found |= server_works.named(run, dict.fromkeys(
+        for way, us in (('baton', baton), ('resign', resign), ('close', close)):
+            found |= server_works.named(way, dict.fromkeys(
                 ('p50_us', 'p99_us', 'cpu_us'), us))
         return found | server_works.faster_way(found)
     row = next(row for row in servers.rows_for(1) if row.work == 'succession')
-    equal('ratios', goals.cells(row, [round_of(1, 4, 8), round_of(3, 9, 6)])[4:],
+    rounds = [round_of(1, 4, 8), round_of(3, 9, 6)]
+    equal('ratios', goals.cells(row, rounds)[4:],
           ['0.375 (0.25 to 0.5)', 'at most 0.5', 'yes'])
 
 
 def the_chart_leads_with_the_libraries(_lab: Lab) -> None:
     """The chart finds its rows by their texts."""
     rows = servers.rows_for(1)
-    found: goals.Found = {name: size for name, (size, _) in servers.SIZES.items()}
+    found = {name: size for name, (size, _) in servers.SIZES.items()}
     found |= {key: 2 for row in rows for key in (row.ours, row.theirs) if key}
     found |= {language + '_client': 'rival 1'
               for language in server_works.LANGUAGES}
@@ -119,7 +120,8 @@ def the_chart_leads_with_the_libraries(_lab: Lab) -> None:
     equal('bars', [list(bars) for bars
                    in pages.library_section(table).panels.values()], [
         ['Baton', 'rival'], ['Baton', 'rival', 'etcd'],
-        ['Baton, asyncio', 'rival, asyncio', 'Baton, threads', 'rival, threads'],
+        ['Baton, asyncio', 'rival, asyncio', 'Baton, threads',
+         'rival, threads'],
         ['Baton, 1 client', 'etcd, 1 client', 'Baton, 16 clients',
          'etcd, 16 clients']])
     picture = pages.chart_of(pages.stored(), table, compare.titles())
@@ -198,8 +200,8 @@ def pages_refuse_a_trial(lab: Lab) -> None:
 
 def a_run_replaces_whole_works(_lab: Lab) -> None:
     """No figure of an older run stays beside Baton's new one."""
-    old, new = (pages.dated(compare.table(compare.compare([found])), run)
-                for run, found in (
+    old, new = (pages.dated(compare.table(compare.compare([found])), day)
+                for day, found in (
         ('Monday', {'Baton': {'one': 1, 'crowd': 2}, 'etcd': {'one': 3},
                     compare.PLAIN: {'crowd': 4}, 'Valkey': {'crowd': 5}}),
         ('Tuesday', {'Baton': {'crowd': 6}, 'Valkey': {'crowd': 7}})))

@@ -69,7 +69,7 @@ class Stopwatch:
 
 def blocking_read(work: str, plan: Fields) -> Read:
     if work == 'get':
-        import redis
+        import redis  # type: ignore[import]
         store = redis.Redis(**valkey_options(plan))
         store.mset(keys_of(plan))
         return lambda known: (store.get(known['user'])
@@ -138,7 +138,7 @@ async def bare_on_streams() -> AsyncRead:
 
 async def async_read(work: str, plan: Fields) -> AsyncRead:
     if work == 'get':
-        import redis.asyncio
+        import redis.asyncio  # type: ignore[import]
         store = redis.asyncio.Redis(**valkey_options(plan))
         await store.mset(keys_of(plan))
 

@@ -34,7 +34,7 @@ QUOTES = {
         'resident': "a node's memory for each of 1,000,000 sessions",
         'restart': 'a node with 1,000,000 sessions restarts'}}
 CHART = 'docs/img/peers.svg'
-# Each panel has these rows of servers.py, with an addition to their bars' names.
+# Each panel has these rows of servers.py, with a suffix for their bars' names.
 LIBRARY_PANELS = {
     'Node.js: who leads? 64 callers': {
         '`leader()` in Node.js, 64 callers': ''},

@@ -50,19 +50,21 @@ def connections_of(pid: int) -> int:
         return len(own & {'socket:[%s]' % line.split()[9] for line in file})
 
 
-def observe_holder(command: list[str], seconds: float) -> Figures:
+def observe_holder(language: str, command: list[str],
+                   seconds: float) -> Figures:
     """Measures from outside, so that all languages have one instrument. The
     first third of the time lets the burst of the opens pass. The process is
     killed at the end, and its locks expire."""
-    with subprocess.Popen(command, env=clean_environment(), text=True,
-                          stdin=subprocess.PIPE, stdout=subprocess.PIPE) as load:
+    with subprocess.Popen(
+            command, env=clean_environment(), text=True,
+            stdin=subprocess.PIPE, stdout=subprocess.PIPE) as load:
         assert load.stdin and load.stdout
         patience = threading.Timer(HOLD_PATIENCE_S + seconds, load.kill)
         patience.start()
         try:
             began = time.monotonic()
             assert load.stdout.readline() == 'held\n', \
-                'the load failed, or needed over %d s' % HOLD_PATIENCE_S
+                '%s failed, or needed over %d s' % (language, HOLD_PATIENCE_S)
             taking_s = time.monotonic() - began
             time.sleep(seconds / 3)
             began, before = time.monotonic(), relay.cpu_seconds([load.pid])
@@ -172,9 +174,10 @@ class Works:
         return found
 
     def holding(self) -> Found:
-        locks = self.options.locks
+        plan = {'locks': self.options.locks}
         found: Found = {}
         for language in HOLDERS:
-            found |= named(language, observe_holder(self.baton.command(
-                language, 'hold', {'locks': locks}), self.options.hold))
+            found |= named(language, observe_holder(
+                language, self.baton.command(language, 'hold', plan),
+                self.options.hold))
         return found

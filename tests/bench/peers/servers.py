@@ -90,7 +90,8 @@ def rows_for(locks: int) -> list[Row]:
                     'alone_per_second', '/s')._replace(least=2),
         beside_etcd('locking', CPU, 'alone_cpu_us', ' µs'),
         beside_etcd('locking', '%d Go clients take turns at one lock'
-                    % CONTENDERS, 'contended_per_second', '/s')._replace(least=2),
+                    % CONTENDERS, 'contended_per_second',
+                    '/s')._replace(least=2),
         beside_etcd('locking', CPU, 'contended_cpu_us', ' µs'),
         successor._replace(most=0.5),
         successor._replace(text='', theirs='close-all_p99_ms',

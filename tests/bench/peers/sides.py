@@ -128,7 +128,7 @@ class ValkeySide:
         self.clients: dict[str, str] = {}
         for languages, name, path, command in (
                 (['node'], 'ioredis', IOREDIS,
-                 ['node', '-p', 'require("%s/package.json").version' % IOREDIS]),
+                 ['node', '-p', 'require("%s/package").version' % IOREDIS]),
                 (['asyncio', 'threads'], 'redis-py', REDIS_PY,
                  ['env', *PYTHON[:2], '-c',
                   'import redis; print(redis.__version__)']),
