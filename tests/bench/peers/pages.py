@@ -46,7 +46,7 @@ LIBRARY_PANELS = {
         'one Go client takes and releases a lock': ', 1 client',
         '16 Go clients take turns at one lock': ', 16 clients'}}
 CLUSTER_PANELS = {
-    'open': 'Pipelined writes, 1,000 in flight',
+    'open': 'Pipelined durable writes, 1,000 in flight',
     'leader': 'Pipelined reads, 1,000 in flight',
     'one': 'A single durable write',
     'resident': 'Memory for each of a million sessions',
