@@ -190,10 +190,10 @@ static void start(struct election *e, const struct baton_event *grant)
 }
 
 /* Sends SIGTERM now and SIGKILL within `within_ms`. */
-static void stop(struct election *e, uint64_t within_ms)
+static void stop(struct election *e, uint64_t within_ms, enum guard_cause cause)
 {
     if (e->running) {
-        guard_stop(&e->guard, client_now_ms() + within_ms);
+        guard_stop(&e->guard, client_now_ms() + within_ms, cause);
     }
 }
 
@@ -299,7 +299,7 @@ static void take_pool_event(struct election *e, const struct baton_event *ev)
         exit_with(e, cli_fail(e->c, ev->status, ev->message));
     } else if (ev->type == BATON_SESSION_CLOSED && ev->session == e->session) {
         /* for instance, because the group was forgotten */
-        stop(e, 0);
+        stop(e, 0, GUARD_LOST);
         e->session = 0;
     }
 }
@@ -326,12 +326,12 @@ static void take_event(struct election *e, const struct baton_event *ev)
             if (!e->running) {
                 hand_over(e);
             }
-            stop(e, guard_yield_ms(ev->deadline_ms, e->stop_ms));
+            stop(e, guard_yield_ms(ev->deadline_ms, e->stop_ms), GUARD_HANDOFF);
         }
         break;
     case BATON_ENDING:
         /* Leaves a quarter of the time for SIGKILL to take effect. */
-        stop(e, ev->deadline_ms * 3 / 4);
+        stop(e, ev->deadline_ms * 3 / 4, GUARD_UNRENEWED);
         break;
     case BATON_LOST:
         if (ours) {
@@ -339,7 +339,7 @@ static void take_event(struct election *e, const struct baton_event *ev)
             e->lost = e->running;
             e->state.filed = false;
             /* The right may have run out, so there's no time for SIGTERM. */
-            stop(e, 0);
+            stop(e, 0, GUARD_LOST);
         }
         break;
     case BATON_DONE:
@@ -348,7 +348,7 @@ static void take_event(struct election *e, const struct baton_event *ev)
         }
         break;
     case BATON_LEASE_ENDED:
-        stop(e, 0);
+        stop(e, 0, GUARD_LOST);
         e->session = 0;
         break;
     default:
@@ -464,7 +464,8 @@ static void look_while_running(struct election *e)
     guard_extend(&e->guard, right_until(e));
     if (client_now_ms() >= overrun_ms(e)) {
         e->overran = true;
-        stop(e, e->given_stop_ms != 0 ? e->given_stop_ms : OVERRUN_STOP_MS);
+        stop(e, e->given_stop_ms != 0 ? e->given_stop_ms : OVERRUN_STOP_MS,
+             GUARD_OVERRUN);
     }
 }
 

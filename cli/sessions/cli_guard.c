@@ -40,6 +40,7 @@ enum order_kind {
 struct order {
     enum order_kind kind;
     int signo;
+    enum guard_cause cause;
     uint64_t epoch;
     struct guard_until until;
     int slot;
@@ -66,8 +67,9 @@ struct ward {
     pid_t elect;
     pid_t job;    /* COMMAND's process group; 0: its own */
     pid_t child;  /* COMMAND; 0: neither it nor its children run */
-    bool asked;   /* we sent it SIGTERM */
     bool stopped; /* elect knows, and has stopped too */
+    /* why we sent it SIGTERM */
+    enum guard_cause cause;
     struct guard_until until;
     uint64_t stop_ms; /* time of SIGKILL, even if the right lasts; 0: none */
     bool signalled;   /* elect got a signal that asks COMMAND to end */
@@ -129,7 +131,7 @@ static struct guard_end end_of(const struct ward *w, int state)
     return (struct guard_end){.code =
                                   signo != 0 ? 128 + signo : WEXITSTATUS(state),
                               .signo = signo,
-                              .asked = w->asked};
+                              .cause = w->cause};
 }
 
 static void start(struct ward *w, uint64_t epoch)
@@ -137,6 +139,7 @@ static void start(struct ward *w, uint64_t epoch)
     pid_t guard = getpid();
     if (client_now_ms() >= w->until.kill_ms) {
         /* The baton is lost already. */
+        w->cause = GUARD_UNRENEWED;
         report(w, GUARD_ENDED, end_of(w, SIGKILL));
         return;
     }
@@ -190,13 +193,19 @@ static void kill_by(struct ward *w, uint64_t at_ms)
     w->stop_ms = w->stop_ms == 0 ? at_ms : min_u64(w->stop_ms, at_ms);
 }
 
-static void ask_to_end(struct ward *w)
+static bool has_asked(const struct ward *w)
 {
-    if (w->child != 0 && !w->asked) {
+    return w->cause != GUARD_NO_CAUSE;
+}
+
+static void ask_to_end(struct ward *w, enum guard_cause cause)
+{
+    ASSERT(cause != GUARD_NO_CAUSE);
+    if (w->child != 0 && !has_asked(w)) {
         signal_command(w, SIGTERM);
         /* a stopped process couldn't handle SIGTERM */
         signal_command(w, SIGCONT);
-        w->asked = true;
+        w->cause = cause;
     }
 }
 
@@ -220,7 +229,7 @@ static void obey(struct ward *w, const struct order *o)
         w->until = o->until;
         break;
     case ORDER_STOP:
-        ask_to_end(w);
+        ask_to_end(w, o->cause);
         kill_by(w, o->until.kill_ms);
         break;
     case ORDER_SIGNAL:
@@ -302,7 +311,7 @@ static void look_at_children(struct ward *w)
     }
     const uint64_t now_ms = client_now_ms();
     kill_by(w, now_ms + (w->children_ms != 0 ? w->children_ms : CHILDREN_MS));
-    if (w->end.code != 0 || w->asked || w->signalled) {
+    if (w->end.code != 0 || has_asked(w) || w->signalled) {
         kill_by(w, now_ms + CHILDREN_FLUSH_MS);
     }
     if (!w->killed && descendants_remain()) {
@@ -335,14 +344,15 @@ static void look_at_clock(struct ward *w)
         return;
     }
     if (now_ms >= w->until.term_ms) {
-        ask_to_end(w);
+        ask_to_end(w, GUARD_UNRENEWED);
     }
     if (now_ms >= kill_ms) {
         kill_all(w);
         /* again, for processes forked in the meantime */
         kill_ms = now_ms + DESCENDANTS_SWEEP_MS;
     }
-    uint64_t at_ms = w->asked ? kill_ms : min_u64(kill_ms, w->until.term_ms);
+    uint64_t at_ms =
+        has_asked(w) ? kill_ms : min_u64(kill_ms, w->until.term_ms);
     /* client_now_ms() has the same clock, which runs while the machine
      * sleeps. */
     struct itimerspec at = {
@@ -391,6 +401,13 @@ static _Noreturn void guard_run(struct ward *w)
     }
     if (w->candidacy != NULL) {
         candidacy_withdraw(w->candidacy);
+    }
+    if (w->child != 0) {
+        /* This comes last, because stderr may block. */
+        (void)fprintf(stderr,
+                      "baton: the command of %s was killed because its baton "
+                      "process has ended\n",
+                      w->scope);
     }
     _exit(0);
 }
@@ -512,9 +529,10 @@ void guard_extend(const struct guard *g, struct guard_until u)
     tell(g, &o);
 }
 
-void guard_stop(const struct guard *g, uint64_t kill_ms)
+void guard_stop(const struct guard *g, uint64_t kill_ms, enum guard_cause cause)
 {
-    const struct order o = {.kind = ORDER_STOP, .until = {.kill_ms = kill_ms}};
+    const struct order o = {
+        .kind = ORDER_STOP, .cause = cause, .until = {.kill_ms = kill_ms}};
     tell(g, &o);
 }
 
@@ -542,7 +560,9 @@ enum guard_news guard_hear(struct guard *g, struct guard_end *out)
     }
     if (n != (ssize_t)sizeof r) {
         guard_close(g);
-        r = (struct report){.news = GUARD_ENDED, .end.code = 128 + SIGKILL};
+        r = (struct report){
+            .news = GUARD_ENDED,
+            .end = {.code = 128 + SIGKILL, .cause = GUARD_DIED}};
     }
     *out = r.end;
     return r.news;

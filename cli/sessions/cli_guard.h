@@ -75,8 +75,19 @@ void guard_slot(const struct guard *g, int slot, const char *scope);
 void guard_job(const struct guard *g, uint32_t attempt, const char *key);
 /* Replaces the times until which COMMAND may run. */
 void guard_extend(const struct guard *g, struct guard_until u);
+/* Why Baton itself has stopped COMMAND. */
+enum guard_cause {
+    GUARD_NO_CAUSE,  /* it hasn't */
+    GUARD_UNRENEWED, /* the right to lead was about to run out */
+    GUARD_LOST,
+    GUARD_HANDOFF,
+    GUARD_OVERRUN,
+    GUARD_LEAVING, /* its worker exits */
+    GUARD_DIED,    /* the guard was killed, and COMMAND with it */
+};
 /* Sends SIGTERM now, and SIGKILL by kill_ms, regardless of guard_extend(). */
-void guard_stop(const struct guard *g, uint64_t kill_ms);
+void guard_stop(const struct guard *g, uint64_t kill_ms,
+                enum guard_cause cause);
 /* Signals COMMAND's process group; if that's ours, only COMMAND's processes in
  * it. With 0, it only notes that the terminal has interrupted COMMAND. */
 void guard_signal(const struct guard *g, int signo);
@@ -89,10 +100,11 @@ enum guard_news {
     GUARD_ENDED,
 };
 struct guard_end {
-    int code;   /* COMMAND's exit code, or 128 + signal */
-    int signo;  /* the signal that ended it; 0: it exited */
-    int error;  /* errno if it couldn't be started */
-    bool asked; /* the guard had sent SIGTERM before COMMAND exited */
+    int code;  /* COMMAND's exit code, or 128 + signal */
+    int signo; /* the signal that ended it; 0: it exited */
+    int error; /* errno if it couldn't be started */
+    /* The first cause, if one arose before COMMAND exited. */
+    enum guard_cause cause;
     /* A child that outlived COMMAND and had to be killed; empty: none. */
     char killed_child[DESCENDANTS_NAME_BYTES];
 };

@@ -29,7 +29,9 @@ struct command_outcome {
 /* Also tells the user whatever COMMAND's own exit code doesn't show. */
 struct command_outcome outcome_decide(const struct cli *c,
                                       const struct outcome_facts *f);
-/* Tells the user if the guard had to kill children of COMMAND. */
-void outcome_report_children(const struct cli *c, const struct guard_end *end);
+/* Tells the user why Baton has signalled COMMAND or its children, if it has.
+ * `partition` is COMMAND's, or NULL. */
+void outcome_report_signals(const struct cli *c, const struct guard_end *end,
+                            const char *partition);
 
 #endif

@@ -105,12 +105,13 @@ static struct guard_until right_until(const struct working *w,
 }
 
 /* Sends SIGTERM now and SIGKILL within `within_ms`. */
-static void stop(struct partition *p, uint64_t within_ms)
+static void stop(struct partition *p, uint64_t within_ms,
+                 enum guard_cause cause)
 {
     if (p->guard.pid != 0) {
         p->ending = true;
         p->asked |= within_ms > 0;
-        guard_stop(&p->guard, client_now_ms() + within_ms);
+        guard_stop(&p->guard, client_now_ms() + within_ms, cause);
     }
 }
 
@@ -122,7 +123,7 @@ static void leave(struct working *w, int code)
     w->leaving = true;
     w->code = code;
     for (uint32_t i = 0; i < w->o->partitions_n; i++) {
-        stop(&w->all[i], max_u64(w->warn_ms, w->o->stop_ms));
+        stop(&w->all[i], max_u64(w->warn_ms, w->o->stop_ms), GUARD_LEAVING);
     }
 }
 
@@ -329,10 +330,11 @@ static void look_at_guard(struct working *w, struct partition *p)
         if (w->adopts) {
             descendants_sweep();
         }
+        outcome_report_signals(w->c, &end, p->name);
         return;
     }
     guard_close(&p->guard);
-    outcome_report_children(w->c, &end);
+    outcome_report_signals(w->c, &end, p->name);
     if (p->asked && end.signo == SIGKILL) {
         (void)fprintf(stderr,
                       "baton: the command of %s " GUARD_KILLED_TEXT "\n",
@@ -387,7 +389,7 @@ static void take_event(struct working *w, const struct baton_event *e)
     } else if (e->type == BATON_YIELD) {
         p->given_up = e->epoch;
         p->owes_yield = true;
-        stop(p, guard_yield_ms(e->deadline_ms, w->o->stop_ms));
+        stop(p, guard_yield_ms(e->deadline_ms, w->o->stop_ms), GUARD_HANDOFF);
     } else if (e->type == BATON_LOST) {
         p->epoch = 0;
         p->owes_yield = false;
@@ -395,7 +397,7 @@ static void take_event(struct working *w, const struct baton_event *e)
             p->owes_stopped = e->epoch;
         }
         /* The right may have run out, so there's no time for SIGTERM. */
-        stop(p, 0);
+        stop(p, 0, GUARD_LOST);
     }
 }
 

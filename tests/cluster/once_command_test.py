@@ -110,6 +110,45 @@ def an_interrupted_command_is_not_finished(lab: Lab) -> None:
         'once jobs/a k --backoff 0', 'exit $BATON_JOB_ATTEMPT').ended(), 2)
 
 
+def baton_says_why_it_stops_a_command(lab: Lab) -> None:
+    sh = Commands(lab, lab.cluster(1))
+    (node,) = sh.cluster
+
+    def start(form: str, action: str = '-') -> Process:
+        """Notes the pid of the guard."""
+        known = len(sh.notes())
+        process = sh.start(
+            form, f"trap '{action}' TERM; note $PPID; await never")
+        until('the command runs', lambda: len(sh.notes()) > known, 60)
+        return process
+
+    asked = start('once jobs/a k')
+    successor = lab.session(sh.cluster, 'jobs/a', 'other', 'tab')
+    lab.baton(sh.cluster, 'handoff', 'jobs/a', '--to', successor.id)
+    ends(asked, 128 + signal.SIGTERM, 'because a hand-off')
+    demoted = start('elect jobs/b', '')
+    epoch = lab.baton(sh.cluster, 'leader', 'jobs/b')['epoch']
+    lab.baton(sh.cluster, 'resign', 'jobs/b', epoch)
+    ends(demoted, 128 + signal.SIGKILL, 'because the lock was lost')
+    for form in 'once jobs/c k', 'elect jobs/d --partitions 1':
+        unguarded = start(form)
+        os.kill(int(sh.notes()[-1]), signal.SIGKILL)
+        ends(unguarded, 128 + signal.SIGKILL, 'because its guard')
+    killed = start('elect jobs/e')
+    killed.signal(signal.SIGKILL)
+    says(killed, 'because its baton process has ended')
+    # The lease may be renewed again by the time that a command has stopped.
+    slow = 'note stops; await restart; exit 143'
+    cut_off = [start(form + ' --ttl 20s', slow) for form in (
+        'once jobs/f k', 'elect jobs/g', 'elect jobs/h --partitions 1')]
+    node.kill()
+    until('all stop', lambda: sh.notes().count('stops') >= len(cut_off), 60)
+    node.start()
+    sh.allow('restart')
+    for process in cut_off:
+        says(process, "because the lease wasn't renewed in time")
+
+
 def a_hung_command_is_stopped(lab: Lab) -> None:
     sh = Commands(lab, lab.cluster(1))
     hung = [sh.start(form + ' --max-run 1s --ttl 10m',
@@ -284,6 +323,7 @@ def a_limited_wait_needs_no_read_access(lab: Lab) -> None:
 if __name__ == '__main__':
     run([children_finish_under_the_lock, killed_children_are_reported,
          children_end_with_the_term, an_interrupted_command_is_not_finished,
+         baton_says_why_it_stops_a_command,
          a_hung_command_is_stopped, a_wait_outlasts_an_outage,
          a_rate_limit_is_retried, a_backoff_frees_the_lock_and_keeps_the_state,
          a_busy_job_is_skipped, a_named_zone_gives_the_date,
