@@ -452,6 +452,16 @@ def rule_locks(sources: list[Source]) -> Iterator[tuple[str, int, str]]:
                     yield source.path, number, 'has an extraneous package'
 
 
+def rule_copies(sources: list[Source]) -> Iterator[tuple[str, int, str]]:
+    """The Node.js library has copies of the files that it shares with the
+    browser library. npm installs its folder alone, so links would dangle."""
+    texts = {source.path: source.raw for source in sources}
+    for name in ('resolver.ts', 'values.ts'):
+        original, copy = 'web/src/' + name, 'sdk/node/src/' + name
+        if texts[original] != texts[copy]:
+            yield copy, 1, 'differs from ' + original
+
+
 def symbols(archive):
     """Yields (member, name, section) of each symbol. The section is *UND*
     for a needed symbol and None for a name that others may use."""
@@ -507,7 +517,7 @@ def pure():
 RULES = (rule_text, rule_length, rule_guards, rule_includes, rule_parts,
          rule_tags, rule_banned, rule_sleeps, rule_timing, rule_words,
          rule_links, rule_readmes, rule_invariants, rule_map, rule_stories,
-         rule_recipes, rule_locks)
+         rule_recipes, rule_locks, rule_copies)
 
 
 def main():

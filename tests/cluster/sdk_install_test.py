@@ -40,8 +40,9 @@ class Desk:
         self.cluster = lab.cluster(size=1)
         self.relay = Gateway(lab, self.cluster).start()
         for name in STARTS:
+            # Links stay links, as in a clone.
             shutil.copytree(ROOT / 'sdk' / name, self.repository / 'sdk' / name,
-                            ignore=shutil.ignore_patterns(
+                            symlinks=True, ignore=shutil.ignore_patterns(
                                 'node_modules', 'dist', '__pycache__'))
         shutil.copy(ROOT / 'package.json', self.repository)
         self.shell(self.repository,

@@ -1,4 +1,4 @@
-/* The addresses of relays, in Node.js. @baton/server has a link to this file, so
+/* The addresses of relays, in Node.js. @baton/server has a copy of this file, so
  * it imports nothing of this folder. */
 import dns, { type LookupAddress } from "node:dns";
 import { isIP, type LookupFunction } from "node:net";

@@ -1,5 +1,5 @@
 /* Tells bytes from JSON, and finds the values that JSON would empty.
- * @baton/server has a link to this file, so it imports nothing. */
+ * @baton/server has a copy of this file, so it imports nothing. */
 
 /** Unlike instanceof, it also knows the values of other frames, and of Jest. */
 const classOf = (value: unknown): string =>
