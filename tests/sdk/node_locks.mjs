@@ -37,6 +37,20 @@ function intercept(t, instead) {
   });
 }
 
+/** Returns the program's output, or throws it with the exit code. */
+function runProgram(program) {
+  const limit = { timeout: 180_000, killSignal: "SIGKILL" };
+  const words = [PROGRAMS, program, nameOf(program)];
+  return promisify(execFile)("node", words, limit);
+}
+
+const nameOf = (program) => `node-${program.replace(/ /g, "-")}`;
+
+async function outcomesOf(job) {
+  const [found] = await new Baton().jobs(job);
+  return found?.runs.map(({ outcome }) => outcome) ?? [];
+}
+
 describe("with a blocked event loop", { concurrency: 4 }, () => {
   for (const [program, warning] of [
     ["own CA and token function"],
@@ -48,12 +62,29 @@ describe("with a blocked event loop", { concurrency: 4 }, () => {
     ["unusable agent", /can't use your agent/],
   ]) {
     test(program, async () => {
-      const words = [PROGRAMS, program, `node-${program.replace(/ /g, "-")}`];
-      const limit = { timeout: 180_000, killSignal: "SIGKILL" };
-      const { stderr } = await promisify(execFile)("node", words, limit);
+      const { stderr } = await runProgram(program);
       if (warning) {
         assert.match(stderr, warning);
       }
+    });
+  }
+});
+
+describe("only the work's own exit finishes a key", () => {
+  for (const [program, exitCode, outcome] of [
+    ["exception handler", 0, "lost"],
+    ["rejection as an exception", 0, "lost"],
+    ["rejection handler", 0, "lost"],
+    ["late handler that flushes first", 0, "lost"],
+    ["removed handler", 1, "lost"],
+    ["own exit beside handlers", 0, "finished"],
+  ]) {
+    test(program, async () => {
+      const { code = 0 } = await runProgram(program).catch((error) => error);
+      assert.equal(code, exitCode);
+      // The lock is free once the cluster knows of the exit.
+      await new Baton().lock(nameOf(program), () => {});
+      assert.deepEqual(await outcomesOf(nameOf(program)), [outcome]);
     });
   }
 });
@@ -161,9 +192,7 @@ test("a run is interrupted only if its work could notice", async () => {
     await new Promise((resolve) => ended.addEventListener("abort", resolve));
   });
   await better;
-  const [{ runs }] = await baton.jobs(name);
-  const outcomes = runs.map(({ outcome }) => outcome);
-  assert.deepEqual(outcomes, ["finished", "finished", "failed"]);
+  assert.deepEqual(await outcomesOf(name), ["finished", "finished", "failed"]);
 });
 
 test("a try waits out a rate limit, and `finish` any limit", async (t) => {
@@ -229,6 +258,46 @@ test("a named time zone follows daylight saving time", () => {
   }
 });
 
+test("a generator doesn't pass for work that has run", async () => {
+  const { baton, reported } = client();
+  const name = "node-generator";
+  const refused = { name: "TypeError", message: /generator/ };
+  const generators = [function* () {}, async function* () {}];
+  for (const work of generators) {
+    await assert.rejects(baton.lock(name, work), refused);
+    await assert.rejects(baton.once(name, "k", work), refused);
+  }
+  assert.deepEqual(await outcomesOf(name), []);
+  const compiled = () => ({ next() {}, throw() {}, return() {} });
+  for (const [key, work] of [...generators, compiled].entries()) {
+    const wrapper = async () => work();
+    await assert.rejects(baton.lock(name, wrapper), refused);
+    await assert.rejects(baton.once(name, key, wrapper), refused);
+  }
+  assert.deepEqual(await outcomesOf(name), ["failed", "failed", "failed"]);
+  assert.deepEqual([...(await baton.lock(name, () => [7].values()))], [7]);
+  assert.ok((await baton.once(name, generators[0], { key: "other" })).ran);
+  await reported(/generator/);
+});
+
+test("a key that would stay the same by mistake is refused", async () => {
+  const { baton } = client();
+  const name = "node-period";
+  const periods = ["1d", "@1d", "24H", "1h30m", "500ms", "1.5h", "1w", "1 day"];
+  for (const key of [...periods, "daily", "@Daily", "0 3 * * *"]) {
+    for (const which of [key, { key }, { key, every: "1d" }]) {
+      await assert.rejects(baton.once(name, which, assert.fail), /every: "1d"/);
+    }
+  }
+  await assert.rejects(baton.once(name, "${date}", assert.fail), /expanded/);
+  await assert.rejects(baton.once(name, "", assert.fail), /key/);
+  assert.deepEqual(await outcomesOf(name), []);
+  for (const key of [0, "42", "1.2.3", "000123d", "d", "@ann", "daily-7"]) {
+    assert.ok((await baton.once(name, key, () => {})).ran);
+  }
+  assert.ok((await baton.once(name, () => {}, { key: "1d" })).ran);
+});
+
 test("wrong arguments are refused before any work", async () => {
   const { baton } = client();
   const { fail } = assert;
@@ -236,6 +305,18 @@ test("wrong arguments are refused before any work", async () => {
     [() => baton.lock("tenant/7", fail), { message: /^name: / }],
     [() => baton.lock("x", {}, fail), TypeError],
     [() => baton.lock("x", Promise.resolve()), TypeError],
+    [() => baton.lock("x", undefined), /a function as the work/],
+    [() => baton.lock("x", undefined, {}), /a function as the work/],
+    [() => baton.lock("x", null), /a function as the work/],
+    [() => baton.lock("x", "migrate"), /a function as the work/],
+    [() => baton.lock("x", [fail]), /a function as the work/],
+    [() => baton.lock("x", { work: fail }), /no option work/],
+    [() => baton.lock("x", fail, 0), /as an object/],
+    [() => baton.lock("x", fail, AbortSignal.abort()), /as an object/],
+    [() => baton.lock("x", fail, {}, { waitMs: 0 }), TypeError],
+    [() => baton.lock("x", fail, { wait_ms: 0 }), /no option wait_ms.*waitMs/],
+    [() => baton.lock("x", fail, { skip: true }), /no option skip/],
+    [() => baton.once("x", { key: 1, wait_ms: 0 }, fail), /no option wait_ms/],
     [() => baton.lock("x", fail, { maxRunMs: 0 }), RangeError],
     [() => baton.once("x", "k", fail, { attempts: 1 }), TypeError],
     [() => baton.once("x", undefined, fail), TypeError],

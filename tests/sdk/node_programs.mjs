@@ -1,4 +1,4 @@
-// Programs that block their event loop, so each needs a process of its own.
+// Programs that block their event loop or exit, so each needs a process of its own.
 // node_locks.mjs runs them by name, and reads what they print.
 import assert from "node:assert/strict";
 import { execFileSync } from "node:child_process";
@@ -46,8 +46,52 @@ const rivals = {
   },
 };
 
+const hang = () => new Promise(() => {});
+const exit = () => process.exit();
+const throwLater = () => setImmediate(() => assert.fail("boom"));
+const rejectLater = () => setImmediate(() => Promise.reject(new Error("boom")));
+
+/** The run ends only with the process. */
+const runUntilExit = (work) =>
+  baton.once(name, "k", async () => {
+    await work();
+    await hang();
+  });
+
+const exits = {
+  "exception handler"() {
+    process.on("uncaughtException", exit);
+    return runUntilExit(throwLater);
+  },
+  "rejection as an exception"() {
+    process.on("uncaughtException", exit);
+    return runUntilExit(rejectLater);
+  },
+  "rejection handler"() {
+    process.once("unhandledRejection", exit);
+    return runUntilExit(rejectLater);
+  },
+  "late handler that flushes first": () =>
+    runUntilExit(() => {
+      process.prependListener("unhandledRejection", () => setImmediate(exit));
+      rejectLater();
+    }),
+  "removed handler"() {
+    process.on("unhandledRejection", exit);
+    return runUntilExit(() => {
+      process.off("unhandledRejection", exit);
+      rejectLater();
+    });
+  },
+  "own exit beside handlers"() {
+    process.on("uncaughtException", exit).on("unhandledRejection", exit);
+    return runUntilExit(exit);
+  },
+};
+
 const programs = {
   ...rivals,
+  ...exits,
   async "own CA and token function"() {
     const secure = new Baton({
       relays: SECURE,

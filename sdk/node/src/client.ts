@@ -5,6 +5,7 @@ import { BatonError } from "./errors.js";
 import { fieldOf, type Group, type Room } from "./group.js";
 import { lead, type Work } from "./lead.js";
 import { lock } from "./lock.js";
+import { checkOptions, isOptions } from "./mistakes.js";
 import { observe } from "./observe.js";
 import { Once } from "./once.js";
 import { Worker } from "./partitions.js";
@@ -63,23 +64,20 @@ export class Baton {
   /** Takes the lock, and holds it until `release()` or the end of `await using`. */
   lock<State = unknown>(
     name: Group,
-    options?: t.LockOptions,
+    ...options: [] | [options: t.LockOptions]
   ): Promise<t.Lock<State>>;
-  async lock(
-    name: Group,
-    second?: t.Work | t.LockOptions,
-    options?: t.LockOptions,
-  ) {
-    if (typeof second == "function") {
-      return lock(this.#relays, { ...options, ...fieldOf(name) }, second);
-    }
-    // Otherwise the lock would be taken for good, and the work wouldn't run under it.
-    if (options !== undefined || "then" in Object(second)) {
+  async lock(name: Group, ...rest: unknown[]) {
+    const work = typeof rest[0] == "function" ? rest.shift() : undefined;
+    // A handle in place of the work would keep the lock for good, and run nothing.
+    if (rest.length > 1 || (!work && rest.length && !isOptions(rest[0]))) {
       throw new TypeError(
-        "expected lock(name, work, options), with a function",
+        "expected lock(name, work, options) with a function as the work, or lock(name, options) with an object",
       );
     }
-    return lock(this.#relays, { ...second, ...fieldOf(name) });
+    const [options = {}] = rest;
+    checkOptions("lock", options);
+    const claim = { ...(options as t.LockOptions), ...fieldOf(name) };
+    return lock(this.#relays, claim, work as t.Work | undefined);
   }
 
   /**

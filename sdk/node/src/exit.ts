@@ -76,6 +76,17 @@ const runs = new Set<object>();
 /** Work may take further locks, so a context can be inside several runs. */
 const context = new AsyncLocalStorage<{ succeed(): void }[]>();
 
+/** Marks `noteError`, also for other copies of this library in the process. */
+const OBSERVER = Symbol.for("baton.observer");
+const REJECTION = "unhandledRejection";
+
+/** The exit that follows an uncaught error is its handler's, not the work's. */
+const noteError = Object.assign(
+  () => enclosingRuns().forEach((run) => runs.delete(run)),
+  { [OBSERVER]: true },
+);
+const isApps = (listener: object) => !(OBSERVER in listener);
+
 /** Node itself listens for a terminal's new size. */
 const isSignal = (event: string | symbol) =>
   /^SIG(?!WINCH)/.test(String(event));
@@ -83,20 +94,47 @@ const isSignal = (event: string | symbol) =>
 /** Returns a function that withdraws the session. */
 export function closeAtExit(session: Exiting): () => void {
   if (!sessions.size) {
-    process.on("exit", closeAll).on("newListener", noteListener);
+    listen("on");
+    observeRejections();
   }
   sessions.add(session);
   return () => {
     sessions.delete(session);
     if (!sessions.size) {
-      process.off("exit", closeAll).off("newListener", noteListener);
+      listen("off");
+      process.off(REJECTION, noteError);
     }
   };
 }
 
+function listen(how: "on" | "off"): void {
+  const events: NodeJS.EventEmitter = process;
+  events[how]("exit", closeAll);
+  events[how]("uncaughtExceptionMonitor", noteError);
+  events[how]("newListener", noteListener);
+  events[how]("removeListener", noteRemoval);
+}
+
+/**
+ * Rejections have no monitor, and any listener keeps them from ending the
+ * process. So `noteError` listens only while the app does, and before it.
+ */
+function observeRejections(): void {
+  if (process.listeners(REJECTION).some(isApps)) {
+    process.off(REJECTION, noteError).prependListener(REJECTION, noteError);
+  }
+}
+
+function noteRemoval(event: string | symbol): void {
+  if (event == REJECTION && !process.listeners(REJECTION).some(isApps)) {
+    process.off(REJECTION, noteError);
+  }
+}
+
 /**
  * Calls `succeed` if the work itself exits with 0. A signal's handler can run in
- * the work's context, too, so no exit counts in an app that has one.
+ * the work's context, too, so no exit counts in an app that has one. Nor does
+ * an exit count after an uncaught error in that context.
  */
 export async function withOwnExit<T>(
   work: () => T | Promise<T>,
@@ -120,9 +158,12 @@ export async function withOwnExit<T>(
 const enclosingRuns = () =>
   context.getStore()?.filter((run) => runs.has(run)) ?? [];
 
-function noteListener(event: string | symbol, listener: unknown): void {
+function noteListener(event: string | symbol, listener: object): void {
   if (isSignal(event)) {
     runs.clear();
+  } else if (event == REJECTION && isApps(listener)) {
+    // Node adds the listener after this event, and reports rejections after the microtasks.
+    queueMicrotask(() => sessions.size && observeRejections());
   } else if (event == "exit" && listener != closeAll) {
     // The app's listeners may still work, so they must run before the hand-over.
     queueMicrotask(() => {

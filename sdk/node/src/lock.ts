@@ -3,6 +3,7 @@ import { type Candidate, checkMaxRun, type Claim } from "./candidate.js";
 import { overrun, TermEnded } from "./errors.js";
 import { describeScope } from "./group.js";
 import { complete, win, type Work } from "./lead.js";
+import { refusingGenerators } from "./mistakes.js";
 import { holding, noteHandle, refuseIfNested, watchWait } from "./nesting.js";
 import type { Relays } from "./relays.js";
 import { type HeldTerm, isEndOf, unwrapped } from "./term.js";
@@ -19,6 +20,7 @@ export async function lock<T>(
   work?: Work<T>,
 ): Promise<T | Lock> {
   checkMaxRun(maxRunMs);
+  work &&= refusingGenerators(work);
   refuseIfNested(relays, claim);
   const endWatch = watchWait(relays, claim);
   const use = (candidate: Candidate, term: HeldTerm) => {

@@ -20,6 +20,13 @@ import {
   type WorkEnd,
 } from "./machine/run.js";
 import type { Request } from "./machine/session.js";
+import {
+  checkKey,
+  checkOptions,
+  GENERATOR_MISTAKE,
+  isGenerator,
+  refusingGenerators,
+} from "./mistakes.js";
 import { holding, refuseIfNested, warnIfNested } from "./nesting.js";
 import { keyFields } from "./period.js";
 import type { Relays } from "./relays.js";
@@ -73,7 +80,7 @@ export class Once<T> extends Driver<RunEvent, RunAction> {
     checkMaxRun(maxRunMs);
     this.#relays = relays;
     this.#route = new Route(relays);
-    this.#call = call;
+    this.#call = safe ? checked(call) : call;
     this.#claim = { ...lock, user: job };
     this.#question = {
       op: "begin",
@@ -323,7 +330,7 @@ export class Once<T> extends Driver<RunEvent, RunAction> {
   }
 
   async #callWork(term: HeldTerm): Promise<WorkEnd> {
-    const { work, safe } = this.#call;
+    const { job, work, safe } = this.#call;
     const run = term.beginRun(this.#key, this.#attempt);
     const onExit = () => {
       const how = this.#judgeReturn();
@@ -331,6 +338,9 @@ export class Once<T> extends Driver<RunEvent, RunAction> {
     };
     try {
       this.#value = await withOwnExit(() => work(run), onExit);
+      if (isGenerator(this.#value)) {
+        this.#relays.alert(`the job ${job}: ${GENERATOR_MISTAKE}`);
+      }
       return this.#judgeReturn();
     } catch (error) {
       this.#thrown = unwrapped(error, term);
@@ -371,6 +381,12 @@ export class Once<T> extends Driver<RunEvent, RunAction> {
       how == "succeeded" ? undefined : messageOf(this.#errorOf(how));
     return { op: "finish", job, epoch, key: this.#key, error };
   }
+}
+
+function checked<T>(call: Call<T>): Call<T> {
+  checkOptions("once", call.options);
+  checkKey(call.options.key);
+  return { ...call, work: refusingGenerators(call.work) };
 }
 
 function checkedBackoff(ms = BACKOFF_MS.usual): number {
