@@ -59,20 +59,25 @@ export function encodeSync(fields: object, warn: (loss: string) => void) {
   return JSON.stringify(body);
 }
 
+interface Name {
+  camel: string;
+  isBytes: boolean;
+  isOpaque: boolean;
+}
+
 /** An answer may repeat its names for thousands of sessions or partitions. */
-const camelNames = new Map<string, string>();
+const names = new Map<string, Name>();
 const NAMES_MAX = 1000;
 
-function camelCase(name: string): string {
-  let camel = camelNames.get(name);
-  if (camel == undefined) {
-    const stem = name.endsWith(BYTES) ? name.slice(0, -BYTES.length) : name;
-    camel = stem.replace(/_(.)/g, (_, small) => small.toUpperCase());
-    if (camelNames.size < NAMES_MAX) {
-      camelNames.set(name, camel);
-    }
+function parseName(text: string): Name {
+  const isBytes = text.endsWith(BYTES);
+  const stem = isBytes ? text.slice(0, -BYTES.length) : text;
+  const camel = stem.replace(/_(.)/g, (_, small) => small.toUpperCase());
+  const name = { camel, isBytes, isOpaque: OPAQUE.includes(text) };
+  if (names.size < NAMES_MAX) {
+    names.set(text, name);
   }
-  return camel;
+  return name;
 }
 
 function revive(json: unknown): unknown {
@@ -83,12 +88,13 @@ function revive(json: unknown): unknown {
     return json.map(revive);
   }
   const fields: Fields = {};
-  for (const name of Object.keys(json)) {
-    const value = (json as Fields)[name];
-    if (typeof value == "string" && name.endsWith(BYTES)) {
-      fields[camelCase(name)] = Buffer.from(value, "base64");
+  for (const text of Object.keys(json)) {
+    const { camel, isBytes, isOpaque } = names.get(text) ?? parseName(text);
+    const value = (json as Fields)[text];
+    if (isBytes && typeof value == "string") {
+      fields[camel] = Buffer.from(value, "base64");
     } else {
-      fields[camelCase(name)] = OPAQUE.includes(name) ? value : revive(value);
+      fields[camel] = isOpaque ? value : revive(value);
     }
   }
   return fields;
