@@ -6,7 +6,7 @@ import subprocess
 from typing import Any
 
 from balancer import SILENCE, Balancer
-from crew import EXPIRY_S, SHORT_MS, Crew, Hand, part, until
+from crew import EXPIRY_S, SHORT_MS, Crew, Hand, part, token, until
 from lab import equal
 from workers import HERE
 
@@ -116,6 +116,7 @@ def node_rules(crew: Crew) -> None:
     made = subprocess.run(
         ['node', os.path.join(HERE, 'node_rules.mjs')],
         env=dict(os.environ, **crew.regulars['node'].env,
+                 OTHER_TENANT_TOKEN=token(ns='patient'),
                  SECURE=crew.secure.url, CA_FILE=crew.authority.certificate),
         timeout=6 * EXPIRY_S, capture_output=True, text=True, check=False)
     assert made.returncode == 0, made.stdout + made.stderr

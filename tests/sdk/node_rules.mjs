@@ -14,6 +14,7 @@ import { Baton, BatonError, signToken } from "../../sdk/node/dist/index.js";
 import { Route } from "../../sdk/node/dist/route.js";
 import { startLink } from "../browser/link.mjs";
 import "./node_locks.mjs";
+import "./node_reads.mjs";
 
 const { BATON_RELAYS, SECURE } = process.env;
 const ttlMs = 240_000;

@@ -9,6 +9,7 @@ import { checkOptions, isOptions } from "./mistakes.js";
 import { observe } from "./observe.js";
 import { Once } from "./once.js";
 import { Worker } from "./partitions.js";
+import { Reads } from "./reads.js";
 import { Relays } from "./relays.js";
 import { Route } from "./route.js";
 import type { HeldTerm } from "./term.js";
@@ -32,9 +33,11 @@ const WAIT_MS: Record<string, number | undefined> = {
  */
 export class Baton {
   readonly #relays: Relays;
+  readonly #reads: Reads;
 
   constructor(options: t.Options = {}) {
     this.#relays = new Relays(options);
+    this.#reads = new Reads(this.#relays);
   }
 
   /**
@@ -156,10 +159,8 @@ export class Baton {
   }
 
   leader<Value = unknown>(group: Group, options?: t.LeaderOptions) {
-    return this.#ask<t.Leader<Value>>("leader", {
-      ...options,
-      ...fieldOf(group),
-    });
+    const request = { ...options, ...fieldOf(group) };
+    return this.#reads.leader(request) as Promise<t.Leader<Value>>;
   }
 
   /**
@@ -187,11 +188,7 @@ export class Baton {
     epoch: number,
     options?: t.ScopeOptions & t.PartOptions,
   ) {
-    return this.#ask<boolean>(
-      "verify",
-      { ...options, ...fieldOf(group), epoch },
-      "valid",
-    );
+    return this.#reads.verify({ ...options, ...fieldOf(group), epoch });
   }
 
   presence(group: Group, options?: t.Abortable) {
@@ -337,7 +334,7 @@ export class Baton {
   async #ask<T>(path: string, { signal, ...fields }: Call, name?: string) {
     const route = new Route(this.#relays, signal);
     const waitMs = fields.waitMs ?? WAIT_MS[path];
-    const answer = await route.call<Fields>(`/v1/${path}`, fields, waitMs);
+    const answer = await route.call<Fields>(`/v1/${path}`, fields, { waitMs });
     return (name ? answer[name] : answer) as T;
   }
 }

@@ -1,6 +1,7 @@
 // A client's relays, and its connections to them.
 import * as http from "node:http";
 import * as https from "node:https";
+import { urlToHttpOptions } from "node:url";
 
 import { now } from "./clock.js";
 import { BatonError, messageOf } from "./errors.js";
@@ -41,6 +42,8 @@ export class Relays {
   /** So the URLs and the token were right at some time. */
   hasSucceeded = false;
   readonly #options: Options;
+  /** The parsed `urls`. */
+  readonly #targets: http.RequestOptions[];
   readonly #resolvers: Resolver[];
   readonly #plain: http.Agent;
   readonly #secure: http.Agent;
@@ -67,6 +70,7 @@ export class Relays {
     this.token = token;
     this.timeoutMs = options.timeoutMs ?? 10_000;
     this.#options = options;
+    this.#targets = this.urls.map((url) => urlToHttpOptions(new URL(url)));
     this.#resolvers = this.urls.map((url) => new Resolver(url));
     this.#plain = options.agent ?? new http.Agent(POOL);
     this.#secure = options.agent ?? new https.Agent(POOL);
@@ -77,12 +81,24 @@ export class Relays {
     return this.#options.agent;
   }
 
-  request(relay: number, path: string, options: http.RequestOptions) {
-    const url = this.urls[relay] + path;
-    const { lookup } = this.#resolvers[relay];
-    return url.startsWith("https:")
-      ? https.request(url, { ...options, lookup, agent: this.#secure })
-      : http.request(url, { ...options, lookup, agent: this.#plain });
+  request(
+    relay: number,
+    path: string,
+    method: string,
+    headers: http.OutgoingHttpHeaders,
+  ): http.ClientRequest {
+    const { protocol, hostname, port, path: base } = this.#targets[relay];
+    const isSecure = protocol == "https:";
+    return (isSecure ? https : http).request({
+      protocol,
+      hostname,
+      port,
+      path: base == "/" ? path : base + path,
+      method,
+      headers,
+      lookup: this.#resolvers[relay].lookup,
+      agent: isSecure ? this.#secure : this.#plain,
+    });
   }
 
   /** A holder that must change relays has no time for a slow look-up. */

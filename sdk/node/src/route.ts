@@ -1,7 +1,6 @@
 // Attempts and retries, by the rules of docs/reference/libraries.md.
-import { once, setMaxListeners } from "node:events";
+import { setMaxListeners } from "node:events";
 import type * as http from "node:http";
-import { text } from "node:stream/consumers";
 
 import { now, sleep } from "./clock.js";
 import {
@@ -13,8 +12,8 @@ import {
   passes,
   RateLimited,
 } from "./errors.js";
+import { Exchange } from "./exchange.js";
 import { PATIENCE_MS, type Relays } from "./relays.js";
-import { reset } from "./reset.js";
 import { Tokens } from "./tokens.js";
 import { afterUnknown } from "./unknown.js";
 import type { Abortable } from "./types.js";
@@ -43,11 +42,21 @@ export interface Attempt extends Abortable {
   deadline?: number;
   /** The longest silence after each piece. Without it, the patience covers all. */
   nextMs?: number;
+  /** The result of `token`, if the caller has already needed it. */
+  token?: string;
   headers?: http.OutgoingHttpHeaders;
   /** An answer without this text is no relay's. */
   expects?: string;
   /** `post` returns an empty answer, without parsing the real one. */
   skips?: boolean;
+}
+
+interface Call<T> {
+  waitMs?: number;
+  /** Shortens the client's timeout. */
+  mostMs?: number;
+  /** Makes the first attempt, instead of `post`. */
+  first?: (attempt: Attempt) => Promise<T>;
 }
 
 /**
@@ -69,10 +78,8 @@ export class Route {
   #tokenRefused = false;
   #limitedSince?: number;
 
-  // Of the last attempt:
-  #address?: string;
-  #tookMs = 0;
-  #wePaused = false;
+  /** The request of the last attempt, if it got that far. */
+  #last?: Exchange;
 
   constructor(
     readonly relays: Relays,
@@ -104,6 +111,13 @@ export class Route {
     this.#timeouts = other.#timeouts;
     this.#refusals = other.#refusals;
     this.#tokenRefused = other.#tokenRefused;
+  }
+
+  /** Counts a shared request on another route as this caller's own attempt. */
+  adopt(other: Route): void {
+    this.#relay = other.#relay;
+    this.#timeouts = other.#timeouts;
+    this.#last = other.#last;
   }
 
   /** Skips the relays that other callers have left meanwhile. */
@@ -147,78 +161,69 @@ export class Route {
     return Math.max(usualMs, Math.min(usualMs * 2 ** this.#timeouts, shareMs));
   }
 
-  async #send(path: string, attempt: Attempt, body?: string) {
-    const { signal = this.signal, deadline = Infinity } = attempt;
+  /** Returns the token for an attempt. */
+  token({ signal = this.signal, deadline = Infinity }: Attempt) {
     signal?.throwIfAborted();
-    this.#address = undefined;
-    this.#tookMs = 0;
-    this.#wePaused = false;
-    const tokenMs = Math.max(PATIENCE_MS, (deadline - now()) / 2);
-    const Authorization = `Bearer ${await this.#tokens.next(tokenMs, signal)}`;
-    const headers = { ...attempt.headers, Authorization };
-    const options = { method: body ? "POST" : "GET", headers };
-    signal?.throwIfAborted();
-    const request = this.relays.request(this.#relay, path, options);
-    const abort = () => reset(request, "aborted");
-    signal?.addEventListener("abort", abort);
-    request.on("close", () => signal?.removeEventListener("abort", abort));
-    request.on("socket", (socket) => {
-      this.#address = socket.remoteAddress;
-      if (socket.connecting) {
-        socket.once("connect", () => (this.#address = socket.remoteAddress));
-      }
-    });
-    // After the answer has begun, its body reports the errors.
-    request.on("error", () => {}).end(body);
-    return { request, answered: once(request, "response") };
+    const limitMs = Math.max(PATIENCE_MS, (deadline - now()) / 2);
+    return this.#tokens.next(limitMs, signal);
   }
 
-  /** Makes one attempt, and yields the body of an answer with 200. */
-  async *stream(path: string, attempt: Attempt, body?: string) {
-    const { nextMs, signal = this.signal } = attempt;
-    const { request, answered } = await this.#send(path, attempt, body);
-    const sent = now();
-    const limitMs = attempt.waitMs + this.#patienceMs(attempt);
-    let timedOut = false;
-    const giveUp = () => {
-      timedOut = true;
-      reset(request, "timeout");
+  async #send(path: string, attempt: Attempt, body?: string) {
+    const { signal = this.signal, nextMs } = attempt;
+    this.#last = undefined;
+    const token = attempt.token ?? (await this.token(attempt));
+    signal?.throwIfAborted();
+    const headers: http.OutgoingHttpHeaders = {
+      ...attempt.headers,
+      Authorization: `Bearer ${token}`,
     };
-    // After a blocked loop, timers fire before a waiting answer is read.
-    const late = (): void => void (timer = setTimeout(giveUp, 1));
-    let timer = setTimeout(late, limitMs);
-    let answer: http.IncomingMessage;
+    if (body) {
+      headers["Content-Type"] = "application/json";
+    }
+    const method = body ? "POST" : "GET";
+    const request = this.relays.request(this.#relay, path, method, headers);
+    const limitMs = attempt.waitMs + this.#patienceMs(attempt);
+    const limits = { limitMs, nextMs, signal };
+    return (this.#last = new Exchange(request, body, limits));
+  }
+
+  /** Returns the error for a request that got no complete answer. */
+  #lost({ limits }: Exchange, error: unknown): unknown {
+    if (limits.signal?.aborted) {
+      return limits.signal.reason;
+    }
+    // A name with several addresses fails with a list.
+    const cause = error instanceof AggregateError ? error.errors[0] : error;
+    return this.failure(cause.message, NOT_SENT.includes(cause.syscall));
+  }
+
+  #end(exchange: Exchange): void {
+    exchange.end();
+    if (exchange.timedOut) {
+      this.#timeouts++;
+      this.relays.closeIdle();
+    }
+  }
+
+  /** Makes one attempt at a GET, and yields the body of an answer with 200. */
+  async *stream(path: string, attempt: Attempt) {
+    const exchange = await this.#send(path, attempt);
     let refusal = "";
     try {
-      [answer] = await answered;
-      for await (const piece of answer.setEncoding("utf8")) {
-        if (answer.statusCode != 200) {
-          refusal += piece;
-        } else if (nextMs) {
-          clearTimeout(timer); // a slow reader is no silent relay
-          yield piece as string;
-          timer = setTimeout(late, nextMs);
+      for await (const piece of exchange.pieces()) {
+        if (exchange.code == 200) {
+          yield piece;
         } else {
-          yield piece as string;
+          refusal += piece;
         }
       }
     } catch (error) {
-      signal?.throwIfAborted();
-      // A name with several addresses fails with a list.
-      const cause = error instanceof AggregateError ? error.errors[0] : error;
-      throw this.failure(cause.message, NOT_SENT.includes(cause.syscall));
+      throw this.#lost(exchange, error);
     } finally {
-      clearTimeout(timer);
-      this.#tookMs = now() - sent;
-      // A watch has no body, and lasts for any time.
-      this.#wePaused = Boolean(body) && this.#tookMs > 1.5 * limitMs;
-      if (timedOut) {
-        this.#timeouts++;
-        this.relays.closeIdle();
-      }
+      this.#end(exchange);
     }
-    if (answer.statusCode != 200) {
-      throw this.#refusal(answer.statusCode!, decode<Refusal>(refusal));
+    if (exchange.code != 200) {
+      throw this.#refusal(exchange.code, decode<Refusal>(refusal));
     }
   }
 
@@ -243,17 +248,26 @@ export class Route {
 
   /** Makes one attempt, and returns the answer. */
   async post<T>(path: string, fields: object, attempt: Attempt): Promise<T> {
-    const headers = { "Content-Type": "application/json" };
     const body = await encode(fields, (loss) => this.relays.warn(loss));
-    const pieces = this.stream(path, { ...attempt, headers }, body);
-    const json = await text(pieces);
+    const exchange = await this.#send(path, attempt, body);
+    let json: string;
+    try {
+      json = await exchange.text();
+    } catch (error) {
+      throw this.#lost(exchange, error);
+    } finally {
+      this.#end(exchange);
+    }
+    if (exchange.code != 200) {
+      throw this.#refusal(exchange.code, decode<Refusal>(json));
+    }
     const answer = decode<T>(attempt.skips ? "{}" : json);
     if (!answer || !json.includes(attempt.expects ?? "{")) {
       throw this.failure("the body is no relay's");
     }
     // A wait that news has ended tells nothing about the round trip.
-    const tripMs = this.#tookMs - attempt.waitMs;
-    if (tripMs >= 0 && !this.#wePaused) {
+    const tripMs = exchange.tookMs - attempt.waitMs;
+    if (tripMs >= 0 && !exchange.wePaused) {
       this.#roundTripMs = (this.#roundTripMs + tripMs) / 2;
       this.relays.roundTripMs = this.#roundTripMs;
     }
@@ -262,20 +276,23 @@ export class Route {
   }
 
   /** Repeats a request until it is answered, or the time is over. */
-  async call<T>(path: string, fields: object, waitMs = 0, mostMs = Infinity) {
+  async call<T>(path: string, fields: object, how: Call<T> = {}) {
+    const { waitMs = 0, mostMs = Infinity } = how;
     const deadline = now() + waitMs + Math.min(mostMs, this.relays.timeoutMs);
     const attempt = { waitMs, deadline, nextMs: PATIENCE_MS };
     this.#isCall = true;
-    for (let unknown: BatonError | undefined; ;) {
+    let unknown: BatonError | undefined;
+    for (let { first } = how; ; first = undefined) {
       try {
-        return await this.post<T>(path, fields, attempt);
+        return await (first?.(attempt) ?? this.post<T>(path, fields, attempt));
       } catch (error) {
         if (error instanceof BatonError && error.status == "UNKNOWN") {
           unknown = error;
         }
         // Otherwise callers with short timeouts would stay at a silent relay.
-        if (this.signal?.aborted && this.#tookMs > waitMs + SUSPECT_MS) {
-          this.relays.leave(this.#relay, this.#address);
+        const tookMs = this.#last?.tookMs ?? 0;
+        if (this.signal?.aborted && tookMs > waitMs + SUSPECT_MS) {
+          this.relays.leave(this.#relay, this.#last?.address);
         }
         await this.retry(error).catch((refusal) => {
           throw unknown && !this.signal?.aborted
@@ -339,12 +356,12 @@ export class Route {
     if (!insists && !this.#outlasts(error)) {
       throw shown;
     }
-    if (this.#wePaused) {
+    if (this.#last?.wePaused) {
       return; // the timeout says nothing about the relay
     }
     relays.report(shown);
     if (!noToken) {
-      this.#relay = relays.leave(this.#relay, this.#address);
+      this.#relay = relays.leave(this.#relay, this.#last?.address);
     }
     if (++this.#failures >= relays.urls.length || noToken) {
       const pauseMs = Math.min(50 * this.#failures, 500);

@@ -103,7 +103,7 @@ export class Session {
   /** Sends a `save` or `publish` beside the renewals. */
   async write(request: Request, signal?: AbortSignal, mostMs?: number) {
     const route = this.route.fork(signal);
-    await route.call(SESSIONS_PATH, this.numbered(request), 0, mostMs);
+    await route.call(SESSIONS_PATH, this.numbered(request), { mostMs });
   }
 
   /** Returns its error, because the close must follow. Older relays refuse it. */
@@ -126,7 +126,7 @@ export class Session {
     try {
       const { statesLost } = await this.route
         .fork()
-        .call<Fields>(SESSIONS_PATH, request, 0, mostMs);
+        .call<Fields>(SESSIONS_PATH, request, { mostMs });
       if (statesLost) {
         const message = `states of ${this.#opening.user} lost without a successor: ${statesLost}; raise the policy's keys_max, shared_bytes_max or value_bytes_max`;
         const error = new BatonError("LIMIT", message);
