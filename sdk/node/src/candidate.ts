@@ -22,7 +22,7 @@ import {
 } from "./machine/lock.js";
 import type { Request } from "./machine/session.js";
 import type { Relays } from "./relays.js";
-import { Renewals } from "./renewals.js";
+import { type Renewal, Renewals } from "./renewals.js";
 import type { Route } from "./route.js";
 import { processName, Session } from "./session.js";
 import { HeldTerm } from "./term.js";
@@ -64,7 +64,9 @@ export class Candidate
   /** Locks of one kind can share a renewal. */
   #kind = "";
   #kept?: KeptLock;
-  #cancelRenewal?: () => void;
+  /** The latest renewal, and where it went. */
+  #renewal?: Renewal;
+  #renewals?: Renewals;
   #cancelExit?: () => void;
   #onOverrun?: () => void;
   /** The requests of a close that is under way. */
@@ -262,9 +264,16 @@ export class Candidate
     const { sessions, seen, answerBy } = action;
     const { timing, holds } = this.machine;
     const until = this.term?.until ?? Infinity;
-    const renewal = { lock: this, sessions, seen, answerBy, until };
-    const renewals = Renewals.of(this.route.relays, this.#kind, timing, holds);
-    this.#cancelRenewal = renewals.add(renewal, time);
+    this.#renewal = {
+      lock: this,
+      sessions,
+      seen,
+      answerBy,
+      until,
+      list: undefined,
+    };
+    this.#renewals = Renewals.of(this.route.relays, this.#kind, timing, holds);
+    this.#renewals.add(this.#renewal, time);
   }
 
   #begin(grant: LockAction & { type: "begin" }): void {
@@ -281,7 +290,7 @@ export class Candidate
   }
 
   async #close(requests: Request[], hurry?: boolean): Promise<void> {
-    this.#cancelRenewal?.();
+    this.#renewals?.cancel(this.#renewal!);
     this.#closing = requests;
     const [save] = requests.filter(({ op }) => op == "save");
     if (save) {

@@ -22,7 +22,8 @@ export abstract class Driver<Event, Action> {
   /** Events come from shared timers and requests, but callbacks need their caller's context. */
   readonly context = new AsyncResource("Baton");
   protected abstract readonly machine: Machine<Event, Action>;
-  readonly #events: (Event | Tick)[] = [];
+  #isBusy = false;
+  readonly #later: (Event | Tick)[] = [];
   #timer?: NodeJS.Timeout;
   #timerAt = Infinity;
 
@@ -37,18 +38,22 @@ export abstract class Driver<Event, Action> {
    * lets thousands of locks share one reading of the clock.
    */
   send(event: Event | Tick, time = now()): void {
-    if (this.#events.push(event) > 1) {
+    if (this.#isBusy) {
+      this.#later.push(event);
       return;
     }
-    for (;;) {
-      for (const action of this.machine.step(time, this.#events[0])) {
-        this.context.runInAsyncScope(this.perform, this, action, time);
-      }
-      this.#events.shift();
-      if (!this.#events.length) {
-        return this.#setTimer(time);
-      }
-      time = now();
+    this.#isBusy = true;
+    this.#step(event, time);
+    while (this.#later.length) {
+      this.#step(this.#later.shift()!, (time = now()));
+    }
+    this.#isBusy = false;
+    this.#setTimer(time);
+  }
+
+  #step(event: Event | Tick, time: number): void {
+    for (const action of this.machine.step(time, event)) {
+      this.context.runInAsyncScope(this.perform, this, action, time);
     }
   }
 

@@ -79,7 +79,7 @@ export class Reads {
       const row = await list.add(fields.user as string, route);
       const answer = row && kind.answerOf(row, fields);
       return (
-        answer ?? (await route.post<T>(kind.path, fields, { ...how, token }))
+        answer ?? (await route.post<T>(kind.path, fields, { token, ...how }))
       );
     } finally {
       this.#active--;
@@ -95,7 +95,7 @@ export class Reads {
     const lists = this.#open.get(token) ?? [];
     let list = lists.findLast((one) => one.takes(fields));
     if (!list) {
-      list = new List(this.#relays, fields, { ...attempt, token });
+      list = new List(this.#relays, fields, { token, ...attempt });
       lists.push(list);
       this.#open.set(token, lists);
     }

@@ -47,7 +47,10 @@ interface List {
   hangUp?: AbortController;
 }
 
-const ofClients = new WeakMap<Relays, Map<string, Renewals>>();
+/** By the kind of lock. */
+type Kinds = Map<string, Renewals>;
+const ofHolders = new WeakMap<Relays, Kinds>();
+const ofWaiters = new WeakMap<Relays, Kinds>();
 
 export class Renewals extends Driver<
   RenewalsEvent<Renewal>,
@@ -57,13 +60,13 @@ export class Renewals extends Driver<
 
   /** Returns the renewals of a client's holders or waiters of one kind. */
   static of(relays: Relays, kind: string, timing: Timing, holders: boolean) {
-    const all = ofClients.get(relays) ?? new Map<string, Renewals>();
-    const key = `${holders} ${kind}`;
-    if (!all.has(key)) {
-      all.set(key, new Renewals(timing, holders, () => all.delete(key)));
+    const ofClients = holders ? ofHolders : ofWaiters;
+    const all: Kinds = ofClients.get(relays) ?? new Map();
+    if (!all.has(kind)) {
+      all.set(kind, new Renewals(timing, holders, () => all.delete(kind)));
       ofClients.set(relays, all);
     }
-    return all.get(key)!;
+    return all.get(kind)!;
   }
 
   private constructor(
@@ -75,15 +78,14 @@ export class Renewals extends Driver<
     this.machine = new RenewalsMachine({ waitMs: timing.waitMs, holders });
   }
 
-  /** Returns a function after which the lock hears nothing of this renewal. */
-  add(renewal: Renewal, time: number): () => void {
+  add(renewal: Renewal, time: number): void {
     const { answerBy } = renewal;
     const sessions = renewal.sessions.length;
     this.send({ type: "add", lock: renewal, sessions, answerBy }, time);
-    return () => this.#cancel(renewal);
   }
 
-  #cancel(renewal: Renewal): void {
+  /** Afterwards, the lock hears nothing of this renewal. */
+  cancel(renewal: Renewal): void {
     const { list } = renewal;
     if (!list) {
       this.send({ type: "remove", lock: renewal });

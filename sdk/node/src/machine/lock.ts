@@ -95,7 +95,7 @@ export class LockMachine {
   /** Without an outcome, the machine queues again after a close. */
   #outcome?: LockOutcome;
   #now = 0;
-  #actions: LockAction[] = [];
+  readonly #actions: LockAction[] = [];
 
   constructor(options: LockOptions) {
     this.timing = new Timing(options.ttlMs);
@@ -120,7 +120,6 @@ export class LockMachine {
 
   step(now: number, event: LockEvent): LockAction[] {
     this.#now = now;
-    this.#actions = [];
     if (this.holds && event.type == "kept") {
       this.#takeRenewal(event.sent, event.role);
     }
@@ -152,7 +151,7 @@ export class LockMachine {
       case "closed":
         this.#onClosed();
     }
-    return this.#actions;
+    return this.#actions.splice(0);
   }
 
   /** Only for Node.js, whose exit can't wait for answers or for running work. */
@@ -226,11 +225,14 @@ export class LockMachine {
   /** Looks for a grant, and prefers one with a predecessor's state. */
   #choose({ sent, roles, crowded }: Answer): void {
     // Only the answer to an `open` numbers the slots.
-    this.#roles = roles.map((role, n) => ({
-      ...role,
-      slot: role.slot ?? n,
-      session: role.session ?? this.#roles[n]?.session,
-    }));
+    // In Node.js 20, a spread would give each role a hidden class of its own,
+    // which slows down every renewal.
+    this.#roles = roles.map((role, n) =>
+      Object.assign({}, role, {
+        slot: role.slot ?? n,
+        session: role.session ?? this.#roles[n]?.session,
+      }),
+    );
     const grants = this.#roles.filter((role) => role.leads);
     const won = grants.find((role) => role.state != undefined) ?? grants.at(0);
     if (this.#outcome) {
