@@ -47,6 +47,8 @@ export class Reads {
   readonly #relays: Relays;
   /** The lists that aren't sent yet, by their token. */
   readonly #open = new Map<string, List[]>();
+  /** Resolves once those lists take no more calls. */
+  #closed = Promise.resolve();
   /** How many calls are in their first attempt. */
   #active = 0;
 
@@ -90,23 +92,19 @@ export class Reads {
     if (!this.#open.size) {
       // A busy client also waits for the callers that this turn's other I/O wakes.
       const turn = this.#active ? nextTurn() : Promise.resolve();
-      void turn.then(() => this.#sendAll());
+      // A later call must not join a list, whose answer may be older than it.
+      this.#closed = turn.then(() => this.#open.clear());
     }
     const lists = this.#open.get(token) ?? [];
-    let list = lists.findLast((one) => one.takes(fields));
-    if (!list) {
-      list = new List(this.#relays, fields, { token, ...attempt });
-      lists.push(list);
-      this.#open.set(token, lists);
+    const open = lists.findLast((one) => one.takes(fields));
+    if (open) {
+      return open;
     }
+    const list = new List(this.#relays, fields, { token, ...attempt });
+    lists.push(list);
+    this.#open.set(token, lists);
+    void this.#closed.then(() => list.send());
     return list;
-  }
-
-  /** A later call must not join these lists: their answers may be older than it. */
-  #sendAll(): void {
-    const lists = [...this.#open.values()].flat();
-    this.#open.clear();
-    lists.forEach((list) => void list.send());
   }
 }
 

@@ -34,7 +34,7 @@ export async function encode(
 ): Promise<string> {
   const read: Fields = { ...fields };
   for (const [name, value] of Object.entries(read)) {
-    if (isBlob(value)) {
+    if (typeof value == "object" && isBlob(value)) {
       read[name] = await readBlob(value);
     }
   }
@@ -45,9 +45,10 @@ export async function encode(
 export function encodeSync(fields: object, warn: (loss: string) => void) {
   const body: Fields = {};
   for (const [name, value] of Object.entries(fields)) {
-    if (isBlob(value)) {
-      throw new TypeError(`the Blob in ${name} can't be read at once`);
-    } else if (isBinary(value)) {
+    if (typeof value == "object" && isBinary(value)) {
+      if (isBlob(value)) {
+        throw new TypeError(`the Blob in ${name} can't be read at once`);
+      }
       body[name + BYTES] = Buffer.from(copyBytes(value)).toString("base64");
     } else {
       if (OPAQUE.includes(name)) {
