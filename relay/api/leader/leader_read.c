@@ -15,11 +15,26 @@
 /* A result has up to eight names, and JSON's escape for a byte takes up to 6
  * bytes. */
 #define NAMES_BYTES (8 * 6 * NAME_BYTES_MAX)
+/* Enough for its keys and numbers. */
+#define FIELDS_BYTES 512
 /* A role's holder may close before its names are read. After so many such
  * holders in a row, the result goes without the device. */
 #define REREADS_MAX 3
 
 /* --- calls ---------------------------------------------------------------- */
+
+static struct baton_call call_of(struct leader_read *read,
+                                 void (*done)(struct waiter *w,
+                                              const struct baton_reply *reply))
+{
+    struct baton_call call = waiter_call(&read->waiter, done);
+    if (read->correlation_id != NULL) {
+        call.correlated = true;
+        memcpy(call.correlation_id, read->correlation_id,
+               sizeof call.correlation_id);
+    }
+    return call;
+}
 
 /* Takes the last reply. NOT_FOUND isn't an error here: the scope has no holder,
  * or no backup. */
@@ -33,8 +48,10 @@ static void end_read(struct leader_read *read, const struct baton_reply *reply)
     /* An epoch of a scope has only one holder, so `seen` needn't name it. */
     const uint64_t hash =
         read->value != NULL ? XXH3_64bits(read->value, strlen(read->value)) : 0;
-    (void)snprintf(read->seen, sizeof read->seen, "%" PRIu64 ".%" PRIx64,
-                   read->epoch, hash);
+    if (read->with_value) {
+        (void)snprintf(read->seen, sizeof read->seen, "%" PRIu64 ".%" PRIx64,
+                       read->epoch, hash);
+    }
     const bool good =
         reply->status == BATON_OK || reply->status == BATON_NOT_FOUND;
     read->done(read, good ? NULL : reply);
@@ -55,7 +72,7 @@ static void read_names(struct leader_read *read, uint64_t session,
     const struct baton_query q = {.scope = read->scope,
                                   .consistency = read->consistency,
                                   .session = session};
-    const struct baton_call call = waiter_call(&read->waiter, done);
+    const struct baton_call call = call_of(read, done);
     waiter_submitted(&read->waiter,
                      baton_sessions(read->client->baton, &call, &q, NULL));
 }
@@ -134,7 +151,7 @@ static void end_without_holder(struct leader_read *read,
         end_read(read, reply);
         return;
     }
-    const struct baton_call call = waiter_call(&read->waiter, on_contenders);
+    const struct baton_call call = call_of(read, on_contenders);
     waiter_submitted(&read->waiter,
                      role_advice_ask(read->client, &call, read->scope));
 }
@@ -164,7 +181,7 @@ static void read_holder(struct leader_read *read)
 {
     const struct baton_query q = {.scope = read->scope,
                                   .consistency = read->consistency};
-    const struct baton_call call = waiter_call(&read->waiter, on_holder);
+    const struct baton_call call = call_of(read, on_holder);
     waiter_submitted(&read->waiter,
                      baton_leader(read->client->baton, &call, &q, NULL));
 }
@@ -200,7 +217,7 @@ void leader_read_start(struct leader_read *read)
         .scope = {read->scope.namespace_name, place.group, NULL},
         .consistency = read->consistency,
         .key = place.key};
-    const struct baton_call call = waiter_call(&read->waiter, on_value);
+    const struct baton_call call = call_of(read, on_value);
     waiter_submitted(&read->waiter,
                      baton_key_get(read->client->baton, &call, &key, NULL));
 }
@@ -236,7 +253,10 @@ static void put_session(const struct backend_job *job, struct json_writer *w,
 char *leader_read_json(const struct leader_read *read,
                        const struct backend_job *job, const char *group)
 {
-    struct json_writer w = answer_begin(NAMES_BYTES + PUBLISHED_BYTES_MAX);
+    char buffer[FIELDS_BYTES + NAMES_BYTES + PUBLISHED_BYTES_MAX];
+    struct json_writer w;
+    json_init(&w, buffer, sizeof buffer);
+    json_object_begin(&w);
     const char *room = room_of_group(group);
     json_put_text(&w, room != NULL ? "room" : "user",
                   room != NULL ? room : group);
@@ -262,9 +282,7 @@ char *leader_read_json(const struct leader_read *read,
     if (read->with_value) {
         json_put_text(&w, "seen", read->seen);
     }
-    char *buffer = answer_end(&w);
-    char *json = strdup(buffer);
+    char *json = strdup(answer_end(&w));
     ASSERT(json != NULL);
-    free(buffer);
     return json;
 }

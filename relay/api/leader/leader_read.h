@@ -26,6 +26,9 @@ struct leader_read {
     struct backend_client *client;
     struct baton_scope scope;
     const char *parent; /* a slot's pool is in this group; otherwise empty */
+    /* The request's id for its calls. NULL: each call draws its own, which
+     * takes a system call. */
+    const uint8_t *correlation_id;
     enum baton_consistency consistency;
     bool with_value;
     /* The slot is a named role, so the result has the names of the tabs behind

@@ -159,6 +159,7 @@ static void take_next_user(struct user_reader *reader,
         .read = {.client = job->client,
                  .scope = job_scope(job),
                  .parent = job_parent(job),
+                 .correlation_id = job->correlation_id,
                  .consistency =
                      job->request.stale ? BATON_STALE : BATON_LINEARIZABLE,
                  .with_value = job->request.with_value,
