@@ -79,9 +79,18 @@ const (
 	Stale        Consistency = "stale" // needs no majority
 )
 
-// Leader returns who leads a scope.
+// Leader returns who leads a scope. Concurrent calls about users share requests.
 func (c *Client) Leader(ctx context.Context, s Scope, how Consistency) (Leader, error) {
-	return ask[Leader](ctx, c, "/v1/leader", s.fields().with(fields{"consistency": string(how)}), 0)
+	var answer Leader
+	err := c.read(ctx, &read{
+		scope: s, consistency: how,
+		path: "/v1/leader", body: s.fields().with(fields{"consistency": string(how)}), out: &answer,
+		accept: func(listed Leader) bool {
+			answer = listed
+			return true
+		},
+	})
+	return answer, err
 }
 
 // Leaders returns the leaders of up to 1,000 users, in their order.
@@ -95,7 +104,15 @@ func (c *Client) Leaders(ctx context.Context, users []string, how Consistency) (
 func (c *Client) Verify(ctx context.Context, s Scope, epoch uint64) (bool, error) {
 	body := s.fields()
 	body["epoch"] = epoch
-	answer, err := ask[struct{ Valid bool }](ctx, c, "/v1/verify", body, 0)
+	var answer struct{ Valid bool }
+	err := c.read(ctx, &read{
+		scope: s, path: "/v1/verify", body: body, out: &answer,
+		// Only /v1/verify records a false claim, so a list can only confirm an epoch.
+		accept: func(listed Leader) bool {
+			answer.Valid = listed.Holder != nil && listed.Epoch == epoch
+			return answer.Valid
+		},
+	})
 	return answer.Valid, err
 }
 

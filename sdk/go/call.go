@@ -15,12 +15,17 @@ func ask[T any](ctx context.Context, c *Client, path string, body fields, wait t
 // relay itself may need the time wait. Except for UNKNOWN and the context's
 // error, a failure means that no attempt has taken effect.
 func (r *route) call(ctx context.Context, path string, body fields, wait, timeout time.Duration, out any) error {
+	return r.repeat(ctx, path, body, wait, timeout, func(a attempt) error { return r.post(ctx, path, body, a, out) })
+}
+
+// repeat is call with any way to make an attempt.
+func (r *route) repeat(ctx context.Context, path string, body fields, wait, timeout time.Duration, try func(attempt) error) error {
 	deadline := now() + wait + timeout
 	a := attempt{wait: wait, least: patience, deadline: shorter(deadline, deadlineOf(ctx)), expects: "{"}
 	r.isCall = true
 	var unanswered *Error
 	for {
-		err := r.post(ctx, path, body, a, out)
+		err := try(a)
 		if err == nil {
 			return nil
 		}

@@ -52,6 +52,7 @@ type Client struct {
 	alarms     alarms
 	lockTokens tokens // locks share their requests, and so their last token
 	opens      gate
+	reads      combiner
 	renewer    renewer
 	closer     closer
 
@@ -88,6 +89,7 @@ func New(o Options) (*Client, error) {
 		c.account = fmt.Sprint(o.Relays, o.Token)
 	}
 	c.lockTokens.client = c
+	c.reads.lanes = map[readKey]*readLane{}
 	c.renewer = renewer{alarms: &c.alarms, lanes: map[laneKey]*lane{}}
 	c.closer = closer{spareAlarm: alarm{ring: c.keepSpare}, alone: newGate()}
 	c.options.HTTPClient, c.dialer = withDialer(o.HTTPClient)

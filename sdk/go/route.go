@@ -164,11 +164,14 @@ func (r *route) noAnswer(err error) *Error {
 	return &Error{Status: status, Message: fmt.Sprintf("no answer from %s: %v", r.url(), err)}
 }
 
-// begin begins an attempt, and returns a header with its token.
-func (r *route) begin(ctx context.Context, a attempt) (http.Header, error) {
+// begin begins an attempt, and returns its token.
+func (r *route) begin(ctx context.Context, a attempt) (string, error) {
 	r.link, r.paused = &link{}, false
-	token, err := r.tokens.next(ctx, longer(patience, (a.deadline-now())/2))
-	return http.Header{"Authorization": {"Bearer " + strings.TrimSpace(token)}}, err
+	return r.tokens.next(ctx, longer(patience, (a.deadline-now())/2))
+}
+
+func headerWith(token string) http.Header {
+	return http.Header{"Authorization": {"Bearer " + strings.TrimSpace(token)}}
 }
 
 // send returns the body of an answer with the code 200, which the caller closes.
@@ -212,14 +215,20 @@ func isStatus(word string) bool {
 // post makes one attempt. out is a pointer for the answer's JSON, a function that
 // decodes the answer, or nil.
 func (r *route) post(ctx context.Context, path string, body fields, a attempt, out any) error {
+	token, err := r.begin(ctx, a)
+	if err != nil {
+		return err
+	}
+	return r.postWith(ctx, token, path, body, a, out)
+}
+
+// postWith is post for an attempt that has its token.
+func (r *route) postWith(ctx context.Context, token, path string, body fields, a attempt, out any) error {
 	text, err := marshal(body)
 	if err != nil {
 		return err
 	}
-	header, err := r.begin(ctx, a)
-	if err != nil {
-		return err
-	}
+	header := headerWith(token)
 	header.Set("Content-Type", "application/json")
 	sent, limit := now(), r.limit(a)
 	limited, cancel := context.WithTimeout(ctx, limit)

@@ -76,7 +76,7 @@ func (c *Client) Watch(ctx context.Context, o WatchOptions, handle func(Event) e
 // follow reads one stream until that or handle fails, and advances after.
 func (r *route) follow(ctx context.Context, path string, after *string, handle func(Event) error) (byHandle bool, err error) {
 	a := attempt{wait: streamSilence, least: patience, deadline: never}
-	header, err := r.begin(ctx, a)
+	token, err := r.begin(ctx, a)
 	if err != nil {
 		return false, err
 	}
@@ -88,6 +88,7 @@ func (r *route) follow(ctx context.Context, path string, after *string, handle f
 			r.timedOut()
 		}
 	}()
+	header := headerWith(token)
 	if *after != "" {
 		header.Set("Last-Event-ID", *after)
 	}

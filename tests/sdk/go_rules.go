@@ -214,6 +214,8 @@ func brokenRules(ctx context.Context) []string {
 		cancelledRunsFail, unnoticedEndsDontCount, periodsAreNoKeys, longWaitsForTheOwnProcess,
 		outlivedTermsAreReported, jobsWorkAtAnOlderRelay,
 		electorsPublishLater, refusedStatesOnlyWarn, errorsNameTheLock, locksShareRenewals,
+		readsShareRequests, readsJoinNoEarlierRequest, badNamesFailAlone, lostListsAreRepeated, cancelledReadsLeave,
+		tenantsShareNoRequest, roundTrippersSeeEachRead, falseClaimsAreRecorded,
 	}
 	results, broken := make(chan []string), []string{}
 	for _, rule := range rules {
