@@ -152,19 +152,26 @@ def requests_that_fail(lab: Lab) -> None:
         ends_well(site.program(name))
 
 
-def check_rules(lab: Lab, *cases: str, gevent: bool = False) -> None:
+def check_rules(lab: Lab, app: str, *cases: str, gevent: bool = False) -> None:
     python = [DEBIAN, '-m', 'gevent.monkey'] if gevent else [PYTHON, '-Wd']
-    ends_well(Site(lab).start('rules', [
-        *python, str(APPS / 'locks_and_jobs.py'), *cases],
-        OTHER_TOKEN=backend_token(ns='other')))
+    ends_well(Site(lab).start('rules', [*python, str(APPS / app), *cases],
+                              OTHER_TOKEN=backend_token(ns='other')))
 
 
 def locks_and_jobs(lab: Lab) -> None:
-    check_rules(lab)
+    check_rules(lab, 'locks_and_jobs.py')
 
 
 def locks_under_gevent(lab: Lab) -> None:
-    check_rules(lab, 'Finalizers', 'Locks', gevent=True)
+    check_rules(lab, 'locks_and_jobs.py', 'Finalizers', 'Locks', gevent=True)
+
+
+def shared_reads(lab: Lab) -> None:
+    check_rules(lab, 'reads.py')
+
+
+def shared_reads_under_gevent(lab: Lab) -> None:
+    check_rules(lab, 'reads.py', 'Threads', gevent=True)
 
 
 def an_exit_finishes_only_complete_jobs(lab: Lab) -> None:
@@ -216,4 +223,5 @@ if __name__ == '__main__':
     run([gunicorn_with_django, uvicorn, programs_check_themselves,
          an_exit_hands_over, work_that_goes_on_keeps_its_right,
          requests_that_fail, an_exit_finishes_only_complete_jobs,
-         a_child_hides_no_dead_waiter, locks_and_jobs, locks_under_gevent])
+         a_child_hides_no_dead_waiter, locks_and_jobs, locks_under_gevent,
+         shared_reads, shared_reads_under_gevent])

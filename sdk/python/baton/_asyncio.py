@@ -17,12 +17,13 @@ from ._http import fields_of
 from ._lock import AsyncLock
 from ._once import Key, Once, zone_of
 from ._partitions import Worker
+from ._reads import Accept, Read
 from ._relays import Relays
 from ._route import Route
 from ._run import JobOptions
 from ._session import SessionOptions
 from ._term import AsyncTerm
-from ._time import now, within
+from ._time import now
 from ._tokens import Token
 from ._turn import TaskTurn
 from ._types import (BatonError, Consistency, Event, Fields, Group, Job, Leader,
@@ -243,7 +244,7 @@ class AsyncClient:
             try:
                 with await route.exchange(headers) as stream:
                     await stream.ask(path, b'', SILENCE, route.patience())
-                    while piece := await within(SILENCE, stream.read()):
+                    while piece := await stream.read(SILENCE):
                         *blocks, rest = (rest + piece).split(b'\n\n')
                         for block in blocks:
                             event, after = _event_of(block, after)
@@ -282,11 +283,13 @@ class AsyncClient:
                      pool: str | None = None,
                      role: str | None = None) -> Leader:
         """Without a holder, the epoch is 0. With `value`, the answer has the
-        value that the holder has published, if any."""
+        value that the holder has published, if any. Concurrent calls about
+        users share requests."""
         asked: Fields = {'value': True} if value else {}
-        return cast(Leader, await self._ask(
-            'leader', **named(user), **asked, device=device, role=role,
-            consistency=consistency, partition=partition, slot=slot, pool=pool))
+        return cast(Leader, await self._read(
+            'leader', lambda listed: listed, **named(user), **asked,
+            device=device, role=role, consistency=consistency,
+            partition=partition, slot=slot, pool=pool))
 
     async def leaders(self, users: Sequence[str], *,
                       consistency: Consistency | None = None,
@@ -301,9 +304,14 @@ class AsyncClient:
                      slot: int | None = None, pool: str | None = None,
                      role: str | None = None) -> bool:
         """True if the scope is led under this epoch now."""
-        answer = await self._ask('verify', **named(user), epoch=epoch,
-                                 device=device, partition=partition, slot=slot,
-                                 pool=pool, role=role)
+        # Only /v1/verify records a false claim, so a list can only confirm.
+        def confirm(listed: Fields) -> Fields | None:
+            leads = listed['holder'] and listed['epoch'] == epoch
+            return {'valid': True} if leads and type(epoch) is int else None
+
+        answer = await self._read('verify', confirm, **named(user), epoch=epoch,
+                                  device=device, partition=partition, slot=slot,
+                                  pool=pool, role=role)
         return bool(answer['valid'])
 
     async def presence(self, user: Group) -> Presence:
@@ -458,3 +466,7 @@ class AsyncClient:
     async def _ask(self, route: str, wait: float = 0, **fields: Any) -> Any:
         return await Route(self._relays).call('/v1/' + route, fields, wait,
                                               self._relays.timeout)
+
+    async def _read(self, route: str, accept: Accept, **fields: Any) -> Any:
+        return await Read(self._relays, accept).call('/v1/' + route, fields, 0,
+                                                     self._relays.timeout)

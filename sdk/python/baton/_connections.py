@@ -9,12 +9,12 @@ import itertools
 import os
 import socket
 import ssl
-import struct
 import sys
 import weakref
-from typing import Any, AsyncGenerator, NamedTuple
+from typing import Any, AsyncGenerator
 from urllib.parse import SplitResult
 
+from ._stream import Address, Connection
 from ._time import now, start
 
 # A connection waits this long for a look-up, if an earlier one has addresses.
@@ -26,8 +26,6 @@ IDLE = 60.0
 IDLE_MAX = 1024
 # Among more loops than this, one that stands still counts as abandoned.
 LOOPS_MAX = 8
-
-Address = tuple[socket.AddressFamily, tuple[Any, ...]]
 
 _sockets: weakref.WeakSet[socket.socket] = weakref.WeakSet()
 
@@ -44,27 +42,6 @@ def _leave_to_parent() -> None:
 
 if hasattr(os, 'register_at_fork'):
     os.register_at_fork(after_in_child=_leave_to_parent)
-
-
-class Connection(NamedTuple):
-    reader: asyncio.StreamReader
-    writer: asyncio.StreamWriter
-    sock: socket.socket
-    address: Address
-
-    def close(self) -> None:
-        try:
-            self.writer.transport.abort()
-        except RuntimeError:  # its loop is closed
-            self.sock.close()
-
-    def reset(self) -> None:
-        """Closes, and drops the unsent bytes. Otherwise TCP could deliver an
-        abandoned write after later ones."""
-        with contextlib.suppress(OSError):  # it may be closed already
-            self.sock.setsockopt(socket.SOL_SOCKET, socket.SO_LINGER,
-                                 struct.pack('ii', 1, 0))
-        self.close()
 
 
 class Resolver:
@@ -242,24 +219,27 @@ class Pool:
         self._key = object()
         weakref.finalize(self, _Idle.close_everywhere, self._key).atexit = False
 
-    async def take(self) -> Connection:
+    def take_idle(self) -> Connection | None:
         idle = _Idle.here().pools.get(self._key)
         while idle and now() - idle[0][1] > IDLE:
             idle.popleft()[0].close()
         while idle:
             one, _ = idle.pop()
-            if not one.reader.at_eof() and not one.writer.is_closing():
+            if one.is_usable():
                 return one
             one.close()
+        return None
+
+    async def connect(self) -> Connection:
         sock, address = await _race(await self.resolver.addresses())
         try:
-            reader, writer = await asyncio.open_connection(
-                sock=sock, ssl=self._tls,
+            _, connection = await asyncio.get_running_loop().create_connection(
+                lambda: Connection(sock, address), sock=sock, ssl=self._tls,
                 server_hostname=self.url.hostname if self._tls else None)
         except BaseException:
             self.resolver.avoid(address)  # its handshake fails or hangs
             raise
-        return Connection(reader, writer, sock, address)
+        return connection
 
     def put(self, connection: Connection) -> None:
         here = _Idle.here()

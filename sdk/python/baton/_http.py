@@ -2,21 +2,20 @@
 has no client for asyncio."""
 from __future__ import annotations
 
-import asyncio
 import contextlib
 import dataclasses
 import json
 import re
 
-from ._connections import Connection, Pool
+from ._connections import Pool
+from ._stream import Connection
 from ._time import now, within
 from ._types import BatonError, Fields, HeldError
 
 # The time that a relay may add to a request's wait, while answers are fast.
 PATIENCE = 2.0
-PIECE_BYTES = 65536
 # The errors of a broken connection or a malformed answer.
-BROKEN = (OSError, EOFError, ValueError, asyncio.LimitOverrunError)
+BROKEN = (OSError, EOFError, ValueError)
 
 
 class ForeignAnswer(BatonError):
@@ -73,12 +72,14 @@ class Exchange:
         lines = [f'{"POST" if body else "GET"} {url.path}{path} HTTP/1.1',
                  *map(': '.join, headers.items()), '', '']
         deadline = now() + wait + patience
-        writer = await within(patience, self._connect())
-        writer.write('\r\n'.join(lines).encode() + body)
-        code = await within(deadline - now(), self._read_head())
+        self.connection = self.pool.take_idle()
+        self._open = self.connection or await within(patience, self._connect())
+        self._open.write('\r\n'.join(lines).encode() + body)
+        self._open.limit(deadline - now())
+        code = self._take_head(await self._open.read_until(b'\r\n\r\n'))
         if code == 200:
             return
-        text = await within(deadline - now(), self.rest())
+        text = await self.rest(deadline - now())
         with contextlib.suppress(ValueError, KeyError, TypeError):
             said = json.loads(text)
             if re.fullmatch('[A-Z_]+', said['error']):
@@ -87,35 +88,38 @@ class Exchange:
             raise ConnectionError(f'HTTP {code}')
         raise ForeignAnswer('INVALID', f'{url.netloc} says HTTP {code}', code)
 
-    async def read(self) -> bytes:
+    async def read(self, seconds: float) -> bytes:
         """Returns the next piece of the body, or nothing at its end."""
-        reader = self._reader
-        if self._finished or not (self._chunked or self._length):
-            return b'' if self._finished else await reader.read(PIECE_BYTES)
-        if self._chunked:
-            size = int((await reader.readline()).partition(b';')[0], 16)
-            piece = await reader.readexactly(size)
-            while (await reader.readline()).strip():
-                pass  # an empty line ends a chunk, and the last one's trailers
-        else:
-            piece = await reader.readexactly(int(self._length))
-        self._finished = not (self._chunked and piece)
-        return piece
+        self._open.limit(seconds)
+        return await self._read_piece()
 
-    async def rest(self) -> bytes:
+    async def rest(self, seconds: float) -> bytes:
+        self._open.limit(seconds)
         pieces = []
-        while piece := await self.read():
+        while not self._finished and (piece := await self._read_piece()):
             pieces.append(piece)
         return b''.join(pieces)
 
-    async def _connect(self) -> asyncio.StreamWriter:
-        """Keeps the connection even if a cancellation drops the result."""
-        self.connection = await self.pool.take()
-        self._reader = self.connection.reader
-        return self.connection.writer
+    async def _read_piece(self) -> bytes:
+        reader = self._open
+        if self._finished or not (self._chunked or self._length):
+            return b'' if self._finished else await reader.read_some()
+        if self._chunked:
+            size = int((await reader.read_until(b'\n')).partition(b';')[0], 16)
+            piece = await reader.read_exactly(size)
+            while (await reader.read_until(b'\n')).strip():
+                pass  # an empty line ends a chunk, and the last one's trailers
+        else:
+            piece = await reader.read_exactly(int(self._length))
+        self._finished = not (self._chunked and piece)
+        return piece
 
-    async def _read_head(self) -> int:
-        head = await self._reader.readuntil(b'\r\n\r\n')
+    async def _connect(self) -> Connection:
+        """Keeps the connection even if a cancellation drops the result."""
+        self.connection = await self.pool.connect()
+        return self.connection
+
+    def _take_head(self, head: bytes) -> int:
         self._answered = True
         first, *rest = head.decode('latin-1').lower().split('\r\n')
         version, code, *_ = first.split()

@@ -9,8 +9,9 @@ import weakref
 from typing import Hashable, Sequence
 from urllib.parse import urlsplit
 
-from ._connections import Connection, Pool
+from ._connections import Pool
 from ._log import LOG
+from ._stream import Connection
 from ._time import now
 from ._tokens import Token
 

@@ -4,12 +4,12 @@ from __future__ import annotations
 import asyncio
 import math
 import random
-from typing import Any, Hashable
+from typing import Any, Awaitable, Hashable
 
 from ._http import PATIENCE, Exchange, ForeignAnswer
 from ._json import decode, encode, with_bytes
 from ._relays import Relays
-from ._time import now, within
+from ._time import now
 from ._tokens import NoToken, Tokens
 from ._types import BatonError, Fields
 
@@ -120,24 +120,28 @@ class Route:
         return max(usual, min(usual * self._backoff, left / max(untried, 2)))
 
     async def exchange(self, headers: dict[str, str],
-                       deadline: float = math.inf) -> Exchange:
-        """Begins an attempt."""
+                       deadline: float = math.inf, token: str = '') -> Exchange:
+        """Begins an attempt. Without a `token`, it gets the next one."""
         self._exchange, self._we_paused = None, False
         if not all(value.isprintable() for value in headers.values()):
             raise ValueError('an id has a control character')
-        token = await self._tokens.next(max(PATIENCE, (deadline - now()) / 2))
+        token = token or await self._next_token(deadline)
         headers = dict(headers, Authorization='Bearer ' + token)
         self._exchange = Exchange(self.relays.pools[self._relay], headers)
         return self._exchange
 
+    def _next_token(self, deadline: float) -> Awaitable[str]:
+        return self._tokens.next(max(PATIENCE, (deadline - now()) / 2))
+
     async def post(self, path: str, fields: Fields, *, wait: float,
                    deadline: float, least: float = PATIENCE,
-                   expects: bytes = b'{', skips: bool = False) -> Fields:
+                   expects: bytes = b'{', skips: bool = False,
+                   token: str = '') -> Fields:
         """Makes one attempt, for which the relay itself may `wait`. An answer
         is of no use after `deadline`, and no relay's without `expects`. With
         `skips`, it returns an empty answer."""
         body = encode(fields)
-        with await self.exchange({}, deadline) as exchange:
+        with await self.exchange({}, deadline, token) as exchange:
             sent = now()
             patience = self.patience(least, deadline - sent - wait)
             try:
@@ -145,7 +149,7 @@ class Route:
             finally:
                 took = now() - sent
                 self._we_paused = took > 1.5 * (wait + patience)
-            text = await within(max(patience, PATIENCE), exchange.rest())
+            text = await exchange.rest(max(patience, PATIENCE))
             answer = {} if skips else decode(text)
             if not isinstance(answer, dict) or expects not in text:
                 raise ValueError("the body is no relay's")
@@ -178,8 +182,8 @@ class Route:
         while True:
             began = now()
             try:
-                return await self.post(path, fields, wait=wait,
-                                       deadline=deadline, expects=expects)
+                return await self._attempt(path, fields, wait=wait,
+                                           deadline=deadline, expects=expects)
             except asyncio.CancelledError:
                 # Otherwise callers with short timeouts stay at a silent relay.
                 if self._exchange and now() - began > wait + SUSPECT:
@@ -193,6 +197,10 @@ class Route:
                 await self.retry(error)
                 if now() >= deadline:
                     raise
+
+    def _attempt(self, path: str, fields: Fields,
+                 **how: Any) -> Awaitable[Fields]:
+        return self.post(path, fields, **how)
 
     async def retry(self, error: Exception, insists: bool = False) -> None:
         """Takes the next relay, and pauses once all of them have failed. Raises
