@@ -2,6 +2,7 @@
 docs/internals/server-libraries.md describes their format."""
 from __future__ import annotations
 
+import copy
 import json
 import math
 import pathlib
@@ -33,6 +34,22 @@ def parse(text: str) -> tuple[str, Any]:
     return name, json.loads(rest or '{}')
 
 
+def steady_step(machine: Any, time: float, event: str, fields: Any) -> Any:
+    """If a lock's shortcut takes the event, returns a copy of the machine after
+    that shortcut, and the times of its actions."""
+    if (not isinstance(machine, lock.LockMachine) or event != 'answered'
+            or fields.get('crowded')):
+        return None
+    twin = copy.deepcopy(machine)
+    times = twin.extend_steadily(time, fields['sent'], fields['roles'][0])
+    return times and (twin, *times)
+
+
+def memory_of(machine: Any) -> Any:
+    return without_empty(dict(vars(machine), timing=vars(machine.timing),
+                              _actions=None))
+
+
 def replay(trace: str) -> None:
     steps = re.findall(r'^([^#\s]+) (.*)((?:\n .*)*)', trace, re.MULTILINE)
     for time, event, output in steps:
@@ -40,6 +57,7 @@ def replay(trace: str) -> None:
         if time == 'new':
             machine = MACHINES[name](**fields)
             continue
+        shortcut = steady_step(machine, float(time), name, fields)
         found = [(action, without_empty(arguments)) for action, arguments
                  in machine.step(float(time), name, fields)]
         found.append((machine.state,
@@ -47,6 +65,11 @@ def replay(trace: str) -> None:
         expected = [parse(line.strip().removeprefix('->'))
                     for line in output.strip().splitlines()]
         assert found == expected, f'{trace}\n\nat {time} {name}: {found}'
+        if shortcut:
+            twin, until, answer_by = shortcut
+            assert (memory_of(twin), found[:-1]) == (memory_of(machine), [
+                ('extend', {'until': until}),
+                ('renew', dict(found[1][1], answer_by=answer_by))]), trace
 
 
 if __name__ == '__main__':

@@ -87,6 +87,15 @@ class LockDriver(ClaimDriver[LockMachine]):
         else:
             self._send(lambda: self._recover(refusal_of(roles[0], 503)))
 
+    def take_steady_renewal(self, at: float, sent: float,
+                            role: Fields) -> float | None:
+        """Returns the `answer_by` of the next renewal, which the caller queues,
+        or None if the answer needs take_renewal()."""
+        if not (times := self.machine.extend_steadily(at, sent, role)):
+            return None
+        self._do_extend(times[0])
+        return times[1] if self.machine.state == 'leading' else None
+
     def fail(self, failure: LockFailure, error: BaseException) -> None:
         self.error = error
         self.step('failed', failure=failure)

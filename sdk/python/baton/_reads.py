@@ -69,10 +69,11 @@ class _List:
 
     async def _post(self) -> list[Fields]:
         key = self._key
+        fields = {'users': list(self._users.values()), 'role': key.role,
+                  'consistency': 'stale' if key.is_stale else None}
         answer = await self.route.post(
-            '/v1/leader', {'users': list(self._users.values()), 'role': key.role,
-                           'consistency': 'stale' if key.is_stale else None},
-            wait=0, deadline=now() + self.route.relays.timeout, token=key.token)
+            '/v1/leader', fields, wait=0, token=key.token,
+            deadline=now() + self.route.relays.timeout)
         leaders: list[Fields] = answer['leaders']
         if len(leaders) != len(self._users):
             raise BatonError('UNKNOWN', "the answer is no relay's")

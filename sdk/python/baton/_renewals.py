@@ -80,11 +80,24 @@ class Renewals(Driver[RenewalsMachine]):
                 lock.fail('refused' if refusal else 'retry', refusal or error)
             return
         self._settle(batch)
+        self._deliver(batch, sender, answer)
+
+    def _deliver(self, batch: _Batch, sender: LockDriver,
+                 answer: Fields) -> None:
         roles, crowded = answer['sessions'], answer.get('crowded', False)
+        # A new token may have moved the sender to other renewals.
+        may_stay = self._holders and not crowded and self.of(sender) is self
+        at, sent, steady = now_ms(), batch.sent, {}
         for lock, first in batch.locks.items():
-            own = roles[first:first + len(lock.to_renew)]
             lock.route.follow(sender.route)
-            lock.take_renewal(batch.sent, own, crowded)
+            if may_stay and (answer_by := lock.take_steady_renewal(
+                    at, sent, roles[first])):
+                steady[lock] = 1, answer_by
+            else:
+                lock.take_renewal(sent, roles[first:first + len(lock.to_renew)],
+                                  crowded)
+        if steady:
+            self.step('add_all', locks=steady)
 
     async def _post(self, batch: _Batch, sender: LockDriver) -> Fields:
         is_urgent = self._holders or batch.wait_ms

@@ -7,7 +7,7 @@ import random
 from typing import Any, Awaitable, Hashable
 
 from ._http import PATIENCE, Exchange, ForeignAnswer
-from ._json import decode, encode, with_bytes
+from ._json import BYTES, decode, encode, with_bytes
 from ._relays import Relays
 from ._time import now
 from ._tokens import NoToken, Tokens
@@ -158,7 +158,7 @@ class Route:
             self._round_trip = (self._round_trip + took - wait) / 2
             self.relays.round_trip = self._round_trip
         self.succeeded()
-        return with_bytes(answer)
+        return with_bytes(answer) if BYTES.encode() in text else answer
 
     async def call(self, path: str, fields: Fields, wait: float,
                    timeout: float, expects: bytes = b'{') -> Any:

@@ -66,6 +66,23 @@ class LockMachine(Machine):
     def _contends(self) -> bool:
         return self.state in ('opening', 'waiting', 'granted')
 
+    def extend_steadily(self, now: float, sent: float,
+                        role: Role) -> tuple[float, float] | None:
+        """A cheap form of the event `answered` for a holder without news, which
+        a process with many locks gets thousands of times a second. It stands
+        for the actions `extend` and `renew`, and returns their times. After
+        any other answer, it returns None and has changed nothing."""
+        timing, took_ms = self.timing, now - sent
+        if (self.state != 'leading' or now >= self._until
+                or timing.is_late(took_ms) or role.get('yield_ms')
+                or role.get('epoch') != self._roles[0]['epoch']
+                or role.get('seen') != self._roles[0].get('seen')):
+            return None
+        timing.note_latency(took_ms)
+        self._now = now
+        self._until = max(self._until, timing.right_until(sent, role))
+        return self._until, self._answer_by()
+
     # Events
 
     def _handle(self, event: str, fields: Fields) -> None:

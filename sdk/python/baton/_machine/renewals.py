@@ -46,10 +46,14 @@ class RenewalsMachine(Machine):
                    min(self._rest_until, self._due_at))
 
     def _on_add(self, lock: Hashable, sessions: int, answer_by: float) -> None:
+        self._on_add_all({lock: (sessions, answer_by)})
+
+    def _on_add_all(self, locks: dict[Hashable, tuple[int, float]]) -> None:
+        """The same as an `add` for each lock."""
         if not self._queue:
             self._queued_at, self._due_at = self._now, inf
-        self._queue[lock] = sessions, answer_by
-        self._due_at = min(self._due_at, answer_by)
+        self._queue.update(locks)
+        self._due_at = min(self._due_at, *(by for _, by in locks.values()))
 
     def _on_remove(self, lock: Hashable) -> None:
         self._queue.pop(lock, None)

@@ -46,9 +46,13 @@ class Timing:
         """True if a right is long enough to begin a term."""
         return until - now > self.wait_ms
 
+    def is_late(self, took_ms: float) -> bool:
+        """A right must last for two requests."""
+        return took_ms > self.ttl_ms / 2
+
     def note_latency(self, took_ms: float) -> bool:
-        """True for a late answer. A right must last for two requests."""
-        is_late = took_ms > self.ttl_ms / 2
+        """True for a late answer."""
+        is_late = self.is_late(took_ms)
         if is_late:
             self._late_answers += 1
         elif took_ms < self.ttl_ms / 3:
