@@ -9,12 +9,13 @@ import (
 
 // A readList is one request for the reads of several calls.
 type readList struct {
-	key     readKey
-	users   []string
-	route   *route
-	waiting atomic.Int32 // the last call that leaves hangs up
-	ctx     context.Context
-	hangUp  context.CancelFunc
+	key   readKey
+	users []string
+	route *route
+	// The last call that leaves calls end. Until then the list counts as pending,
+	// so the next reads of its callers gather again.
+	waiting atomic.Int32
+	end     func()
 
 	done    chan struct{} // closed when the result is set
 	leaders []Leader
@@ -24,7 +25,6 @@ type readList struct {
 func newReadList(c *Client, key readKey) *readList {
 	list := &readList{key: key, route: c.newRoute(), done: make(chan struct{})}
 	list.route.relay = key.relay
-	list.ctx, list.hangUp = context.WithCancel(context.Background())
 	return list
 }
 
@@ -35,13 +35,22 @@ func (list *readList) add(user string) int {
 	return len(list.users) - 1
 }
 
-// send makes one attempt.
-func (list *readList) send(settled func()) {
-	defer settled()
+// start sends the list, and hangs up if all calls leave before the answer.
+func (list *readList) start(settled func()) {
+	ctx, hangUp := context.WithCancel(context.Background())
+	list.end = func() {
+		hangUp()
+		settled()
+	}
+	go list.post(ctx)
+}
+
+// post makes one attempt.
+func (list *readList) post(ctx context.Context) {
 	defer close(list.done)
 	body := fields{"users": list.users}.with(fields{"role": list.key.role, "consistency": string(list.key.consistency)})
 	a := attempt{least: patience, deadline: now() + list.route.client.options.Timeout, expects: "{"}
-	list.err = list.route.postWith(list.ctx, list.key.token, "/v1/leader", body, a, list.decode)
+	list.err = list.route.postWith(ctx, list.key.token, "/v1/leader", body, a, list.decode)
 }
 
 func (list *readList) decode(text []byte) error {
@@ -56,13 +65,11 @@ func (list *readList) decode(text []byte) error {
 // await returns one call's item, or the error of its attempt on the route r. It
 // returns neither after a refusal, which may concern another call's user.
 func (list *readList) await(ctx context.Context, r *route, index int) (*Leader, error) {
+	defer list.leave()
 	joined := now()
 	select {
 	case <-list.done:
 	case <-ctx.Done():
-		if list.waiting.Add(-1) == 0 {
-			list.hangUp()
-		}
 		if now()-joined > suspect {
 			r.client.leave(r.relay, list.route.link)
 		}
@@ -76,4 +83,10 @@ func (list *readList) await(ctx context.Context, r *route, index int) (*Leader, 
 		return nil, &failure
 	}
 	return nil, nil
+}
+
+func (list *readList) leave() {
+	if list.waiting.Add(-1) == 0 {
+		list.end()
+	}
 }

@@ -9,9 +9,9 @@ import (
 )
 
 const (
-	// While so many requests for equal reads are pending, new reads gather in a
-	// list. They wait only briefly, because the relay may be slow or silent.
-	readsPending, readsGather = 2, time.Millisecond
+	// While a request is pending, equal reads gather in a list. They wait at most
+	// this long, because the relay may be far away or silent.
+	readsGather = time.Millisecond
 	// A relay reads 64 users at a time, so a longer list would be slow. With these
 	// limits, a list also fits into a request, however its names are escaped.
 	readsMax, nameBytesMax = 256, 128
@@ -97,7 +97,7 @@ func (m *combiner) join(c *Client, key readKey, user string) (list *readList, in
 	m.mu.Lock()
 	lane := m.lanes[key]
 	if lane == nil {
-		lane = &readLane{pending: make(gate, readsPending)}
+		lane = &readLane{pending: make(gate, 1)}
 		m.lanes[key] = lane
 	}
 	if lane.open == nil || len(lane.open.users) == readsMax {
@@ -113,7 +113,7 @@ func (m *combiner) join(c *Client, key readKey, user string) (list *readList, in
 	if len(list.users) == 1 {
 		return nil, 0, settled
 	}
-	go list.send(settled)
+	list.start(settled)
 	return list, 0, nil
 }
 
