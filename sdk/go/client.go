@@ -28,8 +28,8 @@ type Options struct {
 	Relays []string
 	// Token has the permission baton:backend. Default: $BATON_BACKEND_TOKEN.
 	Token string
-	// TokenFunc replaces Token. It is called for each request, in a goroutine
-	// of its own.
+	// TokenFunc replaces Token. It is called for each request, and for each call
+	// that shares one, in a goroutine of its own.
 	TokenFunc func(context.Context) (string, error)
 	// Timeout is the time after which a call begins no retry. Default: 10 s.
 	Timeout time.Duration
