@@ -17,6 +17,7 @@ import (
 	"strings"
 	"sync"
 	"sync/atomic"
+	"time"
 
 	baton "baton.example/baton.git/sdk/go"
 )
@@ -27,19 +28,21 @@ const callers = 64
 // answer and its delivery. If hook returns an error, the client gets 502.
 func viaProxy(o baton.Options, hook func(request string) error) (own *baton.Client, end func()) {
 	relay, _ := url.Parse(strings.Split(os.Getenv("BATON_RELAYS"), ",")[0])
+	upstream := &http.Transport{MaxIdleConnsPerHost: callers}
 	server := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		request, _ := io.ReadAll(r.Body)
 		r.Body = io.NopCloser(bytes.NewReader(request))
 		proxy := httputil.NewSingleHostReverseProxy(relay)
-		proxy.ErrorLog = log.New(io.Discard, "", 0)
+		proxy.Transport, proxy.ErrorLog = upstream, log.New(io.Discard, "", 0)
 		proxy.ModifyResponse = func(*http.Response) error { return hook(string(request)) }
 		proxy.ServeHTTP(w, r)
 	}))
-	o.Relays, o.OnError = []string{server.URL}, func(error) {}
+	o.Relays, o.Timeout, o.OnError = []string{server.URL}, time.Minute, func(error) {}
 	own = newClient(o)
 	return own, func() {
 		own.Close()
 		server.Close()
+		upstream.CloseIdleConnections()
 	}
 }
 
@@ -53,21 +56,26 @@ func inList(request string, users ...string) bool {
 	return strings.Contains(request, `"users"`)
 }
 
-// together makes concurrent calls. The scheduler decides which of them share a
-// request, so it repeats them until shared is true.
+// atOnce makes concurrent calls, and waits for them.
+func (c *checker) atOnce(call func(i int, c *checker)) {
+	results := make(chan []string)
+	for i := 0; i < callers; i++ {
+		go func(i int) {
+			own := &checker{}
+			call(i, own)
+			results <- own.broken
+		}(i)
+	}
+	for i := 0; i < callers; i++ {
+		c.broken = append(c.broken, <-results...)
+	}
+}
+
+// together repeats atOnce until shared is true, because the scheduler decides
+// which calls share a request.
 func (c *checker) together(what string, shared func() bool, call func(i int, c *checker)) {
 	c.eventually(what, func() bool {
-		results := make(chan []string)
-		for i := 0; i < callers; i++ {
-			go func(i int) {
-				own := &checker{}
-				call(i, own)
-				results <- own.broken
-			}(i)
-		}
-		for i := 0; i < callers; i++ {
-			c.broken = append(c.broken, <-results...)
-		}
+		c.atOnce(call)
 		return len(c.broken) > 0 || shared()
 	})
 }
@@ -112,10 +120,10 @@ func readsShareRequests(ctx context.Context, c *checker) {
 
 func readsJoinNoEarlierRequest(ctx context.Context, c *checker) {
 	var isHeld atomic.Bool
-	var older sync.WaitGroup
-	resume := make(chan struct{})
+	held, resume := make(chan struct{}), make(chan struct{})
 	own, end := viaProxy(baton.Options{}, func(request string) error {
 		if inList(request) && !isHeld.Swap(true) {
+			close(held)
 			<-resume
 		}
 		return nil
@@ -123,19 +131,22 @@ func readsJoinNoEarlierRequest(ctx context.Context, c *checker) {
 	defer end()
 	scope := baton.Scope{User: "go-fresh"}
 	c.together("a list is held", isHeld.Load, func(int, *checker) {
-		older.Add(1)
+		ended := make(chan struct{})
 		go func() {
-			defer older.Done()
+			defer close(ended)
 			own.Leader(ctx, scope, baton.Linearizable)
 		}()
+		select {
+		case <-ended:
+		case <-held:
+		}
 	})
 	lock := mustAcquire(ctx, scope.User, lasting)
-	c.together("", isHeld.Load, func(_ int, c *checker) {
+	c.atOnce(func(_ int, c *checker) {
 		leader, err := own.Leader(ctx, scope, baton.Linearizable)
 		c.equal("a later read", []any{leader.Epoch, err}, []any{lock.Epoch, nil})
 	})
 	close(resume)
-	older.Wait()
 	c.is("a release", lock.Release(), nil)
 }
 
@@ -180,31 +191,31 @@ func lostListsAreRepeated(ctx context.Context, c *checker) {
 func cancelledReadsLeave(ctx context.Context, c *checker) {
 	type call struct {
 		cancel context.CancelFunc
-		ended  chan struct{}
+		ended  chan error
 	}
 	var calls sync.Map // by user
 	var shared atomic.Bool
 	own, end := viaProxy(baton.Options{}, func(request string) error {
 		if words := strings.Split(request, `"`); inList(request) {
+			haveLeft := true
 			for i := 3; i < len(words)-2; i += 2 {
 				one, _ := calls.Load(words[i])
 				one.(call).cancel()
-				<-one.(call).ended
+				haveLeft = <-one.(call).ended == context.Canceled && haveLeft
 			}
-			shared.Store(true)
+			shared.CompareAndSwap(false, haveLeft)
 		}
 		return nil
 	})
 	defer end()
 	c.together("calls leave a list", shared.Load, func(i int, c *checker) {
-		scope, ended := userOf("go-leave", i), make(chan struct{})
+		scope, ended := userOf("go-leave", i), make(chan error, 1)
 		defer close(ended)
 		ctx, cancel := context.WithCancel(ctx)
 		defer cancel()
 		calls.Store(scope.User, call{cancel, ended})
-		if leader, err := own.Leader(ctx, scope, baton.Linearizable); ctx.Err() != nil {
-			c.is("a cancelled call", err, context.Canceled)
-		} else {
+		leader, err := own.Leader(ctx, scope, baton.Linearizable)
+		if ended <- err; err == nil || err != ctx.Err() {
 			c.equal("another call", []any{leader.User, err}, []any{scope.User, nil})
 		}
 	})
@@ -234,39 +245,48 @@ func roundTrippersSeeEachRead(ctx context.Context, c *checker) {
 		seen.Store(r.Context().Value(tenantKey{}), true)
 		return http.DefaultTransport.RoundTrip(r)
 	})}})
-	c.together("", func() bool { return true }, func(i int, c *checker) {
+	c.atOnce(func(i int, c *checker) {
 		_, err := own.Leader(context.WithValue(ctx, tenantKey{}, i), userOf("go-seen", i), baton.Linearizable)
 		_, isSeen := seen.Load(i)
 		c.equal("a call's context", []any{isSeen, err}, []any{true, nil})
 	})
 }
 
-// Each round claims another epoch, so the record is that of the claim in a list.
+// The cluster limits the records of one scope, so each round has a new user.
 func falseClaimsAreRecorded(ctx context.Context, c *checker) {
-	const user = "go-claim"
-	lock := mustAcquire(ctx, user, lasting)
-	var isListed atomic.Bool
+	var listed sync.Map // the users that were in a list
 	own, end := viaProxy(baton.Options{}, func(request string) error {
-		isListed.CompareAndSwap(false, inList(request, user))
+		for _, word := range strings.Split(request, `"`) {
+			if inList(request) {
+				listed.Store(word, true)
+			}
+		}
 		return nil
 	})
 	defer end()
-	claimed, recorded := uint64(1)<<40, errors.New("recorded")
-	c.is("the watch", client.Watch(ctx, baton.WatchOptions{Users: []string{user}}, func(e baton.Event) error {
-		if e.Type == "synced" {
-			c.together("a list has a false claim", isListed.Load, func(i int, c *checker) {
-				if i != callers/2 {
-					own.Leader(ctx, userOf(user, i), baton.Linearizable)
-					return
-				}
-				claimed++
-				valid, err := own.Verify(ctx, baton.Scope{User: user}, claimed)
-				c.equal("a false claim", []any{valid, err}, []any{false, nil})
-			})
-		} else if e.Type == "false_claim" && e.Epoch == claimed {
-			return recorded
+	round, recorded := 0, errors.New("recorded")
+	c.eventually("a list has a false claim", func() bool {
+		round++
+		scope := userOf("go-claim", round)
+		lock := mustAcquire(ctx, scope.User, lasting)
+		defer lock.Release()
+		claim := func(i int, c *checker) {
+			if i != callers/2 {
+				own.Leader(ctx, userOf("go-other", i), baton.Linearizable)
+				return
+			}
+			valid, err := own.Verify(ctx, scope, lock.Epoch+1)
+			c.equal("a false claim", []any{valid, err}, []any{false, nil})
 		}
-		return nil
-	}), recorded)
-	c.is("a release", lock.Release(), nil)
+		c.is("the watch", client.Watch(ctx, baton.WatchOptions{Users: []string{scope.User}}, func(e baton.Event) error {
+			if e.Type == "synced" {
+				c.atOnce(claim)
+			} else if e.Type == "false_claim" && e.Epoch == lock.Epoch+1 {
+				return recorded
+			}
+			return nil
+		}), recorded)
+		_, wasListed := listed.Load(scope.User)
+		return wasListed
+	})
 }

@@ -16,9 +16,11 @@ import threading
 import unittest
 import warnings
 from typing import Any, Awaitable, Callable, Iterable, TypeVar
+from unittest import mock
 from urllib.parse import urlsplit
 
 import baton
+from baton._route import Route
 
 T = TypeVar('T')
 
@@ -66,7 +68,7 @@ class Proxy(http.server.ThreadingHTTPServer):
 
     def hold(self) -> None:
         self.holds.set()
-        self.resume.wait(PATIENCE)
+        self.resume.wait()
 
     def has_listed(self, user: str) -> bool:
         return any(user in one.get('users', ()) for one in self.requests)
@@ -77,6 +79,11 @@ class Proxy(http.server.ThreadingHTTPServer):
 
 class Case(unittest.TestCase):
     def setUp(self) -> None:
+        # On a busy machine, timeouts would add to the counted requests.
+        self.patience = mock.patch.object(Route, 'patience',
+                                          lambda *_: PATIENCE)
+        self.patience.start()
+        self.addCleanup(self.patience.stop)
         self.users = [f'{self.id()}-{n}' for n in range(CALLERS)]
         self.proxy, self.direct = Proxy(), baton.Client()
         self.addCleanup(self.direct.close)
@@ -96,7 +103,8 @@ def together(calls: Iterable[Awaitable[T]]) -> asyncio.Future[list[Any]]:
 
 class Tasks(Case, unittest.IsolatedAsyncioTestCase):
     async def asyncSetUp(self) -> None:
-        self.client = baton.AsyncClient(self.proxy.url)
+        asyncio.get_running_loop().set_debug(False)  # it is far slower
+        self.client = baton.AsyncClient(self.proxy.url, timeout=PATIENCE)
         self.addAsyncCleanup(self.client.aclose)
 
     async def hold_a_list(self) -> list[asyncio.Task[baton.Leader]]:
@@ -164,6 +172,13 @@ class Tasks(Case, unittest.IsolatedAsyncioTestCase):
             await together(map(self.client.leader, self.users)), self.users)
         self.assertFalse(self.proxy.faults)
 
+    async def test_a_silent_list_is_repeated(self) -> None:
+        self.patience.stop()
+        self.proxy.faults.append(self.proxy.hold)
+        users = self.users[:4]
+        self.assert_answered(await together(map(self.client.leader, users)),
+                             users)
+
     async def test_cancelled_calls_leave(self) -> None:
         *cancelled, last = await self.hold_a_list()
         for call in cancelled:
@@ -201,7 +216,7 @@ class Tasks(Case, unittest.IsolatedAsyncioTestCase):
 class Threads(Case):
     def setUp(self) -> None:
         super().setUp()
-        self.client = baton.Client(self.proxy.url)
+        self.client = baton.Client(self.proxy.url, timeout=PATIENCE)
         self.addCleanup(self.client.close)
         self.pool = concurrent.futures.ThreadPoolExecutor(CALLERS)
         self.addCleanup(self.pool.shutdown)
