@@ -72,9 +72,9 @@ class Exchange:
         lines = [f'{"POST" if body else "GET"} {url.path}{path} HTTP/1.1',
                  *map(': '.join, headers.items()), '', '']
         deadline = now() + wait + patience
-        self._open: Connection = (self.pool.take_idle()
-                                  or await within(patience, self._connect()))
-        self.connection = self._open
+        if not (connection := self.pool.take_idle()):
+            connection = await within(patience, self._connect())
+        self.connection = self._open = connection
         self._open.write('\r\n'.join(lines).encode() + body)
         self._open.limit(deadline - now())
         code = self._take_head(await self._open.read_until(b'\r\n\r\n'))
