@@ -5,6 +5,8 @@
 #include "sim/rules/raft_seen.h"
 #include "sim/world/peek.h"
 
+#define FIELD_DISK_STALLED 29
+
 static struct prevote_now look(const struct raft *raft)
 {
     return (struct prevote_now){.term = raft_term_now(raft),
@@ -45,18 +47,26 @@ void oracle_peer_takes(struct sim_node *n, raft_id from, struct bytes frame)
         return;
     }
     s->before = look(node_raft(n->real));
+    s->reports_stall = peek_value(frame, FIELD_DISK_STALLED) != 0;
     if (s->type == RAFT_VOTE_REPLY && fields[FIELD_SUCCESS] != 0 &&
         fields[FIELD_ROUND] == s->round && fields[FIELD_TERM] == s->asked) {
         s->granted |= 1u << from;
     }
 }
 
-static void check_unchanged(struct sim_node *n, const struct prevote_now *was,
+static void check_unchanged(struct sim_node *n, const struct prevote_seen *s,
                             const struct prevote_now *is)
 {
+    const struct prevote_now *was = &s->before;
+    const bool same_role = is->role == was->role &&
+                           is->contact_ms == was->contact_ms &&
+                           is->deadline_ms == was->deadline_ms;
+    /* Any frame can report a stalled disk. A leader whose quorum needs that
+     * disk steps down because of the report, not because of the pre-vote. */
+    const bool made_way = s->reports_stall && was->role == RAFT_LEADER &&
+                          is->role == RAFT_FOLLOWER;
     if (is->term == was->term && is->vote == was->vote &&
-        is->role == was->role && is->contact_ms == was->contact_ms &&
-        is->deadline_ms == was->deadline_ms) {
+        (same_role || made_way)) {
         return;
     }
     sim_world_fail(n->world, SIM_UNSAFE, "R16",
@@ -90,7 +100,7 @@ void oracle_peer_taken(struct sim_node *n)
     const struct prevote_seen *s = &raft_seen_of(n)->prevote;
     if (s->type == RAFT_VOTE) {
         const struct prevote_now is = look(node_raft(n->real));
-        check_unchanged(n, &s->before, &is);
+        check_unchanged(n, s, &is);
     } else if (s->type == RAFT_VOTE_REPLY) {
         const struct prevote_now is = look(node_raft(n->real));
         check_campaign(n, s, &is);

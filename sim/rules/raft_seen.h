@@ -64,8 +64,9 @@ struct prevote_now {
 struct prevote_seen {
     raft_term asked; /* the term of its latest question */
     uint64_t round;
-    uint32_t granted; /* set of nodes that agreed */
-    uint32_t type;    /* of the current frame; 0: no pre-vote */
+    uint32_t granted;   /* set of nodes that agreed */
+    uint32_t type;      /* of the current frame; 0: no pre-vote */
+    bool reports_stall; /* the frame says that its sender's disk is stalled */
     struct prevote_now before;
 };
 
