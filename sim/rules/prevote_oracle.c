@@ -5,8 +5,6 @@
 #include "sim/rules/raft_seen.h"
 #include "sim/world/peek.h"
 
-#define FIELD_DISK_STALLED 29
-
 static struct prevote_now look(const struct raft *raft)
 {
     return (struct prevote_now){.term = raft_term_now(raft),

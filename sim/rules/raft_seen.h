@@ -25,6 +25,7 @@ enum {
     FIELD_SUCCESS = 9,
     FIELD_PRE = 10,
     FIELD_BINDS_MS = 27,
+    FIELD_DISK_STALLED = 29,
 };
 
 struct entry_id {
