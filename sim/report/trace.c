@@ -15,6 +15,7 @@ struct node_look {
     bool paused;
     bool ended; /* ended by itself since then, in the way of `end` */
     enum trace_end end;
+    uint64_t starts_n;
     uint64_t turns;
     enum raft_role role;
     raft_term term;
@@ -313,11 +314,17 @@ static void look_at_turn(struct sim_node *n, struct node_look *l)
 static void look_at_node(struct sim_node *n, struct node_look *l)
 {
     struct sim_world *w = n->world;
+    const enum trace_end end = l->ended ? l->end : TRACE_KILLED;
+    /* A triggered fault restarts a node between two looks. */
+    if (n->up && l->up && n->starts_n != l->starts_n) {
+        note(w, TRACE_node_down, n->id, end, 0);
+        l->up = false;
+    }
     if (n->up != l->up || (!n->up && l->ended)) {
-        enum trace_end end = l->ended ? l->end : TRACE_KILLED;
         note(w, n->up ? TRACE_node_up : TRACE_node_down, n->id,
              n->machine ? end : TRACE_POWER, 0);
         *l = (struct node_look){.up = n->up,
+                                .starts_n = n->starts_n,
                                 .turns = UINT64_MAX,
                                 .disk = l->disk,
                                 .ppm = l->ppm,

@@ -204,6 +204,7 @@ bool sim_node_start(struct sim_node *n)
     (void)snprintf(n->settings, sizeof n->settings, "%s",
                    node_settings(n->real));
     n->up = true;
+    n->starts_n++;
     n->paused = false;
     n->stopping = false;
     n->busy_us = 0;

@@ -91,6 +91,7 @@ struct sim_node {
     uint64_t run_us;    /* when its next turn is; UINT64_MAX: none planned */
     uint32_t run_place; /* in the queue */
     uint64_t busy_us;   /* when the current turn ends */
+    uint64_t starts_n;
     uint32_t slow;      /* factor for the time of turns; 0: 1 */
     uint32_t writing_n; /* batches in the current transaction */
     bool write_planned;

@@ -32,10 +32,10 @@ def sim(*arguments):
     return made.returncode, made.stdout, made.stderr
 
 
-def drawn(folder, seed):
-    """Returns (page, the run's data in it, output)."""
-    path = os.path.join(folder, '%d.html' % seed)
-    code, output, errors = sim('draw', seed, '-o', path)
+def drawn(folder, source):
+    """Draws a seed or a scenario. Returns (page, the run's data, output)."""
+    path = os.path.join(folder, 'run.html')
+    code, output, errors = sim('draw', source, '-o', path)
     must(code == 0, 'exit code %d: %s' % (code, errors))
     with open(path, encoding='utf-8') as file:
         page = file.read()
@@ -116,7 +116,12 @@ def scenario(folder):
 def messages(folder):
     """Each message has a sender, a receiver and a fate, and times never
     decrease."""
-    _, run, _ = drawn(folder, SEED)
+    source = os.path.join(folder, 'fates.scn')
+    with open(source, 'w', encoding='utf-8') as file:
+        file.write('nodes 3\nat 2s cut leader -> follower[0] for 100ms\n'
+                   'at 4s clog leader -> follower[0] by 100ms for 2s\n'
+                   'at 5s crash follower[0] for 2s\nlast 10s\n')
+    _, run, _ = drawn(folder, source)
     ids = range(1, run['options']['nodes'] + 1)
     fates = set()
     for name in ('messages', 'heartbeats'):
