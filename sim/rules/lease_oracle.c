@@ -54,6 +54,12 @@ void lease_seen_ended(struct session_oracle *o, uint64_t id)
     }
 }
 
+bool lease_seen_has_ended(struct session_oracle *o, uint64_t id)
+{
+    const struct lease_seen *l = find(o, id);
+    return l != NULL && l->ended;
+}
+
 /* Converts a duration on any of the cluster's clocks to the longest true
  * time. */
 static uint64_t at_most_us(const struct sim_world *w, uint64_t ms)

@@ -225,6 +225,7 @@ bool oracle_model_listed(const struct session_oracle *o,
 /* --- lease_oracle.c: start and end of leases ------------------------------ */
 void lease_seen_opened(struct session_oracle *o, const Pb__Event *e);
 void lease_seen_ended(struct session_oracle *o, uint64_t id);
+bool lease_seen_has_ended(struct session_oracle *o, uint64_t id);
 /* The lease expired; it may be this client's. */
 void lease_seen_expired(const struct sim_client *c, uint64_t id);
 /* election_oracle.c: checks an event before it's added to the scope's

@@ -136,6 +136,10 @@ static const char *obstacle(const struct tenants *t, const struct inquiry *q,
     if (need->lease == 0 || (enough && !need->keeps_alive[NEED_MOST])) {
         return NULL;
     }
+    if (need->only_names_lease && q->bound == NEED_LEAST &&
+        lease_seen_has_ended(t->world->sessions, need->lease)) {
+        return NULL;
+    }
     if (!owns(t, r, identity, need->lease)) {
         return "the lease isn't its own";
     }

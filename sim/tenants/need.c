@@ -178,6 +178,7 @@ static struct tenant_need to_claim(const Pb__Claim *claim)
 {
     struct tenant_need need = on_path(claim->scope, VERB_LEAD);
     need.lease = claim->lease;
+    need.only_names_lease = true;
     return need;
 }
 

@@ -24,7 +24,8 @@ struct tenant_need {
     uint32_t verbs[NEED_BOUNDS_N];
     /* Each of these verbs is enough by itself, and replaces the owner, too. */
     uint32_t enough;
-    uint64_t lease; /* the caller must own it; 0: none */
+    uint64_t lease;        /* the caller must own it; 0: none */
+    bool only_names_lease; /* so a lease that has ended needs no owner */
     /* It needs the verbs of all sessions on that lease. */
     bool keeps_alive[NEED_BOUNDS_N];
     bool changes; /* it needs some verb other than read, on any namespace */
