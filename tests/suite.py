@@ -83,7 +83,7 @@ CLUSTER: dict[str, dict[str, Any]] = {
     'sdk_python_test': {'needs': ['sdk']},
     'sdk_released_test': {'needs': ['sdk'], **PACKS},
     'sdk_replies_test': {'needs': ['sdk']},
-    'sdk_test': {'needs': ['sdk'], 'seconds': 1800, 'cores': 1},
+    'sdk_test': {'needs': ['sdk'], 'seconds': 1800, 'cores': 1.7},
     'sdk_testing_test': {'needs': ['sdk']},
     'sql_fence_test': {'needs': ['postgres']},
     'websocket_rules_test': {'needs': ['modules tests/bench']},
