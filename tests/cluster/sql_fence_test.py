@@ -1,5 +1,6 @@
 """Runs the SQL of docs/build/fencing.md in a real PostgreSQL, as a former
-leader and its successor that both append a letter to a report."""
+leader and its successor that both append a letter to a report. It also runs the
+SQL with which a job's second attempt skips the work of its first."""
 import itertools
 from collections.abc import Callable, Iterator
 
@@ -9,6 +10,7 @@ from postgres import PATIENCE, Server, Session
 
 PAGE = 'docs/build/fencing.md'
 COLUMN, STAMP, WRITE, TABLE, BEGIN, WRITE_ALONE = blocks(PAGE, 'sql')
+JOB_PAGES = ['docs/build/nightly-job.md', 'docs/reference/jobs.md']
 READ = 'SELECT body FROM reports WHERE id = :id;'
 PLAIN_WRITE = 'UPDATE reports SET body = :body WHERE id = :id;'
 EMPTY = """TRUNCATE reports, fences; INSERT INTO reports VALUES (1, '');"""
@@ -104,12 +106,29 @@ def a_frozen_leader_frees_the_fence(lab: Lab) -> None:
     equal('the report', successor.run(READ), (1, ''))
 
 
+def a_second_attempt_bills_only_the_rest(lab: Lab) -> None:
+    job, _ = leaders(lab)
+    table, insert = blocks(JOB_PAGES[0], 'sql')
+    job.run(table)
+    equal('new invoices', [
+        job.run(insert, customer=customer, key='2027-01-31')[0]
+        for customer in (1, 1, 2)], [1, 0, 1])
+
+    batch, = blocks(JOB_PAGES[1], 'sql')
+    job.run("""DROP TABLE invoices;
+        CREATE TABLE invoices (customer_id bigint, month text,
+                               UNIQUE (customer_id, month));
+        CREATE TABLE customers AS SELECT generate_series(1, 3) AS id;""")
+    equal('new invoices', [job.run(batch)[0] for _ in range(2)], [3, 0])
+
+
 def no_other_page_has_sql(_lab: Lab) -> None:
     """A recipe elsewhere would have no test."""
     pages = [str(path.relative_to(ROOT)) for pattern in (
         '*.md', 'docs/**/*.md', '*/README.md', 'sdk/*/README.md')
         for path in ROOT.glob(pattern) if 'node_modules' not in path.parts]
-    equal('pages', [page for page in pages if blocks(page, 'sql')], [PAGE])
+    equal('pages', sorted(page for page in pages if blocks(page, 'sql')),
+          [PAGE, *JOB_PAGES])
 
 
 if __name__ == '__main__':
@@ -117,4 +136,4 @@ if __name__ == '__main__':
         run([a_fence_in_the_write_alone_loses_an_update,
              a_stamped_row_loses_none, a_table_of_fences_loses_none,
              an_open_transaction_is_awaited, a_frozen_leader_frees_the_fence,
-             no_other_page_has_sql])
+             a_second_attempt_bills_only_the_rest, no_other_page_has_sql])
