@@ -141,10 +141,11 @@ down() {
         rm -f "${DATA:?}"/{.,n1,n2,n3,r1,r2,single}/pid
     fi
     if [[ -n ${1:-} ]]; then
-        for name in "${PARTS[@]}" single secret env log pid demo start; do
+        for name in "${PARTS[@]}" single secret env jobs.reserved log pid demo start; do
             rm -rf "${DATA:?}/$name"
         done
         # The folder may be the user's, with files of their own.
+        ! grep -qs '^export BATON_JOBS_TOKEN=' "$DATA/jobs" || rm "$DATA/jobs"
         [[ $(ls -A "$DATA" 2>/dev/null) != .gitignore ]] || rm "$DATA/.gitignore"
         rmdir "$DATA" 2>/dev/null || true
         say "dev: the data in $DATA/ is removed"
