@@ -1,6 +1,6 @@
 // Combines concurrent calls of `leader` and `verify` into one request for a list
-// of users. Only a call's first attempt is shared. Whatever the list doesn't
-// settle, the call asks again on its own route, with its own token and timeout.
+// of users. Only a call's first attempt is shared. If the list doesn't answer a
+// call, that call asks again on its own route, with its own token and timeout.
 import { setImmediate } from "node:timers/promises";
 
 import { BatonError, hasCode } from "./errors.js";
