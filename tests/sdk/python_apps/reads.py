@@ -43,7 +43,9 @@ class Forwarding(http.server.BaseHTTPRequestHandler):
             code, body = answer.status, answer.read()
         self.server.requests.append(request := json.loads(asked))
         if 'users' in request and self.server.faults:
-            code = self.server.faults.pop()() or code
+            fault = self.server.faults.pop()
+            self.server.affected = request['users']
+            code = fault() or code
         self.send_response(code)
         self.send_header('Content-Length', str(len(body)))
         self.end_headers()
@@ -63,8 +65,17 @@ class Proxy(http.server.ThreadingHTTPServer):
         self.url = f'http://127.0.0.1:{self.server_port}'
         self.requests: list[dict[str, Any]] = []
         self.faults: list[Callable[[], int | None]] = []
+        self.affected: list[str] = []  # by the latest fault
         self.holds, self.resume = threading.Event(), threading.Event()
+        self.process = os.getpid()
         threading.Thread(target=self.serve_forever, daemon=True).start()
+
+    def get_request(self) -> tuple[Any, Any]:
+        # Under gevent, this thread survives a fork. The child's copy must not
+        # take a connection that the parent is about to accept.
+        if os.getpid() != self.process:
+            threading.Event().wait()
+        return super().get_request()
 
     def hold(self) -> None:
         self.holds.set()
@@ -230,12 +241,14 @@ class Threads(Case):
         return [self.pool.submit(read, user) for user in self.users]
 
     def hold_a_list(self) -> list[concurrent.futures.Future[baton.Leader]]:
-        """The scheduler decides which calls share a request."""
+        """The scheduler decides which calls share a request. Returns once all
+        other calls have their answers."""
         self.proxy.faults.append(self.proxy.hold)
         for _ in range(100):
             calls = self.read_together()
-            while concurrent.futures.wait(calls, 0.02).not_done:
-                if self.proxy.holds.is_set():
+            while waiting := concurrent.futures.wait(calls, 0.02).not_done:
+                if (self.proxy.holds.is_set()
+                        and len(waiting) == len(self.proxy.affected)):
                     return calls
         self.fail('no calls have shared a request')
 
