@@ -234,8 +234,8 @@ void node_peer_keep_out(struct node *n, struct catchup *c, const char *why)
 void node_peer_acquit(struct node *n, const struct transport_input *input)
 {
     struct catchup *c = node_catchup(n, input->node);
-    if (c != NULL && c->self.incarnation != input->incarnation &&
-        c->quarantined) {
+    if (c != NULL && c->quarantined &&
+        (c->removed || c->self.incarnation != input->incarnation)) {
         c->quarantined = false;
         c->verdict[0] = 0;
         raft_quarantine(n->raft, input->node, false);
@@ -253,6 +253,7 @@ void node_peer_hello(struct node *n, const struct transport_input *input)
         c->self = (struct peer_self){input->incarnation, input->boot,
                                      input->lineage, input->commands};
         c->outdated = false;
+        c->removed = false;
         c->spoke = false;
         c->empty = false;
         (void)snprintf(c->settings, sizeof c->settings, "%s", input->settings);
@@ -267,8 +268,9 @@ void node_peer_hello(struct node *n, const struct transport_input *input)
     }
 }
 
-/* A node was removed: forget its identity, unless another node uses its number
- * already. */
+/* A node was removed, so its identity is void, unless another node uses its
+ * number already. If it has been added again meanwhile, it sends no further
+ * Hello, and its next frame restores the identity. */
 void node_peer_seen(struct node *n, const Pb__NodeSeen *seen)
 {
     struct node_past past;
@@ -277,7 +279,8 @@ void node_peer_seen(struct node *n, const Pb__NodeSeen *seen)
     if (c != NULL && seen->incarnation == 0 &&
         registry_node(n->registry, seen->node, &past) &&
         c->self.incarnation == past.incarnation) {
-        c->self.incarnation = 0;
+        c->removed = true;
+        c->spoke = false;
     }
 }
 
@@ -289,8 +292,8 @@ void node_check_peers(struct node *n)
     for (uint32_t i = 0; i < countof(n->catchups); i++) {
         struct catchup *c = &n->catchups[i];
         struct node_past past;
-        if (c->node == 0 || c->self.incarnation == 0 || c->outdated ||
-            !past_of(n, c->node, &past)) {
+        if (c->node == 0 || c->self.incarnation == 0 || c->removed ||
+            c->outdated || !past_of(n, c->node, &past)) {
             continue;
         }
         if (past.incarnation != c->self.incarnation) {
@@ -585,6 +588,7 @@ static void receive_frame(struct node *n, raft_id from,
         c->disk_stalled = frame->disk_stalled;
         c->answers = c->answers || c->greeted;
         c->spoke = node_is_member(n, from);
+        c->removed = c->removed && !c->spoke;
         c->empty = frame->term == 0;
         node_capacity_heard(n, c, frame);
         node_prefer_heard(n, c, frame);

@@ -44,6 +44,8 @@ struct catchup {
     bool refused;          /* its last Hello showed that it lost data */
     bool empty;            /* its frames show that it has no data at all */
     bool spoke; /* it sent a frame on that stream while it was a member */
+    /* The registry dropped `self`, and it hasn't spoken as a member since. */
+    bool removed;
     /* Its settings that must be equal on all nodes; "": unknown. */
     char settings[NODE_SETTINGS_BYTES];
     raft_index applied;    /* as last reported */
