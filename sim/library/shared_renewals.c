@@ -3,6 +3,8 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "sim/relay/relay_world.h"
+#include "sim/workers/handover_oracle.h"
 #include "sim/workers/worker_oracle.h"
 
 /* as in the libraries */
@@ -165,6 +167,23 @@ static bool has_expired(const json_t *item)
     return strcmp(relay_route_text(item, "error"), "EXPIRED") == 0;
 }
 
+/* W19: the relay has reported the end of a session that is still renewed. */
+static void check_expired(const struct renewal_list *list, uint64_t session)
+{
+    struct sim_world *w = list->route.process->world;
+    if (!worker_oracle_calm_since(w, w->now_us)) {
+        return;
+    }
+    if (handover_oracle_was_erased(w->relays->handovers, session)) {
+        w->coverage.excused_session_erased++;
+        return;
+    }
+    sim_world_fail(w, SIM_NOT_LIVE, "W19",
+                   "no fault is active, but session %llu has expired in a list "
+                   "of %u renewals",
+                   (unsigned long long)session, list->sessions_n);
+}
+
 /* W19 */
 static void check_items(const struct renewal_list *list, const json_t *items)
 {
@@ -178,12 +197,8 @@ static void check_items(const struct renewal_list *list, const json_t *items)
                            "the answer to a list of %u renewals lacks session "
                            "%llu in place %u",
                            list->sessions_n, id, i);
-        } else if (has_expired(item) && list->renewals[i] != NULL &&
-                   worker_oracle_calm_since(w, w->now_us)) {
-            sim_world_fail(w, SIM_NOT_LIVE, "W19",
-                           "no fault is active, but session %llu has expired "
-                           "in a list of %u renewals",
-                           id, list->sessions_n);
+        } else if (has_expired(item) && list->renewals[i] != NULL) {
+            check_expired(list, id);
         }
         expired_n += has_expired(item);
     }

@@ -65,6 +65,7 @@ static void check_unchanged(struct sim_node *n, const struct prevote_seen *s,
                           is->role == RAFT_FOLLOWER;
     if (is->term == was->term && is->vote == was->vote &&
         (same_role || made_way)) {
+        n->world->coverage.excused_stalled_disk += made_way;
         return;
     }
     sim_world_fail(n->world, SIM_UNSAFE, "R16",

@@ -138,6 +138,8 @@ static const char *obstacle(const struct tenants *t, const struct inquiry *q,
     }
     if (need->only_names_lease && q->bound == NEED_LEAST &&
         lease_seen_has_ended(t->world->sessions, need->lease)) {
+        t->world->coverage.excused_claim_ended_lease +=
+            !owns(t, r, identity, need->lease);
         return NULL;
     }
     if (!owns(t, r, identity, need->lease)) {

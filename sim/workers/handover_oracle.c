@@ -247,6 +247,12 @@ void handover_oracle_committed(struct handover_oracle *o, const Pb__Event *e)
     }
 }
 
+bool handover_oracle_was_erased(const struct handover_oracle *o,
+                                uint64_t session)
+{
+    return session < o->forgotten;
+}
+
 void handover_oracle_forgotten(struct handover_oracle *o, uint64_t revision)
 {
     o->forgotten = revision;

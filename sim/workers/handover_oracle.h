@@ -16,6 +16,9 @@ struct state_oracle *handover_oracle_states(struct handover_oracle *o);
 void handover_oracle_committed(struct handover_oracle *o, const Pb__Event *e);
 /* An entry has a Forget of the workers' group. */
 void handover_oracle_forgotten(struct handover_oracle *o, uint64_t revision);
+/* True if such an entry follows the one that opened this session. */
+bool handover_oracle_was_erased(const struct handover_oracle *o,
+                                uint64_t session);
 
 /* A library's view of its session. Times are true ones. */
 struct handover_session {

@@ -253,6 +253,9 @@
     X(excused_state_older_rules)                                               \
     X(excused_waiter_away)                                                     \
     X(excused_waiter_overtaken)                                                \
+    X(excused_session_erased)                                                  \
+    X(excused_stalled_disk)                                                    \
+    X(excused_claim_ended_lease)                                               \
     X(progress_saves)                                                          \
     X(progress_resumed)                                                        \
     X(terms_fenced)                                                            \
