@@ -78,11 +78,28 @@ uint64_t disaster_generation_at(const struct disaster *d, uint64_t revision)
     return era->generation;
 }
 
+/* True if a recovery took over an uncommitted entry with this revision, and the
+ * old nodes then committed another entry in its place. */
+static bool is_ambiguous(struct disaster *d, uint64_t revision)
+{
+    const struct era *era =
+        disaster_era(d, disaster_generation_at(d, revision));
+    const struct noted *committed = era_back(era->committed, revision);
+    for (uint32_t i = 0; committed != NULL && i < era->taken_n; i++) {
+        const struct noted *taken = era_back(era->taken[i], revision);
+        if (taken != NULL && taken != committed) {
+            return true;
+        }
+    }
+    return false;
+}
+
 bool disaster_separates(struct sim_world *w, uint64_t a, uint64_t b)
 {
-    const bool separate =
-        w->epilogue && disaster_generation_at(w->disaster, a) !=
-                           disaster_generation_at(w->disaster, b);
+    struct disaster *d = w->disaster;
+    const bool separate = w->epilogue && (disaster_generation_at(d, a) !=
+                                              disaster_generation_at(d, b) ||
+                                          is_ambiguous(d, min_u64(a, b)));
     w->coverage.pages_across_recovery += separate;
     return separate;
 }

@@ -24,9 +24,10 @@ struct disaster *disaster_new(struct sim_world *w);
 void disaster_run(struct disaster *d);
 void disaster_free(struct disaster *d);
 
-/* True if two revisions or epochs are of different generations. A recovery
- * may lose entries, and old nodes may keep serving, so the rules for pages and
- * workers compare only within a generation. Counts each such exemption. */
+/* True if two revisions or epochs are of different generations, or if the
+ * earlier one names two different entries. A recovery may lose entries, and old
+ * nodes may keep serving, so the rules for pages and workers compare only
+ * within one history. Counts each such exemption. */
 bool disaster_separates(struct sim_world *w, uint64_t a, uint64_t b);
 /* Returns the floor of the revision's generation; for UINT64_MAX, the newest.
  */

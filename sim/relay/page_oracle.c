@@ -315,7 +315,8 @@ static void check_applied(struct page_oracle *o, uint32_t note,
                            (unsigned long long)later->revision);
         }
     }
-    if (n->revision != revision && is_remembered(o, n->revision, revision)) {
+    if (n->revision != revision && is_remembered(o, n->revision, revision) &&
+        !disaster_separates(o->world, n->revision, revision)) {
         sim_world_fail(o->world, SIM_UNSAFE, "P2",
                        "write %u of %s to k%u of %s took effect twice: at "
                        "revisions %llu and %llu",
