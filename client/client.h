@@ -98,6 +98,8 @@ struct baton {
     bool renew_now; /* the roles' watch was requested: see watches_hear() */
     uint32_t renew_unanswered;
     uint32_t renew_refused; /* in a row */
+    uint32_t renew_node;    /* the endpoint that the renewals have moved to */
+    uint64_t renew_moved;   /* the number of the last renewal before that */
     /* why access control refuses the renewals; "": it doesn't */
     char renew_forbidden[BATON_MESSAGE_BYTES];
     struct watcher *watchers;

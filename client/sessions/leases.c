@@ -86,6 +86,7 @@ void lease_open_answered(struct baton *b, const struct answer *a)
     b->renew_now = false;
     b->renew_unanswered = 0;
     b->renew_refused = 0;
+    b->renew_moved = 0;
     b->renew_forbidden[0] = '\0';
     struct event_node *n = event_make(BATON_LEASE_OPENED);
     n->event.session = b->lease.id;
@@ -262,6 +263,27 @@ static uint64_t refused_ms(struct baton *b, const Pb__ClientMessage *m,
     return max_u64(m->retry_ms, min_u64(wait, most));
 }
 
+/* Moves the renewals and the lease's watch to the node that has acknowledged a
+ * renewal. Answers that were already on their way can't move them again: two
+ * slow nodes would take turns forever, and the watch would never be in time. */
+static void follow(struct baton *b, uint32_t from, const Pb__ClientMessage *m,
+                   uint64_t now_ms)
+{
+    if (from != b->renew_node) {
+        if (m->renew->number <= b->renew_moved) {
+            return;
+        }
+        b->renew_node = from;
+        b->renew_moved = b->lease.number;
+    }
+    if (m->leader != 0) {
+        route_passed_on(&b->route, from, m->leader, m->leader_endpoint);
+    } else {
+        route_is_leader(&b->route, from);
+    }
+    watches_lease_at(b, from, m->revision, now_ms);
+}
+
 void lease_renew_answered(struct baton *b, uint32_t from,
                           const Pb__ClientMessage *m, uint64_t now_ms)
 {
@@ -283,12 +305,7 @@ void lease_renew_answered(struct baton *b, uint32_t from,
         /* A renewal overtaken by a newer one may come from a former leader. */
         if (b->lease.proven_ms > before_ms) {
             links_measured(&b->links[from], now_ms - b->lease.proven_ms);
-            if (m->leader != 0) {
-                route_passed_on(&b->route, from, m->leader, m->leader_endpoint);
-            } else {
-                route_is_leader(&b->route, from);
-            }
-            watches_lease_at(b, from, m->revision, now_ms);
+            follow(b, from, m, now_ms);
         }
         if (!ack.deaf) {
             watches_lease_heard(b, m->revision);
