@@ -1,16 +1,20 @@
-"""Finds callers that ask for a lock which they already hold."""
+"""Finds callers that would wait for a lock which they hold themselves, or whose
+release they would block."""
 from __future__ import annotations
 
 import asyncio
+import contextlib
 import contextvars
 import os
-from typing import Hashable
+from typing import Hashable, Iterator
 
 # The marks of the locks that this process holds, by lock and slot. A forked
 # child also has those that its parent held at the fork.
 _marks: dict[tuple[Hashable, int], Mark] = {}
 # A context never forgets a variable, so released marks pass theirs on.
 _spare_variables: list[contextvars.ContextVar[Mark]] = []
+# How many tasks wait for a lock, by lock and event loop.
+_waiting: dict[tuple[Hashable, object], int] = {}
 
 
 class Mark:
@@ -54,3 +58,24 @@ def holders_of(lock: Hashable, slots: int) -> list[Mark]:
             return []
         marks.append(mark)
     return marks
+
+
+@contextlib.contextmanager
+def task_waits_for(lock: Hashable) -> Iterator[None]:
+    key = lock, asyncio.get_running_loop()
+    _waiting[key] = _waiting.get(key, 0) + 1
+    try:
+        yield
+    finally:
+        _waiting[key] -= 1
+        if not _waiting[key]:
+            del _waiting[key]
+
+
+def is_held_up_by_callers_loop(lock: Hashable, slots: int) -> bool:
+    """True if tasks of the caller's event loop hold all slots, or will get them
+    before the caller does."""
+    marks = (_marks.get((lock, slot)) for slot in range(slots))
+    holding = sum(1 for mark in marks if mark and mark.is_in_callers_loop())
+    waiting = _waiting.get((lock, asyncio._get_running_loop()), 0)
+    return holding + waiting >= slots

@@ -154,10 +154,10 @@ class ThreadTurn(Turn[T]):
         """A try doesn't wait, and a job may be finished or skipped."""
         claim = self.claim
         if (claim.is_safe and claim.timeout > 0 and self._term_class is Term
-                and self._ahead
-                and all(mark.is_in_callers_loop() for mark in self._ahead)):
+                and _nesting.is_held_up_by_callers_loop(
+                    claim.lock_key(), claim.options.fields.get('slots') or 1)):
             raise BatonError(
-                'INVALID', 'another task of this event loop holds '
+                'INVALID', 'another task of this event loop holds or awaits '
                 f"{claim.options.name}, and can't release it while this call "
                 'blocks the loop; use `async with`')
 
@@ -267,7 +267,8 @@ class BackgroundTaskTurn(TaskTurn[T]):
     async def _await_term(self) -> T:
         call = _background.Call(self._win(asyncio.get_running_loop()))
         try:
-            return await call.result_async()
+            with _nesting.task_waits_for(self.claim.lock_key()):
+                return await call.result_async()
         finally:
             call.cancel()
 

@@ -283,6 +283,29 @@ class Tasks(Case):
         for is_async in (False, True):
             asyncio.run(main(is_async))
 
+    def test_a_wait_that_would_block_an_earlier_waiter(self) -> None:
+        async def wait() -> None:
+            async with baton.lock(self.name):
+                pass
+
+        async def main() -> None:
+            waiter = asyncio.create_task(wait())
+            await asyncio.to_thread(until, lambda: 2 == sum(
+                device['tabs']
+                for device in self.client.presence(self.name)['devices']))
+            held.release()
+            self.assertRaisesRegex(
+                baton.BatonError, 'INVALID.*async with',
+                baton.lock(self.name, timeout=PATIENCE).acquire)
+            await waiter
+            with baton.lock(self.name):
+                pass
+
+        # The tasks must not inherit this lock.
+        held = self.client.lock(self.name)
+        contextvars.Context().run(held.acquire)
+        asyncio.run(main())
+
     def test_the_token_function_stays_in_its_loop(self) -> None:
         async def token() -> str:
             threads.add(threading.current_thread())
