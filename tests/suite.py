@@ -79,6 +79,7 @@ CLUSTER: dict[str, dict[str, Any]] = {
     'schedulers_test': {'needs': ['sdk', 'postgres', 'schedulers']},
     'sdk_install_test': {'needs': ['sdk', 'socket_io', 'modules examples/chat'],
                          **PACKS},
+    'sdk_mixed_test': {'needs': ['sdk']},
     'sdk_names_test': {'needs': ['sdk']},
     'sdk_python_test': {'needs': ['sdk']},
     'sdk_released_test': {'needs': ['sdk'], **PACKS},
