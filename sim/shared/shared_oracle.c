@@ -304,10 +304,11 @@ static void note_neighbours(struct shared_oracle *o, const Pb__Command *next)
 {
     struct shared_counts stock;
     registry_shared_counts(o->registry, &stock);
-    const uint64_t cost_max = next == NULL
-                                  ? 0
-                                  : codec_size(&next->base) + LEDGER_ITEM_COST +
-                                        LEDGER_TTL_COST + LEDGER_GROUP_COST;
+    /* An item's bytes cost a sixteenth more than their length. */
+    const uint64_t cost_max =
+        next == NULL ? 0
+                     : codec_size(&next->base) * 17 / 16 + LEDGER_ITEM_COST +
+                           LEDGER_TTL_COST + LEDGER_GROUP_COST;
     o->ledger.neighbours = (struct ledger_neighbours){
         .firm_bytes = firm_bytes_of_relays(o),
         .crowd = stock.bytes + stock.old_bytes + cost_max >
