@@ -397,6 +397,22 @@ static void take_final(struct baton *b, struct call *c,
     finish(b, c);
 }
 
+static enum call_verdict judge_answer(struct baton *b, struct call *c,
+                                      const Pb__ClientMessage *m, bool hinted)
+{
+    if (c->place == PLACE_NODE) {
+        return CALL_DONE;
+    }
+    const uint64_t now_ms = client_now_ms();
+    const enum baton_status status = (enum baton_status)m->status;
+    const enum call_verdict verdict =
+        call_answered(&c->state, status, hinted, m->retry_ms, now_ms);
+    if (verdict == CALL_AGAIN && status == BATON_BUSY) {
+        call_add_jitter(&c->state, now_ms, client_random(b));
+    }
+    return verdict;
+}
+
 bool attempts_answer(struct baton *b, uint32_t from, const Pb__ClientMessage *m,
                      struct bytes body)
 {
@@ -447,10 +463,7 @@ bool attempts_answer(struct baton *b, uint32_t from, const Pb__ClientMessage *m,
     } else if (status == BATON_OK && wants_leader) {
         route_is_leader(&b->route, from);
     }
-    enum call_verdict verdict =
-        c->place == PLACE_NODE ? CALL_DONE
-                               : call_answered(&c->state, status, hinted,
-                                               m->retry_ms, client_now_ms());
+    const enum call_verdict verdict = judge_answer(b, c, m, hinted);
     b->calls.changed = true;
     if (wants_leader && status != BATON_BUSY) {
         seek_leader(b, c, is_leaderless(status));

@@ -74,6 +74,17 @@ enum call_verdict call_answered(struct call_state *c, enum baton_status status,
     return c->not_before_ms < c->deadline_ms ? CALL_AGAIN : CALL_DONE;
 }
 
+void call_add_jitter(struct call_state *c, uint64_t now_ms, uint32_t random)
+{
+    ASSERT(now_ms <= c->not_before_ms);
+    ASSERT(c->not_before_ms < c->deadline_ms);
+    if (c->kind == CALL_READ) {
+        c->not_before_ms +=
+            random % min_u64((c->not_before_ms - now_ms) / 2 + 1,
+                             c->deadline_ms - c->not_before_ms);
+    }
+}
+
 enum call_verdict call_broken(struct call_state *c, uint64_t now_ms)
 {
     ASSERT(c->in_flight);

@@ -48,6 +48,10 @@ void call_sent(struct call_state *c, uint32_t endpoint, uint64_t now_ms);
 MUST_USE enum call_verdict call_answered(struct call_state *c,
                                          enum baton_status status, bool hinted,
                                          uint32_t retry_ms, uint64_t now_ms);
+/* After CALL_AGAIN for BUSY: lengthens a read's pause by up to a half.
+ * Otherwise the reads of a burst would return together, and most
+ * would be refused again. Commands keep their order instead. */
+void call_add_jitter(struct call_state *c, uint64_t now_ms, uint32_t random);
 /* The stream broke with the request pending, or attempt_ms passed. DONE:
  * see call_outcome(). */
 MUST_USE enum call_verdict call_broken(struct call_state *c, uint64_t now_ms);
