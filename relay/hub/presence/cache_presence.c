@@ -407,6 +407,11 @@ void group_presence(struct group_cache *cache, struct cached_group *g,
     device_update_presence(d, 0, now_ms);
 }
 
+void group_missed_presence(struct cached_group *g, uint64_t now_ms)
+{
+    whole_only_begin(g, now_ms);
+}
+
 /* --- queries -------------------------------------------------------------- */
 
 uint64_t group_presence_number(const struct cached_group *g, const char *device)

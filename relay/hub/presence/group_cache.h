@@ -206,6 +206,10 @@ void group_end_freeze(struct cached_group *g, const char *device);
 bool group_cache_next_ending(struct group_cache *cache,
                              struct cached_group **out_group,
                              struct presence *out);
+/* The relay has had no presence from other relays for a while. A client may
+ * therefore show a frozen device of which this cache knows nothing, so clients
+ * that catch up soon get the whole state. */
+void group_missed_presence(struct cached_group *g, uint64_t now_ms);
 /* Iterates over the known presences, for a relay that may lack some. Start with
  * *cursor 0; the cache must not change in between. */
 bool group_next_presence(const struct cached_group *g, uint64_t *cursor,

@@ -116,6 +116,9 @@ void hub_view_catch_up(struct hub *h, struct browser_conn *c)
     } else {
         c->holders_seen_to = max_u64(c->holders_seen_to, c->revision);
     }
+    if (at.may_be_foreign && !c->group->presence_exchanged) {
+        group_missed_presence(c->group->cached, h->now_ms);
+    }
     while (group_cache_since(h->cache, c->group->cached, &at, &view)) {
         any = true;
         struct packet *p = pack_view(view, c, c->scopes);

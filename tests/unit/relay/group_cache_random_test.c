@@ -344,6 +344,9 @@ static void connect_to(struct run *run, struct client *c, uint32_t relay)
     const bool first = group_at(run, relay, c->group_name) == NULL;
     c->relay = relay;
     c->group = group_hold(v, "acme", c->group_name);
+    if (first) {
+        group_missed_presence(c->group, run->rig->kit.time_ms);
+    }
     show(run, c);
     if (first) {
         greet(run, c);
@@ -649,11 +652,13 @@ static void test_random(void **state)
 }
 
 /* In these, a relay misses a short session, gets a presence before the events
- * that led to it, or ends a grace later than the others. In the last, past_max
- * is reached while holders are unsent. */
+ * that led to it, ends a grace later than the others, or holds a group for long
+ * without hearing of a frozen device. In the last, past_max is reached while
+ * holders are unsent. */
 static void test_relays_that_see_different_things(void **state)
 {
-    static const uint64_t seeds[] = {50, 53, 62, 71, 106, 139, 2164050838};
+    static const uint64_t seeds[] = {50,  53,  62,        71,
+                                     106, 139, 827755559, 2164050838};
     for (size_t i = 0; getenv("SEED") == NULL && i < countof(seeds); i++) {
         print_message("SEED=%llu\n", (unsigned long long)seeds[i]);
         assert_true(random_run(state, seeds[i]));
