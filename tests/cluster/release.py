@@ -38,6 +38,15 @@ def unpack(commit: str, folder: str, *paths: str) -> None:
          input=must(['git', 'archive', commit, *paths], cwd=wire.ROOT))
 
 
+def commit_of(version: str) -> str:
+    """Skips the test if the history lacks the release."""
+    commit = COMMITS[version]
+    if not has_commit(commit):
+        raise Skip('this copy lacks commit %s, release %s: '
+                   'git fetch --unshallow' % (commit, version))
+    return commit
+
+
 def build(commit, folder, optimized):
     source = folder + '-source'
     shutil.rmtree(source, ignore_errors=True)
@@ -78,10 +87,7 @@ def programs(version, optimized=False):
         fcntl.flock(lock, fcntl.LOCK_EX)
         if not all(os.path.exists(os.path.join(folder, name))
                    for name in PROGRAMS):
-            if not has_commit(commit):
-                raise Skip('this copy lacks commit %s, release %s: '
-                           'git fetch --unshallow' % (commit, version))
-            build(commit, folder, optimized)
+            build(commit_of(version), folder, optimized)
     return folder
 
 

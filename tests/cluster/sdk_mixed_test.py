@@ -2,6 +2,7 @@
 many concurrent locks and reads, which today's libraries combine into lists."""
 import os
 import sys
+from concurrent.futures import ThreadPoolExecutor
 
 import release
 from lab import Lab, equal, run
@@ -53,5 +54,42 @@ def new_libraries_use_released_relays(lab: Lab) -> None:
     crew.judge()
 
 
+def passes_on(holder: Hand, successor: Hand, crew: Crew, group: str) -> None:
+    """The holder renews, and its state reaches the successor."""
+    first = holder.lead(group, TTL_MS)
+    epoch = first.leads()['epoch']
+    second = successor.lead(group, TTL_MS)
+    crew.joined(group, 2)
+    for worker in (holder, successor):
+        equal('the epoch', worker.call('leader', group)['epoch'], epoch)
+        equal('claims', ask_together(worker, 'verify', [
+            [group, epoch], [group, epoch + 1]]), [True, False])
+    first.renews()
+    equal('the end', first.end(state=group).ends(), None)
+    equal('the state', second.leads()['state'], group)
+    equal('the old claim', holder.call('verify', group, epoch), False)
+
+
+def released_libraries_use_new_relays(lab: Lab) -> None:
+    workers.build()
+    crew = Crew(lab, with_regulars=False)
+    today = crew.hire('go')
+    pairs = []
+    for version in VERSIONS:
+        tree = os.path.join(lab.folder, version)
+        os.mkdir(tree)
+        release.unpack(release.commit_of(version), tree, 'sdk', 'tests/sdk',
+                       'tests/fault', 'web/src')
+        workers.build_released(tree)
+        for language in workers.LANGUAGES:
+            released = crew.hire(language, tree=tree)
+            pairs += [(released, today), (today, released)]
+    with ThreadPoolExecutor(len(pairs)) as pool:
+        for done in [pool.submit(passes_on, *pair, crew, 'group-%d' % n)
+                     for n, pair in enumerate(pairs)]:
+            done.result()
+    crew.judge()
+
+
 if __name__ == '__main__':
-    run([new_libraries_use_released_relays])
+    run([new_libraries_use_released_relays, released_libraries_use_new_relays])

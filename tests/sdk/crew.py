@@ -13,7 +13,7 @@ from lab import PATIENCE, equal
 from proxy import Proxy
 from users import rights
 from users.records import History
-from workers import LANGUAGES, Worker, now_us
+from workers import LANGUAGES, ROOT, Worker, now_us
 
 PERMISSIONS = 'baton:backend baton:handoff baton:demote baton:forget'
 # A renewal waits for 30 s then, longer than any scenario does. So a scenario
@@ -243,10 +243,11 @@ class Crew:
         relay.url = 'http://' + relay.address
         return relay.start()
 
-    def hire(self, language, *urls, bearer=None, **env):
+    def hire(self, language, *urls, bearer=None, tree=ROOT, **env):
         name = '%s-%d' % (language, next(self.numbers))
         worker = Hand(self.lab, language, os.path.join(self.lab.folder, name),
-                      urls or [self.relay.url], bearer or token(), env)
+                      urls or [self.relay.url], bearer or token(), env,
+                      tree=tree)
         # Many starts at once would delay the renewals of the others.
         with self.hiring:
             worker.start().value('hook', secret='', header='', body='')

@@ -90,13 +90,21 @@ import time
 
 HERE = os.path.dirname(os.path.abspath(__file__))
 ROOT = os.path.dirname(os.path.dirname(HERE))
-GO_WORKER = os.path.join(ROOT, 'build', 'sdk-test', 'worker')
+GO_WORKER = 'build/sdk-test/worker'
 # Set WORKER_PYTHON to try another version.
 PYTHON = [os.environ.get('WORKER_PYTHON', sys.executable), '-B']
-COMMANDS = {'node': ['node', os.path.join(HERE, 'worker.mjs')],
-            'python': PYTHON + [os.path.join(HERE, 'worker.py'), 'threads'],
-            'asyncio': PYTHON + [os.path.join(HERE, 'worker.py'), 'asyncio'],
-            'go': [GO_WORKER]}
+
+
+def commands(tree: str) -> dict[str, list[str]]:
+    """Returns the workers of a source tree, by language."""
+    python = PYTHON + [os.path.join(tree, 'tests/sdk/worker.py')]
+    return {'node': ['node', os.path.join(tree, 'tests/sdk/worker.mjs')],
+            'python': python + ['threads'],
+            'asyncio': python + ['asyncio'],
+            'go': [os.path.join(tree, GO_WORKER)]}
+
+
+COMMANDS = commands(ROOT)
 LANGUAGES = tuple(COMMANDS)
 
 
@@ -117,11 +125,26 @@ def build_node():
                            cwd=folder)
 
 
+def build_go(tree: str) -> None:
+    subprocess.run(['go', 'build', '-buildvcs=false', '-o',
+                    os.path.join(tree, GO_WORKER)], check=True,
+                   cwd=os.path.join(tree, 'tests/sdk'),
+                   env=dict(os.environ, GOPROXY='off'))
+
+
 @functools.cache
 def build():
     build_node()
-    subprocess.run(['go', 'build', '-buildvcs=false', '-o', GO_WORKER],
-                   cwd=HERE, check=True, env=dict(os.environ, GOPROXY='off'))
+    build_go(ROOT)
+
+
+def build_released(tree: str) -> None:
+    """Builds the workers of an unpacked release with today's compilers."""
+    folder = pathlib.Path(tree, 'sdk', 'node')
+    (folder / 'node_modules').symlink_to(ROOT + '/sdk/node/node_modules')
+    subprocess.run(['npm', 'run', '--silent', 'prepare'], check=True,
+                   cwd=folder)
+    build_go(tree)
 
 
 def snake_case(fields):
@@ -131,14 +154,16 @@ def snake_case(fields):
 
 class Worker:
     """`base` is the path of its files, without their endings. `host`: its
-    network namespace (tests/fault/hosts.py)."""
+    network namespace (tests/fault/hosts.py). `tree`: its sources."""
 
-    def __init__(self, lab, language, base, urls, token, env=None, host=None):
+    def __init__(self, lab, language, base, urls, token, env=None, host=None,
+                 tree=ROOT):
         self.lab = lab
         self.language = language
         self.name = os.path.basename(base)
         self.base = base
         self.host = host
+        self.command = commands(tree)[language]
         self.env = dict(env or {}, BATON_RELAYS=','.join(urls),
                         BATON_BACKEND_TOKEN=token, WORKER=self.name)
         self.process = None
@@ -155,7 +180,7 @@ class Worker:
             self.process = self.lab.spawn(
                 self.name, (self.host.prefix if self.host else [])
                 + ['sh', '-c', 'exec "$@" <"$0"', self.orders.name]
-                + COMMANDS[self.language], self.base + '.log',
+                + self.command, self.base + '.log',
                 dict(self.env, SLEPT_US=str(slept_us), **(env or {})),
                 stdout=records)
         return self
