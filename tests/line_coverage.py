@@ -24,9 +24,11 @@ Line = tuple[str, int]
 
 
 def profile_of(test: Test) -> str:
-    """With %m%c, all processes of a program count in one mapped file."""
+    """With %m%c, all processes of a program count in one mapped file. Each
+    test has its own, because cores that share counters slow each other down."""
     simulates = 'baton-sim' in test.targets[0] if test.targets else False
-    return str(PROFILES / ('sim' if simulates else 'other') / '%m%c.profraw')
+    name = test.title.replace('/', '-') + '-%m%c.profraw'
+    return str(PROFILES / ('sim' if simulates else 'other') / name)
 
 
 @functools.cache
