@@ -14,7 +14,6 @@ import type { Host } from "./host.js";
 import { HELD_MAX } from "./limits.js";
 import type { Envelope, HostTab, Received } from "./protocol.js";
 
-/** @inner */
 interface Audience {
   tabs: HostTab[];
   /** The message has no other receiver. */

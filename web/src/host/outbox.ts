@@ -39,7 +39,6 @@ const BACKLOG_MS = 2_000;
 const MESSAGE_BYTES = 4096;
 const FRAME_BYTES = 65_536;
 
-/** @inner */
 export interface Request {
   tab: HostTab;
   /** The tab's id for it. */

@@ -32,7 +32,6 @@ const REPORT_MS = 250;
 const RTT_SHARE = 0.25;
 const RTT_MS = 10;
 
-/** @inner */
 interface Flight {
   at: number;
   /** The bytes sent up to its end, and those of them that were under way. */

@@ -53,7 +53,6 @@ interface Work extends RoleOptions {
   run: Run;
 }
 
-/** @inner */
 interface Contender {
   tab: Tab;
   /** The functions that it runs, each with the way to end it. */

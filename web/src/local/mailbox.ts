@@ -53,7 +53,7 @@ import type { LocalTabs } from "./tabs.js";
 const RETRY_FIRST_MS = 10;
 const RETRY_LONGEST_MS = 250;
 
-/** A call of send() or request() that hasn't ended. @inner */
+/** A call of send() or request() that hasn't ended. */
 interface Call {
   to: Target;
   mail: Mail;

@@ -33,7 +33,7 @@ const partsOf = (text: string): string[] =>
     ? text.match(RegExp(`.{1,${PART_MAX}}`, "gsu"))!
     : [text];
 
-/** This tab's row, as found at the same instant as `Table.others`. @inner */
+/** This tab's row, as found at the same instant as `Table.others`. */
 export interface Reading {
   own?: Row;
   /** No tab can evict that row before this time of clock(). */
@@ -61,7 +61,6 @@ interface Written {
   holds: Hold[];
 }
 
-/** @inner */
 interface Contents {
   alive: Set<string>;
   wills: Set<string>;

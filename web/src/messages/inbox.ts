@@ -34,7 +34,7 @@ const BACKLOG_MAX = 10_000;
 /* In less time, no other tab connects for the first time and leaves again. */
 const FRESH_MS = 1000;
 
-/** A message, a gap, or only a step of the cursor. @inner */
+/** A message, a gap, or only a step of the cursor. */
 interface Item {
   delivery?: Received;
   id?: MessageId;

@@ -9,7 +9,7 @@ import type { Received } from "../host/protocol.js";
 /** Writers, each with its last reserved sequence. */
 export type Reserved = [number, number][];
 
-/** A writer's sequences. @inner */
+/** A writer's sequences. */
 interface Progress {
   /** The last one before this period. */
   before: number;

@@ -41,7 +41,6 @@ const URGENCIES = 3;
 /* The pause while the relay can't take a stored message. */
 const RETRY_MS = 2_000;
 
-/** @inner */
 interface Outgoing {
   envelope: Envelope;
   /** Sorts the queue. It's below 0 for a message of another page. */

@@ -28,7 +28,6 @@ import { isLaterWrite, type Write } from "./write.js";
 
 const MAPS_MAX = 4;
 
-/** @inner */
 export interface Query {
   user: string;
   /** A relay has named the user. */
@@ -42,7 +41,6 @@ export interface Query {
   live?: MapAt;
 }
 
-/** @inner */
 export interface Saved {
   writes: Write[];
   /** Removed: a page wrote them offline, and the next user or key was another. */

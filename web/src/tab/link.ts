@@ -26,7 +26,6 @@ const WORKER_MS = 10_000;
 /* Firefox connects new ports to a worker that has crashed, and never answers. */
 const RESTARTS = !/Firefox/.test(globalThis.navigator?.userAgent);
 
-/** @inner */
 export interface LinkOptions {
   /**
    * Identifies the tabs that share a host. The worker gets it as its name and

@@ -34,7 +34,6 @@ const ZERO: Message = {
   [VIEW]: NONE,
 };
 
-/** @inner */
 interface Field {
   name: string;
   number: number;
