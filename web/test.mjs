@@ -12,6 +12,7 @@ import { build } from "esbuild";
 
 /** These need Chromium, npm or bundlers, or much processor time. */
 const SLOW = [
+  "local/busy",
   "local/election",
   "local/lifecycle",
   "messages/backlog",

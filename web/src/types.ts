@@ -214,6 +214,7 @@ export interface Options {
    * Saves a phone's battery. If this tab falls silent, its successor waits up to
    * so many ms (5,000 to 120,000). In return, the relay pings it only about twice
    * in that time. A close or hand-off stays fast. Default: under 5 s.
+   * Without a URL, it lets a leader block for that long. Default there: 3 s.
    */
   failover?: number;
   /**
@@ -289,6 +290,7 @@ export type LocalOptions = Pick<
   | "signal"
   | "wait"
   | "eligible"
+  | "failover"
   | "lifecycle"
   | "device"
   | "tab"

@@ -7,12 +7,14 @@ import type { Core } from "../tab/core.js";
 import type { LeadOptions, Term } from "../types.js";
 import { digest } from "../bytes.js";
 import { failure } from "../errors.js";
+import { pageLocks } from "../local/page-locks.js";
 import { Hold } from "../local/platform.js";
-import { LocalTabs, NEEDS_LOCKS } from "../local/tabs.js";
+import { LocalTabs } from "../local/tabs.js";
 import { readHint, writeHint } from "../storage/local.js";
 import { releasedPrefix } from "../storage/released.js";
 import { INVALID, UNSUPPORTED } from "../wire/wire.js";
 
+const NEEDS_LOCKS = "the option `local` needs Web Locks, which need HTTPS";
 /* The cluster's leader takes the guard from a tab that hangs for so long. */
 const PATIENCE_MS = 1000;
 /* A reconnect that takes less doesn't start a local term. */
@@ -55,7 +57,7 @@ class Guard {
     this.#lost = lost;
     this.got = new Promise((resolve) => (this.#resolve = resolve));
     if (lost) {
-      this.#mark = new Hold(navigator.locks, `${name}/elected`, "shared");
+      this.#mark = new Hold(pageLocks(), `${name}/elected`, "shared");
       void this.#insist();
     }
     this.#take("exclusive");
@@ -70,7 +72,7 @@ class Guard {
 
   #take(mode: "exclusive" | "steal"): void {
     this.#hold?.release();
-    const hold = new Hold(navigator.locks, this.#name, mode, this.#lost);
+    const hold = new Hold(pageLocks(), this.#name, mode, this.#lost);
     const settled = () => hold == this.#hold && this.#resolve();
     this.#hold = hold;
     hold.granted.then(settled, settled);
@@ -85,7 +87,7 @@ class Guard {
   }
 
   async #isMarked(): Promise<boolean> {
-    const { held = [] } = await navigator.locks.query();
+    const { held = [] } = await pageLocks().query();
     const holder = held.find(({ name }) => name == this.#name)?.clientId;
     const mark = `${this.#name}/elected`;
     return held.some(

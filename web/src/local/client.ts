@@ -36,6 +36,7 @@ import type {
 import { UNAVAILABLE, UNSUPPORTED } from "../wire/wire.js";
 import { claim, type Claim } from "./claims.js";
 import { Presence } from "./presence.js";
+import { STATE_WAIT_MS } from "./protocol.js";
 import { Register } from "./register.js";
 import { isOfPool, leadSlots } from "./slots.js";
 import { LocalState, type StoredMap } from "./state.js";
@@ -104,6 +105,7 @@ export class LocalClient implements Baton {
   #hasGap = false;
   #shownDevices = "";
   #tabNames: string[] = [];
+  #catchUpTimer?: ReturnType<typeof setTimeout>;
 
   constructor(options: Options) {
     const { device, signal } = options;
@@ -115,6 +117,12 @@ export class LocalClient implements Baton {
     // Before the election's listeners, so that a signed-out tab doesn't lead again.
     globalThis.document?.addEventListener("resume", catchUp, untilClosed);
     globalThis.addEventListener?.("pageshow", catchUp, untilClosed);
+    globalThis.addEventListener?.(
+      "storage",
+      // Without a key, the site's data may have been cleared.
+      ({ key }) => key === null && this.#catchUpTwice(),
+      untilClosed,
+    );
     signal?.addEventListener(
       "abort",
       () => {
@@ -232,6 +240,11 @@ export class LocalClient implements Baton {
     this.#drain();
   }
 
+  missed(): void {
+    this.#hasGap = !this.#whyClosed;
+    this.#drain();
+  }
+
   #drain(): void {
     if (this.#hasGap && this.emit("gap", () => undefined)) {
       this.#hasGap = false;
@@ -281,6 +294,10 @@ export class LocalClient implements Baton {
     this.#tabs.broadcast({ map } satisfies Notice);
   }
 
+  confirmTerms(): Promise<void> | undefined {
+    return this.#tabs.confirmTerms();
+  }
+
   hear(notice: unknown): void {
     const { map, out } = notice as Notice;
     if (map) {
@@ -300,6 +317,15 @@ export class LocalClient implements Baton {
     }
   }
 
+  /** For a change in storage that may still be under way. */
+  #catchUpTwice(): void {
+    this.#catchUp();
+    clearTimeout(this.#catchUpTimer);
+    if (this.#state && !this.#whyClosed) {
+      this.#catchUpTimer = setTimeout(() => this.#catchUp(), STATE_WAIT_MS);
+    }
+  }
+
   // --- the end ---
 
   async close(): Promise<void> {
@@ -311,6 +337,7 @@ export class LocalClient implements Baton {
   #end(message: string): Refusal {
     if (!this.#whyClosed) {
       this.#whyClosed = { status: UNAVAILABLE, message };
+      clearTimeout(this.#catchUpTimer);
       this.#closed.abort();
       this.emit("status", () => this.#status);
     }
@@ -388,11 +415,17 @@ export class LocalClient implements Baton {
   showTabs(): void {
     const before = this.#tabNames;
     this.#tabNames = this.#tabs.tabs().map(({ tab }) => tab);
-    // A tab may have ended between its commit and its notice.
+    // A closing tab may write after its goodbye, and end before its notice.
     if (before.some((tab) => !this.#tabNames.includes(tab))) {
-      this.#catchUp();
+      this.#catchUpTwice();
     }
     this.#showPresence();
+  }
+
+  showTrouble(): void {
+    if (!this.#whyClosed) {
+      this.emit("status", () => this.#status);
+    }
   }
 
   #showPresence(): void {
@@ -413,13 +446,14 @@ export class LocalClient implements Baton {
   }
 
   get #status(): Status {
+    const { trouble } = this.#tabs;
     return {
-      state: this.#whyClosed ? "closed" : "online",
+      state: this.#whyClosed ? "closed" : trouble ? "offline" : "online",
       stale: false,
       relay: "",
       user: "",
       transport: "own",
-      reason: this.#whyClosed?.message ?? "",
+      reason: this.#whyClosed?.message ?? trouble,
       code: 0,
     };
   }

@@ -5,10 +5,8 @@ import { checkConnectOptions, NEEDS_URL } from "../tab/options.js";
 import type { Baton, Options } from "../types.js";
 import { INVALID } from "../wire/wire.js";
 import { LocalClient } from "./client.js";
-import { platform } from "./platform.js";
 
 const IDLE_OPTIONS = [
-  "failover",
   "offlineFor",
   "plainBackend",
   "queue",
@@ -37,12 +35,6 @@ export async function connectLocally(given?: Options): Promise<Baton> {
   const options = given ?? {};
   if (given) {
     checkLocalOptions(given);
-  }
-  if (!platform().isShared) {
-    warn(
-      options,
-      "without Web Locks, which need HTTPS, this tab finds no others",
-    );
   }
   options.signal?.throwIfAborted();
   const client = new LocalClient(options);

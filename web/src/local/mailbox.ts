@@ -2,7 +2,7 @@
  * waits in the outbox until the table names its receiver. A request returns there
  * only if it's certain that no handler got it. */
 import { checkOptions } from "../arguments.js";
-import { hex, parseJson, randomBytes } from "../bytes.js";
+import { hex, randomBytes } from "../bytes.js";
 import { failure } from "../errors.js";
 import { TIMER_MAX_MS } from "../host/limits.js";
 import type { Received } from "../host/protocol.js";
@@ -23,7 +23,6 @@ import {
 } from "../messages/envelope.js";
 import type {
   AnyTerm,
-  Message,
   RequestOptions,
   Scope,
   SendOptions,
@@ -40,6 +39,7 @@ import {
   UNKNOWN,
   UNSUPPORTED,
 } from "../wire/wire.js";
+import { Inbox, withData } from "./inbox.js";
 import {
   areStrangers,
   STATE_WAIT_MS,
@@ -73,13 +73,6 @@ interface Call {
 /** "pending": an election will name the receiver. */
 type Address = Pick<Mail, "to" | "key" | "connected"> | "pending" | "absent";
 
-const withData = (message: Mail["message"]): Message => ({
-  ...message,
-  get data() {
-    return parseJson(message.bytes);
-  },
-});
-
 const asReceived = ({ message, failed }: Mail) =>
   ({ ...message, data: message.bytes, failed }) as unknown as Received;
 
@@ -89,8 +82,13 @@ export class Mailbox {
   readonly #calls = new Map<string, Call>();
   /** Those of them that aren't with a receiver. */
   readonly #outbox = new Set<Call>();
-  /** The ids of the requests whose handlers run in this tab. */
-  readonly #taken = new Set<string>();
+  /** The requests whose handlers run in this tab, by their ids. */
+  readonly #taken = new Map<string, Mail>();
+  readonly #inbox = new Inbox({
+    canTake: ({ key, isRequest }) =>
+      !(key && isRequest && this.#tabs.confirmTerms()),
+    take: (mail, from) => this.#take(mail, from),
+  });
 
   constructor(tabs: LocalTabs) {
     this.#tabs = tabs;
@@ -149,6 +147,11 @@ export class Mailbox {
       }
     }
     this.#flush();
+    this.#inbox.drain();
+  }
+
+  isAnswering(key: RoleKey): boolean {
+    return [...this.#taken.values()].some((request) => request.key == key);
   }
 
   #whyLost({ to, key }: Mail): string | undefined {
@@ -181,7 +184,8 @@ export class Mailbox {
         this.#giveUp(call, "this tab has frozen or closed");
       }
     }
-    return [...this.#taken];
+    this.#inbox.dropRequests();
+    return [...this.#taken.keys()];
   }
 
   receive(mail: Mail, from: string): void {
@@ -190,9 +194,16 @@ export class Mailbox {
     }
     if (mail.answers) {
       this.#takeAnswer(mail);
-    } else if (mail.isRequest) {
+    } else {
+      this.#inbox.add(mail, from);
+    }
+  }
+
+  #take(mail: Mail, from: string): void {
+    const { closed } = this.#tabs.owner;
+    if (mail.isRequest) {
       void this.#answer(mail, from);
-    } else if (!areStrangers(mail, this.#tabs)) {
+    } else if (!closed.aborted && !areStrangers(mail, this.#tabs)) {
       this.#tabs.owner.deliver?.(withData(mail.message));
     }
   }
@@ -267,7 +278,7 @@ export class Mailbox {
         ),
         onAbort(signal, () => this.#giveUp(call, "aborted")),
       );
-      if (this.#outbox.size == 1) {
+      if (this.#outbox.size == 1 || this.#tabs.isAway) {
         this.#flush();
       }
       if (this.#outbox.has(call)) {
@@ -325,12 +336,15 @@ export class Mailbox {
   }
 
   #flush(): void {
+    const tabs = this.#tabs;
     for (const call of this.#outbox) {
-      // Later messages must not overtake a Blob.
-      if (call.state == "reading" || !this.#tabs.table) {
+      // Later messages must not overtake these.
+      if (call.state == "reading" || (call.term && tabs.confirmTerms())) {
         return;
       }
-      if (call.state == "waiting") {
+      // A page that has left the table can still post, but gets no answer.
+      const isPossible = tabs.table || (tabs.isAway && !call.mail.isRequest);
+      if (call.state == "waiting" && isPossible) {
         this.#attempt(call);
       }
     }
@@ -349,7 +363,7 @@ export class Mailbox {
       if (!mail.isRequest) {
         call.resolve(undefined);
       }
-    } else if (address == "absent" && call.isChecked) {
+    } else if (address == "absent" && call.isChecked && this.#tabs.table) {
       call.reject(requestError(NOT_FOUND, this.#explainAbsence(call.to)));
     }
   }
@@ -422,7 +436,7 @@ export class Mailbox {
     if (table && mail.to == table.id) {
       queueMicrotask(() => this.receive(mail, table.id));
     } else {
-      table?.post({ mail });
+      this.#tabs.post({ mail });
     }
   }
 
@@ -459,7 +473,7 @@ export class Mailbox {
       this.#post({ to: from, message: answer, answers: message.id, failed });
       this.#taken.delete(message.id);
     };
-    this.#taken.add(message.id);
+    this.#taken.set(message.id, request);
     try {
       await (handler && !areStrangers(request, this.#tabs)
         ? reply(await handler(valueOf(asReceived(request)), withData(message)))

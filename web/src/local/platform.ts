@@ -1,5 +1,7 @@
 /* The locks and the channel that a browser's tabs share. Outside a browser,
  * substitutes in memory connect the clients of one process. */
+import { pageLocks } from "./page-locks.js";
+import { StoredLocks } from "./stored-locks.js";
 
 export interface Locks {
   request(
@@ -19,7 +21,7 @@ export interface Channel {
 export interface Platform {
   locks: Locks;
   channel(name: string): Channel;
-  /** False: this page has no Web Locks, so it can't exclude other tabs. */
+  /** False: this page has no means to exclude other tabs. */
   isShared: boolean;
 }
 
@@ -101,20 +103,27 @@ function memoryChannels(): Platform["channel"] {
 /* A process may load several copies of the library, such as two of its entries. */
 const IN_MEMORY = Symbol.for("baton-local-1");
 
+let storedLocks: StoredLocks | undefined;
+
 export function platform(): Platform {
   const { navigator, location, BroadcastChannel } = globalThis;
-  if (location && navigator?.locks && BroadcastChannel) {
-    const channel = (name: string) => new BroadcastChannel(name) as Channel;
-    return { locks: navigator.locks, channel, isShared: true };
-  }
   const global = globalThis as {
     [IN_MEMORY]?: Platform;
     process?: { versions?: { node?: string } };
   };
+  const channel = (name: string) => new BroadcastChannel(name) as Channel;
+  if (location && navigator?.locks && BroadcastChannel) {
+    return { locks: pageLocks(), channel, isShared: true };
+  }
+  const isProcess = !location || !!global.process?.versions?.node;
+  if (!isProcess && "indexedDB" in globalThis && BroadcastChannel) {
+    storedLocks ??= new StoredLocks();
+    return { locks: storedLocks, channel, isShared: true };
+  }
   return (global[IN_MEMORY] ??= {
     locks: memoryLocks(),
     channel: memoryChannels(),
-    isShared: !location || !!global.process?.versions?.node,
+    isShared: isProcess,
   });
 }
 

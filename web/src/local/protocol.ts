@@ -4,10 +4,12 @@ import type { Message, Scope } from "../types.js";
 
 /** A tab with a claim writes its row so often. Throttling adds up to 1,000 ms. */
 export const RENEW_MS = 400;
-/** A row gives a right for so long, from before it was written. */
+/** Unless a row names another time, it gives a right for so long from its write. */
 export const RIGHT_MS = 1700;
-/** A row may be evicted so long after it was seen. Each clock may err by 100 ms. */
+/** Such a row may be evicted so long after it was seen. Each clock may err by 100 ms. */
 export const EVICT_MS = RIGHT_MS + 200;
+/** Its role then has a successor within this time, even with throttled timers. */
+export const REPLACE_MS = 3000;
 /** A successor waits so long for a state that it knows to be on its way. */
 export const STATE_WAIT_MS = 1000;
 
@@ -51,6 +53,8 @@ export interface Entry extends Presence, OfUser {
   /** Its client has no URL. */
   isAlone: boolean;
   roles: Partial<Record<RoleKey, Candidacy>>;
+  /** In place of RIGHT_MS. Absent: the tab is of 0.5.0, and ignores this field. */
+  rightMs?: number;
 }
 
 export interface Row extends Entry {
@@ -87,8 +91,12 @@ export interface Mail extends OfUser {
 
 /** A message on the channel. */
 export interface Post {
-  /** The sender has begun to write this version of its row. */
+  /** The sender has begun to write this version of its row; with `changed`, it has written it. */
   version?: number;
+  /** With `version`: the sender stops leading for a newer tab (outsiders.ts). */
+  givesWay?: boolean;
+  /** The tabs may be using two lock managers (page-locks.ts). */
+  isSplit?: boolean;
   /** The table has changed by more than a renewal. */
   changed?: boolean;
   terms?: TermNote[];

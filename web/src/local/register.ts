@@ -16,6 +16,9 @@ export interface Numbered<T> {
   value?: T;
 }
 
+type Compute<T> = (value?: T) => T | undefined;
+type Prepare = () => Promise<void> | undefined;
+
 /** No device has this name, so clients with a URL never read these records. */
 const NO_DEVICE = 0;
 const EMPTY = { number: 0, erased: 0 };
@@ -98,15 +101,16 @@ export class Register<T> {
 
   /**
    * Stores the result of `compute`, which may run several times, and must leave
-   * its argument as it is. A result of undefined changes nothing.
+   * its argument as it is. A result of undefined changes nothing. Each run waits
+   * for `prepare`, if that returns a promise.
    */
-  change(compute: (value?: T) => T | undefined): Promise<void> {
-    const done = this.#turn.then(() => this.#change(compute));
+  change(compute: Compute<T>, prepare?: Prepare): Promise<void> {
+    const done = this.#turn.then(() => this.#change(compute, prepare));
     this.#turn = done.catch(() => undefined);
     return done;
   }
 
-  async #change(compute: (value?: T) => T | undefined): Promise<void> {
+  async #change(compute: Compute<T>, prepare?: Prepare): Promise<void> {
     const { isOpen, isStalled } = this.#database;
     const isBusy = performance.now() < this.#wroteAt + BUSY_MS;
     // A closing page has no time for a read.
@@ -114,6 +118,9 @@ export class Register<T> {
     for (; ; reads = true) {
       if (reads) {
         await this.read();
+      }
+      for (let wait = prepare?.(); wait; wait = prepare!()) {
+        await wait;
       }
       const { number, erased, value } = this.known!;
       const next = { number: number + 1, erased, value: compute(value) };

@@ -27,8 +27,12 @@ import {
 } from "./protocol.js";
 import type { Reading, Table } from "./table.js";
 
-/* A tab must be the better one for so long, so that a glance at it moves nothing. */
+/* A tab must be the better one for so long before it asks for the role. Visibility
+ * alone needs longer, so that a brief switch of tabs moves nothing. */
 const DWELL_MS = 2000;
+const VISIBLE_DWELL_MS = 10_000;
+/* A hand-off waits so long for running requests. It's less than OFFER_MS. */
+const ANSWERS_MS = 20_000;
 /* A vacant role is left to a better tab for so long. That tab may be frozen. */
 const DEFER_MS = 250;
 const DEFER_EVICTION_MS = 60;
@@ -49,6 +53,8 @@ export interface RoleOwner {
   readonly lastTerms: LastTerms;
   /** undefined: the tab can't lead with these options. */
   scoreOf(options: RoleOptions): number | undefined;
+  /** True while a handler runs for a request to that role. */
+  isAnswering(key: RoleKey): boolean;
   /** Tells the other tabs. */
   announce(note: TermNote): void;
   refresh(): Promise<void>;
@@ -62,6 +68,9 @@ export const nameOf = (key: RoleKey): string => key.slice(key.indexOf("/") + 1);
 
 export const candidatesOf = (rows: Row[], key: RoleKey): Candidate[] =>
   rows.flatMap((row) => (row.roles[key] ? { ...row.roles[key], row } : []));
+
+/** A score's lowest bit is the visibility. */
+const priorityOf = (score = -Infinity): number => Math.floor(score / 2);
 
 /** All tabs agree on this order. */
 export function isBetter(
@@ -95,7 +104,9 @@ export class Role implements Owner {
   #epoch?: number;
   #left?: TermNote;
   /** Against the term with that epoch. All times are of performance.now(). */
-  #challenge?: { epoch: number; due: number; state?: "offered" | "ready" };
+  #challenge?: { epoch: number; since: number; state?: "offered" | "ready" };
+  /** Since when a better tab has been ready to take over. */
+  #outrankedAt?: number;
   #claimAt?: number;
   #stateDue?: number;
   #cooldownEnd = 0;
@@ -210,7 +221,8 @@ export class Role implements Owner {
 
   #reset(sentence: string, why?: EndReason): void {
     this.#state = "following";
-    this.#epoch = this.#challenge = this.#claimAt = undefined;
+    this.#epoch = this.#challenge = undefined;
+    this.#claimAt = this.#outrankedAt = undefined;
     this.lead.drop(sentence, why);
   }
 
@@ -306,23 +318,25 @@ export class Role implements Owner {
       score > (holder.score ?? -Infinity) &&
       !claimants.some(({ row }) => areStrangers(row, holder.row));
     const last = this.#challenge;
-    if (
-      last &&
-      (!isAhead || last.epoch != epoch || (last.state && now >= last.due))
-    ) {
+    const isExpired = last?.state && now >= last.since + OFFER_MS;
+    if (last && (!isAhead || last.epoch != epoch || isExpired)) {
       this.#challenge = undefined;
       this.lead.drop("the offer is over");
     }
     if (!isAhead) {
       return Infinity;
     }
-    const challenge = (this.#challenge ??= { epoch, due: now + DWELL_MS });
-    if (now >= challenge.due) {
+    const challenge = (this.#challenge ??= { epoch, since: now });
+    const dwellMs =
+      priorityOf(score) > priorityOf(holder.score)
+        ? DWELL_MS
+        : VISIBLE_DWELL_MS;
+    if (!challenge.state && now >= challenge.since + dwellMs) {
       challenge.state = "offered";
-      challenge.due = now + OFFER_MS;
+      challenge.since = now;
       this.lead.offer({ offer: epoch });
     }
-    return challenge.due;
+    return challenge.since + (challenge.state ? OFFER_MS : dwellMs);
   }
 
   #claim(table: Table, rivals: Candidate[], { own, until }: Reading): void {
@@ -370,10 +384,7 @@ export class Role implements Owner {
   #hold(rivals: Candidate[], { until }: Reading): void {
     const { lead } = this;
     const score = this.#score;
-    if (
-      score == undefined ||
-      rivals.some((one) => one.readyFor == this.#epoch && one.score! > score)
-    ) {
+    if (score == undefined || this.#mustYield(rivals, score)) {
       const [reason, why] =
         score == undefined
           ? ["it has no work", "idle"]
@@ -383,11 +394,23 @@ export class Role implements Owner {
         { epoch: lead.held, deadline_ms: YIELD_MS, reason },
         why,
       );
-    } else {
+    } else if (rivals.length || until > clock() + LEEWAY_MS) {
       // No other tab has led, so a lapse that the app hasn't noticed ends nothing.
+      // Without a rival, even a reading that comes too late waits for the next one.
       lead.until = until;
       lead.renew(until);
     }
+  }
+
+  /** A hand-off would cut the running requests off, so it waits for them. */
+  #mustYield(rivals: Candidate[], score: number): boolean {
+    const now = performance.now();
+    const isOutranked = rivals.some(
+      (one) => one.readyFor == this.#epoch && one.score! > score,
+    );
+    this.#outrankedAt = isOutranked ? (this.#outrankedAt ?? now) : undefined;
+    const waitsMs = this.#owner.isAnswering(this.#key) ? ANSWERS_MS : 0;
+    return isOutranked && now >= this.#outrankedAt! + waitsMs;
   }
 
   // --- for its Lead ---
@@ -398,6 +421,16 @@ export class Role implements Owner {
 
   get holds(): boolean {
     return !!this.#epoch;
+  }
+
+  /** Its right is over, but nothing has ended its term yet. */
+  get isOverdue(): boolean {
+    return this.lead.leads && this.lead.until <= clock() + LEEWAY_MS;
+  }
+
+  /** Its term has ended only because its right ran out. */
+  get hasLapsed(): boolean {
+    return this.#state == "holding" && !this.lead.leads;
   }
 
   ask({ ready, resign, yielded }: Ask): Promise<void> {

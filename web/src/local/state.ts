@@ -21,6 +21,8 @@ interface Owner {
   failed(error: unknown): void;
   /** Passes a new version to learn() of the other tabs. */
   announce(map: StoredMap): void;
+  /** See LocalTabs. */
+  confirmTerms(): Promise<void> | undefined;
 }
 
 interface Call extends NewWrite {
@@ -192,7 +194,11 @@ export class LocalState implements Source {
       return versions == stored ? undefined : versions;
     };
     try {
-      await this.#register.change(applyAll);
+      await this.#register.change(applyAll, () =>
+        replica.writes.some(({ term }) => term)
+          ? this.#owner.confirmTerms()
+          : undefined,
+      );
       this.#owner.announce(this.#register.known!);
     } catch (error) {
       replica.writes.forEach((one) => ends.set(one, () => one.reject(error)));

@@ -11,6 +11,8 @@
 import { parseJson, randomName } from "../bytes.js";
 import { clock } from "../tab/clock.js";
 import type { Epochs } from "./epochs.js";
+import { Outsiders } from "./outsiders.js";
+import { checkLockManager, onMove, pendingCheck } from "./page-locks.js";
 import { breakLock, Hold, platform, type Channel } from "./platform.js";
 import {
   areStrangers,
@@ -49,6 +51,8 @@ export interface TableOwner extends OfUser {
   /** Without a reading, a tab has just ended. */
   decide(reading?: Reading): void;
   receive(post: Post, from: string): void;
+  /** This tab has evicted another one. */
+  evicted(): void;
   /** The table is of no more use. Without an error, a new one may work. */
   broken(error?: unknown): void;
 }
@@ -58,7 +62,14 @@ interface Written {
   text: string;
   highest: number;
   at: number;
+  rightMs: number;
   holds: Hold[];
+}
+
+interface Sighting {
+  version: number;
+  at: number;
+  isEvicted?: boolean;
 }
 
 interface Contents {
@@ -102,10 +113,12 @@ export class Table {
   readonly id = Date.now().toString(36) + randomName();
   /** The newest row of each other tab, in the order of their ids. */
   others: Row[] = [];
+  readonly outsiders = new Outsiders(this.id);
   readonly #name: string;
   readonly #owner: TableOwner;
   readonly #locks = platform().locks;
   readonly #channel: Channel;
+  readonly #stopMoves = onMove(() => void this.sync());
   #contents?: Contents;
   #life?: Hold;
   #written?: Written;
@@ -113,7 +126,7 @@ export class Table {
   readonly #holds = new Set<Hold>();
   #version = 0;
   /** When each tab's newest version was first seen, by performance.now(). */
-  readonly #seen = new Map<string, { version: number; at: number }>();
+  readonly #seen = new Map<string, Sighting>();
   readonly #watches = new Map<string, { life: Hold; will?: Hold }>();
   /** Tabs that have said goodbye, while their locks linger. */
   readonly #departed = new Set<string>();
@@ -159,9 +172,18 @@ export class Table {
 
   /** Writes this tab's row if that's due, reads the table, and lets the owner decide. */
   sync(): Promise<void> {
+    // The former lock manager may never answer the step that is under way.
+    if (!this.#isClosed && platform().locks != this.#locks) {
+      this.post({ isSplit: true });
+      this.#owner.broken();
+      return Promise.resolve();
+    }
     if (!this.#isQueued) {
       this.#isQueued = true;
       const step = async () => {
+        if (pendingCheck()) {
+          await pendingCheck();
+        }
         this.#isQueued = false;
         if (!this.#isClosed) {
           await this.#step();
@@ -177,14 +199,24 @@ export class Table {
 
   /** The time of performance.now() at which the row's right is certainly over. */
   expiryOf({ id }: Row): number {
-    return this.#seen.get(id)!.at + EVICT_MS;
+    const rights = this.#rowsOf(id).map(({ rightMs = RIGHT_MS }) => rightMs);
+    return this.#seen.get(id)!.at + Math.max(...rights) + EVICT_MS - RIGHT_MS;
   }
 
   /** Only after expiryOf(). A row that the tab has written since then stays. */
   evict({ id }: Row): void {
-    for (const row of this.#contents!.rows.filter((row) => row.id == id)) {
+    const seen = this.#seen.get(id)!;
+    if (!seen.isEvicted) {
+      seen.isEvicted = true;
+      this.#owner.evicted();
+    }
+    for (const row of this.#rowsOf(id)) {
       void breakLock(this.#locks, row.lock).then(() => this.sync());
     }
+  }
+
+  #rowsOf(id: string): Contents["rows"] {
+    return this.#contents!.rows.filter((row) => row.id == id);
   }
 
   announceGoodbye(): void {
@@ -197,6 +229,7 @@ export class Table {
       this.post(goodbye);
     }
     this.#isClosed = true;
+    this.#stopMoves();
     // A message would evict the page from the back-forward cache.
     this.#channel.close();
     this.#life?.release();
@@ -208,13 +241,17 @@ export class Table {
     if (post.version) {
       this.#see(from, post.version);
     }
+    if (post.isSplit) {
+      checkLockManager();
+    }
+    const isUnseen = this.outsiders.hear(from, post);
     this.#owner.receive(post, from);
     if (post.goodbye) {
       this.#departed.add(from);
       this.#awaited.delete(from);
       this.#unwatch(from);
       this.#ended(from);
-    } else if (post.changed) {
+    } else if (post.changed || isUnseen) {
       void this.sync();
     }
   }
@@ -267,9 +304,10 @@ export class Table {
     holds.forEach((hold) => this.#holds.add(hold));
     // At once: if the tab stops now, the others must count from this time.
     if (hasClaim(entry)) {
-      this.post({ version });
+      this.post({ version, givesWay: true });
     }
-    return { version, text: JSON.stringify(entry), highest, at, holds };
+    const text = JSON.stringify(entry);
+    return { version, text, highest, at, rightMs: entry.rightMs!, holds };
   }
 
   async #step(): Promise<void> {
@@ -277,6 +315,7 @@ export class Table {
     const entry = owner.entry();
     const last = this.#written;
     const next = entry && this.#isDue(entry) ? this.#write(entry) : last;
+    const beganAt = performance.now();
     let contents = parse(this.#name, await this.#locks.query());
     const find = (written?: Written) =>
       contents.rows.find(
@@ -297,10 +336,15 @@ export class Table {
     const wasEvicted = !own || !find(last);
     this.#keepOnly(own && next);
     if (own && next != last && (wasEvicted || next!.text != last!.text)) {
-      this.post({ changed: true });
+      this.post({ changed: true, version: own.version });
     }
     this.#take(contents);
-    owner.decide({ own, until: own ? next!.at + RIGHT_MS : 0, wasEvicted });
+    if (this.outsiders.read(contents.alive, beganAt)) {
+      this.post({ isSplit: true });
+      checkLockManager();
+    }
+    const until = own ? next!.at + next!.rightMs : 0;
+    owner.decide({ own, until, wasEvicted });
     const decided = owner.entry();
     if (decided && this.#isDue(decided)) {
       void this.sync();

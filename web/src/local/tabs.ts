@@ -23,13 +23,15 @@ import type {
   SendOptions,
   Target,
 } from "../types.js";
-import { UNSUPPORTED } from "../wire/wire.js";
+import { UNAVAILABLE, UNSUPPORTED } from "../wire/wire.js";
 import { Epochs } from "./epochs.js";
 import { LastTerms, STATES_MAX } from "./last-terms.js";
+import { Lease } from "./lease.js";
 import { Mailbox } from "./mailbox.js";
 import { platform } from "./platform.js";
 import {
   RENEW_MS,
+  RIGHT_MS,
   type Entry,
   type OfUser,
   type Post,
@@ -48,7 +50,14 @@ import {
 } from "./role.js";
 import { Table, type Reading, type TableOwner } from "./table.js";
 
-export const NEEDS_LOCKS = "a local election needs Web Locks, which need HTTPS";
+const NO_MEANS =
+  "this page can't elect a leader: it has neither Web Locks nor IndexedDB";
+const SPLIT =
+  "a tab that was open when the site's data was cleared still leads: reload it";
+const TOO_BUSY =
+  "this tab keeps losing its terms, because it blocks for longer than its lease: move that work to a worker";
+/* The pause before a tab joins again, after the browser has refused its locks. */
+const REJOIN_MS = 3000;
 
 export interface LocalOwner {
   readonly options: Options;
@@ -61,7 +70,11 @@ export interface LocalOwner {
   showLeader?(leader: Leader): void;
   /** The result of tabs() has changed. */
   showTabs?(): void;
+  /** `trouble` has changed. */
+  showTrouble?(): void;
   deliver?(message: Message): void;
+  /** The tab has been away from the channel, and may have missed messages. */
+  missed?(): void;
   /** The newest handler of the tab's respond(). */
   handler?(): Handler | undefined;
   /** Gets the values of the other tabs' broadcast(). */
@@ -83,6 +96,8 @@ export interface LocalChanges extends Pick<
   info?: unknown;
 }
 
+const lackOfMeans = (): string => (platform().isShared ? "" : NO_MEANS);
+
 /** Clients with the same result share their elections and their data. */
 function partitionOf({ scope = "", device = "" }: Options): string {
   const names =
@@ -102,19 +117,27 @@ export class LocalTabs implements TableOwner, RoleOwner {
   /** Absent while the page is frozen, and after close. */
   table?: Table;
   user?: string;
+  /** Why this tab can't lead, if the browser is the reason. */
+  trouble = lackOfMeans();
+  /** The former table, until the tab has read a new one. */
+  #leftTable?: Table;
+  readonly #lease: Lease;
+  /** They wait in confirmTerms(). */
+  readonly #waiters: (() => void)[] = [];
   readonly #name: string;
   readonly #roles = new Map<RoleKey, Role>();
   readonly #mailbox = new Mailbox(this);
   readonly #settings: LocalChanges;
   #hasRow: boolean;
-  /** Why this page can't elect. */
-  #refusal = platform().isShared ? "" : NEEDS_LOCKS;
   readonly #alarm = new Alarm(() => this.#tick());
   #timer?: ReturnType<typeof setTimeout>;
   /** By clock(). */
   #timerDue = Infinity;
+  /** When a timer last came late, by performance.now(). */
+  #resumedAt = -Infinity;
   readonly #shownLeaders = new Map<RoleKey, string>();
   #shownTabs = "";
+  #isShowing = false;
   #hasRead = false;
 
   constructor(owner: LocalOwner, kind: LocalKind) {
@@ -127,6 +150,8 @@ export class LocalTabs implements TableOwner, RoleOwner {
     this.#name = `baton-local/${this.partition}`;
     this.lastTerms = new LastTerms(this.#name, this, !!options.encrypt);
     this.#settings = { ...capabilities, features };
+    // With a URL, the option is about the relay's pings.
+    this.#lease = new Lease(this.isAlone ? options.failover : undefined);
     this.ready = this.#join();
     const life = {
       leave: (frozen: boolean) =>
@@ -137,7 +162,10 @@ export class LocalTabs implements TableOwner, RoleOwner {
       // WebKit drops the lock requests of a page that is closing.
       warn: () => isWebKit() && this.#hasState && this.table?.announceGoodbye(),
       restored: () => void this.#join(),
-      wake: () => void this.#join(),
+      wake: () => {
+        this.#lease.woke();
+        void this.#join();
+      },
       seen: () => void this.refresh(),
     };
     follow(life, options.lifecycle?.resignOnFreeze != false, closed);
@@ -147,15 +175,15 @@ export class LocalTabs implements TableOwner, RoleOwner {
         this.isFallback ? "replaced" : "closed",
       );
       this.#roles.forEach((role) => role.close());
+      this.#setTimer(Infinity);
     });
   }
 
   // --- for the client ---
 
   lead(name: string, run: Run, options: RoleOptions = {}): () => void {
-    if (this.#refusal) {
-      queueMicrotask(() => this.failed(failure(UNSUPPORTED, this.#refusal)));
-      return () => {};
+    if (this.trouble) {
+      queueMicrotask(() => this.#reportTrouble());
     }
     const key: RoleKey = `${(isRoleName(name) && options.per) || "user"}/${name}`;
     const role = this.#roles.get(key) ?? new Role(key, this);
@@ -206,6 +234,25 @@ export class LocalTabs implements TableOwner, RoleOwner {
   /** Resolves when the tab has written its changes, and has read the table again. */
   async refresh(): Promise<void> {
     await this.table?.sync();
+  }
+
+  /**
+   * A blocked tab can't renew its right. If it knows no rival, its terms go on
+   * unless the next reading shows an eviction. Returns a promise of that reading
+   * while such a term waits for it, and otherwise undefined.
+   */
+  confirmTerms(): Promise<void> | undefined {
+    const isInDoubt = [...this.#roles].some(
+      ([key, { isOverdue }]) => isOverdue && !this.#hasRival(key),
+    );
+    if (isInDoubt) {
+      void this.refresh();
+      return new Promise((resolve) => this.#waiters.push(resolve));
+    }
+  }
+
+  #hasRival(key: RoleKey): boolean {
+    return !!this.table?.rivals.some(({ roles }) => roles[key]);
   }
 
   /** True if any tab contends for it. */
@@ -268,14 +315,14 @@ export class LocalTabs implements TableOwner, RoleOwner {
 
   /** Passes a cloneable value to the other clients without a URL. */
   broadcast(broadcast: object): void {
-    this.#post({ broadcast });
+    this.post({ broadcast });
   }
 
-  #post(post: Post): void {
+  post(post: Post): void {
     if (this.table) {
       this.table.post(post);
-    } else if (!this.#refusal) {
-      // A commit or a sign-out may come after close().
+    } else if (!this.trouble) {
+      // The app may send while its page closes, and a commit may follow close().
       const channel = platform().channel(this.#name);
       channel.postMessage(["", post]);
       channel.close();
@@ -291,7 +338,7 @@ export class LocalTabs implements TableOwner, RoleOwner {
   forget(): void {
     this.lastTerms.forget();
     this.#erase(Infinity, this);
-    this.#post({ erases: { epoch: this.epochs.next(), user: this.user } });
+    this.post({ erases: { epoch: this.epochs.next(), user: this.user } });
   }
 
   #erase(epoch: number, tab: OfUser): void {
@@ -304,10 +351,16 @@ export class LocalTabs implements TableOwner, RoleOwner {
 
   /** Of this tab and its rivals, the oldest first. Its own may not be written yet. */
   get rows(): Row[] {
-    const { id = "", rivals = [] } = this.table ?? {};
+    const id = this.table?.id ?? "";
+    const rivals = (this.table ?? this.#leftTable)?.rivals ?? [];
     const entry = this.entry();
     const own = entry ? [{ ...entry, id, version: 0, highest: 0 }] : [];
     return [...rivals, ...own].sort((a, b) => (a.id < b.id ? -1 : 1));
+  }
+
+  /** The page is closing or freezing, and `rows` are the last ones that it knew. */
+  get isAway(): boolean {
+    return !this.table && !this.trouble && !this.owner.closed.aborted;
   }
 
   roleOf(key: RoleKey): Role | undefined {
@@ -336,6 +389,7 @@ export class LocalTabs implements TableOwner, RoleOwner {
   scoreOf({ feature, priority }: RoleOptions): number | undefined {
     const settings = this.#settings;
     if (
+      this.trouble ||
       this.owner.options.eligible?.tab == false ||
       (feature && !settings.features?.includes(feature))
     ) {
@@ -345,13 +399,23 @@ export class LocalTabs implements TableOwner, RoleOwner {
     return 2 * Math.max(-100, Math.min(rank, 100)) + +this.#isVisible;
   }
 
+  isAnswering(key: RoleKey): boolean {
+    return this.#mailbox.isAnswering(key);
+  }
+
   announce(note: TermNote): void {
     this.table?.post({ terms: [note] });
   }
 
   changed(why: string): void {
     this.owner.changed(why);
-    queueMicrotask(() => this.#show());
+    if (!this.#isShowing) {
+      this.#isShowing = true;
+      queueMicrotask(() => {
+        this.#isShowing = false;
+        this.#show();
+      });
+    }
   }
 
   failed(error: unknown): void {
@@ -375,19 +439,52 @@ export class LocalTabs implements TableOwner, RoleOwner {
       isAlone: this.isAlone,
       user: this.user,
       roles,
+      rightMs: this.#rightMs,
     };
+  }
+
+  get #rightMs(): number {
+    const { others = [], rivals = [] } = this.table ?? {};
+    const hasRival = rivals.some(({ roles }) =>
+      [...this.#roles.keys()].some((key) => roles[key]),
+    );
+    // A tab of 0.5.0 would evict this one after the usual time.
+    return others.every(({ rightMs }) => rightMs)
+      ? this.#lease.rightMs(hasRival)
+      : RIGHT_MS;
+  }
+
+  evicted(): void {
+    this.#lease.countEviction();
   }
 
   decide(reading?: Reading): void {
     const table = this.table!;
     const isFirst = !this.#hasRead;
+    const beganAt = performance.now();
+    const { leadUntil } = table.outsiders;
     this.#hasRead = true;
+    this.#setTrouble(leadUntil > beganAt ? SPLIT : lackOfMeans());
+    if (this.#leftTable) {
+      this.#leftTable = undefined;
+      this.owner.missed?.();
+    }
+    if (table != this.table) {
+      return; // the app's code has closed the client
+    }
     if (isFirst && !this.#roles.size && !table.others.length) {
       return; // nothing to decide or to show, and connect() is waiting
     }
-    let due = Infinity;
+    if (reading) {
+      this.#measurePause(reading);
+    }
+    let due = leadUntil > beganAt ? leadUntil : Infinity;
+    // A term that has lapsed begins again only with the longer lease.
+    const isTooShort =
+      reading && !reading.wasEvicted && this.#rightMs > reading.own!.rightMs!;
     for (const [key, role] of this.#roles) {
-      due = Math.min(due, role.decide(table, reading));
+      const waits = isTooShort && role.hasLapsed;
+      due = Math.min(due, role.decide(table, waits ? undefined : reading));
       if (table != this.table) {
         return; // the app's code has closed the client
       }
@@ -399,8 +496,29 @@ export class LocalTabs implements TableOwner, RoleOwner {
       .filter(([, role]) => role.candidacy?.hasEnded)
       .slice(0, -STATES_MAX)
       .forEach(([key]) => this.#roles.delete(key));
+    if (reading) {
+      const { own, until } = reading;
+      const holds = own && [...this.#roles.values()].some((one) => one.holds);
+      this.#lease.renewed(
+        holds ? { at: beganAt, until, rightMs: own.rightMs! } : undefined,
+      );
+    }
     this.#setTimer(due - performance.now());
     this.#show();
+    this.#resumeCalls();
+  }
+
+  #measurePause({ wasEvicted }: Reading): void {
+    const hasLost = [...this.#roles.values()].some(
+      ({ holds, hasLapsed }) => hasLapsed || (holds && wasEvicted),
+    );
+    if (!this.#lease.measure(hasLost)) {
+      this.failed(failure(UNAVAILABLE, TOO_BUSY));
+    }
+  }
+
+  #resumeCalls(): void {
+    this.#waiters.splice(0).forEach((resume) => resume());
     this.#mailbox.retry();
   }
 
@@ -432,9 +550,29 @@ export class LocalTabs implements TableOwner, RoleOwner {
       void this.#join();
       return;
     }
-    this.#refusal = `the browser refuses Web Locks: ${String(error)}`;
-    if (this.#roles.size) {
-      this.failed(failure(UNSUPPORTED, this.#refusal));
+    this.#setTrouble(`the browser refuses this page's locks: ${String(error)}`);
+    // The user may change the setting, and stalled storage may recover.
+    this.#setTimer(this.owner.closed.aborted ? Infinity : REJOIN_MS);
+  }
+
+  #setTrouble(trouble: string): void {
+    if (trouble != this.trouble) {
+      this.trouble = trouble;
+      // The owner may still be in its constructor.
+      queueMicrotask(() => this.owner.showTrouble?.());
+      this.#roles.forEach((role) => role.checkConditions());
+      if (this.#roles.size) {
+        this.#reportTrouble();
+      }
+    }
+  }
+
+  #reportTrouble(): void {
+    const { trouble } = this;
+    if (trouble) {
+      this.failed(
+        failure(trouble == SPLIT ? UNAVAILABLE : UNSUPPORTED, trouble),
+      );
     }
   }
 
@@ -473,8 +611,11 @@ export class LocalTabs implements TableOwner, RoleOwner {
         table.announceGoodbye();
       }
       this.table = undefined;
+      this.#leftTable = table;
       table.close({ terms, goodbye: this.#mailbox.leave() });
+      this.#lease.renewed();
       this.#setTimer(Infinity);
+      this.#resumeCalls();
     }
   }
 
@@ -496,18 +637,21 @@ export class LocalTabs implements TableOwner, RoleOwner {
   }
 
   #tick(): void {
-    const { table } = this;
     // After a pause, a term without a rival may wait for the next reading.
-    const wasPaused = clock() > this.#timerDue + RENEW_MS;
+    if (clock() > this.#timerDue + RENEW_MS) {
+      this.#resumedAt = performance.now();
+    }
+    const wasPaused = performance.now() < this.#resumedAt + RENEW_MS - 1;
     for (const [key, { lead }] of this.#roles) {
-      if (!wasPaused || candidatesOf(table?.rivals ?? [], key).length) {
+      if (!wasPaused || this.#hasRival(key)) {
         lead.check();
       }
     }
     // The terms must also end if that reading never comes.
     const leads = [...this.#roles.values()].some(({ lead }) => lead.leads);
     this.#setTimer(leads ? RENEW_MS : Infinity);
-    void this.refresh();
+    this.#resumeCalls();
+    void (this.trouble ? this.#join() : this.refresh());
   }
 
   // --- the view ---

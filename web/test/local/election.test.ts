@@ -123,20 +123,48 @@ staged(
 );
 
 staged(
-  "the visible tab takes over with the state, but not at a glance",
+  "the visible tab takes over with the state, but not at a brief switch",
   async (stage) => {
     const pages = await stage.candidates({}, HIDDEN);
-    stage.last.term.state = 1;
-    for (let turn = 0; turn < 21; turn++) {
+    const switchTabs = (ms: number) => {
       pages.forEach(({ tab }) => tab.setHidden(!tab.document.hidden));
-      await stage.pass(500);
+      return stage.pass(ms);
+    };
+    stage.last.term.state = 1;
+    for (const ms of [100, 500, 3000, 9000]) {
+      await switchTabs(ms);
+      await switchTabs(200);
     }
     assert.equal(stage.terms.length, 1);
-    await stage.pass(2000);
+    await switchTabs(11_000);
     assert.deepEqual(
       [stage.last.page == pages[1], stage.last.state],
       [true, 1],
     );
+  },
+);
+
+staged(
+  "a hand-off waits for a running request, but not forever",
+  async (stage) => {
+    for (const [workMs, outcome] of [
+      [15_000, "rows"],
+      [60_000, "UNKNOWN"],
+    ] as const) {
+      const pages = [stage.open(HIDDEN), stage.open()];
+      for (const page of pages) {
+        stage.lead(page, `${workMs}`, {}, (term) =>
+          term.respond(() => stage.pass(workMs).then(() => "rows")),
+        );
+        await stage.pass(100);
+      }
+      const ended = pages[1].tabs
+        .request({ role: `${workMs}` }, 0, { timeout: 35_000 })
+        .catch(({ status }: BatonError) => status);
+      assert.equal(await ended, outcome);
+      await stage.pass(1500);
+      assert.ok(stage.last.page == pages[1]);
+    }
   },
 );
 
@@ -151,7 +179,7 @@ staged(
     await stage.pass(100);
     let warm!: RoleTerm;
     stage.open().tabs.lead("sync", (term) => (warm = term), { warm: true });
-    await stage.pass(10_000);
+    await stage.pass(20_000);
     assert.ok(warm.epoch == 0 && stage.last.term.right());
     await warm.ready();
     assert.deepEqual([warm.state, stage.last.term.right()], ["clean", 0]);
@@ -194,59 +222,61 @@ staged(
   },
 );
 
-staged(
-  "terms never overlap under random faults",
-  async (stage) => {
-    const { random } = stage.scheduler;
-    stage.channelMs = random.pick([0, 100, 5000]);
-    stage.hasStorage = random.chance(0.5);
-    const open = () => {
-      const page = stage.open({ hidden: random.chance(0.5) });
-      stage.lead(page, "sync");
-      stage.lead(page, "database", { per: "device", warm: true });
-      return page;
-    };
-    const pages = [open(), open(), open(), open()];
-    // Without storage, only an open tab remembers an epoch, once it has heard of it.
-    stage.open();
-    const replace = async (at: number) => {
-      await stage.pass(stage.hasStorage ? 0 : stage.channelMs + 20);
-      pages[at] = open();
-    };
-    for (let step = 0; step < 60; step++) {
-      await (random.chance(0.5)
-        ? stage.pass(random.between(0, 2500))
-        : stage.scheduler.skipTasks(random.below(40)));
-      const at = random.below(pages.length);
-      const { tab, tabs } = pages[at];
-      const ms = random.between(0, 5000);
-      if (tab.responsive && !tab.leaving) {
-        await random.pick<() => unknown>([
-          () => tab.block(ms, () => undefined),
-          () => tab.block(1900, () => undefined),
-          () => tab.freeze(ms, random.chance(0.5)),
-          () => tab.setHidden(!tab.document.hidden),
-          () => void tabs.resign("sync"),
-          () => (tab.crash(), replace(at)),
-          () => (tab.close(), replace(at)),
-          () => (stage.browser.clockErrorMs += random.between(-1e6, 1e6)),
-        ])();
+for (const hasLocks of [true, false])
+  staged(
+    `terms never overlap under random faults, with${hasLocks ? "" : "out"} Web Locks`,
+    async (stage) => {
+      const { random } = stage.scheduler;
+      stage.hasLocks = hasLocks;
+      stage.channelMs = random.pick([0, 100, 5000]);
+      stage.hasStorage = random.chance(0.5);
+      const open = () => {
+        const page = stage.open({ hidden: random.chance(0.5) });
+        stage.lead(page, "sync");
+        stage.lead(page, "database", { per: "device", warm: true });
+        return page;
+      };
+      const pages = [open(), open(), open(), open()];
+      // Without storage, only an open tab remembers an epoch, once it has heard of it.
+      stage.open();
+      const replace = async (at: number) => {
+        await stage.pass(stage.hasStorage ? 0 : stage.channelMs + 20);
+        pages[at] = open();
+      };
+      for (let step = 0; step < 60; step++) {
+        await (random.chance(0.5)
+          ? stage.pass(random.between(0, 2500))
+          : stage.scheduler.skipTasks(random.below(40)));
+        const at = random.below(pages.length);
+        const { tab, tabs } = pages[at];
+        const ms = random.between(0, 5000);
+        if (tab.responsive && !tab.leaving) {
+          await random.pick<() => unknown>([
+            () => tab.block(ms, () => undefined),
+            () => tab.block(1900, () => undefined),
+            () => tab.freeze(ms, random.chance(0.5)),
+            () => tab.setHidden(!tab.document.hidden),
+            () => void tabs.resign("sync"),
+            () => (tab.crash(), replace(at)),
+            () => (tab.close(), replace(at)),
+            () => (stage.browser.clockErrorMs += random.between(-1e6, 1e6)),
+          ])();
+        }
       }
-    }
-    await stage.pass(45_000);
-    assert.equal(
-      stage.terms.filter(
-        ({ page, term }) => pages.includes(page) && term.right(),
-      ).length,
-      2,
-    );
-    assert.deepEqual(
-      pages.flatMap(({ errors }) => errors),
-      [],
-    );
-  },
-  3,
-);
+      await stage.pass(45_000);
+      assert.equal(
+        stage.terms.filter(
+          ({ page, term }) => pages.includes(page) && term.right(),
+        ).length,
+        2,
+      );
+      assert.deepEqual(
+        pages.flatMap(({ errors }) => errors),
+        [],
+      );
+    },
+    3,
+  );
 
 staged(
   "a request waits for a holder and its handler, and runs once",
@@ -304,23 +334,6 @@ staged("messages keep their order, and a term fences them", async (stage) => {
     [[3, "sync", term.epoch]],
   );
 });
-
-staged(
-  "a page without Web Locks reports that, and never leads",
-  async (stage) => {
-    const refuse = () => Promise.reject(new DOMException("", "SecurityError"));
-    for (const locks of [undefined, { request: refuse, query: refuse }]) {
-      const [{ errors }] = await stage.candidates({
-        globals: { navigator: { locks } },
-      });
-      assert.deepEqual(
-        errors.map((error) => (error as BatonError).status),
-        ["UNSUPPORTED"],
-      );
-    }
-    assert.equal(stage.terms.length, 0);
-  },
-);
 
 test("the clients of a Node.js process elect, and leave no timer", async (t) => {
   const timers = () =>
@@ -434,3 +447,34 @@ staged("a stored state waits for its user's next term", async (stage) => {
     ["none", "none", 0, 1, "none", "none"],
   );
 });
+
+staged(
+  "a page that returns from the cache learns of the gap",
+  async (stage) => {
+    const [cached, other] = [stage.open(), stage.open()];
+    await stage.pass(100);
+    cached.tab.freeze(2000, true);
+    await stage.pass(3000);
+    assert.deepEqual([cached.gaps.length, other.gaps.length], [1, 0]);
+  },
+);
+
+staged(
+  "a closing page's messages reach all tabs, and a role",
+  async (stage) => {
+    const [leader] = await stage.candidates({});
+    const { tab, tabs } = stage.open();
+    await stage.pass(100);
+    tab.events.addEventListener("pagehide", () => void tabs.send("all", 1));
+    tab.document.addEventListener(
+      "visibilitychange",
+      () => void tabs.send({ role: "sync" }, 2),
+    );
+    tab.close();
+    await stage.pass(100);
+    assert.deepEqual(
+      leader.messages.map(({ data }) => data),
+      [1, 2],
+    );
+  },
+);

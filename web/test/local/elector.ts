@@ -11,6 +11,7 @@ export function elector(
   const errors: unknown[] = [];
   const leaders: Leader[] = [];
   const messages: Message[] = [];
+  const gaps: true[] = [];
   const owner = {
     options,
     device: "here",
@@ -19,8 +20,9 @@ export function elector(
     changed: () => undefined,
     failed: (error: unknown) => errors.push(error),
     showLeader: (leader: Leader) => leaders.push(leader),
+    missed: () => gaps.push(true),
     deliver: (message: Message) => messages.push(message),
   };
   const tabs = new LocalTabs(owner, kind);
-  return { tabs, errors, leaders, messages, close: () => end.abort() };
+  return { tabs, errors, leaders, messages, gaps, close: () => end.abort() };
 }

@@ -43,6 +43,8 @@ export class Stage {
   /** The channel's messages take up to so long. */
   channelMs = 0;
   hasStorage = true;
+  /** False: the pages have no HTTPS. */
+  hasLocks = true;
   posts = 0;
 
   constructor(readonly scheduler: Scheduler) {
@@ -74,6 +76,9 @@ export class Stage {
     };
     if (!this.hasStorage) {
       all.localStorage = undefined;
+    }
+    if (!this.hasLocks) {
+      all.navigator = {};
     }
     // The locks have their source of tasks already, so this slows only channels.
     const source = tab.taskSource.bind(tab);

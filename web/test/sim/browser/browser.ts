@@ -26,7 +26,8 @@ export class Browser {
   readonly tabs: Tab[] = [];
   readonly workers: WorkerRealm[] = [];
   readonly channels = new Set<SimBroadcastChannel>();
-  readonly locks = new LockTable();
+  /** The lock manager that a new page or frame gets. */
+  locks = new LockTable();
   readonly localStorage: LocalStorage;
   readonly disk: Disk;
   readonly network: Network;
@@ -58,6 +59,14 @@ export class Browser {
       [...this.tabs, ...this.workers].forEach((realm) =>
         realm.post(() => realm.fire(state)),
       );
+    }
+  }
+
+  /** As in Chromium when the site's data is cleared: open pages keep their locks. */
+  replaceLockManager(): void {
+    this.locks = new LockTable();
+    for (const tab of this.tabs) {
+      tab.taskSource()(() => tab.fire("storage", { key: null }));
     }
   }
 

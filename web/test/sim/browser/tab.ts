@@ -2,10 +2,23 @@
 import type { Task } from "../scheduler.js";
 import type { Browser } from "./browser.js";
 import { SimEventTarget } from "./events.js";
+import { SimLockManager } from "./locks.js";
 import { Realm } from "./realm.js";
 
 class SimDocument extends SimEventTarget {
   hidden = false;
+  readonly documentElement = { append: () => undefined };
+
+  constructor(private readonly tab: Tab) {
+    super();
+  }
+
+  /** Only for an empty frame, of which the library needs only the locks. */
+  createElement(): object {
+    const locks = new SimLockManager(this.tab.browser.locks, this.tab);
+    const contentWindow = { navigator: { locks } };
+    return { style: {}, contentWindow, remove: () => undefined };
+  }
 
   get visibilityState(): DocumentVisibilityState {
     return this.hidden ? "hidden" : "visible";
@@ -13,7 +26,7 @@ class SimDocument extends SimEventTarget {
 }
 
 export class Tab extends Realm {
-  readonly document = new SimDocument();
+  readonly document: SimDocument = new SimDocument(this);
   /** Runs in the page's last task before a pause. */
   beforePause?: Task;
   /** True from the start of close() or freeze() to its last event. */

@@ -1,0 +1,143 @@
+/* A substitute for Web Locks in IndexedDB, for pages without HTTPS. It does only
+ * what table.ts needs: each exclusive lock has a name of its own.
+ *
+ * Each held lock is a key. Transactions run in one order for all tabs, so a query
+ * shows all locks at one instant. Nothing releases the locks of a crashed tab. So a
+ * key begins with the time of its last refresh, and expires. */
+import { randomName } from "../bytes.js";
+import { Database } from "../storage/database.js";
+import type { Locks } from "./platform.js";
+
+const REFRESH_MS = 30_000;
+/* Longer than a refresh and the longest right together. The wall clock is safe
+ * here, because a jump forward also ends each right (tab/clock.ts). */
+const EXPIRY_MS = 180_000;
+
+type Key = [refreshedAt: number, id: string, name: string, mode: LockMode];
+
+interface Lock {
+  readonly id: string;
+  readonly name: string;
+  readonly mode: LockMode;
+  /** Absent until a transaction stores it. */
+  key?: Key;
+  grant(): void;
+  fail(error: unknown): void;
+}
+
+export class StoredLocks implements Locks {
+  readonly #database = new Database("baton-locks", ["locks"]);
+  /** This page's locks, by their ids. */
+  readonly #held = new Map<string, Lock>();
+  readonly #waiting = new Set<Lock>();
+  /** All keys, as the last transaction has left them. */
+  #keys: Key[] = [];
+  /** The ids of this page's lost locks, while storage still has their keys. */
+  #lost = new Set<string>();
+  #timer?: ReturnType<typeof setTimeout>;
+
+  async query(): Promise<LockManagerSnapshot> {
+    await this.#transact();
+    return { held: this.#keys.map(([, , name, mode]) => ({ name, mode })) };
+  }
+
+  async request(
+    name: string,
+    { mode = "exclusive", signal, steal }: LockOptions,
+    granted: () => unknown,
+  ): Promise<unknown> {
+    if (steal) {
+      await this.#transact(this.#keys.filter((key) => key[2] == name));
+      return granted();
+    }
+    signal?.throwIfAborted();
+    return new Promise((resolve, reject) => {
+      const fail = (error: unknown) => (this.#release(lock), reject(error));
+      const abort = () => fail(signal!.reason);
+      const grant = async () => {
+        if (this.#held.has(lock.id)) {
+          signal?.removeEventListener("abort", abort);
+          resolve(await granted());
+          this.#release(lock);
+        }
+      };
+      const lock: Lock = {
+        id: randomName(),
+        name,
+        mode,
+        grant: () => void grant().catch(fail),
+        fail,
+      };
+      signal?.addEventListener("abort", abort);
+      this.#waiting.add(lock);
+      this.#admit();
+    });
+  }
+
+  /** Stores the waiting locks that no exclusive lock is in the way of. */
+  #admit(): void {
+    for (const lock of this.#waiting) {
+      const isTaken = this.#keys.some(
+        ([, , name, mode]) => name == lock.name && mode == "exclusive",
+      );
+      if (!isTaken) {
+        this.#waiting.delete(lock);
+        this.#held.set(lock.id, lock);
+        this.#transact().then(lock.grant, lock.fail);
+      }
+    }
+  }
+
+  #release(lock: Lock): void {
+    this.#waiting.delete(lock);
+    if (this.#held.delete(lock.id) && lock.key) {
+      // If this fails, the key expires, or a rival evicts it.
+      this.#transact([lock.key]).catch(() => undefined);
+    }
+  }
+
+  /** Deletes those keys, stores this page's new locks, and reads all keys. */
+  async #transact(deleted: Key[] = []): Promise<void> {
+    let stored: Lock[] = [];
+    const [before, after] = await this.#database.transact<[Key[], Key[]]>(
+      (table) => {
+        const now = Date.now();
+        stored = [...this.#held.values()].filter(({ key }) => key);
+        table.delete(IDBKeyRange.upperBound([now - EXPIRY_MS]));
+        deleted.forEach((key) => table.delete(key));
+        const found = table.getAllKeys();
+        this.#held.forEach((lock) => this.#store(table, lock, now));
+        return [found, table.getAllKeys()];
+      },
+    );
+    // A refresh may have brought a lost lock back, so only the earlier keys count.
+    const kept = new Set(before.map(([, id]) => id));
+    const lost = stored.filter(({ id }) => !kept.has(id));
+    lost.forEach((lock) => lock.fail(new DOMException("", "AbortError")));
+    lost.forEach(({ id }) => this.#lost.add(id));
+    this.#lost = new Set(
+      after.map(([, id]) => id).filter((id) => this.#lost.has(id)),
+    );
+    this.#keys = after.filter(([, id]) => !this.#lost.has(id));
+    this.#admit();
+    this.#refreshLater();
+  }
+
+  #store(table: IDBObjectStore, lock: Lock, now: number): void {
+    if (!lock.key || Math.abs(now - lock.key[0]) >= REFRESH_MS) {
+      if (lock.key) {
+        table.delete(lock.key);
+      }
+      lock.key = [now, lock.id, lock.name, lock.mode];
+      table.put(0, lock.key);
+    }
+  }
+
+  #refreshLater(): void {
+    clearTimeout(this.#timer);
+    if (this.#held.size) {
+      const refresh = () => this.#transact().catch(() => this.#refreshLater());
+      this.#timer = setTimeout(() => void refresh(), REFRESH_MS);
+    }
+  }
+}
