@@ -90,5 +90,5 @@ export async function startApp(stage, files = {}) {
       route: () => stage.lab.relayUrl("r2"),
       ...options,
     });
-  return { origin: site.origin, relay: site.relay, open, same, client };
+  return { site, origin: site.origin, relay: site.relay, open, same, client };
 }

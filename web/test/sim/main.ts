@@ -18,6 +18,8 @@ Runs the seeds, and groups their failures. A single seed prints its log.
   --beside FILE    a released library, which tabs load until their browser's upgrade
   --roles          adds named roles, and clients without a URL
   --bursts         adds many writes and messages at once, contended updates, and cursors
+  --slow-apps      with --roles: some local terms begin with a task that blocks for seconds
+  --no-locks       the browsers have no Web Locks, as without HTTPS; add --without busy-disk
   --webkit         the browsers name WebKit, where a paused tab holds up storage;
                    add --without freeze-for-good
   --without A,B    skips these faults; a seed's other steps stay
@@ -53,6 +55,8 @@ function readArguments() {
         webkit: flag,
         roles: flag,
         bursts: flag,
+        "slow-apps": flag,
+        "no-locks": flag,
         isolated: flag,
       },
     });
@@ -100,6 +104,10 @@ function countsOf({
     ...(options.roles && {
       "terms of roles": roleTerms.length,
       "passed states": roleTerms.filter(({ got }) => got).length,
+      "finished tasks": roleTerms.filter(({ task }) => task == "done").length,
+      "interrupted tasks": roleTerms.filter(({ task }) => task == "lost")
+        .length,
+      "longer leases": roleTerms.filter(({ leaseMs }) => leaseMs).length,
       "handled requests": roleRequests.filter(({ handledBy }) => handledBy)
         .length,
     }),
@@ -139,6 +147,8 @@ async function runSeed(seed: number): Promise<History> {
     released,
     isWebKit: options.webkit,
     hasRoles: options.roles,
+    hasSlowApps: options["slow-apps"],
+    lacksLocks: options["no-locks"],
   };
   const [failure] = options.shrink ? counted(await simulate(run)) : [];
   if (failure) {

@@ -9,6 +9,7 @@ import type { Call } from "./history.js";
 import type { Library } from "./library.js";
 import { LocalClient } from "./local-client.js";
 import { DEVICE_ROLE, Role, ROLES } from "./role.js";
+import { noteRight } from "./rules/roles.js";
 import { ROOM_PREFIX } from "./server/cluster.js";
 import { makeToken } from "./server/tokens.js";
 import type { Profile, World } from "./world.js";
@@ -186,6 +187,11 @@ export class Page {
     for (const record of [...history.terms, ...history.roleTerms]) {
       if (record.client.page == this) {
         record.rightUntil = scheduler.now + record.term.right();
+      }
+    }
+    for (const record of history.roleTerms) {
+      if (record.client.page == this) {
+        noteRight(record, record.rightUntil - scheduler.now);
       }
     }
   }

@@ -1,7 +1,7 @@
 /* A client's use of one role. It contends, answers and asks, and records that. */
 import type { Baton, RoleTarget, Room, Term } from "./api.js";
 import { Client } from "./client.js";
-import type { Call, TermRecord } from "./history.js";
+import { seconds, type Call, type TermRecord } from "./history.js";
 import type { LocalClient } from "./local-client.js";
 import { checkHandler } from "./rules/requests.js";
 import { stillLeads } from "./rules/rights.js";
@@ -11,6 +11,8 @@ import type { Election } from "./server/election.js";
 export const DEVICE_ROLE = "database";
 /** "user" is among them only without a URL. With one, Client leads it. */
 export const ROLES = ["sync", DEVICE_ROLE, "user"];
+/** With slow apps, each term of the device's role first blocks for up to so long. */
+export const SLOW_START_MS = 6000;
 /* An answer takes a while, so that terms end meanwhile. */
 const ANSWER_MS = 20;
 /* After resign(), a tab is no candidate for so long. */
@@ -29,6 +31,10 @@ export interface RoleTerm extends TermRecord {
   /** The state that it began with, and the one that it set. */
   got?: string;
   state: string;
+  /** The outcome of its slow start, if it had one. */
+  task?: "running" | "done" | "lost";
+  /** Its longest right, if that was longer than usual. */
+  leaseMs?: number;
 }
 
 export interface RoleRequest {
@@ -58,6 +64,7 @@ export class Role {
   /** Of its last `leader` event. */
   shownEpoch = 0;
   #stop?: () => void;
+  #startMs?: number;
 
   constructor(
     readonly client: Client | LocalClient,
@@ -216,5 +223,32 @@ export class Role {
     });
     checkRoleBegins(world, record);
     world.history.roleTerms.push(record);
+    if (world.startsSlowly && this.name == DEVICE_ROLE) {
+      this.#startSlowly(record);
+    }
+  }
+
+  /** The task counts only if the term still has its right afterwards. */
+  #startSlowly(record: RoleTerm): void {
+    const { page } = this.client;
+    const { tab, world } = page;
+    const ms = (this.#startMs ??= world.scheduler.random.between(
+      500,
+      SLOW_START_MS,
+    ));
+    const finish = () => {
+      record.task = record.term.right() ? "done" : "lost";
+      page.log(`its task is ${record.task}`);
+    };
+    const begin = () => {
+      if (tab.leaving) {
+        tab.setTimer(begin, 1);
+      } else if (!record.term.signal.aborted) {
+        page.log(`computes for ${seconds(ms)}`);
+        tab.block(ms, finish);
+      }
+    };
+    record.task = "running";
+    tab.post(begin);
   }
 }

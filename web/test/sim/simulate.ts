@@ -3,6 +3,7 @@ import type { History } from "./history.js";
 import type { Library } from "./library.js";
 import type { Step } from "./plan.js";
 import { Random } from "./random.js";
+import { SLOW_START_MS } from "./role.js";
 import { checkActivities } from "./rules/activities.js";
 import {
   checkCallsEnded,
@@ -17,7 +18,7 @@ import {
 } from "./rules/messages.js";
 import { checkAnswers } from "./rules/requests.js";
 import { checkLeaders } from "./rules/rights.js";
-import { checkHolders, watchVacancies } from "./rules/roles.js";
+import { checkHolders, checkTasks, watchVacancies } from "./rules/roles.js";
 import type { Rule } from "./rules/rule.js";
 import {
   checkAppends,
@@ -27,22 +28,22 @@ import {
   checkWriteEffects,
 } from "./rules/writes.js";
 import { Scheduler, type Log } from "./scheduler.js";
-import { World } from "./world.js";
+import { World, type Traits } from "./world.js";
 
 /* Guarantee 90: calls succeed 30 s after the last fault, and 15 s later for a
  * relay that stays broken. */
 const PROGRESS_MS = 45_000;
+/* Each tab may lose a few attempts, and may have resigned before. */
+const TASKS_MS = 120_000;
 /* Long enough for a lost session and an offline device to show. */
 const QUIET_MS = 6000;
 const POLL_MS = 1000;
 
-export interface Run {
+export interface Run extends Traits {
   seed: number;
   plan: Step[];
   library: Library;
   released?: Library;
-  isWebKit?: boolean;
-  hasRoles?: boolean;
   logger?: (scheduler: Scheduler) => Log;
 }
 
@@ -72,9 +73,13 @@ function judge(world: World, rules: Rule[]): void {
 }
 
 /** Gives the library the promised time to satisfy the rules. */
-async function eventually(world: World, rules: Rule[]): Promise<void> {
+async function eventually(
+  world: World,
+  rules: Rule[],
+  withinMs = PROGRESS_MS,
+): Promise<void> {
   const { scheduler } = world;
-  const deadline = scheduler.now + PROGRESS_MS;
+  const deadline = scheduler.now + withinMs;
   for (let ms = POLL_MS; scheduler.now < deadline; ms *= 1.5) {
     await scheduler.sleep(Math.min(ms, deadline - scheduler.now + 1));
     if (rules.every((rule) => rule(world).next().done)) {
@@ -141,6 +146,11 @@ async function script(
   );
   announce("the faults are over");
   await scheduler.sleep(QUIET_MS);
+  if (world.traits.hasSlowApps) {
+    await eventually(world, [checkTasks], TASKS_MS);
+    world.startsSlowly = false;
+    await scheduler.sleep(SLOW_START_MS + QUIET_MS);
+  }
   await eventually(world, [
     checkCallsEnded,
     checkStatuses,
@@ -213,26 +223,18 @@ export async function simulate({
   plan,
   library,
   released,
-  isWebKit,
-  hasRoles,
   logger,
+  ...traits
 }: Run): Promise<History> {
   const random = new Random(seed);
   const scheduler = new Scheduler(new Random(random.uint32()));
   scheduler.log = logger?.(scheduler);
-  const world = new World(
-    scheduler,
-    random,
-    library,
-    released,
-    isWebKit,
-    hasRoles,
-  );
+  const world = new World(scheduler, random, library, released, traits);
   const uncaught = (error: unknown) => recordUncaught(world, error);
   process.on("unhandledRejection", uncaught).on("uncaughtException", uncaught);
   try {
     poll(world);
-    if (hasRoles) {
+    if (traits.hasRoles) {
       watchVacancies(world);
     }
     if (!(await scheduler.run(script(world, plan, random)))) {

@@ -32,12 +32,23 @@ export interface Profile {
   releasedShare: number;
 }
 
+/** What a run has in addition to the usual apps and browsers. */
+export interface Traits {
+  isWebKit?: boolean;
+  lacksLocks?: boolean;
+  hasRoles?: boolean;
+  hasSlowApps?: boolean;
+}
+
 export class World {
   readonly history = new History();
   readonly cluster: Cluster;
   readonly relays: Relay[];
   readonly profiles: Profile[];
   readonly hasRoom: boolean;
+  readonly hasRoles: boolean;
+  /** New terms of the slow role begin with a long task. */
+  startsSlowly: boolean;
   /** The relays as the app's current version lists them. */
   urls: string | string[];
   /** All faults that end have ended by this time. */
@@ -48,9 +59,11 @@ export class World {
     random: Random,
     readonly library: Library,
     readonly released?: Library,
-    readonly isWebKit?: boolean,
-    readonly hasRoles = false,
+    readonly traits: Traits = {},
   ) {
+    const { hasRoles = false, hasSlowApps = false } = traits;
+    this.hasRoles = hasRoles;
+    this.startsSlowly = hasSlowApps;
     this.cluster = new Cluster(scheduler, random.pick([4, 256, 256, 256]));
     this.relays = ["r1", "r2"].map((name) => new Relay(this.cluster, name));
     this.urls = random.pick(RELAY_LISTS);
@@ -146,7 +159,8 @@ export class World {
     const { scheduler, library, released } = this;
     const machine = {
       name,
-      isWebKit: this.isWebKit,
+      isWebKit: this.traits.isWebKit,
+      lacksLocks: this.traits.lacksLocks,
       hasSharedWorker: random.chance(0.6),
       latencyMs: random.pick([1, 10, 60]),
       commitMs: random.pick([1, 5, 25]),

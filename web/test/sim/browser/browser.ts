@@ -14,6 +14,7 @@ export interface BrowserSettings {
   name: string;
   hasSharedWorker: boolean;
   isWebKit?: boolean;
+  lacksLocks?: boolean;
   latencyMs: number;
   commitMs: number;
 }
@@ -22,6 +23,7 @@ export class Browser {
   readonly name: string;
   readonly hasSharedWorker: boolean;
   readonly userAgent: string;
+  readonly lacksLocks: boolean;
   /** Both lists include those that have ended. */
   readonly tabs: Tab[] = [];
   readonly workers: WorkerRealm[] = [];
@@ -43,6 +45,7 @@ export class Browser {
   ) {
     this.name = settings.name;
     this.hasSharedWorker = settings.hasSharedWorker;
+    this.lacksLocks = !!settings.lacksLocks;
     this.userAgent = settings.isWebKit
       ? "Mozilla/5.0 (Macintosh) AppleWebKit/605.1.15 Safari/605.1.15"
       : "Mozilla/5.0 (X11; Linux x86_64) AppleWebKit/537.36 Chrome/156";

@@ -94,7 +94,7 @@ function randomness(realm: Realm): Globals {
 }
 
 function communication(
-  { network, channels, locks, userAgent }: Browser,
+  { network, channels, locks, lacksLocks, userAgent }: Browser,
   realm: Realm,
 ): Globals {
   return {
@@ -108,7 +108,7 @@ function communication(
       network.fetch(realm, String(url), init),
     navigator: {
       userAgent,
-      locks: new SimLockManager(locks, realm),
+      locks: lacksLocks ? undefined : new SimLockManager(locks, realm),
       get onLine() {
         return network.state != "offline";
       },

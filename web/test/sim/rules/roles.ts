@@ -1,13 +1,21 @@
 /* The terms of named and local roles (guarantees 103 to 106, and 108). */
 import type { Tab } from "../browser/tab.js";
 import { seconds } from "../history.js";
-import { areRivals, type Role, type RoleTerm } from "../role.js";
+import {
+  areRivals,
+  DEVICE_ROLE,
+  SLOW_START_MS,
+  type Role,
+  type RoleTerm,
+} from "../role.js";
 import type { World } from "../world.js";
 import { stillLeads } from "./rights.js";
 import type { Violations } from "./rule.js";
 
 /* Guarantee 105. It also bounds how long an event in a tab has effects. */
 const VACANT_MS = 3000;
+/* A local right, unless its tab has overrun one. */
+const RIGHT_MS = 1700;
 const POLL_MS = 100;
 /* Tabs that run have heard of each other by then. */
 const NEWS_MS = 100;
@@ -130,6 +138,32 @@ export function checkRoleEnds({ history }: World, record: RoleTerm): void {
   }
 }
 
+/** How much longer than usual the right of a role's last terms has been. */
+function extraLeaseMs(role: Role): number {
+  const { history, scheduler } = role.client.page.world;
+  const extras = history.roleTerms
+    .filter(
+      ({ scope, rightUntil }) =>
+        scope == role.scope && rightUntil + VACANT_MS > scheduler.now,
+    )
+    .map(({ leaseMs = RIGHT_MS }) => leaseMs - RIGHT_MS);
+  return Math.max(0, ...extras);
+}
+
+/** A tab may have a longer lease only after it has been paused for most of one. */
+export function noteRight(record: RoleTerm, rightMs: number): void {
+  const { tab, world, openedAt } = record.client.page;
+  if (!record.role.election && rightMs > RIGHT_MS) {
+    record.leaseMs = Math.max(record.leaseMs ?? 0, rightMs);
+    if (tab.resumedAt == openedAt && !world.traits.lacksLocks) {
+      world.history.fail(
+        "holders: a lease is longer without a reason",
+        record.client.name,
+      );
+    }
+  }
+}
+
 /** Checks during all faults that each local role gets a holder in time. */
 export function watchVacancies({ history, scheduler }: World): void {
   const heldAt = new Map<Role, number>();
@@ -149,7 +183,7 @@ export function watchVacancies({ history, scheduler }: World): void {
         role.cooldownEnd,
         ...rivalsOf(role).map((rival) => changedAt(rival.client.page.tab)),
       );
-      if (scheduler.now > since + VACANT_MS) {
+      if (scheduler.now > since + VACANT_MS + extraLeaseMs(role)) {
         history.fail(
           "holders: a local role stays vacant",
           `${client.name} has waited for ${scope} since ${seconds(since)}`,
@@ -159,6 +193,25 @@ export function watchVacancies({ history, scheduler }: World): void {
     scheduler.after(POLL_MS, poll);
   };
   poll();
+}
+
+/** Without faults, the holder of each slow role finishes its task. */
+export function* checkTasks({ history, scheduler }: World): Violations {
+  for (const role of history.roles) {
+    const { client, name, contends } = role;
+    const isWorking =
+      client.page.tab.state == "paused" &&
+      history.roleTerms.some(
+        (one) =>
+          one.role == role &&
+          one.task == "running" &&
+          one.at + SLOW_START_MS + VACANT_MS > scheduler.now,
+      );
+    const waits = name == DEVICE_ROLE && contends && (client.live || isWorking);
+    if (waits && role.holderAt()?.task != "done") {
+      yield ["tasks: a slow start never finishes", role.client.name];
+    }
+  }
 }
 
 /** Without faults, each role has a holder, and all tabs know that. */
