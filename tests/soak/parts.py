@@ -19,7 +19,8 @@ COVERED_SECONDS = 500
 # The browser simulator reports only at its end, so Ctrl-C loses one slice.
 WEB_SLICE_SECONDS = 20
 WEB_SLICE_SEEDS = 10000
-WEB_MODES = ('', '--roles', '--bursts')
+WEB_MODES = ('', '--roles', '--bursts', '--roles --slow-apps',
+             '--roles --no-locks --without busy-disk')
 FAULT_MODES = ('', '--users 3 --workers', '--lasting', '--pages chromium',
                '--nodes 5 --tls')
 # A shorter run of faults is often undecided, because too little happens.

@@ -14,6 +14,7 @@ import { clock } from "../tab/clock.js";
 import { parseJson, toUtf8 } from "../bytes.js";
 import type { Ask } from "../host/protocol.js";
 import { Job, type Run } from "./job.js";
+import { Overruns } from "./overruns.js";
 import { failure } from "../errors.js";
 import type {
   BatonError,
@@ -43,6 +44,8 @@ export interface Owner {
   readonly hasLateTimers: boolean;
   /** With the option `encrypt`, a goodbye needs term.state in advance. */
   readonly cipher?: { prepare(): void };
+  /** A local election lengthens the lease of a tab that overruns it. */
+  readonly adaptsLease?: boolean;
   /** Why a right runs out if nothing renews it, as for Lead.end(). */
   readonly lapse: [string, EndReason];
   ask(frame: Ask): Promise<unknown>;
@@ -118,6 +121,9 @@ export class Lead {
   readonly #level: number;
   readonly #above?: Lead;
   readonly #jobs = new Set<Job>();
+  readonly #overruns = new Overruns();
+  /** The start of the term, by performance.now(). */
+  #enteredAt = 0;
   /** The offer that waits for warm code. */
   #offer = 0;
   /** The relay was told that the tab has no work for this scope. */
@@ -274,6 +280,7 @@ export class Lead {
             ],
     };
     this.leads = true;
+    this.#enteredAt = performance.now();
     this.epoch = epoch;
     this.owner.changed(`leads ${this.name}, epoch ${epoch}`);
     this.#jobs.forEach((job) => this.leads && !job.rests && job.start());
@@ -299,10 +306,18 @@ export class Lead {
   end(sentence: string, why?: EndReason): void {
     if (this.leads) {
       this.leads = false;
+      const tooBusy = this.#overruns.count(
+        this.name,
+        performance.now() - this.#enteredAt,
+        this.#left(0) <= 0 && !this.owner.adaptsLease,
+      );
       const text = `doesn't lead ${this.name} any more: ${sentence}`;
       const reason = new DOMException(`this tab ${text}`, "AbortError");
       this.#jobs.forEach((job) => job.stop(why, reason));
       this.owner.changed(text);
+      if (tooBusy) {
+        this.owner.failed(tooBusy);
+      }
     }
   }
 

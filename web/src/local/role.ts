@@ -93,6 +93,7 @@ interface Work {
 export class Role implements Owner {
   readonly lead: Lead;
   readonly hasLateTimers = false;
+  readonly adaptsLease = true;
   readonly lapse: Owner["lapse"] = [
     "it was blocked or asleep for too long",
     "silent",

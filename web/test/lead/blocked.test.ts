@@ -10,7 +10,7 @@ import {
   STALE_EPOCH,
 } from "../../src/wire/wire.js";
 import { pass, settle } from "../kit.js";
-import { baton, open, relay, useRelay } from "../page.js";
+import { baton, collect, open, relay, useRelay } from "../page.js";
 
 useRelay();
 
@@ -97,4 +97,33 @@ test("a message doesn't enter a connection that may have ended meanwhile", async
     relay.lines.map(({ got }) => got.filter(({ send }) => send).length),
     [1, 1],
   );
+});
+
+/** Runs one term for each pause, which begins `afterMs` into it. Returns the errors. */
+async function overrun(pausesMs: number[], afterMs = 0): Promise<unknown[]> {
+  await open();
+  const errors = collect("error");
+  let terms = 0;
+  baton.lead("user", () => void terms++);
+  for (const [n, pauseMs] of pausesMs.entries()) {
+    relay.ping(0, 0);
+    await settle();
+    relay.grant(LEVEL_GROUP, n + 1, afterMs + 3000);
+    await settle();
+    await pass(afterMs, 1000);
+    mock.timers.setTime(Date.now() + pauseMs);
+    await pass(4000);
+    assert.equal(terms, n + 1);
+  }
+  return errors;
+}
+
+test("a tab that keeps blocking beyond its right is told once", async () => {
+  const errors = await overrun([3100, 8000, 4000, 4000]);
+  assert.equal(errors.length, 1);
+  assert.match(String(errors[0]), /keeps losing "user".*failover/);
+});
+
+test("terms that end in time aren't blamed on the tab", async () => {
+  assert.deepEqual(await overrun([4000, 4000, 0, 0, 0, 4000]), []);
 });

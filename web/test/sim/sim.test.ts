@@ -111,6 +111,12 @@ test("a saved write may replace one that a closing page has only sent", () =>
 test("roles break no rule while tabs block and the network goes", () =>
   assertPasses("--roles", "--only", "block,offline", 9, 10, 11, 13));
 
+test("slow apps finish their work", () =>
+  assertPasses("--roles", "--slow-apps", "1-2"));
+
+test("roles break no rule without Web Locks", () =>
+  assertPasses("--roles", "--no-locks", "--without", "busy-disk", "1-2"));
+
 test("a tab takes no request to a role after the end of its lead()", () =>
   assertPasses(
     "--roles",
