@@ -23,6 +23,10 @@ import type { Scope, Transport, WebSocketClass } from "../types.js";
 
 /* a busy machine may take this long to start a worker */
 const WORKER_MS = 10_000;
+/* Without Web Locks, a tab asks a quiet worker for a sign of life this often. */
+const PROBE_MS = 2_000;
+/* The answer to a single probe may still wait behind a long task of this page. */
+const PROBES_MAX = 3;
 /* Firefox connects new ports to a worker that has crashed, and never answers. */
 const RESTARTS = !/Firefox/.test(globalThis.navigator?.userAgent);
 
@@ -142,10 +146,22 @@ function worker(
       look({ signal: gone.signal });
     }
   };
-  const poll = setInterval(() => look({ ifAvailable: true }), WORKER_MS);
+  /** The probe periods since the worker's last message. */
+  let quiet = -Infinity;
+  const probe = () => {
+    if (++quiet > PROBES_MAX + 1) {
+      fail(RESTARTS);
+    } else if (quiet > 1) {
+      port.postMessage({ alarm: 1 } satisfies ToHost);
+    }
+  };
+  const poll = globalThis.navigator?.locks
+    ? setInterval(() => look({ ifAvailable: true }), WORKER_MS)
+    : setInterval(probe, PROBE_MS);
   shared.onerror = () => fail();
   port.onmessage = ({ data }: { data: ToTab }) => {
     clearTimeout(timer);
+    quiet = 0;
     if (data.lock) {
       lock = data.lock;
       watch();

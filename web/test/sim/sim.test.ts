@@ -114,8 +114,8 @@ test("roles break no rule while tabs block and the network goes", () =>
 test("slow apps finish their work", () =>
   assertPasses("--roles", "--slow-apps", "1-2"));
 
-test("roles break no rule without Web Locks", () =>
-  assertPasses("--roles", "--no-locks", "--without", "busy-disk", "1-2"));
+test("without Web Locks, tabs replace a crashed SharedWorker", () =>
+  assertPasses("--roles", "--no-locks", "--without", "busy-disk", 9000004));
 
 test("a tab takes no request to a role after the end of its lead()", () =>
   assertPasses(
