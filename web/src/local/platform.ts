@@ -10,6 +10,8 @@ export interface Locks {
     granted: () => unknown,
   ): Promise<unknown>;
   query(): Promise<LockManagerSnapshot>;
+  /** A crashed tab's locks stay held. */
+  readonly outlastCrashes?: boolean;
 }
 
 export interface Channel {

@@ -7,11 +7,14 @@
 import { randomName } from "../bytes.js";
 import { Database } from "../storage/database.js";
 import type { Locks } from "./platform.js";
+import { EVICT_MS } from "./protocol.js";
 
 const REFRESH_MS = 30_000;
-/* Longer than a refresh and the longest right together. The wall clock is safe
- * here, because a jump forward also ends each right (tab/clock.ts). */
+/* Longer than a refresh and the longest right together. */
 const EXPIRY_MS = 180_000;
+/* A key may only seem expired because the clock was set. A leader refreshes its
+ * keys within this time. */
+const GRACE_MS = EVICT_MS;
 
 type Key = [refreshedAt: number, id: string, name: string, mode: LockMode];
 
@@ -26,6 +29,7 @@ interface Lock {
 }
 
 export class StoredLocks implements Locks {
+  readonly outlastCrashes = true;
   readonly #database = new Database("baton-locks", ["locks"]);
   /** This page's locks, by their ids. */
   readonly #held = new Map<string, Lock>();
@@ -34,6 +38,8 @@ export class StoredLocks implements Locks {
   #keys: Key[] = [];
   /** The ids of this page's lost locks, while storage still has their keys. */
   #lost = new Set<string>();
+  /** When this page first saw each expired key, by its text and performance.now(). */
+  #expiredAt = new Map<string, number>();
   #timer?: ReturnType<typeof setTimeout>;
 
   async query(): Promise<LockManagerSnapshot> {
@@ -98,13 +104,15 @@ export class StoredLocks implements Locks {
 
   /** Deletes those keys, stores this page's new locks, and reads all keys. */
   async #transact(deleted: Key[] = []): Promise<void> {
+    const expired = this.#keys.filter(
+      (key) => performance.now() >= this.#endOfGrace(key),
+    );
     let stored: Lock[] = [];
     const [before, after] = await this.#database.transact<[Key[], Key[]]>(
       (table) => {
         const now = Date.now();
         stored = [...this.#held.values()].filter(({ key }) => key);
-        table.delete(IDBKeyRange.upperBound([now - EXPIRY_MS]));
-        deleted.forEach((key) => table.delete(key));
+        [...deleted, ...expired].forEach((key) => table.delete(key));
         const found = table.getAllKeys();
         this.#held.forEach((lock) => this.#store(table, lock, now));
         return [found, table.getAllKeys()];
@@ -119,8 +127,18 @@ export class StoredLocks implements Locks {
       after.map(([, id]) => id).filter((id) => this.#lost.has(id)),
     );
     this.#keys = after.filter(([, id]) => !this.#lost.has(id));
+    this.#expiredAt = new Map(
+      this.#keys
+        .filter(([refreshedAt]) => refreshedAt < Date.now() - EXPIRY_MS)
+        .map(String)
+        .map((text) => [text, this.#expiredAt.get(text) ?? performance.now()]),
+    );
     this.#admit();
     this.#refreshLater();
+  }
+
+  #endOfGrace(key: Key): number {
+    return (this.#expiredAt.get(String(key)) ?? Infinity) + GRACE_MS;
   }
 
   #store(table: IDBObjectStore, lock: Lock, now: number): void {
@@ -135,9 +153,10 @@ export class StoredLocks implements Locks {
 
   #refreshLater(): void {
     clearTimeout(this.#timer);
-    if (this.#held.size) {
+    if (this.#held.size || this.#waiting.size) {
+      const ms = this.#expiredAt.size ? GRACE_MS : REFRESH_MS;
       const refresh = () => this.#transact().catch(() => this.#refreshLater());
-      this.#timer = setTimeout(() => void refresh(), REFRESH_MS);
+      this.#timer = setTimeout(() => void refresh(), ms);
     }
   }
 }

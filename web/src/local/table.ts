@@ -30,6 +30,9 @@ import {
 /* WebKit refuses names of over 1,024 UTF-16 units. */
 const PART_MAX = 450;
 
+/* If locks outlast crashes, a holder counts as crashed so long after its right. */
+const CRASHED_MS = 30_000;
+
 const partsOf = (text: string): string[] =>
   text.length > PART_MAX
     ? text.match(RegExp(`.{1,${PART_MAX}}`, "gsu"))!
@@ -132,6 +135,7 @@ export class Table {
   readonly #departed = new Set<string>();
   /** Ended tabs whose goodbye is on its way, with the end of the wait. */
   readonly #awaited = new Map<string, number>();
+  #crashTimer?: ReturnType<typeof setTimeout>;
   #lastSync?: Promise<void>;
   #isQueued = false;
   #isClosed = false;
@@ -210,6 +214,10 @@ export class Table {
       seen.isEvicted = true;
       this.#owner.evicted();
     }
+    this.#breakRows(id);
+  }
+
+  #breakRows(id: string): void {
     for (const row of this.#rowsOf(id)) {
       void breakLock(this.#locks, row.lock).then(() => this.sync());
     }
@@ -230,6 +238,7 @@ export class Table {
     }
     this.#isClosed = true;
     this.#stopMoves();
+    clearTimeout(this.#crashTimer);
     // A message would evict the page from the back-forward cache.
     this.#channel.close();
     this.#life?.release();
@@ -391,6 +400,26 @@ export class Table {
     this.others
       .filter((row) => row == neighbour || hasClaim(row))
       .forEach((row) => this.#watch(row));
+    if (this.#locks.outlastCrashes) {
+      this.#removeCrashedHolders();
+    }
+  }
+
+  /** Without a rival to evict it, such a tab would still be shown as the holder. */
+  #removeCrashedHolders(): void {
+    let nextMs = Infinity;
+    for (const row of this.others.filter(hasClaim)) {
+      const leftMs = this.expiryOf(row) + CRASHED_MS - performance.now();
+      if (leftMs > 0) {
+        nextMs = Math.min(nextMs, Math.ceil(leftMs));
+      } else {
+        this.#breakRows(row.id);
+      }
+    }
+    clearTimeout(this.#crashTimer);
+    if (nextMs < Infinity) {
+      this.#crashTimer = setTimeout(() => void this.sync(), nextMs);
+    }
   }
 
   #watch(row: Row): void {

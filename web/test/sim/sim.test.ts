@@ -66,6 +66,11 @@ const ROLE_SEEDS: Record<string, number> = {
   "a holder that blocks while it renews is replaced late": 192,
   "a goodbye overtakes a resignation, and lacks its state": 7430270,
 };
+const NO_LOCKS_SEEDS: Record<string, number> = {
+  "calls hang after the SharedWorker has crashed": 9000004,
+  "an ended tab is shown as the holder": 9000190,
+  "terms overlap after the clock was set forward": 9000453,
+};
 
 function simulate(...words: (string | number)[]) {
   // The optimizing compiler costs more than it saves in so short a run.
@@ -114,8 +119,10 @@ test("roles break no rule while tabs block and the network goes", () =>
 test("slow apps finish their work", () =>
   assertPasses("--roles", "--slow-apps", "1-2"));
 
-test("without Web Locks, tabs replace a crashed SharedWorker", () =>
-  assertPasses("--roles", "--no-locks", "--without", "busy-disk", 9000004));
+test("the kept seeds without Web Locks break no rule", () => {
+  const seeds = Object.values(NO_LOCKS_SEEDS);
+  assertPasses("--roles", "--no-locks", "--without", "busy-disk", ...seeds);
+});
 
 test("a tab takes no request to a role after the end of its lead()", () =>
   assertPasses(
