@@ -15,7 +15,7 @@ readonly DATA=${DEV_DATA:-.baton}
 # library_has FILE: true if the browser's library has it, from today's sources.
 library_has() {
     [[ -s build/web/$1 &&
-        -z $(find web/{src,released,minify,*.json,*.mjs} \
+        -z $(find web/{src,released,*.json,*.mjs} \
             -newer "build/web/$1" -print -quit) ]]
 }
 

@@ -1,6 +1,6 @@
 // Builds the library that relays serve: node build.mjs [--quick] [FOLDER]. The
-// default is the repository's build/web. --quick needs only esbuild: its files are
-// a little larger, and have no types. pack.mjs makes the npm package.
+// default is the repository's build/web. --quick leaves out the types, and so
+// needs only esbuild. pack.mjs makes the npm package.
 import { cpSync, mkdirSync, readFileSync, writeFileSync } from "node:fs";
 import { dirname, join, resolve } from "node:path";
 import { fileURLToPath } from "node:url";
@@ -14,10 +14,7 @@ const quick = process.argv[2] == "--quick";
 const out = resolve(process.argv[quick ? 3 : 2] ?? join(here, "../build/web"));
 
 mkdirSync(out, { recursive: true });
-const names = [
-  ...(await releasedParts(out)),
-  ...(await library(out, { quick })),
-];
+const names = [...(await releasedParts(out)), ...(await library(out))];
 // Relays send the compressed files, which all browsers accept.
 for (const name of names) {
   const file = join(out, name);

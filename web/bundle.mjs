@@ -67,52 +67,17 @@ export async function bundle(source, file, { external, ...more } = {}) {
   });
 }
 
-/**
- * gzip looks back only 32 KB, so similar modules should lie together. These come
- * first, each after its imports. Any order works, and a module needs no entry.
- * A random search found this one, which saves 1 KB.
- */
-const ORDER = `
-  wire/relay wire/fields crypt/contexts state/time host/http errors
-  host/renewal state/steps rooms/names host/connection crypt/keystreams
-  rooms/socket host/echoes messages/listener-budget host/host tab/beacon
-  crypt/sequencer crypt/identity tab/tokens crypt/incoming tab/link tab/advice
-  local/role local/register crypt/outgoing crypt/crypt storage/records
-  storage/erase lead/alarm messages/stored-queue tab/report state/journal
-  state/losses local/slots local/state state/state messages/duplicates
-  messages/reservations messages/send-queue messages/inbox messages/messages
-  local/presence local/claims tab/tab local/connect`;
-
-/** Builds client.ts as `file`, in that order. */
-function bundleClient(file, more) {
-  const imports = ORDER.replace(/\S+/g, 'import "./src/$&.js";');
-  const contents = `${imports} export * from "./src/client.js";`;
-  return bundle(undefined, file, {
-    stdin: { contents, resolveDir: here },
-    ignoreAnnotations: true,
-    ...more,
-  });
-}
-
-/**
- * Builds the files that need no bundler, and returns their names. `quick` needs
- * only esbuild.
- */
-export async function library(out, { quick = false } = {}) {
+/** Builds the files that need no bundler, and returns their names. */
+export async function library(out) {
   const file = (name) => join(out, name);
-  await bundleClient(file("client.js"));
+  await bundle("client", file("client.js"));
   // Pages of older releases load another local.js (released/parts.mjs).
   await bundle("local-client", file("local-client.js"));
   await bundle("panel", file("panel.js"));
   // The same library for a copy under any name: it starts no worker by itself.
-  await bundleClient(file("whole.js"), NO_URL);
+  await bundle("client", file("whole.js"), NO_URL);
   await bundle("node", file("node.js"), READABLE);
-  const forBrowsers = ["client.js", "local-client.js", "panel.js", "whole.js"];
-  if (!quick) {
-    const { squeeze } = await import("./minify/squeeze.mjs");
-    await squeeze(forBrowsers.map(file));
-  }
-  return [...forBrowsers, "node.js"];
+  return ["client.js", "local-client.js", "panel.js", "whole.js", "node.js"];
 }
 
 /**

@@ -5,7 +5,7 @@
 //   node pack.mjs after     restores the folder's own README
 //   node pack.mjs prepare   in the root: `before`, if npm is about to pack
 //   node pack.mjs root      prints the root's package.json, made from ours
-//   node pack.mjs quick     for tests: builds dist/ without types and terser
+//   node pack.mjs quick     for tests: builds dist/ without types
 import { execFileSync } from "node:child_process";
 import * as fs from "node:fs";
 import { dirname, join, relative, resolve } from "node:path";
@@ -31,9 +31,9 @@ function installTools() {
   }
 }
 
-async function buildCode(quick = false) {
+async function buildCode() {
   const { bundle, library, NO_URL, READABLE } = await import("./bundle.mjs");
-  await library(dist, { quick });
+  await library(dist);
   await (await import("./released/parts.mjs")).releasedParts(dist);
   const core = (name) => name == "client" && "./core.js";
   const peers = (name) =>
@@ -150,6 +150,5 @@ function printRoot() {
   console.log(JSON.stringify(made, null, 2));
 }
 
-const quick = () => buildCode(true);
-const commands = { before, after, prepare, quick, root: printRoot };
+const commands = { before, after, prepare, quick: buildCode, root: printRoot };
 await commands[process.argv[2]]();
