@@ -96,7 +96,7 @@ test("the files for workers import nothing", () => {
   }
 });
 
-/* size.test.ts checks the files that relays serve. */
+/* served.test.ts checks the files that relays serve. */
 test("no entry loads code later", () => {
   for (const name of ["index", "core", "react", "vue", "panel"]) {
     assert.doesNotMatch(read(installed, `dist/${name}.js`), /\bimport\(/, name);
