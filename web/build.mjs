@@ -6,7 +6,7 @@ import { dirname, join, resolve } from "node:path";
 import { fileURLToPath } from "node:url";
 import { gzipSync } from "node:zlib";
 
-import { declare, library } from "./bundle.mjs";
+import { bundle, declare, library, READABLE } from "./bundle.mjs";
 import { releasedParts } from "./released/parts.mjs";
 
 const here = dirname(fileURLToPath(import.meta.url));
@@ -14,7 +14,12 @@ const quick = process.argv[2] == "--quick";
 const out = resolve(process.argv[quick ? 3 : 2] ?? join(here, "../build/web"));
 
 mkdirSync(out, { recursive: true });
-const names = [...(await releasedParts(out)), ...(await library(out))];
+await bundle("node", join(out, "node.js"), READABLE);
+const names = [
+  ...(await releasedParts(out)),
+  ...(await library(out)),
+  "node.js",
+];
 // Relays send the compressed files, which all browsers accept.
 for (const name of names) {
   const file = join(out, name);

@@ -67,7 +67,7 @@ export async function bundle(source, file, { external, ...more } = {}) {
   });
 }
 
-/** Builds the files that need no bundler, and returns their names. */
+/** Builds the files for browsers that need no bundler, and returns their names. */
 export async function library(out) {
   const file = (name) => join(out, name);
   await bundle("client", file("client.js"));
@@ -76,8 +76,7 @@ export async function library(out) {
   await bundle("panel", file("panel.js"));
   // The same library for a copy under any name: it starts no worker by itself.
   await bundle("client", file("whole.js"), NO_URL);
-  await bundle("node", file("node.js"), READABLE);
-  return ["client.js", "local-client.js", "panel.js", "whole.js", "node.js"];
+  return ["client.js", "local-client.js", "panel.js", "whole.js"];
 }
 
 /**

@@ -31,41 +31,76 @@ function installTools() {
   }
 }
 
+/**
+ * The ES modules that apps import. They share chunks, so an app that imports
+ * several gets each class once. The local entries and vue.js import no chunk
+ * with network code. The app's bundler minifies them.
+ */
+async function buildModules({ bundle, READABLE }) {
+  const packages = { react: "react", vue: "vue", index: "@baton/client" };
+  await bundle(undefined, undefined, {
+    ...READABLE,
+    entryPoints: {
+      core: "src/client.ts",
+      "local-core": "src/local-client.ts",
+      node: "src/node.ts",
+      react: "src/react.ts",
+      "local-react": "src/local-react.ts",
+      vue: "src/vue.ts",
+    },
+    outdir: dist,
+    splitting: true,
+    external: (name) => (name.startsWith("node:") ? name : packages[name]),
+  });
+  // It's built apart, because it alone keeps import.meta.url.
+  await bundle("index", file("index.js"), {
+    external: (name) => name == "client" && "./core.js",
+    minify: false,
+  });
+}
+
+/** CommonJS has no chunks, so each binding requires the entry that it extends. */
+async function buildCommonJs({ bundle, NO_URL, READABLE }) {
+  const common = (name, more) =>
+    bundle(name, file(`${name}.cjs`), { ...more, format: "cjs" });
+  const binding = (entry) => {
+    const packages = {
+      react: "react",
+      vue: "vue",
+      index: entry,
+      "local-client": entry,
+    };
+    return { ...READABLE, external: (name) => packages[name] };
+  };
+  await common("node", READABLE);
+  await common("local-client", READABLE);
+  await common("panel", NO_URL);
+  await common("react", binding("@baton/client"));
+  await common("local-react", binding("@baton/client/local"));
+  await common("vue", binding("@baton/client"));
+}
+
 async function buildCode() {
-  const { bundle, library, NO_URL, READABLE } = await import("./bundle.mjs");
-  await library(dist);
+  // A clean clone has esbuild only after installTools().
+  const tools = await import("./bundle.mjs");
+  await tools.library(dist);
   await (await import("./released/parts.mjs")).releasedParts(dist);
-  const core = (name) => name == "client" && "./core.js";
-  const peers = (name) =>
-    ({ react: "react", vue: "vue", index: "@baton/client" })[name];
-  await bundle("client", file("core.js"), NO_URL);
-  await bundle("index", file("index.js"), { external: core, minify: false });
+  await buildModules(tools);
+  await buildCommonJs(tools);
   // A bundler copies it under another name, so it has no imports and no map.
-  await bundle(undefined, file("baton-worker.js"), {
-    ...NO_URL,
+  await tools.bundle(undefined, file("baton-worker.js"), {
+    ...tools.NO_URL,
     stdin: { contents: 'import "./src/client.js"', resolveDir: here },
     ignoreAnnotations: true,
     sourcemap: false,
   });
-  const hooks = { external: peers, minify: false };
-  const common = { ...NO_URL, format: "cjs" };
-  for (const name of ["react", "vue"]) {
-    await bundle(name, file(`${name}.js`), hooks);
-    await bundle(name, file(`${name}.cjs`), { ...hooks, ...common });
-  }
-  await bundle("node", file("node.cjs"), { ...READABLE, ...common });
-  await bundle("local-client", file("local-client.cjs"), {
-    ...READABLE,
-    ...common,
-  });
-  await bundle("panel", file("panel.cjs"), common);
 }
 
 async function buildTypes() {
   const { declare } = await import("./bundle.mjs");
   for (const name of declare(
     dist,
-    ["client", "local-client", "panel", "react", "vue"],
+    ["client", "local-client", "local-react", "panel", "react", "vue"],
     ["--noCheck"],
   )) {
     const types = read(file(`${name}.d.ts`));

@@ -1,4 +1,5 @@
-/* @baton/client/vue. Each composable ends with its component or effect scope. */
+/* @baton/client/vue. Each composable ends with its component or effect scope.
+ * It imports no network code, so it suits the clients of both entries. */
 import {
   shallowRef,
   toRaw,
@@ -11,8 +12,8 @@ import {
   type Ref,
 } from "vue";
 
-import { connect } from "./index.js";
 import { contend, wishOf } from "./lead/hook.js";
+import { connect } from "./local-client.js";
 import type {
   Baton,
   LeadOptions,

@@ -1,8 +1,8 @@
 /* The clients behind useBaton(). Hooks with the same key share one, as long as
  * their tokens are one user's. */
+import type { connect } from "../client.js";
 import { claimsOf } from "../storage/claims.js";
 import { accepted, Retry, type Giver } from "./retry.js";
-import { connect } from "../index.js";
 import type { Session } from "../tab/session.js";
 import type {
   Baton,
@@ -22,8 +22,12 @@ const CLOSE_TOKEN = 4101;
 const FORBIDDEN = 4201;
 const TOO_LARGE = 4204;
 
+/** connect() of either entry. The local one rejects a URL. */
+export type Connect = typeof connect;
+
 /** A hook, for as long as its key and its token's user stay the same. */
 export interface Mount {
+  connect: Connect;
   options: Options;
   client?: Client;
 }
@@ -83,7 +87,7 @@ export class Client {
     ];
     const connected =
       url === NO_RELAY
-        ? connect(this.#first.options)
+        ? this.#first.connect(this.#first.options)
         : this.#connectTo(url, spare);
     connected.then(
       (baton) => {
@@ -108,7 +112,7 @@ export class Client {
     if (this.#first.options.deviceKey) {
       this.asking = new Promise((resolve) => (asked = resolve));
     }
-    const connected = connect(url, {
+    const connected = this.#first.connect(url, {
       ...this.#first.options,
       token: (deviceKey: DeviceKey) => {
         const options = spare ? { token: spare } : this.#options;
