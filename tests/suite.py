@@ -98,6 +98,7 @@ BUSY_FAULTS = ('promises_hold_in_browsers', 'progress_under_lasting_faults')
 # How the slow tests in web/test/ differ from the default.
 WEB: dict[str, dict[str, Any]] = {
     'local/lifecycle': {'real_time': True, 'cores': 1},
+    'package/local-apps': {'real_time': True, 'cores': 1},
     'package/package': {'real_time': True, 'cores': 1, **PACKS},
     'tab/browser': {'real_time': True, 'cores': 1},
 }

@@ -19,6 +19,7 @@ const SLOW = [
   "tab/browser",
   "package/package",
   "package/lint",
+  "package/local-apps",
   "sim/sim",
   "state/bursts",
   "state/random",

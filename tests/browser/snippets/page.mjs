@@ -6,6 +6,7 @@ import path from "node:path";
 const AROUND = readFileSync(new URL("around.js", import.meta.url), "utf8");
 const IMPORTS = {
   "@baton/client": "/baton/client.js",
+  "@baton/client/local": "/baton/local-client.js",
   // As Vite resolves it.
   "@baton/client/client.js?url":
     "data:text/javascript,export default '/baton/client.js'",
@@ -26,7 +27,10 @@ async function withReact(contents) {
   const { build } = createRequire(path.resolve("web/package.json"))("esbuild");
   const { outputFiles } = await build({
     stdin: { contents, loader: "jsx", resolveDir: "web" },
-    alias: { "@baton/client/react": path.resolve("web/src/react.ts") },
+    alias: {
+      "@baton/client/react": path.resolve("web/src/react.ts"),
+      "@baton/client/local/react": path.resolve("web/src/local-react.ts"),
+    },
     define: { "process.env.NODE_ENV": '"production"' },
     jsx: "automatic",
     bundle: true,

@@ -6,7 +6,10 @@ import { tmpdir } from "node:os";
 import { dirname, join, resolve } from "node:path";
 import { promisify } from "node:util";
 
-export const temporary = fs.mkdtempSync(join(tmpdir(), "baton-package-"));
+// Bundlers report real paths.
+export const temporary = fs.realpathSync(
+  fs.mkdtempSync(join(tmpdir(), "baton-package-")),
+);
 export const clone = join(temporary, "clone");
 export const app = join(temporary, "app");
 /** By `npm install git+file://...`. */
@@ -69,6 +72,12 @@ export async function install(): Promise<void> {
     run(app, "npm", "install", "--prefer-offline", `git+file://${clone}`),
     pack(),
   ]);
+}
+
+/** Like install(), but takes only a second: it skips npm and the types. */
+export async function installCode(): Promise<void> {
+  fs.cpSync("web/package.json", join(installed, "package.json"));
+  await run(installed, process.execPath, resolve("web/pack.mjs"), "quick");
 }
 
 /** As if the app had installed them. */

@@ -19,6 +19,7 @@ import {
   temporary,
   tool,
 } from "./install.js";
+import { blocks } from "./manual.js";
 import { FakeRelay } from "../server.js";
 
 let relay: FakeRelay;
@@ -98,21 +99,27 @@ test("the files for workers import nothing", () => {
 
 /* served.test.ts checks the files that relays serve. */
 test("no entry loads code later", () => {
-  for (const name of ["index", "core", "react", "vue", "panel"]) {
-    assert.doesNotMatch(read(installed, `dist/${name}.js`), /\bimport\(/, name);
+  const modules = filesIn(join(installed, "dist")).filter((name) =>
+    /^(index|panel|vue|(local-)?(core|react)|chunk-\w+)\.js$/.test(name),
+  );
+  assert.ok(modules.some((name) => name.startsWith("chunk-")));
+  for (const name of modules) {
+    assert.doesNotMatch(read(installed, "dist", name), /\bimport\(/, name);
   }
 });
 
 const SERVER = `const { createElement } = await load("react");
 const { renderToString } = await load("react-dom/server");
 const { useBaton, useLeader, useSharedState } = await load("@baton/client/react");
+const local = await load("@baton/client/local/react");
 await load("@baton/client/panel");
 await (await (await load("@baton/client/local")).connect()).close();
 for (const name of ["/whole", "/client.js"]) await import("@baton/client" + name);
 function Page() {
   const { baton } = useBaton("wss://relay.invalid");
   const [theme] = useSharedState(baton, "prefs", "theme", "light");
-  return [typeof baton, useLeader(baton, "user"), theme].join();
+  const leads = local.useLeader(local.useBaton().baton, "sync");
+  return [typeof baton, useLeader(baton, "user"), theme, leads].join();
 }
 console.log(typeof (await load("@baton/client")).connect, renderToString(createElement(Page)));
 `;
@@ -128,7 +135,7 @@ test("a server can import or require each part, and render the hooks", async () 
   );
   for (const file of ["ssr.mjs", "ssr.cjs"]) {
     assert.deepEqual(await run(app, process.execPath, file), {
-      stdout: "function undefined,false,light\n",
+      stdout: "function undefined,false,light,false\n",
       stderr: "",
     });
   }
@@ -140,7 +147,7 @@ const JSDOM = `await import("node:http");
 for (const name of "TextEncoder TextDecoder MessageChannel BroadcastChannel structuredClone fetch".split(" ")) {
   delete globalThis[name];
 }
-for (const name of ["", "/local", "/react", "/panel"]) {
+for (const name of ["", "/local", "/local/react", "/react", "/panel"]) {
   require("@baton/client" + name);
   await import("@baton/client" + name);
 }
@@ -204,11 +211,15 @@ off();
 `;
 
 const COMMON = `import { connect } from "@baton/client";
+import * as local from "@baton/client/local/react";
 import { useBaton, useSharedState } from "@baton/client/react";
 
 void connect("/").then((baton) => baton.state<{ n: number }>("a").get("n")?.toFixed());
 const [n, set] = useSharedState(useBaton("/").baton, "a", "n", 0);
 void set((old) => old + n);
+local.useLeader(local.useBaton({ scope: "a" }).baton, "sync", (term) => term.epoch);
+// @ts-expect-error The local hook takes no URL.
+local.useBaton("/");
 `;
 
 test("a correct TypeScript program type-checks, and a wrong one doesn't", () => {
@@ -217,14 +228,6 @@ test("a correct TypeScript program type-checks, and a wrong one doesn't", () => 
   const wrong = PROGRAM.replace('"leader"', '"planet"');
   assert.match(check("nodenext", { "wrong.ts": wrong }), /"planet"/);
 });
-
-/** Returns the code blocks of a language in one of our pages. */
-const blocks = (page: string, language: string): string[] =>
-  [
-    ...readFileSync(page, "utf8").matchAll(
-      new RegExp(`^\`\`\`${language}\\n(.*?)^\`\`\``, "gms"),
-    ),
-  ].map(([, text]) => text);
 
 /* Declarations that the examples assume. */
 const AROUND = `import type { Baton, Term } from "@baton/client";
