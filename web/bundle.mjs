@@ -48,7 +48,7 @@ export async function bundle(source, file, { external, ...more } = {}) {
         return kept ? { path: kept, external: true } : undefined;
       }),
   };
-  await build({
+  return build({
     absWorkingDir: here,
     entryPoints: source && [`src/${source}.ts`],
     outfile: file,

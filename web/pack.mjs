@@ -8,7 +8,7 @@
 //   node pack.mjs quick     for tests: builds dist/ without types
 import { execFileSync } from "node:child_process";
 import * as fs from "node:fs";
-import { dirname, join, relative, resolve } from "node:path";
+import { basename, dirname, join, relative, resolve } from "node:path";
 import { fileURLToPath } from "node:url";
 
 const here = dirname(fileURLToPath(import.meta.url));
@@ -38,7 +38,7 @@ function installTools() {
  */
 async function buildModules({ bundle, READABLE }) {
   const packages = { react: "react", vue: "vue", index: "@baton/client" };
-  await bundle(undefined, undefined, {
+  const { outputFiles } = await bundle(undefined, undefined, {
     ...READABLE,
     entryPoints: {
       core: "src/client.ts",
@@ -48,10 +48,17 @@ async function buildModules({ bundle, READABLE }) {
       "local-react": "src/local-react.ts",
       vue: "src/vue.ts",
     },
-    outdir: dist,
+    // The chunks' names depend on this path, so it's the same for each package.
+    outdir: join(here, "dist"),
+    write: false,
     splitting: true,
+    // Removes the import() of host/released.ts, which is dead without a URL.
+    minifySyntax: true,
     external: (name) => (name.startsWith("node:") ? name : packages[name]),
   });
+  for (const { path, contents } of outputFiles) {
+    fs.writeFileSync(file(basename(path)), contents);
+  }
   // It's built apart, because it alone keeps import.meta.url.
   await bundle("index", file("index.js"), {
     external: (name) => name == "client" && "./core.js",
