@@ -145,7 +145,6 @@ test("a seed gives the same log after other seeds, and with isolated realms", ()
   alone.forEach((line, i) => assert.equal(afterOthers[i], line));
 });
 
-/* The minifier shortens property names. None of those may be stored or posted. */
 test("the built library gives the same log as its source", () => {
   const seeds = ["--roles", "--bursts", 1, 2];
   const source = logOf(...seeds);
