@@ -6,6 +6,7 @@
  * key begins with the time of its last refresh, and expires. */
 import { randomName } from "../bytes.js";
 import { Database } from "../storage/database.js";
+import { readHint, writeHint } from "../storage/local.js";
 import type { Locks } from "./platform.js";
 import { EVICT_MS } from "./protocol.js";
 
@@ -15,6 +16,13 @@ const EXPIRY_MS = 180_000;
 /* A key may only seem expired because the clock was set. A leader refreshes its
  * keys within this time. */
 const GRACE_MS = EVICT_MS;
+
+/* The last released exclusive locks, by their ids. A page that ends may not get
+ * to delete their keys. */
+const RELEASED_HINT = "baton-released-locks";
+const RELEASED_MAX = 16;
+
+const releasedIds = (): string[] => readHint<string[]>(RELEASED_HINT) ?? [];
 
 type Key = [refreshedAt: number, id: string, name: string, mode: LockMode];
 
@@ -38,6 +46,8 @@ export class StoredLocks implements Locks {
   #keys: Key[] = [];
   /** The ids of this page's lost locks, while storage still has their keys. */
   #lost = new Set<string>();
+  /** Keys that the hint names as released. The next transaction deletes them. */
+  #released: Key[] = [];
   /** When this page first saw each expired key, by its text and performance.now(). */
   #expiredAt = new Map<string, number>();
   #timer?: ReturnType<typeof setTimeout>;
@@ -97,6 +107,10 @@ export class StoredLocks implements Locks {
   #release(lock: Lock): void {
     this.#waiting.delete(lock);
     if (this.#held.delete(lock.id) && lock.key) {
+      if (lock.mode == "exclusive") {
+        const ids = [...releasedIds(), lock.id];
+        writeHint(RELEASED_HINT, ids.slice(-RELEASED_MAX));
+      }
       // If this fails, the key expires, or a rival evicts it.
       this.#transact([lock.key]).catch(() => undefined);
     }
@@ -112,7 +126,9 @@ export class StoredLocks implements Locks {
       (table) => {
         const now = Date.now();
         stored = [...this.#held.values()].filter(({ key }) => key);
-        [...deleted, ...expired].forEach((key) => table.delete(key));
+        [...deleted, ...expired, ...this.#released].forEach((key) =>
+          table.delete(key),
+        );
         const found = table.getAllKeys();
         this.#held.forEach((lock) => this.#store(table, lock, now));
         return [found, table.getAllKeys()];
@@ -126,7 +142,11 @@ export class StoredLocks implements Locks {
     this.#lost = new Set(
       after.map(([, id]) => id).filter((id) => this.#lost.has(id)),
     );
-    this.#keys = after.filter(([, id]) => !this.#lost.has(id));
+    const released = new Set(releasedIds());
+    this.#released = after.filter(([, id]) => released.has(id));
+    this.#keys = after.filter(
+      ([, id]) => !this.#lost.has(id) && !released.has(id),
+    );
     this.#expiredAt = new Map(
       this.#keys
         .filter(([refreshedAt]) => refreshedAt < Date.now() - EXPIRY_MS)

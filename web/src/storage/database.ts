@@ -36,6 +36,42 @@ export const resultOf = <T>(request: IDBRequest<T>): Promise<T> =>
     request.onerror = () => reject(request.error!);
   });
 
+/* WebKit finishes no transaction without its page. One that is open when the page
+ * enters the back-forward cache would stall all other tabs until the page returns,
+ * so it fails instead. */
+const unfinished = new Set<IDBTransaction>();
+let isCached: boolean | undefined;
+
+function abortWhenCached(transaction: IDBTransaction): void {
+  if (isCached == undefined) {
+    isCached = false;
+    // These listeners capture, so that they run before any that use storage.
+    globalThis.addEventListener?.("pageshow", () => (isCached = false), true);
+    globalThis.addEventListener?.(
+      "visibilitychange",
+      () => (isCached &&= document.hidden),
+      true,
+    );
+    globalThis.addEventListener?.("pagehide", ({ persisted }) => {
+      isCached = persisted;
+      abortIfCached();
+    });
+  }
+  unfinished.add(transaction);
+  abortIfCached();
+}
+
+function abortIfCached(): void {
+  for (const transaction of isCached ? unfinished : []) {
+    unfinished.delete(transaction);
+    try {
+      transaction.abort();
+    } catch {
+      // It is committing already, which needs no page.
+    }
+  }
+}
+
 /** Makes a transaction's requests, and returns those whose results it needs. */
 export type Requests = (...tables: IDBObjectStore[]) => IDBRequest[] | void;
 
@@ -124,15 +160,22 @@ export class Database {
       const reads = requests(...tables) ?? [];
       // If the page ends now, WebKit would commit the deletions without the puts.
       // It waits for the page in any case.
-      if (!isWebKit()) {
+      if (isWebKit()) {
+        abortWhenCached(transaction);
+      } else {
         transaction.commit();
       }
       return new Promise((resolve, reject) => {
-        transaction.oncomplete = () => resolve(reads.map((one) => one.result));
-        transaction.onabort = () =>
+        transaction.oncomplete = () => {
+          unfinished.delete(transaction);
+          resolve(reads.map((one) => one.result));
+        };
+        transaction.onabort = () => {
+          unfinished.delete(transaction);
           reject(
             transaction.error ?? new Error("the browser's storage refused"),
           );
+        };
       });
     } catch (error) {
       this.close();
