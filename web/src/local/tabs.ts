@@ -19,7 +19,6 @@ import type {
   Options,
   RequestOptions,
   RoleOptions,
-  Scope,
   SendOptions,
   Target,
 } from "../types.js";
@@ -49,6 +48,7 @@ import {
   type RoleOwner,
 } from "./role.js";
 import { Table, type Reading, type TableOwner } from "./table.js";
+import { View } from "./view.js";
 
 const NO_MEANS =
   "this page can't elect a leader: it has neither Web Locks nor IndexedDB";
@@ -135,9 +135,7 @@ export class LocalTabs implements TableOwner, RoleOwner {
   #timerDue = Infinity;
   /** When a timer last came late, by performance.now(). */
   #resumedAt = -Infinity;
-  readonly #shownLeaders = new Map<RoleKey, string>();
-  #shownTabs = "";
-  #isShowing = false;
+  readonly #view = new View(this);
   #hasRead = false;
 
   constructor(owner: LocalOwner, kind: LocalKind) {
@@ -263,8 +261,7 @@ export class LocalTabs implements TableOwner, RoleOwner {
   }
 
   leaders(): Leader[] {
-    const { rows } = this;
-    return this.#keysOf(rows).map((key) => this.#leaderOf(key, rows));
+    return this.#view.leaders();
   }
 
   roles(): Record<string, string> {
@@ -284,16 +281,15 @@ export class LocalTabs implements TableOwner, RoleOwner {
     );
   }
 
+  #byName<T>(of: (role: Role, key: RoleKey) => T): Record<string, T> {
+    return Object.fromEntries(
+      [...this.#roles].map(([key, role]) => [nameOf(key), of(role, key)]),
+    );
+  }
+
   /** The clients without a URL, the oldest first. */
   tabs(): Presence[] {
-    return this.rows
-      .filter(({ isAlone }) => isAlone)
-      .map(({ tab, visible, features, info }) => ({
-        tab,
-        visible,
-        features,
-        info,
-      }));
+    return this.#view.tabs();
   }
 
   /** Resolves with the message's id. */
@@ -409,13 +405,7 @@ export class LocalTabs implements TableOwner, RoleOwner {
 
   changed(why: string): void {
     this.owner.changed(why);
-    if (!this.#isShowing) {
-      this.#isShowing = true;
-      queueMicrotask(() => {
-        this.#isShowing = false;
-        this.#show();
-      });
-    }
+    this.#view.showSoon();
   }
 
   failed(error: unknown): void {
@@ -504,7 +494,7 @@ export class LocalTabs implements TableOwner, RoleOwner {
       );
     }
     this.#setTimer(due - performance.now());
-    this.#show();
+    this.#view.show();
     this.#resumeCalls();
   }
 
@@ -652,59 +642,5 @@ export class LocalTabs implements TableOwner, RoleOwner {
     this.#setTimer(leads ? RENEW_MS : Infinity);
     this.#resumeCalls();
     void (this.trouble ? this.#join() : this.refresh());
-  }
-
-  // --- the view ---
-
-  #keysOf(rows: Row[]): RoleKey[] {
-    const keys = new Set(
-      rows.flatMap(({ roles }) => Object.keys(roles) as RoleKey[]),
-    );
-    return [...keys].filter((key) => this.isAlone || key.startsWith("device/"));
-  }
-
-  #byName<T>(of: (role: Role, key: RoleKey) => T): Record<string, T> {
-    return Object.fromEntries(
-      [...this.#roles].map(([key, role]) => [nameOf(key), of(role, key)]),
-    );
-  }
-
-  #leaderOf(key: RoleKey, rows: Row[]): Leader {
-    const name = nameOf(key);
-    const holder = this.holderOf(key, rows);
-    const [device, tab] = holder
-      ? [this.owner.device, holder.row.tab]
-      : ["", ""];
-    return {
-      scope: name as Scope,
-      ...(isRoleName(name) && { role: name, per: key.split("/")[0] as Scope }),
-      holder: tab && `${device}/${tab}`,
-      device,
-      tab,
-      epoch: holder?.epoch ?? 0,
-      isMe: !!this.roleOf(key)?.lead.leads,
-    };
-  }
-
-  #show(): void {
-    const { rows } = this;
-    const shown = this.#shownLeaders;
-    for (const key of new Set([...shown.keys(), ...this.#keysOf(rows)])) {
-      const leader = this.#leaderOf(key, rows);
-      const text = leader.epoch ? JSON.stringify(leader) : undefined;
-      if (text != shown.get(key)) {
-        if (text) {
-          shown.set(key, text);
-        } else {
-          shown.delete(key);
-        }
-        this.owner.showLeader?.(leader);
-      }
-    }
-    const tabs = JSON.stringify(this.tabs());
-    if (tabs != this.#shownTabs) {
-      this.#shownTabs = tabs;
-      this.owner.showTabs?.();
-    }
   }
 }
