@@ -18,11 +18,6 @@
 
 static const struct kit_hello phone = {"alice", "phone", "app", PHONE_SESSION};
 
-static bool was_said(const struct kit *k, const char *text)
-{
-    return strstr(((const struct say *)k->arg)->text, text) != NULL;
-}
-
 /* --- sessions ------------------------------------------------------------- */
 
 /* The phone's session is at another relay, and this one has no tab for it. */
@@ -61,7 +56,7 @@ static void a_tab_that_answers_takes_its_session_back(void **state)
     (void)kit_hello(k, &phone);
     kit_wait(k, 30);
     assert_int_equal(kit_session(k, PHONE_SESSION)->lease, k->lease);
-    assert_true(was_said(k, "2: state tab 1 session 105 resumed"));
+    assert_true(say_has(k, "2: state tab 1 session 105 resumed"));
 }
 
 /* The tab had answered, but it moved again before this relay read the echo. */
@@ -98,7 +93,7 @@ static void a_tab_recovers_from_an_attach_that_came_first(void **state)
     kit_take(k, PHONE_SESSION);
     kit_wait(k, 100);
     assert_int_equal(kit_session(k, PHONE_SESSION)->lease, k->lease);
-    assert_false(was_said(k, "CONFLICT"));
+    assert_false(say_has(k, "CONFLICT"));
 }
 
 /* The library hears late that the session had left, and then that our attach
@@ -268,7 +263,7 @@ static void an_earlier_connections_activity_is_dropped(void **state)
     mail_activity(k, "", 0); /* a relay that knows none */
     say_expect(k, "");
     mail_activity(k, "moved on", PHONE_SESSION + 1);
-    assert_true(was_said(k, "1: view phone[moved on]"));
+    assert_true(say_has(k, "1: view phone[moved on]"));
 }
 
 static void only_a_living_connection_replaces_a_later_activity(void **state)
@@ -280,7 +275,7 @@ static void only_a_living_connection_replaces_a_later_activity(void **state)
     set_activity(k, 2, "in a call");
     say_expect(k, "");
     kit_read(k, 2);
-    assert_true(was_said(k, "1: view phone[in a call]"));
+    assert_true(say_has(k, "1: view phone[in a call]"));
 }
 
 static void an_activity_that_was_only_seen_replaces_none(void **state)
@@ -288,17 +283,17 @@ static void an_activity_that_was_only_seen_replaces_none(void **state)
     struct kit *k = *state;
     mail_activity(k, "free", 2);
     tell_activity(k, 2, "in a call", true);
-    assert_true(was_said(k, "1: view phone[free]"));
-    assert_false(was_said(k, "view phone[in a call]"));
+    assert_true(say_has(k, "1: view phone[free]"));
+    assert_false(say_has(k, "view phone[in a call]"));
 }
 
 static void an_activity_that_was_only_seen_fills_a_blank(void **state)
 {
     struct kit *k = *state;
     tell_activity(k, 2, "in a call", true);
-    assert_true(was_said(k, "1: view phone[in a call]"));
+    assert_true(say_has(k, "1: view phone[in a call]"));
     mail_activity(k, "free", 2);
-    assert_true(was_said(k, "1: view phone[free]"));
+    assert_true(say_has(k, "1: view phone[free]"));
 }
 
 static void
@@ -309,7 +304,7 @@ an_activity_without_a_session_is_shown_and_then_ordered(void **state)
     hub_disconnect(k->hub, 2, k->now_ms);
     k->away = true;
     set_activity(k, kit_hello(k, &phone), "free");
-    assert_true(was_said(k, "1: view phone[free]"));
+    assert_true(say_has(k, "1: view phone[free]"));
     k->away = false;
     kit_wait(k, 3000);
     say_forget(k);
@@ -324,7 +319,7 @@ static hub_conn phone_comes_in_outage(struct kit *k)
     k->away = true;
     const hub_conn c = kit_hello(k, &phone);
     set_activity(k, c, "free");
-    assert_true(was_said(k, "1: view phone[free]"));
+    assert_true(say_has(k, "1: view phone[free]"));
     say_forget(k);
     return c;
 }
@@ -336,7 +331,7 @@ static void a_cursor_orders_an_activity_at_a_relay_that_lags(void **state)
     k->seen_revision = k->revision + 50;
     (void)phone_comes_in_outage(k);
     mail_activity(k, "in a call", k->revision + 40);
-    assert_false(was_said(k, "in a call"));
+    assert_false(say_has(k, "in a call"));
 }
 
 static void an_activity_outlasts_an_older_one_of_a_later_revision(void **state)
@@ -347,7 +342,7 @@ static void an_activity_outlasts_an_older_one_of_a_later_revision(void **state)
     mail_ordered(k, "in a call", older);
     hub_disconnect(k->hub, c, k->now_ms);
     mail_ordered(k, "in a call", older);
-    assert_false(was_said(k, "in a call"));
+    assert_false(say_has(k, "in a call"));
 }
 
 /* The other relay's clock is behind, and the phone has moved there. */
@@ -360,7 +355,7 @@ static void a_withheld_activity_counts_after_the_connection(void **state)
     mail_ordered(k, "moved on", later);
     hub_disconnect(k->hub, c, k->now_ms);
     mail_ordered(k, "moved on", later);
-    assert_true(was_said(k, "1: view phone[moved on]"));
+    assert_true(say_has(k, "1: view phone[moved on]"));
 }
 
 static void a_late_frame_loses_within_one_outage(void **state)
@@ -369,11 +364,11 @@ static void a_late_frame_loses_within_one_outage(void **state)
     const hub_conn c = phone_comes_in_outage(k);
     k->stuck = c;
     mail_activity(k, "moved on", k->revision);
-    assert_true(was_said(k, "1: view phone[moved on]"));
+    assert_true(say_has(k, "1: view phone[moved on]"));
     set_activity(k, c, "in a call");
-    assert_false(was_said(k, "in a call"));
+    assert_false(say_has(k, "in a call"));
     kit_read(k, c);
-    assert_true(was_said(k, "1: view phone[in a call]"));
+    assert_true(say_has(k, "1: view phone[in a call]"));
 }
 
 /* The relay reads the frame after a pause, and the mail only after that. */
@@ -387,7 +382,7 @@ static void a_pause_doesnt_make_an_activity_later(void **state)
     kit_wait(k, 500);
     set_activity(k, c, "in a call");
     mail_ordered(k, "moved on", moved);
-    assert_true(was_said(k, "1: view phone[moved on]"));
+    assert_true(say_has(k, "1: view phone[moved on]"));
 }
 
 /* The phone has moved between two other relays. The first one knew a later
@@ -398,15 +393,15 @@ static void a_third_relay_follows_the_writers_stamps(void **state)
     const struct activity_order first = {k->revision + 40, UINT32_MAX};
     const struct activity_order second = {k->revision, 2};
     mail_stamped(k, "free", second, (struct activity_stamp){7, 21});
-    assert_true(was_said(k, "1: view phone[free]"));
+    assert_true(say_has(k, "1: view phone[free]"));
     mail_stamped(k, "in a call", first, (struct activity_stamp){7, 20});
-    assert_false(was_said(k, "in a call"));
+    assert_false(say_has(k, "in a call"));
     mail_stamped(k, "asleep", second, (struct activity_stamp){7, 22});
-    assert_true(was_said(k, "1: view phone[asleep]"));
+    assert_true(say_has(k, "1: view phone[asleep]"));
     /* The order has risen, so it's the same in any order of arrival. */
     mail_stamped(k, "between", (struct activity_order){k->revision + 20, 2},
                  (struct activity_stamp){8, 99});
-    assert_false(was_said(k, "between"));
+    assert_false(say_has(k, "between"));
 }
 
 static void a_hellos_writer_stamps_its_activities(void **state)
@@ -418,10 +413,10 @@ static void a_hellos_writer_stamps_its_activities(void **state)
     k->stuck = c;
     mail_stamped(k, "in a call", first,
                  (struct activity_stamp){7, UPDATE_ID - 1});
-    assert_false(was_said(k, "in a call"));
+    assert_false(say_has(k, "in a call"));
     mail_stamped(k, "moved on", first,
                  (struct activity_stamp){7, UPDATE_ID + 1});
-    assert_true(was_said(k, "1: view phone[moved on]"));
+    assert_true(say_has(k, "1: view phone[moved on]"));
 }
 
 /* --- direct messages ------------------------------------------------------ */
@@ -460,7 +455,7 @@ static void mail_from_a_senders_former_relay_is_dropped(void **state)
         say_forget(k);
         hub_mail(k->hub, &mail, k->now_ms);
         kit_turn(k);
-        assert_int_equal(was_said(k, "2: delivery"), cases[i].arrives);
+        assert_int_equal(say_has(k, "2: delivery"), cases[i].arrives);
     }
 }
 

@@ -158,6 +158,30 @@ static void a_connected_device_keeps_its_activity(void **state)
     say_forget(k);
 }
 
+/* While a group has no connection here, another relay may show a frozen device
+ * of which this one never hears. Only a whole view removes such a device. */
+static void a_client_gets_the_whole_group_after_a_gap_in_presence(void **state)
+{
+    struct kit *k = *state;
+    const struct kit_hello reader = {"bob", "phone", NULL, 0};
+    (void)kit_open_elsewhere(k, "bob", "tv", "app");
+    const hub_conn first = kit_hello(k, &reader);
+    kit_wait(k, 60000);
+    say_forget(k);
+    (void)kit_open_elsewhere(k, "bob", "tablet", "app");
+    kit_wait(k, 20);
+    hub_disconnect(k->hub, first, k->now_ms);
+    kit_wait(k, 20);
+    say_forget(k);
+
+    k->seen_stream = k->cluster;
+    k->seen_revision = k->revision;
+    (void)kit_hello(k, &reader);
+    kit_wait(k, 20);
+    assert_true(say_has(k, "view whole recovered"));
+    say_forget(k);
+}
+
 int main(void)
 {
 #define FLOW(f) cmocka_unit_test_setup_teardown(f, set_up, say_tear_down)
@@ -166,6 +190,7 @@ int main(void)
         FLOW(a_freeze_and_its_end_are_shared),
         FLOW(the_end_of_an_activity_is_shared),
         FLOW(a_connected_device_keeps_its_activity),
+        FLOW(a_client_gets_the_whole_group_after_a_gap_in_presence),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

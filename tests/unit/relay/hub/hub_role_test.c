@@ -89,11 +89,6 @@ static void hear_everything(struct kit *k)
     ((struct say *)k->arg)->quiet = false;
 }
 
-static bool has_said(struct kit *k, const char *text)
-{
-    return strstr(((struct say *)k->arg)->text, text) != NULL;
-}
-
 static Pb__TabOpen role(uint32_t number, const char *slot)
 {
     Pb__TabOpen open = PB__TAB_OPEN__INIT;
@@ -200,8 +195,8 @@ static void a_role_needs_the_permission_to_lead(void **state)
     hear_everything(k);
     contend(k, kit_hello(k, &(struct kit_hello){"alice", "tv", "app", 0}),
             role(2, "sync/0"));
-    assert_true(has_said(k, "3: state tab 2 session"));
-    assert_false(has_said(k, "grant"));
+    assert_true(say_has(k, "3: state tab 2 session"));
+    assert_false(say_has(k, "grant"));
 }
 
 /* Runs for 30 s. Each ping gets one echo for all tabs, within `step_ms`.
@@ -302,15 +297,15 @@ static void a_client_that_resumes_gets_all_roles(void **state)
     hear_everything(k);
     (void)kit_hello(k, &tablet);
     kit_turn(k);
-    assert_true(has_said(k, "3: view recovered phone(active) laptop(active) "
-                            "all roles ring=phone/app\n"));
+    assert_true(say_has(k, "3: view recovered phone(active) laptop(active) "
+                           "all roles ring=phone/app\n"));
 
     /* The watch starts over, and its state lacks the role. */
     say_forget(k);
     kit_replace(k, k->cluster);
     kit_wait(k, 100);
-    assert_true(has_said(k, "3: view whole"));
-    assert_false(has_said(k, "ring"));
+    assert_true(say_has(k, "3: view whole"));
+    assert_false(say_has(k, "ring"));
 }
 
 static void many_roles_come_in_parts_and_have_a_limit(void **state)
@@ -336,7 +331,7 @@ static void many_roles_come_in_parts_and_have_a_limit(void **state)
     open.is_role = false;
     contend(k, LAPTOP, open);
     contend(k, LAPTOP, role(3, "r7/0"));
-    assert_true(has_said(k, "grant tab 2") && has_said(k, "grant tab 3"));
+    assert_true(say_has(k, "grant tab 2") && say_has(k, "grant tab 3"));
 }
 
 /* --- messages and writes -------------------------------------------------- */
@@ -367,10 +362,10 @@ static void a_message_reaches_the_holders_tab(void **state)
     holders[0].per_device = true;
     report(k, holders[0], 1);
     send(k, LAPTOP, s);
-    assert_true(has_said(k, "x for the device's sync"));
+    assert_true(say_has(k, "x for the device's sync"));
     s.target = PB__TARGET__TARGET_ALL;
     send(k, LAPTOP, s);
-    assert_true(has_said(k, "INVALID"));
+    assert_true(say_has(k, "INVALID"));
 }
 
 static Pb__TabSend in_term(Pb__Target target)
@@ -473,7 +468,7 @@ static void a_waiting_kept_message_ends_with_its_term(void **state)
         show_slot(k);
         k->shelf->refusal = BATON_OK;
         kit_wait(k, 300);
-        assert_true(has_said(k, ends ? "re 9 STALE_EPOCH" : "sent kept re 9"));
+        assert_true(say_has(k, ends ? "re 9 STALE_EPOCH" : "sent kept re 9"));
     }
 }
 

@@ -269,6 +269,11 @@ void say_mail(struct kit *k, uint64_t lease, const Pb__RelayMail *mail)
     }
 }
 
+bool say_has(const struct kit *k, const char *text)
+{
+    return strstr(((const struct say *)k->arg)->text, text) != NULL;
+}
+
 void say_forget(struct kit *k)
 {
     struct say *s = k->arg;

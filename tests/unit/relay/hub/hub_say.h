@@ -45,6 +45,8 @@ void say_close(struct kit *k, hub_conn c, Pb__CloseCode code, const char *why);
 /* Records mail to another relay. */
 void say_mail(struct kit *k, uint64_t lease, const Pb__RelayMail *mail);
 void say_forget(struct kit *k);
+/* True if the output since it was last dropped contains `text`. */
+bool say_has(const struct kit *k, const char *text);
 /* Compares all output since the last call with `lines`. If they differ, the
  * test fails and prints both. */
 /* NOLINTNEXTLINE(readability-identifier-naming): it's read as a call */

@@ -57,11 +57,6 @@ static int set_up(void **state)
     return 0;
 }
 
-static bool has_said(struct kit *k, const char *text)
-{
-    return strstr(((struct say *)k->arg)->text, text) != NULL;
-}
-
 static void update(struct kit *k, hub_conn c, Pb__TabUpdate *u)
 {
     u->tab = 1;
@@ -99,11 +94,11 @@ static void even_a_short_pause_reaches_the_cluster(void **state)
     assert_string_equal(told, "01;00;");
     tell(k, "laptop", "", ROLE_NEWS_GRANTED)->idle = true;
     kit_wait(k, 50);
-    assert_true(has_said(k, "grant tab 1 group") && has_said(k, " idle\n"));
+    assert_true(say_has(k, "grant tab 1 group") && say_has(k, " idle\n"));
     say_forget(k);
     (void)tell(k, "laptop", "", ROLE_NEWS_GRANTED);
     kit_wait(k, 50);
-    assert_true(has_said(k, "grant tab 1 group") && !has_said(k, " idle\n"));
+    assert_true(say_has(k, "grant tab 1 group") && !say_has(k, " idle\n"));
 }
 
 static void idle_scopes_are_no_capabilities_of_a_tab(void **state)
@@ -131,7 +126,7 @@ static void a_tab_without_work_for_its_device_keeps_the_group(void **state)
     say_expect(k, "1: revoke tab 1 device epoch 103 within 0\n");
     ((struct say *)k->arg)->pings = true;
     kit_wait(k, 1600);
-    assert_true(has_said(k, "1: ping") && !has_said(k, "right 0"));
+    assert_true(say_has(k, "1: ping") && !say_has(k, "right 0"));
 
     /* It gets the group again after a reconnect, and only that. */
     Pb__TabFrame f = PB__TAB_FRAME__INIT;
@@ -147,8 +142,8 @@ static void a_tab_without_work_for_its_device_keeps_the_group(void **state)
     f.open = &open;
     kit_send(k, 1, &f);
     kit_wait(k, 50);
-    assert_true(has_said(k, "grant tab 1 group epoch 104"));
-    assert_false(has_said(k, "grant tab 1 device"));
+    assert_true(say_has(k, "grant tab 1 group epoch 104"));
+    assert_false(say_has(k, "grant tab 1 device"));
 
     /* Without its client, the baton passes on as soon as the right is over. */
     const uint64_t session = kit_scope(k, "alice", "")->holder;
@@ -163,7 +158,7 @@ static void a_tab_leads_the_group_for_a_sibling_elsewhere(void **state)
     (void)tell(k, "phone", "phone", ROLE_NEWS_LOST);
     (void)tell(k, "phone", "", ROLE_NEWS_GRANTED);
     kit_wait(k, 600);
-    assert_true(has_said(k, "2: grant tab 1 group"));
+    assert_true(say_has(k, "2: grant tab 1 group"));
 }
 
 static void an_older_cluster_elects_as_before(void **state)
@@ -175,8 +170,8 @@ static void an_older_cluster_elects_as_before(void **state)
     say_expect(k, "");
     set_idle(k, 1, false, false);
     kit_wait(k, 50);
-    assert_true(has_said(k, "grant tab 1 group epoch 104"));
-    assert_false(has_said(k, " idle\n"));
+    assert_true(say_has(k, "grant tab 1 group epoch 104"));
+    assert_false(say_has(k, " idle\n"));
     set_idle(k, 1, true, false);
     kit_wait(k, 50);
     assert_string_equal(told, "01;");
@@ -204,7 +199,7 @@ static void features_go_to_the_cluster_and_into_views(void **state)
     n->event.features = names;
     n->event.n_features = 2;
     kit_wait(k, 50);
-    assert_true(has_said(k, "2: view laptop+print+scan\n"));
+    assert_true(say_has(k, "2: view laptop+print+scan\n"));
 }
 
 static void contend(struct kit *k, hub_conn c, uint32_t number,
@@ -229,14 +224,14 @@ static void a_slot_has_one_holder_among_a_users_devices(void **state)
     contend(k, 1, 2, "jobs/1");
     contend(k, 1, 3, "jobs/2");
     contend(k, 2, 2, "jobs/1");
-    assert_true(has_said(k, "1: grant tab 2 device"));
-    assert_true(has_said(k, "1: grant tab 3 device"));
-    assert_false(has_said(k, "2: grant") || has_said(k, "group") ||
-                 has_said(k, "view"));
+    assert_true(say_has(k, "1: grant tab 2 device"));
+    assert_true(say_has(k, "1: grant tab 3 device"));
+    assert_false(say_has(k, "2: grant") || say_has(k, "group") ||
+                 say_has(k, "view"));
 
     static const struct kit_hello bob = {"bob", "laptop", "mail", 0};
     contend(k, kit_hello(k, &bob), 2, "jobs/1");
-    assert_true(has_said(k, "3: grant tab 2 device"));
+    assert_true(say_has(k, "3: grant tab 2 device"));
 
     say_forget(k);
     Pb__TabLeave leave = PB__TAB_LEAVE__INIT;
@@ -246,7 +241,7 @@ static void a_slot_has_one_holder_among_a_users_devices(void **state)
     f.leave = &leave;
     kit_send(k, 1, &f);
     kit_wait(k, 20);
-    assert_true(has_said(k, "2: grant tab 2 device"));
+    assert_true(say_has(k, "2: grant tab 2 device"));
 
     say_forget(k);
     contend(k, 1, 3, "jobs/3");
@@ -267,16 +262,16 @@ static void a_contender_needs_a_tab_beside_it(void **state)
     f.leave = &leave;
     kit_send(k, 1, &f);
     contend(k, 1, 3, "jobs/2");
-    assert_false(has_said(k, "1: grant tab 3"));
+    assert_false(say_has(k, "1: grant tab 3"));
 
     kit_open_tab(k, 1, 1, "mail");
     kit_wait(k, 20);
-    assert_true(has_said(k, "1: grant tab 3 device"));
+    assert_true(say_has(k, "1: grant tab 3 device"));
 
     say_forget(k);
     kit_send(k, 1, &f);
     kit_wait(k, 6000);
-    assert_true(has_said(k, "2: grant tab 2 device"));
+    assert_true(say_has(k, "2: grant tab 2 device"));
 }
 
 /* --- presence ------------------------------------------------------------- */
@@ -304,17 +299,17 @@ static void a_closed_device_is_gone_within_3_s(void **state)
     hub_disconnect(k->hub, 2, k->now_ms);
     hub_disconnect(k->hub, 3, k->now_ms); /* without a goodbye */
     kit_wait(k, 2400);
-    assert_false(has_said(k, "offline"));
+    assert_false(say_has(k, "offline"));
     kit_wait(k, 500);
-    assert_true(has_said(k, "phone(offline)"));
-    assert_true(has_said(k, "tablet(offline)"));
+    assert_true(say_has(k, "phone(offline)"));
+    assert_true(say_has(k, "tablet(offline)"));
 
     /* Its session has waited. */
     const uint32_t opens = k->calls[HUB_OPEN];
     static const struct kit_hello tablet = {"alice", "tablet", "app", 0};
     (void)kit_hello(k, &tablet);
     kit_wait(k, 100);
-    assert_true(has_said(k, "1: view tablet(active)"));
+    assert_true(say_has(k, "1: view tablet(active)"));
     assert_int_equal(k->calls[HUB_OPEN], opens);
 }
 
@@ -326,7 +321,7 @@ static void a_reconnect_isnt_visible(void **state)
     kit_wait(k, 2000);
     add_tablet(k);
     kit_wait(k, 15000);
-    assert_false(has_said(k, "offline"));
+    assert_false(say_has(k, "offline"));
 }
 
 static void a_cut_off_device_is_gone_within_10_s(void **state)
@@ -335,10 +330,10 @@ static void a_cut_off_device_is_gone_within_10_s(void **state)
     add_tablet(k);
     k->stuck = 3;
     kit_wait(k, 9800);
-    assert_true(has_said(k, "tablet(offline)"));
+    assert_true(say_has(k, "tablet(offline)"));
     k->stuck = 2;
     kit_wait(k, 9800);
-    assert_true(has_said(k, "phone(offline)"));
+    assert_true(say_has(k, "phone(offline)"));
 }
 
 /* The relay keeps the connection of a network that the device has left. */
@@ -351,7 +346,7 @@ static void a_dead_connection_keeps_no_device_present(void **state)
     add_tablet(k);
     hub_disconnect(k->hub, 4, k->now_ms);
     kit_wait(k, 2900);
-    assert_true(has_said(k, "tablet(offline)"));
+    assert_true(say_has(k, "tablet(offline)"));
 }
 
 /* A report may be late: the device has moved to this relay meanwhile. */
@@ -373,8 +368,8 @@ static void another_relay_speaks_only_for_its_sessions(void **state)
         hub_mail(k->hub, &mail, k->now_ms);
     }
     kit_wait(k, 100);
-    assert_true(has_said(k, "tv(offline)"));
-    assert_false(has_said(k, "phone(offline)"));
+    assert_true(say_has(k, "tv(offline)"));
+    assert_false(say_has(k, "phone(offline)"));
 }
 
 #define TEST(f) cmocka_unit_test_setup_teardown(f, set_up, shelf_tear_down)
