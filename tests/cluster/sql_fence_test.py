@@ -16,6 +16,8 @@ PLAIN_WRITE = 'UPDATE reports SET body = :body WHERE id = :id;'
 EMPTY = """TRUNCATE reports, fences; INSERT INTO reports VALUES (1, '');"""
 # After a recovery, epochs have this size.
 EPOCH = 2 ** 53 - 2
+# A statement's SQLSTATE, and the number of rows that it has changed.
+CHECK_FAILS, NO_ROW = '23514 0', '00000 0'
 
 # A recipe reads in its first step, and writes in its second. Each step yields
 # whether the database has accepted it.
@@ -106,6 +108,29 @@ def a_frozen_leader_frees_the_fence(lab: Lab) -> None:
     equal('the report', successor.run(READ), (1, ''))
 
 
+def a_local_epoch_is_rejected(lab: Lab) -> None:
+    """Rounded to 0 or 1, the epochs of all browsers would be equal."""
+    page, leader = leaders(lab)
+    page.run(r'\set ON_ERROR_STOP 0')
+
+    def attempt(statement: str, epoch: float) -> str:
+        _, said = page.run(statement + r'\echo :SQLSTATE :ROW_COUNT',
+                           epoch=epoch, body='local')
+        page.run('COMMIT;')
+        return said.splitlines()[-1]
+
+    for epoch in (0.1799, 0.9):
+        for statement in (STAMP, WRITE_ALONE, BEGIN):
+            equal('the first stamp', attempt(statement, epoch), CHECK_FAILS)
+    equal('the option `local`', attempt(BEGIN, -1), CHECK_FAILS)
+    leader.run(BEGIN + STAMP + 'COMMIT;')
+    for epoch in (0.1799, -1):
+        for statement in (STAMP, WRITE, WRITE_ALONE):
+            equal('a later write', attempt(statement, epoch), NO_ROW)
+        equal('a later stamp', attempt(BEGIN, epoch), CHECK_FAILS)
+    equal('the report', leader.run(READ), (1, ''))
+
+
 def a_second_attempt_bills_only_the_rest(lab: Lab) -> None:
     job, _ = leaders(lab)
     table, insert = blocks(JOB_PAGES[0], 'sql')
@@ -136,4 +161,5 @@ if __name__ == '__main__':
         run([a_fence_in_the_write_alone_loses_an_update,
              a_stamped_row_loses_none, a_table_of_fences_loses_none,
              an_open_transaction_is_awaited, a_frozen_leader_frees_the_fence,
-             a_second_attempt_bills_only_the_rest, no_other_page_has_sql])
+             a_local_epoch_is_rejected, a_second_attempt_bills_only_the_rest,
+             no_other_page_has_sql])
