@@ -59,6 +59,10 @@ async function buildModules({ bundle, READABLE }) {
   for (const { path, contents } of outputFiles) {
     fs.writeFileSync(file(basename(path)), contents);
   }
+  await bundle("ssr/sveltekit", file("sveltekit.js"), {
+    ...READABLE,
+    external: (name) => name == "node" && "./node.js",
+  });
   // It's built apart, because it alone keeps import.meta.url.
   await bundle("index", file("index.js"), {
     external: (name) => name == "client" && "./core.js",

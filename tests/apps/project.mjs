@@ -8,9 +8,10 @@ import path from "node:path";
 import { build, createServer, preview } from "vite";
 
 import { Chromium } from "../browser/chromium.mjs";
+import { withBatonDev } from "../browser/manual.mjs";
 import { findSnippets } from "../browser/snippets/find.mjs";
 
-const MODULES = path.resolve("tests/apps/node_modules");
+export const MODULES = path.resolve("tests/apps/node_modules");
 const FILE_NAME = /^(?:\/\/|<!--) (\w+\.\w+)/;
 const HTML = `<!doctype html><main></main><script type="module" src="/main.js"></script>`;
 
@@ -44,10 +45,12 @@ export const filesOf = (page) =>
       .map(([, code]) => [FILE_NAME.exec(code)[1], code]),
   );
 
-function makeProject(files, packages) {
+/** Returns the folder of a new project. `packages` are links to ours. */
+export function makeProject(files, packages = []) {
   const root = fs.mkdtempSync(path.join(temporary, "app-"));
   const empty = { "package.json": '{"type":"module"}', "index.html": HTML };
   for (const [name, text] of Object.entries({ ...empty, ...files })) {
+    fs.mkdirSync(path.dirname(path.join(root, name)), { recursive: true });
     fs.writeFileSync(path.join(root, name), text);
   }
   npm(root, "install", "--offline", "--no-audit", "--no-fund", tarball);
@@ -87,6 +90,19 @@ export async function startApp(t, { files, packages = [], built, ...more }) {
     await tab.until("started", 60_000);
     return tab;
   };
+}
+
+/**
+ * Calls `act` with the `url` of a new relay, and a `token` for the user alice.
+ * `options` are for `baton dev`.
+ */
+export function withRelay(act, options = []) {
+  const env = { DEV_BIN: process.env.BATON_BIN ?? "build/bin" };
+  return withBatonDev(
+    { env },
+    ["--demo", "examples/demo", ...options],
+    ({ said, url }) => act({ url, token: /eyJ[^"\s]*/.exec(said)[0] }),
+  );
 }
 
 /** Runs `code` in a task of the tab, and never ends that task. */

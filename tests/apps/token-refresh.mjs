@@ -4,8 +4,7 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 
 import { eventually } from "../browser/driver.mjs";
-import { withBatonDev } from "../browser/manual.mjs";
-import { filesOf, startApp } from "./project.mjs";
+import { filesOf, startApp, withRelay } from "./project.mjs";
 import { serve } from "./server.mjs";
 
 const MAIN = `import { User } from "oidc-client-ts";
@@ -45,8 +44,7 @@ async function expire(tabs) {
   await Promise.all(tabs.map((tab) => tab.until(EXPIRED)));
 }
 
-async function run(t, { said, url }) {
-  const [token] = /eyJ[^"\s]*/.exec(said);
+async function run(t, { token, url }) {
   const provider = await startProvider(t, token);
   const login = filesOf("docs/build/token-refresh.md")["login.js"];
   const open = await startApp(t, {
@@ -89,8 +87,5 @@ async function run(t, { said, url }) {
   await assert.rejects(tabs[0].evaluate("token()"), /invalid_grant/);
 }
 
-test("one tab refreshes the token, and connect() gets it", (t) => {
-  const env = { DEV_BIN: process.env.BATON_BIN ?? "build/bin" };
-  const demo = ["--demo", "examples/demo"];
-  return withBatonDev({ env }, demo, (dev) => run(t, dev));
-});
+test("one tab refreshes the token, and connect() gets it", (t) =>
+  withRelay((relay) => run(t, relay)));

@@ -16,6 +16,8 @@ import {
   NEEDS_TOKEN,
   socketUrls,
 } from "./tab/options.js";
+import { inertClient } from "./ssr/client.js";
+import { wantsInertClient } from "./ssr/detect.js";
 import { inExtension, Records } from "./storage/records.js";
 import { Prover } from "./trust/trust.js";
 import { Tab } from "./tab/tab.js";
@@ -69,6 +71,9 @@ export async function connect(...given: unknown[]): Promise<Baton> {
     return connectLocally(given[0]);
   }
   const [url, options = {}] = given as [string | string[], Options?];
+  if (wantsInertClient(options, { hasUrl: true })) {
+    return inertClient();
+  }
   const { webSocket, signal, transports = ["worker", "tab", "own"] } = options;
   const urls = socketUrls(url);
   checkConnectOptions(options);

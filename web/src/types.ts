@@ -242,6 +242,12 @@ export interface Options {
   signal?: AbortSignal;
   /** false: connect() resolves at once, and a refusal shows in the status. */
   wait?: boolean;
+  /**
+   * true: returns an inert client for server-side rendering, which stores
+   * nothing and never leads. Default: true on the servers of SvelteKit and
+   * Next.js, unless the call has a URL and either a `device` or a string `token`.
+   */
+  ssr?: boolean;
   eligible?: {
     /** false: this tab never leads, even if it calls lead(). */
     tab?: boolean;
@@ -289,6 +295,7 @@ export type LocalOptions = Pick<
   | "features"
   | "signal"
   | "wait"
+  | "ssr"
   | "eligible"
   | "failover"
   | "lifecycle"

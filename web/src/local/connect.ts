@@ -1,6 +1,8 @@
 /* connect() without a URL. */
 import { warn } from "../arguments.js";
 import { failure } from "../errors.js";
+import { inertClient } from "../ssr/client.js";
+import { wantsInertClient } from "../ssr/detect.js";
 import { checkConnectOptions, NEEDS_URL } from "../tab/options.js";
 import type { Baton, Options } from "../types.js";
 import { INVALID } from "../wire/wire.js";
@@ -37,6 +39,9 @@ export async function connectLocally(given?: Options): Promise<Baton> {
     checkLocalOptions(given);
   }
   options.signal?.throwIfAborted();
+  if (wantsInertClient(options)) {
+    return inertClient();
+  }
   const client = new LocalClient(options);
   await client.ready;
   options.signal?.throwIfAborted();

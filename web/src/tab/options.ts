@@ -13,7 +13,7 @@ const FAILOVER_MIN_MS = 5_000;
 const FAILOVER_MAX_MS = 120_000;
 
 const OPTIONS =
-  "token deviceKey offlineFor scope encrypt plainBackend capabilities features signal wait eligible failover lifecycle device tab queue transports worker webSocket";
+  "token deviceKey offlineFor scope encrypt plainBackend capabilities features signal wait ssr eligible failover lifecycle device tab queue transports worker webSocket";
 
 /**
  * True for the arguments of connect() and connect(options). A URL that is

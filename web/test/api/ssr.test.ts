@@ -1,0 +1,71 @@
+/* Which calls of connect() get the inert client. tests/apps/ssr.mjs runs the
+ * real frameworks. */
+import assert from "node:assert/strict";
+import { test } from "node:test";
+
+import { connect } from "../../src/node.js";
+import { wantsInertClient } from "../../src/ssr/detect.js";
+import { connect as inSvelteKit } from "../../src/ssr/sveltekit.js";
+import type { Baton, Options } from "../../src/types.js";
+import { useWarnings } from "./kit.js";
+
+const warnings = useWarnings();
+
+async function keepsWrites(connecting: Promise<Baton>): Promise<boolean> {
+  const baton = await connecting;
+  await baton.state("ssr").set("key", 1);
+  const value = baton.state("ssr").get("key");
+  await baton.close();
+  return value == 1;
+}
+
+test("the inert client keeps nothing, calls nothing, and warns once", async () => {
+  const baton = await connect({ ssr: true });
+  const state = baton.state<{ n: number }>("visits");
+  baton.lead("sync", () => assert.fail("it leads"));
+  state.subscribe(() => assert.fail("it reports a change"));
+  await state.ready;
+  void state.set("n", 1);
+  assert.equal(state.get("n"), undefined);
+  await state.set("n", 2);
+  assert.equal(await state.update("n", (n = 0) => n + 1), 1);
+  assert.equal(await state.saved(), false);
+  assert.equal(await baton.claim("once"), false);
+  await assert.rejects(baton.request("leader", 1), { status: "UNSUPPORTED" });
+  await assert.rejects(baton.join("room"), /server-side rendering/);
+
+  const shown: unknown[] = [];
+  const { stores } = baton;
+  stores.state("visits").subscribe((all) => shown.push(all))();
+  stores.leader("sync").subscribe(({ isMe }) => shown.push(isMe))();
+  stores.status.subscribe(({ state }) => shown.push(state))();
+  assert.deepEqual(shown, [{}, false, "connecting"]);
+  assert.equal(warnings.filter((text) => /set\(\)/.test(text)).length, 1);
+});
+
+test("only a page's calls are inert, and only on a framework's server", () => {
+  const token = () => "visitor's";
+  const cases: [Options, hasUrl: boolean, isInert: boolean][] = [
+    [{}, false, true],
+    [{ device: "desk" }, false, true],
+    [{ ssr: false }, false, false],
+    [{ token }, true, true],
+    [{ token: "" }, true, true],
+    [{ token: "bot's" }, true, false],
+    [{ token, device: "bot" }, true, false],
+    [{ token, ssr: false }, true, false],
+  ];
+  for (const [options, hasUrl, isInert] of cases) {
+    const where = { hasUrl, isFrameworkServer: true };
+    assert.equal(wantsInertClient(options, where), isInert);
+    assert.equal(wantsInertClient(options, { hasUrl }), false);
+  }
+});
+
+test("Node.js programs and a SvelteKit app's tests get working clients", async (t) => {
+  assert.ok(await keepsWrites(connect()));
+  assert.ok(!(await keepsWrites(inSvelteKit())));
+  process.env.VITEST = "true";
+  t.after(() => delete process.env.VITEST);
+  assert.ok(await keepsWrites(inSvelteKit()));
+});
