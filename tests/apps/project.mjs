@@ -66,7 +66,7 @@ export function makeProject(files, packages = []) {
 
 /**
  * Runs Vite and a new browser until the test `t` ends. Returns a function that
- * opens a tab, and waits until its main.js has run.
+ * opens a tab, and waits until its main.js has run. Its `edit` replaces a file.
  * @param {object} app `built`: for production; other fields are Vite's settings
  */
 export async function startApp(t, { files, packages = [], built, ...more }) {
@@ -85,11 +85,13 @@ export async function startApp(t, { files, packages = [], built, ...more }) {
     : await (await createServer(settings)).listen();
   const browser = new Chromium();
   t.after(() => browser.close().then(() => server.close()));
-  return async () => {
+  const open = async () => {
     const tab = await browser.open(server.resolvedUrls.local[0]);
     await tab.until("started", 60_000);
     return tab;
   };
+  open.edit = (name, text) => fs.writeFileSync(path.join(root, name), text);
+  return open;
 }
 
 /**

@@ -2,7 +2,14 @@
 // npm: ./dev recipes [NAME...]
 //
 // BATON_TARBALL names a packed library. By default, web/ is packed first.
-const NAMES = ["frameworks", "ssr", "token-refresh", "rxdb", "sqlite"];
+const NAMES = [
+  "frameworks",
+  "ssr",
+  "hot-reload",
+  "token-refresh",
+  "rxdb",
+  "sqlite",
+];
 
 for (const name of process.argv.length > 2 ? process.argv.slice(2) : NAMES) {
   await import(`./${name}.mjs`);

@@ -8,6 +8,7 @@ import {
 } from "../arguments.js";
 import { randomId, randomName } from "../bytes.js";
 import { errorFrom, failure, type Refusal } from "../errors.js";
+import { replaceOutdated } from "../lead/hot-reload.js";
 import type { Run } from "../lead/job.js";
 import { checkRole, checkRoleName, NamesInUse } from "../lead/names.js";
 import { openView } from "../state/view.js";
@@ -150,6 +151,15 @@ export class LocalClient implements Baton {
     name: string,
     run: (term: never) => unknown,
     options: LeadOptions & RoleOptions & { slots?: number } = {},
+  ): () => void {
+    const lead = () => this.#contend(name, run, options);
+    return replaceOutdated(`/${name}`, this.closed, lead);
+  }
+
+  #contend(
+    name: string,
+    run: (term: never) => unknown,
+    options: LeadOptions & RoleOptions & { slots?: number },
   ): () => void {
     const { slots, warm } = options;
     const more = SCOPES.includes(name) || slots ? "" : " per feature priority";

@@ -9,6 +9,7 @@ import { cipherFor } from "../crypt/crypt.js";
 import type { Refusal } from "../errors.js";
 import { devicesOf, merge, type Group } from "../host/group.js";
 import { isData, type HostStatus, type ToTab } from "../host/protocol.js";
+import { replaceOutdated } from "../lead/hot-reload.js";
 import { passOnIfIdle } from "../lead/idle.js";
 import type { Run } from "../lead/job.js";
 import type { Lead } from "../lead/lead.js";
@@ -325,10 +326,22 @@ export class Tab extends Session implements Core {
 
   lead(
     scope: string,
-    given: (term: never) => unknown,
+    run: (term: never) => unknown,
     options: LeadOptions & RoleOptions & { slots?: number } = {},
   ): () => void {
-    const run = given as Run;
+    const { slot, room = "" } = this.linkOptions;
+    const lead = () => this.#contend(scope, run as Run, options);
+    // Only the library calls a contender.
+    return slot
+      ? lead()
+      : replaceOutdated(`${room}/${scope}`, this.closed, lead);
+  }
+
+  #contend(
+    scope: string,
+    run: Run,
+    options: LeadOptions & RoleOptions & { slots?: number },
+  ): () => void {
     const { slots, local } = options;
     const lead = this.#leadOf(scope);
     const more = lead || slots ? "" : " per feature priority";
