@@ -6,6 +6,7 @@ const NAMES = [
   "frameworks",
   "ssr",
   "hot-reload",
+  "first-login",
   "token-refresh",
   "rxdb",
   "sqlite",

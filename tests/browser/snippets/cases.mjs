@@ -23,6 +23,10 @@ export const ELSEWHERE = {
   "docs/build/frameworks.md: Vue": "tests/apps/frameworks.mjs",
   "docs/build/frameworks.md: Vue (2)": "tests/apps/frameworks.mjs",
   "docs/build/frameworks.md: Svelte": "tests/apps/frameworks.mjs",
+  "docs/build/first-login.md: Keep a guest's state at the first login":
+    "tests/apps/first-login.mjs",
+  "docs/build/first-login.md: Keep a guest's state at the first login (2)":
+    "tests/apps/first-login.mjs",
   "docs/build/token-refresh.md: Refresh the token in one tab":
     "tests/apps/token-refresh.mjs",
   "docs/build/rxdb.md: Replicate RxDB in one tab": "tests/apps/rxdb.mjs",
