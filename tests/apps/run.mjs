@@ -1,4 +1,4 @@
-// Runs the manual's apps and recipes with Vite, Chromium and the packages from
+// Runs the manual's apps and recipes with Chromium and the real packages from
 // npm: ./dev recipes [NAME...]
 //
 // BATON_TARBALL names a packed library. By default, web/ is packed first.
@@ -6,6 +6,7 @@ const NAMES = [
   "frameworks",
   "ssr",
   "hot-reload",
+  "extension",
   "first-login",
   "token-refresh",
   "rxdb",

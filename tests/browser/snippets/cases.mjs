@@ -27,6 +27,7 @@ export const ELSEWHERE = {
     "tests/apps/first-login.mjs",
   "docs/build/first-login.md: Keep a guest's state at the first login (2)":
     "tests/apps/first-login.mjs",
+  "docs/build/extensions.md: A browser extension": "tests/apps/extension.mjs",
   "docs/build/token-refresh.md: Refresh the token in one tab":
     "tests/apps/token-refresh.mjs",
   "docs/build/rxdb.md: Replicate RxDB in one tab": "tests/apps/rxdb.mjs",
@@ -37,8 +38,6 @@ export const ELSEWHERE = {
     "tests/browser/scenarios/27c-rooms-manual.mjs",
   "docs/build/socket-io.md: A chat with one ringing tab":
     "examples/chat/test.mjs",
-  "docs/reference/browsers.md: Extensions":
-    "tests/browser/scenarios/17c-extension-manual.mjs",
 };
 
 const BOB_JOINS = `globalThis.bob = await listen(await (await device("bob", "bob")).join("board-7"));`;
