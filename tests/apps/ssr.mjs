@@ -15,7 +15,12 @@ import { filesOf, makeProject, MODULES, withRelay } from "./project.mjs";
 const PAGE = "docs/build/frameworks.md";
 const VITE = path.join(MODULES, "vite/bin/vite.js");
 const NEXT = path.join(MODULES, "next/dist/bin/next");
-const env = { ...process.env, NEXT_TELEMETRY_DISABLED: "1" };
+// Vite has set NODE_ENV in this process for other tests.
+const env = {
+  ...process.env,
+  NODE_ENV: undefined,
+  NEXT_TELEMETRY_DISABLED: "1",
+};
 
 const SYNC = "const sync = (term) => void (globalThis.term = term);";
 const BUTTON = `document.querySelector("button")`;
@@ -69,15 +74,17 @@ async function startServer(t, root, ...command) {
   return url;
 }
 
-async function checkServer(url) {
+async function checkServer(url, pages = ["/visit"]) {
   const get = async (route) => {
     const answer = await fetch(url + route);
     assert.equal(answer.status, 200, route);
     return answer.text();
   };
-  for (const name of ["alice", "bob", "carol"]) {
-    const html = await get(`/visit?name=${name}`);
-    assert.equal(/<output>(.*?)</.exec(html)[1], "nobody,nobody,nobody");
+  for (const page of pages) {
+    for (const name of ["alice", "bob", "carol"]) {
+      const html = await get(`${page}?name=${name}`);
+      assert.equal(/<output>(.*?)</.exec(html)[1], "nobody,nobody,nobody");
+    }
   }
   const [local, shared] = JSON.parse(await get("/count"));
   assert.deepEqual(JSON.parse(await get("/count")), [local + 1, shared + 1]);
@@ -124,8 +131,9 @@ function svelteKitFiles({ url, token }) {
 function nextFiles({ url, token }) {
   const app = findSnippets().get(`${PAGE}: React`);
   return {
-    // Turbopack follows only links within its root.
-    "next.config.js": `export default { turbopack: { root: "/" }, experimental: { cpus: 1 } };`,
+    // Turbopack follows only links within its root. With `agentUpgrade`, a build
+    // would ask the internet for security advisories.
+    "next.config.js": `export default { turbopack: { root: "/" }, experimental: { cpus: 1, agentUpgrade: false } };`,
     "app/layout.js":
       "export default ({ children }) => <html><body>{children}</body></html>;",
     "app/page.js": `"use client";\n${app}\n${SYNC}\nexport default App;`,
@@ -135,6 +143,10 @@ function nextFiles({ url, token }) {
       export default ({ name }) => <output>{visit(name)}</output>;`,
     "app/visit/page.js": `import View from "./view.js";
       export default async ({ searchParams }) => <View name={(await searchParams).name} />;`,
+    // The Pages Router leaves the library out of its bundle.
+    "pages/unbundled.js": `import { visit } from "../app/visit/visit.js";
+      export const getServerSideProps = ({ query }) => ({ props: query });
+      export default ({ name }) => <output>{visit(name)}</output>;`,
     "app/count/route.js": counter(url, token),
   };
 }
@@ -161,6 +173,6 @@ test("the visitors of Next.js share no state, and its routes can connect", (t) =
     await build(root, NEXT);
     const host = ["--hostname", "127.0.0.1"];
     const url = await startServer(t, root, NEXT, "start", ...host);
-    await checkServer(url);
+    await checkServer(url, ["/visit", "/unbundled"]);
     await checkBrowser(t, url);
   }));
