@@ -71,7 +71,8 @@ export async function connect(...given: unknown[]): Promise<Baton> {
     return connectLocally(given[0]);
   }
   const [url, options = {}] = given as [string | string[], Options?];
-  if (wantsInertClient(options, { hasUrl: true })) {
+  const isInert = wantsInertClient(options, { hasUrl: true });
+  if (isInert && (await isInert)) {
     return inertClient();
   }
   const { webSocket, signal, transports = ["worker", "tab", "own"] } = options;

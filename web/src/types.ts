@@ -245,7 +245,7 @@ export interface Options {
   /**
    * true: returns an inert client for server-side rendering, which stores
    * nothing and never leads. Default: true on the servers of SvelteKit and
-   * Next.js, unless the call has a URL and either a `device` or a string `token`.
+   * Next.js, unless the call has a URL, and has a `device` or gets a token there.
    */
   ssr?: boolean;
   eligible?: {

@@ -39,7 +39,7 @@ export async function connectLocally(given?: Options): Promise<Baton> {
     checkLocalOptions(given);
   }
   options.signal?.throwIfAborted();
-  if (wantsInertClient(options)) {
+  if (wantsInertClient(options) === true) {
     return inertClient();
   }
   const client = new LocalClient(options);

@@ -4,6 +4,9 @@
  * visitors. A working client there would show one visitor's writes to the next. */
 import type { Options } from "../types.js";
 
+/* As long as connect() waits for a relay. */
+const TOKEN_MS = 5_000;
+
 function isNextServer(): boolean {
   try {
     // Next.js replaces exactly this expression in the code that it bundles.
@@ -13,15 +16,34 @@ function isNextServer(): boolean {
   }
 }
 
+/** A page's function fails on a server, which has neither its origin nor its login. */
+async function yieldsToken(token: () => unknown): Promise<boolean> {
+  let timer: ReturnType<typeof setTimeout> | undefined;
+  const late = new Promise((done) => (timer = setTimeout(done, TOKEN_MS)));
+  try {
+    const text = await Promise.race([token(), late]);
+    return !!text && typeof text == "string";
+  } catch {
+    return false;
+  } finally {
+    clearTimeout(timer);
+  }
+}
+
 /**
- * Returns true if connect() must return an inert client. A framework's server
- * may also connect to a relay on purpose, such as in an API route. Such a call
- * has a fixed identity, while a page asks a function for the visitor's token.
+ * Tells whether connect() must return an inert client. A framework's server may
+ * also connect to a relay on purpose, such as in an API route. Such a call has an
+ * identity of its own: a device, or a token that it can get on the server.
  */
 export function wantsInertClient(
   { ssr, token, device }: Options,
   { hasUrl = false, isFrameworkServer = isNextServer() } = {},
-): boolean {
-  const hasIdentity = (token && typeof token == "string") || device;
-  return ssr ?? (isFrameworkServer && !(hasUrl && hasIdentity));
+): boolean | Promise<boolean> {
+  if (ssr != undefined || !isFrameworkServer || !hasUrl) {
+    return ssr ?? isFrameworkServer;
+  }
+  if (!device && typeof token == "function") {
+    return yieldsToken(token as () => unknown).then((works) => !works);
+  }
+  return !device && !token;
 }

@@ -7,17 +7,17 @@ import { wantsInertClient } from "./detect.js";
 
 export { BatonError, NodeWebSocket } from "../node.js";
 
-function withSsr(options: Options, hasUrl: boolean): Options {
+async function withSsr(options: Options, hasUrl: boolean): Promise<Options> {
   // Vitest resolves imports in the same way, and an app's tests need real clients.
   const isFrameworkServer = !process.env.VITEST;
-  const ssr = wantsInertClient(options, { hasUrl, isFrameworkServer });
+  const ssr = await wantsInertClient(options, { hasUrl, isFrameworkServer });
   return { ...options, ssr };
 }
 
 export async function connect(...given: unknown[]): Promise<Baton> {
   if (lacksUrl(given)) {
-    return connectInNode(withSsr(given[0] ?? {}, false));
+    return connectInNode(await withSsr(given[0] ?? {}, false));
   }
   const [url, options = {}] = given as [string | string[], Options?];
-  return connectInNode(url, withSsr(options, true));
+  return connectInNode(url, await withSsr(options, true));
 }

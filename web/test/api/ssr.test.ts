@@ -43,21 +43,23 @@ test("the inert client keeps nothing, calls nothing, and warns once", async () =
   assert.equal(warnings.filter((text) => /set\(\)/.test(text)).length, 1);
 });
 
-test("only a page's calls are inert, and only on a framework's server", () => {
-  const token = () => "visitor's";
+test("only a page's calls are inert, and only on a framework's server", async () => {
+  const token = async () => (await fetch("/token")).text();
   const cases: [Options, hasUrl: boolean, isInert: boolean][] = [
     [{}, false, true],
     [{ device: "desk" }, false, true],
     [{ ssr: false }, false, false],
     [{ token }, true, true],
     [{ token: "" }, true, true],
+    [{ token: () => "" }, true, true],
     [{ token: "bot's" }, true, false],
+    [{ token: async () => "bot's" }, true, false],
     [{ token, device: "bot" }, true, false],
     [{ token, ssr: false }, true, false],
   ];
   for (const [options, hasUrl, isInert] of cases) {
     const where = { hasUrl, isFrameworkServer: true };
-    assert.equal(wantsInertClient(options, where), isInert);
+    assert.equal(await wantsInertClient(options, where), isInert);
     assert.equal(wantsInertClient(options, { hasUrl }), false);
   }
 });
