@@ -138,13 +138,18 @@ export function checkRoleEnds({ history }: World, record: RoleTerm): void {
   }
 }
 
-/** How much longer than usual the right of a role's last terms has been. */
+/**
+ * How much longer than usual the last rights of a role's rivals have been. A
+ * client has one lease for all its roles, and that also covers its claims.
+ */
 function extraLeaseMs(role: Role): number {
   const { history, scheduler } = role.client.page.world;
+  const clients = new Set(rivalsOf(role).map(({ client }) => client));
   const extras = history.roleTerms
     .filter(
-      ({ scope, rightUntil }) =>
-        scope == role.scope && rightUntil + VACANT_MS > scheduler.now,
+      ({ scope, client, rightUntil }) =>
+        rightUntil + VACANT_MS > scheduler.now &&
+        (scope == role.scope || clients.has(client)),
     )
     .map(({ leaseMs = RIGHT_MS }) => leaseMs - RIGHT_MS);
   return Math.max(0, ...extras);
