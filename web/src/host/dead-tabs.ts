@@ -8,10 +8,20 @@ import type { Host } from "./host.js";
 import { BYE_MS, PROBE_MS, CLOSING_WAITS, WILL_MS } from "./limits.js";
 import type { HostPort, HostTab, Will } from "./protocol.js";
 
+function willsOf(tab: HostTab): Will[] {
+  const { will, lock, open, session, deposit: bye } = tab;
+  const leads = lock && open && tab.led;
+  const own = will ?? (leads && { lock, bye, open: { ...open, session } });
+  return own ? [own] : [];
+}
+
 export class DeadTabs {
   readonly #host: Host;
   /** The locks of all tabs so far, and the sessions that it has closed. */
   readonly #known = new Set<string | number>();
+
+  #lastTrip: Promise<unknown> = Promise.resolve();
+  #nextTrip?: Promise<unknown>;
 
   constructor(host: Host) {
     this.#host = host;
@@ -25,7 +35,35 @@ export class DeadTabs {
       update: { state: bye.state, tab: tab.number },
     });
     setTimeout(() => (tab.deposit = undefined), WILL_MS);
-    this.#host.postToAll({ wills: this.wills() });
+    this.announce(tab);
+  }
+
+  /**
+   * Tells the pages that this tab's will has changed, or has left with the tab.
+   * A page closes with all its roles, so a whole list for each would be quadratic.
+   */
+  announce(tab: HostTab): void {
+    const { tabs, pages } = this.#host;
+    const willOf = tab.will?.open.secret ?? tab.secret;
+    const wills = tabs.has(tab.number) ? willsOf(tab) : [];
+    let all: Will[] | undefined;
+    for (const { port, takesChanges } of pages) {
+      port.postMessage(
+        takesChanges && willOf
+          ? { wills, willOf }
+          : { wills: (all ??= this.wills() ?? []) },
+      );
+    }
+  }
+
+  /** A query lists all locks, so the tabs that end together share theirs. */
+  #roundTrip(): Promise<unknown> {
+    return (this.#nextTrip ??= this.#lastTrip.then(() => {
+      this.#nextTrip = undefined;
+      const trip = navigator.locks.query();
+      this.#lastTrip = trip.catch(() => undefined);
+      return trip;
+    }));
   }
 
   /** The host gets a tab's lock when the tab is closed or has crashed. */
@@ -39,8 +77,10 @@ export class DeadTabs {
     let waits = 0;
     const watched = navigator.locks
       .request(lock, { signal }, async () => {
-        // a round trip: the tab's goodbye may arrive after its lock
-        await navigator.locks.query();
+        if (!this.#host.tabs.has(tab.number) && tab.page) {
+          return;
+        }
+        await this.#roundTrip(); // the tab's goodbye may arrive after its lock
         const crashed = !waits; // a closing tab steals its closing lock
         while (tab.deposit ?? waits--) {
           await new Promise((done) => setTimeout(done, BYE_MS));
@@ -64,18 +104,14 @@ export class DeadTabs {
 
   /** The next host needs these to say goodbye for this one's tabs. */
   wills(): Will[] | undefined {
-    const wills = [...this.#host.tabs.values()].flatMap((tab) => {
-      const { will, lock, open, session, deposit: bye } = tab;
-      const leads = lock && open && tab.led;
-      return will ?? (leads ? { lock, bye, open: { ...open, session } } : []);
-    });
+    const wills = [...this.#host.tabs.values()].flatMap(willsOf);
     return wills.length ? wills : undefined;
   }
 
   execute(will: Will): void {
     const { lock } = will;
     if (!lock) {
-      this.#closeSession(will);
+      this.closeSession(will);
     } else if (!this.#known.has(lock)) {
       // The browser needs a moment to release a crashed page's locks.
       const signal = AbortSignal.timeout(PROBE_MS);
@@ -83,13 +119,14 @@ export class DeadTabs {
         .request(
           lock,
           { signal },
-          () => this.#known.has(lock) || this.#closeSession(will),
+          () => this.#known.has(lock) || this.closeSession(will),
         )
         .catch(() => undefined);
     }
   }
 
-  #closeSession({ open, bye, user }: Will): void {
+  /** Returns the tab that stands for the dead one. */
+  closeSession({ open, bye, user }: Will): HostTab | undefined {
     const own = this.#host.connection.status.user;
     if (this.#known.has(open.session!) || (user && own && user != own)) {
       return;
@@ -112,12 +149,12 @@ export class DeadTabs {
         }
       },
     };
-    const dead = this.#host.add(port);
+    const dead = this.#host.add(port, { will: { open, bye, user } });
     // Its last open may be older than its work. As idle, it would lose its
     // batons before it has passed on their state.
     const busy = { idle: false, idle_device: false, idle_group: false };
     const again = (dead.open = { ...open, ...busy, tab: dead.number });
-    dead.will = { open, bye, user };
     this.#host.sendOpen(again);
+    return dead;
   }
 }

@@ -68,10 +68,7 @@ export class Deliveries {
       this.pass(revision);
       this.#position = { stream: this.#position?.stream, revision };
     }
-    for (const { number, open, port, slot, will } of this.#host.tabs.values()) {
-      if (slot || will) {
-        continue;
-      }
+    for (const { number, open, port } of this.#host.pages) {
       const moves = open && revision;
       if (
         tabs.includes(number) ||

@@ -1,6 +1,6 @@
 /* The user's devices: adds up the relay's views and converts them for the
  * API. */
-import { isSameName } from "../lead/names.js";
+import { canonicalName } from "../lead/names.js";
 import { describe } from "../tab/capabilities.js";
 import type { Device } from "../types.js";
 import { decodeActivity } from "../wire/activity.js";
@@ -35,19 +35,56 @@ const FIELDS = [
 /** Empty for a role of the user or room. */
 const ownerOf = (role: RoleView) => (role.per_device ? role.device : "");
 
+/** Roles by their device and canonical name, which several may share. */
+type RoleIndex = Map<string, RoleView[]>;
+
+/* A Group travels between tabs of different releases, so it can't hold its index. */
+const indexes = new WeakMap<RoleView[], RoleIndex>();
+
+const keyOf = (name: string, device: string) =>
+  `${device}/${canonicalName(name)}`;
+
+function addRoles(index: RoleIndex, roles: RoleView[]): RoleIndex {
+  for (const role of roles) {
+    const key = keyOf(role.name, ownerOf(role));
+    const others = index.get(key)?.filter(({ name }) => name != role.name);
+    const held = [...(others ?? []), ...(role.epoch ? [role] : [])];
+    if (held.length) {
+      index.set(key, held);
+    } else {
+      index.delete(key);
+    }
+  }
+  return index;
+}
+
+function indexOf(roles: RoleView[] = []): RoleIndex {
+  const index = indexes.get(roles) ?? addRoles(new Map(), roles);
+  indexes.set(roles, index);
+  return index;
+}
+
 /** With `device`: that device's role. */
-export const findRole = (roles: RoleView[] = [], name: string, device = "") =>
-  roles.find((role) => isSameName(role.name, name) && ownerOf(role) == device);
+export const findRole = (
+  roles: RoleView[] | undefined,
+  name: string,
+  device = "",
+): RoleView | undefined => indexOf(roles).get(keyOf(name, device))?.[0];
+
+/** True if the view lists all roles, and not only the changed ones. */
+export const hasAllRoles = (view: View): boolean =>
+  view.whole || view.roles_whole;
 
 function mergeRoles(before: RoleView[] = [], view: View): RoleView[] {
-  const all = [
-    ...(view.whole || view.roles_whole ? [] : before),
-    ...view.roles,
-  ];
-  const newest = new Map(
-    all.map((one) => [`${ownerOf(one)}/${one.name}`, one]),
-  );
-  return [...newest.values()].filter(({ epoch }) => epoch);
+  const kept = hasAllRoles(view) ? [] : before;
+  if (!view.roles.length) {
+    return kept;
+  }
+  const index = addRoles(indexOf(kept), view.roles);
+  const roles = [...index.values()].flat();
+  indexes.delete(kept);
+  indexes.set(roles, index);
+  return roles;
 }
 
 function rolesOf({ roles = [] }: Group, device: string): Pick<Device, "roles"> {

@@ -77,6 +77,7 @@ export class Host implements ConnectionOwner {
   readonly #deadTabs = new DeadTabs(this);
   readonly #rooms = new Memberships(this);
   readonly #over = new AbortController();
+  readonly #pages = new Set<HostTab>();
   #numbers = 0;
   #view: Cursor = { revision: 0 };
   /** With the frames' ids, it orders our activities at all relays. */
@@ -95,7 +96,8 @@ export class Host implements ConnectionOwner {
     this.#outbox = new Outbox(this.connection);
   }
 
-  add(port: HostPort): HostTab {
+  /** `kind`: a contender has its page, and a dead tab its will. */
+  add(port: HostPort, kind?: Pick<HostTab, "page" | "will">): HostTab {
     const number = ++this.#numbers;
     const tab: HostTab = {
       port,
@@ -104,25 +106,31 @@ export class Host implements ConnectionOwner {
       session: 0,
       counted: 0,
       contenders: {},
+      ...kind,
     };
     this.tabs.set(number, tab);
+    if (!kind) {
+      this.#pages.add(tab);
+    }
     port.onmessage = ({ data }) => this.#fromTab(tab, data);
     this.#greet(tab);
     return tab;
   }
 
   /** Tells a tab what the others know already. */
-  #greet({ port }: HostTab): void {
+  #greet(tab: HostTab): void {
     // The refusal concerned other tabs' tokens: this tab tries again.
     const { status, welcome } = this.connection;
-    port.postMessage({
+    tab.port.postMessage({
       status: status.state == "closed" ? undefined : status,
       answers: this.connection.isOpen,
       stream: welcome?.stream,
-      // A new host knows no group yet, but the tab may still have the last one.
-      group: this.#view.revision ? this.group : undefined,
-      activity: this.#activity.known,
-      wills: this.#deadTabs.wills(),
+      ...(this.#pages.has(tab) && {
+        // A new host knows no group yet, but the tab may still have the last one.
+        group: this.#view.revision ? this.group : undefined,
+        activity: this.#activity.known,
+        wills: this.#deadTabs.wills(),
+      }),
     });
   }
 
@@ -135,6 +143,7 @@ export class Host implements ConnectionOwner {
     this.#over.abort(); // else its lock requests would block the next host's
     this.#rooms.stop();
     this.tabs.clear();
+    this.#pages.clear();
     this.connection.stop();
   }
 
@@ -142,7 +151,7 @@ export class Host implements ConnectionOwner {
 
   /** The tabs of pages, without contenders for slots and without dead tabs. */
   get pages(): HostTab[] {
-    return [...this.tabs.values()].filter((tab) => !tab.slot && !tab.will);
+    return [...this.#pages];
   }
 
   /** This device in the group's last view; undefined: it isn't there. */
@@ -209,11 +218,13 @@ export class Host implements ConnectionOwner {
   }
 
   #fromContender(page: HostTab, contender: number, message: ToHost) {
-    page.contenders[contender] ??= this.add({
-      postMessage: (inner) => page.port.postMessage({ contender, inner }),
-      onmessage: null,
-    });
-    page.contenders[contender].page = page;
+    page.contenders[contender] ??= this.add(
+      {
+        postMessage: (inner) => page.port.postMessage({ contender, inner }),
+        onmessage: null,
+      },
+      { page },
+    );
     const unsent = this.#fromTab(page.contenders[contender], message);
     if (message.bye) {
       delete page.contenders[contender];
@@ -221,13 +232,17 @@ export class Host implements ConnectionOwner {
     return unsent;
   }
 
-  #open(tab: HostTab, { open, cursor, activity }: ToHost): void {
-    const { slot, name } = open!;
+  #open(tab: HostTab, message: ToHost): void {
+    const { open, cursor, activity, takesChanges } = message;
+    const { slot, name, secret } = open!;
     if (!slot) {
       this.#deliveries.admit(tab, cursor);
       this.#activity.onOpen(activity);
       if (!tab.name) {
         this.#local.catchUp(tab);
+        if (this.#pages.size == 2) {
+          this.postToAll({}); // the first page isn't alone any more
+        }
       } else if (tab.open && tab.session) {
         this.#greet(tab); // it may have listened to another host meanwhile
       }
@@ -235,6 +250,8 @@ export class Host implements ConnectionOwner {
     Object.assign(tab, {
       name,
       slot,
+      secret,
+      takesChanges,
       ended: false,
       isOpening: true,
       hasGroup: false,
@@ -275,6 +292,7 @@ export class Host implements ConnectionOwner {
     if (!this.tabs.delete(tab.number)) {
       return false;
     }
+    const isPage = this.#pages.delete(tab);
     this.#outbox.forget(tab);
     const own = this.group.devices[this.device];
     if (own && tab.session && !tab.slot) {
@@ -283,22 +301,25 @@ export class Host implements ConnectionOwner {
     const unsent = !(
       tab.open && this.connection.send({ leave: { ...leave, tab: tab.number } })
     );
-    if (unsent && will) {
-      this.#deadTabs.execute({ ...will, bye: leave });
-    }
+    const dead =
+      unsent && will && this.#deadTabs.closeSession({ ...will, bye: leave });
     this.#rooms.dropOrphans();
-    this.postToAll({ wills: this.#deadTabs.wills() ?? [] });
+    if (isPage) {
+      this.postToAll({ wills: this.#deadTabs.wills() ?? [] });
+    } else if (dead || tab.led || tab.will) {
+      this.#deadTabs.announce(dead || tab);
+    }
     if (tab == this.tokenSource) {
       this.connection.askAgain();
     }
-    if (!this.pages.length && !leave.frozen) {
+    if (!this.#pages.size && !leave.frozen) {
       this.stop(); // the next tab may belong to another user
     }
     return unsent;
   }
 
   get #alone(): ToTab["alone"] {
-    return !this.pages[1] && this.connection.credentials;
+    return this.#pages.size < 2 && this.connection.credentials;
   }
 
   postToAll(message: ToTab): void {
@@ -308,6 +329,7 @@ export class Host implements ConnectionOwner {
       this.#deliveries.forget();
     }
     const alone = this.#alone;
+    const { wills, ...forContenders } = message;
     const tabs = [...this.tabs.values()];
     if (message.frame?.ping) {
       // A page answers after its contenders (echoes.ts).
@@ -317,7 +339,8 @@ export class Host implements ConnectionOwner {
       if (rollCall) {
         tab.open = undefined;
       }
-      tab.port.postMessage({ ...message, counted: tab.counted, alone });
+      const own = wills && tab.page ? forContenders : message;
+      tab.port.postMessage({ ...own, counted: tab.counted, alone });
     });
   }
 
@@ -466,7 +489,12 @@ export class Host implements ConnectionOwner {
       }
       tab.led ||= !!grant;
       const features = connection.welcome?.features;
-      tab.port.postMessage({ frame, counted: tab.counted, features });
+      tab.port.postMessage({
+        frame,
+        counted: tab.counted,
+        features,
+        ...(grant && tab.page && this.#insteadOfView(tab.page)),
+      });
     }
     if (challenge) {
       this.askToken({ frame, credentials: connection.credentials });
@@ -481,6 +509,15 @@ export class Host implements ConnectionOwner {
     if (request) {
       this.#answer(request, frame);
     }
+  }
+
+  /**
+   * Contenders get no views, because each would change for every other role. A
+   * contender of 0.5.0 waits for one before it gives up a baton without work.
+   */
+  #insteadOfView({ takesChanges }: HostTab): ToTab {
+    const group = takesChanges ? undefined : { devices: {} };
+    return { alone: this.#alone, group };
   }
 
   #onState(tab: HostTab, { session }: TabState): void {
@@ -514,7 +551,7 @@ export class Host implements ConnectionOwner {
     const { group } = this;
     const alone = this.#alone;
     merge(group, view);
-    this.tabs.forEach((tab) => {
+    this.#pages.forEach((tab) => {
       tab.port.postMessage({
         ...(tab.hasGroup ? { view } : { group }),
         gap,

@@ -110,6 +110,11 @@ export interface ToHost {
   cursor?: Cursor;
   /** With `open`: the device's activity, as the tab last knew it. */
   activity?: KnownActivity;
+  /**
+   * With `open`: the tab understands `willOf`, and its contenders need no views.
+   * Pages of 0.5.0 don't set it.
+   */
+  takesChanges?: boolean;
   /** A Web Lock that the tab holds while it lives; empty: none any more. */
   lock?: string;
   /** The number of the answered ping. */
@@ -184,8 +189,10 @@ export interface ToTab {
   lock?: string;
   /** The host doesn't watch the tab's lock any more. */
   unlock?: boolean;
-  /** With a ping, or after a goodbye. */
+  /** With a ping, or after a goodbye. Contenders get none. */
   wills?: Will[];
+  /** `wills` replaces only the will whose `open` has this secret. */
+  willOf?: Uint8Array;
   /** A message for the tab's contender with this number. */
   contender?: number;
   /** A message for the page's tab in a room, by Member.number. */
@@ -234,6 +241,9 @@ export interface HostTab {
   /** Set while the tab has answered the last roll call. */
   open?: TabOpen;
   cursor?: Cursor;
+  /** From its last open, also while it hasn't answered a roll call. */
+  secret?: Uint8Array;
+  takesChanges?: boolean;
   /** It has got the whole group since it last opened. */
   hasGroup?: boolean;
   session: number;

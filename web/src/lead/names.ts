@@ -55,8 +55,10 @@ export function slotOf(term: AnyTerm): string | undefined {
 export const poolOf = (slot: string): string => slot.replace(/\/\d+$/, "");
 
 /** A relay reports a name in its canonical spelling (docs/reference/names.md). */
+export const canonicalName = (name: string): string => name.normalize().trim();
+
 export const isSameName = (a: string, b: string): boolean =>
-  a == b || a.normalize().trim() == b.normalize().trim();
+  a == b || canonicalName(a) == canonicalName(b);
 
 /** A tab has one session in a slot, so it can't contend as a role and as a pool. */
 export class NamesInUse {

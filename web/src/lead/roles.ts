@@ -18,9 +18,16 @@ import type {
   Target,
 } from "../types.js";
 import { CLOSE_FORBIDDEN, TARGET_LEADER } from "../wire/wire.js";
+import { ContenderLinks } from "./contender-links.js";
 import type { Run } from "./job.js";
 import type { Lead } from "./lead.js";
-import { checkRole, checkRoleName, isSameName, NamesInUse } from "./names.js";
+import {
+  canonicalName,
+  checkRole,
+  checkRoleName,
+  isSameName,
+  NamesInUse,
+} from "./names.js";
 import { Pool } from "./slots.js";
 
 type Holder = Pick<Leader, "device" | "tab" | "epoch">;
@@ -50,9 +57,13 @@ export function leaderOf(
 export class Roles {
   /** Rooms and contenders have no device's roles. */
   readonly local?: LocalTabs;
+  readonly links: ContenderLinks;
   readonly #tab: Tab;
   readonly #localEnd = new AbortController();
-  readonly #pools = new Set<Pool>();
+  /** By canonical name. */
+  readonly #pools = new Map<string, Pool[]>();
+  /** The last `leader` events as JSON: by canonical name, and then by spelling. */
+  readonly #shown = new Map<string, Map<string, string>>();
   readonly #inUse = new NamesInUse();
   /** Ends each announcement, by the role's name. */
   readonly #announced = new Map<string, () => void>();
@@ -60,6 +71,7 @@ export class Roles {
   /** `handler` returns the newest one of the tab's respond(). */
   constructor(tab: Tab, handler: () => Handler | undefined) {
     this.#tab = tab;
+    this.links = new ContenderLinks(tab);
     if (!tab.linkOptions.page) {
       tab.closed.addEventListener("abort", () => this.#localEnd.abort());
       this.local = new LocalTabs(
@@ -71,7 +83,7 @@ export class Roles {
           },
           closed: this.#localEnd.signal,
           failed: (error) => tab.failed(error),
-          changed: (why) => tab.changed(why),
+          changed: (why) => tab.note(why),
           showLeader: (leader) => {
             this.#announce(leader);
             tab.emit("leader", () => leader);
@@ -122,17 +134,29 @@ export class Roles {
   }
 
   #add(name: string, slots: number, per?: Scope): Pool {
-    this.#pools.forEach((old) => old.isEmpty && this.#pools.delete(old));
+    const pools = this.#pools;
     const pool = new Pool(this.#tab, name, slots, per);
-    this.#pools.add(pool);
+    const key = canonicalName(pool.name);
+    pools.set(key, [...(pools.get(key) ?? []), pool]);
+    pool.onEmpty = () => {
+      const others = pools.get(key)?.filter((one) => one != pool);
+      if (others?.length) {
+        pools.set(key, others);
+      } else {
+        pools.delete(key);
+      }
+    };
     return pool;
+  }
+
+  get #allPools(): Pool[] {
+    return [...this.#pools.values()].flat();
   }
 
   /** Without announcements. */
   #named(name: string): Pool[] {
-    return [...this.#pools].filter(
-      (pool) => pool.per != "device" && isSameName(pool.name, name),
-    );
+    const pools = this.#pools.get(canonicalName(name)) ?? [];
+    return pools.filter(({ per }) => per != "device");
   }
 
   /** This page's contender for the role; of several, the one that holds it. */
@@ -165,7 +189,7 @@ export class Roles {
 
   /** The tab has a new session. */
   fill(): void {
-    this.#pools.forEach((pool) => pool.fill());
+    this.#allPools.forEach((pool) => pool.fill());
   }
 
   /** The app has changed the tab's capabilities or features. */
@@ -178,23 +202,53 @@ export class Roles {
 
   /** The page closes or freezes. */
   leave(): void {
-    this.#pools.forEach((pool) => pool.leave());
+    this.#allPools.forEach((pool) => pool.leave());
   }
 
   // --- holders ---
 
   /** The cluster's roles that have a holder, or a contender in this page. */
   get names(): string[] {
-    const own = [...this.#pools].flatMap(({ name, per, isEmpty }) =>
-      per == "user" && !isEmpty ? name : [],
-    );
-    const others = (this.#tab.group.roles ?? []).flatMap(
-      ({ name, is_role, per_device }) =>
-        is_role && !per_device && !own.some((one) => isSameName(one, name))
-          ? name
-          : [],
-    );
-    return [...own, ...others];
+    const seen = (this.#tab.group.roles ?? []).map(({ name }) => name);
+    const keys = new Set([
+      ...this.#shown.keys(),
+      ...this.#pools.keys(),
+      ...seen.map(canonicalName),
+    ]);
+    return [...keys].flatMap((key) => this.#spellingsOf(key));
+  }
+
+  /** A shown role stays while a page with `{ slots: 1 }` holds it. */
+  #spellingsOf(key: string): string[] {
+    const own = this.#named(key).flatMap(({ name, per }) => (per ? name : []));
+    const view = findRole(this.#tab.group.roles, key);
+    const seen = !own.length && view?.is_role ? [view.name] : [];
+    const shown = this.#shown.get(key)?.keys() ?? [];
+    return [...new Set([...shown, ...own, ...seen])];
+  }
+
+  /** Emits `leader` for each of these roles that has changed, until it's vacant. */
+  show(names = this.names): void {
+    for (const key of names.map(canonicalName)) {
+      const shown = this.#shown.get(key) ?? new Map<string, string>();
+      const spellings = this.#spellingsOf(key);
+      this.#shown.set(key, shown);
+      for (const name of spellings) {
+        const leader = this.leaderOf(name);
+        const text = leader.epoch ? JSON.stringify(leader) : undefined;
+        if (text != shown.get(name)) {
+          if (text) {
+            shown.set(name, text);
+          } else {
+            shown.delete(name);
+          }
+          this.#tab.emit("leader", () => leader);
+        }
+      }
+      if (!shown.size) {
+        this.#shown.delete(key);
+      }
+    }
   }
 
   leaderOf(role: string): Leader {

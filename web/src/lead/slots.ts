@@ -5,7 +5,6 @@
 import type { Run } from "./job.js";
 import { checkSlots } from "./names.js";
 import type { Link, Receive } from "../tab/link.js";
-import type { Core } from "../tab/core.js";
 import type { Tab } from "../tab/tab.js";
 import { failure } from "../errors.js";
 import type { Responder, RoleOptions, Scope, Term } from "../types.js";
@@ -19,34 +18,6 @@ import {
 /* A function that failed is retried in its slot. Winning another slot meanwhile
  * would cut its pauses short. */
 const FAILED_MS = 30_000;
-
-let contenders = 0;
-
-/** A contender's way to the host. `refused`: the relay knows no slots. */
-function through(core: Core, receive: Receive, refused: () => void): Link {
-  const contender = ++contenders;
-  const close = core.events.add(
-    "host",
-    ({ rollCall, contender: to, inner }) => {
-      const state = to == contender && inner!.frame?.state;
-      if (state && state.session && !state.slot) {
-        refused();
-      } else if (rollCall) {
-        receive({ rollCall }); // a new host knows only the page's tab
-      } else if (to == contender && !inner!.rollCall) {
-        receive(inner!);
-      }
-    },
-  );
-  queueMicrotask(() => receive({ rollCall: true }));
-  return {
-    get transport() {
-      return core.transport;
-    },
-    post: (inner) => core.post({ contender, inner }),
-    close,
-  };
-}
 
 /** A function given to lead(). */
 interface Work extends RoleOptions {
@@ -71,6 +42,8 @@ export class Pool {
   #holder?: Contender;
   #refill?: ReturnType<typeof setTimeout>;
   #hasReportedRefusal = false;
+  /** It has neither functions nor contenders any more. */
+  onEmpty?: () => void;
 
   constructor(page: Tab, name: string, slots: number, per?: Scope) {
     checkSlots(name, slots);
@@ -165,10 +138,22 @@ export class Pool {
   /** A device's role works without its announcement. */
   #failed(error: unknown): void {
     if (this.per == "device") {
-      this.#page.changed(`can't announce ${this.name}: ${String(error)}`);
+      this.#page.note(`can't announce ${this.name}: ${String(error)}`);
     } else {
       this.#page.failed(error);
     }
+  }
+
+  /** A relay that knows no slots opens an ordinary session. */
+  #link(receive: Receive): Link {
+    return this.#page.named.links.add((message) => {
+      const state = message.frame?.state;
+      if (state?.session && !state.slot) {
+        this.#refuse();
+      } else {
+        receive(message);
+      }
+    });
   }
 
   #contend(slot: number): Contender {
@@ -179,7 +164,7 @@ export class Pool {
       {
         slot: `${this.name}/${slot}`,
         per: this.per,
-        connect: (_, receive) => through(page, receive, () => this.#refuse()),
+        connect: (_, receive) => this.#link(receive),
       },
     );
     tab.leads[0].name = this.name;
@@ -263,5 +248,8 @@ export class Pool {
   leave(): void {
     clearTimeout(this.#refill);
     this.#close();
+    if (this.isEmpty) {
+      this.onEmpty?.();
+    }
   }
 }

@@ -27,7 +27,7 @@ export interface Unsent {
 
 /** The API's events, and those for the library itself. */
 export interface CoreEvents extends Events {
-  /** Each message from the host, except for data (isData in protocol.ts). */
+  /** Each message from the host, except for data (isData) and a contender's. */
   host: ToTab;
   /** The tab has learned its cluster, so more stored data may be its own. */
   cluster: undefined;
@@ -80,6 +80,8 @@ export interface Core extends Baton {
   /** Reports to on("error"), or else to the console. */
   failed(error: unknown): void;
   /** Adds a line to the log of debug.snapshot(). */
+  note(text: string): void;
+  /** Notes why, and shows the leaders that have changed. */
   changed(why: string): void;
 
   /** Sends a request once. Resolves with any answer, also NOT_SENT and LOST. */

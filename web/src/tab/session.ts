@@ -57,6 +57,7 @@ import { Report } from "./report.js";
 import { Requests } from "./requests.js";
 import { Start } from "./start.js";
 import { Tokens } from "./tokens.js";
+import { Wills } from "./wills.js";
 
 type State =
   | "starting"
@@ -116,8 +117,7 @@ export abstract class Session implements Owner {
   readonly startup: Start = new Start(this, () => !this.#tokens.isExpired);
   /** Set while the tab reads the stored data that a session needs. */
   #loading?: Promise<void>;
-  /** Other tabs' wills, for the next host. */
-  #wills?: Will[];
+  readonly #wills = new Wills();
 
   #secret = randomBytes(16);
   #lastOpen?: TabOpen;
@@ -286,7 +286,7 @@ export abstract class Session implements Owner {
       const way = this.cipher?.around(connect) ?? connect;
       this.#state = "detached";
       this.#link = way(this.linkOptions, (message) => this.receive(message));
-      this.#wills = takeGoodbyes(this.store.location);
+      this.#wills.take({ wills: takeGoodbyes(this.store.location) });
       this.#liveness.check(true);
     }
   }
@@ -408,7 +408,8 @@ export abstract class Session implements Owner {
       failover_ms: Math.floor(this.options.failover ?? 0),
     };
     const lock = this.#liveness.lock || undefined; // "" would give one back
-    this.#link.post({ lock, open: this.#lastOpen, ...this.resumption });
+    const open = this.#lastOpen;
+    this.#link.post({ lock, open, takesChanges: true, ...this.resumption });
   }
 
   /** Opens a new session, which may lead immediately. */
@@ -440,11 +441,12 @@ export abstract class Session implements Owner {
     if (!this.#hasHost) {
       return false;
     }
-    this.#wills = wills ?? this.#wills;
+    this.#wills.take(message);
     this.features = message.features ?? this.features;
-    if (wills && !frame) {
+    const goodbyes = frame ? [] : wills?.filter(({ bye }) => bye);
+    if (goodbyes?.length) {
       // The last host may report a goodbye after the next one has started.
-      this.post({ wills: wills.filter(({ bye }) => bye) });
+      this.post({ wills: goodbyes });
     }
     if (message.unlock && !this.#liveness.lock) {
       this.#liveness.release();
@@ -568,7 +570,10 @@ export abstract class Session implements Owner {
     this.startup.succeed();
     // Not earlier, because the last host's message that the tab left may
     // arrive after this one's start.
-    this.post({ wills: this.#wills });
+    const wills = this.#wills.all;
+    if (wills) {
+      this.post({ wills });
+    }
     if (isNew || this.#state != "open") {
       this.#state = "open";
       this.restore();

@@ -7,13 +7,14 @@ import {
 } from "../arguments.js";
 import { cipherFor } from "../crypt/crypt.js";
 import type { Refusal } from "../errors.js";
-import { devicesOf, merge, type Group } from "../host/group.js";
+import { devicesOf, hasAllRoles, merge, type Group } from "../host/group.js";
 import { isData, type HostStatus, type ToTab } from "../host/protocol.js";
 import { replaceOutdated } from "../lead/hot-reload.js";
 import { passOnIfIdle } from "../lead/idle.js";
 import type { Run } from "../lead/job.js";
 import type { Lead } from "../lead/lead.js";
 import { leadLocally } from "../lead/local.js";
+import { poolOf } from "../lead/names.js";
 import { leaderOf, Roles } from "../lead/roles.js";
 import { Messages } from "../messages/messages.js";
 import { Rooms } from "../rooms/page.js";
@@ -96,8 +97,8 @@ export class Tab extends Session implements Core {
   #activity: ToTab["activity"];
   #quality?: [Quality];
   #polledAt = performance.now();
-  /** The last `leader` event of each scope, as JSON. */
-  readonly #shown = new Map<string, string>();
+  /** The last `leader` event of each of SCOPES, as JSON. */
+  readonly #shown = new Map<Scope, string>();
   readonly #log: { time: number; text: string }[] = [];
 
   // --- start and end ---
@@ -256,6 +257,13 @@ export class Tab extends Session implements Core {
     if (isData(message)) {
       return this.#receiveData(message);
     }
+    if (message.contender) {
+      const isHere = this.admitData();
+      if (isHere) {
+        this.named.links.receive(message);
+      }
+      return isHere;
+    }
     const { group, view, frame, quality, activity } = message;
     const stream = message.stream ?? frame?.shared?.stream;
     const isNewCluster = stream && this.store.learnCluster(stream);
@@ -271,7 +279,13 @@ export class Tab extends Session implements Core {
     if (group ?? view) {
       this.group = group ?? this.group;
       this.emit("presence", () => ({ devices: devicesOf(this.group) }));
-      this.#showLeaders();
+      const isPart = view && !hasAllRoles(view);
+      this.#showLeaders(
+        isPart ? view.roles.map(({ name }) => name) : undefined,
+      );
+    }
+    // A contender gets no views.
+    if (this.linkOptions.slot ? frame?.grant : (group ?? view)) {
       passOnIfIdle(this);
     }
     if (quality) {
@@ -284,6 +298,7 @@ export class Tab extends Session implements Core {
     }
     this.#activity = activity ?? this.#activity;
     this.emit("host", () => message);
+    this.named.links.receive(message);
     this.#messages.receive(message);
     return true;
   }
@@ -292,7 +307,7 @@ export class Tab extends Session implements Core {
     const { state, reason, code, user } = status;
     const { store, linkOptions } = this;
     if (state != this.status.state && state != "connecting") {
-      this.#note(reason ? `${state}: ${reason}` : state);
+      this.note(reason ? `${state}: ${reason}` : state);
     }
     this.status = status;
     if (user && !this.user && state != "closed") {
@@ -311,12 +326,11 @@ export class Tab extends Session implements Core {
   // --- leading ---
 
   changed(why: string): void {
-    const { page, per } = this.linkOptions;
-    this.#note(why);
-    if (per == "user") {
-      page!.changed(why);
-    }
-    queueMicrotask(() => this.#showLeaders());
+    const { page, per, slot } = this.linkOptions;
+    (per == "user" ? page! : this).note(why);
+    queueMicrotask(() =>
+      slot ? page!.named.show([poolOf(slot)]) : this.#showLeaders(),
+    );
   }
 
   /** undefined: the name may be a role's. */
@@ -453,14 +467,14 @@ export class Tab extends Session implements Core {
     }
     const off = this.events.add(name, listener);
     queueMicrotask(() => {
-      const known: { [K in keyof CoreEvents]?: CoreEvents[K][] } = {
-        leader: this.#leaders().filter(({ epoch }) => epoch),
-        presence: [{ devices: devicesOf(this.group) }],
-        status: [this.#fullStatus()],
-        quality: this.#quality,
+      const known: { [K in keyof CoreEvents]?: () => CoreEvents[K][] } = {
+        leader: () => this.#leaders().filter(({ epoch }) => epoch),
+        presence: () => [{ devices: devicesOf(this.group) }],
+        status: () => [this.#fullStatus()],
+        quality: () => this.#quality ?? [],
       };
       if (this.events.has(name, listener)) {
-        known[name]?.forEach((event) => listener(event));
+        known[name]?.().forEach((event) => listener(event));
       }
       if (name == "message" || name == "gap") {
         this.#messages.inbox.drain();
@@ -489,7 +503,7 @@ export class Tab extends Session implements Core {
     }
   }
 
-  #note(text: string): void {
+  note(text: string): void {
     this.#log.push({ time: Date.now(), text });
     this.#log.splice(0, this.#log.length - LOG_MAX);
   }
@@ -498,43 +512,32 @@ export class Tab extends Session implements Core {
     return { ...this.status, transport: this.transport };
   }
 
-  #leaderOf(scope: string): Leader {
+  #leaderOf(scope: Scope): Leader {
     const { devices, leader } = this.group;
-    const lead = this.#leadOf(scope);
     const view = scope == "user" ? leader : devices[this.device];
-    return lead
-      ? leaderOf(this, scope, lead, view)
-      : this.named.leaderOf(scope);
-  }
-
-  /** A shown role stays while a page with `{ slots: 1 }` holds it. */
-  get #scopes(): string[] {
-    return [
-      ...new Set([...SCOPES, ...this.#shown.keys(), ...this.named.names]),
-    ];
+    return leaderOf(this, scope, this.#leadOf(scope), view);
   }
 
   #leaders(): Leader[] {
-    const elected = this.#scopes.map((scope) => this.#leaderOf(scope));
-    return [...elected, ...(this.named.local?.leaders() ?? [])];
+    const { named } = this;
+    return [
+      ...SCOPES.map((scope) => this.#leaderOf(scope)),
+      ...named.names.map((name) => named.leaderOf(name)),
+      ...(named.local?.leaders() ?? []),
+    ];
   }
 
-  /** A named role shows from its first holder until it is vacant. */
-  #showLeaders(): void {
-    const shown = this.#shown;
-    for (const scope of this.#scopes) {
+  /** `roles`: of the named roles, only these can have changed. */
+  #showLeaders(roles?: string[]): void {
+    for (const scope of SCOPES) {
       const leader = this.#leaderOf(scope);
-      const text =
-        leader.role && !leader.epoch ? undefined : JSON.stringify(leader);
-      if (text != shown.get(scope)) {
-        if (text) {
-          shown.set(scope, text);
-        } else {
-          shown.delete(scope);
-        }
+      const text = JSON.stringify(leader);
+      if (text != this.#shown.get(scope)) {
+        this.#shown.set(scope, text);
         this.emit("leader", () => leader);
       }
     }
+    this.named.show(roles);
   }
 
   // --- diagnostics ---
