@@ -147,13 +147,21 @@ export function watchSignOut(core: Core): void {
   let channel: BroadcastChannel | undefined;
   /** The stamps when the page first left; it has heard each sign-out before. */
   let away: { since: number; stamps: Stamps } | undefined;
+  /** The calls that came before the tab knew its user, who may be one of theirs. */
+  const undecided: Call[] = [];
+  const startedAt = Date.now();
+  const obey = (stamp: number, since: number) => {
+    const taken = channel ?? listen(() => {});
+    channel = undefined;
+    void follow(core, taken, stamp, since);
+  };
   const open = () => {
     if (!core.closed.aborted) {
       channel ??= listen((call) => {
         if (call.stamp && concerns(call as Call, core)) {
-          const taken = channel!;
-          channel = undefined;
-          void follow(core, taken, call.stamp, Date.now());
+          obey(call.stamp, Date.now());
+        } else if (call.stamp && !core.claims && !core.user) {
+          undecided.push(call as Call);
         }
       });
     }
@@ -166,6 +174,12 @@ export function watchSignOut(core: Core): void {
     close();
   });
   core.events.add("host", ({ frame, status }) => {
+    const decided = core.claims || core.user ? undecided.splice(0) : [];
+    const missed = decided.find((call) => concerns(call, core));
+    if (missed) {
+      obey(missed.stamp, startedAt);
+      return;
+    }
     // The stamp may reach this page's localStorage only after it has woken.
     if (away && (!channel || status || frame?.state || frame?.ping)) {
       const { user, subject } = identityOf(core);
@@ -175,12 +189,7 @@ export function watchSignOut(core: Core): void {
         .map((name) => stampKey(core, name))
         .find((one) => now[one] && now[one] != stamps[one]);
       if (key) {
-        void follow(
-          core,
-          listen(() => {}),
-          now[key],
-          since,
-        );
+        obey(now[key], since);
       }
     }
     open();

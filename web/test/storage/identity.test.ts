@@ -150,6 +150,26 @@ test("signOut() closes a client that uses another relay", async (t) => {
   assert.equal(elsewhere.debug.snapshot().status.state, "closed");
 });
 
+for (const [user, state] of [
+  ["alice", "closed"],
+  ["bob", "online"],
+]) {
+  test(`after Alice's signOut(), a tab whose first token names ${user} is ${state}`, async (t) => {
+    let token = "";
+    await open({ token: tokenOf("alice") });
+    const late = await relay.connect({
+      token: () => token || Promise.reject(new Error("offline")),
+    });
+    t.after(() => late.close());
+    const out = baton.signOut();
+    await pass(600);
+    await out;
+    token = tokenOf(user);
+    await pass(6000, 200);
+    assert.equal(late.debug.snapshot().status.state, state);
+  });
+}
+
 test("signOut() ends a term, and drops nothing that was confirmed", async () => {
   await open();
   let signal: AbortSignal | undefined;
