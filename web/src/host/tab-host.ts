@@ -47,6 +47,8 @@ export class TabHost implements Way {
    * send messages.
    */
   #hostId = "";
+  /** The other hosts that have announced themselves while this tab was the host. */
+  readonly #rivals = new Set<string>();
   #queue?: AbortController;
   #host?: Hosting;
   #release = (): void => undefined;
@@ -118,7 +120,13 @@ export class TabHost implements Way {
     if (to == "*") {
       this.#hostId = from;
       this.#known = false;
+      if (this.#host && this.#rivals.has(from)) {
+        // Both have kept the lock, so they have different Web Locks, as after
+        // Clear-Site-Data. They would take the guests from each other forever.
+        return this.#fail();
+      }
       if (this.#host) {
+        this.#rivals.add(from);
         // Either the other tab became the host before us and reported late;
         // then the others follow it now. Or it has just become the host, and
         // we'll lose our lock in a moment.
@@ -246,6 +254,7 @@ export class TabHost implements Way {
   #retire(): void {
     this.#host?.close();
     this.#host = undefined;
+    this.#rivals.clear();
     this.#guests.forEach((guest) => guest.close());
     this.#guests.clear();
     this.#release();

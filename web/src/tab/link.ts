@@ -118,10 +118,16 @@ function hostHere(o: LinkOptions, receive: Receive, shared: boolean): Hosting {
   };
 }
 
+/**
+ * `lost`: the lock of the worker that seemed to have crashed. If that worker
+ * answers again, it has other Web Locks than this page, as after Clear-Site-Data.
+ * Each would take the other for dead, so the tab needs another way.
+ */
 function worker(
   o: LinkOptions,
   receive: Receive,
-  fail: (again?: boolean) => void,
+  fail: (lost?: string) => void,
+  lost?: string,
 ): Way {
   const shared = new SharedWorker(o.worker, { type: "module", name: o.name });
   const { port } = shared;
@@ -135,7 +141,7 @@ function worker(
   const look = (how: LockOptions) => {
     if (lock) {
       navigator.locks
-        .request(lock, how, (free) => free && fail(RESTARTS))
+        .request(lock, how, (free) => free && fail(RESTARTS ? lock : undefined))
         .catch(() => undefined);
     }
   };
@@ -162,6 +168,10 @@ function worker(
   port.onmessage = ({ data }: { data: ToTab }) => {
     clearTimeout(timer);
     quiet = 0;
+    if (lost && data.lock == lost) {
+      port.postMessage({ bye: { frozen: false } } satisfies ToHost);
+      return fail();
+    }
     if (data.lock) {
       lock = data.lock;
       watch();
@@ -191,9 +201,9 @@ export function connectHost(o: LinkOptions, receive: Receive): Link {
   const left = o.transports.filter((way) => way != "worker" || o.worker);
   const link: Link = { transport: "own", post: () => {}, close: () => {} };
   let turn = 0;
-  const next = (again?: boolean) => {
+  const next = (lost?: string) => {
     link.close();
-    const transport = again ? link.transport : (left.shift() ?? "own");
+    const transport = lost ? link.transport : (left.shift() ?? "own");
     const mine = ++turn;
     link.transport = transport;
     const onMessage: Receive = (message) => {
@@ -202,16 +212,16 @@ export function connectHost(o: LinkOptions, receive: Receive): Link {
         receive(message);
       }
     };
-    const fail = (again?: boolean) => {
-      if (!again && transport == "worker") {
+    const fail = (lock?: string) => {
+      if (!lock && transport == "worker") {
         o.worker = ""; // a page's policy would report each further attempt
       }
-      next(again);
+      next(lock);
     };
     try {
       let way: Way;
       if (transport == "worker") {
-        way = worker(o, onMessage, fail);
+        way = worker(o, onMessage, fail, lost);
       } else if (transport == "tab") {
         way = new TabHost(o, onMessage, fail, () =>
           hostHere(o, onMessage, true),
