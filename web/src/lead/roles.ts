@@ -295,6 +295,14 @@ export class Roles {
     return isKnown ? undefined : this.local?.refresh();
   }
 
+  /** False: the request is for a role or scope that this tab doesn't serve now. */
+  leadsFor(request: Received): boolean {
+    const { role, per_device, target } = request;
+    return role
+      ? !!this.handlerFor(request, () => {})
+      : target != TARGET_LEADER || this.#tab.leads[per_device ? 0 : 1].leads;
+  }
+
   /** A tab that has lost a named role answers no request to it. */
   handlerFor(
     { role, per_device, target }: Received,

@@ -2,7 +2,7 @@
  * message, sent at most once. */
 import { checkOptions } from "../arguments.js";
 import { fromUtf8, parseJson, randomBytes } from "../bytes.js";
-import { failure } from "../errors.js";
+import { failure, type BatonError } from "../errors.js";
 import { TIMER_MAX_MS } from "../host/limits.js";
 import type { Envelope, Received } from "../host/protocol.js";
 import { backendAnswer, backendError } from "./backend.js";
@@ -15,6 +15,7 @@ import {
   roleOf,
   senderOf,
 } from "./envelope.js";
+import type { ListenerBudget } from "./listener-budget.js";
 import type { Core } from "../tab/core.js";
 import type {
   Handler,
@@ -32,6 +33,7 @@ import {
   NOT_FOUND,
   FEATURE_REQUESTS,
   FAILURE_ERROR,
+  FAILURE_UNDELIVERED,
   TARGET_TAB,
   UNAVAILABLE,
   UNKNOWN,
@@ -45,8 +47,10 @@ export const REASON_MAX = 1000;
  * shows a new handler, and a token may lack the permission for views. */
 const FIRST_PAUSE_MS = 10;
 const LONGEST_PAUSE_MS = 500;
+/* An answer is sent at most so many times, if connections are lost meanwhile. */
+const ANSWER_ATTEMPTS = 3;
 const UNDELIVERED =
-  "didn't get the request: it's away or busy, or its library is too old for requests";
+  "didn't get the request: it's away or busy, doesn't lead any more, or its library is too old for requests";
 
 /** A random number of 56 bits, as the varint that goes on the wire. */
 const newNumber = (): Uint8Array =>
@@ -171,9 +175,18 @@ export class Calls {
   #handlers: { handler: Handler }[] = [];
   /** By the requests' numbers. */
   readonly #pending = new Map<string, Pending>();
+  readonly #budget: ListenerBudget;
+  /** Other tabs' requests, while the app has used up its budget. */
+  readonly #received: Received[] = [];
 
-  constructor(core: Core) {
+  constructor(core: Core, budget: ListenerBudget) {
     this.#core = core;
+    this.#budget = budget;
+    core.events.add("leave", () => {
+      for (const request of this.#received.splice(0)) {
+        this.#decline(request, FAILURE_UNDELIVERED);
+      }
+    });
   }
 
   respond(handler: Handler): () => void {
@@ -188,41 +201,82 @@ export class Calls {
     return this.#handlers.at(-1)?.handler;
   }
 
+  get waiting(): number {
+    return this.#received.length;
+  }
+
   /** Takes a request or an answer. */
-  async receive(delivery: Received): Promise<void> {
+  receive(delivery: Received): void {
+    if (delivery.answers) {
+      this.#pending.get(String(delivery.answers))?.settle(delivery);
+    } else {
+      this.#received.push(delivery);
+      this.drain();
+    }
+  }
+
+  drain(): void {
+    while (this.#received.length && !this.#budget.mustPause) {
+      const beganAt = performance.now();
+      void this.#handle(this.#received.shift()!);
+      this.#budget.charge(beganAt);
+    }
+  }
+
+  async #handle(request: Received): Promise<void> {
     const core = this.#core;
-    const { device, tab, request, answers } = delivery;
-    if (answers) {
-      this.#pending.get(String(answers))?.settle(delivery);
-      return;
+    if (request.unreadable) {
+      const what = `a request from ${senderOf(request)}`;
+      core.failed(unreadable(what, request.unreadable));
+      return this.#decline(request, FAILURE_NO_HANDLER, UNREAD);
     }
-    const reply = async (data: unknown, failed?: number, kind?: string) => {
-      const payload = payloadOf(core, "answer", data);
-      const send = envelopeOf({ device, tab }, payload, {
-        keep: false,
-        kind: kind ?? payload.kind,
-      });
-      if (isBlob(data)) {
-        send.data = await readBlob(data);
-      }
-      await core.ask({ send: { ...send, answers: request, failed } });
-    };
-    if (delivery.unreadable) {
-      const what = `a request from ${senderOf(delivery)}`;
-      core.failed(unreadable(what, delivery.unreadable));
-      return reply("", FAILURE_NO_HANDLER, UNREAD).catch(() => {});
+    const handler = core.named.handlerFor(request, this.handler);
+    if (!handler) {
+      const leads = core.named.leadsFor(request);
+      return this.#decline(
+        request,
+        leads ? FAILURE_NO_HANDLER : FAILURE_UNDELIVERED,
+      );
     }
-    const handler = core.named.handlerFor(delivery, this.handler);
     try {
-      const message: Message = messageOf(delivery);
-      await (handler
-        ? reply(await handler(valueOf(delivery), message))
-        : reply("", FAILURE_NO_HANDLER));
+      const message: Message = messageOf(request);
+      await this.#reply(request, await handler(valueOf(request), message));
     } catch (error) {
       // The asking tab reports it, or its timeout does.
-      await reply(String(error).slice(0, REASON_MAX), FAILURE_ERROR).catch(
-        () => {},
-      );
+      const reason = String(error).slice(0, REASON_MAX);
+      await this.#reply(request, reason, FAILURE_ERROR).catch(() => {});
+    }
+  }
+
+  #decline(request: Received, failed: number, kind?: string): void {
+    this.#reply(request, "", failed, kind).catch(() => {});
+  }
+
+  /** Rejects if the answer is refused. A lost connection isn't the handler's fault. */
+  async #reply(
+    { device, tab, request }: Received,
+    data: unknown,
+    failed?: number,
+    kind?: string,
+  ): Promise<void> {
+    const payload = payloadOf(this.#core, "answer", data);
+    const send = envelopeOf({ device, tab }, payload, {
+      keep: false,
+      kind: kind ?? payload.kind,
+    });
+    if (isBlob(data)) {
+      send.data = await readBlob(data);
+    }
+    for (let attempt = 0; attempt < ANSWER_ATTEMPTS; attempt++) {
+      try {
+        await this.#core.ask({ send: { ...send, answers: request, failed } });
+        return;
+      } catch (error) {
+        // The asking tab ignores a second answer.
+        if ((error as BatonError).status != "UNKNOWN") {
+          throw error;
+        }
+      }
     }
   }
 

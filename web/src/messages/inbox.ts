@@ -23,14 +23,12 @@ import {
 import { Checkpoints } from "./checkpoints.js";
 import { Duplicates, idOf, type MessageId } from "./duplicates.js";
 import { messageOf, senderOf } from "./envelope.js";
-import { ListenerBudget } from "./listener-budget.js";
+import type { ListenerBudget } from "./listener-budget.js";
 import { Reservations } from "./reservations.js";
 
 /* Kept messages that wait for a listener. */
 const WAITING_MAX = 256;
 const IN_DOUBT_MAX = 1000;
-/* Beyond this, slow listeners get no pause. */
-const BACKLOG_MAX = 10_000;
 /* In less time, no other tab connects for the first time and leaves again. */
 const FRESH_MS = 1000;
 
@@ -53,10 +51,7 @@ export class Inbox {
   readonly #core: Core;
   readonly #checkpoints: Checkpoints;
   readonly #duplicates = new Duplicates();
-  readonly #budget = new ListenerBudget(
-    () => this.#queue.length,
-    () => this.drain(),
-  );
+  readonly #budget: ListenerBudget;
   readonly #reservations = new Reservations(() => {
     this.#isDirty = true;
     this.drain();
@@ -82,8 +77,9 @@ export class Inbox {
   /** A save has failed. The next one removes its fallback and its marker. */
   #mustRetry = false;
 
-  constructor(core: Core) {
+  constructor(core: Core, budget: ListenerBudget) {
     this.#core = core;
+    this.#budget = budget;
     this.#checkpoints = new Checkpoints(core);
     core.events.add("leave", () => this.#leave());
     core.events.add("poll", () => {
@@ -245,10 +241,12 @@ export class Inbox {
     return this.#core.listens("message");
   }
 
+  get waiting(): number {
+    return this.#queue.length;
+  }
+
   get #isPaused(): boolean {
-    return (
-      this.#isAway || (this.#budget.isSpent && this.#queue.length < BACKLOG_MAX)
-    );
+    return this.#isAway || this.#budget.mustPause;
   }
 
   /** True for a kept message that a listener should get. */

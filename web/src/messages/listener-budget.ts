@@ -1,4 +1,4 @@
-/* Keeps slow listeners from delaying pings.
+/* Keeps slow listeners and request handlers from delaying pings.
  *
  * A ping may lie behind many messages, in a socket or in the port of a worker. So
  * listeners that have kept the page busy must pause. Meanwhile the tab moves those
@@ -7,6 +7,8 @@ import { nextTask } from "../tab/task.js";
 
 /* Also the longest pause. */
 const BUDGET_MS = 100;
+/* With so many waiting, slow listeners get no pause. */
+const BACKLOG_MAX = 10_000;
 
 export class ListenerBudget {
   isSpent = false;
@@ -16,10 +18,14 @@ export class ListenerBudget {
   #busy_ms = 0;
   #endedAt = 0;
 
-  /** `waiting` counts the inbox's messages. */
+  /** `waiting` counts the messages and requests that the app has yet to get. */
   constructor(waiting: () => number, resume: () => void) {
     this.#waiting = waiting;
     this.#resume = resume;
+  }
+
+  get mustPause(): boolean {
+    return this.isSpent && this.#waiting() < BACKLOG_MAX;
   }
 
   /** Listeners have run since that time. */

@@ -31,6 +31,7 @@ import {
   type Payload,
 } from "./envelope.js";
 import { Inbox } from "./inbox.js";
+import { ListenerBudget } from "./listener-budget.js";
 import { SendQueue } from "./send-queue.js";
 
 const BACKLOG =
@@ -46,10 +47,17 @@ export class Messages {
   #lastTurn?: Promise<unknown>;
 
   constructor(core: Core) {
+    const budget = new ListenerBudget(
+      () => this.calls.waiting + this.inbox.waiting,
+      () => {
+        this.calls.drain();
+        this.inbox.drain();
+      },
+    );
     this.#core = core;
-    this.inbox = new Inbox(core);
+    this.inbox = new Inbox(core, budget);
     this.queue = new SendQueue(core, this.inbox);
-    this.calls = new Calls(core);
+    this.calls = new Calls(core, budget);
   }
 
   /** The number of calls of send() that haven't ended. */
@@ -134,7 +142,7 @@ export class Messages {
       this.inbox.addGap();
     }
     if (delivery?.request ?? delivery?.answers) {
-      void this.calls.receive(delivery);
+      this.calls.receive(delivery);
     } else if (delivery) {
       this.inbox.add(delivery);
     }

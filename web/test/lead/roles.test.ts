@@ -9,6 +9,7 @@ import type { RoleOptions, RoleTerm } from "../../src/types.js";
 import {
   FAILURE_ERROR,
   FAILURE_NO_HANDLER,
+  FAILURE_UNDELIVERED,
   FEATURE_ROLES,
   NOT_FOUND,
   PRIORITY,
@@ -228,13 +229,17 @@ test("a term answers for its role, and a former holder doesn't", async () => {
     const { failed, data } = sends().at(-1)!;
     return failed || JSON.parse(fromUtf8(data));
   };
-  baton.respond(() => "tab");
   const term = await hold("sync");
+  assert.deepEqual(
+    [await ask("sync"), await ask("")],
+    [FAILURE_NO_HANDLER, FAILURE_UNDELIVERED],
+  );
+  baton.respond(() => "tab");
   assert.equal(await ask("sync"), "tab");
   term.respond(() => "term");
   assert.deepEqual([await ask("sync"), await ask("")], ["term", "tab"]);
   await baton.resign("sync");
-  assert.equal(await ask("sync"), FAILURE_NO_HANDLER);
+  assert.equal(await ask("sync"), FAILURE_UNDELIVERED);
 });
 
 test("a device's role goes on when the relay closes the client", async () => {

@@ -2,9 +2,11 @@
 import assert from "node:assert/strict";
 import { mock, test } from "node:test";
 
+import { fromUtf8 } from "../../src/bytes.js";
 import type { Baton, Message } from "../../src/types.js";
 import {
   CLOSE_FORGOTTEN,
+  FAILURE_UNDELIVERED,
   NOT_FOUND,
   TARGET_TAB,
   type Delivery,
@@ -372,6 +374,63 @@ test("a ping overtakes the messages that wait for a slow listener", async () => 
   await until(() => heard.length == all.length);
   assert.deepEqual(heard, all);
   assert.ok(heardAtEcho < 20, `${heardAtEcho} messages came first`);
+});
+
+const request = (number: number): Outgoing => ({
+  delivery: { tabs: [1], device: "tv", tab: "a", request: Uint8Array.of(number) },
+});
+const answers = () => relay.line.got.flatMap(({ send }) => send ?? []);
+
+test("a ping overtakes the requests that wait for a slow handler", async () => {
+  const tab = await openTab();
+  const all = Array.from({ length: 100 }, (_, at) => at + 5);
+  let calls = 0;
+  let callsAtEcho = Infinity;
+  const work = () => (calls++, mock.timers.tick(20));
+  tab.respond(work);
+  tab.on("message", work);
+  relay.on = (_, { echo }) => {
+    callsAtEcho = echo ? calls : callsAtEcho;
+    return false;
+  };
+  await say(
+    ...all.flatMap((id) => [request(id), kept(id, { revision: 0, tabs: [1] })]),
+    { ping: { seq: 1, next_ms: 10_000 } },
+  );
+  await until(() => calls == 2 * all.length);
+  assert.ok(callsAtEcho < 20, `${callsAtEcho} calls came first`);
+});
+
+test("a closing tab declines the requests that wait for its handler", async () => {
+  const tab = await openTab();
+  let calls = 0;
+  tab.respond(() => {
+    mock.timers.tick(200);
+    if (++calls == 2) {
+      void tab.close();
+    }
+  });
+  await say(request(1), request(2), request(3));
+  await until(() => relay.line.last("leave"));
+  const declined = answers().filter(({ failed }) => failed);
+  assert.deepEqual(
+    [calls, declined.map(({ answers, failed }) => [answers[0], failed])],
+    [2, [[3, FAILURE_UNDELIVERED]]],
+  );
+});
+
+test("an answer is sent again after a lost connection", async () => {
+  const tab = await openTab();
+  tab.respond(() => "done");
+  relay.on = (_, { send }) => !!send;
+  await say(request(1));
+  relay.on = undefined;
+  relay.line.end(1006, "");
+  await pass(1000);
+  assert.deepEqual(
+    answers().map(({ data, failed }) => [fromUtf8(data), failed]),
+    [['"done"', 0]],
+  );
 });
 
 const written = (revision: number): Outgoing =>
