@@ -1,6 +1,7 @@
 /* A browser with several tabs in one process: a SharedWorker with a real host,
  * Web Locks, storage and the page's events. All tabs share one document. */
 import { afterEach, beforeEach, mock } from "node:test";
+import { serialize } from "node:v8";
 
 import { connect } from "../src/client.js";
 import { Host } from "../src/host/host.js";
@@ -14,20 +15,30 @@ export let storage: FakeIndexedDB;
 export let page: EventTarget & { hidden: boolean };
 /** The names of the locks that are held. */
 export const locks = new Map<string, Promise<unknown>>();
+/** All that the tabs and their worker have posted to each other. */
+export const traffic = { messages: 0, bytes: 0 };
 const stored = new Map<string, string>();
 const tabs: Baton[] = [];
 let host: Host | undefined;
 
+function count(message: ToHost | ToTab): void {
+  traffic.messages++;
+  traffic.bytes += serialize(message).length;
+}
+
 class Worker {
   readonly port = {
     onmessage: null as ((event: { data: ToTab }) => void) | null,
-    postMessage: (data: ToHost) =>
-      void setImmediate(() => this.#far.onmessage!({ data })),
+    postMessage: (data: ToHost) => {
+      count(data);
+      setImmediate(() => this.#far.onmessage!({ data }));
+    },
     close: () => undefined,
   };
   readonly #far: HostPort = {
     onmessage: null,
     postMessage: (message) => {
+      count(message);
       const data = structuredClone(message);
       setImmediate(() => this.port.onmessage?.({ data }));
     },
