@@ -45,6 +45,7 @@ import type {
   ToTab,
   Will,
 } from "./protocol.js";
+import { WaitingOpens } from "./waiting-opens.js";
 
 /** An older relay would ignore the role or the fence, and serve another scope. */
 const needsRoles = ({ slot }: HostTab, { send, put, resign }: Ask): boolean =>
@@ -70,6 +71,7 @@ export class Host implements ConnectionOwner {
   tokenSource?: HostTab;
 
   readonly #outbox: Outbox;
+  readonly #waitingOpens: WaitingOpens;
   readonly #echoes = new Echoes((echo) => this.connection.send({ echo }));
   readonly #deliveries = new Deliveries(this);
   readonly #local = new LocalDelivery(this);
@@ -94,6 +96,7 @@ export class Host implements ConnectionOwner {
     this.shared = shared;
     this.connection = new Connection(urls, socketClass, this, at);
     this.#outbox = new Outbox(this.connection);
+    this.#waitingOpens = new WaitingOpens(this.connection);
   }
 
   /** `kind`: a contender has its page, and a dead tab its will. */
@@ -234,7 +237,10 @@ export class Host implements ConnectionOwner {
 
   #open(tab: HostTab, message: ToHost): void {
     const { open, cursor, activity, takesChanges } = message;
-    const { slot, name, secret } = open!;
+    const { slot, name, secret, session } = open!;
+    if (slot && !session && takesChanges && this.#waitingOpens.defers(tab)) {
+      return;
+    }
     if (!slot) {
       this.#deliveries.admit(tab, cursor);
       this.#activity.onOpen(activity);
@@ -294,6 +300,7 @@ export class Host implements ConnectionOwner {
     }
     const isPage = this.#pages.delete(tab);
     this.#outbox.forget(tab);
+    this.#waitingOpens.remove(tab);
     const own = this.group.devices[this.device];
     if (own && tab.session && !tab.slot) {
       own.tabs--; // offline, the relay can't report it
@@ -444,6 +451,7 @@ export class Host implements ConnectionOwner {
 
   disconnected(): void {
     this.#outbox.lose();
+    this.#waitingOpens.clear();
     this.#echoes.reset();
     this.tabs.forEach((tab) => {
       tab.counted = 0;

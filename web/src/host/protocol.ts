@@ -111,8 +111,8 @@ export interface ToHost {
   /** With `open`: the device's activity, as the tab last knew it. */
   activity?: KnownActivity;
   /**
-   * With `open`: the tab understands `willOf`, and its contenders need no views.
-   * Pages of 0.5.0 don't set it.
+   * With `open`: the tab understands `willOf` and `reopen`, and its contenders
+   * need no views. Pages of 0.5.0 don't set it.
    */
   takesChanges?: boolean;
   /** A Web Lock that the tab holds while it lives; empty: none any more. */
@@ -158,6 +158,8 @@ export interface ToHost {
 export interface ToTab {
   /** Asks who is alive. With `counted`, the host has known the tab before. */
   rollCall?: boolean;
+  /** The host has dropped the contender's open (waiting-opens.ts), and takes it now. */
+  reopen?: boolean;
   needsToken?: boolean;
   frame?: RelayFrame;
   /**

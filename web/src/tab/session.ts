@@ -457,6 +457,8 @@ export abstract class Session implements Owner {
         this.requests.lose(this.user ? LOST : NOT_SENT);
       }
       this.#open(true);
+    } else if (message.reopen) {
+      this.#open(true);
     }
     this.#tokens.receive(message);
     this.startup.receive(message);

@@ -79,3 +79,22 @@ test("four times as many roles cost about four times the messages and bytes", as
     );
   }
 });
+
+test("a tab that replaces its roles again and again stays within the relay's rate", async () => {
+  electOldest();
+  relay.messages_per_second = 10;
+  const tab = await openTab();
+  const ends: (() => void)[] = [];
+  let terms = 0;
+  for (let round = 0; round < 3; round++) {
+    ends.splice(0).forEach((end) => end());
+    await pass(1);
+    terms = 0;
+    for (let role = 0; role < 25; role++) {
+      ends.push(tab.lead(`document-${round}-${role}`, () => terms++));
+    }
+    await settle();
+  }
+  await pass(8000, 20);
+  assert.deepEqual([relay.lines[0].ended, terms], [undefined, 25]);
+});
