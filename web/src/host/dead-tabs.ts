@@ -9,7 +9,8 @@ import { BYE_MS, PROBE_MS, CLOSING_WAITS, WILL_MS } from "./limits.js";
 import type { HostPort, HostTab, Will } from "./protocol.js";
 
 function willsOf(tab: HostTab): Will[] {
-  const { will, lock, open, session, deposit: bye } = tab;
+  const { will, open, session, deposit: bye } = tab;
+  const lock = tab.lock ?? tab.page?.lock;
   const leads = lock && open && tab.led;
   const own = will ?? (leads && { lock, bye, open: { ...open, session } });
   return own ? [own] : [];
@@ -19,9 +20,6 @@ export class DeadTabs {
   readonly #host: Host;
   /** The locks of all tabs so far, and the sessions that it has closed. */
   readonly #known = new Set<string | number>();
-
-  #lastTrip: Promise<unknown> = Promise.resolve();
-  #nextTrip?: Promise<unknown>;
 
   constructor(host: Host) {
     this.#host = host;
@@ -56,16 +54,6 @@ export class DeadTabs {
     }
   }
 
-  /** A query lists all locks, so the tabs that end together share theirs. */
-  #roundTrip(): Promise<unknown> {
-    return (this.#nextTrip ??= this.#lastTrip.then(() => {
-      this.#nextTrip = undefined;
-      const trip = navigator.locks.query();
-      this.#lastTrip = trip.catch(() => undefined);
-      return trip;
-    }));
-  }
-
   /** The host gets a tab's lock when the tab is closed or has crashed. */
   watch(tab: HostTab, lock: string, signal: AbortSignal): void {
     tab.lock = lock;
@@ -77,19 +65,18 @@ export class DeadTabs {
     let waits = 0;
     const watched = navigator.locks
       .request(lock, { signal }, async () => {
-        if (!this.#host.tabs.has(tab.number) && tab.page) {
-          return;
-        }
-        await this.#roundTrip(); // the tab's goodbye may arrive after its lock
+        // a round trip: the tab's goodbye may arrive after its lock
+        await navigator.locks.query();
         const crashed = !waits; // a closing tab steals its closing lock
         while (tab.deposit ?? waits--) {
-          await new Promise((done) => setTimeout(done, BYE_MS));
+          await this.#awaitGoodbyes(tab);
           if (tab.deposit) {
             break;
           }
         }
         if (tab.lock == lock) {
-          // Their goodbyes may still arrive, and the last page ends the host.
+          // Contenders of 0.5.0 have locks of their own. Their goodbyes may still
+          // arrive, and the last page ends the host.
           const contenders = Object.values(tab.contenders);
           await Promise.all(contenders.map((one) => one.lock && one.watched));
           this.#host.leave(tab, tab.deposit ?? { crashed });
@@ -100,6 +87,15 @@ export class DeadTabs {
     navigator.locks
       .request(closingLockOf(lock), () => watched)
       .catch(() => (waits = CLOSING_WAITS));
+  }
+
+  /** Waits for a moment, and for as long as goodbyes of the page's contenders arrive. */
+  async #awaitGoodbyes({ contenders }: HostTab): Promise<void> {
+    let before;
+    do {
+      before = Object.keys(contenders).length;
+      await new Promise((done) => setTimeout(done, BYE_MS));
+    } while (Object.keys(contenders).length < before);
   }
 
   /** The next host needs these to say goodbye for this one's tabs. */

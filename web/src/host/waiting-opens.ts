@@ -51,7 +51,10 @@ export class WaitingOpens {
 
   #callNext(): void {
     const turns = Math.ceil(PACE_MS / this.#connection.frame_ms);
-    for (const tab of [...this.#waiting].slice(0, this.#hasCredit ? turns : 0)) {
+    for (const tab of [...this.#waiting].slice(
+      0,
+      this.#hasCredit ? turns : 0,
+    )) {
       this.#waiting.delete(tab);
       this.#called.add(tab);
       tab.port.postMessage({ reopen: true });

@@ -1,6 +1,7 @@
 /* The Web Lock that a tab holds while it lives. Its host waits for the lock,
  * and so learns of a crash at once. Chrome doesn't freeze a page with a lock,
- * so a hidden follower gives it back after a while.
+ * so a hidden follower gives it back after a while. A page's lock also stands for
+ * its contenders, because a closing page has no time to release hundreds of locks.
  *
  * Locks and messages take different ways, so the host can get a closed tab's
  * lock before its state. Therefore the host holds a second lock, which a leader

@@ -168,6 +168,8 @@ export abstract class Session implements Owner {
   protected abstract retryWaiting(): void;
   /** The tab must notice a crash of its host for another's sake. */
   protected abstract get needsLock(): boolean;
+  /** A contender of this page would leave with a state. */
+  protected abstract get holdsRoles(): boolean;
 
   // --- start and end ---
 
@@ -177,7 +179,14 @@ export abstract class Session implements Owner {
     follow(
       {
         leave: (frozen) => this.depart(frozen),
-        warn: () => this.holds && this.post({ deposit: this.#will(false).bye }),
+        warn: () => {
+          if (this.holdsRoles) {
+            this.#liveness.announceClosing(false);
+          }
+          if (this.holds) {
+            this.post({ deposit: this.#will(false).bye });
+          }
+        },
         // WebKit has released its lock, so another tab leads already.
         restored: () => this.holds && this.depart(true),
         wake: () => this.wake(),
@@ -287,7 +296,7 @@ export abstract class Session implements Owner {
       this.#state = "detached";
       this.#link = way(this.linkOptions, (message) => this.receive(message));
       this.#wills.take({ wills: takeGoodbyes(this.store.location) });
-      this.#liveness.check(true);
+      this.#checkLock(true);
     }
   }
 
@@ -327,6 +336,9 @@ export abstract class Session implements Owner {
       (this.status.code == CLOSE_FORGOTTEN && "forgotten") ||
       (this.status.state == "closed" && this.#notice) ||
       how;
+    if (this.holdsRoles) {
+      this.#liveness.announceClosing(true);
+    }
     this.events.emit("leave", () => frozen);
     this.#state = "leaving";
     const held = this.leads.filter((lead) => lead.owesState);
@@ -663,7 +675,7 @@ export abstract class Session implements Owner {
     if (!this.#hasHost) {
       return;
     }
-    this.#liveness.check(this.isLeaderOrBackup || !hidden() || this.needsLock);
+    this.#checkLock(!hidden());
     if (ms < Infinity) {
       this.#timer = setTimeout(() => this.#check(), ms);
       // A hidden page's own timers may be late.
@@ -672,6 +684,16 @@ export abstract class Session implements Owner {
       } else if (hidden()) {
         this.post({ alarm: ms });
       }
+    }
+  }
+
+  /** `isActive`: the page takes its lock even if it doesn't lead. */
+  #checkLock(isActive: boolean): void {
+    const { slot, page } = this.linkOptions;
+    if (!slot) {
+      this.#liveness.check(isActive || this.isLeaderOrBackup || this.needsLock);
+    } else if (this.isLeaderOrBackup && page instanceof Session) {
+      page.#liveness.check(true);
     }
   }
 

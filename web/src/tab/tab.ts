@@ -237,6 +237,12 @@ export class Tab extends Session implements Core {
     );
   }
 
+  protected get holdsRoles(): boolean {
+    return [...this.#children].some(
+      ({ linkOptions, leads }) => linkOptions.slot && leads[0].owesState,
+    );
+  }
+
   #receiveData(message: ToTab): boolean {
     const stream = message.cursor?.stream;
     if (!this.admitData()) {

@@ -4,7 +4,15 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 
 import { FEATURE_ROLES, LEVEL_DEVICE } from "../../src/wire/wire.js";
-import { openTab, page, relay, say, traffic, useDevice } from "../device.js";
+import {
+  locks,
+  openTab,
+  page,
+  relay,
+  say,
+  traffic,
+  useDevice,
+} from "../device.js";
 import { pass, settle, type Incoming, type Line } from "../kit.js";
 
 useDevice();
@@ -56,6 +64,8 @@ async function failOver(roles: number) {
     await settle();
   }
   await say({ ping: { seq: 1, right_ms: 1e6, next_ms: 1e6 } });
+  // Each page has a lock and a closing lock, however many roles it has.
+  assert.equal(locks.size, 2 * tabs.length);
   page.dispatchEvent(new Event("beforeunload"));
   await settle();
   await tabs[0].close();

@@ -377,7 +377,12 @@ test("a ping overtakes the messages that wait for a slow listener", async () => 
 });
 
 const request = (number: number): Outgoing => ({
-  delivery: { tabs: [1], device: "tv", tab: "a", request: Uint8Array.of(number) },
+  delivery: {
+    tabs: [1],
+    device: "tv",
+    tab: "a",
+    request: Uint8Array.of(number),
+  },
 });
 const answers = () => relay.line.got.flatMap(({ send }) => send ?? []);
 
