@@ -295,12 +295,13 @@ export class Roles {
     return isKnown ? undefined : this.local?.refresh();
   }
 
-  /** False: the request is for a role or scope that this tab doesn't serve now. */
-  leadsFor(request: Received): boolean {
+  /** True if the request is for a term that this tab doesn't have at present. */
+  lacksTermFor(request: Received): boolean {
     const { role, per_device, target } = request;
+    const { hasWork, leads } = this.#tab.leads[per_device ? 0 : 1];
     return role
-      ? !!this.handlerFor(request, () => {})
-      : target != TARGET_LEADER || this.#tab.leads[per_device ? 0 : 1].leads;
+      ? !this.handlerFor(request, () => {})
+      : target == TARGET_LEADER && hasWork && !leads;
   }
 
   /** A tab that has lost a named role answers no request to it. */

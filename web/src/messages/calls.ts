@@ -232,10 +232,10 @@ export class Calls {
     }
     const handler = core.named.handlerFor(request, this.handler);
     if (!handler) {
-      const leads = core.named.leadsFor(request);
+      const lacksTerm = core.named.lacksTermFor(request);
       return this.#decline(
         request,
-        leads ? FAILURE_NO_HANDLER : FAILURE_UNDELIVERED,
+        lacksTerm ? FAILURE_UNDELIVERED : FAILURE_NO_HANDLER,
       );
     }
     try {

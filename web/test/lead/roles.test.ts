@@ -232,8 +232,10 @@ test("a term answers for its role, and a former holder doesn't", async () => {
   const term = await hold("sync");
   assert.deepEqual(
     [await ask("sync"), await ask("")],
-    [FAILURE_NO_HANDLER, FAILURE_UNDELIVERED],
+    [FAILURE_NO_HANDLER, FAILURE_NO_HANDLER],
   );
+  baton.lead("user", ignore);
+  assert.equal(await ask(""), FAILURE_UNDELIVERED);
   baton.respond(() => "tab");
   assert.equal(await ask("sync"), "tab");
   term.respond(() => "term");
