@@ -6,9 +6,6 @@ import { ListenerBudget } from "../messages/listener-budget.js";
 import type { Message } from "../types.js";
 import type { Mail } from "./protocol.js";
 
-/* With so many waiting, the listeners run without a pause. */
-const WAITING_MAX = 10_000;
-
 export const withData = (message: Mail["message"]): Message => ({
   ...message,
   get data() {
@@ -49,9 +46,8 @@ export class Inbox {
   }
 
   get #canGoOn(): boolean {
-    const { length } = this.#waiting;
-    const mustPause = this.#budget.isSpent && length < WAITING_MAX;
-    return length > 0 && !mustPause && this.#owner.canTake(this.#waiting[0][0]);
+    const [next] = this.#waiting;
+    return !!next && !this.#budget.mustPause && this.#owner.canTake(next[0]);
   }
 
   /** The tab leaves the table, so the senders will ask its successor. */
