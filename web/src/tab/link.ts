@@ -27,6 +27,8 @@ const WORKER_MS = 10_000;
 const PROBE_MS = 2_000;
 /* The answer to a single probe may still wait behind a long task of this page. */
 const PROBES_MAX = 3;
+/* Stands for the lost lock of a worker that has none. */
+const NO_LOCK = "none";
 /* Firefox connects new ports to a worker that has crashed, and never answers. */
 const RESTARTS = !/Firefox/.test(globalThis.navigator?.userAgent);
 
@@ -156,7 +158,7 @@ function worker(
   let quiet = -Infinity;
   const probe = () => {
     if (++quiet > PROBES_MAX + 1) {
-      fail(RESTARTS);
+      fail(RESTARTS ? NO_LOCK : undefined);
     } else if (quiet > 1) {
       port.postMessage({ alarm: 1 } satisfies ToHost);
     }
