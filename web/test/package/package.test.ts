@@ -376,7 +376,8 @@ const VITE = `import { build } from "vite";
 await build({ base: "/vite/", logLevel: "warn", build: { outDir: "vite" } });`;
 const WEBPACK = `import webpack from "webpack";
 const output = { path: process.cwd() + "/webpack", publicPath: "/webpack/" };
-webpack({ mode: "production", entry: "./app.js", output }, (error, stats) =>
+const performance = false; // the library has no size bound, so webpack's is off too
+webpack({ mode: "production", entry: "./app.js", output, performance }, (error, stats) =>
   console.error(error ?? stats.toString("errors-warnings")));`;
 
 test("Vite and webpack bring the worker along", withBrowser, async () => {

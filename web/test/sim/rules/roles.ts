@@ -139,18 +139,13 @@ export function checkRoleEnds({ history }: World, record: RoleTerm): void {
 }
 
 /**
- * How much longer than usual the last rights of a role's rivals have been. A
- * client has one lease for all its roles, and that also covers its claims.
+ * How much the longest lease of a role's rivals exceeds the usual one. A client
+ * has one lease for all its roles and claims, and keeps it for longer than a run.
  */
 function extraLeaseMs(role: Role): number {
-  const { history, scheduler } = role.client.page.world;
   const clients = new Set(rivalsOf(role).map(({ client }) => client));
-  const extras = history.roleTerms
-    .filter(
-      ({ scope, client, rightUntil }) =>
-        rightUntil + VACANT_MS > scheduler.now &&
-        (scope == role.scope || clients.has(client)),
-    )
+  const extras = role.client.page.world.history.roleTerms
+    .filter(({ client }) => clients.has(client))
     .map(({ leaseMs = RIGHT_MS }) => leaseMs - RIGHT_MS);
   return Math.max(0, ...extras);
 }
