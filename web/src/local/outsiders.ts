@@ -21,11 +21,21 @@ interface Outsider {
   claimedAt: number;
 }
 
+export interface FormerClaim {
+  id: string;
+  /** Its right is certainly over at this time, unless it renews. */
+  expiry: number;
+  /** How far a renewal moves the expiry. */
+  leaseMs: number;
+}
+
 export class Outsiders {
   readonly #ownId: string;
   /** A reading has shown these tabs, and their posts may outlast them. */
   readonly #members = new Set<string>();
   readonly #unseen = new Map<string, Outsider>();
+  /** The tabs that had a claim in this tab's former table, and haven't left that. */
+  readonly #leftBehind = new Map<string, FormerClaim>();
 
   constructor(ownId: string) {
     this.#ownId = ownId;
@@ -39,11 +49,26 @@ export class Outsiders {
     return Math.max(0, ...ends);
   }
 
+  /** A busy leader moves late, and keeps its right meanwhile. */
+  get formerClaims(): FormerClaim[] {
+    const now = performance.now();
+    return [...this.#leftBehind.values()].filter(({ expiry }) => expiry > now);
+  }
+
+  respect(claims: FormerClaim[]): void {
+    claims.forEach((claim) => this.#leftBehind.set(claim.id, claim));
+  }
+
   /** Returns true if the post calls for a reading. */
   hear(id: string, { version, changed, goodbye, givesWay }: Post): boolean {
     if (goodbye) {
       this.#members.delete(id);
       this.#unseen.delete(id);
+      this.#leftBehind.delete(id);
+    }
+    const former = this.#leftBehind.get(id);
+    if (former && version) {
+      former.expiry = performance.now() + former.leaseMs;
     }
     if (this.#members.has(id) || !version) {
       return false;

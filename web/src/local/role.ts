@@ -358,7 +358,7 @@ export class Role implements Owner {
           left > last.epoch || (left == last.epoch && !last.state),
       );
       const due = isPosted ? (this.#stateDue ??= now + STATE_WAIT_MS) : 0;
-      if (now >= Math.max(due, table.goodbyesDue)) {
+      if (now >= Math.max(due, table.termsBeginAt)) {
         this.#begin(last, until);
       }
     }

@@ -11,7 +11,7 @@
 import { parseJson, randomName } from "../bytes.js";
 import { clock } from "../tab/clock.js";
 import type { Epochs } from "./epochs.js";
-import { Outsiders } from "./outsiders.js";
+import { Outsiders, type FormerClaim } from "./outsiders.js";
 import { checkLockManager, onMove, pendingCheck } from "./page-locks.js";
 import { breakLock, Hold, platform, type Channel } from "./platform.js";
 import {
@@ -140,12 +140,31 @@ export class Table {
   #isQueued = false;
   #isClosed = false;
 
-  constructor(name: string, owner: TableOwner) {
+  /** `former` is the table that this tab has left before. */
+  constructor(name: string, owner: TableOwner, former?: Table) {
     this.#name = name;
     this.#owner = owner;
     this.#channel = platform().channel(name);
     this.#channel.onmessage = ({ data }: { data: [string, Post] }) =>
       this.#receive(...data);
+    if (former && former.#locks != this.#locks) {
+      this.outsiders.respect(former.#claims);
+    } else if (former) {
+      this.outsiders.respect(former.outsiders.formerClaims);
+    }
+  }
+
+  get #claims(): FormerClaim[] {
+    const own = this.rivals.filter(hasClaim).map((row) => ({
+      id: row.id,
+      expiry: this.expiryOf(row),
+      leaseMs: (row.rightMs ?? RIGHT_MS) + EVICT_MS - RIGHT_MS,
+    }));
+    return [...this.outsiders.formerClaims, ...own];
+  }
+
+  get hasRead(): boolean {
+    return !!this.#contents;
   }
 
   /** The other tabs, without those of another user. */
@@ -153,9 +172,13 @@ export class Table {
     return this.others.filter((row) => !areStrangers(row, this.#owner));
   }
 
-  /** Until this time of performance.now(), a goodbye may still bring a state. */
-  get goodbyesDue(): number {
-    return Math.max(0, ...this.#awaited.values());
+  /**
+   * No term may begin before this time of performance.now(). A goodbye may still
+   * bring a state, or a tab with another lock manager may still have a right.
+   */
+  get termsBeginAt(): number {
+    const expiries = this.outsiders.formerClaims.map(({ expiry }) => expiry);
+    return Math.max(0, ...this.#awaited.values(), ...expiries);
   }
 
   /** True if the last reading shows no other tab with a part in that role. */

@@ -347,8 +347,17 @@ export class LocalTabs implements TableOwner, RoleOwner {
 
   /** Of this tab and its rivals, the oldest first. Its own may not be written yet. */
   get rows(): Row[] {
+    return this.#rowsWith(this.table ?? this.#leftTable);
+  }
+
+  /** The same, but a tab that rejoins keeps its last rivals until it has read. */
+  get knownRows(): Row[] {
+    return this.#rowsWith(this.#leftTable ?? this.table);
+  }
+
+  #rowsWith(table?: Table): Row[] {
     const id = this.table?.id ?? "";
-    const rivals = (this.table ?? this.#leftTable)?.rivals ?? [];
+    const rivals = table?.rivals ?? [];
     const entry = this.entry();
     const own = entry ? [{ ...entry, id, version: 0, highest: 0 }] : [];
     return [...rivals, ...own].sort((a, b) => (a.id < b.id ? -1 : 1));
@@ -582,7 +591,7 @@ export class LocalTabs implements TableOwner, RoleOwner {
   #join(): Promise<void> {
     try {
       if (!this.owner.closed.aborted) {
-        this.table ??= new Table(this.#name, this);
+        this.table ??= new Table(this.#name, this, this.#leftTable);
       }
     } catch (error) {
       this.broken(error); // Firefox refuses a channel if storage is forbidden
@@ -601,7 +610,7 @@ export class LocalTabs implements TableOwner, RoleOwner {
         table.announceGoodbye();
       }
       this.table = undefined;
-      this.#leftTable = table;
+      this.#leftTable = table.hasRead ? table : (this.#leftTable ?? table);
       table.close({ terms, goodbye: this.#mailbox.leave() });
       this.#lease.renewed();
       this.#setTimer(Infinity);

@@ -18,13 +18,13 @@ export class View {
   }
 
   leaders(): Leader[] {
-    const { rows } = this.#tabs;
+    const rows = this.#tabs.knownRows;
     return this.#keysOf(rows).map((key) => this.#leaderOf(key, rows));
   }
 
   /** The clients without a URL, the oldest first. */
   tabs(): Presence[] {
-    return this.#tabs.rows
+    return this.#tabs.knownRows
       .filter(({ isAlone }) => isAlone)
       .map(({ tab, visible, features, info }) => ({
         tab,
@@ -46,7 +46,7 @@ export class View {
   }
 
   show(): void {
-    const { rows, owner } = this.#tabs;
+    const { knownRows: rows, owner } = this.#tabs;
     const shown = this.#shownLeaders;
     for (const key of new Set([...shown.keys(), ...this.#keysOf(rows)])) {
       const leader = this.#leaderOf(key, rows);

@@ -107,6 +107,26 @@ for (const ms of [100, 1500]) {
   );
 }
 
+for (const [failover, busyMs] of [
+  [undefined, 1200],
+  [20_000, 10_000],
+  [20_000, 60_000],
+]) {
+  staged(
+    `an open tab respects the right of a leader that is busy for ${busyMs} ms while the data is cleared`,
+    async (stage) => {
+      const setting = { ...HIDDEN, failover };
+      const [busy] = await stage.candidates(setting, setting);
+      await stage.pass(stage.scheduler.random.between(500, 1500));
+      busy.tab.block(busyMs!, () => undefined);
+      stage.browser.replaceLockManager();
+      await stage.pass(Math.min(busyMs!, 18_000) + 3000);
+      assert.equal(leaders(stage).length, 1);
+    },
+    5,
+  );
+}
+
 /** Nothing can exclude the first moments of these terms, so only the rest is judged. */
 async function assertOneLeaderRemains(stage: Stage): Promise<Page> {
   await stage.pass(5000);

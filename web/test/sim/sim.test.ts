@@ -119,6 +119,9 @@ test("roles break no rule while tabs block and the network goes", () =>
 test("slow apps finish their work", () =>
   assertPasses("--roles", "--slow-apps", "1-2"));
 
+test("a tab shows the holder if the app listens while it rejoins", () =>
+  assertPasses("--roles", "--slow-apps", 9110212));
+
 test("the kept seeds without Web Locks break no rule", () => {
   const seeds = Object.values(NO_LOCKS_SEEDS);
   assertPasses("--roles", "--no-locks", "--without", "busy-disk", ...seeds);

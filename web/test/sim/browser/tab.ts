@@ -93,6 +93,9 @@ export class Tab extends Realm {
   }
 
   crash(): void {
+    if (this.state == "running") {
+      this.beforePause?.();
+    }
     this.haltedAt.push(this.scheduler.now);
     this.end();
     this.browser.workers
