@@ -23,8 +23,8 @@ const CONNECT = `import("/baton/local-client.js").then(async ({ connect }) => {
 })`;
 const NO_LOCKS = "delete Object.getPrototypeOf(navigator).locks";
 const MESSAGES = 50;
-/* With the roles of the other rules, this is the limit of 256. */
-const ROLES = 252;
+/* A relay allows a device 256 contenders. Here two tabs contend for each role. */
+const ROLES = 125;
 
 const leads = (name) => `terms.${name}?.signal.aborted === false`;
 
@@ -98,7 +98,7 @@ const RULES = {
     same(won.filter(Boolean).length, 1);
   },
 
-  async "hundreds of roles pass to another tab"({ first, second, same }) {
+  async "many roles pass to another tab"({ first, second, same }) {
     const names = `Array.from({ length: ${ROLES} }, (_, n) => "doc" + n)`;
     const leadsAll = `${names}.every((name) => terms[name]?.signal.aborted === false)`;
     await first.evaluate(`${names}.forEach((name) => contend(name))`);
