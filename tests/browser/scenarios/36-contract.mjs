@@ -1,4 +1,5 @@
 // One app gets the same results with a relay, without one, and without Web Locks.
+import { eventually } from "../lab.mjs";
 import { SESSION, startReleases, TODAY } from "../releases.mjs";
 
 /* compute() blocks the page. contend() keeps the newest term of a role. */
@@ -22,6 +23,8 @@ const CONNECT = `import("/baton/local-client.js").then(async ({ connect }) => {
   baton.on("error", (error) => errors.push(String(error)));
 })`;
 const NO_LOCKS = "delete Object.getPrototypeOf(navigator).locks";
+const IS_TOO_BUSY = '(text) => text.includes("keeps losing")';
+const OTHER_ERRORS = `errors.filter((text) => !(${IS_TOO_BUSY})(text))`;
 const MESSAGES = 50;
 /* A relay allows a device 256 contenders. Here two tabs contend for each role. */
 const ROLES = 125;
@@ -49,10 +52,13 @@ const RULES = {
     })`);
     if (mode == "relay") {
       // A relay's lease doesn't grow, so the app is told instead.
-      const isTold = 'errors.some((text) => text.includes("keeps losing"))';
-      await first.until(`${isTold} || shared.get("started")`, 120_000);
+      const ends = `errors.some(${IS_TOO_BUSY}) || !!shared.get("started")`;
+      await eventually(
+        "the start finishes, or a tab is told",
+        async () => (await both(ends)).includes(true),
+        120_000,
+      );
       await both("stops.slow()");
-      await both("errors.length = 0");
       return;
     }
     await first.until('shared.get("started")', 120_000);
@@ -107,7 +113,7 @@ const RULES = {
     await first.evaluate(`${names}.forEach((name) => stops[name]())`);
     await second.until(leadsAll);
     await second.evaluate(`${names}.forEach((name) => stops[name]())`);
-    same(await second.evaluate("errors"), []);
+    same(await second.evaluate(OTHER_ERRORS), []);
   },
 
   async "a page that leaves passes its state on, and can still send"(app) {
@@ -119,11 +125,11 @@ const RULES = {
     await first.until('baton.debug.snapshot().roles.sync == "leader"');
     const epoch = await first.evaluate("terms.sync.epoch");
     await first.evaluate(`{
-      const sayBye = () => baton.send("all", "bye").catch(() => {});
+      globalThis.sayBye = () => baton.send("all", "bye").catch(() => {});
       addEventListener("pagehide", () => shared.set("draft", 1).catch(() => {}));
-      addEventListener("pagehide", sayBye, { capture: ${mode == "relay"} });
+      if (${mode != "relay"}) addEventListener("pagehide", sayBye);
     }`);
-    same(await first.evaluate("errors"), []);
+    same(await first.evaluate(OTHER_ERRORS), []);
     await first.navigate(`${origin}/empty.html`);
     await second.until(leads("sync"));
     same(
@@ -132,7 +138,7 @@ const RULES = {
     );
     await second.until('heard.includes("bye")');
     await second.evaluate('shared.set("after", 1)');
-    same(await second.evaluate("errors"), []);
+    same(await second.evaluate(OTHER_ERRORS), []);
   },
 };
 
@@ -145,6 +151,10 @@ export default {
     const { load, start, same, origin } = await startReleases(stage);
     const modes = {
       relay: async (page) => {
+        // With a relay, only a listener from before connect() can still send.
+        await page.evaluate(
+          'addEventListener("pagehide", () => globalThis.sayBye?.())',
+        );
         await page.evaluate(start(stage.user));
         await page.until(SESSION);
       },

@@ -93,8 +93,8 @@ export class Tab extends Realm {
   }
 
   crash(): void {
-    if (this.state == "running") {
-      this.beforePause?.();
+    if (this.state == "running" && this.beforePause) {
+      this.execute(this.beforePause);
     }
     this.haltedAt.push(this.scheduler.now);
     this.end();
