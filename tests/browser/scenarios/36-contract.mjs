@@ -23,8 +23,6 @@ const CONNECT = `import("/baton/local-client.js").then(async ({ connect }) => {
   baton.on("error", (error) => errors.push(String(error)));
 })`;
 const NO_LOCKS = "delete Object.getPrototypeOf(navigator).locks";
-const IS_TOO_BUSY = '(text) => text.includes("keeps losing")';
-const OTHER_ERRORS = `errors.filter((text) => !(${IS_TOO_BUSY})(text))`;
 const MESSAGES = 50;
 /* A relay allows a device 256 contenders. Here two tabs contend for each role. */
 const ROLES = 125;
@@ -39,30 +37,6 @@ const RULES = {
       await shared.set("result", 1, { term });
     })`);
     await second.until('shared.get("result") == 1');
-  },
-
-  async "one of two tabs finishes a slow start"(app) {
-    const { first, second, both, mode } = app;
-    await both(`contend("slow", async (term) => {
-      if (!shared.get("started")) {
-        await new Promise((done) => setTimeout(done, 200));
-        compute(3000);
-        if (term.right()) await shared.set("started", true, { term });
-      }
-    })`);
-    if (mode == "relay") {
-      // A relay's lease doesn't grow, so the app is told instead.
-      const ends = `errors.some(${IS_TOO_BUSY}) || !!shared.get("started")`;
-      await eventually(
-        "the start finishes, or a tab is told",
-        async () => (await both(ends)).includes(true),
-        120_000,
-      );
-      await both("stops.slow()");
-      return;
-    }
-    await first.until('shared.get("started")', 120_000);
-    await second.until('shared.get("started")');
   },
 
   async "a request reaches the holder"({ first, second, same }) {
@@ -113,7 +87,7 @@ const RULES = {
     await first.evaluate(`${names}.forEach((name) => stops[name]())`);
     await second.until(leadsAll);
     await second.evaluate(`${names}.forEach((name) => stops[name]())`);
-    same(await second.evaluate(OTHER_ERRORS), []);
+    same(await second.evaluate("errors"), []);
   },
 
   async "a page that leaves passes its state on, and can still send"(app) {
@@ -129,7 +103,7 @@ const RULES = {
       addEventListener("pagehide", () => shared.set("draft", 1).catch(() => {}));
       if (${mode != "relay"}) addEventListener("pagehide", sayBye);
     }`);
-    same(await first.evaluate(OTHER_ERRORS), []);
+    same(await first.evaluate("errors"), []);
     await first.navigate(`${origin}/empty.html`);
     await second.until(leads("sync"));
     same(
@@ -138,7 +112,33 @@ const RULES = {
     );
     await second.until('heard.includes("bye")');
     await second.evaluate('shared.set("after", 1)');
-    same(await second.evaluate(OTHER_ERRORS), []);
+    same(await second.evaluate("errors"), []);
+  },
+};
+
+/* These have their own tabs, because their pauses cause errors and end other terms. */
+const BLOCKING_RULES = {
+  async "one of two tabs finishes a slow start"(app) {
+    const { first, second, both, mode } = app;
+    await both(`contend("slow", async (term) => {
+      if (!shared.get("started")) {
+        await new Promise((done) => setTimeout(done, 200));
+        compute(3000);
+        if (term.right()) await shared.set("started", true, { term });
+      }
+    })`);
+    if (mode == "relay") {
+      // A relay's lease doesn't grow, so the app is told instead.
+      const ends = '/keeps losing/.test(errors) || !!shared.get("started")';
+      await eventually(
+        "the start finishes, or a tab is told",
+        async () => (await both(ends)).includes(true),
+        120_000,
+      );
+      return;
+    }
+    await first.until('shared.get("started")', 120_000);
+    await second.until('shared.get("started")');
   },
 };
 
@@ -150,16 +150,16 @@ export default {
   run: async (stage) => {
     const { load, start, same, origin } = await startReleases(stage);
     const modes = {
-      relay: async (page) => {
+      relay: async (page, user) => {
         // With a relay, only a listener from before connect() can still send.
         await page.evaluate(
           'addEventListener("pagehide", () => globalThis.sayBye?.())',
         );
-        await page.evaluate(start(stage.user));
+        await page.evaluate(start(user));
         await page.until(SESSION);
       },
-      "relay with failover": async (page) => {
-        await page.evaluate(start(`${stage.user}-slow`, { failover: 15_000 }));
+      "relay with failover": async (page, user) => {
+        await page.evaluate(start(user, { failover: 15_000 }));
         await page.until(SESSION);
       },
       local: (page) => page.evaluate(CONNECT),
@@ -168,20 +168,20 @@ export default {
         await page.evaluate(CONNECT);
       },
     };
-    for (const [mode, connect] of Object.entries(modes)) {
+    const runs = Object.keys(modes).flatMap((mode) => [
+      ...(mode == "relay with failover" ? [] : [{ mode, rules: RULES }]),
+      { mode, rules: BLOCKING_RULES },
+    ]);
+    for (const [n, { mode, rules }] of runs.entries()) {
       // The last page is the visible one, so no rule makes a role move.
       const [second, first] = [await load(TODAY), await load(TODAY)];
       for (const page of [first, second]) {
-        await connect(page);
+        await modes[mode](page, `${stage.user}-${n}`);
         await page.evaluate(HELPERS);
       }
       const both = (code) =>
         Promise.all([first, second].map((page) => page.evaluate(code)));
-      const rules = Object.entries(RULES).filter(
-        ([rule]) =>
-          mode != "relay with failover" || rule.includes("slow start"),
-      );
-      for (const [rule, check] of rules) {
+      for (const [rule, check] of Object.entries(rules)) {
         const name = `${mode}: ${rule}`;
         await check({
           first,
