@@ -85,7 +85,8 @@ export class Activity {
         this.#host.pages.some((tab) => tab.isOpening) ||
         performance.now() < this.#sessionAt + SETTLE_MS;
       if (!shown && (isFresh || this.#host.hasAllTabs)) {
-        this.#send(false);
+        // The view may be older than an activity that another host has set.
+        this.#send(!this.#host.hasAllTabs);
       } else {
         this.#isOwn = false;
         this.#change(shown, true);

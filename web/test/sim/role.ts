@@ -63,6 +63,7 @@ export class Role {
   cooldownEnd = 0;
   /** Of its last `leader` event. */
   shownEpoch = 0;
+  #stoppedAsHolderAt?: number;
   #stop?: () => void;
   #startMs?: number;
 
@@ -113,13 +114,17 @@ export class Role {
 
   stop(): void {
     this.client.page.log(`no longer contends for ${this.scope}`);
+    if (this.holderAt()?.role == this) {
+      this.#stoppedAsHolderAt = this.#now;
+    }
     this.contendsSince = Infinity;
     this.resignedAt = this.#now;
     this.#stop!();
   }
 
   resign(): void {
-    if (this.holderAt()?.role == this) {
+    // A tab still holds its role in the task that ends its last function.
+    if (this.holderAt()?.role == this || this.#stoppedAsHolderAt == this.#now) {
       this.cooldownEnd = this.#now + COOLDOWN_MS;
     }
     this.resignedAt = this.#now;
