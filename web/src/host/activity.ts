@@ -85,8 +85,7 @@ export class Activity {
         this.#host.pages.some((tab) => tab.isOpening) ||
         performance.now() < this.#sessionAt + SETTLE_MS;
       if (!shown && (isFresh || this.#host.hasAllTabs)) {
-        // The view may be older than an activity that another host has set.
-        this.#send(!this.#host.hasAllTabs);
+        this.#send(false);
       } else {
         this.#isOwn = false;
         this.#change(shown, true);

@@ -134,21 +134,24 @@ export class Replica {
    * storage stalls. A page without a map may not have known the device's order,
    * and an order beyond the wall clock shows that the clock has gone back.
    */
-  isSuperseded(
-    { key, id, kind, base, order }: Write,
-    device: string,
-    wall_ms: number,
-  ): boolean {
-    const entry = this.map.entries.get(key);
+  isSuperseded(write: Write, device: string, wall_ms: number): boolean {
+    const { key, kind, base, order } = write;
     const last = this.confirmed.get(key);
-    const byItsPage = entry?.writer == device && isLaterId(entry.id, id);
     const byAnother =
       base > UNSEEN &&
       !!last &&
       last.revision > base &&
       last.order! > order &&
       last.order! < wall_ms;
-    return kind == "set" && (byItsPage || byAnother);
+    return (
+      kind == "set" && (this.isPassedByItsPage(write, device) || byAnother)
+    );
+  }
+
+  /** True if the key has the value of a later write of the same page. */
+  isPassedByItsPage({ key, id }: Write, device: string): boolean {
+    const entry = this.map.entries.get(key);
+    return entry?.writer == device && isLaterId(entry.id, id);
   }
 
   /** No attempt of the write can have taken effect up to this revision. */

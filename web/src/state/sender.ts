@@ -175,13 +175,21 @@ export class Sender {
   }
 
   /** Bases a conditional write on the map. False: it can't be sent. */
-  #prepare({ map }: Replica, write: Write, now: number): boolean {
+  #prepare(replica: Replica, write: Write, now: number): boolean {
     if (write.kind == "set" || write.state == "sent") {
       return true;
     }
-    const entry = map.entries.get(write.key);
+    const entry = replica.map.entries.get(write.key);
     const before = textAt(now, entry);
     let { text } = write;
+    // Another tab has given up on this update, and has sent the next write.
+    if (
+      write.kind == "update" &&
+      replica.isPassedByItsPage(write, this.#core.device)
+    ) {
+      this.#owner.giveUp(write, entry);
+      return false;
+    }
     if (before != write.before) {
       const redo = this.#owner.redoOf(write);
       const patient =

@@ -41,7 +41,6 @@ const KEPT_SEEDS: Record<string, number> = {
   "stored messages pass one that a stall has kept in memory": 56529,
   "a hosting tab stays offline after a former host's greeting": 55891,
   "a loss of power brings back a write that later ones had passed": 51949,
-  "a host restores an old activity from its view before an outage": 14000681,
   "a tab that froze in the first visit starts after the device's cursor": 57642,
 };
 const OFFLINE_FAULTS = "offline-start,reload,kill,offline";
@@ -70,6 +69,7 @@ const ROLE_SEEDS: Record<string, number> = {
 const NO_LOCKS_SEEDS: Record<string, number> = {
   "calls hang after the SharedWorker has crashed": 9000004,
   "an ended tab is shown as the holder": 9000190,
+  "an update is redone after a later write of its page": 14001387,
   "terms overlap after the clock was set forward": 9000453,
 };
 
