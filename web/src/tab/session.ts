@@ -77,6 +77,7 @@ const HIDDEN_TIMER_MS = 1_000;
 const LEEWAY_MS = 100;
 /* A name may have 128 bytes; this leaves room for a randomName() after it. */
 const NAME_BYTES = 115;
+const NAMES_KEPT = 4;
 
 export abstract class Session implements Owner {
   device: string;
@@ -121,6 +122,8 @@ export abstract class Session implements Owner {
 
   #secret = randomBytes(16);
   #lastOpen?: TabOpen;
+  /** The last names that a relay has refused as in use. */
+  #refusedNames: string[] = [];
   #openedAt = 0;
   #wasObserver = false; // before this connection
   #tries = 0;
@@ -599,6 +602,12 @@ export abstract class Session implements Owner {
     this.session = 0;
     this.#dropLeads(message, this.#notice);
     this.changed(`no session: ${message}`);
+    if (status == INVALID && this.#refusedNames.length) {
+      // The refusal of a name was outdated: the relay has the tab under that name.
+      this.tab = this.#refusedNames.pop()!;
+      this.#openIn(0);
+      return;
+    }
     if (status == NOT_ALLOWED || status == INVALID) {
       this.startup.fail(failure(status, message));
       this.#onStatus({ ...this.status, state: "closed", reason: message });
@@ -609,6 +618,8 @@ export abstract class Session implements Owner {
     }
     // Messages find a role's holder by the name of its page.
     if (status == CONFLICT && !this.linkOptions.per) {
+      const refused = this.#lastOpen?.name ?? this.tab;
+      this.#refusedNames = [...this.#refusedNames, refused].slice(-NAMES_KEPT);
       const { tab } = this.linkOptions;
       const start = new Uint8Array(NAME_BYTES);
       const { read } = new TextEncoder().encodeInto(tab, start);

@@ -4,7 +4,9 @@ import assert from "node:assert/strict";
 import { mock, test } from "node:test";
 
 import {
+  CONFLICT,
   EXPIRED,
+  INVALID,
   LEVEL_GROUP,
   NOT_FOUND,
   STALE_EPOCH,
@@ -97,6 +99,24 @@ test("a message doesn't enter a connection that may have ended meanwhile", async
     relay.lines.map(({ got }) => got.filter(({ send }) => send).length),
     [1, 1],
   );
+});
+
+test("a late refusal of its name doesn't close a tab that the relay has open", async () => {
+  await open();
+  const { name } = relay.line.last("open") ?? relay.line.last("hello")!.tabs[0];
+  const none = { tab: 1, session: 0 };
+  // The relay has that name under the tab's number, so it refuses any other.
+  relay.on = (line, frame) => {
+    const isRenamed = !!frame.open && frame.open.name != name;
+    if (isRenamed) {
+      line.say({ status: INVALID, message: "in use", state: none });
+    }
+    return isRenamed;
+  };
+  relay.line.say({ status: CONFLICT, state: none });
+  await pass(5000);
+  const { status, session, tab } = baton.debug.snapshot();
+  assert.deepEqual([status.state, !!session, tab], ["online", true, name]);
 });
 
 /** Runs one term for each pause, which begins `afterMs` into it. Returns the errors. */
