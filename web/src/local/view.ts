@@ -1,5 +1,5 @@
-/* What a client shows of its browser's tabs: each role's leader, and the tabs
- * themselves. It tells its owner only of changes. */
+/* A client's view of the local election: each role's leader, and the browser's
+ * tabs. The view notifies its owner only of changes. */
 import { isRoleName } from "../lead/names.js";
 import type { Leader, Scope } from "../types.js";
 import type { Presence, RoleKey, Row } from "./protocol.js";
