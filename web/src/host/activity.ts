@@ -1,6 +1,10 @@
 /* Keeps the device's activity in presence. The cluster doesn't store it, so it's
  * lost with a relay, and when the device has had no session for a moment. The
- * tabs remember it for the next host. */
+ * tabs remember it for the next host.
+ *
+ * A browser can have several hosts for one device, such as tabs without a
+ * SharedWorker. Views come too late to keep one host from restoring its activity
+ * over another host's later one, so hosts also announce theirs on a channel. */
 import type { Host } from "./host.js";
 import type { KnownActivity } from "./protocol.js";
 
@@ -20,6 +24,7 @@ export class Activity {
   #requestId = -1;
   /** The last request named a tab that got no session. */
   #wasRefused = false;
+  #otherHosts?: BroadcastChannel;
 
   constructor(host: Host) {
     this.#host = host;
@@ -37,14 +42,14 @@ export class Activity {
   set(text: string): void {
     this.#isOwn = this.#isPending = true;
     this.#change(text);
+    this.#announce();
   }
 
   /** A tab asks for a session. It knows this activity from its last host. */
   onOpen(known?: KnownActivity): void {
     const old = this.#known;
     if (known && this.#isInherited && known.since > (old?.since ?? 0)) {
-      this.#known = known;
-      this.#host.postToAll({ activity: known });
+      this.#remember(known);
       if (old && old.text != known.text && this.#host.connection.isOpen) {
         this.#send(false);
       }
@@ -54,6 +59,7 @@ export class Activity {
   /** Not with the hello, which may turn out to be another user's. */
   onWelcome(): void {
     this.#sessionAt = performance.now();
+    this.#listen();
     if (this.#isOwn || this.#text) {
       // A tab with another host may have set a later one meanwhile.
       const isLast = this.#isPending || this.#host.hasAllTabs;
@@ -81,15 +87,53 @@ export class Activity {
     if (shown == undefined || shown == (this.#text ?? "")) {
       this.#isPending = false;
     } else if (!this.#isPending) {
+      const { pages, hasAllTabs } = this.#host;
       const isFresh =
-        this.#host.pages.some((tab) => tab.isOpening) ||
+        pages.some((tab) => tab.isOpening) ||
         performance.now() < this.#sessionAt + SETTLE_MS;
-      if (!shown && (isFresh || this.#host.hasAllTabs)) {
+      if (!shown && (isFresh || hasAllTabs)) {
         this.#send(false);
-      } else {
+      } else if (shown || pages.some((tab) => tab.session)) {
+        // Without a session of ours, an empty activity may just have ended.
         this.#isOwn = false;
         this.#change(shown, true);
       }
+    }
+  }
+
+  stop(): void {
+    this.#otherHosts?.close();
+    this.#otherHosts = undefined;
+  }
+
+  #listen(): void {
+    this.stop();
+    // In Node.js, each client is a device of its own.
+    if (globalThis.location && globalThis.BroadcastChannel) {
+      const { stream, namespace, group, device } =
+        this.#host.connection.welcome!;
+      const owner = JSON.stringify([stream, namespace, group, device]);
+      this.#otherHosts = new BroadcastChannel(`baton-activity ${owner}`);
+      this.#otherHosts.onmessage = ({ data }) => this.#hear(data);
+    }
+  }
+
+  #announce(): void {
+    this.#otherHosts?.postMessage(this.#known);
+  }
+
+  /** Another host has sent this activity to its relay. */
+  #hear(theirs: KnownActivity): void {
+    const ours = this.#known;
+    if (!ours || ours.isSeen || ours.since < theirs.since) {
+      const mayArriveLater = this.#isPending && ours?.text != theirs.text;
+      this.#isOwn = this.#isInherited = this.#isPending = false;
+      this.#remember(theirs);
+      if (mayArriveLater) {
+        this.#send(false);
+      }
+    } else if (ours.since > theirs.since) {
+      this.#announce(); // that host then sends ours
     }
   }
 
@@ -100,10 +144,14 @@ export class Activity {
 
   #change(text: string, isSeen = false): void {
     this.#isInherited = false;
-    if (text != this.#text || isSeen != this.#known?.isSeen) {
-      this.#known = { text, since: Date.now(), isSeen };
-      this.#host.postToAll({ activity: this.#known });
-    }
+    // The wall clock may have been set back.
+    const since = Math.max(Date.now(), (this.#known?.since ?? 0) + 1);
+    this.#remember({ text, since, isSeen });
+  }
+
+  #remember(activity: KnownActivity): void {
+    this.#known = activity;
+    this.#host.postToAll({ activity });
   }
 
   #send(mayBeOld: boolean): void {
@@ -123,6 +171,9 @@ export class Activity {
           activity_seen,
         },
       });
+      if (!activity_seen) {
+        this.#announce();
+      }
     }
   }
 }

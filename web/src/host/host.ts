@@ -145,6 +145,7 @@ export class Host implements ConnectionOwner {
   stop(): void {
     this.#over.abort(); // else its lock requests would block the next host's
     this.#rooms.stop();
+    this.#activity.stop();
     this.tabs.clear();
     this.#pages.clear();
     this.connection.stop();
