@@ -12,6 +12,8 @@ export interface Locks {
   query(): Promise<LockManagerSnapshot>;
   /** A crashed tab's locks stay held. */
   readonly outlastCrashes?: boolean;
+  /** While their storage stalls: resolves when it answers again. */
+  readonly recovery?: Promise<unknown>;
 }
 
 export interface Channel {

@@ -52,6 +52,10 @@ export class StoredLocks implements Locks {
   #expiredAt = new Map<string, number>();
   #timer?: ReturnType<typeof setTimeout>;
 
+  get recovery(): Promise<unknown> | undefined {
+    return this.#database.recovery;
+  }
+
   async query(): Promise<LockManagerSnapshot> {
     await this.#transact();
     return { held: this.#keys.map(([, , name, mode]) => ({ name, mode })) };

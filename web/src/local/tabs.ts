@@ -552,6 +552,7 @@ export class LocalTabs implements TableOwner, RoleOwner {
     this.#setTrouble(`the browser refuses this page's locks: ${String(error)}`);
     // The user may change the setting, and stalled storage may recover.
     this.#setTimer(this.owner.closed.aborted ? Infinity : REJOIN_MS);
+    void platform().locks.recovery?.then(() => this.trouble && this.#join());
   }
 
   #setTrouble(trouble: string): void {

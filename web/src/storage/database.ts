@@ -82,8 +82,8 @@ export class Database {
   /** It stays open, so that a closing page can still start a transaction. */
   #connection?: IDBDatabase;
   #opening?: Promise<IDBDatabase>;
-  /** While a transaction is overdue, callers don't wait for later ones. */
-  #overdue = 0;
+  /** The ends of overdue transactions. Callers don't wait for later ones. */
+  readonly #overdue = new Set<Promise<unknown>>();
 
   /** Without `creates`, transactions fail unless the database exists. */
   constructor(name: string, tables: string[], creates = true) {
@@ -101,17 +101,17 @@ export class Database {
     strict = false,
   ): Promise<T> {
     // No caller waits for these, so flushes would only prolong the stall.
-    const committed = this.#run(requests, strict && !this.#overdue);
+    const committed = this.#run(requests, strict && !this.isStalled);
     const ended = committed.catch(() => undefined);
-    if (this.#overdue) {
+    if (this.isStalled) {
       throw NO_ANSWER;
     }
     try {
       return (await inTime(committed)) as T;
     } catch (error) {
       if (error == NO_ANSWER) {
-        this.#overdue++;
-        void ended.then(() => this.#overdue--);
+        this.#overdue.add(ended);
+        void ended.then(() => this.#overdue.delete(ended));
       }
       throw error;
     }
@@ -124,7 +124,12 @@ export class Database {
 
   /** A transaction would get NO_ANSWER now, so it needs only its changes. */
   get isStalled(): boolean {
-    return this.#overdue > 0;
+    return this.#overdue.size > 0;
+  }
+
+  /** Resolves when the current stall is over. undefined: there is none. */
+  get recovery(): Promise<unknown> | undefined {
+    return this.isStalled ? Promise.all(this.#overdue) : undefined;
   }
 
   /** Stores the value unless the key has one, and resolves with the winner. */

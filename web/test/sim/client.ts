@@ -30,6 +30,7 @@ export class Client {
   readonly createdAt: number;
   status: Status = { state: "connecting", stale: false };
   statusAt = 0;
+  firstOnlineAt = Infinity;
   closedByApp = false;
   closedAt = Infinity;
   /** From this time on, the library owes it each kept message. */
@@ -289,6 +290,9 @@ export class Client {
       this.#log("status", status);
       this.status = { ...status };
       this.statusAt = this.#now;
+      if (status.state == "online") {
+        this.firstOnlineAt = Math.min(this.firstOnlineAt, this.#now);
+      }
       this.closedAt = status.state == "closed" ? this.#now : Infinity;
     });
     handle.on("presence", (event) => {

@@ -73,6 +73,10 @@ export class History {
   readonly roleTerms: RoleTerm[] = [];
   readonly roleRequests: RoleRequest[] = [];
   readonly signOuts: Call[] = [];
+  /** Roles that stayed vacant, and whose app was told why. */
+  readonly reportedVacancies = new Set<Role>();
+  /** Writes that passed a later one, whose app was told. */
+  readonly reportedReorderings = new Set<Write>();
   readonly failures: Failure[] = [];
   operations = 0;
 

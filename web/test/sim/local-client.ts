@@ -17,6 +17,7 @@ export class LocalClient {
   readonly claims: Call[] = [];
   readonly sets: { call: Call; value: string }[] = [];
   readonly counts: Call[] = [];
+  readonly reports: { text: string; at: number }[] = [];
   readonly #state: SharedState;
 
   constructor(
@@ -27,6 +28,7 @@ export class LocalClient {
     page.world.history.localClients.push(this);
     handle.on("error", (error) => {
       page.log("local.on error", error);
+      this.reports.push({ text: String(error), at: page.world.scheduler.now });
       if (isBug(error)) {
         reportError(error);
       }

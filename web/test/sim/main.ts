@@ -88,6 +88,8 @@ function countsOf({
   terms,
   roleTerms,
   roleRequests,
+  reportedVacancies,
+  reportedReorderings,
 }: History): Record<string, number> {
   return {
     pages: pages.length,
@@ -96,6 +98,7 @@ function countsOf({
     deliveries: clients.flatMap(({ heard }) => heard).length,
     gaps: clients.flatMap(({ gaps }) => gaps).length,
     terms: terms.length,
+    "reported reorderings": reportedReorderings.size,
     ...(options.bursts && {
       "confirmed appends": appends.filter(
         ({ call }) => call.outcome == "resolved",
@@ -108,6 +111,7 @@ function countsOf({
       "interrupted tasks": roleTerms.filter(({ task }) => task == "lost")
         .length,
       "longer leases": roleTerms.filter(({ leaseMs }) => leaseMs).length,
+      "reported vacancies": reportedVacancies.size,
       "handled requests": roleRequests.filter(({ handledBy }) => handledBy)
         .length,
     }),

@@ -42,6 +42,7 @@ const KEPT_SEEDS: Record<string, number> = {
   "a hosting tab stays offline after a former host's greeting": 55891,
   "a loss of power brings back a write that later ones had passed": 51949,
   "a tab that froze in the first visit starts after the device's cursor": 57642,
+  "a write passes a later one at renamed relays, and is reported": 11000434,
 };
 const OFFLINE_FAULTS = "offline-start,reload,kill,offline";
 const OFFLINE_SEEDS: Record<string, number> = {
@@ -71,6 +72,7 @@ const NO_LOCKS_SEEDS: Record<string, number> = {
   "an ended tab is shown as the holder": 9000190,
   "an update is redone after a later write of its page": 14001387,
   "terms overlap after the clock was set forward": 9000453,
+  "a tab freezes while it creates the database of locks": 14001410,
 };
 
 function simulate(...words: (string | number)[]) {

@@ -17,6 +17,8 @@ const VACANT_MS = 3000;
 /* A local right, unless its tab has overrun one. */
 const RIGHT_MS = 1700;
 const POLL_MS = 100;
+/* The library reports a stall of storage after so long. */
+const STALL_MS = 5000;
 /* Tabs that run have heard of each other by then. */
 const NEWS_MS = 100;
 
@@ -164,9 +166,21 @@ export function noteRight(record: RoleTerm, rightMs: number): void {
   }
 }
 
-/** Checks during all faults that each local role gets a holder in time. */
+/** A paused page is creating the database of locks, so no other page can open it. */
+function lockDatabaseIsBlocked({ client }: Role): boolean {
+  const backend = client.page.tab.browser.disk.databases.get("baton-locks");
+  return [...(backend?.connections ?? [])].some(
+    ({ upgrade, realm }) => upgrade && realm.state == "paused",
+  );
+}
+
+/**
+ * Checks during all faults that each local role gets a holder in time. If no
+ * election is possible, the app must get an error instead.
+ */
 export function watchVacancies({ history, scheduler }: World): void {
   const heldAt = new Map<Role, number>();
+  const blockedAt = new Map<Role, number>();
   const poll = () => {
     for (const role of history.roles) {
       const { client, scope, contendsSince } = role;
@@ -183,7 +197,16 @@ export function watchVacancies({ history, scheduler }: World): void {
         role.cooldownEnd,
         ...rivalsOf(role).map((rival) => changedAt(rival.client.page.tab)),
       );
-      if (scheduler.now > since + VACANT_MS + extraLeaseMs(role)) {
+      let deadline = Math.max(since, blockedAt.get(role) ?? 0) + VACANT_MS;
+      if (lockDatabaseIsBlocked(role)) {
+        blockedAt.set(role, scheduler.now);
+        if (client.reports.some(({ text }) => text.includes("page's locks"))) {
+          history.reportedVacancies.add(role);
+          continue;
+        }
+        deadline = since + STALL_MS + VACANT_MS;
+      }
+      if (scheduler.now > deadline + extraLeaseMs(role)) {
         history.fail(
           "holders: a local role stays vacant",
           `${client.name} has waited for ${scope} since ${seconds(since)}`,

@@ -57,6 +57,21 @@ function isReported(
   );
 }
 
+/**
+ * A page that has never reached its new relays can't tell which stored data
+ * belongs to their cluster. Its write may then pass a later one, which the app
+ * must learn from `conflict` (guarantee 64).
+ */
+function isReportedAfterRenaming(write: Write, later: Write): boolean {
+  const hostsOf = ({ client }: Write) =>
+    client.page.relays.split(",").map((url) => new URL(url).host);
+  return (
+    write.client.firstOnlineAt > write.call.at &&
+    !hostsOf(write).some((host) => hostsOf(later).includes(host)) &&
+    later.client.reports.some(({ text }) => text == later.value)
+  );
+}
+
 /** A sign-out must admit that it drops a write which was saved before. */
 const isErased = ({ client, savedAt }: Write): boolean =>
   client.removed ||
@@ -161,6 +176,8 @@ export function* checkWriteEffects(world: World): Violations {
         if (isRecognizable(write, group)) {
           yield ["state: a write is applied twice", describe(write.call)];
         }
+      } else if (later && isReportedAfterRenaming(write, later)) {
+        history.reportedReorderings.add(write);
       } else if (later) {
         yield [
           "state: an old write replaces a later one",
