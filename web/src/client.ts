@@ -71,9 +71,10 @@ export async function connect(...given: unknown[]): Promise<Baton> {
     return connectLocally(given[0]);
   }
   const [url, options = {}] = given as [string | string[], Options?];
-  const isInert = wantsInertClient(options, { hasUrl: true });
-  if (isInert && (await isInert)) {
-    return inertClient();
+  const asked = wantsInertClient(options, { hasUrl: true });
+  const verdict = asked && (await asked);
+  if (verdict) {
+    return inertClient(verdict === true ? undefined : verdict);
   }
   const { webSocket, signal, transports = ["worker", "tab", "own"] } = options;
   const urls = socketUrls(url);

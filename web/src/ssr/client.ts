@@ -6,6 +6,7 @@ import { failure } from "../errors.js";
 import { storesOf } from "../stores.js";
 import type { Baton, SharedState, Snapshot } from "../types.js";
 import { UNSUPPORTED } from "../wire/wire.js";
+import type { Doubt } from "./detect.js";
 
 const ADVICE =
   "during server-side rendering. Call it in the browser, or pass `ssr: false` to connect() for a client that all visitors share";
@@ -45,15 +46,23 @@ const snapshot = (): Snapshot => ({
 });
 
 /**
- * Writes and messages resolve without effect. Pages rarely await them, and an
- * unhandled rejection would end the server.
+ * A page's writes and messages resolve without effect. Pages rarely await them,
+ * and an unhandled rejection would end the server. In doubt they reject, because
+ * server code must not take them for done.
  */
-export function inertClient(): Baton {
+export function inertClient(doubt?: Doubt): Baton {
   const ignore =
     <T = void>(call: string, result?: T) =>
-    async () => {
-      warn(inertClient, `${call} has no effect ${ADVICE}`);
-      return result as T;
+    (): Promise<T> => {
+      if (!doubt) {
+        warn(inertClient, `${call} has no effect ${ADVICE}`);
+        return Promise.resolve(result as T);
+      }
+      const subject = `The token function failed (${doubt.tokenError}), so ${call}`;
+      warn(inertClient, `${subject} has no effect ${ADVICE}`);
+      const rejected = reject(subject)();
+      rejected.catch(() => undefined); // only a caller that waits gets it
+      return rejected;
     };
   const state: SharedState = {
     ready: done(),
@@ -61,8 +70,13 @@ export function inertClient(): Baton {
     all: () => ({}),
     set: ignore("set()"),
     delete: ignore("delete()"),
-    update: (_key, change) =>
-      ignore("update()")().then(() => change(undefined)),
+    update: (_key, change) => {
+      const updated = ignore("update()")().then(() => change(undefined));
+      if (doubt) {
+        updated.catch(() => undefined);
+      }
+      return updated;
+    },
     restore: ignore("restore()"),
     reencrypt: ignore("reencrypt()", { written: [], left: [] }),
     history: async () => [],

@@ -7,6 +7,14 @@ import type { Options } from "../types.js";
 /* As long as connect() waits for a relay. */
 const TOKEN_MS = 5_000;
 
+/** The token function has failed in a way that could also happen to server code. */
+export interface Doubt {
+  tokenError: string;
+}
+
+/** Anything but false asks for the inert client. */
+type Verdict = boolean | Doubt;
+
 function isNextServer(): boolean {
   try {
     // Next.js replaces exactly this expression in the code that it bundles.
@@ -16,15 +24,21 @@ function isNextServer(): boolean {
   }
 }
 
+/** A server has no `localStorage`, and no origin for a relative URL. */
+const needsPage = (error: unknown): boolean =>
+  error instanceof ReferenceError || /\bURL\b/.test(String(error));
+
 /** A page's function fails on a server, which has neither its origin nor its login. */
-async function yieldsToken(token: () => unknown): Promise<boolean> {
+async function judgeToken(token: () => unknown): Promise<Verdict> {
   let timer: ReturnType<typeof setTimeout> | undefined;
-  const late = new Promise((done) => (timer = setTimeout(done, TOKEN_MS)));
+  const late = new Promise((_, fail) => {
+    timer = setTimeout(fail, TOKEN_MS, "no answer within 5 s");
+  });
   try {
     const text = await Promise.race([token(), late]);
-    return !!text && typeof text == "string";
-  } catch {
-    return false;
+    return !text || typeof text != "string";
+  } catch (error) {
+    return needsPage(error) || { tokenError: String(error) };
   } finally {
     clearTimeout(timer);
   }
@@ -38,12 +52,12 @@ async function yieldsToken(token: () => unknown): Promise<boolean> {
 export function wantsInertClient(
   { ssr, token, device }: Options,
   { hasUrl = false, isFrameworkServer = isNextServer() } = {},
-): boolean | Promise<boolean> {
+): boolean | Promise<Verdict> {
   if (ssr != undefined || !isFrameworkServer || !hasUrl) {
     return ssr ?? isFrameworkServer;
   }
   if (!device && typeof token == "function") {
-    return yieldsToken(token as () => unknown).then((works) => !works);
+    return judgeToken(token as () => unknown);
   }
   return !device && !token;
 }

@@ -3,21 +3,21 @@
 import { connect as connectInNode } from "../node.js";
 import { lacksUrl } from "../tab/options.js";
 import type { Baton, Options } from "../types.js";
+import { inertClient } from "./client.js";
 import { wantsInertClient } from "./detect.js";
 
 export { BatonError, NodeWebSocket } from "../node.js";
 
-async function withSsr(options: Options, hasUrl: boolean): Promise<Options> {
+export async function connect(...given: unknown[]): Promise<Baton> {
+  const hasUrl = !lacksUrl(given);
+  const options = (given[hasUrl ? 1 : 0] ?? {}) as Options;
   // Vitest resolves imports in the same way, and an app's tests need real clients.
   const isFrameworkServer = !process.env.VITEST;
   const ssr = await wantsInertClient(options, { hasUrl, isFrameworkServer });
-  return { ...options, ssr };
-}
-
-export async function connect(...given: unknown[]): Promise<Baton> {
-  if (lacksUrl(given)) {
-    return connectInNode(await withSsr(given[0] ?? {}, false));
+  if (typeof ssr == "object") {
+    return inertClient(ssr);
   }
-  const [url, options = {}] = given as [string | string[], Options?];
-  return connectInNode(url, await withSsr(options, true));
+  return hasUrl
+    ? connectInNode(given[0] as string | string[], { ...options, ssr })
+    : connectInNode({ ...options, ssr });
 }

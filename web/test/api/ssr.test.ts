@@ -7,6 +7,7 @@ import { connect } from "../../src/node.js";
 import { wantsInertClient } from "../../src/ssr/detect.js";
 import { connect as inSvelteKit } from "../../src/ssr/sveltekit.js";
 import type { Baton, Options } from "../../src/types.js";
+import { settle } from "../kit.js";
 import { useWarnings } from "./kit.js";
 
 const warnings = useWarnings();
@@ -50,6 +51,7 @@ test("only a page's calls are inert, and only on a framework's server", async ()
     [{ device: "desk" }, false, true],
     [{ ssr: false }, false, false],
     [{ token }, true, true],
+    [{ token: () => localStorage.token }, true, true],
     [{ token: "" }, true, true],
     [{ token: () => "" }, true, true],
     [{ token: "bot's" }, true, false],
@@ -61,6 +63,30 @@ test("only a page's calls are inert, and only on a framework's server", async ()
     const where = { hasUrl, isFrameworkServer: true };
     assert.equal(await wantsInertClient(options, where), isInert);
     assert.equal(wantsInertClient(options, { hasUrl }), false);
+  }
+});
+
+test("server code whose token service fails is told that its writes are lost", async (t) => {
+  t.mock.timers.enable({ apis: ["setTimeout"] });
+  const failures = {
+    "fetch failed": () => Promise.reject(new TypeError("fetch failed")),
+    "no answer within 5 s": () => new Promise<string>(() => {}),
+  };
+  for (const [reason, token] of Object.entries(failures)) {
+    const connecting = inSvelteKit("wss://relay.example", { token });
+    await settle();
+    t.mock.timers.tick(5000);
+    const baton = await connecting;
+    const state = baton.state<{ n: number }>("visits");
+    const calls = [
+      () => state.set("n", 1),
+      () => state.update("n", () => 1),
+      () => baton.send("all", 1),
+    ];
+    for (const call of calls) {
+      void call(); // a page that doesn't wait must not end the server
+      await assert.rejects(call, new RegExp(`${reason}.*ssr: false`));
+    }
   }
 });
 
