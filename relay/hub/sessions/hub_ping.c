@@ -64,7 +64,6 @@ static void echoed(struct hub *h, struct tab *t, uint32_t seq,
                    const struct latency_sample *sample)
 {
     const struct browser_conn *c = t->conn;
-    t->liveness.heard_ms = h->now_ms;
     t->liveness.awaits_echo = false;
     /* The echo shows that the tab was alive when the ping left. */
     t->liveness.alive_ms =
@@ -112,12 +111,17 @@ void hub_echo(struct hub *h, struct browser_conn *c, const Pb__TabEcho *echo)
      * decide whose activity text the device's presence shows. */
     hub_activity_echo(h, c, echo->seq);
     c->heard_ms = h->now_ms;
-    /* Contenders need an ordinary tab beside them (hub_slot.h). If the
-     * connection has only contenders, the loop ignores their echoes, so they
-     * end as silent. */
-    for (size_t i = 0; conn_ordinary_tabs(c) > 0 && i < echo->n_tabs; i++) {
+    for (size_t i = 0; i < echo->n_tabs; i++) {
         struct tab *t = hub_tab_of(c, echo->tabs[i]);
-        if (t != NULL) {
+        if (t == NULL) {
+            continue;
+        }
+        /* The client counts the tab's next right from this echo, so the hub
+         * must do the same, whatever else it makes of the echo. */
+        t->liveness.heard_ms = h->now_ms;
+        /* Contenders need an ordinary tab beside them (hub_slot.h). Without
+         * one, their pings stay unanswered, so they end as silent. */
+        if (conn_ordinary_tabs(c) > 0) {
             echoed(h, t, echo->seq, &sample);
             /* Two kinds of Grant have no timer, so each echo checks whether
              * they are due: for a tab that has kept its baton after a failed

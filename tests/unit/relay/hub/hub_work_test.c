@@ -274,6 +274,65 @@ static void a_contender_needs_a_tab_beside_it(void **state)
     assert_true(say_has(k, "2: grant tab 2 device"));
 }
 
+/* The clients of a_lone_contenders_right_ends_first(), by connection. */
+static struct {
+    uint32_t ping; /* not answered yet; 0: none */
+    uint64_t echo_ms;
+    uint64_t right_until_ms;
+} clients[3];
+
+static void follow_rights(struct kit *k, hub_conn c, const Pb__RelayFrame *f)
+{
+    if (f->body_case == PB__RELAY_FRAME__BODY_PING) {
+        clients[c].ping = f->ping->seq;
+        clients[c].right_until_ms = max_u64(
+            clients[c].right_until_ms, clients[c].echo_ms + f->ping->right_ms);
+    }
+    say_frame(k, c, f);
+}
+
+static void echo_both_tabs(struct kit *k, hub_conn c)
+{
+    uint32_t tabs[] = {1, 2};
+    Pb__TabEcho echo = PB__TAB_ECHO__INIT;
+    echo.seq = clients[c].ping;
+    echo.tabs = tabs;
+    echo.n_tabs = countof(tabs);
+    Pb__TabFrame f = PB__TAB_FRAME__INIT;
+    f.op_case = PB__TAB_FRAME__OP_ECHO;
+    f.echo = &echo;
+    if (echo.seq != 0) {
+        clients[c].ping = 0;
+        clients[c].echo_ms = k->now_ms;
+        kit_send(k, c, &f);
+    }
+}
+
+/* Its echoes don't keep its session, but its client counts rights from them. */
+static void a_lone_contenders_right_ends_first(void **state)
+{
+    struct kit *k = *state;
+    contend(k, 1, 2, "jobs/1");
+    contend(k, 2, 2, "jobs/1");
+    kit_answer_pings(k, false);
+    k->on_frame = follow_rights;
+    Pb__TabLeave leave = PB__TAB_LEAVE__INIT;
+    leave.tab = 1;
+    Pb__TabFrame f = PB__TAB_FRAME__INIT;
+    f.op_case = PB__TAB_FRAME__OP_LEAVE;
+    f.leave = &leave;
+    for (uint32_t ms = 0; !say_has(k, "2: grant tab 2"); ms += 10) {
+        assert_in_range(ms, 0, 20000);
+        if (ms == 5000) {
+            kit_send(k, 1, &f);
+        }
+        kit_wait(k, 10);
+        echo_both_tabs(k, 1);
+        echo_both_tabs(k, 2);
+    }
+    assert_in_range(clients[1].right_until_ms, k->now_ms - 1000, k->now_ms);
+}
+
 /* --- presence ------------------------------------------------------------- */
 
 /* Connects a tablet (3) that leads nothing, and so has the rarest pings. */
@@ -385,6 +444,7 @@ int main(void)
         TEST(features_go_to_the_cluster_and_into_views),
         TEST(a_slot_has_one_holder_among_a_users_devices),
         TEST(a_contender_needs_a_tab_beside_it),
+        TEST(a_lone_contenders_right_ends_first),
         TEST(a_closed_device_is_gone_within_3_s),
         TEST(a_reconnect_isnt_visible),
         TEST(a_cut_off_device_is_gone_within_10_s),
