@@ -19,6 +19,9 @@ ROOT = catalog.ROOT
 # Has a file for each result without findings.
 CACHE = os.path.join(catalog.CACHE, 'clang-tidy')
 CACHE_DAYS = 30
+# The static analyzer takes three quarters of clang-tidy's time. CI runs it on
+# the sources that this many commits have changed, and the soak tier on all.
+RECENT_COMMITS = 100
 STAGE = os.path.join(ROOT, 'build', 'stage')
 PUBLIC = re.compile(r'baton_\w+|status_name|status_text')
 
@@ -119,18 +122,37 @@ def tidy_key(entry, settings):
     return digest.hexdigest()
 
 
-def tidy_one(entry, settings):
-    stamp = os.path.join(CACHE, tidy_key(entry, settings))
+def tidy_one(entry, settings, analyze):
+    options = [] if analyze else ['--checks=-clang-analyzer-*']
+    stamp = os.path.join(CACHE, tidy_key(entry,
+                                         settings + ''.join(options).encode()))
     if os.path.exists(stamp):
         os.utime(stamp)
         return ''
-    made = subprocess.run(['clang-tidy', '--quiet', '-p', ROOT, entry['file']],
-                          cwd=ROOT, capture_output=True, text=True, check=False)
+    made = subprocess.run(
+        ['clang-tidy', '--quiet', '-p', ROOT, *options, entry['file']],
+        cwd=ROOT, capture_output=True, text=True, check=False)
     if made.returncode == 0:
         with open(stamp, 'w', encoding='utf-8') as file:
             file.write(entry['file'] + '\n')
         return ''
     return made.stdout or made.stderr
+
+
+def older_sources(root: str, commits: int) -> set[str]:
+    """Returns the C sources that neither the last commits nor the working tree
+    have changed. A changed header counts for the source of the same name.
+    Without that much history, no source is older."""
+    def listed(*arguments: str) -> set[str]:
+        return set(subprocess.run(['git', '-C', root, *arguments], check=True,
+                                  capture_output=True, text=True).stdout.split())
+
+    try:
+        changed = listed('diff', '--name-only', 'HEAD~%d' % commits, '--')
+        return listed('ls-files', '*.c') - {re.sub(r'\.h$', '.c', path)
+                                            for path in changed}
+    except subprocess.CalledProcessError:
+        return set()
 
 
 def forget_old():
@@ -141,14 +163,17 @@ def forget_old():
             os.unlink(stamp.path)
 
 
-def clang_tidy(workers):
+def clang_tidy(workers, folder=''):
     """Checks each source that has changed since its last result without
-    findings."""
+    findings. With a folder, the analyzer covers all its sources. Otherwise it
+    covers recent changes, and the other checks cover the whole tree."""
+    older = set() if folder else older_sources(ROOT, RECENT_COMMITS)
     with open(os.path.join(ROOT, 'compile_commands.json'),
               encoding='utf-8') as file:
         # A file shared by several programs has an entry for each.
         entries = list({entry['file']: entry for entry in json.load(file)
-                        if not entry['file'].startswith('build/')}.values())
+                        if entry['file'].startswith(folder)
+                        and not entry['file'].startswith('build/')}.values())
     settings = b''
     for path in ('.clang-tidy', 'tests/.clang-tidy'):
         with open(os.path.join(ROOT, path), 'rb') as file:
@@ -161,7 +186,8 @@ def clang_tidy(workers):
     entries.sort(key=lambda entry: -os.path.getsize(
         os.path.join(ROOT, entry['file'])))
     with concurrent.futures.ThreadPoolExecutor(workers) as pool:
-        said = list(pool.map(lambda entry: tidy_one(entry, settings), entries))
+        said = list(pool.map(lambda entry: tidy_one(
+            entry, settings, entry['file'] not in older), entries))
     return once_each(said)
 
 

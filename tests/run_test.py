@@ -3,6 +3,7 @@ again."""
 import contextlib
 import io
 import os
+import subprocess
 import sys
 import tempfile
 
@@ -173,6 +174,29 @@ def comments_need_no_clang_tidy(_):
          'a function that is too long has the same key')
 
 
+def analyzer_covers_recent_changes(_):
+    root = tempfile.mkdtemp(dir=summary.FOLDER)
+
+    def write(*names):
+        for name in names:
+            with open(os.path.join(root, name), 'a', encoding='utf-8') as file:
+                file.write('int x;\n')
+
+    def git(*arguments):
+        subprocess.run(['git', '-C', root, '-c', 'user.name=Baton', '-c',
+                        'user.email=test@example.invalid', *arguments],
+                       check=True, capture_output=True)
+
+    git('init')
+    for names in (['old.c', 'header.c', 'edited.c'], ['new.c', 'header.h']):
+        write(*names)
+        git('add', '.')
+        git('commit', '-m', 'Add sources')
+    write('edited.c', 'untracked.c')
+    must(checks.older_sources(root, 1) == {'old.c'}, 'only one is unchanged')
+    must(not checks.older_sources(root, 2), 'the history is too short')
+
+
 def threads_choose_the_sanitizer(_: None) -> None:
     """A test's calls count, and its helpers' calls. Its name doesn't."""
     for text, threaded in (
@@ -204,5 +228,6 @@ if __name__ == '__main__':
         sys.exit(run_with(None, failed_subtests_alone, other_lines_stay,
                           reason_of_each, reason_of_a_file, end_fits_a_screen,
                           whole_output_is_kept, comments_need_no_clang_tidy,
+                          analyzer_covers_recent_changes,
                           threads_choose_the_sanitizer,
                           calls_form_no_circle))

@@ -6,7 +6,8 @@ Each test is in one tier:
             browser, third-party server or second compiler.
     full    ./dev test --all, and so CI: sanitizers, linters, real clusters,
             browsers and earlier releases.
-    soak    ./dev soak: further seeds, and trial runs of the benchmarks.
+    soak    ./dev soak: further seeds, trial runs of the benchmarks, and the
+            static analyzer on sources that haven't changed recently.
 
 Unit, script, fuzz, scenario and cluster tests are found by their file names,
 and need an entry here only if they differ from the others of their kind."""
@@ -174,6 +175,10 @@ def script(title: str, tier: str, line: str, **more: Any) -> Test:
 
 def checks() -> list[Test]:
     plain, stage = ['bin-plain'], ['stage']
+    commands = ['compile_commands.json', 'build/debug/proto']
+    # tests/.clang-tidy turns the analyzer off for the tests.
+    analyzed = {Path(path).parts[0] for pattern in ('*/*.c', '*/*/*.c')
+                for path in files(pattern)} - {'build', 'deploy', 'tests'}
     return [
         script('check/tidy', QUICK, 'tests/tidy.py'),
         script('check/timing-lint', QUICK, 'tests/timing_lint_test.py'),
@@ -200,8 +205,10 @@ def checks() -> list[Test]:
               targets=['build/release/pure']),
         check('check/header-filter', FULL, 'checks.header_filter()'),
         check('check/clang-tidy', FULL, 'checks.clang_tidy(%d)' % CORES,
-              targets=['compile_commands.json', 'build/debug/proto'],
-              seconds=3600),
+              targets=commands, seconds=3600),
+        *(check('analyzer/' + folder, SOAK,
+                'checks.clang_tidy(1, %r)' % (folder + '/'),
+                targets=commands, seconds=3600) for folder in sorted(analyzed)),
         check('check/python', FULL, 'python_checks.check(tidy.tree())'),
         check('check/sdk', FULL, 'sdk_checks.check()', needs=['sdk']),
         check('check/shellcheck', FULL, 'checks.shellcheck()'),
