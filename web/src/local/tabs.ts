@@ -552,7 +552,11 @@ export class LocalTabs implements TableOwner, RoleOwner {
     this.#setTrouble(`the browser refuses this page's locks: ${String(error)}`);
     // The user may change the setting, and stalled storage may recover.
     this.#setTimer(this.owner.closed.aborted ? Infinity : REJOIN_MS);
-    void platform().locks.recovery?.then(() => this.trouble && this.#join());
+    void platform().locks.recovery?.then(() => {
+      if (this.trouble) {
+        void this.#join();
+      }
+    });
   }
 
   #setTrouble(trouble: string): void {
