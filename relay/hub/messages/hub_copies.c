@@ -109,15 +109,20 @@ static uint64_t complete_up_to(const struct browser_conn *c)
     return max_u64(cursor->revision, group_revision(g->cached));
 }
 
-/* True if the client may have stored messages through another relay before this
- * connection. That relay would have given it a cursor beyond all revisions that
- * are known here. */
-static bool may_have_used_other_relay(const struct browser_conn *c)
+/* True if the connection's cursor is beyond all revisions that are known here.
+ * Only another relay can have given it that cursor. */
+static bool is_ahead_of_relay(const struct browser_conn *c)
 {
     const struct hub_group *g = c->group;
-    const uint64_t known_here =
-        max_u64(g->kept_read_to, group_revision(g->cached));
-    return !c->kept.client_has_cursor || c->kept.at.revision > known_here;
+    return c->kept.at.revision >
+           max_u64(g->kept_read_to, group_revision(g->cached));
+}
+
+/* True if the client may have stored messages through another relay before this
+ * connection. */
+static bool may_have_used_other_relay(const struct browser_conn *c)
+{
+    return !c->kept.client_has_cursor || is_ahead_of_relay(c);
 }
 
 /* Lets a tab that reconnects during an outage go on sending copies. For their
@@ -169,21 +174,33 @@ static uint64_t message_hash(const Pb__Delivery *d)
     return order_name(0, d->device) ^ d->id;
 }
 
-/* A sender repeats the messages whose answers it has missed, so the cluster may
- * have kept a copied message long ago. A receiver that started after that
- * message doesn't know its id, but may have later messages of the sender.
- *
- * True if the sender has reconnected during the outage, and its message may be
- * among those before the connection's cursor that this relay has never read. */
-static bool may_repeat_unread(const struct browser_conn *c,
-                              const Pb__MailCopy *copy)
+/* Returns the highest revision at which the connection's cursor may have passed
+ * a message that this relay has never read. */
+static uint64_t newest_unread(const struct browser_conn *c)
 {
     const struct hub_group *g = c->group;
-    const uint64_t unread_to = g->kept_read_to < c->kept.at.revision
-                                   ? g->newest_kept
-                                   : g->senders.skipped_to;
-    return copy->since == 0 &&
-           copy->after < min_u64(unread_to, c->kept.at.revision);
+    const uint64_t cursor = c->kept.at.revision;
+    if (is_ahead_of_relay(c)) {
+        return cursor;
+    }
+    return min_u64(cursor, g->kept_read_to < cursor ? g->newest_kept
+                                                    : g->senders.skipped_to);
+}
+
+/* True if the copy may be out of order because of such an unread message:
+ *
+ * - That message may be a later one of the same sender, which the client got
+ *   from another relay while the copy was under way.
+ * - It may be the copied message itself. A sender that has reconnected during
+ *   the outage repeats the messages whose answers it has missed. A receiver
+ *   that started after that message doesn't know its id, but may have later
+ *   messages of the sender. */
+static bool may_follow_unread(const struct browser_conn *c,
+                              const Pb__MailCopy *copy)
+{
+    const uint64_t unread = newest_unread(c);
+    return (copy->later_from != 0 && unread >= copy->later_from) ||
+           (copy->since == 0 && copy->after < unread);
 }
 
 /* Offers a copy to the group's connections at this relay. With
@@ -207,7 +224,7 @@ static void offer_here(struct hub *h, const struct hub_group *g,
             !checks && is_kept && complete_up_to(c) >= g->senders.newest;
         const bool keeps_order =
             checks || passed ||
-            !(maybe_overtaken || is_kept || may_repeat_unread(c, copy));
+            !(maybe_overtaken || is_kept || may_follow_unread(c, copy));
         if (!keeps_order || !can_receive(h, c) || !is_next_in_chain(c, copy)) {
             continue;
         }

@@ -43,7 +43,7 @@ static void send_to(struct kit *k, uint64_t id, const char *device)
     send_as(k, 1, s);
 }
 
-static void phone_returns(struct kit *k, uint64_t revision)
+static hub_conn phone_returns(struct kit *k, uint64_t revision)
 {
     static const struct kit_hello phone = {"alice", "phone", "app",
                                            PHONE_SESSION};
@@ -51,9 +51,10 @@ static void phone_returns(struct kit *k, uint64_t revision)
     cursor.stream = k->cluster;
     cursor.revision = revision;
     k->kept = &cursor;
-    (void)kit_hello(k, &phone);
+    const hub_conn c = kit_hello(k, &phone);
     k->kept = NULL;
     kit_wait(k, 20);
+    return c;
 }
 
 static void only_the_cluster_confirms_a_message(void **state)
@@ -516,6 +517,26 @@ static void a_possible_repeat_of_an_unread_message_is_withheld(void **state)
     assert_null(strstr(((struct say *)k->arg)->text, "early"));
 }
 
+/* This relay was paused, and now finds old mail. Meanwhile the phone may have
+ * got the sender's later messages from another relay. */
+static void a_copy_follows_no_message_from_another_relay(void **state)
+{
+    struct kit *k = *state;
+    const uint64_t session = kit_open_elsewhere(k, "alice", "tablet", "app");
+    kit_wait(k, 100);
+    hub_disconnect(k->hub, 2, k->now_ms);
+    k->away = true;
+    for (uint64_t ahead = 0; ahead <= 1; ahead++) {
+        const hub_conn phone = phone_returns(k, k->revision + ahead);
+        say_forget(k);
+        mail_copy(k, &(struct mailed_copy){.from = KIT_OTHER_LEASE, .id = 1},
+                  session);
+        const char *said = ((struct say *)k->arg)->text;
+        assert_int_equal(strstr(said, "early") != NULL, ahead == 0);
+        hub_disconnect(k->hub, phone, k->now_ms);
+    }
+}
+
 #define TEST(f) cmocka_unit_test_setup_teardown(f, set_up, shelf_tear_down)
 
 int main(void)
@@ -543,6 +564,7 @@ int main(void)
         TEST(an_unnumbered_copy_follows_no_later_message),
         TEST(a_possible_repeat_of_an_unread_message_is_withheld),
         TEST(a_closed_tabs_copy_needs_a_sequence),
+        TEST(a_copy_follows_no_message_from_another_relay),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
