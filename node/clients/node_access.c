@@ -180,13 +180,27 @@ static bool lags(const struct node *n)
                : !raft_contacted(n->raft) || n->applied < raft_commit(n->raft);
 }
 
-static void refuse(struct node *n, struct watch_asker asker,
-                   const struct caller *caller,
+/* A node that is cut off from the leader never learns of newer rules. A final
+ * refusal would keep the client at this node, although another node may allow
+ * the request. Only the status and a snapshot are meant for this very node, and
+ * an operator who needs them during an outage must see the real reason. */
+static bool is_cut_off_for(const struct node *n,
+                           const Pb__ClientRequest *request)
+{
+    return node_lags(n) &&
+           request->op_case != PB__CLIENT_REQUEST__OP_GET_STATUS &&
+           request->op_case != PB__CLIENT_REQUEST__OP_GET_SNAPSHOT &&
+           request->op_case != PB__CLIENT_REQUEST__OP_DROP_LOG;
+}
+
+static void refuse(struct node *n, uint64_t conn, const struct caller *caller,
+                   const Pb__ClientRequest *request,
                    const struct access_verdict *verdict)
 {
+    const struct watch_asker asker = {conn, request->id};
     struct refusal plain = {verdict->status, verdict->reason,
                             (int64_t)n->applied};
-    if (lags(n)) {
+    if (lags(n) || is_cut_off_for(n, request)) {
         plain.status = BATON_UNAVAILABLE;
         plain.reason = REASON_BEHIND;
     }
@@ -224,7 +238,7 @@ static bool judge(struct node *n, uint64_t conn, const struct caller *caller,
                               &n->gate.memos};
     const struct access_verdict verdict = access_judge(&j, request);
     if (verdict.status != BATON_OK) {
-        refuse(n, (struct watch_asker){conn, request->id}, caller, &verdict);
+        refuse(n, conn, caller, request, &verdict);
     }
     return verdict.status == BATON_OK;
 }
