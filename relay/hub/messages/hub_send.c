@@ -267,6 +267,26 @@ static Pb__Delivery delivery_of(struct hub *h, const struct tab *t,
     return d;
 }
 
+/* Returns a revision since which the tab has used only this relay, or 0.
+ *
+ * After a reconnect during an outage, `since` is 0, because no attach succeeds.
+ * The earlier connection's revision then serves, unless the tab may have used
+ * another relay in between (struct tab_attachment). The group cache may show
+ * such a move even if the event on this relay's lease was lost. */
+static uint64_t only_here_since(struct hub *h, const struct tab *t,
+                                const Pb__Delivery *d)
+{
+    const struct tab_attachment *a = &t->attachment;
+    if (a->since != 0) {
+        return a->since;
+    }
+    Pb__RelayMail from_here = hub_mail_about(h, t->conn_group);
+    from_here.from = h->lease;
+    const enum sender_location location =
+        hub_sender_location(t->conn_group, &from_here, d, a->earlier_since);
+    return location == SENDER_STAYS ? a->earlier_since : 0;
+}
+
 /* Returns a revision that none of the tab's confirmed messages exceeds, or
  * UINT64_MAX if none is known. During an outage, the new message goes directly,
  * as an *early copy*. A receiver takes that copy only if it has read up to this
@@ -277,18 +297,15 @@ static Pb__Delivery delivery_of(struct hub *h, const struct tab *t,
  *   other relays    send->after, if the client numbers its messages
  *                   (send->writer isn't 0); else the revision at which
  *                   the tab got its session here */
-static uint64_t confirmed_up_to(const struct tab *t, const Pb__TabSend *send)
+static uint64_t confirmed_up_to(struct hub *h, const struct tab *t,
+                                const Pb__TabSend *send, const Pb__Delivery *d)
 {
-    /* After a reconnect during an outage, `since` is 0, because no attach
-     * succeeds. The earlier connection's revision then serves, unless the tab
-     * may have used another relay in between (struct tab_attachment). */
-    const uint64_t since =
-        max_u64(t->attachment.since, t->attachment.earlier_since);
-    if (send->writer == 0 && since == 0) {
-        return UINT64_MAX;
+    if (send->writer != 0) {
+        return max_u64(send->after, t->device->confirmed_revision);
     }
-    return max_u64(send->writer != 0 ? send->after : since,
-                   t->device->confirmed_revision);
+    const uint64_t since = only_here_since(h, t, d);
+    return since == 0 ? UINT64_MAX
+                      : max_u64(since, t->device->confirmed_revision);
 }
 
 static void route(struct hub *h, struct browser_conn *c,
@@ -323,7 +340,7 @@ static void route(struct hub *h, struct browser_conn *c,
          * writes, with the revisions that an early copy would need. */
         Pb__MailCopy copy = PB__MAIL_COPY__INIT;
         copy.message = &m;
-        copy.after = confirmed_up_to(t, send);
+        copy.after = confirmed_up_to(h, t, send, &d);
         copy.since = t->attachment.since;
         hub_write_message(h, c, re, &copy);
     } else {

@@ -168,6 +168,31 @@ static void copies_continue_if_both_return_to_this_relay(void **state)
     }
 }
 
+/* The laptop's cursor doesn't reveal that it has used another relay. This relay
+ * has missed the event on its lease, too, but its group cache shows the move.
+ */
+static void copies_stop_if_the_sender_has_been_elsewhere(void **state)
+{
+    struct kit *k = *state;
+    static const struct kit_hello laptop = {"alice", "laptop", "mail", 102};
+    hub_disconnect(k->hub, 1, k->now_ms);
+    kit_session(k, laptop.session)->attached = false;
+    kit_take(k, laptop.session);
+    kit_wait(k, 20);
+    Pb__Cursor cursor = PB__CURSOR__INIT;
+    cursor.stream = k->cluster;
+    cursor.revision = k->revision;
+    k->kept = &cursor;
+    k->away = true;
+    (void)kit_hello(k, &laptop);
+    kit_wait(k, 300);
+    say_forget(k);
+    send_to(k, 1, "");
+    kit_wait(k, 3000);
+    assert_int_equal(hub_count(k->hub).messages_unkept, 1);
+    assert_null(strstr(((struct say *)k->arg)->text, "early"));
+}
+
 static void a_client_without_a_cursor_gets_only_the_copy(void **state)
 {
     struct kit *k = *state;
@@ -547,6 +572,7 @@ int main(void)
         TEST(a_receiver_that_reconnects_gets_the_copies_again),
         TEST(a_sender_without_a_session_says_what_came_before),
         TEST(copies_continue_if_both_return_to_this_relay),
+        TEST(copies_stop_if_the_sender_has_been_elsewhere),
         TEST(a_client_without_a_cursor_gets_only_the_copy),
         TEST(a_full_cluster_refuses_but_connected_devices_hear),
         TEST(later_messages_wait_until_a_refusal_is_read),
