@@ -363,6 +363,21 @@ static void hold_answer(struct node *n, struct passed_on *p, struct bytes body,
     n->passed_on.held_bytes += body.n;
 }
 
+/* False if the network has doubled or delayed this change. If one copy were
+ * refused and another accepted, the client could hear that nothing was done.
+ * Dropping a delayed change is safe, because its client asks again. A peer's
+ * tickets rise by one, and begin far away after each start. */
+static bool is_first_copy(struct node *n, raft_id from, uint64_t ticket)
+{
+    struct catchup *peer = node_catchup(n, from);
+    if (peer == NULL || (peer->passed_ticket != 0 &&
+                         peer->passed_ticket - ticket <= UINT32_MAX)) {
+        return false;
+    }
+    peer->passed_ticket = ticket;
+    return true;
+}
+
 static void take_passed_on(struct node *n, raft_id from,
                            const Pb__PassedOn *passed)
 {
@@ -371,6 +386,10 @@ static void take_passed_on(struct node *n, raft_id from,
     Pb__ClientRequest *request = codec_decode_request(body, &n->input);
     if (request == NULL || !node_is_for_leader(request)) {
         n->counters.undecodable++;
+        return;
+    }
+    const bool changes = status_if_lost(request) != BATON_NOT_LEADER;
+    if (changes && !is_first_copy(n, from, passed->ticket)) {
         return;
     }
     request->id = passed->ticket;

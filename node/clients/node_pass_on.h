@@ -4,10 +4,10 @@
  * Owner of `struct passed_on_requests`.
  *
  * A request makes one hop: a node never passes on one that came from another
- * node. It gets one answer: the follower drops a second one. If the follower
- * loses the leader first, it answers at once: UNKNOWN to a command,
- * NOT_LEADER to a read or a heartbeat. The client then retries with the same
- * lease and sequence.
+ * node. The leader drops a second copy of a change, and the follower drops a
+ * second answer. If the follower loses the leader first, it answers at once:
+ * UNKNOWN to a command, NOT_LEADER to a read or a heartbeat. The client then
+ * retries with the same lease and sequence.
  *
  * The right to lead depends on a node that tells the client its roles. So
  * the follower holds the answer to a heartbeat until it has applied all that

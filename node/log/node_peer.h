@@ -70,6 +70,9 @@ struct catchup {
      * one. */
     bool elder;
 
+    /* * node_pass_on.c: the ticket of the last change that it passed on. */
+    uint64_t passed_ticket;
+
     /* * node_prefer.c. */
     uint32_t priority; /* as last reported */
     uint32_t fit_n;    /* looks in a row at which it was fit to lead */
