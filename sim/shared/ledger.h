@@ -124,6 +124,8 @@ struct ledger_neighbours {
     uint64_t firm_bytes; /* before the current entry */
     bool crowd; /* with their data, the current entry may exceed the limit */
     bool has_dedups; /* the cluster had any before the current entry */
+    /* Their old versions have given way, so the cluster's bytes didn't grow. */
+    bool made_space;
 };
 
 struct ledger {

@@ -267,7 +267,8 @@ void ledger_check_limits(struct ledger *l, uint32_t group)
         check_limit(l, "bytes of keys", item->grew ? s.key_bytes : 0,
                     most->group_bytes);
     }
-    if (ledger_cluster_bytes(l) > l->cluster_bytes_before) {
+    if (ledger_cluster_bytes(l) > l->cluster_bytes_before &&
+        !l->neighbours.made_space) {
         check_limit(l, "bytes in the cluster", ledger_cluster_bytes(l),
                     l->cluster_bytes_max);
     }

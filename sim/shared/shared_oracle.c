@@ -425,10 +425,13 @@ void shared_oracle_apply(struct shared_oracle *o, const struct model_entry *e,
     if (o->world->relays != NULL) {
         note_neighbours(o, c);
     }
+    const uint64_t before_bytes = o->registry->shared.bytes;
     registry_apply(
         o->registry,
         &(struct registry_entry){e->revision, e->term, e->time_ms, c},
         o->applied);
+    o->ledger.neighbours.made_space =
+        o->ledger.neighbours.crowd && o->registry->shared.bytes <= before_bytes;
 }
 
 void shared_oracle_take(struct shared_oracle *o, const struct model_entry *e,
