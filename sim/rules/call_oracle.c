@@ -10,6 +10,7 @@
 #include "sim/rules/session_seen.h"
 #include "sim/scenario/action.h"
 #include "sim/shared/shared_oracle.h"
+#include "sim/tenants/tenants.h"
 #include "sim/world/peek.h"
 
 /* one more turn of libbaton's loop, and rounding to milliseconds */
@@ -20,10 +21,26 @@
 #define FIELD_LEASE       2u /* in Command */
 #define FIELD_SEQUENCE    3u
 #define FIELD_REASON      4u /* in ClientMessage */
+#define FIELD_RENEWED     1u /* the lease, in Renew */
+#define FIELD_NUMBER      2u
+
+/* S6: a lease that its client has given up must be silent. */
+static void check_renewal(const struct sim_client *c, struct bytes request)
+{
+    struct bytes renew;
+    if (peek_inner(request, PB__CLIENT_REQUEST__OP_RENEW, &renew) &&
+        peek_value(renew, FIELD_NUMBER) != TENANT_PROBE_RENEWAL &&
+        peek_value(renew, FIELD_RENEWED) != c->baton->lease.id) {
+        sim_world_fail(c->world, SIM_NOT_LIVE, "S6",
+                       "client %u renews lease %llu, which it has given up",
+                       c->number,
+                       (unsigned long long)peek_value(renew, FIELD_RENEWED));
+    }
+}
 
 /* S13: the cluster recognizes a repeated command only by its lease and
  * sequence. With another pair, it would take effect twice. */
-void oracle_request_sent(const struct sim_client *c, struct bytes request)
+static void check_number(const struct sim_client *c, struct bytes request)
 {
     struct bytes command;
     struct bytes correlation;
@@ -50,6 +67,12 @@ void oracle_request_sent(const struct sim_client *c, struct bytes request)
                        c->number, (unsigned long long)sequence,
                        (unsigned long long)lease);
     }
+}
+
+void oracle_request_sent(const struct sim_client *c, struct bytes request)
+{
+    check_renewal(c, request);
+    check_number(c, request);
 }
 
 static uint64_t now_ms(struct sim_client *c)

@@ -107,10 +107,10 @@ static bool is_silent(const struct sim_world *w, const struct lease_seen *l,
     /* A running client gives up a lease whose heartbeats are refused. */
     *out_since_us = max_u64(max_u64(l->opened_us, c->changed_us),
                             c->up ? w->refused_us : 0);
-    /* The kernel still retransmits what an ended process has sent. */
-    if (l->opened_us < c->changed_us) {
-        *out_since_us = max_u64(*out_since_us, l->arrived_us);
-    }
+    /* The kernel still retransmits earlier heartbeats, and a probe of access
+     * control may renew any lease. call_oracle.c checks that the client itself
+     * sends no new heartbeat. */
+    *out_since_us = max_u64(*out_since_us, l->arrived_us);
     return true;
 }
 

@@ -9,8 +9,6 @@
 #include "sim/tenants/tenants_inner.h"
 
 #define MEAN_US (40 * SIM_MS)
-/* libbaton's own heartbeats never reach this number. */
-#define RENEWAL (1ull << 40)
 
 struct probe {
     struct tenants *tenants;
@@ -160,7 +158,7 @@ static void renew(struct probe *p)
 {
     Pb__Renew op = PB__RENEW__INIT;
     op.lease = draw_lease(p);
-    op.number = RENEWAL;
+    op.number = TENANT_PROBE_RENEWAL;
     if (op.lease != 0) {
         (void)send(p, &op.base);
     }

@@ -22,6 +22,10 @@
 #include "sim/model/model.h"
 #include "sim/world/client.h"
 
+/* The number of a probe's heartbeat, which may name any lease. libbaton's own
+ * heartbeats never reach it. */
+#define TENANT_PROBE_RENEWAL (1ull << 40)
+
 /* NULL: the run needs none. */
 struct tenants *tenants_new(struct sim_world *w);
 void tenants_free(struct tenants *t);
