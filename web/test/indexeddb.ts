@@ -25,6 +25,11 @@ export class Table {
     return this.getAll(key)[0];
   }
 
+  /** Unlike getAll(), it passes the stored values themselves. */
+  forEach(visit: (value: unknown) => void): void {
+    this.#rows.forEach(([, value]) => visit(value));
+  }
+
   put(value: unknown, key: Key): void {
     this.delete(key);
     this.#rows.push([key, value]);

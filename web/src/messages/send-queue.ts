@@ -73,6 +73,10 @@ export class SendQueue {
   #blockedRound = -1;
   /** No message leaves while storage is read, which may have earlier ones. */
   #adoptions = 0;
+  /** The reads of storage that are under way, including those that don't block. */
+  #reads = 0;
+  /** The names of stored messages that have ended. A read may still find them. */
+  readonly #ended = new Set<string>();
 
   /** Writer and sequence let the cluster and receivers drop a late attempt. */
   readonly #firstWriter = randomId();
@@ -310,6 +314,9 @@ export class SendQueue {
     if (answer.status && !caller && isClosed) {
       return; // it stays in storage for the next client, or for signOut() to count
     }
+    if (message.stored) {
+      this.#ended.add(message.stored.name);
+    }
     void storing?.then((stored) =>
       stored ? stored.remove() : this.#storage!.remove(envelope),
     );
@@ -371,8 +378,15 @@ export class SendQueue {
     }
     const known = this.#all.filter(({ stored }) => stored);
     this.#adoptions += Number(blocks);
+    this.#reads++;
     const found = await this.#storage.lockAndRead();
+    this.#reads--;
     this.#adoptions -= Number(blocks);
+    for (const name of found ? this.#ended : []) {
+      if (!found!.delete(name) && !this.#reads) {
+        this.#ended.delete(name);
+      }
+    }
     for (const message of found ? known : []) {
       if (!found!.delete(message.stored!.name) && !message.attempt) {
         this.#end(message, {});

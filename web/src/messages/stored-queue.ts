@@ -1,6 +1,7 @@
 /* The messages that outlive their page, with `queue: "indexeddb"`. Any tab of the
  * user may send them. A Web Lock lets one tab do it at a time. That only saves
  * work: the cluster and receivers drop a second copy by its id. */
+import { digest, hex } from "../bytes.js";
 import { failure } from "../errors.js";
 import type { Envelope } from "../host/protocol.js";
 import { nextOrder } from "../storage/local.js";
@@ -31,6 +32,15 @@ export interface StoredMessage {
 
 /* A message that stays in storage is sent again, and dropped as a copy. */
 const ignore = () => undefined;
+
+/**
+ * Release 0.1.0 stored messages without ids. Every tab of the device derives the
+ * same id, so that receivers drop a second copy.
+ */
+function derivedId(device: string, name: string, { data }: Envelope): number {
+  const hash = parseInt(digest(`${device}/${name}/${hex(data)}`), 36);
+  return Math.floor(hash / 2 ** 12) || 1;
+}
 
 export class StoredQueue {
   readonly #core: Core;
@@ -119,6 +129,7 @@ export class StoredQueue {
         core.failed(failure(NOT_ALLOWED, text));
         await store.remove([record]).catch(ignore);
       } else {
+        envelope.id ||= derivedId(core.device, name, envelope);
         const isRecent = order > this.#startOrder;
         const remove = () => {
           store.remove([record]).catch(ignore);
