@@ -27,6 +27,8 @@
 #define SAY_EVERY_MS    5000
 #define PERTURB         "165"
 #define GAP_BYTES       12345u
+/* Beyond so many failures, only the first of each kind is printed. */
+#define PRINTED_FAILURES_MAX 20u
 /* runs rarely need more than half of this */
 #define HEAP_BYTES      (128u << 20)
 #define HUGE_PAGE_BYTES ((size_t)2 << 20)
@@ -317,8 +319,7 @@ static uint64_t take_cpu_us(struct going *g)
     return g->cpu_us - before_us;
 }
 
-/* Prints the failure immediately, as the summary may be hours away. Only the
- * summary counts further failures of the same kind. */
+/* Prints the failure immediately, as the summary may be hours away. */
 static void say_failure(const struct swarm *s, const struct sim_result *r)
 {
     const struct sim_failure *f = &r->failure;
@@ -360,7 +361,11 @@ static bool finished(struct going *g, struct job *job, struct sim_result *r)
     }
     mix_add(&out->mix, &r->options, cpu_us);
     tally_vacuous(g->swarm->scenario, r);
-    if (tally_take(out, r, g->swarm->scenario)) {
+    const uint64_t failed_before = out->failed;
+    const bool first_of_kind = tally_take(out, r, g->swarm->scenario);
+    /* Different bugs can break the same rule, so each seed may be needed. */
+    if (first_of_kind ||
+        (out->failed > failed_before && out->failed <= PRINTED_FAILURES_MAX)) {
         say_failure(g->swarm, r);
     }
     job->hash = r->trace_hash;
