@@ -26,6 +26,7 @@
 #define IDS_MAX   1024
 /* A group's ring holds one sender's whole pipeline (STARTED_MAX there). */
 #define KEPT_IDS_MAX 128
+#define MARKS_MAX    32
 
 /* A ring with the ids of the newest copies that a connection has taken, or of a
  * group's newest kept messages. */
@@ -33,6 +34,19 @@ struct copies {
     uint64_t n; /* all ids so far; the next goes to ids[n % size] */
     uint32_t size;
     uint64_t ids[];
+};
+
+/* A copy's position among the messages of its sender. */
+struct copy_mark {
+    uint64_t sender;
+    uint64_t position; /* 0: unknown */
+};
+
+/* The newest mark of each sender whose copies a connection has taken. Beyond
+ * MARKS_MAX senders, a new one replaces the oldest. */
+struct copy_marks {
+    uint64_t n;
+    struct copy_mark all[MARKS_MAX];
 };
 
 static bool ring_has(const struct copies *copies, uint64_t id)
@@ -78,7 +92,9 @@ static void remember(uint64_t id, struct copies **ring, uint32_t size_max)
 void hub_copies_forget(struct browser_conn *c)
 {
     free(c->kept.copies);
+    free(c->kept.marks);
     c->kept.copies = NULL;
+    c->kept.marks = NULL;
 }
 
 void hub_copies_forget_group(struct hub_group *g)
@@ -203,6 +219,41 @@ static bool may_follow_unread(const struct browser_conn *c,
            (copy->since == 0 && copy->after < unread);
 }
 
+/* A sender without sequence numbers is ordered only by its attachments. */
+static struct copy_mark mark_of(const Pb__MailCopy *copy)
+{
+    const Pb__Delivery *d = copy->message->delivery;
+    if (d->writer != 0) {
+        return (struct copy_mark){d->writer, d->sequence};
+    }
+    return (struct copy_mark){order_name(order_name(0, d->device), d->tab),
+                              copy->since};
+}
+
+/* Checks the order for a client that can't. A sender that has moved starts a
+ * new chain at its new relay, and mail from two relays comes in any order.
+ * Returns false if the connection has taken a later copy of this sender. */
+static bool advance_mark(struct browser_conn *c, struct copy_mark mark)
+{
+    if (mark.position == 0) {
+        return true;
+    }
+    if (c->kept.marks == NULL) {
+        c->kept.marks = calloc(1, sizeof *c->kept.marks);
+        ASSERT(c->kept.marks != NULL);
+    }
+    struct copy_marks *marks = c->kept.marks;
+    for (uint64_t i = 0; i < min_u64(marks->n, MARKS_MAX); i++) {
+        struct copy_mark *newest = &marks->all[i];
+        if (newest->sender == mark.sender) {
+            newest->position = max_u64(newest->position, mark.position);
+            return newest->position == mark.position;
+        }
+    }
+    marks->all[marks->n++ % MARKS_MAX] = mark;
+    return true;
+}
+
 /* Offers a copy to the group's connections at this relay. With
  * `maybe_overtaken`, later messages of the sender may have arrived already. */
 static void offer_here(struct hub *h, const struct hub_group *g,
@@ -226,6 +277,9 @@ static void offer_here(struct hub *h, const struct hub_group *g,
             checks || passed ||
             !(maybe_overtaken || is_kept || may_follow_unread(c, copy));
         if (!keeps_order || !can_receive(h, c) || !is_next_in_chain(c, copy)) {
+            continue;
+        }
+        if (!checks && !advance_mark(c, mark_of(copy))) {
             continue;
         }
         remember(d.id, &c->kept.copies, IDS_MAX);

@@ -57,6 +57,9 @@ struct kept_cursor {
     /* The ids of the early copies that the connection has taken. Owned; NULL if
      * there are none. */
     struct copies *copies;
+    /* How far those copies have advanced in their senders' order. Owned; NULL
+     * if there are none, or if the client checks that order itself. */
+    struct copy_marks *marks;
     /* hub_kept_start() has run, after the connection's first View. Until then,
      * `at` has the unchecked cursor from the hello. */
     bool started;
@@ -176,7 +179,7 @@ void hub_copies_receive(struct hub *h, const struct hub_group *g,
 void hub_copies_tab_reconnected(const struct browser_conn *c, struct tab *t);
 /* True if the connection has taken a copy of the message with this id. */
 bool hub_copies_has(const struct browser_conn *c, uint64_t id);
-/* Frees those ids, so the connection takes the same copies again. */
+/* Frees those ids and marks, so the connection takes the same copies again. */
 void hub_copies_forget(struct browser_conn *c);
 /* Empties the group's recent senders, and frees their memory. */
 void hub_copies_forget_group(struct hub_group *g);

@@ -432,13 +432,16 @@ struct mailed_copy {
     bool taken;
 };
 
-static void mail_copy(struct kit *k, const struct mailed_copy *c,
-                      uint64_t since)
+/* With a writer, the message's id is also its sequence. */
+static void mail_copy_of(struct kit *k, uint64_t writer,
+                         const struct mailed_copy *c, uint64_t since)
 {
     Pb__Delivery d = PB__DELIVERY__INIT;
     d.device = (char *)"tablet";
     d.tab = (char *)"app";
     d.id = c->id;
+    d.writer = writer;
+    d.sequence = writer == 0 ? 0 : c->id;
     Pb__KeptMessage m = PB__KEPT_MESSAGE__INIT;
     m.target = PB__TARGET__TARGET_DEVICE;
     m.to_device = (char *)"phone";
@@ -457,6 +460,12 @@ static void mail_copy(struct kit *k, const struct mailed_copy *c,
     mail.copy = &copy;
     hub_mail(k->hub, &mail, k->now_ms);
     kit_turn(k);
+}
+
+static void mail_copy(struct kit *k, const struct mailed_copy *c,
+                      uint64_t since)
+{
+    mail_copy_of(k, 0, c, since);
 }
 
 static void mailed_copies_count_only_in_order(void **state)
@@ -562,6 +571,28 @@ static void a_copy_follows_no_message_from_another_relay(void **state)
     }
 }
 
+/* The sender has moved, and this relay lags, so it hasn't seen the move. It
+ * reads the mail of the sender's new relay before that of the former one. */
+static void copies_from_two_relays_stay_in_order(void **state)
+{
+    struct kit *k = *state;
+    k->features &= ~(uint64_t)PB__FEATURE__FEATURE_WRITERS;
+    hub_disconnect(k->hub, 2, k->now_ms);
+    for (uint64_t writer = 0; writer <= 1; writer++) {
+        const hub_conn phone = phone_returns(k, k->revision);
+        const uint64_t moved = k->revision + 10;
+        say_forget(k);
+        const struct mailed_copy later = {.from = KIT_OTHER_LEASE + 1, .id = 2};
+        mail_copy_of(k, writer, &later, moved);
+        assert_non_null(strstr(((struct say *)k->arg)->text, "early"));
+        say_forget(k);
+        const struct mailed_copy earlier = {.from = KIT_OTHER_LEASE, .id = 1};
+        mail_copy_of(k, writer, &earlier, moved - 1);
+        assert_null(strstr(((struct say *)k->arg)->text, "early"));
+        hub_disconnect(k->hub, phone, k->now_ms);
+    }
+}
+
 #define TEST(f) cmocka_unit_test_setup_teardown(f, set_up, shelf_tear_down)
 
 int main(void)
@@ -591,6 +622,7 @@ int main(void)
         TEST(a_possible_repeat_of_an_unread_message_is_withheld),
         TEST(a_closed_tabs_copy_needs_a_sequence),
         TEST(a_copy_follows_no_message_from_another_relay),
+        TEST(copies_from_two_relays_stay_in_order),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
