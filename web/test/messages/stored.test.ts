@@ -29,7 +29,6 @@ async function leaveMessages(...all: number[]): Promise<void> {
 for (const slow of [1, 2, 3, 4, 5]) {
   test(`a stored message is sent once if read ${slow} is slow`, async (t) => {
     await leaveMessages(1, 2);
-    // eslint-disable-next-line @typescript-eslint/unbound-method
     const { read } = Store.prototype;
     let reads = 0;
     t.mock.method(
