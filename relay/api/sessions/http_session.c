@@ -246,6 +246,7 @@ void http_session_note_hang_up(struct http_session *s, uint64_t number)
 
 void http_session_note_shown(struct http_session *s, uint64_t epoch)
 {
+    s->shown_epoch = max_u64(s->shown_epoch, epoch);
     if (s->unseen_from != 0) {
         s->unseen_from = max_u64(s->unseen_from, epoch + 1);
     }
@@ -357,8 +358,9 @@ void http_session_attach_begin(struct backend_client *c,
 void http_session_attach_end(struct backend_client *c,
                              const struct session_key *key,
                              const char *namespace_name,
-                             enum baton_status status)
+                             const struct baton_reply *reply)
 {
+    const enum baton_status status = reply->status;
     struct http_session *s = http_session_find(c, key->id);
     if (s != NULL && s->attaching_n > 0) {
         s->attaching_n--;
@@ -366,6 +368,8 @@ void http_session_attach_end(struct backend_client *c,
     if (status == BATON_OK) {
         s = http_session_need(c, key);
         s->attach = ATTACH_SETTLED;
+        s->arrival.attachment = (uint32_t)reply->detail;
+        s->arrival.revision = reply->revision;
         http_session_verify(s, key, namespace_name);
         inherit_right(s);
     } else if (status == BATON_UNKNOWN) {
@@ -767,6 +771,18 @@ const Pb__SessionInfo *http_session_polled_row(const struct backend_client *c)
     return found ? m->sessions->sessions[0] : NULL;
 }
 
+/* An epoch is the revision of its grant. The session is ours at the row's
+ * revision, and has been since our attach if nobody has attached it after that.
+ * The grants in between matter if the caller hangs up before it sees them. */
+static uint64_t first_unseen_epoch(const struct http_session *s,
+                                   uint64_t revision)
+{
+    if (s->attachment == 0 || s->arrival.attachment != s->attachment) {
+        return revision + 1;
+    }
+    return max_u64(s->arrival.revision, s->shown_epoch) + 1;
+}
+
 void http_session_take_row(struct http_session *s, const Pb__SessionInfo *row,
                            uint64_t revision, uint64_t asked_ms)
 {
@@ -782,10 +798,11 @@ void http_session_take_row(struct http_session *s, const Pb__SessionInfo *row,
         s->unseen_from = 0;
         s->fetches_known_from = 0;
     }
-    /* An epoch is the revision of its grant, and the session is ours now. */
-    s->unseen_from = s->unseen_from != 0 ? s->unseen_from : revision + 1;
+    if (s->unseen_from == 0) {
+        s->unseen_from = first_unseen_epoch(s, revision);
+    }
     if (s->fetches_known_from == 0) {
-        s->fetches_known_from = s->unseen_from;
+        s->fetches_known_from = max_u64(s->unseen_from, revision + 1);
     }
     s->read_revision = max_u64(s->read_revision, revision);
     for (enum session_baton baton = OF_GROUP; baton <= OF_DEVICE; baton++) {

@@ -132,6 +132,13 @@ struct http_session {
     /* For grants from this epoch on, the partitions' fetched_epoch tells of
      * every fetch; 0: for none. */
     uint64_t fetches_known_from;
+    /* The cluster's answer to our last attach. While the session keeps that
+     * attachment, no other relay can show a later grant. */
+    struct {
+        uint32_t attachment;
+        uint64_t revision;
+    } arrival;
+    uint64_t shown_epoch; /* the highest one in an answer of this relay */
     /* The caller has published a value here, or perhaps at its former relay. */
     bool may_have_value;
     bool has_stop_ms; /* the session was opened with that option */
@@ -259,7 +266,7 @@ void http_session_attach_begin(struct backend_client *c,
 void http_session_attach_end(struct backend_client *c,
                              const struct session_key *key,
                              const char *namespace_name,
-                             enum baton_status status);
+                             const struct baton_reply *reply);
 /* The key has proved right, so it replaces an unverified key of the record. */
 void http_session_verify(struct http_session *s, const struct session_key *key,
                          const char *namespace_name);

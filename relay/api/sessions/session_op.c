@@ -357,7 +357,7 @@ static void on_attached(struct waiter *w, const struct baton_reply *reply)
 {
     struct session_op *op = end_call(w);
     http_session_attach_end(op->client, &op->key, session_op_namespace(op),
-                            reply->status);
+                            reply);
     if (reply->reason == REASON_WRONG_SECRET) {
         end_as_foreign(op);
     } else if (!end_if_refused(op, reply)) {
