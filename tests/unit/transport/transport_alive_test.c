@@ -1,3 +1,4 @@
+#include <poll.h>
 #include <xxhash.h>
 
 #include "tests/unit/transport/transport_harness.h"
@@ -17,8 +18,8 @@ static void a_long_request_is_acknowledged(void **state)
     size_t sent = 0;
     size_t size = 0;
     uint8_t *message = NULL;
-    uint8_t first = 0;
-    while (recv(fd, &first, 1, MSG_PEEK) <= 0) {
+    /* A slow link: a byte per millisecond at most, however fast the machine. */
+    while (poll(&(struct pollfd){.fd = fd, .events = POLLIN}, 1, 1) <= 0) {
         assert_true(sent < sizeof body - 1);
         put(&n, fd, body + sent++, 1);
         turn(&n, 10);
