@@ -56,6 +56,8 @@ export interface TableOwner extends OfUser {
   receive(post: Post, from: string): void;
   /** This tab has evicted another one. */
   evicted(): void;
+  /** Another tab has broken a lock of this tab's row. A reading follows. */
+  lostRow(): void;
   /** The table is of no more use. Without an error, a new one may work. */
   broken(error?: unknown): void;
 }
@@ -303,13 +305,11 @@ export class Table {
     void this.sync();
   }
 
-  #hold(name: string, mode: LockMode): Hold {
-    return new Hold(
-      this.#locks,
-      `${this.#name} ${name}`,
-      mode,
-      () => void this.sync(),
-    );
+  #hold(name: string, mode: LockMode, stolen?: () => void): Hold {
+    return new Hold(this.#locks, `${this.#name} ${name}`, mode, () => {
+      stolen?.();
+      void this.sync();
+    });
   }
 
   #isDue(entry: Entry): boolean {
@@ -331,6 +331,7 @@ export class Table {
       this.#hold(
         `row ${this.id} ${version} ${i} ${parts.length} ${part}`,
         "shared",
+        () => this.#owner.lostRow(),
       ),
     );
     holds.forEach((hold) => this.#holds.add(hold));

@@ -457,6 +457,11 @@ export class LocalTabs implements TableOwner, RoleOwner {
     this.#lease.countEviction();
   }
 
+  /** Terms that wait for a reading end now: a rival has opened meanwhile. */
+  lostRow(): void {
+    this.#roles.forEach(({ lead }) => lead.check());
+  }
+
   decide(reading?: Reading): void {
     const table = this.table!;
     const isFirst = !this.#hasRead;

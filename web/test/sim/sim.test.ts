@@ -125,6 +125,9 @@ test("slow apps finish their work", () =>
 test("a tab shows the holder if the app listens while it rejoins", () =>
   assertPasses("--roles", "--slow-apps", 9110212));
 
+test("a blocked tab's terms end as soon as a new rival has evicted it", () =>
+  assertPasses("--roles", "--slow-apps", 16000802));
+
 test("the kept seeds without Web Locks break no rule", () => {
   const seeds = Object.values(NO_LOCKS_SEEDS);
   assertPasses("--roles", "--no-locks", "--without", "busy-disk", ...seeds);
