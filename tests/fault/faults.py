@@ -170,6 +170,9 @@ def options_of(arguments):
                         'several tabs each, and three relays')
     parser.add_argument('--released', choices=list(release.COMMITS)[1:],
                         help='with --pages: half of the tabs run this library')
+    parser.add_argument('--slow-apps', action='store_true',
+                        help='with --pages: each term of a named role begins '
+                        'with a task that blocks its tab')
     parser.add_argument('--tabs', type=int, default=0,
                         help='devices behind two relays, in Node.js')
     parser.add_argument('--browsers', type=int, default=0,
@@ -198,11 +201,11 @@ def options_of(arguments):
     if options.pages:
         if options.users or options.soak or options.tabs or options.browsers \
                 or options.tls or options.clients != CLIENTS:
-            parser.error('--pages goes only with --released, --minutes, --seed, '
-                         '--nodes and --only')
+            parser.error('--pages goes only with --released, --slow-apps, '
+                         '--minutes, --seed, --nodes and --only')
         options.clients = 0
-    elif options.released:
-        parser.error('--released needs --pages')
+    elif options.released or options.slow_apps:
+        parser.error('--released and --slow-apps need --pages')
     if options.users:
         if options.users < 2 or options.soak or options.tabs or options.browsers \
                 or options.clients != CLIENTS:
@@ -244,6 +247,7 @@ def command_of(options):
         ' --workers' if options.workers else ''
     text += ' --pages ' + options.pages if options.pages else ''
     text += ' --released ' + options.released if options.released else ''
+    text += ' --slow-apps' if options.slow_apps else ''
     text += ' --tls' if options.tls else ''
     return text + (' --only ' + ','.join(options.only) if options.only else '')
 

@@ -219,7 +219,7 @@ class Stage:
         if options.users:
             return Cast(self, options.users, options.workers)
         if options.pages:
-            return Browsers(self, options.pages, options.released)
+            return Browsers(self, options)
         return Replicas(self, options.keys) if options.keys else None
 
     def host(self):

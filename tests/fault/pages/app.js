@@ -2,7 +2,7 @@
 // and records all that it sees. records.py lists the records.
 //
 // Browsers slow the timers of hidden tabs, so device.mjs sets the pace.
-import { Role } from "./roles.js";
+import { block, Role } from "./roles.js";
 
 const { name, library, relays, user, room, token } = globalThis.settings;
 const { connect } = await import(library);
@@ -227,12 +227,7 @@ const orders = {
   /** As confirm() does. The app goes on before any news can arrive. */
   block(ms) {
     work();
-    // WebKit gives up on a long synchronous request.
-    for (let left = ms; left > 0; left -= 4000) {
-      const request = new XMLHttpRequest();
-      request.open("GET", `/wait?ms=${Math.min(left, 4000)}`, false);
-      request.send();
-    }
+    block(ms);
     work();
   },
   async reload(busy) {

@@ -3,6 +3,7 @@
 p0 and p1 belong to one user, and p2 to another. All are in one room."""
 from __future__ import annotations
 
+import argparse
 import http.client
 import os
 import shutil
@@ -32,7 +33,7 @@ BACKEND_S = 180.0
 class Device(Actor):
     """A browser on its own host. device.mjs has its orders."""
 
-    def __init__(self, stage: Stage, number: int, engine: str,
+    def __init__(self, stage: Stage, number: int, options: argparse.Namespace,
                  libraries: dict[str, str]) -> None:
         self.user = USERS[number]
         self.places = [list(libraries)[(number + place) % len(libraries)]
@@ -40,7 +41,8 @@ class Device(Actor):
         self.orders_n = 0
         name = 'p%d' % number
         super().__init__(stage, name, os.path.join(HERE, 'device.mjs'), {
-            'device': name, 'engine': engine, 'libraries': libraries,
+            'device': name, 'engine': options.pages, 'libraries': libraries,
+            'isSlow': options.slow_apps,
             'places': self.places, 'user': self.user, 'room': ROOM,
             'relays': [relay.url('ws') for relay in stage.relays],
             'token': token_of('%s/%s' % (NAMESPACE, self.user),
@@ -61,16 +63,16 @@ class Device(Actor):
 
 
 class Browsers:
-    def __init__(self, stage: Stage, engine: str, released: str | None) -> None:
+    def __init__(self, stage: Stage, options: argparse.Namespace) -> None:
         self.stage = stage
         # A copy, so that a build during the run changes nothing.
         libraries = {'current': shutil.copytree(os.path.dirname(LIBRARY),
                                                 stage.file('library'))}
-        if released:
-            libraries['released'] = release.library(released)
+        if options.released:
+            libraries['released'] = release.library(options.released)
         for relay in stage.relays:
             relay.settings['origin'] = 'http://127.0.0.1:*'
-        self.devices = [Device(stage, number, engine, libraries)
+        self.devices = [Device(stage, number, options, libraries)
                         for number in range(len(USERS))]
         self.actors = self.devices
         self.workers: list[Actor] = []

@@ -9,8 +9,9 @@ import { history } from "../records.mjs";
 import { about, obey, pause, show } from "../users/post.mjs";
 import { App, Site } from "./site.mjs";
 
-const { base, device, engine, libraries, relays, user, room, token, places } =
+const { base, device, engine, libraries, relays, token, places, ...forApp } =
   JSON.parse(process.argv[2]);
+const { user } = forApp;
 const note = history(`${base}.jsonl`, { device });
 
 const WORK_MS = 6000;
@@ -64,7 +65,7 @@ class Tab {
     const library = places[this.#place];
     const name = `${device}.${++loads}`;
     const names = { tab: name, storage: `${device}/${visits}`, library, user };
-    const settings = { name, relays: listed, user, room };
+    const settings = { name, relays: listed, ...forApp };
     this.app = new App(
       {
         ...settings,

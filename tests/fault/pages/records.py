@@ -12,6 +12,8 @@ same name, and each membership of the room, such as p0.7.hall1. The tabs of one
     contends              for a role, `among` its group, its device, or the
                           device's clients without a URL
     right, right_ends     of its `term` of that role, by the wall clock
+    task_finished,        with --slow-apps: how that term's first task ended.
+    task_lost             Only a term that has finished it handles requests
     handles               that term got the request `id`
     uncaught              an exception that no code of the app could catch
     gone                  the tab has certainly ended

@@ -1,7 +1,21 @@
 // A client's use of named roles, for app.js. roles.py judges its records.
 const RIGHT_MS = 500;
 
+/* With --slow-apps. A local lease must grow to fit its task. A relay's doesn't
+ * grow, so that task fits from the start. */
+const TASK_MS = { group: 500, device: 2500, local: 2500 };
+
 let terms = 0;
+
+/** Stops the page, as a long computation does. @param {number} ms */
+export function block(ms) {
+  // WebKit gives up on a long synchronous request.
+  for (let left = ms; left > 0; left -= 4000) {
+    const request = new XMLHttpRequest();
+    request.open("GET", `/wait?ms=${Math.min(left, 4000)}`, false);
+    request.send();
+  }
+}
 
 export class Role {
   #client;
@@ -56,10 +70,20 @@ export class Role {
       this.#holds = false;
       this.#note("right_ends", { ...names, until_ms: Date.now() });
     });
-    term.respond((id) => {
-      this.#note("handles", { ...names, id, holds: !term.signal.aborted });
-      return id;
-    });
     noteRight();
+    if (!globalThis.settings.isSlow || this.#finishesTask(term)) {
+      term.respond((id) => {
+        this.#note("handles", { ...names, id, holds: !term.signal.aborted });
+        return id;
+      });
+    }
+  }
+
+  /** The task counts only if the term still has its right afterwards. */
+  #finishesTask(term) {
+    block(TASK_MS[this.among]);
+    const isFinished = term.right() > 0;
+    this.#note(isFinished ? "task_finished" : "task_lost");
+    return isFinished;
   }
 }

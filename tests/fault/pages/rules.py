@@ -46,6 +46,8 @@ def tally(run: Run) -> dict[str, int]:
         'messages': sum(len(page['heard']) for page in pages),
         'terms of roles': sum(map(len, roles.terms(run).values())),
         'requests to roles': len(run['handles']),
+        'finished tasks': len(run['task_finished']),
+        'interrupted tasks': len(run['task_lost']),
         'gaps': sum(len(page['gap']) for page in pages),
         'messages in released tabs': sum(
             len(page['heard']) for page in run.pages.values()
