@@ -102,7 +102,7 @@ export class Job {
         lead.owner.cipher?.prepare();
       },
       right() {
-        const left = lead.check();
+        const left = Math.min(lead.check(), lead.owner.certainMs ?? Infinity);
         return lead.leads && !signal.aborted ? left : 0;
       },
       ready: () => {

@@ -46,6 +46,8 @@ export interface Owner {
   readonly cipher?: { prepare(): void };
   /** A local election lengthens the lease of a tab that overruns it. */
   readonly adaptsLease?: boolean;
+  /** term.right() promises no more, because a longer lease may shrink again. */
+  readonly certainMs?: number;
   /** Why a right runs out if nothing renews it, as for Lead.end(). */
   readonly lapse: [string, EndReason];
   ask(frame: Ask): Promise<unknown>;

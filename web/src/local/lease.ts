@@ -25,7 +25,8 @@ interface Renewal {
 }
 
 export class Lease {
-  readonly #usualMs: number;
+  /** A longer lease may return to this length at any time. */
+  readonly usualMs: number;
   /** Enough for the tab's recent pauses. */
   #neededMs = 0;
   #evictions = 0;
@@ -37,12 +38,12 @@ export class Lease {
 
   /** A silent leader's successor may have to wait for `failoverMs`. */
   constructor(failoverMs = REPLACE_MS) {
-    this.#usualMs = RIGHT_MS + Math.round(failoverMs) - REPLACE_MS;
+    this.usualMs = RIGHT_MS + Math.round(failoverMs) - REPLACE_MS;
   }
 
   rightMs(hasRival: boolean): number {
     const isLonger = !hasRival || this.#evictions > EVICTIONS_TOLERATED;
-    return Math.max(this.#usualMs, isLonger ? this.#neededMs : 0);
+    return Math.max(this.usualMs, isLonger ? this.#neededMs : 0);
   }
 
   /** Without a renewal, the tab holds no role. */

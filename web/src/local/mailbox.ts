@@ -417,7 +417,7 @@ export class Mailbox {
     if (role != "leader") {
       key = `${device || !tabs.isAlone || tabs.hasDeviceRole(role) ? "device" : "user"}/${role}`;
     }
-    const holder = tabs.holderOf(key);
+    const holder = tabs.receiverOf(key);
     if (holder) {
       return { to: holder.row.id, key };
     }

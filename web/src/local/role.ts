@@ -51,6 +51,7 @@ export interface RoleOwner {
   readonly isFallback: boolean;
   readonly epochs: Epochs;
   readonly lastTerms: LastTerms;
+  readonly usualLeaseMs: number;
   /** undefined: the tab can't lead with these options. */
   scoreOf(options: RoleOptions): number | undefined;
   /** True while a handler runs for a request to that role. */
@@ -418,6 +419,10 @@ export class Role implements Owner {
 
   get hasWork(): boolean {
     return this.lead.hasWork;
+  }
+
+  get certainMs(): number {
+    return this.#owner.usualLeaseMs - LEEWAY_MS;
   }
 
   get holds(): boolean {

@@ -54,6 +54,8 @@ export interface TableOwner extends OfUser {
   /** Without a reading, a tab has just ended. */
   decide(reading?: Reading): void;
   receive(post: Post, from: string): void;
+  /** A new row gives a right until that time of clock(), which may be earlier than the last. */
+  writes(until: number): void;
   /** This tab has evicted another one. */
   evicted(): void;
   /** Another tab has broken a lock of this tab's row. A reading follows. */
@@ -232,6 +234,11 @@ export class Table {
     return this.#seen.get(id)!.at + Math.max(...rights) + EVICT_MS - RIGHT_MS;
   }
 
+  /** True for another tab's row whose right is over. */
+  hasExpired(row: Row): boolean {
+    return this.others.includes(row) && this.expiryOf(row) <= performance.now();
+  }
+
   /** Only after expiryOf(). A row that the tab has written since then stays. */
   evict({ id }: Row): void {
     const seen = this.#seen.get(id)!;
@@ -325,6 +332,7 @@ export class Table {
     const { highest } = this.#owner.epochs;
     const at = clock();
     const version = ++this.#version;
+    this.#owner.writes(at + entry.rightMs!);
     const parts = partsOf(JSON.stringify({ ...entry, highest }));
     this.#life ??= this.#hold(`life ${this.id}`, "exclusive");
     const holds = parts.map((part, i) =>

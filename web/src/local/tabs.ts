@@ -382,6 +382,12 @@ export class LocalTabs implements TableOwner, RoleOwner {
     );
   }
 
+  /** A tab without a user may see each user's holder, and prefers one that runs. */
+  receiverOf(key: RoleKey): Candidate | undefined {
+    const running = this.rows.filter((row) => !this.table?.hasExpired(row));
+    return this.holderOf(key, running) ?? this.holderOf(key);
+  }
+
   backupOf(key: RoleKey): Candidate | undefined {
     return candidatesOf(this.rows, key)
       .filter(({ score, claims }) => score != undefined && !claims)
@@ -389,6 +395,10 @@ export class LocalTabs implements TableOwner, RoleOwner {
   }
 
   // --- for the roles ---
+
+  get usualLeaseMs(): number {
+    return this.#lease.usualMs;
+  }
 
   /** The priority decides, and among equals the visibility. */
   scoreOf({ feature, priority }: RoleOptions): number | undefined {
@@ -451,6 +461,12 @@ export class LocalTabs implements TableOwner, RoleOwner {
     return others.every(({ rightMs }) => rightMs)
       ? this.#lease.rightMs(hasRival)
       : RIGHT_MS;
+  }
+
+  writes(until: number): void {
+    this.#roles.forEach(
+      ({ lead }) => (lead.until = Math.min(lead.until, until)),
+    );
   }
 
   evicted(): void {

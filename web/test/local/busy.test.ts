@@ -139,8 +139,40 @@ staged(
     const [page] = await stage.candidates({});
     await compute(page, 5000);
     await stage.pass(1000);
-    assert.ok(stage.last.term.right() > 3000);
+    assert.ok(page.tabs.rights().sync > 3000);
     await stage.candidates({ hidden: true });
     assert.ok((await timeToReplace(stage)) <= 3000);
   },
 );
+
+for (const ms of [0, 300, 1200]) {
+  staged(
+    `a shrinking lease keeps the promises of right(), with tasks of ${ms} ms`,
+    async (stage) => {
+      const [page] = await stage.candidates({});
+      await compute(page, 5000);
+      await stage.pass(1000);
+      const { term } = stage.last;
+      let promised = 0;
+      const keepsPromise = () => {
+        const until = stage.scheduler.now + term.right();
+        assert.ok(term.signal.aborted || until >= promised - 1);
+        promised = until;
+      };
+      // The task begins between the write of the shorter lease and its reading.
+      let hasTask = ms > 0;
+      stage.lead(stage.open({ hidden: true }));
+      for (let n = 0; n < 2000; n++) {
+        keepsPromise();
+        if (hasTask && page.tabs.entry()!.rightMs == 1700) {
+          hasTask = false;
+          await compute(page, ms);
+        } else {
+          await stage.pass(0.1);
+        }
+      }
+      assert.ok(term.right() && page.tabs.rights().sync <= 1700);
+    },
+    10,
+  );
+}

@@ -429,6 +429,23 @@ staged("a state passes to `encrypt`, but not back", async (stage) => {
   );
 });
 
+staged("a request passes over another user's silent holder", async (stage) => {
+  const pages = { alice: stage.open(), bob: stage.open() };
+  for (const [user, { tabs }] of Object.entries(pages)) {
+    tabs.logIn(user);
+    tabs.lead("database", (term) => void term.respond(() => user), {
+      per: "device",
+    });
+    await stage.pass(200);
+  }
+  const guest = stage.open();
+  const ask = () => guest.tabs.request({ role: "database" }, 0);
+  const first = (await ask()) as keyof typeof pages;
+  pages[first].tab.pause();
+  await stage.pass(3000);
+  assert.equal(await ask(), first == "alice" ? "bob" : "alice");
+});
+
 staged("a stored state waits for its user's next term", async (stage) => {
   const users = ["alice", "bob", "alice", "bob", "", "alice"];
   for (const [n, user] of users.entries()) {

@@ -79,7 +79,7 @@ export interface Handle {
   respond(handler: (data: unknown) => unknown): void;
   update(changes: { activity: string }): Promise<void>;
   state(name: string): SharedState;
-  debug: { snapshot(): { session: number } };
+  debug: { snapshot(): { session: number; right: Record<string, number> } };
 }
 
 export type Room = Handle &

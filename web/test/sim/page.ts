@@ -190,8 +190,12 @@ export class Page {
       }
     }
     for (const record of history.roleTerms) {
-      if (record.client.page == this) {
-        noteRight(record, record.rightUntil - scheduler.now);
+      const { client, role, term } = record;
+      if (client.page == this && !role.election && !term.signal.aborted) {
+        // A longer lease lasts beyond what right() promises.
+        const leaseMs = role.handle.debug.snapshot().right[role.name];
+        record.rightUntil = scheduler.now + leaseMs;
+        noteRight(record, leaseMs);
       }
     }
   }

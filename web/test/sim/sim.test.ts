@@ -66,6 +66,7 @@ const ROLE_SEEDS: Record<string, number> = {
   "local state stays empty after storage has stalled": 25,
   "a holder that blocks while it renews is replaced late": 192,
   "a goodbye overtakes a resignation, and lacks its state": 7430270,
+  "a sign-out erases a state during its hand-off": 16002650,
 };
 const NO_LOCKS_SEEDS: Record<string, number> = {
   "calls hang after the SharedWorker has crashed": 9000004,
@@ -73,6 +74,7 @@ const NO_LOCKS_SEEDS: Record<string, number> = {
   "an update is redone after a later write of its page": 14001387,
   "terms overlap after the clock was set forward": 9000453,
   "a tab freezes while it creates the database of locks": 14001410,
+  "a request goes to another user's crashed holder": 17002491,
 };
 
 function simulate(...words: (string | number)[]) {

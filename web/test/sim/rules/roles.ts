@@ -66,6 +66,8 @@ function owesState(
   return (
     former.orderly &&
     !isCutShort &&
+    // A sign-out also erases a state that is on its way to the successor.
+    !former.client.page.signOuts().length &&
     Math.max(role.contendsSince, changedAt(tab)) + NEWS_MS < former.endedAt
   );
 }
@@ -155,7 +157,7 @@ function extraLeaseMs(role: Role): number {
 /** A tab may have a longer lease only after it has been paused for most of one. */
 export function noteRight(record: RoleTerm, rightMs: number): void {
   const { tab, world, openedAt } = record.client.page;
-  if (!record.role.election && rightMs > RIGHT_MS) {
+  if (rightMs > RIGHT_MS) {
     record.leaseMs = Math.max(record.leaseMs ?? 0, rightMs);
     if (tab.resumedAt == openedAt && !world.traits.lacksLocks) {
       world.history.fail(
