@@ -51,7 +51,8 @@ export interface RoleOwner {
   readonly isFallback: boolean;
   readonly epochs: Epochs;
   readonly lastTerms: LastTerms;
-  readonly usualLeaseMs: number;
+  /** The part of the lease that remains even if the lease shrinks. */
+  readonly certainMs: number;
   /** undefined: the tab can't lead with these options. */
   scoreOf(options: RoleOptions): number | undefined;
   /** True while a handler runs for a request to that role. */
@@ -421,8 +422,9 @@ export class Role implements Owner {
     return this.lead.hasWork;
   }
 
+  /** A longer right stays valid until the next reading, so this is never 0. */
   get certainMs(): number {
-    return this.#owner.usualLeaseMs - LEEWAY_MS;
+    return Math.max(this.#owner.certainMs - LEEWAY_MS, 1);
   }
 
   get holds(): boolean {

@@ -54,8 +54,6 @@ export interface TableOwner extends OfUser {
   /** Without a reading, a tab has just ended. */
   decide(reading?: Reading): void;
   receive(post: Post, from: string): void;
-  /** A new row gives a right until that time of clock(), which may be earlier than the last. */
-  writes(until: number): void;
   /** This tab has evicted another one. */
   evicted(): void;
   /** Another tab has broken a lock of this tab's row. A reading follows. */
@@ -120,6 +118,8 @@ export class Table {
   readonly id = Date.now().toString(36) + randomName();
   /** The newest row of each other tab, in the order of their ids. */
   others: Row[] = [];
+  /** The end of the newest row's right, by clock(). It applies from the next reading on. */
+  writtenUntil = 0;
   readonly outsiders = new Outsiders(this.id);
   readonly #name: string;
   readonly #owner: TableOwner;
@@ -332,7 +332,7 @@ export class Table {
     const { highest } = this.#owner.epochs;
     const at = clock();
     const version = ++this.#version;
-    this.#owner.writes(at + entry.rightMs!);
+    this.writtenUntil = at + entry.rightMs!;
     const parts = partsOf(JSON.stringify({ ...entry, highest }));
     this.#life ??= this.#hold(`life ${this.id}`, "exclusive");
     const holds = parts.map((part, i) =>

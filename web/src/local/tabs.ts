@@ -396,8 +396,9 @@ export class LocalTabs implements TableOwner, RoleOwner {
 
   // --- for the roles ---
 
-  get usualLeaseMs(): number {
-    return this.#lease.usualMs;
+  get certainMs(): number {
+    const writtenMs = (this.table?.writtenUntil ?? 0) - clock();
+    return Math.min(this.#lease.usualMs, writtenMs);
   }
 
   /** The priority decides, and among equals the visibility. */
@@ -461,12 +462,6 @@ export class LocalTabs implements TableOwner, RoleOwner {
     return others.every(({ rightMs }) => rightMs)
       ? this.#lease.rightMs(hasRival)
       : RIGHT_MS;
-  }
-
-  writes(until: number): void {
-    this.#roles.forEach(
-      ({ lead }) => (lead.until = Math.min(lead.until, until)),
-    );
   }
 
   evicted(): void {

@@ -130,6 +130,9 @@ test("a tab shows the holder if the app listens while it rejoins", () =>
 test("a blocked tab's terms end as soon as a new rival has evicted it", () =>
   assertPasses("--roles", "--slow-apps", 16000802));
 
+test("a task keeps its longer lease while the shorter one is being written", () =>
+  assertPasses("--roles", "--slow-apps", 17003344));
+
 test("the kept seeds without Web Locks break no rule", () => {
   const seeds = Object.values(NO_LOCKS_SEEDS);
   assertPasses("--roles", "--no-locks", "--without", "busy-disk", ...seeds);
