@@ -111,7 +111,8 @@ export class Role implements Owner {
   /** Since when a better tab has been ready to take over. */
   #outrankedAt?: number;
   #claimAt?: number;
-  #stateDue?: number;
+  /** The newest state that a rival says it has posted, and the end of the wait for it. */
+  #awaited?: { epoch: number; due: number };
   #cooldownEnd = 0;
 
   constructor(key: RoleKey, owner: RoleOwner) {
@@ -225,7 +226,7 @@ export class Role implements Owner {
   #reset(sentence: string, why?: EndReason): void {
     this.#state = "following";
     this.#epoch = this.#challenge = undefined;
-    this.#claimAt = this.#outrankedAt = undefined;
+    this.#claimAt = this.#outrankedAt = this.#awaited = undefined;
     this.lead.drop(sentence, why);
   }
 
@@ -270,6 +271,7 @@ export class Role implements Owner {
     );
     const claimants = rivals.filter(({ claims }) => claims);
     if (claimants.length) {
+      this.#awaitState(rivals);
       const due = this.#evictExpired(
         table,
         claimants,
@@ -295,8 +297,20 @@ export class Role implements Owner {
   startClaim(): void {
     if (this.#state == "following" && this.#score != undefined) {
       this.#state = "claiming";
-      this.#claimAt = this.#stateDue = undefined;
+      this.#claimAt = undefined;
     }
+  }
+
+  /**
+   * Returns the end of the wait. A tab posts its state again while any rival
+   * claims, so the wait also runs while this tab waits to evict one.
+   */
+  #awaitState(rivals: Candidate[]): number {
+    const epoch = Math.max(...rivals.map(({ left = 0 }) => left));
+    if (this.#awaited?.epoch !== epoch) {
+      this.#awaited = { epoch, due: performance.now() + STATE_WAIT_MS };
+    }
+    return this.#awaited.due;
   }
 
   /** Returns the time of the first eviction, past or future. */
@@ -359,7 +373,7 @@ export class Role implements Owner {
         ({ left = -1 }) =>
           left > last.epoch || (left == last.epoch && !last.state),
       );
-      const due = isPosted ? (this.#stateDue ??= now + STATE_WAIT_MS) : 0;
+      const due = isPosted ? this.#awaitState(rivals) : 0;
       if (now >= Math.max(due, table.termsBeginAt)) {
         this.#begin(last, until);
       }

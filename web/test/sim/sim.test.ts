@@ -75,6 +75,7 @@ const NO_LOCKS_SEEDS: Record<string, number> = {
   "terms overlap after the clock was set forward": 9000453,
   "a tab freezes while it creates the database of locks": 14001410,
   "a request goes to another user's crashed holder": 17002491,
+  "a successor waits for a lost state after an eviction": 16003943,
 };
 
 function simulate(...words: (string | number)[]) {
