@@ -1,9 +1,12 @@
 """Decides which searches a mutant gets, and what their results mean."""
 import math
 import os
+import re
 import shutil
+from pathlib import Path
 from typing import NamedTuple
 
+from commands import ROOT
 from mutation import builds, patches
 from mutation.cpu import Budget
 from mutation.patches import Broken, Mutant
@@ -15,8 +18,16 @@ SWARM_SEEDS = 2000
 SCENARIO_SEEDS = 400
 
 
+def seeds_of(scenario: str) -> range:
+    """A scenario from `baton-sim shrink` is made for the one seed that it names."""
+    only = re.search(r'^seeds (\d+)$', Path(ROOT, scenario).read_text('utf-8'),
+                     re.M)
+    return (range(int(only[1]), int(only[1]) + 1) if only
+            else range(1, SCENARIO_SEEDS + 1))
+
+
 class Plan(NamedTuple):
-    first_seed: int  # of the swarm; scenarios and sweeps always begin at 1
+    first_seed: int  # of the swarm; scenarios and sweeps have fixed seeds
     seeds_max: int
     seconds: float  # for each search
     # Runs a scenario or sweep even if the swarm has found the mutant.
@@ -92,7 +103,7 @@ class Judge:
                 ('sweep', owner.sweep, '--seed'), range(1, 2), seconds))
         if owner.scenario:
             return self.search(mutant, Space(
-                ('run', owner.scenario, '--seed'), range(1, SCENARIO_SEEDS + 1),
+                ('run', owner.scenario, '--seed'), seeds_of(owner.scenario),
                 seconds))
         return None
 
