@@ -16,6 +16,8 @@ export class Deliveries {
   #position?: Cursor;
   /** A tab whose cursor is before this revision has missed kept messages. */
   #passed = 0;
+  /** The relay hasn't yet sent all that was kept before the hello. */
+  #isResuming = false;
 
   constructor(host: Host) {
     this.#host = host;
@@ -27,6 +29,7 @@ export class Deliveries {
       .flatMap(({ open, cursor }) => (open && cursor) ?? [])
       .sort((a, b) => a.revision - b.revision);
     this.#passed = oldest.revision;
+    this.#isResuming = true;
     return oldest;
   }
 
@@ -82,7 +85,7 @@ export class Deliveries {
   }
 
   /** The position moves without a message. */
-  move({ stream, revision, gap }: Kept): void {
+  move({ stream, revision, gap, current }: Kept): void {
     const cursor = (this.#position = { stream, revision });
     if (gap || !this.#passed) {
       this.#passed = revision;
@@ -90,6 +93,26 @@ export class Deliveries {
     for (const { open, port } of this.#host.pages) {
       if (open) {
         port.postMessage({ cursor, gap });
+      }
+    }
+    if (this.#isResuming && !gap) {
+      this.#reportSkipped(revision);
+    }
+    this.#isResuming &&= !current;
+  }
+
+  /**
+   * The relay skips a message if its sender is the connection's only tab. So a
+   * tab that it has refused may miss one that was sent before this connection.
+   */
+  #reportSkipped(revision: number): void {
+    const tabs = this.#host.pages.filter(({ open }) => open);
+    if (tabs.filter(({ ended }) => !ended).length > 1) {
+      return;
+    }
+    for (const { ended, cursor, port } of tabs) {
+      if (ended && cursor && cursor.revision < revision) {
+        port.postMessage({ gap: true });
       }
     }
   }

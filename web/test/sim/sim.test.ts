@@ -67,6 +67,7 @@ const ROLE_SEEDS: Record<string, number> = {
   "a holder that blocks while it renews is replaced late": 192,
   "a goodbye overtakes a resignation, and lacks its state": 7430270,
   "a sign-out erases a state during its hand-off": 16002650,
+  "a tab misses a message while the relay refuses its name": 17005102,
 };
 const NO_LOCKS_SEEDS: Record<string, number> = {
   "calls hang after the SharedWorker has crashed": 9000004,
