@@ -119,24 +119,17 @@ export class Rooms implements Page {
     }
   }
 
-  /** A room's stored data belong to one user, so join() must know which. */
-  async #user(): Promise<string> {
+  /** A room's stored data belong to one user. Throws if the client is closed. */
+  #knownUser(): string | undefined {
     const { core } = this;
-    await core.startup.identifying;
-    for (;;) {
-      const { state, reason, code } = core.status;
-      const user = core.user || core.store.loginsFor(core.claims)[0]?.user;
-      if (state == "closed") {
-        throw Object.assign(failure(NOT_ALLOWED, reason), { code });
-      }
-      if (core.closed.aborted) {
-        throw errorFrom(core.whyClosed);
-      }
-      if (user) {
-        return user;
-      }
-      await new Promise<void>((go) => this.#waiting.push(go));
+    const { state, reason, code } = core.status;
+    if (state == "closed") {
+      throw Object.assign(failure(NOT_ALLOWED, reason), { code });
     }
+    if (core.closed.aborted) {
+      throw errorFrom(core.whyClosed);
+    }
+    return core.user || core.store.loginsFor(core.claims)[0]?.user;
   }
 
   async join(name: string, options: RoomOptions = {}): Promise<Room> {
@@ -148,7 +141,12 @@ export class Rooms implements Page {
     if (leaving) {
       await leaving;
     }
-    const user = await this.#user();
+    await this.core.startup.identifying;
+    let user: string | undefined;
+    while (!(user = this.#knownUser())) {
+      await new Promise<void>((go) => this.#waiting.push(go));
+    }
+    // Nothing is awaited from here on, so the session can't miss the client's end.
     const session =
       this.sessions.get(name) ?? new RoomSession(this, name, user, options);
     const keys = identityOf(session.tab.options);

@@ -347,6 +347,19 @@ test("signOut() closes the rooms, and counts what waited there", async () => {
   assert.equal(statusOf(room).state, "closed");
 });
 
+test("a join() fails whenever its client closes before its end", async () => {
+  for (let microtasks = 0; microtasks < 6; microtasks++) {
+    const baton = await openTab();
+    const joined = Promise.allSettled([baton.join("board")]);
+    for (let n = 0; n < microtasks; n++) {
+      await Promise.resolve();
+    }
+    void baton.close();
+    await pass(6000, 500);
+    assert.equal((await joined)[0].status, "rejected", `after ${microtasks}`);
+  }
+});
+
 test("offline, only a known user joins, and no other sends for her", async () => {
   relay.up = false;
   let joined: Room | undefined;
