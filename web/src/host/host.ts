@@ -250,7 +250,7 @@ export class Host implements ConnectionOwner {
         if (this.#pages.size == 2) {
           this.postToAll({}); // the first page isn't alone any more
         }
-      } else if (tab.open && tab.session) {
+      } else if (tab.open) {
         this.#greet(tab); // it may have listened to another host meanwhile
       }
     }

@@ -46,7 +46,7 @@ function join(name: string, token?: string) {
     },
   };
   const say = (data: ToHost) => port.onmessage!({ data });
-  const tab = { heard, say, token, frozen: false };
+  const tab = { heard, say, open, token, frozen: false };
   host ??= new Host(["ws://one"], "phone", relay.socket, true);
   host.add(port);
   say({ open });
@@ -433,6 +433,18 @@ test("if a tab closes before it returns a token, another tab is asked", async ()
   second.say({ bye });
   await settle();
   assert.equal(relay.line.last("token")!.token, "c's");
+});
+
+test("a tab that opens again gets the status, also before it has a session", async () => {
+  join("a", "token");
+  await settle();
+  relay.on = (_, frame) => !!frame.open; // the relay's answer is late
+  const late = join("b");
+  await settle();
+  // It was listening to a former host, and answers this one's roll call only now.
+  late.heard.length = 0;
+  late.say({ open: late.open });
+  assert.ok(late.heard.some(({ status }) => status?.state == "online"));
 });
 
 test("gets a new token before the old one expires", async () => {
