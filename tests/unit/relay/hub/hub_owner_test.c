@@ -20,6 +20,7 @@ static struct heard {
     uint32_t wholes;
     uint32_t deliveries; /* to Bob's phone */
     uint32_t answers;
+    uint32_t busy;
     Pb__Status refusal; /* of a tab */
     Pb__CloseCode closed;
 } heard;
@@ -40,6 +41,7 @@ static void hear(struct kit *k, hub_conn c, const Pb__RelayFrame *f)
     heard.deliveries +=
         f->body_case == PB__RELAY_FRAME__BODY_DELIVERY && c == BOBS_PHONE;
     heard.answers += f->re != 0 && f->status == PB__STATUS__OK;
+    heard.busy += f->re != 0 && f->status == PB__STATUS__BUSY;
 }
 
 static void hear_close(struct kit *k, hub_conn c, Pb__CloseCode code,
@@ -53,7 +55,9 @@ static void hear_close(struct kit *k, hub_conn c, Pb__CloseCode code,
 
 static int set_up(void **state)
 {
-    const struct hub_options o = {.connections_max = 16};
+    const struct hub_options o = {.connections_max = 16,
+                                  .messages_per_second = 2000,
+                                  .user_messages_per_second = 2000};
     struct kit *k = say_open(&o);
     k->on_frame = hear;
     k->on_close = hear_close;
@@ -157,6 +161,23 @@ static void his_own_ended_session_only_delays_them(void **state)
     assert_int_equal(heard.answers, 1);
 }
 
+static void messages_beyond_the_buffer_are_refused(void **state)
+{
+    struct kit *k = *state;
+    k->away = true;
+    const hub_conn c =
+        kit_hello(k, &(struct kit_hello){"bob", "pc", "mail", alices_session});
+    Pb__TabSend send = PB__TAB_SEND__INIT;
+    send.tab = 1;
+    send.target = PB__TARGET__TARGET_ALL;
+    for (uint32_t i = 0; i < 1010; i++) {
+        send_frame(k, c, &send);
+    }
+    kit_wait(k, 1);
+    assert_int_equal(heard.busy, 10);
+    assert_int_equal(heard.deliveries, 0);
+}
+
 static void a_named_user_needs_no_cluster(void **state)
 {
     struct kit *k = *state;
@@ -243,6 +264,7 @@ int main(void)
         FLOW(her_name_in_another_namespace_is_another_user),
         FLOW(messages_wait_while_nobody_can_tell),
         FLOW(his_own_ended_session_only_delays_them),
+        FLOW(messages_beyond_the_buffer_are_refused),
         FLOW(a_named_user_needs_no_cluster),
         FLOW(an_id_of_an_unrelated_tab_is_no_change_of_user),
         FLOW(his_connection_survives_her_late_goodbye),
