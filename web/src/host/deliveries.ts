@@ -16,6 +16,8 @@ export class Deliveries {
   #position?: Cursor;
   /** A tab whose cursor is before this revision has missed kept messages. */
   #passed = 0;
+  /** The same, counting only the messages of this connection and stream. */
+  #passedHere = 0;
   /** The relay hasn't yet sent all that was kept before the hello. */
   #isResuming = false;
 
@@ -29,6 +31,7 @@ export class Deliveries {
       .flatMap(({ open, cursor }) => (open && cursor) ?? [])
       .sort((a, b) => a.revision - b.revision);
     this.#passed = oldest.revision;
+    this.#passedHere = 0;
     this.#isResuming = true;
     return oldest;
   }
@@ -55,6 +58,7 @@ export class Deliveries {
   /** Tabs that open from now on don't get the kept message with that revision. */
   pass(revision: number): void {
     this.#passed = Math.max(this.#passed, revision);
+    this.#passedHere = Math.max(this.#passedHere, revision);
   }
 
   /**
@@ -86,9 +90,14 @@ export class Deliveries {
 
   /** The position moves without a message. */
   move({ stream, revision, gap, current }: Kept): void {
+    if (!this.#isResuming && !isSameStream(stream, this.#position?.stream)) {
+      this.#passedHere = 0;
+    }
     const cursor = (this.#position = { stream, revision });
+    // After a gap, the position may go back. But the answers to this device's own
+    // messages may have overtaken the gap.
     if (gap || !this.#passed) {
-      this.#passed = revision;
+      this.#passed = Math.max(revision, this.#passedHere);
     }
     for (const { open, port } of this.#host.pages) {
       if (open) {

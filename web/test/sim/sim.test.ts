@@ -120,6 +120,9 @@ test("bursts, contended updates and cursors break no rule", () =>
 test("a saved write may replace one that a closing page has only sent", () =>
   assertPasses("--bursts", 83));
 
+test("a blocked tab gets a gap if answers have overtaken the relay's gap", () =>
+  assertPasses("--bursts", 17007220));
+
 test("roles break no rule while tabs block and the network goes", () =>
   assertPasses("--roles", "--only", "block,offline", 9, 10, 11, 13));
 
