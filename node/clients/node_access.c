@@ -444,10 +444,11 @@ bool node_access_still(const struct node *n, struct viewer viewer)
 }
 
 /* A series of changes may overtake requests for SERIES_MS. The pause after it
- * is longer than the backoff that those requests have reached by then. */
+ * covers the backoff that those requests have reached by then, and the round
+ * trips of the calls that a distant client has queued behind them. */
 #define SERIES_MS     200u
 #define SERIES_MAX_MS 2000u /* a later change begins a new series */
-#define PAUSE_MS      500u
+#define PAUSE_MS      1000u
 
 void node_access_overtook(struct node *n)
 {
