@@ -494,11 +494,11 @@ export class LocalTabs implements TableOwner, RoleOwner {
       this.#measurePause(reading);
     }
     let due = leadUntil > beganAt ? leadUntil : Infinity;
-    // A term that has lapsed begins again only with the longer lease.
+    // A term begins, or begins again after a lapse, only with the longer lease.
     const isTooShort =
       reading && !reading.wasEvicted && this.#rightMs > reading.own!.rightMs!;
     for (const [key, role] of this.#roles) {
-      const waits = isTooShort && role.hasLapsed;
+      const waits = isTooShort && (role.hasLapsed || !role.holds);
       due = Math.min(due, role.decide(table, waits ? undefined : reading));
       if (table != this.table) {
         return; // the app's code has closed the client

@@ -138,6 +138,9 @@ test("a blocked tab's terms end as soon as a new rival has evicted it", () =>
 test("a task keeps its longer lease while the shorter one is being written", () =>
   assertPasses("--roles", "--slow-apps", 17003344));
 
+test("a tab whose rival has closed begins its terms with the longer lease", () =>
+  assertPasses("--roles", "--slow-apps", 16007893));
+
 test("the kept seeds without Web Locks break no rule", () => {
   const seeds = Object.values(NO_LOCKS_SEEDS);
   assertPasses("--roles", "--no-locks", "--without", "busy-disk", ...seeds);
