@@ -19,7 +19,7 @@ SCENARIO_SEEDS = 400
 
 
 def seeds_of(scenario: str) -> range:
-    """A scenario from `baton-sim shrink` is made for the one seed that it names."""
+    """A scenario from `baton-sim shrink` is made for the seed that it names."""
     only = re.search(r'^seeds (\d+)$', Path(ROOT, scenario).read_text('utf-8'),
                      re.M)
     return (range(int(only[1]), int(only[1]) + 1) if only

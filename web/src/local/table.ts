@@ -234,9 +234,10 @@ export class Table {
     return this.#seen.get(id)!.at + Math.max(...rights) + EVICT_MS - RIGHT_MS;
   }
 
-  /** True for another tab's row whose right is over. */
-  hasExpired(row: Row): boolean {
-    return this.others.includes(row) && this.expiryOf(row) <= performance.now();
+  /** True if another tab hasn't written for longer than a running holder would. */
+  isQuiet({ id }: Row): boolean {
+    const at = this.#seen.get(id)?.at ?? Infinity;
+    return performance.now() > at + 2 * RENEW_MS;
   }
 
   /** Only after expiryOf(). A row that the tab has written since then stays. */

@@ -384,7 +384,7 @@ export class LocalTabs implements TableOwner, RoleOwner {
 
   /** A tab without a user may see each user's holder, and prefers one that runs. */
   receiverOf(key: RoleKey): Candidate | undefined {
-    const running = this.rows.filter((row) => !this.table?.hasExpired(row));
+    const running = this.rows.filter((row) => !this.table?.isQuiet(row));
     return this.holderOf(key, running) ?? this.holderOf(key);
   }
 

@@ -442,7 +442,7 @@ staged("a request passes over another user's silent holder", async (stage) => {
   const ask = () => guest.tabs.request({ role: "database" }, 0);
   const first = (await ask()) as keyof typeof pages;
   pages[first].tab.pause();
-  await stage.pass(3000);
+  await stage.pass(1000);
   assert.equal(await ask(), first == "alice" ? "bob" : "alice");
 });
 
