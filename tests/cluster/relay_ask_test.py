@@ -139,8 +139,10 @@ def pages(lab):
     def agrees(relay):
         seen = by_name(laptop.got('presence')[-1]['devices'])
         told = by_name(relay.ok('/v1/presence', user='alice')['devices'])
+        # An activity doesn't go through the log, so it can arrive before the
+        # entry that makes the tab a candidate, and its device the backup.
         return told == seen and len(seen) == 2 and all(
-            one['activity'] for one in seen.values())
+            one['activity'] and one['epoch'] for one in seen.values())
 
     until('presence is as in the page',
           lambda: laptop.got('presence') and agrees(near))
@@ -159,7 +161,7 @@ def pages(lab):
                                ({'device': 'phone'}, 'phone'),
                                ({'device': 'phone', 'tab': 'one'}, 'phone')):
             answer = ask(relay, data={'n': 1}, **target)[1]
-            equal(target, (answer.get('device'), answer.get('data')),
+            equal((target, answer), (answer.get('device'), answer.get('data')),
                   (device, {'n': 1}))
         answer = ask(relay, to='leader', data_base64=blob)[1]
         equal('bytes', answer['data_base64'], blob)
