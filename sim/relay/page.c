@@ -12,6 +12,7 @@
 #define CONNECT_MS      4000u
 #define SLOW_CONNECT_MS 10000u
 #define PROBE_MS        2000u
+#define SLOW_PROBE_MS   8000u
 #define RETRY_MS        500u
 /* as in web/src/host/path.ts */
 #define LATE_PINGS 5u
@@ -97,6 +98,11 @@ static uint64_t patience_ms(const struct sim_page *p, uint64_t usual_ms)
     return max_u64(usual_ms, 2 * p->rtt_ms);
 }
 
+static uint64_t probe_ms(const struct sim_page *p)
+{
+    return min_u64(patience_ms(p, PROBE_MS), SLOW_PROBE_MS);
+}
+
 static void greet(struct sim_page *p)
 {
     struct user_name token = relay_user_name(p->user);
@@ -169,7 +175,7 @@ static void watch(struct sim_page *p)
         f.update = &update;
         (void)page_ask(p, f);
         p->probed = true;
-        p->watch_ms = now_ms + patience_ms(p, PROBE_MS);
+        p->watch_ms = now_ms + probe_ms(p);
     } else {
         p->timeouts += !p->browser.connected;
         lose(p);
@@ -308,7 +314,7 @@ static void take_frame(struct sim_page *p, const Pb__RelayFrame *f)
         page_state_welcome(p);
         page_view_welcome(p);
     } else if (body == PB__RELAY_FRAME__BODY_PING) {
-        p->quiet_ms = f->ping->next_ms + patience_ms(p, PROBE_MS);
+        p->quiet_ms = f->ping->next_ms + probe_ms(p);
         coverage->page_long_rights +=
             f->ping->right_ms != 0 && f->ping->next_ms > LEADER_PING_MS;
         p->failures = f->ping->echoes > 0 ? 0 : p->failures;

@@ -270,7 +270,8 @@ export class Connection {
   }
 
   get #probe_ms(): number {
-    return Math.max(this.#silences.probe_ms, 2 * this.pace.rtt);
+    const trips_ms = Math.min(2 * this.pace.rtt, limits.SLOW_PROBE_MS);
+    return Math.max(this.#silences.probe_ms, trips_ms);
   }
 
   #authenticate(): void {

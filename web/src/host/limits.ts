@@ -22,6 +22,9 @@ export const SLOW_CONNECT_MS = 20_000;
 /* Deadline for an answer on a connection that may be dead. A slow link gets two
  * round trips instead. */
 export const PROBE_MS = 2_000;
+/* The limit for those two round trips. A longer one more likely shows that the
+ * page was frozen while it measured. */
+export const SLOW_PROBE_MS = 8_000;
 /* With more unsent bytes, the network is slow, so requests wait. */
 export const BUFFER_BYTES = 262_144;
 /* The relay accepts the messages of ten seconds at once. Half of that is kept

@@ -42,6 +42,19 @@ test("a device leaves a relay without a cluster, past a silent one", async () =>
   assertWorks();
 });
 
+for (const frozen_ms of [5_000, 20_000, 60_000]) {
+  test(`a freeze of ${frozen_ms} ms doesn't pass for a slow link`, async () => {
+    const ping = { seq: 1, echoes: 0, right_ms: 0, next_ms: 10_000 };
+    relays[0].line.say({ ping: { ...ping, rtt_ms: frozen_ms } });
+    await pass(1);
+    relays[0].silent = true;
+    relays[0].on = () => true;
+    await pass(29_000, 100);
+    assert.equal(relays[1].lines.length, 1);
+    assertWorks();
+  });
+}
+
 test("if no relay has the cluster, a device tries each one once", async () => {
   for (const relay of relays) {
     relay.on = (line, { hello }) => {
