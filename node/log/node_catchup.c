@@ -5,6 +5,8 @@
 /* Limit for log entries or rows in one frame. */
 #define PART_BYTES (1u << 20)
 #define PIN_MS     60000u
+/* Waiting appends are merged up to this many entries. */
+#define MERGED_ENTRIES_MAX 4096u
 /* A receiver is silent while it loads the rows, so its stream may be closed.
  * Until it's back, the rows stay: then the next attempt finds it done. */
 #define LOAD_MS 10000u
@@ -91,6 +93,27 @@ static bool in_memory(const struct node *n, const struct raft_message *m)
     return m->entries_n == 0 || entries_chain(n->entries, m->index, &chain);
 }
 
+/* Adds `m` to the last waiting append if it continues that one, and its entries
+ * come from the same place. Raft's window is wider than the queue, so many
+ * small appends would otherwise be lost, and make the peer reject the rest. */
+static bool merge_append(const struct node *n, struct catchup *c,
+                         const struct raft_message *m)
+{
+    if (c->n < 2) {
+        return false; /* the disk is reading for the first one */
+    }
+    struct raft_message *last = &c->queue[(c->head + c->n - 1) % CATCHUP_QUEUE];
+    if (last->term != m->term || last->index + last->entries_n != m->index ||
+        last->entries_n + m->entries_n > MERGED_ENTRIES_MAX ||
+        in_memory(n, last) != in_memory(n, m)) {
+        return false;
+    }
+    last->entries_n += m->entries_n;
+    last->commit = m->commit;
+    last->quiet = last->quiet && m->quiet;
+    return true;
+}
+
 void node_send_append(struct node *n, const struct raft_message *m)
 {
     struct catchup *c = node_catchup(n, m->to);
@@ -103,7 +126,7 @@ void node_send_append(struct node *n, const struct raft_message *m)
     }
     /* Queue it after earlier reads to keep the order. If the queue is full, the
      * message is lost, and Raft repeats it. */
-    if (c->n == CATCHUP_QUEUE) {
+    if (merge_append(n, c, m) || c->n == CATCHUP_QUEUE) {
         return;
     }
     c->queue[(c->head + c->n) % CATCHUP_QUEUE] = *m;
