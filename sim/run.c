@@ -370,6 +370,30 @@ static bool await_steady_leaders(struct sim_world *w)
     return w->failure.verdict == SIM_PASS;
 }
 
+/* Waits until no write or message is left. Simulated nodes keep so few dedup
+ * records that all may give way within a slow round trip. The writes on that
+ * link are then refused as late, and need another round trip. */
+static bool await_delivery(struct sim_world *w, uint64_t promised_us)
+{
+    const uint64_t trip_us = lasting_slowest_trip_us(w);
+    uint64_t until_us = promised_us;
+    uint64_t trip_end_us = w->now_us + trip_us;
+    uint64_t revision = oracle_committed(w); /* when that trip began */
+    while (!relay_world_delivered(w->relays, w->now_us >= until_us)) {
+        if (w->now_us >= until_us || !go_on(w, 100 * SIM_MS)) {
+            return false;
+        }
+        if (w->now_us >= trip_end_us) {
+            until_us += lasting_dedups_lost(w, revision) ? trip_us : 0;
+            trip_end_us = w->now_us + trip_us;
+            revision = oracle_committed(w);
+        }
+    }
+    w->coverage.excused_write_displaced +=
+        w->now_us >= promised_us + 100 * SIM_MS;
+    return true;
+}
+
 /* L12, while faults last. The load runs for the first part of the promised
  * time, because a crawling node would catch up without it. */
 static bool await_progress(struct sim_world *w)
@@ -385,10 +409,8 @@ static bool await_progress(struct sim_world *w)
         goes = left > 0 && go_on(w, 100 * SIM_MS);
     }
     w->load_off = true;
-    while (goes && !relay_world_delivered(w->relays, w->now_us >= until)) {
-        goes = w->now_us < until && go_on(w, 100 * SIM_MS);
-    }
-    goes = goes && await_told(w) && await_pages(w) && await_steady_leaders(w);
+    goes = goes && await_delivery(w, until) && await_told(w) &&
+           await_pages(w) && await_steady_leaders(w);
     w->load_off = false;
     w->coverage.progress_judged += goes;
     return goes;

@@ -1,5 +1,6 @@
 #include "sim/chaos/lasting.h"
 
+#include "session/shared/layout.h"
 #include "sim/relay/page.h"
 #include "sim/rules/oracle.h"
 #include "sim/scenario/scenario.h"
@@ -195,7 +196,7 @@ void lasting_break(struct sim_world *w, int64_t core)
     }
 }
 
-uint64_t lasting_detours_us(const struct sim_world *w)
+uint64_t lasting_slowest_trip_us(const struct sim_world *w)
 {
     uint64_t slowest_us = 0;
     for (uint32_t a = 1; a < SIM_HOSTS_END; a++) {
@@ -207,7 +208,19 @@ uint64_t lasting_detours_us(const struct sim_world *w)
             }
         }
     }
+    return slowest_us;
+}
+
+bool lasting_dedups_lost(struct sim_world *w, uint64_t revision)
+{
+    const struct sim_node *leader = sim_world_leader(w);
+    return leader != NULL &&
+           node_registry(leader->real)->shared.dedups_horizon > revision;
+}
+
+uint64_t lasting_detours_us(const struct sim_world *w)
+{
     /* A page's waiting messages are kept one after the other. */
     return (max_u64(w->options.relays_n, 2) - 2) * FURTHER_RELAY_US +
-           PAGE_WAITING_MAX * slowest_us;
+           PAGE_WAITING_MAX * lasting_slowest_trip_us(w);
 }

@@ -55,6 +55,7 @@ void relay_route_abort(struct relay_route *r)
     if (r->stream != NULL) {
         sim_net_drop_unsent(r->process->world->net, r->stream, 0);
     }
+    r->in_transit = r->stream != NULL && r->stream->queued[0] > 0;
     process_close(r->process, &r->stream);
     r->waits = false;
     r->due_ms = r->process->now_ms;

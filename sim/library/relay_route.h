@@ -20,7 +20,10 @@ struct relay_route {
     struct sim_process *process;
     struct sim_stream *stream; /* kept alive; NULL: none */
     bool waits;                /* for an answer */
-    char text[768];            /* the request, as sim/relay/relay_http.h says */
+    /* The last request was given up while it was in the network, so it may
+     * still arrive, and look new. */
+    bool in_transit;
+    char text[2048]; /* the request, as sim/relay/relay_http.h says */
     uint64_t sent_ms;
     uint64_t due_ms;        /* its timeout, or the time of the next request */
     uint32_t timeouts_n;    /* since the last frame */

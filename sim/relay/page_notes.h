@@ -18,6 +18,7 @@ struct page_note {
     uint32_t next; /* the author's next note of this kind; 0: none */
     uint64_t made_us;
     bool acknowledged;
+    bool held;         /* see page_oracle_held() */
     uint64_t revision; /* in the first answer or copy; 0: unknown */
     /* for each page, the author that got the message there */
     uint32_t heard_by[SIM_PAGES_MAX];

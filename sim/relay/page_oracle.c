@@ -305,6 +305,10 @@ static void check_applied(struct page_oracle *o, uint32_t note,
         if (later->key == n->key && later->acknowledged &&
             later->revision < revision &&
             !disaster_separates(o->world, later->revision, revision)) {
+            if (n->held) {
+                o->world->coverage.excused_write_held++;
+                break;
+            }
             sim_world_fail(o->world, SIM_UNSAFE, "P2",
                            "write %u of %s to k%u of %s has revision %llu, so "
                            "it undid that writer's later write %u, which was "
@@ -324,6 +328,11 @@ static void check_applied(struct page_oracle *o, uint32_t note,
                        (unsigned long long)n->revision,
                        (unsigned long long)revision);
     }
+}
+
+void page_oracle_held(struct page_oracle *o, uint32_t note)
+{
+    o->notes[note].held = true;
 }
 
 void page_oracle_acknowledged(struct page_oracle *o, uint32_t note,

@@ -68,6 +68,11 @@ static void ask_lead(struct server *s)
     relay_route_ask(r, TIMEOUT_MS);
 }
 
+static bool numbers_writes(const struct server *s)
+{
+    return s->process.number == 0;
+}
+
 /* A note's number is also its id, and its place in the writer's order. */
 static void make_note(struct server *s)
 {
@@ -85,7 +90,7 @@ static void make_note(struct server *s)
     s->note = page_oracle_note(oracle_of(s), &s->author, kind,
                                kind == NOTE_WRITE ? key : 0);
     char order[64] = "";
-    if (s->process.number == 0) {
+    if (numbers_writes(s)) {
         (void)snprintf(order, sizeof order,
                        ",\"writer\":\"w%u\",\"sequence\":%u", s->author.id,
                        s->note);
@@ -98,6 +103,10 @@ static void make_note(struct server *s)
 
 static void ask_data(struct server *s)
 {
+    if (s->note != 0 && s->data.in_transit && !numbers_writes(s)) {
+        page_oracle_held(oracle_of(s), s->note);
+    }
+    s->data.in_transit = false;
     if (s->note == 0 && process_has_load(&s->process)) {
         make_note(s);
     }

@@ -254,6 +254,8 @@
     X(excused_waiter_away)                                                     \
     X(excused_waiter_overtaken)                                                \
     X(excused_session_erased)                                                  \
+    X(excused_write_held)                                                      \
+    X(excused_write_displaced)                                                 \
     X(excused_stalled_disk)                                                    \
     X(excused_claim_ended_lease)                                               \
     X(progress_saves)                                                          \
