@@ -626,8 +626,8 @@ static void receive_events(struct cluster *c, struct slice slice)
 
 /* --- mail ----------------------------------------------------------------- */
 
-/* Reports to the hub which links to other relays have opened or failed. Returns
- * true if there were any. */
+/* Reports to the hub which links to other relays have opened or failed, and
+ * which relays can be dialled now. Returns true if there were any. */
 static bool pass_link_changes(struct cluster *c, uint64_t now_ms)
 {
     bool any = false;
@@ -636,6 +636,11 @@ static bool pass_link_changes(struct cluster *c, uint64_t now_ms)
            backplane_next_change(c->o.backplane, &change)) {
         any = true;
         hub_link_changed(c->o.hub, change.lease, change.open, now_ms);
+    }
+    uint64_t lease = 0;
+    while (c->discovery != NULL && discovery_next_new(c->discovery, &lease)) {
+        any = true;
+        hub_relay_found(c->o.hub, lease, now_ms);
     }
     return any;
 }

@@ -24,6 +24,7 @@
 struct known_relay {
     uint64_t session;
     uint64_t lease;
+    bool is_new;   /* discovery_next_new() hasn't reported it yet */
     bool detached; /* the relay has left, so its lease is void */
     bool stops;    /* it has announced that it stops */
 };
@@ -118,8 +119,8 @@ static void add_relay(struct discovery *d, uint64_t session, uint64_t lease,
         d->known = more;
         d->known_max = max;
     }
-    d->known[d->known_n++] =
-        (struct known_relay){.session = session, .lease = lease};
+    d->known[d->known_n++] = (struct known_relay){
+        .session = session, .lease = lease, .is_new = true};
     backplane_peer(d->backplane, lease,
                    strcmp(address, REDIS_ADDRESS) == 0 ? "" : address);
     if (d->stops) {
@@ -187,6 +188,18 @@ static void take_watch(struct discovery *d, const struct baton_event *e,
     default:
         break;
     }
+}
+
+bool discovery_next_new(struct discovery *d, uint64_t *out_lease)
+{
+    for (uint32_t i = 0; i < d->known_n; i++) {
+        if (d->known[i].is_new) {
+            d->known[i].is_new = false;
+            *out_lease = d->known[i].lease;
+            return true;
+        }
+    }
+    return false;
 }
 
 bool discovery_mail(struct discovery *d, const Pb__RelayMail *mail)

@@ -30,6 +30,9 @@ void discovery_close(struct discovery *d);
 /* True: the event was for this module only. `m` is its message, or NULL. */
 bool discovery_event(struct discovery *d, const struct baton_event *e,
                      const ProtobufCMessage *m);
+/* Gets the lease of a relay whose address has become known. Earlier mail to it
+ * was dropped. False: no further one. */
+bool discovery_next_new(struct discovery *d, uint64_t *out_lease);
 /* True: the mail was for this module. */
 bool discovery_mail(struct discovery *d, const Pb__RelayMail *mail);
 /* Tells the other relays that this one stops. */

@@ -297,6 +297,12 @@ void hub_link_changed(struct hub *h, uint64_t lease, bool open, uint64_t now_ms)
     }
 }
 
+void hub_relay_found(struct hub *h, uint64_t lease, uint64_t now_ms)
+{
+    h->now_ms = now_ms;
+    hub_presence_resend(h, lease);
+}
+
 /* 0 is an unknown id. */
 static bool ids_differ(uint64_t a, uint64_t b)
 {

@@ -111,6 +111,9 @@ void hub_mail_waits(struct hub *h);
  * waiting mail is lost. */
 void hub_link_changed(struct hub *h, uint64_t lease, bool open,
                       uint64_t now_ms);
+/* Reports that the relay with this lease has got an address. Its tabs may have
+ * appeared earlier, and mail to it was dropped until now. */
+void hub_relay_found(struct hub *h, uint64_t lease, uint64_t now_ms);
 /* Takes a mail that another relay has sent. */
 void hub_mail(struct hub *h, const Pb__RelayMail *mail, uint64_t now_ms);
 

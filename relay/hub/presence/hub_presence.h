@@ -19,7 +19,7 @@
  *
  * 3. Mail can be lost, and a relay can join the group late. So relays send all
  * that they know when they begin to serve a group, when another relay appears
- * in it, and when a link opens.
+ * in it, when they learn that relay's address, and when a link opens.
  *
  * 4. The group cache (group_cache.h) merges both sources, and records which
  * fields of which devices have changed. It also notices that a freeze is over
