@@ -516,13 +516,13 @@ static void send_early_copy(struct hub *h, const struct write_queue *w,
     copy.previous = previous;
     copy.after = max_u64(job->after, w->confirmed);
     copy.since = job->since;
-    /* The sender's later messages can only be kept after every revision that is
-     * known now, unless they have been in flight with this message. A receiver
-     * that has one from `later_from` on knows that this copy may be overtaken.
-     */
+    /* A receiver that has a message from `later_from` on knows that this copy
+     * may be overtaken. The sender's later messages go through another
+     * connection, and so after the last proof that it used this one
+     * (hub_order.h). Or they have been in flight with this message. */
     const uint64_t known = w->lost_answers && job->sent_revision != 0
-                               ? job->sent_revision
-                               : group_revision(w->group->cached);
+                               ? min_u64(job->sent_revision, w->order.since)
+                               : w->order.since;
     const uint64_t last_kept =
         copy.after == UINT64_MAX ? w->confirmed : copy.after;
     copy.later_from = max_u64(last_kept, known) + 1;
@@ -531,6 +531,16 @@ static void send_early_copy(struct hub *h, const struct write_queue *w,
     if (previous != 0 || copy.after != UINT64_MAX) {
         copy.message = (Pb__KeptMessage *)(uintptr_t)unpack_job(h, job);
         hub_copies_send(h, w->group, &copy);
+    }
+}
+
+/* With a newer proof that the sender is still here, the next offer of the
+ * copies may reach more receivers. */
+static void refresh_since(struct hub *h, const struct write_queue *w)
+{
+    const uint64_t revision = group_revision(w->group->cached);
+    if (w->conn != NULL && w->order.since < revision) {
+        hub_order_request_echo(h, w->conn, revision);
     }
 }
 
@@ -548,6 +558,7 @@ static void copy_waiting_messages(struct hub *h, struct write_queue *w,
         }
         if (!job->copied && w->copy_again_ms == 0) {
             w->copy_again_ms = h->now_ms + COPIES_AGAIN_MS;
+            refresh_since(h, w);
         }
         if (again || !job->copied) {
             send_early_copy(h, w, job, previous);
