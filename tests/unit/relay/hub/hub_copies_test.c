@@ -424,6 +424,38 @@ static void copies_go_to_other_relays(void **state)
                   "mail to 7 about acme/alice: copy of 2 behind 1\n");
 }
 
+/* Returns `later_from` of the last copy in the mail. */
+static uint64_t mailed_later_from(struct kit *k)
+{
+    uint64_t later_from = 0;
+    uint64_t lease = 0;
+    const Pb__RelayMail *mail = NULL;
+    while (hub_next_mail(k->hub, &lease, &mail)) {
+        if (mail->mail_case == PB__RELAY_MAIL__MAIL_COPY) {
+            later_from = mail->copy->later_from;
+        }
+        hub_mailed(k->hub, BATON_OK);
+    }
+    assert_int_not_equal(later_from, 0);
+    return later_from;
+}
+
+/* A relay that was paused learns of new revisions before it reads an old frame.
+ * The sender may have used them for later messages through another relay. */
+static void a_copy_claims_only_revisions_that_its_sender_outlasted(void **state)
+{
+    struct kit *k = *state;
+    kit_answer_pings(k, false);
+    const uint64_t unproved = kit_open_elsewhere(k, "alice", "tablet", "app");
+    kit_wait(k, 100);
+    kit_answer_pings(k, true);
+    k->shelf->refusal = BATON_NO_QUORUM;
+    send_to(k, 1, "tablet");
+    assert_true(mailed_later_from(k) <= unproved);
+    kit_wait(k, 3000);
+    assert_true(mailed_later_from(k) > unproved);
+}
+
 struct mailed_copy {
     uint64_t from;
     uint64_t id;
@@ -617,6 +649,7 @@ int main(void)
         TEST(a_waiting_message_ends_with_its_term),
         TEST(a_message_without_a_copy_ends_with_its_term),
         TEST(copies_go_to_other_relays),
+        TEST(a_copy_claims_only_revisions_that_its_sender_outlasted),
         TEST(mailed_copies_count_only_in_order),
         TEST(an_unnumbered_copy_follows_no_later_message),
         TEST(a_possible_repeat_of_an_unread_message_is_withheld),
