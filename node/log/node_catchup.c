@@ -177,8 +177,10 @@ void node_catchup_read(struct node *n, const struct store_event *event)
     }
     c->reading = false;
     const struct raft_message *m = &c->queue[c->head];
+    /* The log may have been trimmed during the read. */
     bool stale = m->term != raft_term_now(n->raft) || event->gone ||
-                 event->records_n == 0 || event->records[0].index != c->next;
+                 c->next < raft_first(n->raft) || event->records_n == 0 ||
+                 event->records[0].index != c->next;
     if (stale) {
         node_catchup_reset(n, c->node);
         return;
