@@ -147,4 +147,9 @@ void subject_draw(uint64_t seed, struct sim_options *out)
         draw_backdrop(&r, out);
     }
     feature_draw_options(out);
+    /* Tiny buffers shorten the appends. A slow link must still carry more than
+     * the load, or a new node could never catch up. */
+    if (out->buffers_n > 0 && out->delay_max_us > 10 * SIM_MS) {
+        out->inflight_max = (uint32_t)max_u64(out->inflight_max, 128);
+    }
 }
