@@ -93,11 +93,16 @@ static const struct shared_record *valid_dedup(const struct registry *r,
     return s != 0 && record_at(r, s)->born > forgotten ? record_at(r, s) : NULL;
 }
 
-/* Answers that the write was applied before, with that revision. */
-static void order_repeat(struct apply *a, uint64_t revision)
+void order_repeat(struct apply *a, uint64_t revision)
 {
     a->out->reply.id = revision;
     a->out->reply.detail = 1;
+}
+
+void order_supersede(struct apply *a, uint64_t sequence)
+{
+    apply_refuse(a, BATON_CONFLICT, REASON_SUPERSEDED,
+                 (int64_t)min_u64(sequence, INT64_MAX));
 }
 
 static bool refuse_late(struct apply *a)
@@ -117,8 +122,7 @@ static bool admit_numbered(struct apply *a, const Pb__WriteOrder *order,
                            const struct dedup_record *dedup)
 {
     if (order->sequence < dedup->sequence) {
-        apply_refuse(a, BATON_CONFLICT, REASON_SUPERSEDED,
-                     (int64_t)min_u64(dedup->sequence, INT64_MAX));
+        order_supersede(a, dedup->sequence);
         return false;
     }
     if (order->sequence == dedup->sequence && dedup->applied) {

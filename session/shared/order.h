@@ -44,4 +44,9 @@ void order_forget(struct apply *a, const struct shared_place *p);
 /* The same for all groups of a namespace, by one dedup record. */
 void order_forget_namespace(struct apply *a, struct bytes name);
 
+/* Answers that the write was applied before, with that revision. */
+void order_repeat(struct apply *a, uint64_t revision);
+/* Refuses a write whose writer has reached this higher sequence. */
+void order_supersede(struct apply *a, uint64_t sequence);
+
 #endif

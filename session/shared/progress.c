@@ -6,12 +6,15 @@
 #include "proto/codec.h"
 #include "session/partition/partitions.h"
 #include "session/shared/change.h"
+#include "session/shared/layout.h"
 #include "session/shared/order.h"
 #include "session/shared/shared.h"
 #include "session/table/find.h"
 
 #define KEY_PREFIX  ".baton/saved/"
 #define LEFT_PREFIX "left:"
+/* A saved version has its sequence. */
+#define COMMAND_VERSION_SAVED_ORDER 12
 
 /* Where a scope's progress is. All texts end with a NUL. */
 struct progress_key {
@@ -167,9 +170,35 @@ static void put_key(struct apply *a, struct progress_key *k, char *writer,
     put.value = c->state;
     put.erase = c->state.len == 0;
     put.order = c->sequence != 0 ? &order : NULL;
+    put.base_revision =
+        a->version >= COMMAND_VERSION_SAVED_ORDER ? c->sequence : 0;
     Pb__Command command = PB__COMMAND__INIT;
     command.put_key = &put;
     shared_put(a, &command);
+}
+
+/* All zero: none is known. */
+struct last_save {
+    uint64_t sequence;
+    uint64_t revision;
+};
+
+/* Finds the last numbered save of the term that `c` belongs to. An epoch is the
+ * revision of its grant, so any later version is from that term. */
+static struct last_save last_save_of(const struct apply *a,
+                                     const struct progress_key *k,
+                                     const Pb__SaveState *c)
+{
+    const struct registry *r = a->r;
+    const pool_index data = group_data_named(r, k->namespace_name, k->group);
+    const pool_index s =
+        data == 0 ? 0 : item_find_key(r, data, codec_text(k->key));
+    if (s == 0 || item_at(r, s)->revision <= c->epoch ||
+        item_at(r, s)->expired || a->version < COMMAND_VERSION_SAVED_ORDER) {
+        return (struct last_save){0};
+    }
+    return (struct last_save){item_facts(item_at(r, s)).base,
+                              item_at(r, s)->revision};
 }
 
 void progress_save(struct apply *a, struct scope_ref ref,
@@ -180,7 +209,14 @@ void progress_save(struct apply *a, struct scope_ref ref,
         apply_refuse(a, BATON_INVALID, REASON_SAVED_SCOPE, 0);
         return;
     }
-    put_key(a, &k, k.numbering, c);
+    const struct last_save last = last_save_of(a, &k, c);
+    if (c->sequence == 0 || c->sequence > last.sequence) {
+        put_key(a, &k, k.numbering, c);
+    } else if (c->sequence == last.sequence) {
+        order_repeat(a, last.revision);
+    } else {
+        order_supersede(a, last.sequence);
+    }
 }
 
 bool progress_is_repeat(const struct apply *a, struct scope_ref ref,
@@ -190,6 +226,9 @@ bool progress_is_repeat(const struct apply *a, struct scope_ref ref,
     struct shared_place p;
     if (c->sequence == 0 || !key_of(a->r, ref, &k)) {
         return false;
+    }
+    if (c->sequence == last_save_of(a, &k, c).sequence) {
+        return true;
     }
     place_find(a->r, k.namespace_name, k.group, &p);
     Pb__WriteOrder order = PB__WRITE_ORDER__INIT;

@@ -11,7 +11,9 @@
  *
  * A holder that got no state from its predecessor reads that key as its state,
  * so clients need no second way. The key's writer names the last partition:
- * progress of another numbering doesn't count.
+ * progress of another numbering doesn't count. In place of a base revision, a
+ * version has its save's sequence. So a delayed save can't undo a later one,
+ * even after a busy cluster has dropped the term's dedup record.
  *
  * Without saved progress, the key may have a left state: the last state of a
  * holder with stop_ms that had no successor, or that held a partition. Its

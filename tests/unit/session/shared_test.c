@@ -626,6 +626,61 @@ static void test_late_writes_outlast_their_dedups(void **state)
     kit_fini(&k);
 }
 
+/* The state has `sequence` bytes, or none with `erase`. */
+static const struct reply *save(struct kit *k, uint64_t sequence, bool erase)
+{
+    struct kit_path p;
+    Pb__Command c = PB__COMMAND__INIT;
+    Pb__SaveState m = PB__SAVE_STATE__INIT;
+    kit_path(&p, "acme/jobs");
+    m.scope = &p.path;
+    m.epoch = kit_epoch(k, "acme/jobs");
+    m.sequence = sequence;
+    m.state = codec_binary((struct bytes){filler, erase ? 0 : sequence});
+    c.op_case = PB__COMMAND__OP_SAVE_STATE;
+    c.save_state = &m;
+    return kit_client(k, 1, &c);
+}
+
+static void displace_dedups(struct kit *k, uint32_t dedups_n)
+{
+    for (uint32_t i = 0; i < dedups_n; i++) {
+        char group[32];
+        (void)snprintf(group, sizeof group, "acme/%u", i);
+        const struct reply *r = post_in_order(k, group, k->index, k->index);
+        assert_int_equal(r->status, BATON_OK);
+    }
+}
+
+static void test_saves_stay_in_order_without_their_dedups(void **state)
+{
+    (void)state;
+    struct kit k;
+    struct kit_rows rows = {.rows = NULL};
+    const uint32_t dedups_n = 32;
+    begin(&k, dedups_n * 8192);
+    const uint64_t first = kit_session(&k, 1, "acme/jobs/a/one", 0);
+    const uint64_t revision = save(&k, 4, false)->id;
+    displace_dedups(&k, dedups_n);
+    restart(&k, &rows);
+    const struct reply *r = save(&k, 3, false);
+    assert_int_equal(r->reason, REASON_SUPERSEDED);
+    assert_int_equal(r->detail, 4);
+    assert_int_equal(save(&k, 4, false)->id, revision);
+
+    assert_int_equal(save(&k, 6, true)->status, BATON_OK);
+    displace_dedups(&k, dedups_n);
+    assert_int_equal(save(&k, 5, false)->reason, REASON_SUPERSEDED);
+
+    /* The next term counts from the beginning. */
+    (void)kit_session(&k, 1, "acme/jobs/b/one", 0);
+    assert_int_equal(kit_close(&k, 1, first, 1)->status, BATON_OK);
+    r = save(&k, 1, false);
+    assert_int_equal(r->status, BATON_OK);
+    assert_int_equal(r->detail, 0);
+    kit_fini(&k);
+}
+
 static void test_admissions_have_their_own_limit(void **state)
 {
     (void)state;
@@ -688,6 +743,7 @@ int main(void)
         cmocka_unit_test(test_large_values_ask_for_checkpoints),
         cmocka_unit_test(test_gaps_outlast_their_tombstones),
         cmocka_unit_test(test_late_writes_outlast_their_dedups),
+        cmocka_unit_test(test_saves_stay_in_order_without_their_dedups),
         cmocka_unit_test(test_sessions_are_due_first),
         cmocka_unit_test(test_forget_in_parts),
         cmocka_unit_test(test_forget_while_clients_return),
