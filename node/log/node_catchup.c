@@ -6,7 +6,7 @@
 #define PART_BYTES (1u << 20)
 #define PIN_MS     60000u
 /* Waiting appends are merged up to this many entries. */
-#define MERGED_ENTRIES_MAX 4096u
+#define MERGED_ENTRIES_MAX 1024u
 /* A receiver is silent while it loads the rows, so its stream may be closed.
  * Until it's back, the rows stay: then the next attempt finds it done. */
 #define LOAD_MS 10000u
