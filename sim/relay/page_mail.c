@@ -157,7 +157,7 @@ static void take_delivery(struct sim_page *p, const Pb__Delivery *d)
     p->process.world->coverage.page_messages++;
     p->process.world->coverage.page_room_messages += relay_is_room(p->user);
     p->process.world->coverage.page_messages_early += d->keep != 0;
-    page_oracle_message(page_oracle_of(p), p, note);
+    page_oracle_message(page_oracle_of(p), p, note, d);
 }
 
 static void take_cursor(struct sim_page *p, const Pb__Kept *kept)

@@ -418,14 +418,34 @@ void page_oracle_map(struct page_oracle *o, const struct sim_page *p)
 
 /* --- P3, P4: messages and activity ---------------------------------------- */
 
+/* The exception of promise 56. An old library's own message has no receiver
+ * until a second tab opens, which may then get it after a later message. */
+static bool is_before_receiver(const struct page_oracle *o,
+                               const struct sim_page *p,
+                               const struct page_note *n, const Pb__Delivery *d)
+{
+    const struct browser *b = &p->browser;
+    bool all_later = p->old && n->by.id == p->author.id && d->n_tabs > 0;
+    for (size_t i = 0; all_later && i < d->n_tabs; i++) {
+        const uint64_t age_ms = b->now_ms - b->tabs[d->tabs[i] - 1].opened_ms;
+        all_later = age_ms * SIM_MS < o->world->now_us - n->made_us;
+    }
+    return all_later;
+}
+
 void page_oracle_message(struct page_oracle *o, const struct sim_page *p,
-                         uint32_t note)
+                         uint32_t note, const Pb__Delivery *d)
 {
     const uint32_t page = p->process.number;
     struct page_note *n = &o->notes[note];
     for (uint32_t at = note; at != 0 && !is_before_forget(o, n);
          at = o->notes[at].next) {
-        if (o->notes[at].heard_by[page] == p->author.id) {
+        if (o->notes[at].heard_by[page] != p->author.id) {
+            continue;
+        }
+        if (at != note && is_before_receiver(o, p, n, d)) {
+            o->world->coverage.excused_message_before_tab++;
+        } else {
             sim_world_fail(o->world, SIM_UNSAFE, "P3",
                            "p%u gets message %u of %s after that sender's "
                            "message %u",

@@ -8,6 +8,7 @@
 #ifndef SIM_RELAY_PAGE_ORACLE_H
 #define SIM_RELAY_PAGE_ORACLE_H
 
+#include "baton/v1/relay.pb-c.h"
 #include "proto/codec.h"
 #include "sim/world/world.h"
 
@@ -98,7 +99,7 @@ uint32_t page_oracle_key(const struct page_oracle *o, uint32_t note);
 void page_oracle_map(struct page_oracle *o, const struct sim_page *p);
 /* P3: the page hands a kept message to its app. */
 void page_oracle_message(struct page_oracle *o, const struct sim_page *p,
-                         uint32_t note);
+                         uint32_t note, const Pb__Delivery *d);
 /* P4: the page shows `note` as a device's activity, after `before`. */
 void page_oracle_activity(struct page_oracle *o, const struct sim_page *p,
                           uint32_t before, uint32_t note);

@@ -256,6 +256,7 @@
     X(excused_session_erased)                                                  \
     X(excused_write_held)                                                      \
     X(excused_write_displaced)                                                 \
+    X(excused_message_before_tab)                                              \
     X(excused_stalled_disk)                                                    \
     X(excused_claim_ended_lease)                                               \
     X(progress_saves)                                                          \
