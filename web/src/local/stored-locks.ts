@@ -3,7 +3,10 @@
  *
  * Each held lock is a key. Transactions run in one order for all tabs, so a query
  * shows all locks at one instant. Nothing releases the locks of a crashed tab. So a
- * key begins with the time of its last refresh, and expires. */
+ * key begins with the time of its last refresh, and expires.
+ *
+ * Each transaction delays those of all other tabs. So calls that come together,
+ * such as the write of a row and the next query, share one transaction. */
 import { randomName } from "../bytes.js";
 import { Database } from "../storage/database.js";
 import { readHint, writeHint } from "../storage/local.js";
@@ -46,8 +49,12 @@ export class StoredLocks implements Locks {
   #keys: Key[] = [];
   /** The ids of this page's lost locks, while storage still has their keys. */
   #lost = new Set<string>();
-  /** Keys that the hint names as released. The next transaction deletes them. */
+  /** Released and broken locks. The next transaction deletes their keys. */
+  readonly #obsolete: Key[] = [];
+  /** The same for the keys that the hint names as released. */
   #released: Key[] = [];
+  /** A transaction that is about to begin. */
+  #next?: Promise<void>;
   /** When this page first saw each expired key, by its text and performance.now(). */
   #expiredAt = new Map<string, number>();
   #timer?: ReturnType<typeof setTimeout>;
@@ -67,7 +74,8 @@ export class StoredLocks implements Locks {
     granted: () => unknown,
   ): Promise<unknown> {
     if (steal) {
-      await this.#transact(this.#keys.filter((key) => key[2] == name));
+      this.#obsolete.push(...this.#keys.filter((key) => key[2] == name));
+      await this.#transact();
       return granted();
     }
     signal?.throwIfAborted();
@@ -111,17 +119,35 @@ export class StoredLocks implements Locks {
   #release(lock: Lock): void {
     this.#waiting.delete(lock);
     if (this.#held.delete(lock.id) && lock.key) {
+      this.#obsolete.push(lock.key);
       if (lock.mode == "exclusive") {
         const ids = [...releasedIds(), lock.id];
         writeHint(RELEASED_HINT, ids.slice(-RELEASED_MAX));
+        this.#deleteObsolete();
+      } else {
+        // No tab waits for a shared lock, and a transaction often follows anyway.
+        setTimeout(() => this.#deleteObsolete());
       }
-      // If this fails, the key expires, or a rival evicts it.
-      this.#transact([lock.key]).catch(() => undefined);
     }
   }
 
+  #deleteObsolete(): void {
+    if (this.#obsolete.length) {
+      // If this fails, the keys expire, or a rival evicts them.
+      this.#transact().catch(() => undefined);
+    }
+  }
+
+  /** Resolves after a transaction that began after this call. */
+  #transact(): Promise<void> {
+    return (this.#next ??= Promise.resolve().then(() => {
+      this.#next = undefined;
+      return this.#update(this.#obsolete.splice(0));
+    }));
+  }
+
   /** Deletes those keys, stores this page's new locks, and reads all keys. */
-  async #transact(deleted: Key[] = []): Promise<void> {
+  async #update(deleted: Key[]): Promise<void> {
     const expired = this.#keys.filter(
       (key) => performance.now() >= this.#endOfGrace(key),
     );

@@ -37,6 +37,22 @@ for (const [name, [end, ms, state]] of Object.entries(ENDS)) {
 }
 
 staged(
+  "without Web Locks, a crowd on a slow disk replaces a closed leader in time",
+  async (stage) => {
+    stage.hasLocks = false;
+    Object.assign(stage.browser.disk, { commitMs: 25 });
+    await stage.candidates(...Array.from({ length: 12 }, () => HIDDEN));
+    await stage.pass(10_000);
+    for (let i = 0; i < 3; i++) {
+      leaders(stage)[0].tab.close();
+      await stage.pass(3000);
+      assert.equal(leaders(stage).length, 1);
+    }
+  },
+  5,
+);
+
+staged(
   "without Web Locks, only a crashed tab's locks expire",
   async (stage) => {
     stage.hasLocks = false;
