@@ -77,6 +77,8 @@ const NO_LOCKS_SEEDS: Record<string, number> = {
   "a tab freezes while it creates the database of locks": 14001410,
   "a request goes to another user's crashed holder": 17002491,
   "a successor waits for a lost state after an eviction": 16003943,
+  "a tab freezes for good while it creates the database of locks": 17009472,
+  "a takeover is late because many tabs share a slow disk": 17007449,
 };
 
 function simulate(...words: (string | number)[]) {

@@ -176,6 +176,12 @@ function lockDatabaseIsBlocked({ client }: Role): boolean {
   );
 }
 
+/** No election is possible, and the app has got an error that says so. */
+const isReportedVacancy = (role: Role): boolean =>
+  !role.election &&
+  lockDatabaseIsBlocked(role) &&
+  role.client.reports.some(({ text }) => text.includes("page's locks"));
+
 /**
  * Checks during all faults that each local role gets a holder in time. If no
  * election is possible, the app must get an error instead.
@@ -202,7 +208,7 @@ export function watchVacancies({ history, scheduler }: World): void {
       let deadline = Math.max(since, blockedAt.get(role) ?? 0) + VACANT_MS;
       if (lockDatabaseIsBlocked(role)) {
         blockedAt.set(role, scheduler.now);
-        if (client.reports.some(({ text }) => text.includes("page's locks"))) {
+        if (isReportedVacancy(role)) {
           history.reportedVacancies.add(role);
           continue;
         }
@@ -247,7 +253,9 @@ export function* checkHolders({ history }: World): Violations {
       holders.find(({ term }) => term.epoch == role.shownEpoch) ??
       holders.at(-1);
     const details = `${role.client.name}, for ${role.scope}`;
-    if (role.contends && !holder) {
+    if (role.contends && !holder && isReportedVacancy(role)) {
+      history.reportedVacancies.add(role);
+    } else if (role.contends && !holder) {
       yield ["holders: no tab leads", details];
     } else if (role.shownEpoch != (holder?.term.epoch ?? 0)) {
       yield ["holders: a tab shows a wrong holder", details];
