@@ -103,6 +103,11 @@ export async function openTab(options: Options = {}): Promise<Baton> {
   return tab;
 }
 
+/** Joins the open tabs' host, for a test that plays a tab itself. */
+export function addPort(port: HostPort): void {
+  host!.add(port);
+}
+
 export async function say(...frames: Outgoing[]): Promise<void> {
   relay.line.say(...frames);
   await settle();

@@ -1,17 +1,23 @@
 /* Gives the relay's messages to the host's tabs. The connection has one position
  * in the kept messages, and each tab has its own. A tab that opens behind the
  * connection's position has missed messages, and gets a gap. */
+import { userOf } from "../rooms/names.js";
 import {
   isSameStream,
+  TARGET_ALL,
+  TARGET_TAB,
+  TARGET_USER,
   type Cursor,
   type Delivery,
   type Kept,
 } from "../wire/wire.js";
 import type { Host } from "./host.js";
-import type { HostTab } from "./protocol.js";
+import { OwnMessages, type Expected } from "./own-messages.js";
+import type { Envelope, HostTab, ToHost } from "./protocol.js";
 
 export class Deliveries {
   readonly #host: Host;
+  readonly #own = new OwnMessages();
   /** The relay's last position, for tabs that have none. */
   #position?: Cursor;
   /** A tab whose cursor is before this revision has missed kept messages. */
@@ -20,6 +26,8 @@ export class Deliveries {
   #passedHere = 0;
   /** The relay hasn't yet sent all that was kept before the hello. */
   #isResuming = false;
+  /** The relay has reported a gap, which reaches up to its next position. */
+  #isInGap = false;
 
   constructor(host: Host) {
     this.#host = host;
@@ -40,8 +48,8 @@ export class Deliveries {
     this.#position = undefined;
   }
 
-  /** The tab is about to open with this cursor. */
-  admit(tab: HostTab, cursor?: Cursor): void {
+  /** The tab is about to open. */
+  admit(tab: HostTab, { cursor, sent }: ToHost): void {
     const position = this.#position;
     tab.cursor = cursor ?? position;
     if (!cursor) {
@@ -49,9 +57,15 @@ export class Deliveries {
     } else if (this.#host.connection.isOpen && !tab.open) {
       if (position?.stream && !isSameStream(cursor.stream, position.stream)) {
         tab.port.postMessage({ cursor: position, gap: true });
-      } else if (cursor.revision < this.#passed) {
+      } else if (
+        cursor.revision < this.#passed ||
+        this.#own.hasEarlierAfter(cursor)
+      ) {
         tab.port.postMessage({ gap: true });
       }
+    }
+    if (cursor && sent) {
+      this.#own.noteEarlier({ stream: cursor.stream, revision: sent });
     }
   }
 
@@ -59,6 +73,19 @@ export class Deliveries {
   pass(revision: number): void {
     this.#passed = Math.max(this.#passed, revision);
     this.#passedHere = Math.max(this.#passedHere, revision);
+  }
+
+  /** The cluster has kept a tab's message, of which the other tabs got no copy. */
+  expect(from: HostTab, send: Envelope, revision: number): void {
+    const { id = 0, target, device, name } = send;
+    const own = this.#host.device;
+    const address = target == TARGET_USER ? userOf(own) : own;
+    if (target == TARGET_ALL || (device || address) == address) {
+      const to = target == TARGET_TAB ? name : undefined;
+      this.pass(revision);
+      this.#own.expect({ id, revision, from, to });
+      this.#reportSkipped();
+    }
   }
 
   /**
@@ -74,6 +101,11 @@ export class Deliveries {
     if (revision) {
       this.pass(revision);
       this.#position = { stream: this.#position?.stream, revision };
+      this.#isInGap = false;
+      if (delivery.device == this.#host.device) {
+        this.#own.noteDelivery(delivery.id);
+      }
+      this.#reportSkipped();
     }
     for (const { number, open, port } of this.#host.pages) {
       const moves = open && revision;
@@ -96,25 +128,40 @@ export class Deliveries {
     const cursor = (this.#position = { stream, revision });
     // After a gap, the position may go back. But the answers to this device's own
     // messages may have overtaken the gap.
-    if (gap || !this.#passed) {
+    if (gap || this.#isInGap || !this.#passed) {
       this.#passed = Math.max(revision, this.#passedHere);
     }
+    this.#isInGap = gap && !current;
+    this.#reportSkipped();
     for (const { open, port } of this.#host.pages) {
       if (open) {
         port.postMessage({ cursor, gap });
       }
     }
     if (this.#isResuming && !gap) {
-      this.#reportSkipped(revision);
+      this.#reportToRefused(revision);
     }
     this.#isResuming &&= !current;
+  }
+
+  /** Comes before the tabs' cursors move, so that a crash can't lose the gap. */
+  #reportSkipped(): void {
+    const skipped = this.#own.takeSkipped(this.#position?.revision ?? 0);
+    for (const tab of skipped.length ? this.#host.pages : []) {
+      const { open, cursor, name, port } = tab;
+      const misses = ({ revision, from, to = name }: Expected) =>
+        from != tab && to == name && (cursor?.revision ?? 0) < revision;
+      if (open && skipped.some(misses)) {
+        port.postMessage({ gap: true });
+      }
+    }
   }
 
   /**
    * The relay skips a message if its sender is the connection's only tab. So a
    * tab that it has refused may miss one that was sent before this connection.
    */
-  #reportSkipped(revision: number): void {
+  #reportToRefused(revision: number): void {
     const tabs = this.#host.pages.filter(({ open }) => open);
     if (tabs.filter(({ ended }) => !ended).length > 1) {
       return;

@@ -237,13 +237,13 @@ export class Host implements ConnectionOwner {
   }
 
   #open(tab: HostTab, message: ToHost): void {
-    const { open, cursor, activity, takesChanges } = message;
+    const { open, activity, takesChanges } = message;
     const { slot, name, secret, session } = open!;
     if (slot && !session && takesChanges && this.#waitingOpens.defers(tab)) {
       return;
     }
     if (!slot) {
-      this.#deliveries.admit(tab, cursor);
+      this.#deliveries.admit(tab, message);
       this.#activity.onOpen(activity);
       if (!tab.name) {
         this.#local.catchUp(tab);
@@ -401,6 +401,8 @@ export class Host implements ConnectionOwner {
     }
     if (send && this.#local.settle(tab, send)) {
       this.#deliveries.pass(sent?.revision ?? 0);
+    } else if (send && sent?.revision) {
+      this.#deliveries.expect(tab, send, sent.revision);
     }
     const { target, device = "" } = send ?? {};
     if (

@@ -108,6 +108,8 @@ export interface ToHost {
   open?: TabOpen;
   /** With `open`: the tab's position in the kept messages. */
   cursor?: Cursor;
+  /** With `open`: the revision of the last kept message that the tab has sent. */
+  sent?: number;
   /** With `open`: the device's activity, as the tab last knew it. */
   activity?: KnownActivity;
   /**

@@ -110,6 +110,11 @@ export class SendQueue {
     return this.#waiting.filter(({ caller }) => caller).length;
   }
 
+  /** The revision of the last kept message that the relay has confirmed. */
+  get revision(): number {
+    return this.#revision;
+  }
+
   get #all(): Outgoing[] {
     return [...this.#sent, ...this.#waiting];
   }

@@ -164,7 +164,10 @@ export abstract class Session implements Owner {
   protected abstract load(): Promise<void>;
   protected abstract claimsChanged(): void;
   /** A host needs these, so that the tab misses nothing. */
-  protected abstract get resumption(): Pick<ToHost, "cursor" | "activity">;
+  protected abstract get resumption(): Pick<
+    ToHost,
+    "cursor" | "sent" | "activity"
+  >;
   /** The tab has a session on a new connection, or a new session. */
   protected abstract restore(): void;
   /** Repeats the requests that wait, so that they are sent or refused. */

@@ -207,7 +207,12 @@ export class Tab extends Session implements Core {
   }
 
   protected get resumption() {
-    return { cursor: this.#messages.inbox.cursor, activity: this.#activity };
+    const { inbox, queue } = this.#messages;
+    return {
+      cursor: inbox.cursor,
+      sent: queue.revision,
+      activity: this.#activity,
+    };
   }
 
   /**
