@@ -77,13 +77,13 @@ export class Deliveries {
 
   /** The cluster has kept a tab's message, of which the other tabs got no copy. */
   expect(from: HostTab, send: Envelope, revision: number): void {
-    const { id = 0, target, device, name } = send;
+    const { target, device, name } = send;
     const own = this.#host.device;
     const address = target == TARGET_USER ? userOf(own) : own;
     if (target == TARGET_ALL || (device || address) == address) {
       const to = target == TARGET_TAB ? name : undefined;
       this.pass(revision);
-      this.#own.expect({ id, revision, from, to });
+      this.#own.expect({ revision, from, to });
       this.#reportSkipped();
     }
   }
@@ -102,9 +102,7 @@ export class Deliveries {
       this.pass(revision);
       this.#position = { stream: this.#position?.stream, revision };
       this.#isInGap = false;
-      if (delivery.device == this.#host.device) {
-        this.#own.noteDelivery(delivery.id);
-      }
+      this.#own.noteDelivery(revision);
       this.#reportSkipped();
     }
     for (const { number, open, port } of this.#host.pages) {

@@ -9,7 +9,6 @@ import type { HostTab } from "./protocol.js";
 
 /** A confirmed message that the host's tabs can get only through the relay. */
 export interface Expected {
-  id: number;
   revision: number;
   from: HostTab;
   /** The name of its only receiver. */
@@ -18,8 +17,8 @@ export interface Expected {
 
 export class OwnMessages {
   #expected: Expected[] = [];
-  /** The ids of the last deliveries, which may overtake their confirmations. */
-  readonly #delivered = new Set<number>();
+  /** The revisions of the last deliveries, which may overtake their confirmations. */
+  readonly #delivered: number[] = [];
   /** The last message that a tab had sent before it opened. */
   #lastEarlier?: Cursor;
 
@@ -41,9 +40,9 @@ export class OwnMessages {
     this.#expected.push(message);
   }
 
-  noteDelivery(id: number): void {
-    if (this.#delivered.add(id).size > HELD_MAX) {
-      this.#delivered.delete(this.#delivered.values().next().value!);
+  noteDelivery(revision: number): void {
+    if (this.#delivered.push(revision) > 2 * HELD_MAX) {
+      this.#delivered.splice(0, HELD_MAX);
     }
   }
 
@@ -53,6 +52,6 @@ export class OwnMessages {
     this.#expected = this.#expected.filter(
       ({ revision }) => revision > position,
     );
-    return due.filter(({ id }) => !this.#delivered.has(id));
+    return due.filter(({ revision }) => !this.#delivered.includes(revision));
   }
 }
