@@ -191,15 +191,19 @@ export class Replica {
 
   /**
    * Moves an unsent write and its page's later ones behind those with these ids
-   * that were made before the clock went back. Returns the moved writes.
+   * that were made before it. Returns the moved writes.
    */
   moveBehind(write: Write, ids: number[], wall_ms: number): Write[] {
     const queue = this.queueOf(write.key);
     const rest = queue.filter(({ order }) => order >= write.order);
     const own = rest.filter(({ page }) => page == write.page);
+    // A time in the future is from before the clock went back.
+    const isBeforeClockSet = ({ madeAt }: Write) => madeAt! > wall_ms;
+    const isEarlier = (one: Write) =>
+      isBeforeClockSet(one) ||
+      (!isBeforeClockSet(write) && one.madeAt! < write.madeAt!);
     const isAhead = rest.some(
-      (one) =>
-        !own.includes(one) && ids.includes(one.id) && one.madeAt! > wall_ms,
+      (one) => !own.includes(one) && ids.includes(one.id) && isEarlier(one),
     );
     if (!isAhead || own.some(({ state }) => state != "unsent")) {
       return [];
