@@ -304,6 +304,14 @@ export class LocalClient implements Baton {
     this.#tabs.broadcast({ map } satisfies Notice);
   }
 
+  announceCommit(number: number): void {
+    this.#tabs.post({ stores: number });
+  }
+
+  expectMap(number: number): void {
+    this.#state?.expect(number);
+  }
+
   confirmTerms(): Promise<void> | undefined {
     return this.#tabs.confirmTerms();
   }

@@ -106,4 +106,6 @@ export interface Post {
   goodbye?: string[];
   mail?: Mail;
   broadcast?: unknown;
+  /** The sender is about to store the version of state() with this number. */
+  stores?: number;
 }

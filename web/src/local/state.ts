@@ -9,6 +9,7 @@ import { Steps } from "../state/steps.js";
 import { steady } from "../state/time.js";
 import type { View } from "../state/view.js";
 import { NOT_ALLOWED, STALE_EPOCH } from "../wire/wire.js";
+import { STATE_WAIT_MS } from "./protocol.js";
 import type { Numbered, Register } from "./register.js";
 import { currentOf, withVersion, type StoredVersion } from "./versions.js";
 
@@ -21,6 +22,8 @@ interface Owner {
   failed(error: unknown): void;
   /** Passes a new version to learn() of the other tabs. */
   announce(map: StoredMap): void;
+  /** Passes the number of the next version to expect() of the other tabs. */
+  announceCommit(number: number): void;
   /** See LocalTabs. */
   confirmTerms(): Promise<void> | undefined;
 }
@@ -121,6 +124,15 @@ export class LocalState implements Source {
     }
   }
 
+  /** A commit goes on if its tab crashes or freezes, but no announcement follows. */
+  expect(number: number): void {
+    setTimeout(() => {
+      if (!this.refusal && (this.#register.known?.number ?? 0) < number) {
+        this.refresh().catch((error) => this.#owner.failed(error));
+      }
+    }, STATE_WAIT_MS);
+  }
+
   #show(): void {
     const { entries } = this.replica.map;
     const versions = this.#isErased ? [] : (this.#register.known?.value ?? []);
@@ -191,7 +203,13 @@ export class LocalState implements Source {
           ends.set(call, () => call.reject(error));
         }
       }
-      return versions == stored ? undefined : versions;
+      if (versions == stored) {
+        return undefined;
+      }
+      if (this.#register.isDurable) {
+        this.#owner.announceCommit(this.#register.known!.number + 1);
+      }
+      return versions;
     };
     try {
       await this.#register.change(applyAll, () =>

@@ -79,6 +79,8 @@ export interface LocalOwner {
   handler?(): Handler | undefined;
   /** Gets the values of the other tabs' broadcast(). */
   hear?(value: never): void;
+  /** Another tab is about to store the version of state() with this number. */
+  expectMap?(number: number): void;
 }
 
 /**
@@ -538,7 +540,7 @@ export class LocalTabs implements TableOwner, RoleOwner {
   }
 
   receive(
-    { terms, erases, goodbye, mail, broadcast }: Post,
+    { terms, erases, goodbye, mail, broadcast, stores }: Post,
     from: string,
   ): void {
     if (erases) {
@@ -556,6 +558,8 @@ export class LocalTabs implements TableOwner, RoleOwner {
       this.#mailbox.receive(mail, from);
     } else if (broadcast && this.isAlone) {
       this.owner.hear?.(broadcast as never);
+    } else if (stores) {
+      this.owner.expectMap?.(stores);
     }
   }
 

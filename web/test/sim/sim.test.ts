@@ -80,6 +80,7 @@ const NO_LOCKS_SEEDS: Record<string, number> = {
   "a tab freezes for good while it creates the database of locks": 17009472,
   "a takeover is late because many tabs share a slow disk": 17007449,
   "a resumed tab's write goes first while the clock is behind": 18001995,
+  "tabs miss the local write of a tab that crashes during its commit": 18004991,
 };
 
 function simulate(...words: (string | number)[]) {
