@@ -75,6 +75,8 @@ export class History {
   readonly signOuts: Call[] = [];
   /** Roles that stayed vacant, and whose app was told why. */
   readonly reportedVacancies = new Set<Role>();
+  /** Roles that stayed vacant during the longer lease of a paused tab's claim. */
+  readonly waitsForClaims = new Set<Role>();
   /** Writes that passed a later one, whose app was told. */
   readonly reportedReorderings = new Set<Write>();
   readonly failures: Failure[] = [];

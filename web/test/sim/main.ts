@@ -89,6 +89,7 @@ function countsOf({
   roleTerms,
   roleRequests,
   reportedVacancies,
+  waitsForClaims,
   reportedReorderings,
 }: History): Record<string, number> {
   return {
@@ -112,6 +113,7 @@ function countsOf({
         .length,
       "longer leases": roleTerms.filter(({ leaseMs }) => leaseMs).length,
       "reported vacancies": reportedVacancies.size,
+      "waits for longer claims": waitsForClaims.size,
       "handled requests": roleRequests.filter(({ handledBy }) => handledBy)
         .length,
     }),

@@ -1,4 +1,5 @@
 /* The terms of named and local roles (guarantees 103 to 106, and 108). */
+import type { Entry } from "../../../src/local/protocol.js";
 import type { Tab } from "../browser/tab.js";
 import { seconds } from "../history.js";
 import {
@@ -154,6 +155,30 @@ function extraLeaseMs(role: Role): number {
   return Math.max(0, ...extras);
 }
 
+/**
+ * The same for a rival that has claimed the role, and was paused before its term
+ * began. Only its row in the Web Locks shows that lease, and only an earlier pause
+ * justifies it.
+ */
+function extraClaimMs(role: Role): number {
+  const tabs = rivalsOf(role)
+    .map(({ client }) => client.page)
+    .filter(
+      ({ tab, openedAt }) => tab.state == "paused" && tab.resumedAt > openedAt,
+    )
+    .map(({ tab }) => tab.name);
+  const { held = [] } = role.client.page.tab.browser.locks.snapshot();
+  const key =
+    `${role.name == DEVICE_ROLE ? "device" : "user"}/${role.name}` as const;
+  const extras = held
+    .filter(({ clientId }) => tabs.includes(clientId!))
+    .flatMap(({ name }) => / row \S+ \d+ 0 1 (.*)/.exec(name!)?.[1] ?? [])
+    .map((text) => JSON.parse(text) as Entry)
+    .filter(({ roles }) => roles[key]?.claims && !roles[key].epoch)
+    .map(({ rightMs = RIGHT_MS }) => rightMs - RIGHT_MS);
+  return Math.max(0, ...extras);
+}
+
 /** A tab may have a longer lease only after it has been paused for most of one. */
 export function noteRight(record: RoleTerm, rightMs: number): void {
   const { tab, world, openedAt } = record.client.page;
@@ -189,6 +214,7 @@ const isReportedVacancy = (role: Role): boolean =>
 export function watchVacancies({ history, scheduler }: World): void {
   const heldAt = new Map<Role, number>();
   const blockedAt = new Map<Role, number>();
+  const claimDeadlines = new Map<Role, number>();
   const poll = () => {
     for (const role of history.roles) {
       const { client, scope, contendsSince } = role;
@@ -197,6 +223,7 @@ export function watchVacancies({ history, scheduler }: World): void {
       }
       if (role.holderAt()) {
         heldAt.set(role, scheduler.now);
+        claimDeadlines.delete(role);
         continue;
       }
       const since = Math.max(
@@ -214,7 +241,17 @@ export function watchVacancies({ history, scheduler }: World): void {
         }
         deadline = since + STALL_MS + VACANT_MS;
       }
-      if (scheduler.now > deadline + extraLeaseMs(role)) {
+      const claimDeadline = Math.max(
+        claimDeadlines.get(role) ?? 0,
+        deadline + extraClaimMs(role),
+      );
+      claimDeadlines.set(role, claimDeadline);
+      if (scheduler.now <= deadline + extraLeaseMs(role)) {
+        continue;
+      }
+      if (scheduler.now <= claimDeadline) {
+        history.waitsForClaims.add(role);
+      } else {
         history.fail(
           "holders: a local role stays vacant",
           `${client.name} has waited for ${scope} since ${seconds(since)}`,
