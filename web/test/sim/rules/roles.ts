@@ -241,15 +241,14 @@ export function watchVacancies({ history, scheduler }: World): void {
         }
         deadline = since + STALL_MS + VACANT_MS;
       }
-      const claimDeadline = Math.max(
-        claimDeadlines.get(role) ?? 0,
-        deadline + extraClaimMs(role),
-      );
-      claimDeadlines.set(role, claimDeadline);
+      const claimMs = extraClaimMs(role);
+      if (claimMs) {
+        claimDeadlines.set(role, deadline + claimMs);
+      }
       if (scheduler.now <= deadline + extraLeaseMs(role)) {
         continue;
       }
-      if (scheduler.now <= claimDeadline) {
+      if (scheduler.now <= (claimDeadlines.get(role) ?? 0)) {
         history.waitsForClaims.add(role);
       } else {
         history.fail(
