@@ -81,6 +81,7 @@ const NO_LOCKS_SEEDS: Record<string, number> = {
   "a takeover is late because many tabs share a slow disk": 17007449,
   "a resumed tab's write goes first while the clock is behind": 18001995,
   "tabs miss the local write of a tab that crashes during its commit": 18004991,
+  "an update follows a later write at renamed relays, and is reported": 18008942,
 };
 
 function simulate(...words: (string | number)[]) {

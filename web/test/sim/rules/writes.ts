@@ -60,15 +60,24 @@ function isReported(
 /**
  * A page that has never reached its new relays can't tell which stored data
  * belongs to their cluster. Its write may then pass a later one, which the app
- * must learn from `conflict` (guarantee 64).
+ * must learn from `conflict` (guarantee 64). An update() that was computed again
+ * from the later value is no conflict, so an `error` that names the key counts.
  */
 function isReportedAfterRenaming(write: Write, later: Write): boolean {
+  const versionOf = ({ client, value }: Write) =>
+    client.group.data.versions.find((one) => valueOf(one.value) == value)!;
+  const isRedone =
+    write.call.name.endsWith("update") &&
+    versionOf(write).based_on == versionOf(later).revision;
+  const tells = (text: string) =>
+    text == later.value ||
+    (isRedone && text.includes(`${write.key}" waits for other relays`));
   const hostsOf = ({ client }: Write) =>
     client.page.relays.split(",").map((url) => new URL(url).host);
   return (
     write.client.firstOnlineAt > write.call.at &&
     !hostsOf(write).some((host) => hostsOf(later).includes(host)) &&
-    later.client.reports.some(({ text }) => text == later.value)
+    later.client.reports.some(({ text }) => tells(text))
   );
 }
 
