@@ -146,8 +146,8 @@ test("a task keeps its longer lease while the shorter one is being written", () 
 test("a tab whose rival has closed begins its terms with the longer lease", () =>
   assertPasses("--roles", "--slow-apps", 16007893));
 
-test("a role waits for the longer lease of a tab that blocks while it claims", () =>
-  assertPasses("--roles", "--slow-apps", 18008342));
+test("a role waits for the longer lease of a tab that blocks while it writes it", () =>
+  assertPasses("--roles", "--slow-apps", 18008342, 18012876));
 
 test("the kept seeds without Web Locks break no rule", () => {
   const seeds = Object.values(NO_LOCKS_SEEDS);

@@ -156,9 +156,9 @@ function extraLeaseMs(role: Role): number {
 }
 
 /**
- * The same for a rival that has claimed the role, and was paused before its term
- * began. Only its row in the Web Locks shows that lease, and only an earlier pause
- * justifies it.
+ * The same for a rival that has claimed or renewed the role, and was paused before
+ * it could use the new lease. Only its row in the Web Locks shows that lease, and
+ * only an earlier pause justifies it.
  */
 function extraClaimMs(role: Role): number {
   const tabs = rivalsOf(role)
@@ -174,7 +174,7 @@ function extraClaimMs(role: Role): number {
     .filter(({ clientId }) => tabs.includes(clientId!))
     .flatMap(({ name }) => / row \S+ \d+ 0 1 (.*)/.exec(name!)?.[1] ?? [])
     .map((text) => JSON.parse(text) as Entry)
-    .filter(({ roles }) => roles[key]?.claims && !roles[key].epoch)
+    .filter(({ roles }) => roles[key]?.claims)
     .map(({ rightMs = RIGHT_MS }) => rightMs - RIGHT_MS);
   return Math.max(0, ...extras);
 }
