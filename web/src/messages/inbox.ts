@@ -101,6 +101,7 @@ export class Inbox {
   async load(): Promise<void> {
     this.#loadedAt = performance.now();
     const found = await this.#checkpoints.load().catch(() => {
+      this.#loadedAt = -Infinity; // even a quick start needs #checkStart()
       this.#reportGap();
       return [];
     });
@@ -191,10 +192,16 @@ export class Inbox {
     }
   }
 
-  /** The tab found no cursor, but another tab may have stored one since. */
+  /**
+   * The tab found no cursor, but another tab may have stored one since. Or storage
+   * has failed, and the gap for that doesn't cover the messages since then.
+   */
   async #checkStart(start: Cursor): Promise<void> {
-    const [best] = await new Checkpoints(this.#core).load().catch(() => []);
-    if (best?.stream && best.revision < start.revision) {
+    const mayBeBehind = await new Checkpoints(this.#core).load().then(
+      ([best]) => best?.stream && best.revision < start.revision,
+      () => true,
+    );
+    if (mayBeBehind) {
       this.addGap();
     }
   }

@@ -128,6 +128,9 @@ test("a saved write may replace one that a closing page has only sent", () =>
 test("a blocked tab gets a gap if answers have overtaken the relay's gap", () =>
   assertPasses("--bursts", 17007220));
 
+test("a page that can't read its cursor gets a gap when it connects later", () =>
+  assertPasses("--bursts", 18015250));
+
 test("roles break no rule while tabs block and the network goes", () =>
   assertPasses("--roles", "--only", "block,offline", 9, 10, 11, 13));
 
