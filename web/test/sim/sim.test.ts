@@ -82,6 +82,7 @@ const NO_LOCKS_SEEDS: Record<string, number> = {
   "a resumed tab's write goes first while the clock is behind": 18001995,
   "tabs miss the local write of a tab that crashes during its commit": 18004991,
   "an update follows a later write at renamed relays, and is reported": 18008942,
+  "a longer lease outlasts its killed browser": 18020916,
 };
 
 function simulate(...words: (string | number)[]) {

@@ -74,6 +74,10 @@ export class Browser {
   }
 
   kill(): void {
+    // Locks in IndexedDB outlast the browser, and so do the tabs' leases.
+    if (this.lacksLocks) {
+      this.tabs.forEach((tab) => tab.prepareHalt());
+    }
     this.killedAt.push(this.scheduler.now);
     [...this.tabs, ...this.workers].forEach((realm) => realm.end());
     for (const { transactions } of this.disk.databases.values()) {

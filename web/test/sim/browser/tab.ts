@@ -92,10 +92,15 @@ export class Tab extends Realm {
     this.#leave(events, () => this.end());
   }
 
-  crash(): void {
+  /** The page is about to end without an event. */
+  prepareHalt(): void {
     if (this.state == "running" && this.beforePause) {
       this.execute(this.beforePause);
     }
+  }
+
+  crash(): void {
+    this.prepareHalt();
     this.haltedAt.push(this.scheduler.now);
     this.end();
     this.browser.workers
