@@ -77,6 +77,8 @@ export class History {
   readonly reportedVacancies = new Set<Role>();
   /** Roles that stayed vacant during the longer lease of a paused tab's claim. */
   readonly waitsForClaims = new Set<Role>();
+  /** Terms whose state was lost, because their tab crashed just after their end. */
+  readonly crashedHandOffs = new Set<RoleTerm>();
   /** Writes that passed a later one, whose app was told. */
   readonly reportedReorderings = new Set<Write>();
   readonly failures: Failure[] = [];

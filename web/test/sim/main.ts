@@ -90,6 +90,7 @@ function countsOf({
   roleRequests,
   reportedVacancies,
   waitsForClaims,
+  crashedHandOffs,
   reportedReorderings,
 }: History): Record<string, number> {
   return {
@@ -108,6 +109,7 @@ function countsOf({
     ...(options.roles && {
       "terms of roles": roleTerms.length,
       "passed states": roleTerms.filter(({ got }) => got).length,
+      "states lost in a crash": crashedHandOffs.size,
       "finished tasks": roleTerms.filter(({ task }) => task == "done").length,
       "interrupted tasks": roleTerms.filter(({ task }) => task == "lost")
         .length,

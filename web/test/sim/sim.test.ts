@@ -153,6 +153,9 @@ test("a tab whose rival has closed begins its terms with the longer lease", () =
 test("a role waits for the longer lease of a tab that blocks while it writes it", () =>
   assertPasses("--roles", "--slow-apps", 18008342, 18012876));
 
+test("a tab that crashes just after resign() owes no state", () =>
+  assertPasses("--roles", "--slow-apps", 18024333));
+
 test("the kept seeds without Web Locks break no rule", () => {
   const seeds = Object.values(NO_LOCKS_SEEDS);
   assertPasses("--roles", "--no-locks", "--without", "busy-disk", ...seeds);

@@ -36,6 +36,12 @@ function mayForgetEpoch({ client, at }: RoleTerm): boolean {
   return clockSetAt.length > 0 && killedAt.some((time) => time >= at);
 }
 
+/** The goodbye may end with the tab, or with the worker in its process. */
+function crashesAtEnd({ client, endedAt }: RoleTerm): boolean {
+  const { tab } = client.page;
+  return tab.haltedAt.includes(tab.endedAt) && tab.endedAt < endedAt + NEWS_MS;
+}
+
 function owesState(
   former: RoleTerm,
   { role, term, client }: RoleTerm,
@@ -50,12 +56,8 @@ function owesState(
           (at) => Math.abs(at - former.endedAt) < NEWS_MS,
         ),
     );
-    // A tab that crashes in the task that ends its term sends nothing more.
-    const hasCrashed =
-      from.endedAt == former.endedAt && from.haltedAt.includes(from.endedAt);
     return (
       former.orderly &&
-      !hasCrashed &&
       !mayLoseHost &&
       role.election.epochs.get(term.epoch) == former.term.epoch
     );
@@ -110,7 +112,11 @@ export function checkRoleBegins({ history }: World, next: RoleTerm): void {
     usersOf(last).every((user) => user == role.user) &&
     owesState(last, next)
   ) {
-    fail("hand-off: the state is lost after an orderly end");
+    if (crashesAtEnd(last)) {
+      history.crashedHandOffs.add(last);
+    } else {
+      fail("hand-off: the state is lost after an orderly end");
+    }
   }
 }
 
