@@ -79,6 +79,8 @@ export class History {
   readonly waitsForClaims = new Set<Role>();
   /** Terms whose state was lost, because their tab crashed just after their end. */
   readonly crashedHandOffs = new Set<RoleTerm>();
+  /** The serials of messages with `latest` that were sent and shown twice. */
+  readonly repeatedLatest = new Set<number>();
   /** Writes that passed a later one, whose app was told. */
   readonly reportedReorderings = new Set<Write>();
   readonly failures: Failure[] = [];

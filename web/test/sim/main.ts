@@ -91,6 +91,7 @@ function countsOf({
   reportedVacancies,
   waitsForClaims,
   crashedHandOffs,
+  repeatedLatest,
   reportedReorderings,
 }: History): Record<string, number> {
   return {
@@ -102,6 +103,7 @@ function countsOf({
     terms: terms.length,
     "reported reorderings": reportedReorderings.size,
     ...(options.bursts && {
+      "repeats with latest": repeatedLatest.size,
       "confirmed appends": appends.filter(
         ({ call }) => call.outcome == "resolved",
       ).length,

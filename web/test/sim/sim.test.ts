@@ -132,6 +132,9 @@ test("a blocked tab gets a gap if answers have overtaken the relay's gap", () =>
 test("a page that can't read its cursor gets a gap when it connects later", () =>
   assertPasses("--bursts", 18015250));
 
+test("a message with `latest` may come twice after a broken connection", () =>
+  assertPasses("--bursts", 18025756));
+
 test("roles break no rule while tabs block and the network goes", () =>
   assertPasses("--roles", "--only", "block,offline", 9, 10, 11, 13));
 

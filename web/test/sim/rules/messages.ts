@@ -188,7 +188,18 @@ function* checkKind({ history }: World, sends: Send[]): Violations {
     ({ page }) => page.judged,
   )) {
     const got = heard.flatMap(({ value }) => serials.get(String(value)) ?? []);
-    if (got.some((serial, at) => serial <= got[at - 1])) {
+    // After a broken connection, the sender repeats its last message.
+    const attempts = (serial: number) =>
+      arrived.filter(({ data }) => serials.get(valueOf(data)) == serial).length;
+    const isRepeat = (serial: number, at: number) =>
+      serial == got[at - 1] &&
+      got.filter((one) => one == serial).length <= attempts(serial);
+    got
+      .filter(isRepeat)
+      .forEach((serial) => history.repeatedLatest.add(serial));
+    if (
+      got.some((serial, at) => serial <= got[at - 1] && !isRepeat(serial, at))
+    ) {
       yield [
         "latest: one comes after a newer one",
         `at ${name}, up to ${describe(call)}`,
