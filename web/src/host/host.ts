@@ -254,6 +254,10 @@ export class Host implements ConnectionOwner {
         this.#greet(tab); // it may have listened to another host meanwhile
       }
     }
+    if (tab.open && tab.name != name) {
+      // The relay has refused the former name, but may have accepted a repeat.
+      this.connection.send({ leave: { tab: tab.number } });
+    }
     Object.assign(tab, {
       name,
       slot,

@@ -156,6 +156,9 @@ test("a tab whose rival has closed begins its terms with the longer lease", () =
 test("a role waits for the longer lease of a tab that blocks while it writes it", () =>
   assertPasses("--roles", "--slow-apps", 18008342, 18012876));
 
+test("a tab takes a new name although a repeat of its old one was accepted", () =>
+  assertPasses("--roles", "--slow-apps", 18027897));
+
 test("a tab that crashes just after resign() owes no state", () =>
   assertPasses("--roles", "--slow-apps", 18024333));
 
