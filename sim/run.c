@@ -384,7 +384,7 @@ static bool await_delivery(struct sim_world *w, uint64_t promised_us)
             return false;
         }
         if (w->now_us >= trip_end_us) {
-            until_us += lasting_dedups_lost(w, revision) ? trip_us : 0;
+            until_us += sim_world_dedups_horizon(w) > revision ? trip_us : 0;
             trip_end_us = w->now_us + trip_us;
             revision = oracle_committed(w);
         }

@@ -1,6 +1,5 @@
 #include "sim/chaos/lasting.h"
 
-#include "session/shared/layout.h"
 #include "sim/relay/page.h"
 #include "sim/rules/oracle.h"
 #include "sim/scenario/scenario.h"
@@ -209,13 +208,6 @@ uint64_t lasting_slowest_trip_us(const struct sim_world *w)
         }
     }
     return slowest_us;
-}
-
-bool lasting_dedups_lost(struct sim_world *w, uint64_t revision)
-{
-    const struct sim_node *leader = sim_world_leader(w);
-    return leader != NULL &&
-           node_registry(leader->real)->shared.dedups_horizon > revision;
 }
 
 uint64_t lasting_detours_us(const struct sim_world *w)

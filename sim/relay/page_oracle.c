@@ -290,6 +290,24 @@ static bool is_remembered(const struct page_oracle *o, uint64_t a, uint64_t b)
     return max_u64(a, b) - min_u64(a, b) < dedups_max(limits.shared_bytes) / 2;
 }
 
+/* True if the cluster had to take the note's request for a new one at this
+ * revision. The network held it, and its writer either has no numbers or is no
+ * longer among the cluster's dedup records. */
+static bool looked_new(const struct page_oracle *o, const struct page_note *n,
+                       uint64_t revision)
+{
+    if (!n->held || !n->by.numbered) {
+        return n->held;
+    }
+    uint64_t last = 0;
+    for (const struct page_note *m = n; m < o->notes + o->notes_n; m++) {
+        if (m->by.id == n->by.id && m->acknowledged && m->revision < revision) {
+            last = max_u64(last, m->revision);
+        }
+    }
+    return last <= sim_world_dedups_horizon(o->world);
+}
+
 /* The write took effect at this revision. */
 static void check_applied(struct page_oracle *o, uint32_t note,
                           uint64_t revision)
@@ -305,7 +323,7 @@ static void check_applied(struct page_oracle *o, uint32_t note,
         if (later->key == n->key && later->acknowledged &&
             later->revision < revision &&
             !disaster_separates(o->world, later->revision, revision)) {
-            if (n->held) {
+            if (looked_new(o, n, revision)) {
                 o->world->coverage.excused_write_held++;
                 break;
             }
@@ -445,6 +463,8 @@ void page_oracle_message(struct page_oracle *o, const struct sim_page *p,
         }
         if (at != note && is_before_receiver(o, p, n, d)) {
             o->world->coverage.excused_message_before_tab++;
+        } else if (at != note && looked_new(o, n, d->revision)) {
+            o->world->coverage.excused_write_held++;
         } else {
             sim_world_fail(o->world, SIM_UNSAFE, "P3",
                            "p%u gets message %u of %s after that sender's "

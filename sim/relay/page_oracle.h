@@ -27,6 +27,7 @@ struct author {
     uint32_t id; /* unique in the run, from 1 */
     uint32_t host;
     uint32_t user;
+    bool numbered;             /* a server that sends `writer` and `sequence` */
     uint32_t last[NOTE_KINDS]; /* its newest notes; 0: none */
 };
 
@@ -59,8 +60,7 @@ uint32_t page_oracle_note(struct page_oracle *o, struct author *by,
 /* The author got OK for the note, with this revision or 0. */
 void page_oracle_acknowledged(struct page_oracle *o, uint32_t note,
                               uint64_t revision);
-/* The author gave up a request for the note while the network held it, and
- * doesn't number its writes. No relay can tell that request from a new one. */
+/* The author gave up a request for the note while the network held it. */
 void page_oracle_held(struct page_oracle *o, uint32_t note);
 /* The cluster has erased the user. */
 void page_oracle_forgotten(struct page_oracle *o, uint32_t user,

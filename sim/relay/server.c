@@ -68,11 +68,6 @@ static void ask_lead(struct server *s)
     relay_route_ask(r, TIMEOUT_MS);
 }
 
-static bool numbers_writes(const struct server *s)
-{
-    return s->process.number == 0;
-}
-
 /* A note's number is also its id, and its place in the writer's order. */
 static void make_note(struct server *s)
 {
@@ -90,7 +85,7 @@ static void make_note(struct server *s)
     s->note = page_oracle_note(oracle_of(s), &s->author, kind,
                                kind == NOTE_WRITE ? key : 0);
     char order[64] = "";
-    if (numbers_writes(s)) {
+    if (s->author.numbered) {
         (void)snprintf(order, sizeof order,
                        ",\"writer\":\"w%u\",\"sequence\":%u", s->author.id,
                        s->note);
@@ -103,7 +98,7 @@ static void make_note(struct server *s)
 
 static void ask_data(struct server *s)
 {
-    if (s->note != 0 && s->data.in_transit && !numbers_writes(s)) {
+    if (s->note != 0 && s->data.in_transit) {
         page_oracle_held(oracle_of(s), s->note);
     }
     s->data.in_transit = false;
@@ -192,6 +187,7 @@ static void start(struct sim_process *p)
     s->author =
         page_oracle_author(oracle_of(s), p->client->host,
                            in_room ? RELAY_ROOM(0) : p->number % o->users_n);
+    s->author.numbered = p->number == 0;
     s->lead.due_ms = in_room ? UINT64_MAX : 0;
     for (uint32_t i = 0; i < o->libraries_n; i++) {
         library_init(&s->libraries[i], p, i);

@@ -428,6 +428,7 @@ static bool continues_split_append(struct sim_node *n, raft_id to,
     const bool continues = f->index == b->index;
     b->index = f->index + f->n_entries;
     n->world->nodes[to].frames[n->id].pieces += continues;
+    n->world->coverage.excused_append_split += continues;
     return continues;
 }
 

@@ -257,6 +257,7 @@
     X(excused_write_held)                                                      \
     X(excused_write_displaced)                                                 \
     X(excused_message_before_tab)                                              \
+    X(excused_append_split)                                                    \
     X(excused_stalled_disk)                                                    \
     X(excused_claim_ended_lease)                                               \
     X(progress_saves)                                                          \

@@ -5,6 +5,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "session/shared/layout.h"
 #include "sim/history/history.h"
 #include "sim/recovery/disaster.h"
 #include "sim/relay/relay_world.h"
@@ -344,4 +345,16 @@ struct sim_node *sim_world_leader(struct sim_world *w)
         }
     }
     return found;
+}
+
+uint64_t sim_world_dedups_horizon(const struct sim_world *w)
+{
+    uint64_t horizon = 0;
+    for (raft_id id = 1; id <= w->nodes_n; id++) {
+        if (w->nodes[id].real != NULL) {
+            const struct registry *r = node_registry(w->nodes[id].real);
+            horizon = max_u64(horizon, r->shared.dedups_horizon);
+        }
+    }
+    return horizon;
 }

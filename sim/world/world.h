@@ -136,6 +136,8 @@ void sim_world_set_clock(const struct sim_world *w, struct sim_client *c);
 /* The node that considers itself leader in the highest term; NULL: none
  * does. */
 struct sim_node *sim_world_leader(struct sim_world *w);
+/* The revision of the newest dedup record that a running node has dropped. */
+uint64_t sim_world_dedups_horizon(const struct sim_world *w);
 
 /* The running world, for ASSERT and libbaton's clock. */
 struct sim_world *sim_world_now(void);
