@@ -63,6 +63,8 @@ export class Journal {
 
   /** "pending": the write may be in storage, now or later. */
   readonly #storage = new WeakMap<Write, "pending" | "stored" | "failed">();
+  /** By Date.now(). */
+  readonly #storedAt = new WeakMap<Write, number>();
   /** New writes for which storage hasn't answered yet. */
   readonly #adding = new WeakSet<Write>();
   /** Writes that wait until storage has removed the ones that they replace. */
@@ -205,6 +207,10 @@ export class Journal {
     return this.#storage.get(write) == "stored";
   }
 
+  wasStoredBefore(write: Write, wall_ms: number): boolean {
+    return (this.#storedAt.get(write) ?? Infinity) < wall_ms;
+  }
+
   /** True if the write waits for an answer of storage. */
   holds(write: Write): boolean {
     return this.#adding.has(write) || this.#held.has(write);
@@ -279,6 +285,7 @@ export class Journal {
         const isOpen = (id: number) =>
           !found.get(id)!.some((one) => one.outcome);
         mark("stored");
+        kept.forEach((write) => this.#storedAt.set(write, Date.now()));
         this.#owner.foundEarlier([...found.keys()].filter(isOpen), kept);
         for (const write of replaced) {
           const others = found.get(write.id);

@@ -78,6 +78,8 @@ export class Replica {
   readonly #queues = new Map<string, Write[]>();
   /** By id: the revision of each ended write; 0: it has changed nothing. */
   readonly #ended = new Map<number, number>();
+  /** For a write that a confirmed set() has passed: when that set() was called. */
+  readonly passedAt = new WeakMap<Write, number>();
   /** The highest of all known writes. */
   order = 0;
 
@@ -265,6 +267,11 @@ export class Replica {
       }
       if (!this.#isOver(write)) {
         return false;
+      }
+      if (write.state == "confirmed" && write.kind == "set") {
+        this.queueOf(key)
+          .filter((one) => one.order < write.order)
+          .forEach((one) => this.passedAt.set(one, write.madeAt ?? 0));
       }
       if (write.state == "confirmed" || write.page == ownPage) {
         this.end(write);

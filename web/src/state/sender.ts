@@ -174,6 +174,18 @@ export class Sender {
     return this.#reached(this.#silentSince(write) + this.#silence_ms, now);
   }
 
+  /**
+   * True if another tab has given up on this update, and has sent a later write.
+   * A set() from before the update was stored is concurrent with it, not later.
+   */
+  #isPassed(replica: Replica, write: Write): boolean {
+    const passedAt = replica.passedAt.get(write) ?? 0;
+    return (
+      replica.isPassedByItsPage(write, this.#core.device) ||
+      this.#owner.journal.wasStoredBefore(write, passedAt)
+    );
+  }
+
   /** Bases a conditional write on the map. False: it can't be sent. */
   #prepare(replica: Replica, write: Write, now: number): boolean {
     if (write.kind == "set" || write.state == "sent") {
@@ -182,11 +194,7 @@ export class Sender {
     const entry = replica.map.entries.get(write.key);
     const before = textAt(now, entry);
     let { text } = write;
-    // Another tab has given up on this update, and has sent the next write.
-    if (
-      write.kind == "update" &&
-      replica.isPassedByItsPage(write, this.#core.device)
-    ) {
+    if (write.kind == "update" && this.#isPassed(replica, write)) {
       this.#owner.giveUp(write, entry);
       return false;
     }
