@@ -47,6 +47,7 @@ import {
   type RoleKey,
 } from "./protocol.js";
 import { candidatesOf } from "./role.js";
+import type { Table } from "./table.js";
 import type { LocalTabs } from "./tabs.js";
 
 /* The pauses before a holder without a handler is asked again. */
@@ -75,6 +76,14 @@ type Address = Pick<Mail, "to" | "key" | "connected"> | "pending" | "absent";
 
 const asReceived = ({ message, failed }: Mail) =>
   ({ ...message, data: message.bytes, failed }) as unknown as Received;
+
+function whyLost({ to, key }: Mail, table: Table): string | undefined {
+  if (!table.isAlive(to!)) {
+    return "its receiver has ended";
+  }
+  const isEvicted = key && ![table, ...table.others].some(({ id }) => id == to);
+  return isEvicted ? "its receiver hangs, and has lost the role" : undefined;
+}
 
 export class Mailbox {
   readonly #tabs: LocalTabs;
@@ -137,10 +146,11 @@ export class Mailbox {
     }
   }
 
-  /** The table has been read. */
+  /** The table has been read, or the tab has left it. */
   retry(): void {
-    for (const call of this.#calls.values()) {
-      const why = call.state == "sent" && this.#whyLost(call.mail);
+    const { table } = this.#tabs;
+    for (const call of table?.hasRead ? this.#calls.values() : []) {
+      const why = call.state == "sent" && whyLost(call.mail, table!);
       if (why) {
         // Its answer or goodbye may be slower than the end of its lock.
         call.timer ??= setTimeout(() => this.#giveUp(call, why), STATE_WAIT_MS);
@@ -152,16 +162,6 @@ export class Mailbox {
 
   isAnswering(key: RoleKey): boolean {
     return [...this.#taken.values()].some((request) => request.key == key);
-  }
-
-  #whyLost({ to, key }: Mail): string | undefined {
-    const { table } = this.#tabs;
-    if (!table?.isAlive(to!)) {
-      return "its receiver has ended";
-    }
-    const isEvicted =
-      key && ![table, ...table.others].some(({ id }) => id == to);
-    return isEvicted ? "its receiver hangs, and has lost the role" : undefined;
   }
 
   /** A tab's answers precede its goodbye, so it never got the other requests. */
@@ -179,22 +179,24 @@ export class Mailbox {
 
   /** Returns the requests that this tab leaves unanswered. */
   leave(): string[] {
-    for (const call of this.#calls.values()) {
-      if (call.state == "sent") {
-        this.#giveUp(call, "this tab has frozen or closed");
-      }
-    }
     this.#inbox.dropRequests();
     return [...this.#taken.keys()];
   }
 
-  receive(mail: Mail, from: string): void {
-    if (!this.#isReceiver(mail)) {
-      return;
+  /** The tab stays off the channel, so no answer can reach it. */
+  abandonRequests(why: string): void {
+    for (const call of this.#calls.values()) {
+      if (call.state == "sent") {
+        this.#giveUp(call, why);
+      }
     }
+  }
+
+  receive(mail: Mail, from: string): void {
+    // An answer may be addressed to a table that this tab has since replaced.
     if (mail.answers) {
       this.#takeAnswer(mail);
-    } else {
+    } else if (this.#isReceiver(mail)) {
       this.#inbox.add(mail, from);
     }
   }

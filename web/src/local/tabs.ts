@@ -154,11 +154,13 @@ export class LocalTabs implements TableOwner, RoleOwner {
     this.#lease = new Lease(this.isAlone ? options.failover : undefined);
     this.ready = this.#join();
     const life = {
-      leave: (frozen: boolean) =>
+      leave: (frozen: boolean) => {
         this.#leave(
           frozen ? "the page freezes" : "the page closes",
           frozen ? "frozen" : "closed",
-        ),
+        );
+        this.#mailbox.abandonRequests("this tab has frozen or closed");
+      },
       // WebKit drops the lock requests of a page that is closing.
       warn: () => isWebKit() && this.#hasState && this.table?.announceGoodbye(),
       restored: () => void this.#join(),
@@ -569,6 +571,7 @@ export class LocalTabs implements TableOwner, RoleOwner {
       void this.#join();
       return;
     }
+    this.#mailbox.abandonRequests("the browser refuses this page's locks");
     this.#setTrouble(`the browser refuses this page's locks: ${String(error)}`);
     // The user may change the setting, and stalled storage may recover.
     this.#setTimer(this.owner.closed.aborted ? Infinity : REJOIN_MS);

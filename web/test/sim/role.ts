@@ -63,7 +63,6 @@ export class Role {
   cooldownEnd = 0;
   /** Of its last `leader` event. */
   shownEpoch = 0;
-  #stoppedAsHolderAt?: number;
   #stop?: () => void;
   #startMs?: number;
 
@@ -114,17 +113,15 @@ export class Role {
 
   stop(): void {
     this.client.page.log(`no longer contends for ${this.scope}`);
-    if (this.holderAt()?.role == this) {
-      this.#stoppedAsHolderAt = this.#now;
-    }
     this.contendsSince = Infinity;
     this.resignedAt = this.#now;
     this.#stop!();
   }
 
   resign(): void {
-    // A tab still holds its role in the task that ends its last function.
-    if (this.holderAt()?.role == this || this.#stoppedAsHolderAt == this.#now) {
+    // A tab holds its role until it gives it up, even if its term has lapsed.
+    const newest = this.#termsAt({ role: this.name }).at(-1);
+    if (newest?.role == this && !newest.orderly) {
       this.cooldownEnd = this.#now + COOLDOWN_MS;
     }
     this.resignedAt = this.#now;
@@ -165,11 +162,14 @@ export class Role {
 
   /** A client without a user sees the holder of each user. */
   holdersAt(to: RoleTarget = { role: this.name }): RoleTerm[] {
-    return this.client.page.world.history.roleTerms.filter(
-      (record) =>
-        record.client.live &&
-        this.addresses({ to, user: this.user }, record) &&
-        stillLeads(record, this.#now),
+    return this.#termsAt(to).filter(
+      (record) => record.client.live && stillLeads(record, this.#now),
+    );
+  }
+
+  #termsAt(to: RoleTarget): RoleTerm[] {
+    return this.client.page.world.history.roleTerms.filter((record) =>
+      this.addresses({ to, user: this.user }, record),
     );
   }
 

@@ -43,6 +43,7 @@ const KEPT_SEEDS: Record<string, number> = {
   "a loss of power brings back a write that later ones had passed": 51949,
   "a tab that froze in the first visit starts after the device's cursor": 57642,
   "a write passes a later one at renamed relays, and is reported": 11000434,
+  "an update follows another tab's later write after a stall": 18027029,
 };
 const OFFLINE_FAULTS = "offline-start,reload,kill,offline";
 const OFFLINE_SEEDS: Record<string, number> = {
@@ -83,6 +84,7 @@ const NO_LOCKS_SEEDS: Record<string, number> = {
   "tabs miss the local write of a tab that crashes during its commit": 18004991,
   "an update follows a later write at renamed relays, and is reported": 18008942,
   "a longer lease outlasts its killed browser": 18020916,
+  "a tab drops its requests when a clock jump has cost it its locks": 18031465,
 };
 
 function simulate(...words: (string | number)[]) {
@@ -161,6 +163,9 @@ test("a tab takes a new name although a repeat of its old one was accepted", () 
 
 test("a tab that crashes just after resign() owes no state", () =>
   assertPasses("--roles", "--slow-apps", 18024333));
+
+test("a tab that resigns just after its term has lapsed is no candidate", () =>
+  assertPasses("--roles", "--slow-apps", 20001731));
 
 test("the kept seeds without Web Locks break no rule", () => {
   const seeds = Object.values(NO_LOCKS_SEEDS);
