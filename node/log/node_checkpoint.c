@@ -317,6 +317,14 @@ void node_checkpoint_count(struct node *n, const struct store_entry *entry)
     n->checkpoints.tail_bytes += entry->data.n;
 }
 
+/* True after an upgrade, or in a node that has joined by a snapshot. Until its
+ * next checkpoint, the store can't pin the rows that it sends to a peer. */
+static bool lacks_layers(const struct node *n)
+{
+    return !n->checkpoints.layered && n->checkpoints.last.pos.index != 0 &&
+           registry_command_version(n->registry) >= COMMAND_VERSION_LAYERED;
+}
+
 /* For a log with too many terms, one checkpoint at a time may suffice. While
  * checkpoints are delayed, new objects wait instead (node_client.c): otherwise
  * a joining node might never receive a complete snapshot. */
@@ -325,7 +333,8 @@ bool node_checkpoint_wanted(const struct node *n, bool at_mark)
     if (node_checkpoint_delayed(n)) {
         return registry_needs_checkpoint(n->registry);
     }
-    return at_mark || registry_wants_checkpoint(n->registry) ||
+    return at_mark || lacks_layers(n) ||
+           registry_wants_checkpoint(n->registry) ||
            exceeds_share(n, n->checkpoints.tail_bytes, TAIL_SHARE) ||
            (raft_terms_crowded(n->raft) && n->checkpoints.batch == 0 &&
             !node_snapshots_sent(n));
