@@ -60,11 +60,17 @@ function identityOf({ user, subject, claims, store }: Core): Identity {
 
 function concerns(call: Call, core: Core): boolean {
   const { user, subject } = identityOf(core);
-  const [, device] = JSON.parse(call[PREFIX]) as string[];
-  return (
-    device == core.device &&
-    (user && call.user ? user == call.user : subject == call[SUBJECT])
-  );
+  const [, device, scope] = JSON.parse(call[PREFIX]) as string[];
+  const ownScope = core.store.location.scope;
+  if (device != core.device) {
+    return false;
+  }
+  // A tab that has never had a token knows its user only by the option `scope`.
+  const isAnonymous = !call.user && !call[SUBJECT];
+  if (isAnonymous && !scope == !ownScope) {
+    return scope == ownScope;
+  }
+  return user && call.user ? user == call.user : subject == call[SUBJECT];
 }
 
 const readStamps = (): Stamps => readHint(NAME) ?? {};
@@ -185,7 +191,11 @@ export function watchSignOut(core: Core): void {
       const { user, subject } = identityOf(core);
       const { since, stamps } = away;
       const now = readStamps();
-      const key = [user || subject, anyUserOf(core, subject)]
+      const key = [
+        user || subject,
+        anyUserOf(core, subject),
+        anyUserOf(core, ""),
+      ]
         .map((name) => stampKey(core, name))
         .find((one) => now[one] && now[one] != stamps[one]);
       if (key) {

@@ -44,6 +44,7 @@ const KEPT_SEEDS: Record<string, number> = {
   "a tab that froze in the first visit starts after the device's cursor": 57642,
   "a write passes a later one at renamed relays, and is reported": 11000434,
   "an update follows another tab's later write after a stall": 18027029,
+  "a tab without a token signs out another scope's user": 21000056,
 };
 const OFFLINE_FAULTS = "offline-start,reload,kill,offline";
 const OFFLINE_SEEDS: Record<string, number> = {

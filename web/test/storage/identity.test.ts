@@ -170,6 +170,25 @@ for (const [user, state] of [
   });
 }
 
+test("signOut() without any token closes the clients of its own scope", async (t) => {
+  const missing = () => Promise.reject(new Error("offline"));
+  relay.up = false;
+  await open({ token: missing, scope: "alice" });
+  const others = [
+    await relay.connect({ token: tokenOf("alice"), scope: "alice" }),
+    await relay.connect({ token: missing, scope: "alice" }),
+    await relay.connect({ token: missing, scope: "bob" }),
+  ];
+  t.after(() => Promise.all(others.map((one) => one.close())));
+  const out = baton.signOut();
+  await pass(600);
+  await out;
+  assert.deepEqual(
+    others.map((one) => one.debug.snapshot().status.state == "closed"),
+    [true, true, false],
+  );
+});
+
 test("signOut() ends a term, and drops nothing that was confirmed", async () => {
   await open();
   let signal: AbortSignal | undefined;
