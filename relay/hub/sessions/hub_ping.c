@@ -139,7 +139,8 @@ void hub_echo(struct hub *h, struct browser_conn *c, const Pb__TabEcho *echo)
 }
 
 /* A tab with a long right has its own deadline. When that tab leaves, the last
- * echo may be old, so a ping must have gone unanswered, too. */
+ * echo may be old, so a ping must have gone unanswered, too. A tab that has
+ * opened since that ping hasn't been asked yet. */
 static bool is_silent(const struct hub *h, const struct browser_conn *c)
 {
     const uint64_t asked_ms = hub_ping_sent_ms(h, c, c->pings);
@@ -148,7 +149,7 @@ static bool is_silent(const struct hub *h, const struct browser_conn *c)
                         latency_allowance_ms(&c->latency) &&
         asked_ms > c->heard_ms && h->now_ms >= asked_ms + h->o.ping_ms;
     for (const struct tab *t = c->tabs; silent && t != NULL; t = t->conn_next) {
-        silent = t->right.asked_ms == 0;
+        silent = t->right.asked_ms == 0 && t->liveness.heard_ms < asked_ms;
     }
     return silent;
 }

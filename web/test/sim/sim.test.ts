@@ -45,6 +45,7 @@ const KEPT_SEEDS: Record<string, number> = {
   "a write passes a later one at renamed relays, and is reported": 11000434,
   "an update follows another tab's later write after a stall": 18027029,
   "a tab without a token signs out another scope's user": 21000056,
+  "a browser gets a message under its other name": 21003150,
 };
 const OFFLINE_FAULTS = "offline-start,reload,kill,offline";
 const OFFLINE_SEEDS: Record<string, number> = {
@@ -167,6 +168,9 @@ test("a tab that crashes just after resign() owes no state", () =>
 
 test("a tab that resigns just after its term has lapsed is no candidate", () =>
   assertPasses("--roles", "--slow-apps", 20001731));
+
+test("a new tab keeps the connection of frozen tabs open", () =>
+  assertPasses("--roles", "--slow-apps", 21004775));
 
 test("the kept seeds without Web Locks break no rule", () => {
   const seeds = Object.values(NO_LOCKS_SEEDS);

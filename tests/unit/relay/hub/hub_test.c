@@ -127,6 +127,31 @@ static void a_silent_session_ends_by_the_announced_time(void **state)
     assert_in_range(s.over_ms - since_ms, 10000, s.told_ms);
 }
 
+/* A SharedWorker keeps its connection while all of its tabs are frozen. */
+static void a_new_tab_keeps_a_silent_connection_open(void **state)
+{
+    struct kit *k = *state;
+    uint32_t reopened_n = 0;
+    k->idle = true;
+    for (uint64_t silent_ms = 28000; silent_ms < 42000; silent_ms += 500) {
+        const hub_conn c = kit_hello(k, &laptop);
+        kit_wait(k, 100);
+        kit_answer_pings(k, false);
+        say_forget(k);
+        kit_wait(k, silent_ms);
+        kit_answer_pings(k, true);
+        if (!say_has(k, "no tab has answered")) {
+            reopened_n++;
+            kit_open_tab(k, c, 1, "mail");
+            kit_wait(k, 15000);
+            assert_false(say_has(k, "no tab has answered"));
+            hub_disconnect(k->hub, c, k->now_ms);
+        }
+        kit_wait(k, 1000);
+    }
+    assert_in_range(reopened_n, 1, 27);
+}
+
 static void set_late(struct kit *k, hub_conn c)
 {
     Pb__TabUpdate update = PB__TAB_UPDATE__INIT;
@@ -673,6 +698,7 @@ int main(void)
         FLOW(a_hidden_character_is_named),
         FLOW(a_silent_tab_loses_its_session),
         FLOW(a_silent_session_ends_by_the_announced_time),
+        FLOW(a_new_tab_keeps_a_silent_connection_open),
         FLOW(late_timers),
         FLOW(late_timers_by_default),
         FLOW(the_shortest_leases),

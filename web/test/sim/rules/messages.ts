@@ -31,6 +31,14 @@ const hasGap = (client: Client, from: number, to = Infinity): boolean =>
 const knowsOf = (client: Client, send: Send): boolean =>
   heardAt(client, send) != undefined || hasGap(client, send.call.at);
 
+/** A browser has one cursor, even if it has had two names after losing its storage. */
+const hasReachedBrowser = (client: Client, send: Send): boolean =>
+  client.page.world.history.clients.some(
+    (other) =>
+      other.sharesStorageWith(client) &&
+      (other == send.client || knowsOf(other, send)),
+  );
+
 /** With `queue: "indexeddb"`, send() may resolve early, and deliver twice. */
 const mayBeStored = ({ client }: Send): boolean =>
   client.page.profile.queue == "indexeddb";
@@ -71,10 +79,7 @@ export function* checkArrivals(world: World): Violations {
           "messages: an open tab misses one",
           `${client.name} lacks ${describe(call)}`,
         ];
-      } else if (
-        subscribers.length &&
-        !device.some((other) => other == sender || knowsOf(other, send))
-      ) {
+      } else if (subscribers.length && !hasReachedBrowser(client, send)) {
         const after = device.every(({ page }) => page.judged)
           ? ""
           : " after an upgrade";

@@ -29,10 +29,12 @@ export class Pings {
   send(): void {
     const { connection } = this;
     const { scheduler } = connection;
-    if (
-      connection.closed ||
-      scheduler.now > this.usedAt + SILENT_CONNECTION_MS
-    ) {
+    const isSilent =
+      scheduler.now > this.usedAt + SILENT_CONNECTION_MS &&
+      [...connection.tabs.all.values()].every(
+        ({ heardAt }) => heardAt < this.#sentAt.at(-1)!,
+      );
+    if (connection.closed || isSilent) {
       return connection.close(CLOSE.silent, "no tab has answered for long");
     }
     const seq = this.#sentAt.push(scheduler.now) - 1;
