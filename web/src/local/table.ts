@@ -120,6 +120,11 @@ export class Table {
   others: Row[] = [];
   /** The end of the newest row's right, by clock(). It applies from the next reading on. */
   writtenUntil = 0;
+  /**
+   * By this time of performance.now(), a reading shows the rows whose announcements
+   * came before this tab listened. Their rights count only from that reading.
+   */
+  readonly settlesAt = performance.now() + RENEW_MS;
   readonly outsiders = new Outsiders(this.id);
   readonly #name: string;
   readonly #owner: TableOwner;

@@ -497,7 +497,8 @@ export class LocalTabs implements TableOwner, RoleOwner {
     if (reading) {
       this.#measurePause(reading);
     }
-    let due = leadUntil > beganAt ? leadUntil : Infinity;
+    const settlesAt = table.others.length ? table.settlesAt : 0;
+    let due = Math.min(...[leadUntil, settlesAt].filter((at) => at > beganAt));
     // A term begins, or begins again after a lapse, only with the longer lease.
     const isTooShort =
       reading && !reading.wasEvicted && this.#rightMs > reading.own!.rightMs!;

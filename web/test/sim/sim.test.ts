@@ -172,6 +172,9 @@ test("a tab that resigns just after its term has lapsed is no candidate", () =>
 test("a new tab keeps the connection of frozen tabs open", () =>
   assertPasses("--roles", "--slow-apps", 21004775));
 
+test("a holder that blocks while its rival opens is replaced in time", () =>
+  assertPasses("--roles", "--slow-apps", 23001168));
+
 test("the kept seeds without Web Locks break no rule", () => {
   const seeds = Object.values(NO_LOCKS_SEEDS);
   assertPasses("--roles", "--no-locks", "--without", "busy-disk", ...seeds);
