@@ -271,7 +271,7 @@ export class Replica {
       if (write.state == "confirmed" && write.kind == "set") {
         this.queueOf(key)
           .filter((one) => one.order < write.order)
-          .forEach((one) => this.passedAt.set(one, write.madeAt ?? 0));
+          .forEach((one) => this.passedAt.set(one, write.madeAt ?? -Infinity));
       }
       if (write.state == "confirmed" || write.page == ownPage) {
         this.end(write);

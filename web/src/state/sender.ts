@@ -179,7 +179,7 @@ export class Sender {
    * A set() from before the update was stored is concurrent with it, not later.
    */
   #isPassed(replica: Replica, write: Write): boolean {
-    const passedAt = replica.passedAt.get(write) ?? 0;
+    const passedAt = replica.passedAt.get(write) ?? -Infinity;
     return (
       replica.isPassedByItsPage(write, this.#core.device) ||
       this.#owner.journal.wasStoredBefore(write, passedAt)
