@@ -11,7 +11,7 @@
 import { UNREADABLE } from "../crypt/unreadable.js";
 import { failure } from "../errors.js";
 import { CONFLICT } from "../wire/wire.js";
-import { textAt } from "./map.js";
+import { textAt, type Text } from "./map.js";
 import type { Call, Sync } from "./sync.js";
 import { BATCH_ID, markReplaced, SPLIT_ID, type Write } from "./write.js";
 
@@ -54,6 +54,22 @@ const batchOf = (parts: Call[], before?: string): Call => ({
     );
   },
 });
+
+/**
+ * A value with the changes of all these calls, for the conflict that another tab
+ * reports if this page ends. A call may have followed another tab's write instead.
+ */
+const textAfter = ([first, ...rest]: Call[]): Text =>
+  rest.reduce((text, { write, parts, redo }) => {
+    const redos = parts?.map((part) => part.redo) ?? [redo];
+    try {
+      return write.before == text
+        ? write.text
+        : redos.reduce((value, one) => one!(value), text);
+    } catch {
+      return text; // the call gets its error when the batch is sent
+    }
+  }, first.write.text);
 
 export class Batches {
   readonly #sync: Sync;
@@ -99,7 +115,12 @@ export class Batches {
       calls.push(call);
       parts.push(...(call.parts ?? [call]));
     }
-    return calls.length > 1 && this.#exchange(calls, [batchOf(parts, before)]);
+    if (calls.length < 2) {
+      return false;
+    }
+    const batch = batchOf(parts, before);
+    batch.write.text = textAfter(calls);
+    return this.#exchange(calls, [batch]);
   }
 
   /** For a write that has failed. True: it gives way to a write for each call. */

@@ -136,6 +136,9 @@ test("a blocked tab gets a gap if answers have overtaken the relay's gap", () =>
 test("a page that can't read its cursor gets a gap when it connects later", () =>
   assertPasses("--bursts", 18015250));
 
+test("the conflict for a closed page's batch shows each of its updates", () =>
+  assertPasses("--bursts", 23003422));
+
 test("a message with `latest` may come twice after a broken connection", () =>
   assertPasses("--bursts", 18025756));
 
