@@ -268,6 +268,7 @@ export class Host implements ConnectionOwner {
       hasGroup: false,
     });
     tab.open = { ...open, tab: tab.number };
+    tab.openedAt ??= message.openedAt;
     if (this.connection.isOpen) {
       this.sendOpen(tab.open);
     } else {
@@ -349,10 +350,11 @@ export class Host implements ConnectionOwner {
     }
     tabs.forEach((tab) => {
       if (rollCall) {
-        tab.open = undefined;
+        tab.open = tab.openedAt = undefined;
       }
       const own = wills && tab.page ? forContenders : message;
-      tab.port.postMessage({ ...own, counted: tab.counted, alone });
+      const { counted, openedAt } = tab;
+      tab.port.postMessage({ ...own, counted, openedAt, alone });
     });
   }
 
@@ -364,6 +366,9 @@ export class Host implements ConnectionOwner {
     const { state, status } = this.connection;
     if (this.#outbox.refuses(tab, ask)) {
       return;
+    }
+    if (operation.leave) {
+      tab.openedAt = undefined;
     }
     const route = send?.route;
     // Only messages have a route. Once the host has returned a message unsent,
@@ -507,6 +512,7 @@ export class Host implements ConnectionOwner {
       tab.port.postMessage({
         frame,
         counted: tab.counted,
+        openedAt: tab.openedAt,
         features,
         ...(grant && tab.page && this.#insteadOfView(tab.page)),
       });
@@ -541,6 +547,7 @@ export class Host implements ConnectionOwner {
       // Its messages under way return, and must go first.
       tab.maySend = false;
       this.#outbox.giveBack(tab);
+      tab.openedAt = undefined;
     } else if (tab.isOpening) {
       tab.isOpening = false;
       this.#activity.onSession();

@@ -106,6 +106,8 @@ export interface Member {
 export interface ToHost {
   /** Registers the tab: at the start, and as an answer to `rollCall`. */
   open?: TabOpen;
+  /** With `open`: the time from which the tab counts its rights, by its own clock. */
+  openedAt?: number;
   /** With `open`: the tab's position in the kept messages. */
   cursor?: Cursor;
   /** With `open`: the revision of the last kept message that the tab has sent. */
@@ -169,6 +171,8 @@ export interface ToTab {
    * answer; 0: none.
    */
   counted?: number;
+  /** With a ping or grant: see HostTab. Hosts of 0.5.0 don't send it. */
+  openedAt?: number;
   /** The first after the tab's open is whole. Then it gets only the changes. */
   group?: Group;
   view?: View;
@@ -252,6 +256,11 @@ export interface HostTab {
   hasGroup?: boolean;
   session: number;
   counted: number;
+  /**
+   * Of the first open that may have led to its session on this connection. A
+   * blocked tab may repeat its open before it reads the frames for the first one.
+   */
+  openedAt?: number;
   lock?: string;
   alarm?: ReturnType<typeof setTimeout>;
   /** It's a contender for this slot. */

@@ -410,7 +410,6 @@ export abstract class Session implements Owner {
     // A grant may cross a repeated open, so rights still count from the first.
     if (isNew || (this.#state != "opening" && this.#state != "open")) {
       this.#openedAt = clock();
-      this.#answered.clear();
     }
     this.#state = "opening";
     this.#wasObserver = this.reporter.idle;
@@ -426,8 +425,13 @@ export abstract class Session implements Owner {
       failover_ms: Math.floor(this.options.failover ?? 0),
     };
     const lock = this.#liveness.lock || undefined; // "" would give one back
-    const open = this.#lastOpen;
-    this.#link.post({ lock, open, takesChanges: true, ...this.resumption });
+    this.#link.post({
+      lock,
+      open: this.#lastOpen,
+      openedAt: this.#openedAt,
+      takesChanges: true,
+      ...this.resumption,
+    });
   }
 
   /** Opens a new session, which may lead immediately. */
@@ -484,19 +488,23 @@ export abstract class Session implements Owner {
       this.#onStatus(this.#tokens.explain(status));
     }
     if (frame) {
-      this.#onFrame(frame, counted ?? 0);
+      this.#onFrame(frame, message);
     }
     return true;
   }
 
-  #onFrame(frame: RelayFrame, counted: number): void {
+  /** A right starts with the last answer or open that the relay has certainly got. */
+  #startOfRight({ counted = 0, openedAt = this.#openedAt }: ToTab): number {
+    // Until the open is answered, a frame may have crossed it.
+    return this.#state == "opening"
+      ? -Infinity
+      : Math.max(openedAt, this.#answered.get(counted) ?? -Infinity);
+  }
+
+  #onFrame(frame: RelayFrame, message: ToTab): void {
     const { re, ping, state, offer, grant, revoke, why } = frame;
     const lead = this.leads[((offer ?? grant ?? revoke)?.level ?? 0) - 1];
-    // The right starts when we sent the last answer that the relay has counted.
-    // A frame that has crossed our open counts from an answer that we forgot.
-    const hasCrossed = this.#state == "opening";
-    const from =
-      this.#answered.get(counted) ?? (hasCrossed ? -Infinity : this.#openedAt);
+    const from = this.#startOfRight(message);
     if (ping || (why && !revoke)) {
       this.#notice = why;
     }
@@ -505,7 +513,7 @@ export abstract class Session implements Owner {
       this.#answered.set(ping.seq, clock());
       this.post({ echo: ping.seq });
       for (const seq of this.#answered.keys()) {
-        if (seq < counted) {
+        if (seq < message.counted!) {
           this.#answered.delete(seq);
         }
       }

@@ -178,6 +178,9 @@ test("a new tab keeps the connection of frozen tabs open", () =>
 test("a holder that blocks while its rival opens is replaced in time", () =>
   assertPasses("--roles", "--slow-apps", 23001168));
 
+test("a blocked tab that repeats its open begins no term by an old grant", () =>
+  assertPasses("--roles", "--slow-apps", 23004065));
+
 test("the kept seeds without Web Locks break no rule", () => {
   const seeds = Object.values(NO_LOCKS_SEEDS);
   assertPasses("--roles", "--no-locks", "--without", "busy-disk", ...seeds);
