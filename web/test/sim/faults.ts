@@ -11,6 +11,10 @@ import { ROOM_GROUP, type Page } from "./page.js";
 import { DRAIN_MS, type Relay } from "./server/relay.js";
 import { RELAY_LISTS } from "./world.js";
 
+/* Without Web Locks, tabs notice a crashed SharedWorker after 10 s. The quiet
+ * time after all faults covers the rest of them. */
+const WORKER_UNNOTICED_MS = 4000;
+
 function note({ world }: Place, victim: { name: string }, text: string): void {
   world.scheduler.log?.("fault", victim.name, text);
 }
@@ -73,6 +77,9 @@ const TAB_FAULTS: Record<string, Action> = {
   crash: ofPage((page, place) => {
     note(place, page.tab, "crashes");
     page.tab.crash();
+    if (place.world.traits.lacksLocks) {
+      place.world.healAfter(WORKER_UNNOTICED_MS);
+    }
     reopen(page, place);
   }),
   block: ofPage((page, place) =>
