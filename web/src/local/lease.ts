@@ -16,6 +16,8 @@ const EVICTIONS_TOLERATED = 1;
 const MEMORY_MS = 3_600_000;
 /* A page may learn that it was frozen so long after it has resumed. */
 const WAKE_MS = 1000;
+/* A term ends a little before its right does. */
+const EARLY_MS = 100;
 
 /** A confirmed right. `at` is of performance.now(), and `until` of clock(). */
 interface Renewal {
@@ -33,6 +35,8 @@ export class Lease {
   #forgetAt = 0;
   /** Absent unless the tab holds a role. */
   #renewal?: Renewal;
+  /** The time that its right had left at that renewal. */
+  #leftMs = 0;
   #lastPause?: { endedAt: number; neededBeforeMs: number };
   #wokeAt = -Infinity;
 
@@ -49,6 +53,7 @@ export class Lease {
   /** Without a renewal, the tab holds no role. */
   renewed(renewal?: Renewal): void {
     this.#renewal = renewal;
+    this.#leftMs = renewal ? renewal.until - clock() : 0;
   }
 
   /**
@@ -70,7 +75,8 @@ export class Lease {
     }
     const hasOverrun = hasLost || clock() >= until;
     // A jump of the wall clock and a freeze say nothing about the app's work.
-    if (!hasOverrun || pausedMs < rightMs / 2 || this.#wokeAt > at) {
+    const isShort = pausedMs < Math.max(rightMs / 2, this.#leftMs - EARLY_MS);
+    if (!hasOverrun || isShort || this.#wokeAt > at) {
       return true;
     }
     const wantedMs = Math.min(2 * pausedMs, GROWTH_MAX * rightMs, LONGEST_MS);
