@@ -61,6 +61,12 @@ export function checkOptions(
     for (const name of Object.keys(options)) {
       checkName(owner, `option of ${call}`, name, known);
     }
+    const { term } = options as { term?: { epoch?: unknown } };
+    if (term && typeof term.epoch != "number") {
+      warn(owner, `the option "term" of ${call} needs the term from lead()`);
+    }
+  } else if (options) {
+    warn(owner, `${call} takes its options as an object`);
   }
 }
 

@@ -248,6 +248,12 @@ export class Mailbox {
         "only a relay reaches the backend: give connect() its URL",
       );
     }
+    if (term && typeof term.right != "function") {
+      throw failure(INVALID, 'the option "term" needs the term from lead()');
+    }
+    if (signal && typeof signal.addEventListener != "function") {
+      throw failure(INVALID, 'the option "signal" needs an AbortSignal');
+    }
     const ends: (() => void)[] = [];
     return new Promise((resolve, reject) => {
       const ending = (settle: (value: unknown) => void) => (value: unknown) => {
@@ -347,7 +353,11 @@ export class Mailbox {
       // A page that has left the table can still post, but gets no answer.
       const isPossible = tabs.table || (tabs.isAway && !call.mail.isRequest);
       if (call.state == "waiting" && isPossible) {
-        this.#attempt(call);
+        try {
+          this.#attempt(call);
+        } catch (error) {
+          call.reject(error); // it must not fail or hold up the other calls
+        }
       }
     }
   }

@@ -62,6 +62,24 @@ test("calls and options that need a relay say so", async () => {
   await assert.rejects(tab.request("backend", 1), { maybeDone: false });
 });
 
+test("a call with a bad option fails alone", async () => {
+  const [a, b] = [await open(), await open()];
+  const heard: unknown[] = [];
+  b.on("message", ({ data }) => heard.push(data));
+  for (const term of [0.5, {}, { epoch: 0.5 }] as never[]) {
+    await assert.rejects(a.send("all", 0, { term }), { status: "INVALID" });
+  }
+  await assert.rejects(a.request({ tab: b.tab }, 0, { signal: {} as never }), {
+    status: "INVALID",
+    maybeDone: false,
+  });
+  await assert.rejects(a.send("all", 0, { kind: open as never }));
+  await a.send("all", 1);
+  await settle();
+  assert.deepEqual(heard, [1]);
+  assert.match(warnings.join(), /"term" of send\(\) needs the term/);
+});
+
 test("with `latest`, a message replaces one that waits for its receiver", async () => {
   const [a, b] = [await open(), await open()];
   const heard: unknown[] = [];
