@@ -1,6 +1,6 @@
 /* The last known term of each local role and user, with the state that it has left.
  * localStorage carries that state over a reload, until a successor takes it. */
-import { readHint, withLocal, writeHint } from "../storage/local.js";
+import { hintsWith, readHint, writeHint } from "../storage/local.js";
 import {
   areStrangers,
   type OfUser,
@@ -89,23 +89,25 @@ export class LastTerms {
     if (this.learn(note) && this.get(key) == note) {
       this.#removeHints(key);
       if (state && !note.isSecret) {
-        this.#store(note);
+        writeHint(this.#hintOf(key), note);
       }
     }
     return note;
   }
 
-  #store(note: TermNote): void {
-    const own = this.#hintOf(note.key);
-    writeHint(own, note);
-    const hints = this.#hints;
+  /**
+   * Removes the oldest states beyond the limit from storage. That of the role
+   * `newest` stays, although its term may have begun first.
+   */
+  trim(newest?: RoleKey): void {
+    const hints = hintsWith(this.#prefix);
     if (hints.length > STATES_MAX) {
-      // The app's newest state stays, although its term may have begun first.
-      const [oldest] = hints
-        .filter((hint) => hint != own)
+      hints
+        .filter((hint) => !newest || hint != this.#hintOf(newest))
         .map((hint) => ({ hint, epoch: readHint<TermNote>(hint)?.epoch ?? 0 }))
-        .sort((a, b) => a.epoch - b.epoch);
-      writeHint(oldest.hint, []);
+        .sort((a, b) => a.epoch - b.epoch)
+        .slice(0, hints.length - STATES_MAX)
+        .forEach(({ hint }) => writeHint(hint, []));
     }
   }
 
@@ -125,7 +127,7 @@ export class LastTerms {
 
   /** Those of this tab and its rivals, for one role or for all. */
   #removeHints(only?: RoleKey): void {
-    for (const hint of this.#hints) {
+    for (const hint of hintsWith(this.#prefix)) {
       const [key, user] = hint.slice(this.#prefix.length).split(SEPARATOR);
       if (key == (only ?? key) && !areStrangers({ user }, this.#tab)) {
         writeHint(hint, []);
@@ -135,12 +137,5 @@ export class LastTerms {
 
   #hintOf(key: RoleKey): string {
     return this.#prefix + key + SEPARATOR + (this.#tab.user ?? "");
-  }
-
-  get #hints(): string[] {
-    const keys = withLocal((local) =>
-      Array.from({ length: local.length }, (_, at) => local.key(at)!),
-    );
-    return keys?.filter((key) => key?.startsWith(this.#prefix)) ?? [];
   }
 }

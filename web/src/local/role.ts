@@ -468,6 +468,7 @@ export class Role implements Owner {
       this.#reset("it has yielded");
       this.#keep(epoch, ended.state);
       if (this.#left) {
+        this.#owner.lastTerms.trim(this.#key);
         this.#owner.announce(this.#left);
       }
     }

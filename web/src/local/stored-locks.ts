@@ -9,7 +9,7 @@
  * such as the write of a row and the next query, share one transaction. */
 import { randomName } from "../bytes.js";
 import { Database } from "../storage/database.js";
-import { readHint, writeHint } from "../storage/local.js";
+import { hintsWith, readHint, writeHint } from "../storage/local.js";
 import type { Locks } from "./platform.js";
 import { EVICT_MS } from "./protocol.js";
 
@@ -20,14 +20,14 @@ const EXPIRY_MS = 180_000;
  * keys within this time. */
 const GRACE_MS = EVICT_MS;
 
-/* The last released exclusive locks, by their ids. A page that ends may not get
- * to delete their keys. */
-const RELEASED_HINT = "baton-released-locks";
-const RELEASED_MAX = 16;
-
-const releasedIds = (): string[] => readHint<string[]>(RELEASED_HINT) ?? [];
+/* A page that ends may not get to delete its keys, so a hint marks each exclusive
+ * lock as released. Pages that close together would overwrite a common hint. */
+const RELEASED_PREFIX = "baton-released-lock/";
 
 type Key = [refreshedAt: number, id: string, name: string, mode: LockMode];
+
+const isReleased = ([, id, , mode]: Key): boolean =>
+  mode == "exclusive" && !!readHint(RELEASED_PREFIX + id);
 
 interface Lock {
   readonly id: string;
@@ -51,7 +51,7 @@ export class StoredLocks implements Locks {
   #lost = new Set<string>();
   /** Released and broken locks. The next transaction deletes their keys. */
   readonly #obsolete: Key[] = [];
-  /** The same for the keys that the hint names as released. */
+  /** The same for the keys that a hint marks as released. */
   #released: Key[] = [];
   /** A transaction that is about to begin. */
   #next?: Promise<void>;
@@ -121,14 +121,24 @@ export class StoredLocks implements Locks {
     if (this.#held.delete(lock.id) && lock.key) {
       this.#obsolete.push(lock.key);
       if (lock.mode == "exclusive") {
-        const ids = [...releasedIds(), lock.id];
-        writeHint(RELEASED_HINT, ids.slice(-RELEASED_MAX));
+        this.#removeOldHints();
+        writeHint(RELEASED_PREFIX + lock.id, [true]);
         this.#deleteObsolete();
       } else {
         // No tab waits for a shared lock, and a transaction often follows anyway.
         setTimeout(() => this.#deleteObsolete());
       }
     }
+  }
+
+  /** Those whose keys are gone. */
+  #removeOldHints(): void {
+    const stored = [...this.#keys, ...this.#released].map(
+      ([, id]) => RELEASED_PREFIX + id,
+    );
+    hintsWith(RELEASED_PREFIX)
+      .filter((hint) => !stored.includes(hint))
+      .forEach((hint) => writeHint(hint, []));
   }
 
   #deleteObsolete(): void {
@@ -172,10 +182,9 @@ export class StoredLocks implements Locks {
     this.#lost = new Set(
       after.map(([, id]) => id).filter((id) => this.#lost.has(id)),
     );
-    const released = new Set(releasedIds());
-    this.#released = after.filter(([, id]) => released.has(id));
+    this.#released = after.filter(isReleased);
     this.#keys = after.filter(
-      ([, id]) => !this.#lost.has(id) && !released.has(id),
+      (key) => !this.#lost.has(key[1]) && !this.#released.includes(key),
     );
     this.#expiredAt = new Map(
       this.#keys

@@ -631,6 +631,10 @@ export class LocalTabs implements TableOwner, RoleOwner {
   #leave(sentence: string, why: EndReason): void {
     const { table } = this;
     if (table) {
+      // The goodbye may be lost or late, so storage takes all of this tab's states.
+      if ([...this.#roles.values()].some(({ holds }) => holds)) {
+        this.lastTerms.trim();
+      }
       // The app's listeners for the abort may still send.
       const terms = [...this.#roles.values()].flatMap(
         (role) => role.leave(sentence, why) ?? [],

@@ -17,6 +17,11 @@ export const readHint = <T>(key: string): T | undefined =>
   withLocal((local) => parseJson(local.getItem(key) ?? "null") as T) ??
   undefined;
 
+export const hintsWith = (prefix: string): string[] =>
+  withLocal((local) =>
+    Array.from({ length: local.length }, (_, at) => local.key(at)!),
+  )?.filter((key) => key?.startsWith(prefix)) ?? [];
+
 /** An empty list removes the hint. */
 export function writeHint(key: string, value: object): void {
   const text = JSON.stringify(value, (_, part: unknown) =>

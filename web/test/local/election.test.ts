@@ -382,6 +382,25 @@ staged(
 );
 
 staged(
+  "a closed tab's states outlast the loss of its goodbye",
+  async (stage) => {
+    const names = Array.from({ length: 2 * STATES_MAX }, (_, n) => `doc ${n}`);
+    const page = stage.open();
+    names.forEach((name) =>
+      stage.lead(page, name, {}, (term) => (term.state = name)),
+    );
+    await stage.pass(100);
+    page.close();
+    await stage.pass(100);
+    const next = stage.open();
+    names.forEach((name) => stage.lead(next, name));
+    await stage.pass(100);
+    const states = stage.terms.slice(names.length).map(({ state }) => state);
+    assert.deepEqual(states, names);
+  },
+);
+
+staged(
   "ended roles fill neither a row nor storage",
   async (stage) => {
     const page = stage.open();

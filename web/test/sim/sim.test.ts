@@ -88,6 +88,7 @@ const NO_LOCKS_SEEDS: Record<string, number> = {
   "an update follows a later write at renamed relays, and is reported": 18008942,
   "a longer lease outlasts its killed browser": 18020916,
   "a tab drops its requests when a clock jump has cost it its locks": 18031465,
+  "a tab seems alive because another has closed at the same time": 22008717,
 };
 
 function simulate(...words: (string | number)[]) {

@@ -100,6 +100,9 @@ export class SimBroadcastChannel extends SimEventTarget {
   }
 
   postMessage(message: unknown): void {
+    if (this.#realm.state == "ended") {
+      return; // only a rule's last look at the page has made this code run
+    }
     if (!this.#open.has(this)) {
       throw new DOMException("The channel is closed", "InvalidStateError");
     }
