@@ -244,17 +244,19 @@ export class LocalTabs implements TableOwner, RoleOwner {
    * while such a term waits for it, and otherwise undefined.
    */
   confirmTerms(): Promise<void> | undefined {
-    const isInDoubt = [...this.#roles].some(
-      ([key, { isOverdue }]) => isOverdue && !this.#hasRival(key),
-    );
-    if (isInDoubt) {
+    const isOverdue = [...this.#roles.values()].some((role) => role.isOverdue);
+    if (isOverdue && !this.#mayBeEvicted) {
       void this.refresh();
       return new Promise((resolve) => this.#waiters.push(resolve));
     }
   }
 
-  #hasRival(key: RoleKey): boolean {
-    return !!this.table?.rivals.some(({ roles }) => roles[key]);
+  /** A rival for one role evicts the whole row, which ends all of this tab's terms. */
+  get #mayBeEvicted(): boolean {
+    const rivals = this.table?.rivals ?? [];
+    return [...this.#roles].some(
+      ([key, { holds }]) => holds && rivals.some(({ roles }) => roles[key]),
+    );
   }
 
   /** True if any tab contends for it. */
@@ -674,10 +676,8 @@ export class LocalTabs implements TableOwner, RoleOwner {
       this.#resumedAt = performance.now();
     }
     const wasPaused = performance.now() < this.#resumedAt + RENEW_MS - 1;
-    for (const [key, { lead }] of this.#roles) {
-      if (!wasPaused || this.#hasRival(key)) {
-        lead.check();
-      }
+    if (!wasPaused || this.#mayBeEvicted) {
+      this.#roles.forEach(({ lead }) => lead.check());
     }
     // The terms must also end if that reading never comes.
     const leads = [...this.#roles.values()].some(({ lead }) => lead.leads);

@@ -89,6 +89,7 @@ const NO_LOCKS_SEEDS: Record<string, number> = {
   "a longer lease outlasts its killed browser": 18020916,
   "a tab drops its requests when a clock jump has cost it its locks": 18031465,
   "a tab seems alive because another has closed at the same time": 22008717,
+  "a term outlasts its tab's eviction from another role": 22011524,
 };
 
 function simulate(...words: (string | number)[]) {
