@@ -10,6 +10,14 @@ import type { KnownActivity } from "./protocol.js";
 
 /* After a new session, a view may show the loss so much later. */
 const SETTLE_MS = 5_000;
+/* Activities in quick succession have times that are slightly ahead of the clock. */
+const AHEAD_MS = 1_000;
+
+/** A time in the future is from before the clock was set back. */
+function isEarlier(a: KnownActivity, b: KnownActivity): boolean {
+  const isAhead = ({ since }: KnownActivity) => since > Date.now() + AHEAD_MS;
+  return isAhead(a) == isAhead(b) ? a.since < b.since : isAhead(a);
+}
 
 export class Activity {
   readonly #host: Host;
@@ -125,14 +133,14 @@ export class Activity {
   /** Another host has sent this activity to its relay. */
   #hear(theirs: KnownActivity): void {
     const ours = this.#known;
-    if (!ours || ours.isSeen || ours.since < theirs.since) {
+    if (!ours || ours.isSeen || isEarlier(ours, theirs)) {
       const mayArriveLater = this.#isPending && ours?.text != theirs.text;
       this.#isOwn = this.#isInherited = this.#isPending = false;
       this.#remember(theirs);
       if (mayArriveLater) {
         this.#send(false);
       }
-    } else if (ours.since > theirs.since) {
+    } else if (isEarlier(theirs, ours)) {
       this.#announce(); // that host then sends ours
     }
   }

@@ -142,6 +142,9 @@ test("a page that can't read its cursor gets a gap when it connects later", () =
 test("the conflict for a closed page's batch shows each of its updates", () =>
   assertPasses("--bursts", 23003422));
 
+test("another host's older activity loses after the clock has gone back", () =>
+  assertPasses("--bursts", 22016788));
+
 test("a message with `latest` may come twice after a broken connection", () =>
   assertPasses("--bursts", 18025756));
 
