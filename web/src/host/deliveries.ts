@@ -28,6 +28,8 @@ export class Deliveries {
   #isResuming = false;
   /** The relay has reported a gap, which reaches up to its next position. */
   #isInGap = false;
+  /** The tabs that the relay has refused since the hello, even if they have opened again. */
+  readonly #refused = new Set<HostTab>();
 
   constructor(host: Host) {
     this.#host = host;
@@ -41,7 +43,14 @@ export class Deliveries {
     this.#passed = oldest.revision;
     this.#passedHere = 0;
     this.#isResuming = true;
+    this.#refused.clear();
     return oldest;
+  }
+
+  noteRefusal(tab: HostTab): void {
+    if (this.#isResuming) {
+      this.#refused.add(tab);
+    }
   }
 
   forget(): void {
@@ -161,11 +170,12 @@ export class Deliveries {
    */
   #reportToRefused(revision: number): void {
     const tabs = this.#host.pages.filter(({ open }) => open);
-    if (tabs.filter(({ ended }) => !ended).length > 1) {
+    const absent = tabs.filter((tab) => tab.ended || this.#refused.has(tab));
+    if (tabs.length - absent.length > 1) {
       return;
     }
-    for (const { ended, cursor, port } of tabs) {
-      if (ended && cursor && cursor.revision < revision) {
+    for (const { cursor, port } of absent) {
+      if (cursor && cursor.revision < revision) {
         port.postMessage({ gap: true });
       }
     }

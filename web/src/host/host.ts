@@ -548,6 +548,7 @@ export class Host implements ConnectionOwner {
       tab.maySend = false;
       this.#outbox.giveBack(tab);
       tab.openedAt = undefined;
+      this.#deliveries.noteRefusal(tab);
     } else if (tab.isOpening) {
       tab.isOpening = false;
       this.#activity.onSession();
