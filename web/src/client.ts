@@ -15,6 +15,7 @@ import {
   lacksUrl,
   NEEDS_TOKEN,
   socketUrls,
+  urlAndOptions,
 } from "./tab/options.js";
 import { inertClient } from "./ssr/client.js";
 import { wantsInertClient } from "./ssr/detect.js";
@@ -70,7 +71,7 @@ export async function connect(...given: unknown[]): Promise<Baton> {
   if (lacksUrl(given)) {
     return connectLocally(given[0]);
   }
-  const [url, options = {}] = given as [string | string[], Options?];
+  const [url, options] = urlAndOptions(given);
   const asked = wantsInertClient(options, { hasUrl: true });
   const verdict = asked && (await asked);
   if (verdict) {

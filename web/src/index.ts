@@ -1,8 +1,8 @@
 /* @baton/client for bundlers. Vite, webpack, Turbopack and Parcel recognise the
  * URL below, and copy the worker's file into the app. */
 import { connect as connectAnywhere } from "./client.js";
-import { lacksUrl } from "./tab/options.js";
-import type { Baton, Options } from "./types.js";
+import { lacksUrl, urlAndOptions } from "./tab/options.js";
+import type { Baton } from "./types.js";
 
 export { BatonError } from "./client.js";
 export type * from "./types.js";
@@ -37,7 +37,7 @@ export const connect: typeof connectAnywhere = async (
   if (lacksUrl(given)) {
     return connectAnywhere(...given);
   }
-  const [url, options = {}] = given as [string | string[], Options?];
+  const [url, options] = urlAndOptions(given);
   const { worker = workerUrl(), transports, webSocket } = options;
   const baton = await connectAnywhere(url, { ...options, worker });
   const wanted = !webSocket && (transports?.[0] ?? "worker") == "worker";

@@ -9,9 +9,9 @@ import { fromUtf8 } from "./bytes.js";
 import { connect as connectAnywhere } from "./client.js";
 import { fetchHead, resolverOf } from "./node-names.js";
 import { acceptKey, frame, Op, reader } from "./wire/frames.js";
-import { lacksUrl } from "./tab/options.js";
+import { lacksUrl, urlAndOptions } from "./tab/options.js";
 import { inMicrotask } from "./tab/task.js";
-import type { Baton, Options, WebSocketClass, WebSocketLike } from "./types.js";
+import type { Baton, WebSocketClass, WebSocketLike } from "./types.js";
 
 export { BatonError } from "./client.js";
 export type * from "./types.js";
@@ -213,6 +213,6 @@ export const connect: typeof connectAnywhere = async (
   if (lacksUrl(given)) {
     return connectAnywhere(...given);
   }
-  const [url, options = {}] = given as [string | string[], Options?];
+  const [url, options] = urlAndOptions(given);
   return connectAnywhere(url, { webSocket: defaultClass(), ...options });
 };

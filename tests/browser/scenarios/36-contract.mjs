@@ -76,6 +76,17 @@ const RULES = {
     await second.until('shared.get("count") == 6');
     const won = await both('baton.claim("mail", { ttl: 120000 })');
     same(won.filter(Boolean).length, 1);
+    same(await both('baton.claim("mail", null)'), won);
+  },
+
+  async "a message for a tab that isn't open is kept or refused"(app) {
+    const { first, same, mode } = app;
+    const outcome = (options) =>
+      first.evaluate(`baton
+        .send({ device: baton.device, tab: "gone" }, 1, ${options})
+        .then(() => "kept", ({ status }) => status)`);
+    same(await outcome("null"), mode == "relay" ? "kept" : "NOT_FOUND");
+    same(await outcome("{ keep: false }"), "NOT_FOUND");
   },
 
   async "many roles pass to another tab"({ first, second, same }) {

@@ -150,9 +150,9 @@ export class LocalClient implements Baton {
   lead(
     name: string,
     run: (term: never) => unknown,
-    options: LeadOptions & RoleOptions & { slots?: number } = {},
+    options?: LeadOptions & RoleOptions & { slots?: number },
   ): () => void {
-    const lead = () => this.#contend(name, run, options);
+    const lead = () => this.#contend(name, run, options ?? {});
     return replaceOutdated(`/${name}`, this.closed, lead);
   }
 
@@ -182,13 +182,13 @@ export class LocalClient implements Baton {
 
   async resign(
     name: string,
-    options: { reason?: string; to?: string } = {},
+    options?: { reason?: string; to?: string },
   ): Promise<void> {
     checkOptions(this, "resign()", options, "reason to");
     if (!SCOPES.includes(name)) {
       checkRoleName(name);
     }
-    await this.#tabs.resign(name, options);
+    await this.#tabs.resign(name, options ?? {});
   }
 
   async update(changes: Changes<unknown>): Promise<void> {
@@ -207,7 +207,7 @@ export class LocalClient implements Baton {
   ): Promise<void> {
     try {
       this.#checkReachable(to);
-      this.#counts.last = await this.#tabs.send(to, data, how);
+      this.#counts.last = await this.#tabs.send(to, data, how ?? {});
       this.#counts.sent++;
     } catch (error) {
       this.#counts.lost++;
@@ -221,7 +221,7 @@ export class LocalClient implements Baton {
     options?: RequestOptions,
   ): Promise<T> {
     this.#checkReachable(to);
-    return this.#tabs.request(to, data, options) as Promise<T>;
+    return this.#tabs.request(to, data, options ?? {}) as Promise<T>;
   }
 
   #checkReachable(to: Target): void {
@@ -294,10 +294,10 @@ export class LocalClient implements Baton {
     return openView(this, this.#state, name, options as never).api as never;
   };
 
-  async claim(key: string, options: { ttl?: number } = {}): Promise<boolean> {
+  async claim(key: string, options?: { ttl?: number }): Promise<boolean> {
     checkOptions(this, "claim()", options, "ttl");
     this.#checkOpen();
-    return claim(this.#claims, this.#id, key, options.ttl ?? CLAIM_MS);
+    return claim(this.#claims, this.#id, key, options?.ttl ?? CLAIM_MS);
   }
 
   announce(map: StoredMap): void {

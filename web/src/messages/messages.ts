@@ -68,7 +68,7 @@ export class Messages {
   async send(
     to: Target,
     data: unknown,
-    how: AnyTerm | SendOptions = {},
+    how: AnyTerm | SendOptions,
   ): Promise<void> {
     const { linkOptions, counts, named } = this.#core;
     const options = "epoch" in how ? { term: how } : how;

@@ -132,7 +132,7 @@ export class Rooms implements Page {
     return core.user || core.store.loginsFor(core.claims)[0]?.user;
   }
 
-  async join(name: string, options: RoomOptions = {}): Promise<Room> {
+  async join(name: string, options: RoomOptions): Promise<Room> {
     if (typeof name != "string" || !/^[^/]+$/.test(name)) {
       const text = `"${name}" isn't a name for join(): use text without "/"`;
       throw failure(INVALID, text);

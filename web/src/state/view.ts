@@ -6,6 +6,7 @@ import {
   isListener,
   requireFunction,
   toJson,
+  warn,
 } from "../arguments.js";
 import { isUnreadable, unreadable } from "../crypt/unreadable.js";
 import { slotOf } from "../lead/names.js";
@@ -412,6 +413,9 @@ export class View {
   #key(key: string): string {
     this.#checkName();
     const whole = this.#prefix + key;
+    if (whole == `${this.#prefix}[object Object]`) {
+      warn(this.#core, "a key of state() must be text, not an object");
+    }
     this.#check(
       key != undefined &&
         !/[\p{Cc}\p{Cs}]/u.test(whole) &&
@@ -480,7 +484,8 @@ export class View {
     );
   }
 
-  #write(key: string, text: Text, options: WriteOptions = {}, redo?: Redo) {
+  #write(key: string, text: Text, given?: WriteOptions, redo?: Redo) {
+    const options = given ?? {};
     const { ttl, term, leaderOnly = false } = options;
     checkOptions(this.#core, "a write", options, "ttl term leaderOnly");
     this.#checkOpen();
@@ -533,9 +538,9 @@ export class View {
     await this.#write(key, found![1], options);
   }
 
-  async #reencrypt(given: ReencryptOptions = {}) {
+  async #reencrypt(given?: ReencryptOptions) {
     checkOptions(this.#core, "reencrypt()", given, "plaintext term");
-    const { plaintext, term } = given;
+    const { plaintext, term } = given ?? {};
     const { cipher } = this.#core;
     this.#check(cipher, INVALID, "reencrypt() needs the option `encrypt`");
     await this.#live();

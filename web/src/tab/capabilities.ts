@@ -2,9 +2,9 @@
  * the cluster gets only relevant changes. Unknown values are left out, because
  * elections treat them as neutral. */
 import { hidden } from "./lifecycle.js";
-import { oneOf } from "../errors.js";
+import { failure, oneOf } from "../errors.js";
 import type { Capabilities, Changes } from "../types.js";
-import type { Capability } from "../wire/wire.js";
+import { INVALID, type Capability } from "../wire/wire.js";
 
 /* Names by enum CapabilityKey, DeviceKind and Network of types.proto. */
 const KEYS =
@@ -17,6 +17,9 @@ const WORDS: Record<string, string[]> = {
 export const CAPABILITIES = KEYS.join(" ").trim();
 
 export function checkChanges(changes: Changes<unknown>): void {
+  if (changes == undefined) {
+    throw failure(INVALID, "update() needs an object with the changes");
+  }
   for (const [name, value] of Object.entries(changes)) {
     oneOf(["activity", "features", ...KEYS], "field", name);
     if (WORDS[name] && value && value != "auto") {

@@ -23,6 +23,13 @@ export const lacksUrl = (given: unknown[]): given is [Options?] =>
   given[1] === undefined &&
   (given[0] === undefined || String(given[0]) == "[object Object]");
 
+export const urlAndOptions = (
+  given: unknown[],
+): [string | string[], Options] => [
+  given[0] as string | string[],
+  given[1] ?? {},
+];
+
 export const hasToken = ({ token }: Options): boolean =>
   !!token && (typeof token == "string" || typeof token == "function");
 

@@ -352,10 +352,10 @@ export class Tab extends Session implements Core {
   lead(
     scope: string,
     run: (term: never) => unknown,
-    options: LeadOptions & RoleOptions & { slots?: number } = {},
+    options?: LeadOptions & RoleOptions & { slots?: number },
   ): () => void {
     const { slot, room = "" } = this.linkOptions;
-    const lead = () => this.#contend(scope, run as Run, options);
+    const lead = () => this.#contend(scope, run as Run, options ?? {});
     // Only the library calls a contender.
     return slot
       ? lead()
@@ -403,9 +403,9 @@ export class Tab extends Session implements Core {
 
   async resign(
     scope: string,
-    options: { reason?: string; to?: string } = {},
+    options?: { reason?: string; to?: string },
   ): Promise<void> {
-    const { reason, to } = options;
+    const { reason, to } = options ?? {};
     checkOptions(this, "resign()", options, "reason to");
     const device = to == "backup" ? "" : to;
     await (this.#leadOf(scope)?.resign(reason, device) ??
@@ -419,7 +419,7 @@ export class Tab extends Session implements Core {
   }
 
   send(to: Target, data: unknown, how?: AnyTerm | SendOptions): Promise<void> {
-    return this.#messages.send(to, data, how);
+    return this.#messages.send(to, data, how ?? {});
   }
 
   async request<T>(
@@ -427,7 +427,7 @@ export class Tab extends Session implements Core {
     data: unknown,
     options?: RequestOptions,
   ): Promise<T> {
-    return this.#messages.calls.request(to, data, options) as Promise<T>;
+    return this.#messages.calls.request(to, data, options ?? {}) as Promise<T>;
   }
 
   respond(handler: Handler<never>): () => void {
@@ -439,8 +439,8 @@ export class Tab extends Session implements Core {
   readonly state: Baton["state"] = (name, options) =>
     this.states.open(name, options as never).api as never;
 
-  async claim(key: string, options: { ttl?: number } = {}): Promise<boolean> {
-    const { ttl = CLAIM_MS } = options;
+  async claim(key: string, options?: { ttl?: number }): Promise<boolean> {
+    const { ttl = CLAIM_MS } = options ?? {};
     checkOptions(this, "claim()", options, "ttl");
     const { claimed } = await this.ask({ claim: { key, ttl_ms: ttl } });
     return !!claimed?.won;
@@ -463,7 +463,7 @@ export class Tab extends Session implements Core {
 
   join(name: string, options?: RoomOptions): Promise<Room> {
     checkOptions(this, "join()", options, "encrypt plainBackend");
-    return (this.#rooms ??= new Rooms(this)).join(name, options);
+    return (this.#rooms ??= new Rooms(this)).join(name, options ?? {});
   }
 
   // --- events ---

@@ -5,6 +5,7 @@ import { test } from "node:test";
 import { BatonError, connect } from "../../src/client.js";
 import { unreadable } from "../../src/crypt/unreadable.js";
 import { openTab, relay, useDevice } from "../device.js";
+import { settle } from "../kit.js";
 import { Rooms } from "../rooms/kit.js";
 import { useWarnings } from "./kit.js";
 
@@ -101,4 +102,46 @@ test("errors are of the exported class", async () => {
   await assert.rejects(tab.send("all", new Blob(["late"])), BatonError);
   await assert.rejects(tab.request("leader", 1), BatonError);
   assert.ok(unreadable("a value", "no key fits") instanceof BatonError);
+});
+
+const MODES = {
+  "with a relay": () => openTab(),
+  "without a relay": () => connect(),
+};
+
+for (const [mode, open] of Object.entries(MODES)) {
+  test(`${mode}, null as options means the defaults`, async () => {
+    const NONE = null as never;
+    const tab = await open();
+    try {
+      tab.respond((n) => n);
+      tab.lead("user", ignore, NONE)();
+      await tab.resign("user", NONE);
+      await tab.send("device", 1, NONE);
+      assert.equal(await tab.request({ tab: tab.tab }, 2, NONE), 2);
+      assert.equal(typeof (await tab.claim("mail", NONE)), "boolean");
+      const state = tab.state("doc", NONE);
+      state.set("title", 1, NONE).catch(ignore);
+      await settle();
+      assert.equal(state.get("title"), 1);
+      await assert.rejects(tab.update(NONE), { status: "INVALID" });
+    } finally {
+      await tab.close();
+    }
+    assert.deepEqual(warnings, []);
+  });
+}
+
+test("connect() and join() take null as options", async () => {
+  new Rooms(relay);
+  const room = await (await openTab()).join("board", null as never);
+  assert.equal(room.name, "board");
+  await assert.rejects(connect([], null as never), /needs a relay's URL/);
+});
+
+test("an object as a key of state() gets a warning", async () => {
+  const tab = await connect();
+  await tab.state("doc").set({} as never, 1);
+  await tab.close();
+  assert.match(warnings.join(), /must be text, not an object/);
 });
