@@ -26,6 +26,8 @@ export class Deliveries {
   #passedHere = 0;
   /** The relay hasn't yet sent all that was kept before the hello. */
   #isResuming = false;
+  /** The hello's cursor, until the relay has named its first position. */
+  #hello?: Cursor;
   /** The relay has reported a gap, which reaches up to its next position. */
   #isInGap = false;
   /** The tabs that the relay has refused since the hello, even if they have opened again. */
@@ -40,6 +42,7 @@ export class Deliveries {
     const [oldest = { revision: 0 }] = this.#host.pages
       .flatMap(({ open, cursor }) => (open && cursor) ?? [])
       .sort((a, b) => a.revision - b.revision);
+    this.#hello = oldest;
     this.#passed = oldest.revision;
     this.#passedHere = 0;
     this.#isResuming = true;
@@ -140,15 +143,30 @@ export class Deliveries {
     }
     this.#isInGap = gap && !current;
     this.#reportSkipped();
-    for (const { open, port } of this.#host.pages) {
-      if (open) {
-        port.postMessage({ cursor, gap });
+    for (const tab of this.#host.pages) {
+      if (tab.open) {
+        const misses = gap || this.#isBeforeStart(tab, cursor);
+        tab.port.postMessage({ cursor, gap: misses });
       }
     }
+    this.#hello = undefined;
     if (this.#isResuming && !gap) {
       this.#reportToRefused(revision);
     }
     this.#isResuming &&= !current;
+  }
+
+  /**
+   * True if the connection's first position doesn't continue the tab's cursor.
+   * admit() can't tell for a tab that opens between the hello and that position.
+   */
+  #isBeforeStart({ cursor }: HostTab, start: Cursor): boolean {
+    if (!this.#hello || !cursor?.stream) {
+      return false;
+    }
+    // After a hello without a cursor, the relay starts at the newest message.
+    const isBehind = !this.#hello.stream && cursor.revision < start.revision;
+    return isBehind || !isSameStream(cursor.stream, start.stream);
   }
 
   /** Comes before the tabs' cursors move, so that a crash can't lose the gap. */

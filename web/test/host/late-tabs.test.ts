@@ -110,3 +110,17 @@ test("a tab gets a gap for dropped messages, even if none follows them", async (
   await say(kept(START, { gap: true }), kept(12), kept(15));
   assert.deepEqual([openLate(), openLate(12)], [["gap"], []]);
 });
+
+test("a tab that opens before the relay's first position gets a gap if it is behind", async () => {
+  await openTab();
+  const [behind, level] = [openLate(), openLate(MESSAGE, "level")];
+  await say(kept(MESSAGE, { current: true }), kept(12));
+  assert.deepEqual([behind, level], [["gap"], []]);
+});
+
+test("such a tab also gets a gap if its cursor is of another cluster", async () => {
+  await openTab();
+  const heard = openLate(MESSAGE);
+  await say(kept(START, { stream: new Uint8Array([2]), current: true }));
+  assert.deepEqual(heard, ["gap"]);
+});

@@ -187,6 +187,9 @@ test("a holder that blocks while its rival opens is replaced in time", () =>
 test("a blocked tab that repeats its open begins no term by an old grant", () =>
   assertPasses("--roles", "--slow-apps", 23004065));
 
+test("a blocked tab gets a gap if it joins a host that has no cursor", () =>
+  assertPasses("--roles", "--slow-apps", 25001393));
+
 test("the kept seeds without Web Locks break no rule", () => {
   const seeds = Object.values(NO_LOCKS_SEEDS);
   assertPasses("--roles", "--no-locks", "--without", "busy-disk", ...seeds);
