@@ -220,14 +220,36 @@ static bool may_follow_unread(const struct browser_conn *c,
 }
 
 /* A sender without sequence numbers is ordered only by its attachments. */
-static struct copy_mark mark_of(const Pb__MailCopy *copy)
+static struct copy_mark mark_of(const Pb__Delivery *d, uint64_t since)
 {
-    const Pb__Delivery *d = copy->message->delivery;
     if (d->writer != 0) {
         return (struct copy_mark){d->writer, d->sequence};
     }
     return (struct copy_mark){order_name(order_name(0, d->device), d->tab),
-                              copy->since};
+                              since};
+}
+
+static struct copy_mark *find_mark(struct copy_marks *marks, uint64_t sender)
+{
+    const uint64_t n = marks == NULL ? 0 : min_u64(marks->n, MARKS_MAX);
+    for (uint64_t i = 0; i < n; i++) {
+        if (marks->all[i].sender == sender) {
+            return &marks->all[i];
+        }
+    }
+    return NULL;
+}
+
+/* A refusal that doesn't reach the log, as at a write quota, leaves no dedup
+ * record. So the cluster can still keep an earlier attempt of that message,
+ * which a paused relay has held, after the sender has gone on without it. */
+bool hub_copies_overtook(const struct browser_conn *c, const Pb__KeptMessage *m)
+{
+    const struct copy_mark mark = mark_of(m->delivery, m->since);
+    const struct copy_mark *newest = find_mark(c->kept.marks, mark.sender);
+    return newest != NULL && mark.position != 0 &&
+           mark.position < newest->position &&
+           !hub_copies_has(c, m->delivery->id);
 }
 
 /* Checks the order for a client that can't. A sender that has moved starts a
@@ -243,12 +265,10 @@ static bool advance_mark(struct browser_conn *c, struct copy_mark mark)
         ASSERT(c->kept.marks != NULL);
     }
     struct copy_marks *marks = c->kept.marks;
-    for (uint64_t i = 0; i < min_u64(marks->n, MARKS_MAX); i++) {
-        struct copy_mark *newest = &marks->all[i];
-        if (newest->sender == mark.sender) {
-            newest->position = max_u64(newest->position, mark.position);
-            return newest->position == mark.position;
-        }
+    struct copy_mark *newest = find_mark(marks, mark.sender);
+    if (newest != NULL) {
+        newest->position = max_u64(newest->position, mark.position);
+        return newest->position == mark.position;
     }
     marks->all[marks->n++ % MARKS_MAX] = mark;
     return true;
@@ -279,7 +299,7 @@ static void offer_here(struct hub *h, const struct hub_group *g,
         if (!keeps_order || !can_receive(h, c) || !is_next_in_chain(c, copy)) {
             continue;
         }
-        if (!checks && !advance_mark(c, mark_of(copy))) {
+        if (!checks && !advance_mark(c, mark_of(&d, copy->since))) {
             continue;
         }
         remember(d.id, &c->kept.copies, IDS_MAX);

@@ -121,15 +121,25 @@ static bool deliver(struct hub *h, struct browser_conn *c,
     return hub_deliver_to(h, c, fanout);
 }
 
+/* True if the connection gets a gap instead of this message. */
+static bool is_gap(const struct browser_conn *c, const Pb__KeptMessage *m)
+{
+    /* An older relay writes this marker after it has sent kept messages
+     * directly. Devices that were offline have missed those messages. */
+    if (m->unkept_ms != 0) {
+        return true;
+    }
+    return m->delivery != NULL && hub_copies_overtook(c, m) &&
+           hub_is_for_device(m, c->device->name);
+}
+
 /* Delivers the message that the cursor has just passed, if it is for this
  * connection. `m` is NULL if the payload is no KeptMessage. */
 static void pass_message(struct hub *h, struct browser_conn *c,
                          const Pb__KeptMessage *m, struct fanout *fanout)
 {
     struct kept_cursor *k = &c->kept;
-    /* An older relay writes this marker after it has sent kept messages
-     * directly. Devices that were offline have missed those messages. */
-    if (m != NULL && m->unkept_ms != 0) {
+    if (m != NULL && is_gap(c, m)) {
         k->cursor_unsent = false;
         send_cursor(h, c, true, false);
         return;

@@ -179,6 +179,10 @@ void hub_copies_receive(struct hub *h, const struct hub_group *g,
 void hub_copies_tab_reconnected(const struct browser_conn *c, struct tab *t);
 /* True if the connection has taken a copy of the message with this id. */
 bool hub_copies_has(const struct browser_conn *c, uint64_t id);
+/* True if the connection has taken a copy of a later message of m's sender, but
+ * none of `m`, and its client wouldn't notice the wrong order. */
+bool hub_copies_overtook(const struct browser_conn *c,
+                         const Pb__KeptMessage *m);
 /* Frees those ids and marks, so the connection takes the same copies again. */
 void hub_copies_forget(struct browser_conn *c);
 /* Empties the group's recent senders, and frees their memory. */

@@ -342,6 +342,7 @@ static void route(struct hub *h, struct browser_conn *c,
         copy.message = &m;
         copy.after = confirmed_up_to(h, t, send, &d);
         copy.since = t->attachment.since;
+        m.since = d.writer == 0 ? copy.since : 0;
         hub_write_message(h, c, re, &copy);
     } else {
         struct reply_address reply_to = hub_reply_address(c, re);

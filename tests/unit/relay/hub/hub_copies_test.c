@@ -625,6 +625,52 @@ static void copies_from_two_relays_stay_in_order(void **state)
     }
 }
 
+/* Another relay stores the tablet's message with this id. */
+static void keep_elsewhere(struct kit *k, Pb__Delivery d, uint64_t since)
+{
+    uint8_t payload[128];
+    d.device = (char *)"tablet";
+    d.tab = (char *)"app";
+    d.sequence = d.writer == 0 ? 0 : d.id;
+    Pb__KeptMessage m = PB__KEPT_MESSAGE__INIT;
+    m.target = PB__TARGET__TARGET_ALL;
+    m.delivery = &d;
+    m.since = since;
+    shelf_add(k, "",
+              (struct bytes){payload, pb__kept_message__pack(&m, payload)});
+    kit_wait(k, 100);
+}
+
+/* A write quota has refused message 1, but the sender's former relay still held
+ * an attempt of it. The receiver can't check the order itself. */
+static void a_kept_message_behind_a_later_copy_becomes_a_gap(void **state)
+{
+    struct kit *k = *state;
+    const struct say *said = k->arg;
+    k->features &= ~(uint64_t)PB__FEATURE__FEATURE_WRITERS;
+    hub_disconnect(k->hub, 2, k->now_ms);
+    for (uint64_t writer = 0; writer <= 1; writer++) {
+        const hub_conn phone = phone_returns(k, k->revision);
+        const uint64_t moved = k->revision + 10;
+        const uint64_t id = 10 * writer + 2;
+        const struct mailed_copy later = {.from = KIT_OTHER_LEASE, .id = id};
+        mail_copy_of(k, writer, &later, moved);
+        char delivered[48];
+        char gap[32];
+        (void)snprintf(delivered, sizeof delivered, "%u: delivery", phone);
+        (void)snprintf(gap, sizeof gap, "%u: cursor gap", phone);
+        Pb__Delivery d = PB__DELIVERY__INIT;
+        d.writer = writer;
+        for (d.id = id - 1; d.id <= id; d.id++) {
+            say_forget(k);
+            keep_elsewhere(k, d, moved - 1);
+            assert_int_equal(strstr(said->text, gap) != NULL, d.id < id);
+            assert_int_equal(strstr(said->text, delivered) != NULL, d.id == id);
+        }
+        hub_disconnect(k->hub, phone, k->now_ms);
+    }
+}
+
 #define TEST(f) cmocka_unit_test_setup_teardown(f, set_up, shelf_tear_down)
 
 int main(void)
@@ -656,6 +702,7 @@ int main(void)
         TEST(a_closed_tabs_copy_needs_a_sequence),
         TEST(a_copy_follows_no_message_from_another_relay),
         TEST(copies_from_two_relays_stay_in_order),
+        TEST(a_kept_message_behind_a_later_copy_becomes_a_gap),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
