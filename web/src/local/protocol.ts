@@ -91,6 +91,8 @@ export interface Mail extends OfUser {
 
 /** A message on the channel. */
 export interface Post {
+  /** The sender is breaking the row of the table with this id. */
+  evicts?: string;
   /** The sender has begun to write this version of its row; with `changed`, it has written it. */
   version?: number;
   /** With `version`: the sender stops leading for a newer tab (outsiders.ts). */

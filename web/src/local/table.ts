@@ -256,6 +256,10 @@ export class Table {
   }
 
   #breakRows(id: string): void {
+    if (this.#locks.outlastCrashes) {
+      // The substitute for Web Locks tells a lock's owner only at its next reading.
+      this.post({ evicts: id });
+    }
     for (const row of this.#rowsOf(id)) {
       void breakLock(this.#locks, row.lock).then(() => this.sync());
     }
@@ -290,6 +294,9 @@ export class Table {
     }
     if (post.isSplit) {
       checkLockManager();
+    }
+    if (post.evicts == this.id) {
+      this.#owner.lostRow();
     }
     const isUnseen = this.outsiders.hear(from, post);
     this.#owner.receive(post, from);

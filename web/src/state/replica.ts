@@ -133,20 +133,24 @@ export class Replica {
 
   /**
    * True if a later write of the device has passed this one, as it can while
-   * storage stalls. A page without a map may not have known the device's order,
-   * and an order beyond the wall clock shows that the clock has gone back.
+   * storage stalls. A page without a map may not have known the device's order.
    */
   isSuperseded(write: Write, device: string, wall_ms: number): boolean {
-    const { key, kind, base, order } = write;
+    const { kind, base } = write;
+    const byAnother = base > UNSEEN && this.hasLaterConfirmed(write, wall_ms);
+    return (
+      kind == "set" && (this.isPassedByItsPage(write, device) || byAnother)
+    );
+  }
+
+  /** An order beyond the wall clock proves nothing: the clock has gone back. */
+  hasLaterConfirmed({ key, base, order }: Write, wall_ms: number): boolean {
     const last = this.confirmed.get(key);
-    const byAnother =
-      base > UNSEEN &&
+    return (
       !!last &&
       last.revision > base &&
       last.order! > order &&
-      last.order! < wall_ms;
-    return (
-      kind == "set" && (this.isPassedByItsPage(write, device) || byAnother)
+      last.order! < wall_ms
     );
   }
 

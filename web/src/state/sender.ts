@@ -53,6 +53,8 @@ export interface SenderOwner {
   readonly batches: Batches;
   /** For another page's write. False: the owner reads storage first, and wakes. */
   mayTakeOver(write: Write): boolean;
+  /** Resolves when the replica has what the other tabs have stored. */
+  readStorage(): Promise<void>;
   /** See StateStore.claim(). */
   claim(write: Write): Promise<Write | undefined>;
   /** "closed": no page here has opened the key's state, so nothing is known. */
@@ -335,8 +337,17 @@ export class Sender {
       own.some((one) => one != versions.at(-1));
     const isOutdated =
       (isPassed || mayBeForgotten) && versions.every((one) => one.id != id);
+    if (!isOutdated) {
+      return undefined;
+    }
+    // Storage may show that a later write has replaced this one. With the history,
+    // that is proof enough even if the write's page had no map.
+    await this.#owner.readStorage();
+    if (replica.hasLaterConfirmed(write, Date.now())) {
+      return { status: OK };
+    }
     const message = `this device has since changed "${key}" too often to tell if the write was applied`;
-    return isOutdated ? { status: UNKNOWN, message, final: true } : undefined;
+    return { status: UNKNOWN, message, final: true };
   }
 
   async #put(write: Write, repeats: boolean): Promise<Answer> {

@@ -578,6 +578,10 @@ export class Sync implements Source, SenderOwner, JournalOwner {
     return false;
   }
 
+  readStorage(): Promise<void> {
+    return new Promise((resolve) => this.#read(resolve));
+  }
+
   /** If storage fails, a write that it had at the last read still goes out. */
   async claim(write: Write): Promise<Write | undefined> {
     const { pack, unpack } = this.journal.expiry;

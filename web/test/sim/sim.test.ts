@@ -90,6 +90,9 @@ const NO_LOCKS_SEEDS: Record<string, number> = {
   "a tab drops its requests when a clock jump has cost it its locks": 18031465,
   "a tab seems alive because another has closed at the same time": 22008717,
   "a term outlasts its tab's eviction from another role": 22011524,
+  "a first visit's write fails although a later one has replaced it": 25009736,
+  "a tab crashes just after it has lengthened its lease": 25009987,
+  "a blocked tab's term outlasts its eviction by a new rival": 25011971,
 };
 
 function simulate(...words: (string | number)[]) {

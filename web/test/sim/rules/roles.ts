@@ -1,5 +1,6 @@
 /* The terms of named and local roles (guarantees 103 to 106, and 108). */
 import type { Entry } from "../../../src/local/protocol.js";
+import type { Baton } from "../../../src/types.js";
 import type { Tab } from "../browser/tab.js";
 import { seconds } from "../history.js";
 import {
@@ -161,26 +162,32 @@ function extraLeaseMs(role: Role): number {
   return Math.max(0, ...extras);
 }
 
+/** The rows of the local elections, from the Web Locks or from their substitute. */
+function rowsIn({ locks, disk }: Tab["browser"]): Entry[] {
+  const stored = disk.databases.get("baton-locks")?.content.tables.locks;
+  return [
+    ...(locks.snapshot().held ?? []).map(({ name }) => name!),
+    ...(stored?.rows ?? []).map(({ key }) => (key as string[])[2]),
+  ]
+    .flatMap((name) => / row \S+ \d+ 0 1 (.*)/.exec(name)?.[1] ?? [])
+    .map((text) => JSON.parse(text) as Entry);
+}
+
 /**
- * The same for a rival that has claimed or renewed the role, and was paused before
- * it could use the new lease. Only its row in the Web Locks shows that lease, and
+ * The same for a rival that has claimed or renewed the role, and has paused or
+ * crashed before it could use the new lease. Only its row shows that lease, and
  * only an earlier pause justifies it.
  */
 function extraClaimMs(role: Role): number {
   const tabs = rivalsOf(role)
-    .map(({ client }) => client.page)
-    .filter(
-      ({ tab, openedAt }) => tab.state == "paused" && tab.resumedAt > openedAt,
-    )
-    .map(({ tab }) => tab.name);
-  const { held = [] } = role.client.page.tab.browser.locks.snapshot();
+    .map(({ client }) => client)
+    .filter(({ page }) => page.tab.state != "running")
+    .filter(({ page }) => page.tab.resumedAt > page.openedAt)
+    .map(({ handle }) => (handle as Baton).tab);
   const key =
     `${role.name == DEVICE_ROLE ? "device" : "user"}/${role.name}` as const;
-  const extras = held
-    .filter(({ clientId }) => tabs.includes(clientId!))
-    .flatMap(({ name }) => / row \S+ \d+ 0 1 (.*)/.exec(name!)?.[1] ?? [])
-    .map((text) => JSON.parse(text) as Entry)
-    .filter(({ roles }) => roles[key]?.claims)
+  const extras = rowsIn(role.client.page.tab.browser)
+    .filter(({ tab, roles }) => tabs.includes(tab) && roles[key]?.claims)
     .map(({ rightMs = RIGHT_MS }) => rightMs - RIGHT_MS);
   return Math.max(0, ...extras);
 }
