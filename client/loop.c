@@ -39,11 +39,16 @@ static void push_done(struct baton *b, struct call *c)
 static void hand_out(struct baton *b, struct call *c)
 {
     /* Read the id first: push_done() moves the answer's body away. */
-    uint64_t id = c->opens || c->attaches ? opened(c) : 0;
+    uint64_t id = c->opening != NULL || c->attaches ? opened(c) : 0;
     if (c->purpose == FOR_TAG) {
         push_done(b, c);
     }
-    if (c->opens) {
+    if (c->opening != NULL) {
+        if (id != 0 && c->lease == b->lease.id) {
+            c->opening->id = id;
+            roles_await(b, c->opening);
+            c->opening = NULL;
+        }
         roles_opened(b, id);
     } else if (id != 0) {
         roles_attached(b, id);

@@ -116,6 +116,23 @@ static bool is_command(const Pb__ClientRequest *request, Pb__Command__OpCase op)
            request->command->op_case == op;
 }
 
+/* Returns a session without an id; NULL: the request opens none. */
+static struct own_session *session_opened_by(const Pb__ClientRequest *request)
+{
+    static const Pb__Path no_path = PB__PATH__INIT;
+    if (!is_command(request, PB__COMMAND__OP_OPEN_SESSION)) {
+        return NULL;
+    }
+    const Pb__OpenSession *open = request->command->open_session;
+    const Pb__Path *path = open->path != NULL ? open->path : &no_path;
+    const char *names[4] = {path->namespace_, path->group, path->device,
+                            open->tab};
+    for (size_t i = 0; i < countof(names); i++) {
+        names[i] = names[i] != NULL ? names[i] : "";
+    }
+    return own_session_make(0, names);
+}
+
 /* Encodes the operation once: every retry sends the same bytes. */
 static void take_op(struct call *c, const struct ask *ask)
 {
@@ -185,9 +202,9 @@ struct call *call_make(struct baton *b, const struct ask *ask,
     take_op(c, ask);
     take_correlation(c, ask->call);
     line_up(list, c, ask->request);
-    c->opens = is_command(ask->request, PB__COMMAND__OP_OPEN_SESSION);
+    c->opening = session_opened_by(ask->request);
     c->attaches = is_command(ask->request, PB__COMMAND__OP_ATTACH_SESSION);
-    b->own.opening_n += c->opens;
+    b->own.opening_n += c->opening != NULL;
     list_append(&list->all, &c->in_all);
     list->changed = true;
     return c;
@@ -210,6 +227,7 @@ void call_free(struct baton *b, struct call *c)
     list->free[list->free_n++] = slot;
     list_remove(&c->in_all);
     answer_free(&c->answer);
+    own_session_free(c->opening);
     free(c->op);
     free(c);
 }

@@ -63,7 +63,6 @@ struct call {
     /* A Command that waits for its lease and sequence, or has them. */
     bool wants_lease;
     bool done;
-    bool opens; /* its answer names a session that is new to the application */
     bool attaches;
     bool pass_on; /* this attempt goes to a node that isn't the leader */
     bool ordered; /* a write whose order the library completes (order.h) */
@@ -77,6 +76,8 @@ struct call {
      * revision that any of them keeps; `answer` is from that node. */
     route_set without;
     uint64_t kept_from;
+    /* The names of the session that the call opens, if it opens one. */
+    struct own_session *opening;
     uint8_t *op; /* a Command's operation, else the ClientRequest's */
     size_t op_n;
     uint8_t correlation[CORRELATION_N];

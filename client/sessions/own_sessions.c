@@ -19,7 +19,7 @@ const char *own_session_name(const struct own_session *m, int at)
     return name;
 }
 
-static struct own_session *make(uint64_t id, const char *const names[4])
+struct own_session *own_session_make(uint64_t id, const char *const names[4])
 {
     size_t n = 0;
     for (int i = 0; i < 4; i++) {
@@ -34,8 +34,7 @@ static struct own_session *make(uint64_t id, const char *const names[4])
     return made;
 }
 
-/* Accepts NULL. */
-static void release(struct own_session *gone)
+void own_session_free(struct own_session *gone)
 {
     if (gone == NULL) {
         return;
@@ -53,7 +52,12 @@ struct own_session *own_session_add(struct own_sessions *m, uint64_t id,
     ASSERT(id != 0);
     struct own_session *made = own_session_find(m, id);
     if (made == NULL) {
-        made = make(id, names);
+        struct own_session *awaited = map_get(&m->awaited, id);
+        if (awaited != NULL) {
+            (void)map_take(&m->awaited, id, awaited);
+            own_session_free(awaited);
+        }
+        made = own_session_make(id, names);
         map_put(&m->by_id, id, made);
     }
     return made;
@@ -62,7 +66,7 @@ struct own_session *own_session_add(struct own_sessions *m, uint64_t id,
 void own_session_remove(struct own_sessions *m, struct own_session *gone)
 {
     (void)map_take(&m->by_id, gone->id, gone);
-    release(gone);
+    own_session_free(gone);
 }
 
 struct own_session *own_session_on(const struct own_sessions *m, uint64_t id,
@@ -86,7 +90,7 @@ struct own_session *own_partition_add(struct own_session *worker,
         const char *const names[4] = {own_session_name(worker, 0),
                                       own_session_name(worker, 1), name,
                                       own_session_name(worker, 3)};
-        made = make(worker->id, names);
+        made = own_session_make(worker->id, names);
         made->number = number;
         map_put(&worker->partitions, number, made);
     }
@@ -99,11 +103,20 @@ void own_partition_remove(struct own_session *worker, struct own_session *gone)
     free(gone);
 }
 
+void own_sessions_drop_awaited(struct own_sessions *m)
+{
+    for (uint32_t i = 0; i < m->awaited.size; i++) {
+        own_session_free(m->awaited.entries[i].value);
+    }
+    map_fini(&m->awaited);
+}
+
 void own_sessions_fini(struct own_sessions *m)
 {
     for (uint32_t i = 0; i < m->by_id.size; i++) {
-        release(m->by_id.entries[i].value);
+        own_session_free(m->by_id.entries[i].value);
     }
+    own_sessions_drop_awaited(m);
     map_fini(&m->backups);
     map_fini(&m->by_id);
     *m = (struct own_sessions){0};

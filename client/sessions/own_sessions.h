@@ -26,6 +26,12 @@ struct own_sessions {
     /* Each scope's backup among them, by the scope's hash: an event names only
      * the new one. */
     struct map backups;
+    /* Sessions whose opens were answered before the watch has reported them. */
+    struct map awaited;
+    /* The watch has reported everything up to this revision, unless it is in
+     * the middle of a state transfer. */
+    uint64_t reported_to;
+    bool in_transfer;
     uint32_t state_round;
     uint64_t leading_n; /* roles that were reported as leading */
     uint32_t opening_n; /* outstanding calls that open a session */
@@ -37,8 +43,10 @@ struct own_sessions {
 
 struct own_session *own_session_find(const struct own_sessions *m,
                                      uint64_t id); /* or NULL */
-/* `names`: namespace, group, device, tab. Returns an existing session
- * unchanged. */
+/* Makes a session that is in no map. `names`: namespace, group, device, tab. */
+struct own_session *own_session_make(uint64_t id, const char *const names[4]);
+void own_session_free(struct own_session *gone); /* accepts NULL */
+/* Returns an existing session unchanged. A new one is no longer awaited. */
 struct own_session *own_session_add(struct own_sessions *m, uint64_t id,
                                     const char *const names[4]);
 void own_session_remove(struct own_sessions *m, struct own_session *gone);
@@ -50,6 +58,7 @@ struct own_session *own_session_on(const struct own_sessions *m, uint64_t id,
 struct own_session *own_partition_add(struct own_session *worker,
                                       uint32_t number);
 void own_partition_remove(struct own_session *worker, struct own_session *gone);
+void own_sessions_drop_awaited(struct own_sessions *m);
 void own_sessions_fini(struct own_sessions *m);
 /* The name at index `at`. */
 const char *own_session_name(const struct own_session *m, int at);

@@ -19,6 +19,40 @@ static void grant_again(struct baton *b, const struct own_session *m)
     }
 }
 
+/* Reports the end of a session that the watch will never show, and frees it. */
+static void close_unreported(struct baton *b, struct own_session *m)
+{
+    const struct news news = {.revision = b->own.reported_to};
+    news_push(b, m, news_event(BATON_SESSION_CLOSED, m, &news));
+    own_session_free(m);
+}
+
+static bool has_buffered_events(struct baton *b, uint64_t session)
+{
+    for (struct list_node *at = list_first(&b->events.buffered); at != NULL;
+         at = list_after(&b->events.buffered, at)) {
+        if (LIST_OWNER(at, struct event_node, node)->event.session == session) {
+            return true;
+        }
+    }
+    return false;
+}
+
+void roles_await(struct baton *b, struct own_session *opened)
+{
+    struct own_sessions *ms = &b->own;
+    /* A session's id is the revision of its open. */
+    const uint64_t id = opened->id;
+    if (own_session_find(ms, id) != NULL || map_get(&ms->awaited, id) != NULL ||
+        has_buffered_events(b, id)) {
+        own_session_free(opened);
+    } else if (ms->in_transfer || id > ms->reported_to) {
+        map_put(&ms->awaited, id, opened);
+    } else {
+        close_unreported(b, opened);
+    }
+}
+
 void roles_opened(struct baton *b, uint64_t id)
 {
     struct own_sessions *ms = &b->own;
@@ -48,6 +82,7 @@ void roles_opened(struct baton *b, uint64_t id)
 void roles_state_begin(struct baton *b)
 {
     b->own.state_round++;
+    b->own.in_transfer = true;
 }
 
 /* `news` has the revision, and whether successors wait. */
@@ -69,6 +104,8 @@ static void close_session(struct baton *b, struct own_session *m,
 void roles_state_end(struct baton *b, uint64_t revision)
 {
     struct own_sessions *ms = &b->own;
+    ms->in_transfer = false;
+    ms->reported_to = revision;
     for (uint32_t i = 0; i < ms->by_id.size; i++) {
         /* A removal moves another entry here, so check the place again. */
         struct own_session *m;
@@ -76,6 +113,14 @@ void roles_state_end(struct baton *b, uint64_t revision)
                m->state_seen != ms->state_round) {
             close_session(b, m, (struct news){.revision = revision},
                           BATON_SESSION_CLOSED);
+        }
+    }
+    for (uint32_t i = 0; i < ms->awaited.size; i++) {
+        struct own_session *m;
+        while ((m = ms->awaited.entries[i].value) != NULL &&
+               m->id <= revision) {
+            (void)map_take(&ms->awaited, m->id, m);
+            close_unreported(b, m);
         }
     }
 }
@@ -294,6 +339,7 @@ static void vacated(struct baton *b, const Pb__Event *e)
 
 void roles_event(struct baton *b, const Pb__Event *e)
 {
+    b->own.reported_to = max_u64(b->own.reported_to, e->revision);
     switch (e->kind) {
     case PB__EVENT_KIND__SESSION_OPENED:
     case PB__EVENT_KIND__SESSION_UPDATED:
@@ -366,6 +412,9 @@ void roles_lapse(struct baton *b)
 
 void roles_drop_all(struct baton *b)
 {
+    /* The next lease may be of a new cluster, with lower revisions. */
+    b->own.reported_to = 0;
+    own_sessions_drop_awaited(&b->own);
     const struct map *ms = &b->own.by_id;
     for (uint32_t i = 0; i < ms->size; i++) {
         while (ms->entries[i].value != NULL) {

@@ -27,6 +27,11 @@ void roles_attached(struct baton *b, uint64_t session);
 void roles_lapse(struct baton *b);
 /* The lease is gone, and every session with it. */
 void roles_drop_all(struct baton *b);
+/* Takes over a session whose open has succeeded on the present lease; call it
+ * before roles_opened(). If the watch restarts with the state, it may skip both
+ * the session's start and its end. The application then gets the end from here.
+ */
+void roles_await(struct baton *b, struct own_session *opened);
 /* A call that opens a session was answered with session `id` (0:
  * with none). Events of a session are held back until that answer, because the
  * application doesn't know its id before. The cluster numbers sessions in the

@@ -251,18 +251,21 @@ static void an_old_answer_keeps_no_link(void **state)
 {
     (void)state;
     const struct baton_query q = {.scope = {"acme", "alice", NULL}};
+    struct client_link links[2];
     for (uint64_t tag = 1; tag <= 2; tag++) {
         const struct baton_call call = {.tag = tag};
         assert_int_equal(baton_leader(client, &call, &q, NULL), BATON_OK);
         (void)fakes_await(BATON_DONE, tag);
         fakes[0].silent = true;
+        (void)pthread_mutex_lock(&client->lock);
+        links[tag - 1] = client->links[0];
+        (void)pthread_mutex_unlock(&client->lock);
     }
     assert_int_equal(fake_count(&fakes[0], PB__CLIENT_REQUEST__OP_GET_LEADER),
                      2);
-    (void)pthread_mutex_lock(&client->lock);
-    const bool up = client->links[0].up;
-    (void)pthread_mutex_unlock(&client->lock);
-    assert_false(up);
+    /* The client has closed the link, but may have dialed again since. */
+    assert_true(links[0].up);
+    assert_true(!links[1].up || links[1].dialed_ms > links[0].dialed_ms);
 }
 
 static void no_quorum_is_reported_by_the_deadline(void **state)

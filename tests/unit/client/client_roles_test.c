@@ -405,6 +405,66 @@ static void opened(uint64_t session)
     (void)pthread_mutex_unlock(&b->lock);
 }
 
+/* The same for an open on the present lease. */
+static void opened_here(uint64_t session)
+{
+    const char *const names[4] = {"acme", "alice", "laptop", "t"};
+    (void)pthread_mutex_lock(&b->lock);
+    roles_await(b, own_session_make(session, names));
+    roles_opened(b, session);
+    (void)pthread_mutex_unlock(&b->lock);
+}
+
+/* The watch was too far behind, and has started again with the state. */
+static void a_session_that_the_watch_skips_is_closed(void **state)
+{
+    (void)state;
+    /* The answer comes before the state, during it, or after it. */
+    for (uint64_t order = 0; order < 3; order++) {
+        const uint64_t session = 10 + 10 * order;
+        opening();
+        for (uint64_t step = 0; step < 3; step++) {
+            if (step == order) {
+                opened_here(session);
+            }
+            (void)pthread_mutex_lock(&b->lock);
+            if (step == 0) {
+                roles_state_begin(b);
+            } else if (step == 1) {
+                roles_state_end(b, session + 5);
+            }
+            (void)pthread_mutex_unlock(&b->lock);
+        }
+        struct baton_event e;
+        assert_true(baton_poll(b, 0, &e));
+        assert_int_equal(e.type, BATON_SESSION_CLOSED);
+        assert_int_equal(e.session, session);
+        assert_string_equal(e.scope, "acme/alice/laptop");
+        assert_string_equal(e.tab, "t");
+        expect_nothing();
+    }
+}
+
+static void a_session_that_the_watch_shows_later_stays(void **state)
+{
+    (void)state;
+    for (uint64_t session = 10; session <= 30; session += 20) {
+        opening();
+        opened_here(session);
+    }
+    (void)pthread_mutex_lock(&b->lock);
+    roles_state_begin(b);
+    row(10, 0);
+    roles_state_end(b, 20);
+    (void)pthread_mutex_unlock(&b->lock);
+    const Pb__Event e = about(PB__EVENT_KIND__SESSION_OPENED, 30, 30);
+    tell(&e);
+    expect(BATON_ROLE, 10, 0);
+    expect(BATON_ROLE, 30, 0);
+    expect_nothing();
+    assert_int_equal(b->own.awaited.n, 0);
+}
+
 static void open_and_grant(uint64_t session)
 {
     Pb__Event e = about(PB__EVENT_KIND__SESSION_OPENED, session, session);
@@ -421,7 +481,7 @@ static void nothing_of_a_session_before_its_answer(void **state)
     Pb__Event e = about(PB__EVENT_KIND__SESSION_CLOSED, 12, 10);
     tell(&e);
     expect_nothing();
-    opened(10);
+    opened_here(10);
     expect(BATON_ROLE, 10, 0);
     expect(BATON_LOST, 10, 11);
     expect(BATON_SESSION_CLOSED, 10, 0);
@@ -651,6 +711,8 @@ int main(void)
 {
     const struct CMUnitTest tests[] = {
         WITH(nothing_of_a_session_before_its_answer),
+        WITH(a_session_that_the_watch_skips_is_closed),
+        WITH(a_session_that_the_watch_shows_later_stays),
         WITH(known_sessions_need_no_answer),
         WITH(attached_sessions_need_no_answer),
         WITH(overlapping_opens_delay_no_events),
