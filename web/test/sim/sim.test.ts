@@ -72,6 +72,7 @@ const ROLE_SEEDS: Record<string, number> = {
   "a sign-out erases a state during its hand-off": 16002650,
   "a tab misses a message while the relay refuses its name": 17005102,
   "a clock jump lengthens a hidden holder's lease": 23005740,
+  "a tab crashes while its resign() waits for the cluster": 27002344,
 };
 const NO_LOCKS_SEEDS: Record<string, number> = {
   "calls hang after the SharedWorker has crashed": 9000004,

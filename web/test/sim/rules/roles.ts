@@ -37,10 +37,23 @@ function mayForgetEpoch({ client, at }: RoleTerm): boolean {
   return clockSetAt.length > 0 && killedAt.some((time) => time >= at);
 }
 
-/** The goodbye may end with the tab, or with the worker in its process. */
-function crashesAtEnd({ client, endedAt }: RoleTerm): boolean {
-  const { tab } = client.page;
-  return tab.haltedAt.includes(tab.endedAt) && tab.endedAt < endedAt + NEWS_MS;
+/**
+ * The goodbye may end with the tab, or with the worker in its process. A resign()
+ * that never resolves shows that the cluster hadn't confirmed the hand-off by then.
+ */
+function crashesAtEnd({ client: { page }, endedAt }: RoleTerm): boolean {
+  const { tab, world } = page;
+  const isUnconfirmed = world.history.calls.some(
+    (call) =>
+      call.page == page &&
+      call.name == "resign" &&
+      call.at == endedAt &&
+      call.outcome == "pending",
+  );
+  return (
+    tab.haltedAt.includes(tab.endedAt) &&
+    (tab.endedAt < endedAt + NEWS_MS || isUnconfirmed)
+  );
 }
 
 function owesState(
