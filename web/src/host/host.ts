@@ -250,8 +250,10 @@ export class Host implements ConnectionOwner {
         if (this.#pages.size == 2) {
           this.postToAll({}); // the first page isn't alone any more
         }
-      } else if (tab.open) {
-        this.#greet(tab); // it may have listened to another host meanwhile
+      } else if (tab.open || this.connection.isOpen) {
+        // This is no timely answer to a roll call. The tab may have listened to
+        // another host meanwhile.
+        this.#greet(tab);
       }
     }
     if (tab.open && tab.name != name) {

@@ -73,6 +73,7 @@ const ROLE_SEEDS: Record<string, number> = {
   "a tab misses a message while the relay refuses its name": 17005102,
   "a clock jump lengthens a hidden holder's lease": 23005740,
   "a tab crashes while its resign() waits for the cluster": 27002344,
+  "a tab misses its room's roll call while it follows a former host": 27004521,
 };
 const NO_LOCKS_SEEDS: Record<string, number> = {
   "calls hang after the SharedWorker has crashed": 9000004,
