@@ -14,12 +14,18 @@ const PATIENCE_SECONDS = 5;
 /** A transaction that fails with this error may still commit later. */
 export const NO_ANSWER = failure(UNAVAILABLE, "IndexedDB doesn't answer");
 
-/** Counts single seconds, so that the time of a blocked page doesn't count. */
+/**
+ * Counts single seconds, so that the time of a blocked page doesn't count. After a
+ * pause in the last second, the answer may be waiting behind the timer.
+ */
 function inTime<T>(answer: Promise<T>): Promise<T> {
   let timer: ReturnType<typeof setTimeout>;
   return new Promise<T>((resolve, reject) => {
+    let waitedAt = 0;
     const wait = (seconds: number) => {
-      if (seconds) {
+      const wasPaused = performance.now() > waitedAt + 2000;
+      if (seconds > 0 || (seconds == 0 && wasPaused)) {
+        waitedAt = performance.now();
         timer = setTimeout(() => wait(seconds - 1), 1000);
       } else {
         reject(NO_ANSWER);

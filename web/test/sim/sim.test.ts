@@ -46,6 +46,7 @@ const KEPT_SEEDS: Record<string, number> = {
   "an update follows another tab's later write after a stall": 18027029,
   "a tab without a token signs out another scope's user": 21000056,
   "a browser gets a message under its other name": 21003150,
+  "a blocked tab takes its own pause for a stall, and repeats a write": 30000165,
 };
 const OFFLINE_FAULTS = "offline-start,reload,kill,offline";
 const OFFLINE_SEEDS: Record<string, number> = {
