@@ -14,7 +14,8 @@ import { followsAttempt, type Write } from "./write.js";
 
 /** The message for the host's other tabs. */
 export interface Broadcast {
-  state?: { user: string; writes: Write[] };
+  /** `page`: that page has no news, but is still working on its writes. */
+  state?: { user: string; writes: Write[]; page?: number };
   /** The tab closes or freezes; its last writes reach only storage. */
   leaves?: boolean;
 }

@@ -465,7 +465,10 @@ export class Sync implements Source, SenderOwner, JournalOwner {
     if (state?.user == this.replica.user) {
       for (const write of state.writes) {
         this.#learnWrite(this.journal.expiry.unpack(write));
-        this.#sender.heardOf(write);
+        this.#sender.heardOf(write.page);
+      }
+      if (state.page) {
+        this.#sender.heardOf(state.page);
       }
       this.wake();
     }

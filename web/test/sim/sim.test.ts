@@ -151,6 +151,9 @@ test("the conflict for a closed page's batch shows each of its updates", () =>
 test("another host's older activity loses after the clock has gone back", () =>
   assertPasses("--bursts", 22016788));
 
+test("tabs wait for each other's updates while storage is slow", () =>
+  assertPasses("--bursts", 32000948));
+
 test("a message with `latest` may come twice after a broken connection", () =>
   assertPasses("--bursts", 18025756));
 
