@@ -24,9 +24,9 @@ import type { Scope, Transport, WebSocketClass } from "../types.js";
 /* a busy machine may take this long to start a worker */
 const WORKER_MS = 10_000;
 /* Without Web Locks, a tab asks a quiet worker for a sign of life this often. */
-const PROBE_MS = 2_000;
+const PROBE_MS = 1_000;
 /* The answer to a single probe may still wait behind a long task of this page. */
-const PROBES_MAX = 3;
+const PROBES_MAX = 4;
 /* Stands for the lost lock of a worker that has none. */
 const NO_LOCK = "none";
 /* Firefox connects new ports to a worker that has crashed, and never answers. */

@@ -96,6 +96,7 @@ const NO_LOCKS_SEEDS: Record<string, number> = {
   "a first visit's write fails although a later one has replaced it": 25009736,
   "a tab crashes just after it has lengthened its lease": 25009987,
   "a blocked tab's term outlasts its eviction by a new rival": 25011971,
+  "a tab notices too late that the SharedWorker has crashed": 32009773,
 };
 
 function simulate(...words: (string | number)[]) {
