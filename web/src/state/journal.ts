@@ -14,13 +14,14 @@ import { followsAttempt, type Write } from "./write.js";
 
 /** The message for the host's other tabs. */
 export interface Broadcast {
-  /** `page`: that page has no news, but is still working on its writes. */
-  state?: { user: string; writes: Write[]; page?: number };
+  /** `page` is the sender's, except up to 0.5.0. It and `waits` are for patience.ts. */
+  state?: { user: string; writes: Write[]; page?: number; waits?: boolean };
   /** The tab closes or freezes; its last writes reach only storage. */
   leaves?: boolean;
 }
 
 export interface JournalOwner {
+  readonly page: number;
   /** Another tab has sent a write that this one has replaced. */
   revive(write: Write): void;
   /** Storage had these open writes before the `added` ones of the same keys. */
@@ -257,8 +258,14 @@ export class Journal {
   announce({ user }: Replica): void {
     const writes = takeAll(this.#unannounced).map(this.expiry.pack);
     if (writes.length) {
-      this.#core.broadcast({ state: { user, writes } } satisfies Broadcast);
+      const state = { user, writes, page: this.#owner.page };
+      this.#core.broadcast({ state } satisfies Broadcast);
     }
+  }
+
+  showLife({ user }: Replica, waits: boolean): void {
+    const state = { user, writes: [], page: this.#owner.page, waits };
+    this.#core.broadcast({ state } satisfies Broadcast);
   }
 
   flush(replica: Replica): void {

@@ -15,8 +15,9 @@ import {
   type RelayFrame,
 } from "../wire/wire.js";
 import type { Batches } from "./batches.js";
-import type { Broadcast, Journal } from "./journal.js";
+import type { Journal } from "./journal.js";
 import { entryOf, textAt, type Entry, type Text } from "./map.js";
+import { GONE_MS, Patience } from "./patience.js";
 import { wasNotApplied, type Replica } from "./replica.js";
 import { steady } from "./time.js";
 import {
@@ -38,10 +39,6 @@ export const RETRY_MS = 500;
 /* Silence of a page after which another sends its writes. A random part lets
  * one tab start first, and the others then hear from it. */
 const SILENCE_MS = 400;
-/* Only its page can repeat an update(), so the others wait longer for that. */
-const GONE_MS = 5_000;
-/* A page that waits for storage shows so often that it's still there. */
-const SIGN_OF_LIFE_MS = 1_000;
 /* The length of a key's history, unless a policy shortens it. */
 const VERSIONS_KEPT = 10;
 
@@ -77,15 +74,12 @@ interface Attempt {
 }
 
 export class Sender {
+  readonly patience = new Patience();
   readonly #owner: SenderOwner;
   readonly #core: Core;
   readonly #attempts = new WeakMap<Write, Attempt>();
   /** When a tab last spoke of a page's writes. */
   readonly #heard = new Map<number, number>();
-  /** Since when a page's update has been first in its queue without a word from it. */
-  readonly #awaited = new Map<number, number>();
-  /** When this page must show again that it's there, while storage holds it up. */
-  #signOfLifeAt?: number;
   readonly #silence_ms = SILENCE_MS * (1 + Math.random());
   #connected = 0;
   #busy = 0;
@@ -99,7 +93,7 @@ export class Sender {
   connect(): void {
     this.#connected = steady();
     this.#heard.clear();
-    this.#awaited.clear();
+    this.patience.connect(this.#connected);
   }
 
   /** Another cluster may never reach the revisions that conflicts have named. */
@@ -109,9 +103,8 @@ export class Sender {
     }
   }
 
-  heardOf(page: number): void {
+  heardOf({ page }: Write): void {
     this.#heard.set(page, steady());
-    this.#awaited.delete(page);
   }
 
   isBusy(write: Write): boolean {
@@ -139,34 +132,22 @@ export class Sender {
         void this.#try(write, attempt);
       }
     }
-    this.#showLife(now);
   }
 
-  /** Otherwise the other tabs would give up on an update that waits for slow storage. */
-  #showLife(now: number): void {
+  /** `isReading`: the page sends nothing until storage has answered. */
+  showLife(now: number, isReading: boolean): void {
     const { replica, page, journal } = this.#owner;
-    const isHeldUp = replica.heads.some(
-      (write) =>
-        write.page == page && write.kind == "update" && journal.holds(write),
-    );
-    if (!isHeldUp) {
-      this.#signOfLifeAt = undefined;
-    } else if (
-      this.#reached((this.#signOfLifeAt ??= now + SIGN_OF_LIFE_MS), now)
-    ) {
-      this.#core.broadcast({
-        state: { user: replica.user, writes: [], page },
-      } satisfies Broadcast);
-      this.#signOfLifeAt = now + SIGN_OF_LIFE_MS;
-      this.#owner.wake(this.#signOfLifeAt);
+    const isOwnUpdate = (write: Write) =>
+      write.page == page && write.kind == "update";
+    if (this.patience.owesSign(replica.writes.some(isOwnUpdate), now)) {
+      const isHeldUp = replica.heads.some(
+        (write) => isOwnUpdate(write) && (isReading || journal.holds(write)),
+      );
+      journal.showLife(replica, !isHeldUp);
     }
-  }
-
-  /** A page has no reason to speak before its turn, so its silence counts from then. */
-  #isGone({ page }: Write, now: number): boolean {
-    const since = this.#awaited.get(page) ?? now;
-    this.#awaited.set(page, since);
-    return this.#reached(since + GONE_MS, now);
+    if (this.patience.signAt) {
+      this.#owner.wake(this.patience.signAt);
+    }
   }
 
   /** True if that time has come; else wakes the owner then. */
@@ -241,7 +222,7 @@ export class Sender {
       const patient =
         write.kind == "update" &&
         write.page != this.#owner.page &&
-        !this.#isGone(write, now);
+        !this.#reached(this.patience.deadlineOf(write, now), now);
       if (redo == "closed" || patient) {
         return false;
       }

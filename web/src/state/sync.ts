@@ -465,11 +465,14 @@ export class Sync implements Source, SenderOwner, JournalOwner {
     if (state?.user == this.replica.user) {
       for (const write of state.writes) {
         this.#learnWrite(this.journal.expiry.unpack(write));
-        this.#sender.heardOf(write.page);
+        this.#sender.heardOf(write);
       }
-      if (state.page) {
-        this.#sender.heardOf(state.page);
-      }
+      const pages = state.page
+        ? [state.page]
+        : state.writes.map(({ page }) => page);
+      pages.forEach((page) =>
+        this.#sender.patience.hear(page, steady(), state.waits),
+      );
       this.wake();
     }
   }
@@ -700,6 +703,9 @@ export class Sync implements Source, SenderOwner, JournalOwner {
     if (this.live && !this.#reads) {
       this.#sender.send(now);
       this.#conflicts.find(now);
+    }
+    if (this.live) {
+      this.#sender.showLife(now, this.#reads > 0);
     }
     this.journal.flush(this.replica);
     this.views.forEach((view) => view.show(now));

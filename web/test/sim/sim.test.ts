@@ -155,6 +155,9 @@ test("another host's older activity loses after the clock has gone back", () =>
 test("tabs wait for each other's updates while storage is slow", () =>
   assertPasses("--bursts", 32000948));
 
+test("tabs wait only once for a closed page with many updates", () =>
+  assertPasses("--bursts", 32010856));
+
 test("a message with `latest` may come twice after a broken connection", () =>
   assertPasses("--bursts", 18025756));
 
