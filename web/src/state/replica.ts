@@ -21,6 +21,8 @@ export const CONFIRMED_MAX = 512;
 const UNSEEN = 1;
 /* Ended writes that a late record can't bring back. */
 const ENDED_MAX = 4 * WRITES_MAX;
+/* So many of them keep their final value, which may be large. */
+const RESULTS_MAX = 100;
 
 export interface Confirmed extends Expiring {
   key: string;
@@ -78,6 +80,8 @@ export class Replica {
   readonly #queues = new Map<string, Write[]>();
   /** By id: the revision of each ended write; 0: it has changed nothing. */
   readonly #ended = new Map<number, number>();
+  /** By id: the values with which the latest conditional writes have ended. */
+  readonly #results = new Map<number, Text>();
   /** For a write that a confirmed set() has passed: when that set() was called. */
   readonly passedAt = new WeakMap<Write, number>();
   /** The highest of all known writes. */
@@ -223,6 +227,11 @@ export class Replica {
     return this.#ended.get(id);
   }
 
+  /** A late record may have a value that its page has since computed again. */
+  resultOf({ id, text }: Write): Text {
+    return this.#results.has(id) ? this.#results.get(id) : text;
+  }
+
   learnConfirmed(mine: Confirmed): void {
     const known = this.confirmed.get(mine.key);
     this.order = Math.max(this.order, mine.order ?? 0);
@@ -253,6 +262,12 @@ export class Replica {
     this.drop(write);
     if (this.#ended.set(write.id, write.outcome!.revision).size > ENDED_MAX) {
       this.#ended.delete(this.#ended.keys().next().value!);
+    }
+    if (
+      write.kind != "set" &&
+      this.#results.set(write.id, write.text).size > RESULTS_MAX
+    ) {
+      this.#results.delete(this.#results.keys().next().value!);
     }
   }
 

@@ -440,6 +440,7 @@ export class Sync implements Source, SenderOwner, JournalOwner {
       const revision = replica.endedAt(write.id);
       if (revision && !write.outcome && write.page != this.page) {
         markConfirmed(write, revision); // its page has ended before it could
+        write.text = replica.resultOf(write);
         journal.change(write);
       }
       this.#learnWrite(write);

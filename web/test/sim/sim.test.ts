@@ -158,6 +158,9 @@ test("tabs wait for each other's updates while storage is slow", () =>
 test("tabs wait only once for a closed page with many updates", () =>
   assertPasses("--bursts", 32010856));
 
+test("a frozen tab's update resolves with the value that was applied", () =>
+  assertPasses("--bursts", 31015032));
+
 test("a message with `latest` may come twice after a broken connection", () =>
   assertPasses("--bursts", 18025756));
 
