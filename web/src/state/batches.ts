@@ -56,20 +56,15 @@ const batchOf = (parts: Call[], before?: string): Call => ({
 });
 
 /**
- * A value with the changes of all these calls, for the conflict that another tab
- * reports if this page ends. A call may have followed another tab's write instead.
+ * Adds a call's change to a batch's value, for the conflict that another tab reports
+ * if this page ends. The call may have followed another tab's write instead.
  */
-const textAfter = ([first, ...rest]: Call[]): Text =>
-  rest.reduce((text, { write, parts, redo }) => {
-    const redos = parts?.map((part) => part.redo) ?? [redo];
-    try {
-      return write.before == text
-        ? write.text
-        : redos.reduce((value, one) => one!(value), text);
-    } catch {
-      return text; // the call gets its error when the batch is sent
-    }
-  }, first.write.text);
+function textAfter(text: Text, { write, parts, redo }: Call): Text {
+  const redos = parts?.map((part) => part.redo) ?? [redo];
+  return write.before == text
+    ? write.text
+    : redos.reduce((value, one) => one!(value), text);
+}
 
 export class Batches {
   readonly #sync: Sync;
@@ -88,6 +83,7 @@ export class Batches {
     const isStored = journal.mayBeStored(queue[0]);
     const calls: Call[] = [];
     const parts: Call[] = [];
+    let text: Text;
     if (
       before == NO_VALUE ||
       // With merge(), another tab can apply any write.
@@ -109,6 +105,11 @@ export class Batches {
       ) {
         break;
       }
+      try {
+        text = calls[0] ? textAfter(text, call) : write.text;
+      } catch {
+        break; // the call keeps its own write, so that its error or loss is reported
+      }
       if (isStored || (calls[0] && write.before != calls.at(-1)!.write.text)) {
         before = NO_VALUE;
       }
@@ -119,7 +120,7 @@ export class Batches {
       return false;
     }
     const batch = batchOf(parts, before);
-    batch.write.text = textAfter(calls);
+    batch.write.text = text;
     return this.#exchange(calls, [batch]);
   }
 

@@ -161,6 +161,9 @@ test("tabs wait only once for a closed page with many updates", () =>
 test("a frozen tab's update resolves with the value that was applied", () =>
   assertPasses("--bursts", 31015032));
 
+test("an update whose function throws is reported after its browser's end", () =>
+  assertPasses("--bursts", 32017071));
+
 test("a message with `latest` may come twice after a broken connection", () =>
   assertPasses("--bursts", 18025756));
 
