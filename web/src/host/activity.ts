@@ -28,6 +28,11 @@ export class Activity {
   #isOwn = false;
   /** No view has shown it since it was sent. */
   #isPending = false;
+  /**
+   * Until then, a relay may still apply it, even if a view has shown the same text
+   * from another host.
+   */
+  #mayArriveUntil = 0;
   #sessionAt = -Infinity;
   #requestId = -1;
   /** The last request named a tab that got no session. */
@@ -134,11 +139,15 @@ export class Activity {
   #hear(theirs: KnownActivity): void {
     const ours = this.#known;
     if (!ours || ours.isSeen || isEarlier(ours, theirs)) {
-      const mayArriveLater = this.#isPending && ours?.text != theirs.text;
+      const mayArriveLater =
+        (this.#isPending || performance.now() < this.#mayArriveUntil) &&
+        ours?.text != theirs.text;
       this.#isOwn = this.#isInherited = this.#isPending = false;
       this.#remember(theirs);
       if (mayArriveLater) {
+        const until = this.#mayArriveUntil;
         this.#send(false);
+        this.#mayArriveUntil = until; // else hosts would repeat each other forever
       }
     } else if (isEarlier(theirs, ours)) {
       this.#announce(); // that host then sends ours
@@ -180,6 +189,7 @@ export class Activity {
         },
       });
       if (!activity_seen) {
+        this.#mayArriveUntil = performance.now() + SETTLE_MS;
         this.#announce();
       }
     }

@@ -47,6 +47,7 @@ const KEPT_SEEDS: Record<string, number> = {
   "a tab without a token signs out another scope's user": 21000056,
   "a browser gets a message under its other name": 21003150,
   "a blocked tab takes its own pause for a stall, and repeats a write": 30000165,
+  "a write passes an ended tab's later one at renamed relays": 32022143,
 };
 const OFFLINE_FAULTS = "offline-start,reload,kill,offline";
 const OFFLINE_SEEDS: Record<string, number> = {
@@ -97,6 +98,7 @@ const NO_LOCKS_SEEDS: Record<string, number> = {
   "a tab crashes just after it has lengthened its lease": 25009987,
   "a blocked tab's term outlasts its eviction by a new rival": 25011971,
   "a tab notices too late that the SharedWorker has crashed": 32009773,
+  "a host repeats an activity, which arrives after a later one": 31023865,
 };
 
 function simulate(...words: (string | number)[]) {
