@@ -354,17 +354,16 @@ export class Sender {
       own.some((one) => one != versions.at(-1));
     const isOutdated =
       (isPassed || mayBeForgotten) && versions.every((one) => one.id != id);
-    if (!isOutdated) {
-      return undefined;
+    if (isOutdated) {
+      await this.#owner.readStorage();
     }
     // Storage may show that a later write has replaced this one. With the history,
     // that is proof enough even if the write's page had no map.
-    await this.#owner.readStorage();
-    if (replica.hasLaterConfirmed(write, Date.now())) {
+    if (own.length && replica.hasLaterConfirmed(write, Date.now())) {
       return { status: OK };
     }
     const message = `this device has since changed "${key}" too often to tell if the write was applied`;
-    return { status: UNKNOWN, message, final: true };
+    return isOutdated ? { status: UNKNOWN, message, final: true } : undefined;
   }
 
   async #put(write: Write, repeats: boolean): Promise<Answer> {
