@@ -162,6 +162,10 @@ export const CASES = {
   "docs/reference/web-api.md: Only the newest": {
     holds: `phone.heard[0].y == 20`,
   },
+  "docs/reference/web-api.md: Claims": {
+    after: `globalThis.wins = await phone.claim("mail:42");`,
+    holds: `wins === false`,
+  },
   "docs/reference/web-api.md: Networks": {
     before: `globalThis.previews = {};`,
     holds: `typeof previews.enabled == "boolean"`,
