@@ -166,6 +166,9 @@ test("a frozen tab's update resolves with the value that was applied", () =>
 test("an update whose function throws is reported after its browser's end", () =>
   assertPasses("--bursts", 32017071));
 
+test("the cluster recognizes a repeat from a second connection at once", () =>
+  assertPasses("--bursts", 32029122));
+
 test("a message with `latest` may come twice after a broken connection", () =>
   assertPasses("--bursts", 18025756));
 

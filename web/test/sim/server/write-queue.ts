@@ -74,6 +74,10 @@ export class WriteQueue {
       return true;
     }
     const { group, device, serial, pings, scheduler } = this.connection;
+    // As in order_admit(), a repeat is recognized before it can be late.
+    if (put && group.data.history(put.key).some(({ id }) => id == put.id)) {
+      return true;
+    }
     const writer = `${device}/${put ? "keys" : "messages"}`;
     const mark = group.data.deviceMarks.get(writer);
     if (mark && mark.connection != serial && mark.at > pings.usedAt) {
