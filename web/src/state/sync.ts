@@ -80,6 +80,8 @@ export class Sync implements Source, SenderOwner, JournalOwner {
   status?: Status;
   /** Why there's no shared state for this page now. */
   refusal?: Refusal;
+  /** The session came before its status, as it can while the tab changes hosts. */
+  #awaitsOnline = false;
 
   readonly #core: Core;
   readonly #store: StateStore;
@@ -199,7 +201,7 @@ export class Sync implements Source, SenderOwner, JournalOwner {
     }
     // The tab may have been frozen, while the others went on.
     this.#read();
-    if (!before) {
+    if (!before || this.#awaitsOnline) {
       this.subscribe();
     }
   }
@@ -214,7 +216,8 @@ export class Sync implements Source, SenderOwner, JournalOwner {
   subscribe(): void {
     const { session, features } = this.#core;
     this.#unsubscribe();
-    if (!session || this.status?.state != "online") {
+    this.#awaitsOnline = !!session && this.status?.state != "online";
+    if (!session || this.#awaitsOnline) {
       return;
     }
     if (features & FEATURE_STATE) {

@@ -169,6 +169,9 @@ test("an update whose function throws is reported after its browser's end", () =
 test("the cluster recognizes a repeat from a second connection at once", () =>
   assertPasses("--bursts", 32029122));
 
+test("a tab subscribes although its session came before its host's status", () =>
+  assertPasses("--bursts", 33011013));
+
 test("a message with `latest` may come twice after a broken connection", () =>
   assertPasses("--bursts", 18025756));
 
