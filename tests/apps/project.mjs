@@ -76,7 +76,12 @@ export async function startApp(t, { files, packages = [], built, ...more }) {
   const settings = {
     root,
     logLevel: "error",
-    server: { ...address, fs: { allow: [root, MODULES] } },
+    server: {
+      ...address,
+      fs: { allow: [root, MODULES] },
+      // By default, the watcher drops an edit within 50 ms of the previous one.
+      watch: { awaitWriteFinish: { stabilityThreshold: 60, pollInterval: 10 } },
+    },
     preview: address,
     ...more,
   };
