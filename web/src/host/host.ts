@@ -251,7 +251,7 @@ export class Host implements ConnectionOwner {
           this.postToAll({}); // the first page isn't alone any more
         }
       } else if (tab.open || this.connection.isOpen) {
-        // This is no timely answer to a roll call. The tab may have listened to
+        // The tab opens again, or has missed the roll call. It may have listened to
         // another host meanwhile.
         this.#greet(tab);
       }
