@@ -1,7 +1,11 @@
 /* Lets a device's tabs share a connection without a SharedWorker. The tab that
  * holds a Web Lock is the host. Host and guests find each other on a common
  * BroadcastChannel. Then each guest gets its own channel, since every tab reads
- * everything on a common one. */
+ * everything on a common one.
+ *
+ * Messages on different channels may pass each other, so a guest numbers its own.
+ * It moves to its own channel only when the host has read all of them. It returns
+ * to the common one at a roll call, which voids the messages still under way. */
 import type { Hosting, LinkOptions, Receive, Way } from "../tab/link.js";
 import type { HostPort, ToHost, ToTab } from "./protocol.js";
 
@@ -17,9 +21,16 @@ interface Packet {
   asks?: boolean;
   /** The message came on our own channel. */
   own?: boolean;
+  /**
+   * From a guest: the number of this message. From a host: the highest that it has
+   * read from this guest. Tabs of 0.5.0 send none.
+   */
+  number?: number;
 }
 
 interface Guest extends HostPort {
+  /** The highest number of its messages. */
+  read: number;
   close(): void;
 }
 
@@ -36,6 +47,8 @@ export class TabHost implements Way {
   readonly #own: BroadcastChannel;
   /** The host has written on our own channel, so it also reads it. */
   #known = false;
+  /** The number of our last message to a host. */
+  #written = 0;
   /**
    * A frozen page in Chromium still receives from a BroadcastChannel and would
    * answer as if it were alive. A MessagePort freezes with the page.
@@ -93,7 +106,9 @@ export class TabHost implements Way {
       } else if (data.lock && !this.#queue) {
         this.#queueUp(false);
       }
-      this.#write("", data);
+      const channel = this.#known ? this.#own : this.#channel;
+      const number = ++this.#written;
+      channel.postMessage({ to: "", from: this.#id, data, number });
     }
   }
 
@@ -111,12 +126,12 @@ export class TabHost implements Way {
     return new BroadcastChannel(`${this.#o.name}/${id}`);
   }
 
-  #write(to: string, data: ToHost | ToTab, asks?: boolean): void {
-    const channel = this.#known && !asks ? this.#own : this.#channel;
-    channel.postMessage({ to, from: this.#id, data, asks });
+  #write(to: string, data: ToTab, asks?: boolean): void {
+    this.#channel.postMessage({ to, from: this.#id, data, asks });
   }
 
-  #read({ to, from, data, asks, own }: Packet): void {
+  #read(packet: Packet): void {
+    const { to, from, data, asks, own, number = this.#written } = packet;
     if (to == "*") {
       this.#hostId = from;
       this.#known = false;
@@ -142,17 +157,12 @@ export class TabHost implements Way {
         this.#write(from, {});
       }
     } else if (to == "" && this.#host) {
-      const guest = this.#guests.get(from) ?? this.#admit(from);
-      guest.onmessage!({ data });
-      if (data.bye) {
-        guest.close();
-        this.#guests.delete(from);
-      }
+      this.#serve(packet);
     } else if (
       (to == "*" || to == this.#id) &&
       (isFromHost || (wills && !frame && !status)) // a goodbye
     ) {
-      this.#known ||= !!own && isFromHost;
+      this.#known ||= !!own && isFromHost && number == this.#written;
       const next_ms = data.frame?.ping?.next_ms;
       if (next_ms) {
         this.#answer_ms = Math.min(next_ms, ANSWER_MS);
@@ -172,15 +182,33 @@ export class TabHost implements Way {
     }
   }
 
+  #serve({ from, data, number = 0 }: Packet): void {
+    const guest = this.#guests.get(from) ?? this.#admit(from);
+    if (number < guest.read) {
+      // A later message has passed this one. If the guest still follows this host,
+      // it must learn that it gets no answer.
+      guest.postMessage({ rollCall: true });
+      return;
+    }
+    guest.read = number;
+    guest.onmessage!({ data });
+    if (data.bye) {
+      guest.close();
+      this.#guests.delete(from);
+    }
+  }
+
   #admit(id: string): Guest {
     const channel = this.#channelOf(id);
     channel.onmessage = this.#channel.onmessage;
     const guest: Guest = {
+      read: 0,
       onmessage: null,
       postMessage: (data) => {
         // Answers may still come for a guest that has left.
         if (this.#guests.get(id) == guest) {
-          channel.postMessage({ to: id, from: this.#id, data });
+          const number = guest.read;
+          channel.postMessage({ to: id, from: this.#id, data, number });
         }
       },
       close: () => channel.close(),

@@ -111,6 +111,11 @@ export abstract class Session implements Owner {
   #state: State = "starting";
   departure?: EndReason;
   #link!: Link;
+  /**
+   * Requests wait here until a host has sent its first message. Hosts often change
+   * while a page starts, and the tab must know that the last one did nothing.
+   */
+  #unposted?: Ask[];
   readonly #closed = new AbortController();
   readonly closed = this.#closed.signal;
   readonly #tokens = new Tokens(this, (claims) => this.#chooseHost(claims));
@@ -300,6 +305,7 @@ export abstract class Session implements Owner {
     if (!this.closed.aborted) {
       const way = this.cipher?.around(connect) ?? connect;
       this.#state = "detached";
+      this.#unposted = [];
       this.#link = way(this.linkOptions, (message) => this.receive(message));
       this.#wills.take({ wills: takeGoodbyes(this.store.location) });
       this.#checkLock(true);
@@ -334,6 +340,7 @@ export abstract class Session implements Owner {
     if (!this.#hasHost) {
       return;
     }
+    this.#postRequests();
     const how = frozen ? "frozen" : "closed";
     // A contender leaves with its page, which the relay may have removed from a room.
     // An erased user's connection closes before its rooms get their notices.
@@ -473,13 +480,14 @@ export abstract class Session implements Owner {
     if (message.unlock && !this.#liveness.lock) {
       this.#liveness.release();
     }
-    if (rollCall) {
-      if (counted == undefined) {
-        // It's a new host, which knows nothing of pending requests.
-        this.requests.lose(this.user ? LOST : NOT_SENT);
-      }
-      this.#open(true);
-    } else if (message.reopen) {
+    if (rollCall && counted == undefined) {
+      // It's a new host, which knows nothing of pending requests.
+      this.#unposted &&= [];
+      this.requests.lose(this.#unposted ? NOT_SENT : LOST);
+    } else {
+      this.#postRequests();
+    }
+    if (rollCall || message.reopen) {
       this.#open(true);
     }
     this.#tokens.receive(message);
@@ -750,13 +758,21 @@ export abstract class Session implements Owner {
     // ends only with the goodbye.
     const canPost = this.#hasHost || (ask.send && this.session);
     const isRefused = state == "closed" && !this.session;
-    if (canPost && !isRefused) {
-      this.#link.post({ ask });
-    } else {
+    if (!canPost || isRefused) {
       // A room that has ended has its own status for that.
       const isRoomOver = this.linkOptions.room && this.closed.aborted;
       const status = isRefused && !isRoomOver ? NOT_ALLOWED : NOT_SENT;
       this.requests.answer({ re: ask.id, status, message: reason });
+    } else if (!this.#unposted) {
+      this.#link.post({ ask });
+    } else if (this.#unposted.push(ask) == 1) {
+      this.#link.post({}); // a host greets a tab at its first message
     }
+  }
+
+  #postRequests(): void {
+    const asks = this.#unposted;
+    this.#unposted = undefined;
+    asks?.forEach((ask) => this.#link.post({ ask }));
   }
 }

@@ -85,6 +85,50 @@ test("a tab's messages to its host don't reach the other tabs", async (t) => {
   assert.equal(all.length, before);
 });
 
+test("a tab changes channels only when the host has read all its messages", async (t) => {
+  const [host, guest] = [join(), join()];
+  const common: number[] = [];
+  const ear = new BroadcastChannel("neighbours");
+  t.after(() => ear.close());
+  ear.onmessage = ({ data: { data } }) => data.echo && common.push(data.echo);
+  asked[0]();
+  guest.tab.post({ echo: 1 });
+  await settle();
+  host.guests[0].postMessage({});
+  guest.tab.post({ echo: 2 });
+  await settle();
+  guest.tab.post({ echo: 3 });
+  await settle();
+  host.guests[0].postMessage({});
+  await settle();
+  guest.tab.post({ echo: 4 });
+  await settle();
+  assert.deepEqual(common, [1, 2, 3]);
+});
+
+test("a host drops a message that a later one has passed, and tells the tab", async (t) => {
+  const host = join();
+  const common = new BroadcastChannel("neighbours");
+  const own = new BroadcastChannel("neighbours/guest");
+  t.after(() => [common, own].forEach((channel) => channel.close()));
+  const served: unknown[] = [];
+  const told: ToTab[] = [];
+  const write = async (channel: BroadcastChannel, number: number) => {
+    const data = { echo: number };
+    channel.postMessage({ to: "", from: "guest", data, number });
+    await settle();
+  };
+  own.onmessage = ({ data }) => void told.push(data.data);
+  asked[0]();
+  await write(common, 1);
+  host.guests[0].onmessage = ({ data }) => void served.push(data.echo);
+  await write(common, 3);
+  await write(own, 2);
+  await write(own, 4);
+  assert.deepEqual(served, [3, 4]);
+  assert.deepEqual(told, [{ rollCall: true }]);
+});
+
 test("a late message of the replaced host doesn't silence the new one", async (t) => {
   const [host, guest] = [join(), join()];
   const replaced = new BroadcastChannel("neighbours");

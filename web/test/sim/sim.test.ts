@@ -172,6 +172,12 @@ test("the cluster recognizes a repeat from a second connection at once", () =>
 test("a tab subscribes although its session came before its host's status", () =>
   assertPasses("--bursts", 33011013));
 
+test("a former host that wakes passes on no message out of order", () =>
+  assertPasses("--bursts", 34010946));
+
+test("a request that a former host has delivered doesn't count as unsent", () =>
+  assertPasses("--roles", "--slow-apps", 33001291));
+
 test("a message with `latest` may come twice after a broken connection", () =>
   assertPasses("--bursts", 18025756));
 
