@@ -26,10 +26,11 @@
 #define IDS_MAX   1024
 /* A group's ring holds one sender's whole pipeline (STARTED_MAX there). */
 #define KEPT_IDS_MAX 128
+#define WRITERS_MAX  32
 #define MARKS_MAX    32
 
 /* A ring with the ids of the newest copies that a connection has taken, or of a
- * group's newest kept messages. */
+ * group's newest kept messages or their writers. */
 struct copies {
     uint64_t n; /* all ids so far; the next goes to ids[n % size] */
     uint32_t size;
@@ -100,6 +101,7 @@ void hub_copies_forget(struct browser_conn *c)
 void hub_copies_forget_group(struct hub_group *g)
 {
     free(g->senders.kept);
+    free(g->senders.writers);
     g->senders = (struct recent_senders){0};
     g->kept_read_to = 0;
 }
@@ -190,6 +192,38 @@ static uint64_t message_hash(const Pb__Delivery *d)
     return order_name(0, d->device) ^ d->id;
 }
 
+static uint64_t sender_hash(const Pb__Delivery *d)
+{
+    return order_name(0, d->device);
+}
+
+/* Returns the highest revision at which this relay may have read a message from
+ * the copy's device. An entry that has left the table may have been that
+ * device's, so `evicted` counts, too. */
+static uint64_t newest_of_sender(const struct recent_senders *senders,
+                                 const Pb__MailCopy *copy)
+{
+    const uint64_t device = sender_hash(copy->message->delivery);
+    uint64_t newest = senders->evicted;
+    for (size_t i = 0; i < countof(senders->all); i++) {
+        if (senders->all[i].device == device) {
+            newest = max_u64(newest, senders->all[i].revision);
+        }
+    }
+    return newest;
+}
+
+/* True if the sender may be repeating a message whose answer it has missed. It
+ * has either reconnected during the outage, or the cluster has kept a message
+ * that the sender doesn't count as confirmed. */
+static bool may_be_repeat(const struct hub_group *g, const Pb__MailCopy *copy)
+{
+    return copy->since == 0 ||
+           (copy->previous == 0 &&
+            ring_has(g->senders.writers, copy->message->delivery->writer) &&
+            newest_of_sender(&g->senders, copy) > copy->after);
+}
+
 /* Returns the highest revision at which the connection's cursor may have passed
  * a message that this relay has never read. */
 static uint64_t newest_unread(const struct browser_conn *c)
@@ -207,16 +241,15 @@ static uint64_t newest_unread(const struct browser_conn *c)
  *
  * - That message may be a later one of the same sender, which the client got
  *   from another relay while the copy was under way.
- * - It may be the copied message itself. A sender that has reconnected during
- *   the outage repeats the messages whose answers it has missed. A receiver
- *   that started after that message doesn't know its id, but may have later
+ * - It may be the copied message itself, if that is a repeat. A receiver that
+ *   started after that message doesn't know its id, but may have later
  *   messages of the sender. */
 static bool may_follow_unread(const struct browser_conn *c,
                               const Pb__MailCopy *copy)
 {
     const uint64_t unread = newest_unread(c);
     return (copy->later_from != 0 && unread >= copy->later_from) ||
-           (copy->since == 0 && copy->after < unread);
+           (copy->after < unread && may_be_repeat(c->group, copy));
 }
 
 /* A sender without sequence numbers is ordered only by its attachments. */
@@ -312,11 +345,6 @@ static void offer_here(struct hub *h, const struct hub_group *g,
 
 /* --- copies that later messages may overtake ------------------------------ */
 
-static uint64_t sender_hash(const Pb__Delivery *d)
-{
-    return order_name(0, d->device);
-}
-
 void hub_copies_note_read(struct hub_group *g, uint64_t revision)
 {
     uint64_t from = revision;
@@ -333,13 +361,16 @@ void hub_copies_note_read(struct hub_group *g, uint64_t revision)
 }
 
 /* g->senders has the newest kept revision of a few devices, for
- * may_be_overtaken(). A further device replaces the oldest entry. */
+ * newest_of_sender(). A further device replaces the oldest entry. */
 void hub_copies_note_kept(struct hub_group *g, const Pb__Delivery *d)
 {
     struct recent_senders *senders = &g->senders;
     if (d->revision > senders->newest) {
         senders->newest = d->revision;
         remember(message_hash(d), &senders->kept, KEPT_IDS_MAX);
+    }
+    if (d->writer != 0 && !ring_has(senders->writers, d->writer)) {
+        remember(d->writer, &senders->writers, WRITERS_MAX);
     }
     const uint64_t device = sender_hash(d);
     struct recent_sender *oldest = &senders->all[0];
@@ -358,19 +389,12 @@ void hub_copies_note_kept(struct hub_group *g, const Pb__Delivery *d)
 /* True if this relay may have read a later message of the copy's sender. That
  * happens if the cluster refuses the copied message and keeps the next one
  * while the copy is under way, or keeps both and its answers are lost. Such a
- * later message has at least the revision copy->later_from. An entry that has
- * left the table may have been this sender's, so `evicted` counts, too. */
+ * later message has at least the revision copy->later_from. */
 static bool may_be_overtaken(const struct recent_senders *senders,
                              const Pb__MailCopy *copy)
 {
-    const uint64_t device = sender_hash(copy->message->delivery);
-    uint64_t newest = senders->evicted;
-    for (size_t i = 0; i < countof(senders->all); i++) {
-        if (senders->all[i].device == device) {
-            newest = max_u64(newest, senders->all[i].revision);
-        }
-    }
-    return copy->later_from != 0 && newest >= copy->later_from;
+    return copy->later_from != 0 &&
+           newest_of_sender(senders, copy) >= copy->later_from;
 }
 
 void hub_copies_send(struct hub *h, const struct hub_group *g,

@@ -83,7 +83,8 @@ struct recent_senders {
     /* The newest kept messages that this relay has read; owned, or NULL. A
      * sender that missed their answers repeats them. */
     struct copies *kept;
-    uint64_t newest; /* the revision of the last of those messages */
+    uint64_t newest;        /* the revision of the last of those messages */
+    struct copies *writers; /* of numbered kept messages; owned, or NULL */
     /* The relay may have skipped messages up to this revision. */
     uint64_t skipped_to;
 };

@@ -671,6 +671,29 @@ static void a_kept_message_behind_a_later_copy_becomes_a_gap(void **state)
     }
 }
 
+/* The sender has missed the answers to messages 1 and 2, and repeats both after
+ * it has attached. This relay and the phone began to read between them. */
+static void a_repeat_behind_an_unconfirmed_message_is_withheld(void **state)
+{
+    struct kit *k = *state;
+    const struct say *said = k->arg;
+    k->features &= ~(uint64_t)PB__FEATURE__FEATURE_WRITERS;
+    hub_disconnect(k->hub, 2, k->now_ms);
+    phone_returns(k, k->revision);
+    Pb__Delivery d = PB__DELIVERY__INIT;
+    d.writer = 1;
+    d.id = 2;
+    keep_elsewhere(k, d, 0);
+    const uint64_t kept = k->revision;
+    say_forget(k);
+    const struct mailed_copy repeat = {KIT_OTHER_LEASE, 1, 0, 1, false};
+    mail_copy_of(k, 1, &repeat, kept + 10);
+    assert_null(strstr(said->text, "early"));
+    const struct mailed_copy next = {KIT_OTHER_LEASE, 3, 0, kept, true};
+    mail_copy_of(k, 1, &next, kept + 10);
+    assert_non_null(strstr(said->text, "early"));
+}
+
 #define TEST(f) cmocka_unit_test_setup_teardown(f, set_up, shelf_tear_down)
 
 int main(void)
@@ -703,6 +726,7 @@ int main(void)
         TEST(a_copy_follows_no_message_from_another_relay),
         TEST(copies_from_two_relays_stay_in_order),
         TEST(a_kept_message_behind_a_later_copy_becomes_a_gap),
+        TEST(a_repeat_behind_an_unconfirmed_message_is_withheld),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
