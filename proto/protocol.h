@@ -91,6 +91,9 @@
 /* A hand-off state stays until a write replaces it or later work outdates it,
  * and its loss is reported. */
 #define COMMAND_VERSION_STATE_RECORD 12
+/* When sessions of several devices end in one entry, a group that keeps its
+ * holder always gets the best backup. */
+#define COMMAND_VERSION_SWEPT_BACKUP 12
 /* An upgraded node in the simulator: a new version number with the same
  * commands. */
 #define COMMAND_VERSION_NEXT (COMMAND_VERSION + 1)

@@ -470,13 +470,20 @@ void election_session_leaving(struct apply *a, pool_index session,
 }
 
 /* Of two changed devices, returns the one that settles their group. That's the
- * backup, which may rank lower now, else the better candidate. */
-static pool_index decisive(const struct registry *r, struct scope_ref group,
+ * backup, which may rank lower now, else the better candidate for that role.
+ * The holder is no candidate, and scope_settle() checks it in any case. */
+static pool_index decisive(const struct apply *a, struct scope_ref group,
                            pool_index x, pool_index y)
 {
-    pool_index backup = scope_at(r, group)->backup;
+    const struct registry *r = a->r;
+    const pool_index holder = scope_at(r, group)->holder;
+    const pool_index backup = scope_at(r, group)->backup;
     if (x == backup || y == backup) {
         return backup;
+    }
+    if ((x == holder || y == holder) &&
+        a->version >= COMMAND_VERSION_SWEPT_BACKUP) {
+        return x == holder ? y : x;
     }
     if (!contender_may_lead(r, group, x) || !contender_may_lead(r, group, y)) {
         return contender_may_lead(r, group, x) ? x : y;
@@ -486,13 +493,13 @@ static pool_index decisive(const struct registry *r, struct scope_ref group,
 
 /* Adds a changed device to the list, which has one for each group. Returns the
  * list's length. */
-static uint32_t add_changed(const struct registry *r, struct scope_ref *list,
+static uint32_t add_changed(const struct apply *a, struct scope_ref *list,
                             uint32_t n, struct scope_ref device)
 {
     for (uint32_t i = 0; i < n; i++) {
         if (list[i].group == device.group) {
             const struct scope_ref group = {.group = device.group};
-            list[i].device = decisive(r, group, list[i].device, device.device);
+            list[i].device = decisive(a, group, list[i].device, device.device);
             return n;
         }
     }
@@ -519,7 +526,7 @@ void election_sessions_leaving(struct apply *a, const pool_index *sessions,
         delegate_settle(a, ref, sessions[i]);
         if (scope_at(r, ref)->holder != holder ||
             device_delegate(r, ref.device) != delegate) {
-            changed_n = add_changed(r, changed, changed_n, ref);
+            changed_n = add_changed(a, changed, changed_n, ref);
         }
     }
     c.other_session = true;

@@ -193,6 +193,30 @@ static void test_delegate_and_idleness_survive_a_restart(void **state)
     rig_free(g);
 }
 
+/* One lease has the laptop's leader tab, and the phone's delegate, which is in
+ * a cooldown. The laptop keeps the group, and the phone becomes a candidate. */
+static void test_a_sweep_that_spares_the_delegate_finds_a_backup(void **state)
+{
+    (void)state;
+    struct rig *g = rig_new();
+    const uint64_t lasting = g->lease;
+    const uint64_t ending = rig_lease(g);
+    (void)open_for(g, LAPTOP "/a", FOR_DEVICE, 0);
+    g->lease = lasting;
+    const uint64_t b = open_for(g, LAPTOP "/b", FOR_GROUP, 0);
+    const uint64_t q = open_for(g, PHONE "/q", FOR_DEVICE, 0);
+    g->lease = ending;
+    const uint64_t p = open_for(g, PHONE "/p", FOR_GROUP, 0);
+    assert_int_equal(rig_handoff(g, ALICE, p, 0)->status, BATON_OK);
+    assert_int_equal(rig_answer(g, ALICE, p, false)->status, BATON_OK);
+    assert_int_equal(rig_scope(g, ALICE).backup, 0);
+
+    rig_close_lease(g, false);
+    assert_int_equal(rig_holder(g, ALICE), b);
+    assert_int_equal(rig_scope(g, ALICE).backup, q);
+    rig_free(g);
+}
+
 static void test_older_commands_refuse_the_keys(void **state)
 {
     (void)state;
@@ -219,6 +243,7 @@ int main(void)
         cmocka_unit_test(test_a_handoff_to_a_device_reaches_its_delegate),
         cmocka_unit_test(test_a_demoted_delegate_gives_way),
         cmocka_unit_test(test_delegate_and_idleness_survive_a_restart),
+        cmocka_unit_test(test_a_sweep_that_spares_the_delegate_finds_a_backup),
         cmocka_unit_test(test_older_commands_refuse_the_keys),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
