@@ -60,6 +60,12 @@ uint64_t probes_next_ms(const struct baton *b, route_set nodes)
     return wake;
 }
 
+/* An answer is prompt if it would suffice for calls, and to keep the lease. */
+static uint64_t prompt_within_ms(const struct baton *b)
+{
+    return links_patience_ms(b, 3, CALL_ATTEMPT_MS);
+}
+
 bool probes_take(struct baton *b, uint32_t from, const Pb__ClientMessage *m)
 {
     struct probes *p = &b->links[from].probes;
@@ -75,7 +81,7 @@ bool probes_take(struct baton *b, uint32_t from, const Pb__ClientMessage *m)
     if (!p->refused) {
         p->proven_ms = max_u64(p->proven_ms, left_ms);
     }
-    if (client_now_ms() < left_ms + CALL_ATTEMPT_MS) {
+    if (client_now_ms() < left_ms + prompt_within_ms(b)) {
         p->prompt_ms = m->status == PB__STATUS__OK ? left_ms : 0;
         p->overdue = false;
         p->overdue_ms = 0;

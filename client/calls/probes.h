@@ -33,8 +33,7 @@ struct probes {
     uint64_t sent_ms;   /* of the last one, or of the last attempt to connect */
     uint64_t proven_ms; /* when the newest answered one left; 0: none */
     bool refused;       /* the last answer proved nothing */
-    uint64_t
-        prompt_ms; /* like proven_ms, but answered within CALL_ATTEMPT_MS */
+    uint64_t prompt_ms; /* like proven_ms, but with a prompt answer */
     /* A request timed out, and no probe has had a prompt answer since. */
     bool overdue;
     uint64_t overdue_ms; /* when the first probe left after that; 0: none yet */
