@@ -68,7 +68,7 @@ export class LocalState implements Source {
   );
   #commits = false;
   #isErased = false;
-  /** Set from a failure of storage until a read succeeds. */
+  /** Set from a failure of storage until a read that began later succeeds. */
   #retry?: ReturnType<typeof setTimeout>;
 
   constructor(owner: Owner, register: Register<StoredVersion[]>) {
@@ -90,10 +90,11 @@ export class LocalState implements Source {
   // --- reading ---
 
   async refresh(): Promise<void> {
+    const retry = this.#retry;
     try {
       await this.#register.read();
-      if (this.#retry) {
-        clearTimeout(this.#retry);
+      if (retry && retry == this.#retry) {
+        clearTimeout(retry);
         this.#retry = undefined;
         // A stalled write may have committed since.
         this.#owner.announce(this.#register.known!);

@@ -76,6 +76,7 @@ const ROLE_SEEDS: Record<string, number> = {
   "a clock jump lengthens a hidden holder's lease": 23005740,
   "a tab crashes while its resign() waits for the cluster": 27002344,
   "a tab misses its room's roll call while it follows a former host": 27004521,
+  "a read from before a freeze cancels the retry of a later one": 35010636,
 };
 const NO_LOCKS_SEEDS: Record<string, number> = {
   "calls hang after the SharedWorker has crashed": 9000004,
