@@ -36,12 +36,17 @@ export class Patience {
     }
   }
 
-  /** Returns the end of the wait for an update that is first in its queue. */
-  deadlineOf(update: Write, now: number): number {
+  /**
+   * Returns the end of the wait for an update that is first in its queue. A page
+   * with another host is never heard, but it was alive when it made the update.
+   */
+  deadlineOf(update: Write, now: number, wall_ms: number): number {
     const turnAt = this.#turnAt.get(update) ?? now;
     this.#turnAt.set(update, turnAt);
     const workedAt = Math.max(turnAt, this.#workedAt.get(update.page) ?? 0);
-    const aliveAt = this.#aliveAt.get(update.page) ?? this.#connectedAt;
+    const age = wall_ms - (update.madeAt ?? 0);
+    const aliveAt =
+      this.#aliveAt.get(update.page) ?? Math.max(this.#connectedAt, now - age);
     return Math.min(workedAt, aliveAt) + GONE_MS;
   }
 

@@ -84,6 +84,8 @@ export class Replica {
   readonly #results = new Map<number, Text>();
   /** For a write that a confirmed set() has passed: when that set() was called. */
   readonly passedAt = new WeakMap<Write, number>();
+  /** By key: the ids of confirmed writes that have passed one of their own page. */
+  readonly #passers = new Map<string, number[]>();
   /** The highest of all known writes. */
   order = 0;
 
@@ -158,10 +160,14 @@ export class Replica {
     );
   }
 
-  /** True if the key has the value of a later write of the same page. */
+  /** True if the key has or had the value of a later write of the same page. */
   isPassedByItsPage({ key, id }: Write, device: string): boolean {
     const entry = this.map.entries.get(key);
-    return entry?.writer == device && isLaterId(entry.id, id);
+    const passers = this.#passers.get(key) ?? [];
+    return (
+      (entry?.writer == device && isLaterId(entry.id, id)) ||
+      passers.some((later) => isLaterId(later, id))
+    );
   }
 
   /** No attempt of the write can have taken effect up to this revision. */
@@ -255,6 +261,7 @@ export class Replica {
       this.#queues.set(write.key, queue);
     } else {
       this.#queues.delete(write.key);
+      this.#passers.delete(write.key);
     }
   }
 
@@ -287,10 +294,8 @@ export class Replica {
       if (!this.#isOver(write)) {
         return false;
       }
-      if (write.state == "confirmed" && write.kind == "set") {
-        this.queueOf(key)
-          .filter((one) => one.order < write.order)
-          .forEach((one) => this.passedAt.set(one, write.madeAt ?? -Infinity));
+      if (write.state == "confirmed") {
+        this.#notePassed(write);
       }
       if (write.state == "confirmed" || write.page == ownPage) {
         this.end(write);
@@ -312,6 +317,17 @@ export class Replica {
       }
       return true;
     });
+  }
+
+  /** Another tab may have given up on the writes before this confirmed one. */
+  #notePassed({ key, id, kind, order, madeAt = -Infinity }: Write): void {
+    const passed = this.queueOf(key).filter((one) => one.order < order);
+    if (kind == "set") {
+      passed.forEach((one) => this.passedAt.set(one, madeAt));
+    }
+    if (passed.some((one) => !one.outcome && isLaterId(id, one.id))) {
+      this.#passers.set(key, [...(this.#passers.get(key) ?? []), id]);
+    }
   }
 
   /** The map is another cluster's now, so old revisions mean nothing. */

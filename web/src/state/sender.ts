@@ -222,7 +222,7 @@ export class Sender {
       const patient =
         write.kind == "update" &&
         write.page != this.#owner.page &&
-        !this.#reached(this.patience.deadlineOf(write, now), now);
+        !this.#reached(this.patience.deadlineOf(write, now, Date.now()), now);
       if (redo == "closed" || patient) {
         return false;
       }

@@ -158,6 +158,9 @@ test("another host's older activity loses after the clock has gone back", () =>
 test("tabs wait for each other's updates while storage is slow", () =>
   assertPasses("--bursts", 32000948));
 
+test("a tab waits for the new update of a tab with another host", () =>
+  assertPasses("--bursts", 35015000));
+
 test("tabs wait only once for a closed page with many updates", () =>
   assertPasses("--bursts", 32010856));
 
