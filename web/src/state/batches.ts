@@ -18,7 +18,7 @@ import { BATCH_ID, markReplaced, SPLIT_ID, type Write } from "./write.js";
 /* A conflict runs all functions of a batch again, in one task. */
 const CALLS_MAX = 100;
 /* No key has this value, so only the write's own page can compute and send it. */
-const NO_VALUE = UNREADABLE;
+export const NO_VALUE = UNREADABLE;
 
 const successorOf = (write: Write, step: number, before?: string): Write => ({
   ...write,

@@ -17,12 +17,10 @@ export class Patience {
   readonly #workedAt = new Map<number, number>();
   /** When each update first came to the head of its queue. */
   #turnAt = new WeakMap<Write, number>();
-  #connectedAt = 0;
   /** When this page's next sign of life is due; undefined: it needs none. */
   signAt?: number;
 
-  connect(now: number): void {
-    this.#connectedAt = now;
+  connect(): void {
     this.#aliveAt.clear();
     this.#workedAt.clear();
     this.#turnAt = new WeakMap();
@@ -37,16 +35,14 @@ export class Patience {
   }
 
   /**
-   * Returns the end of the wait for an update that is first in its queue. A page
-   * with another host is never heard, but it was alive when it made the update.
+   * Returns the end of the wait for an update that is first in its queue.
+   * `assumedAt` stands in for the last sign of a page that wasn't heard.
    */
-  deadlineOf(update: Write, now: number, wall_ms: number): number {
+  deadlineOf(update: Write, now: number, assumedAt: number): number {
     const turnAt = this.#turnAt.get(update) ?? now;
     this.#turnAt.set(update, turnAt);
     const workedAt = Math.max(turnAt, this.#workedAt.get(update.page) ?? 0);
-    const age = wall_ms - (update.madeAt ?? 0);
-    const aliveAt =
-      this.#aliveAt.get(update.page) ?? Math.max(this.#connectedAt, now - age);
+    const aliveAt = this.#aliveAt.get(update.page) ?? assumedAt;
     return Math.min(workedAt, aliveAt) + GONE_MS;
   }
 

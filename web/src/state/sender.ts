@@ -14,7 +14,7 @@ import {
   type KeyState,
   type RelayFrame,
 } from "../wire/wire.js";
-import type { Batches } from "./batches.js";
+import { NO_VALUE, type Batches } from "./batches.js";
 import type { Journal } from "./journal.js";
 import { entryOf, textAt, type Entry, type Text } from "./map.js";
 import { GONE_MS, Patience } from "./patience.js";
@@ -56,6 +56,8 @@ export interface SenderOwner {
   readStorage(): Promise<void>;
   /** See StateStore.claim(). */
   claim(write: Write): Promise<Write | undefined>;
+  /** Learns what other tabs did with this page's write. False: storage failed. */
+  refresh(write: Write): Promise<boolean>;
   /** "closed": no page here has opened the key's state, so nothing is known. */
   redoOf(write: Write): Redo | "closed" | undefined;
   /** The write's state has changed. The owner's next step passes that on. */
@@ -71,6 +73,8 @@ interface Attempt {
   at?: number;
   /** After CONFLICT: the key's revision, which the map must reach first. */
   awaits?: number;
+  /** The search for another tab's attempt of this page's update. */
+  search?: "running" | "over";
 }
 
 export class Sender {
@@ -93,7 +97,7 @@ export class Sender {
   connect(): void {
     this.#connected = steady();
     this.#heard.clear();
-    this.patience.connect(this.#connected);
+    this.patience.connect();
   }
 
   /** Another cluster may never reach the revisions that conflicts have named. */
@@ -127,7 +131,7 @@ export class Sender {
           : !leaves &&
             this.#isAbandoned(write, now) &&
             this.#owner.mayTakeOver(write)) &&
-        this.#prepare(replica, write, now)
+        this.#prepare(replica, write, attempt, now)
       ) {
         void this.#try(write, attempt);
       }
@@ -158,8 +162,19 @@ export class Sender {
     return at <= now;
   }
 
-  #silentSince({ page }: Write): number {
-    return this.#heard.get(page) ?? this.#connected;
+  /** A page with another host is never heard, but was alive when it made the write. */
+  #assumedAliveAt({ madeAt = 0 }: Write, now: number): number {
+    const age = Date.now() - madeAt;
+    return Math.max(this.#connected, age < 0 ? 0 : now - age);
+  }
+
+  #silentSince(write: Write, now: number): number {
+    return this.#heard.get(write.page) ?? this.#assumedAliveAt(write, now);
+  }
+
+  #isPatienceOver(update: Write, now: number): boolean {
+    const assumedAt = this.#assumedAliveAt(update, now);
+    return this.#reached(this.patience.deadlineOf(update, now, assumedAt), now);
   }
 
   #isDue({ map }: Replica, write: Write, attempt: Attempt, now: number) {
@@ -170,6 +185,7 @@ export class Sender {
     return (
       !busy &&
       !behind &&
+      attempt.search != "running" &&
       this.#reached(at, now) &&
       !this.#isOvertaken(write, now)
     );
@@ -185,12 +201,12 @@ export class Sender {
           later.state != "unsent" &&
           (later.state == "confirmed" ||
             this.isBusy(later) ||
-            !this.#reached(this.#silentSince(later) + GONE_MS, now)),
+            !this.#reached(this.#silentSince(later, now) + GONE_MS, now)),
       );
   }
 
   #isAbandoned(write: Write, now: number): boolean {
-    return this.#reached(this.#silentSince(write) + this.#silence_ms, now);
+    return this.#reached(this.#silentSince(write, now) + this.#silence_ms, now);
   }
 
   /**
@@ -206,7 +222,12 @@ export class Sender {
   }
 
   /** Bases a conditional write on the map. False: it can't be sent. */
-  #prepare(replica: Replica, write: Write, now: number): boolean {
+  #prepare(
+    replica: Replica,
+    write: Write,
+    attempt: Attempt,
+    now: number,
+  ): boolean {
     if (write.kind == "set" || write.state == "sent") {
       return true;
     }
@@ -218,11 +239,20 @@ export class Sender {
       return false;
     }
     if (before != write.before) {
+      if (
+        write.kind == "update" &&
+        write.before != NO_VALUE &&
+        !attempt.search &&
+        this.#mayBeTakenOver(write)
+      ) {
+        void this.#searchAttempts(write, attempt);
+        return false;
+      }
       const redo = this.#owner.redoOf(write);
       const patient =
         write.kind == "update" &&
         write.page != this.#owner.page &&
-        !this.#reached(this.patience.deadlineOf(write, now, Date.now()), now);
+        !this.#isPatienceOver(write, now);
       if (redo == "closed" || patient) {
         return false;
       }
@@ -254,7 +284,10 @@ export class Sender {
     attempt.awaits = undefined;
     this.#busy += weight;
     markSent(write);
-    if (write.page != owner.page || this.#mayBeTakenOver(write)) {
+    if (
+      write.page != owner.page ||
+      (write.kind == "set" && this.#mayBeTakenOver(write))
+    ) {
       const stored = await this.#claim(write);
       // Its page has ended it, or couldn't store it and must send it itself.
       const isGone = !stored && write.page != owner.page;
@@ -296,10 +329,39 @@ export class Sender {
   /** This page may have been blocked, while others sent the write and later ones. */
   #mayBeTakenOver(write: Write): boolean {
     return (
-      write.kind == "set" &&
       this.#owner.journal.isStored(write) &&
       Math.abs(Date.now() - write.madeAt!) > SILENCE_MS
     );
+  }
+
+  /**
+   * The key's value may have changed because another tab has applied this very
+   * update. Storage knows that, and if it fails, so may the key's history.
+   */
+  async #searchAttempts(write: Write, attempt: Attempt): Promise<void> {
+    const owner = this.#owner;
+    const { key, id } = write;
+    attempt.search = "running";
+    const history = (await owner.refresh(write))
+      ? undefined
+      : await this.#core.attempt({ history: { key } });
+    attempt.search = "over";
+    if (history && isTemporary(history.status)) {
+      attempt.search = undefined;
+      attempt.at = steady() + (history.retry_ms || RETRY_MS);
+    } else if (history && write.state == "unsent") {
+      const versions = versionsIn(history);
+      const applied = versions.find((one) => one.id == id);
+      if (applied) {
+        write.text = applied.text;
+        markConfirmed(write, applied.revision);
+      } else if (history.status || !wasNotApplied(write, versions)) {
+        const message = `another tab may have sent update("${key}"), and the key has changed too often to tell if it was applied`;
+        markRefused(write, { status: UNKNOWN, message });
+      }
+      owner.changed(write);
+    }
+    owner.wake();
   }
 
   /** An answer that has waited for a blocked page is out of date. */
@@ -415,8 +477,7 @@ export class Sender {
    */
   async #verify(write: Write, conflict: RelayFrame): Promise<Answer> {
     const history = await this.#core.attempt({ history: { key: write.key } });
-    const versions =
-      history.versions?.versions.map((one) => entryOf(one, 0)) ?? [];
+    const versions = versionsIn(history);
     if (
       isTemporary(history.status) ||
       versions.some(({ id }) => id == write.id)
@@ -432,6 +493,9 @@ export class Sender {
 }
 
 type Answer = RelayFrame & { final?: boolean };
+
+const versionsIn = ({ versions }: RelayFrame): Entry[] =>
+  versions?.versions.map((one) => entryOf(one, 0)) ?? [];
 
 /** A relay may refuse a repeat without asking the cluster, which knows its id. */
 const hadNoEffect = ({ status }: Answer, repeats: boolean): boolean =>

@@ -603,6 +603,19 @@ export class Sync implements Source, SenderOwner, JournalOwner {
     return stored ? unpack(stored) : undefined;
   }
 
+  refresh(write: Write): Promise<boolean> {
+    const { pack, unpack } = this.journal.expiry;
+    return this.#store.claim(pack(write)).then(
+      (stored) => {
+        if (stored) {
+          this.#learnWrite(unpack(stored));
+        }
+        return true;
+      },
+      () => false,
+    );
+  }
+
   changed(write: Write): void {
     const { status } = write.outcome ?? {};
     if (write.user == this.replica.user) {

@@ -161,6 +161,9 @@ test("tabs wait for each other's updates while storage is slow", () =>
 test("a tab waits for the new update of a tab with another host", () =>
   assertPasses("--bursts", 35015000));
 
+test("a tab that wakes in a stall doesn't compute its applied updates again", () =>
+  assertPasses("--bursts", 36000518));
+
 test("tabs wait only once for a closed page with many updates", () =>
   assertPasses("--bursts", 32010856));
 

@@ -143,6 +143,37 @@ for (const fate of ["goes on", "ends before the answer"]) {
   });
 }
 
+for (const changes of [0, 1, 5, 7, 8, 9, 10, 12]) {
+  test(`a frozen page's updates count once although storage fails, after ${changes} changes`, async () => {
+    const page = pageOf("pc");
+    const { device } = page;
+    const [here, there] = [await open(page), await open(pageOf("phone"))];
+    await open(device.page());
+    await world.until(append(there, "-"));
+    device.cut();
+    const calls = [..."abc"].map((word) => append(here, word));
+    await world.run();
+    page.freeze();
+    device.connect();
+    await world.run(3_000);
+    assert.equal(stored(), "-abc");
+    for (let left = changes; left; left--) {
+      await world.until(append(there, "+"));
+    }
+    device.broken = new Error("quota");
+    page.wake();
+    const results = await outcomes(calls);
+    assert.equal(stored(), "-abc" + "+".repeat(changes));
+    ["-a", "-ab", "-abc"].forEach((value, at) => {
+      const isForgotten = changes + 2 - at >= 10;
+      assert.ok(
+        [value, isForgotten && "UNKNOWN"].includes(results[at] as string),
+        `${results}`,
+      );
+    });
+  });
+}
+
 test("a batch that storage can't split gives no call another's error", async () => {
   const page = pageOf("two");
   const [here, there] = [await open(page), await open(pageOf("one"))];
