@@ -416,7 +416,7 @@ export class Sender {
       own.some((one) => one != versions.at(-1));
     const isOutdated =
       (isPassed || mayBeForgotten) && versions.every((one) => one.id != id);
-    if (isOutdated) {
+    if (isOutdated || own.length) {
       await this.#owner.readStorage();
     }
     // Storage may show that a later write has replaced this one. With the history,

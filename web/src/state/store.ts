@@ -312,6 +312,7 @@ export class PlainStateStore implements StateStore {
       saved.copy = isNewer ? this.#copyIn(own, map, garbage) : undefined;
       saved.confirmed = confirmedIn(own, hex(saved.stream), garbage);
       this.#retire(older, map, saved).catch(() => undefined);
+      saved.confirmed.push(...this.#confirmedElsewhere(all, query));
     }
     store.remove(garbage).catch(() => undefined); // the next read tries again
     return saved;
@@ -319,6 +320,21 @@ export class PlainStateStore implements StateStore {
 
   #isOwn = (record: StoredRecord): boolean =>
     this.#store.sharesRelay(record) || this.#sameCluster.has(`${record.urls}`);
+
+  /** The writes of tabs with other relays that the live map shows, too. */
+  #confirmedElsewhere(all: StoredRecord[], { user, live }: Query): Confirmed[] {
+    const store = this.#store;
+    const { device } = store.location;
+    const isShown = ({ key, revision }: Confirmed) =>
+      live?.entries.some(
+        (one) =>
+          one.key == key && one.revision == revision && one.writer == device,
+      );
+    return ofKind<Confirmed>(all, "confirmed")
+      .filter((one) => one.user == user && !store.sharesRelay(one))
+      .filter((one) => store.isOfCluster(one) && isShown(one.value))
+      .map(({ value }) => value);
+  }
 
   async #compareClusters(all: StoredRecord[], { user, live }: Query) {
     const store = this.#store;

@@ -164,6 +164,9 @@ test("a tab waits for the new update of a tab with another host", () =>
 test("a tab that wakes in a stall doesn't compute its applied updates again", () =>
   assertPasses("--bursts", 36000518));
 
+test("a closed tab's write doesn't replace a later one that took other relays", () =>
+  assertPasses("--roles", 37003332));
+
 test("tabs wait only once for a closed page with many updates", () =>
   assertPasses("--bursts", 32010856));
 
