@@ -5,20 +5,12 @@
  * id makes the cluster apply it once. */
 import { toUtf8 } from "../bytes.js";
 import type { Core } from "../tab/core.js";
-import {
-  CONFLICT,
-  isTemporary,
-  NOT_SENT,
-  OK,
-  UNKNOWN,
-  type KeyState,
-  type RelayFrame,
-} from "../wire/wire.js";
+import { CONFLICT, isTemporary, NOT_SENT, OK } from "../wire/wire.js";
 import { NO_VALUE, type Batches } from "./batches.js";
-import type { Journal } from "./journal.js";
-import { entryOf, textAt, type Entry, type Text } from "./map.js";
+import { Doubts, type Answer, type DoubtsOwner } from "./doubts.js";
+import { textAt, type Entry, type Text } from "./map.js";
 import { GONE_MS, Patience } from "./patience.js";
-import { wasNotApplied, type Replica } from "./replica.js";
+import type { Replica } from "./replica.js";
 import { steady } from "./time.js";
 import {
   markConfirmed,
@@ -39,29 +31,18 @@ export const RETRY_MS = 500;
 /* Silence of a page after which another sends its writes. A random part lets
  * one tab start first, and the others then hear from it. */
 const SILENCE_MS = 400;
-/* The length of a key's history, unless a policy shortens it. */
-const VERSIONS_KEPT = 10;
 
 /** Computes a write's value from the key's current one. May throw. */
 export type Redo = (theirs: Text) => Text;
 
-export interface SenderOwner {
-  readonly page: number;
-  readonly replica: Replica;
-  readonly journal: Journal;
+export interface SenderOwner extends DoubtsOwner {
   readonly batches: Batches;
   /** For another page's write. False: the owner reads storage first, and wakes. */
   mayTakeOver(write: Write): boolean;
-  /** Resolves when the replica has what the other tabs have stored. */
-  readStorage(): Promise<void>;
   /** See StateStore.claim(). */
   claim(write: Write): Promise<Write | undefined>;
-  /** Learns what other tabs did with this page's write. False: storage failed. */
-  refresh(write: Write): Promise<boolean>;
   /** "closed": no page here has opened the key's state, so nothing is known. */
   redoOf(write: Write): Redo | "closed" | undefined;
-  /** The write's state has changed. The owner's next step passes that on. */
-  changed(write: Write): void;
   /** The write can't be applied to `theirs`; `error`: why not. */
   giveUp(write: Write, theirs?: Entry, error?: unknown): void;
   wake(at?: number): void;
@@ -81,6 +62,7 @@ export class Sender {
   readonly patience = new Patience();
   readonly #owner: SenderOwner;
   readonly #core: Core;
+  readonly #doubts: Doubts;
   readonly #attempts = new WeakMap<Write, Attempt>();
   /** When a tab last spoke of a page's writes. */
   readonly #heard = new Map<number, number>();
@@ -91,6 +73,7 @@ export class Sender {
   constructor(core: Core, owner: SenderOwner) {
     this.#owner = owner;
     this.#core = core;
+    this.#doubts = new Doubts(core, owner);
   }
 
   /** The other pages begin to send now, too. */
@@ -273,6 +256,16 @@ export class Sender {
     return true;
   }
 
+  async #searchAttempts(write: Write, attempt: Attempt): Promise<void> {
+    attempt.search = "running";
+    const failure = await this.#doubts.searchAttempts(write);
+    attempt.search = failure ? undefined : "over";
+    if (failure) {
+      attempt.at = steady() + (failure.retry_ms || RETRY_MS);
+    }
+    this.#owner.wake();
+  }
+
   async #try(write: Write, attempt: Attempt): Promise<void> {
     const owner = this.#owner;
     const { replica } = owner;
@@ -289,21 +282,22 @@ export class Sender {
       (write.kind == "set" && this.#mayBeTakenOver(write))
     ) {
       const stored = await this.#claim(write);
-      // Its page has ended it, or couldn't store it and must send it itself.
-      const isGone = !stored && write.page != owner.page;
-      if (isGone) {
-        replica.drop(write);
-      } else if (stored?.outcome) {
-        replica.learn(stored);
-      }
       repeats ||= stored?.state == "sent";
-      isWanted = !isGone && !write.outcome && replica == owner.replica;
+      isWanted = this.#isStillWanted(replica, write, stored);
     }
     const { turn } = write;
     let answer: Answer | undefined;
-    if (isWanted && this.#mayBeOutdated(write)) {
-      answer = await this.#refuseIfOutdated(write);
+    if (isWanted && this.#doubts.mayBeOutdated(write)) {
+      const askedAt = steady();
+      answer = await this.#doubts.refuseIfOutdated(write);
       isWanted = !answer && !write.outcome && replica == owner.replica;
+      if (isWanted && steady() >= askedAt + SILENCE_MS) {
+        isWanted = this.#isStillWanted(
+          replica,
+          write,
+          await this.#claim(write),
+        );
+      }
     }
     if (
       (isWanted || answer) &&
@@ -335,97 +329,34 @@ export class Sender {
   }
 
   /**
-   * The key's value may have changed because another tab has applied this very
-   * update. Storage knows that, and if it fails, so may the key's history.
+   * An answer that has waited for a blocked page is out of date, so this asks again.
+   * Storage may just be slow, so each further answer may take longer.
    */
-  async #searchAttempts(write: Write, attempt: Attempt): Promise<void> {
-    const owner = this.#owner;
-    const { key, id } = write;
-    attempt.search = "running";
-    const history = (await owner.refresh(write))
-      ? undefined
-      : await this.#core.attempt({ history: { key } });
-    attempt.search = "over";
-    if (history && isTemporary(history.status)) {
-      attempt.search = undefined;
-      attempt.at = steady() + (history.retry_ms || RETRY_MS);
-    } else if (history && write.state == "unsent") {
-      const versions = versionsIn(history);
-      const applied = versions.find((one) => one.id == id);
-      if (applied) {
-        write.text = applied.text;
-        markConfirmed(write, applied.revision);
-      } else if (history.status || !wasNotApplied(write, versions)) {
-        const message = `another tab may have sent update("${key}"), and the key has changed too often to tell if it was applied`;
-        markRefused(write, { status: UNKNOWN, message });
-      }
-      owner.changed(write);
-    }
-    owner.wake();
-  }
-
-  /** An answer that has waited for a blocked page is out of date. */
   async #claim(write: Write): Promise<Write | undefined> {
-    const askedAt = steady();
-    const stored = await this.#owner.claim(write);
-    if (!stored || stored.outcome || steady() < askedAt + SILENCE_MS) {
-      return stored;
+    let first: Write | undefined;
+    for (let limit_ms = SILENCE_MS; ; limit_ms *= 4) {
+      const askedAt = steady();
+      const stored = await this.#owner.claim(write);
+      if (!stored || stored.outcome) {
+        return stored;
+      }
+      first ??= stored; // the later ones show this page's own claim
+      if (steady() < askedAt + limit_ms) {
+        return first;
+      }
     }
-    const again = await this.#owner.claim(write);
-    return again && !again.outcome ? stored : again;
   }
 
-  /**
-   * Storage loses its last changes in a stall or a loss of power. It may then hold
-   * a write that was confirmed long ago. A conditional one can do no harm.
-   */
-  #mayBeOutdated(write: Write): boolean {
-    const { replica, page } = this.#owner;
-    return (
-      write.kind == "set" &&
-      write.page != page &&
-      replica.map.revisionOf(write.key) > replica.revisionBefore(write)
-    );
-  }
-
-  /** The cluster has forgotten such a write's id, and would apply it again. */
-  async #refuseIfOutdated(write: Write): Promise<Answer | undefined> {
-    const { replica, journal } = this.#owner;
-    const { key, id, order, madeAt = order } = write;
-    const history = await this.#core.attempt({ history: { key } });
-    if (isTemporary(history.status)) {
-      return { ...history, status: UNKNOWN };
+  /** Learns from the answer to a claim. */
+  #isStillWanted(replica: Replica, write: Write, stored?: Write): boolean {
+    // Its page has ended it, or couldn't store it and must send it itself.
+    const isGone = !stored && write.page != this.#owner.page;
+    if (isGone) {
+      replica.drop(write);
+    } else if (stored?.outcome) {
+      replica.learn(stored);
     }
-    const versions = history.versions?.versions ?? [];
-    const before = replica.revisionBefore(write);
-    // An offline page's map may have lacked earlier versions, so the time counts too.
-    const isRecent = (one: KeyState) =>
-      one.revision > before && journal.expiry.toLocal(one.wall_ms) > madeAt;
-    const own = versions.filter(
-      (one) => one.writer == this.#core.device && isRecent(one),
-    );
-    // Its page had seen a version that is newer than this write.
-    const isPassed = own.some(({ based_on }) =>
-      versions.some((one) => one.revision == based_on && isRecent(one)),
-    );
-    // A shorter history may begin with the key's first version.
-    const mayBeForgotten =
-      versions.length >= VERSIONS_KEPT &&
-      versions.every((one) => one.revision > before) &&
-      // The oldest one may have been under way when the page made this write.
-      own.some((one) => one != versions.at(-1));
-    const isOutdated =
-      (isPassed || mayBeForgotten) && versions.every((one) => one.id != id);
-    if (isOutdated || own.length) {
-      await this.#owner.readStorage();
-    }
-    // Storage may show that a later write has replaced this one. With the history,
-    // that is proof enough even if the write's page had no map.
-    if (own.length && replica.hasLaterConfirmed(write, Date.now())) {
-      return { status: OK };
-    }
-    const message = `this device has since changed "${key}" too often to tell if the write was applied`;
-    return isOutdated ? { status: UNKNOWN, message, final: true } : undefined;
+    return !isGone && !write.outcome && replica == this.#owner.replica;
   }
 
   async #put(write: Write, repeats: boolean): Promise<Answer> {
@@ -451,7 +382,7 @@ export class Sender {
       },
     });
     return repeats && answer.status == CONFLICT && write.kind == "update"
-      ? this.#verify({ ...write, base }, answer)
+      ? this.#doubts.verify({ ...write, base }, answer)
       : answer;
   }
 
@@ -470,32 +401,7 @@ export class Sender {
       this.#owner.changed(write);
     }
   }
-
-  /**
-   * The cluster knows a write's id only while it keeps that version. So after a
-   * lost answer, CONFLICT may also mean that the update was applied long ago.
-   */
-  async #verify(write: Write, conflict: RelayFrame): Promise<Answer> {
-    const history = await this.#core.attempt({ history: { key: write.key } });
-    const versions = versionsIn(history);
-    if (
-      isTemporary(history.status) ||
-      versions.some(({ id }) => id == write.id)
-    ) {
-      return { ...conflict, status: UNKNOWN, retry_ms: history.retry_ms };
-    }
-    if (!history.status && wasNotApplied(write, versions)) {
-      return conflict;
-    }
-    const message = `the answer to update("${write.key}") was lost, and the key has changed too often to tell if it was applied`;
-    return { ...conflict, status: UNKNOWN, message, final: true };
-  }
 }
-
-type Answer = RelayFrame & { final?: boolean };
-
-const versionsIn = ({ versions }: RelayFrame): Entry[] =>
-  versions?.versions.map((one) => entryOf(one, 0)) ?? [];
 
 /** A relay may refuse a repeat without asking the cluster, which knows its id. */
 const hadNoEffect = ({ status }: Answer, repeats: boolean): boolean =>

@@ -167,6 +167,9 @@ test("a tab that wakes in a stall doesn't compute its applied updates again", ()
 test("a closed tab's write doesn't replace a later one that took other relays", () =>
   assertPasses("--roles", 37003332));
 
+test("a tab that freezes during its second claim doesn't send the write again", () =>
+  assertPasses(40002217));
+
 test("tabs wait only once for a closed page with many updates", () =>
   assertPasses("--bursts", 32010856));
 
