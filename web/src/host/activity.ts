@@ -5,6 +5,7 @@
  * A browser can have several hosts for one device, such as tabs without a
  * SharedWorker. Views come too late to keep one host from restoring its activity
  * over another host's later one, so hosts also announce theirs on a channel. */
+import { isSameStream } from "../wire/wire.js";
 import type { Host } from "./host.js";
 import type { KnownActivity } from "./protocol.js";
 
@@ -12,6 +13,11 @@ import type { KnownActivity } from "./protocol.js";
 const SETTLE_MS = 5_000;
 /* Activities in quick succession have times that are slightly ahead of the clock. */
 const AHEAD_MS = 1_000;
+
+interface Announcement extends KnownActivity {
+  /** The sender's cluster. */
+  stream?: Uint8Array;
+}
 
 /** A time in the future is from before the clock was set back. */
 function isEarlier(a: KnownActivity, b: KnownActivity): boolean {
@@ -38,6 +44,8 @@ export class Activity {
   /** The last request named a tab that got no session. */
   #wasRefused = false;
   #otherHosts?: BroadcastChannel;
+  /** Of the last welcome. */
+  #stream?: Uint8Array;
 
   constructor(host: Host) {
     this.#host = host;
@@ -125,18 +133,27 @@ export class Activity {
     if (globalThis.location && globalThis.BroadcastChannel) {
       const { stream, namespace, group, device } =
         this.#host.connection.welcome!;
-      const owner = JSON.stringify([stream, namespace, group, device]);
+      const owner = JSON.stringify([namespace, group, device]);
+      this.#stream = stream;
       this.#otherHosts = new BroadcastChannel(`baton-activity ${owner}`);
       this.#otherHosts.onmessage = ({ data }) => this.#hear(data);
     }
   }
 
   #announce(): void {
-    this.#otherHosts?.postMessage(this.#known);
+    this.#otherHosts?.postMessage({ ...this.#known, stream: this.#stream });
   }
 
   /** Another host has sent this activity to its relay. */
-  #hear(theirs: KnownActivity): void {
+  #hear({ stream, ...theirs }: Announcement): void {
+    // An older relay doesn't name its cluster, which may be the same.
+    if (
+      stream?.length &&
+      this.#stream?.length &&
+      !isSameStream(stream, this.#stream)
+    ) {
+      return;
+    }
     const ours = this.#known;
     if (!ours || ours.isSeen || isEarlier(ours, theirs)) {
       const mayArriveLater =

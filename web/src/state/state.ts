@@ -4,8 +4,8 @@
  *    sync.ts      connects the replica to the relay, other tabs and storage
  *    replica.ts   pure: the map, and the writes that wait (write.ts)
  *
- * sender.ts, batches.ts, doubts.ts, journal.ts, conflicts.ts and losses.ts each do one job
- * of sync.ts. */
+ * sender.ts, batches.ts, doubts.ts, journal.ts, conflicts.ts and losses.ts each do
+ * one job of sync.ts. */
 import type { Core } from "../tab/core.js";
 import { Sync } from "./sync.js";
 import type { StateOptions } from "./types.js";

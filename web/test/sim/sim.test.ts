@@ -170,6 +170,9 @@ test("a closed tab's write doesn't replace a later one that took other relays", 
 test("a tab that freezes during its second claim doesn't send the write again", () =>
   assertPasses(40002217));
 
+test("a host hears the activity of a host whose relay names no cluster", () =>
+  assertPasses("--bursts", 39003199));
+
 test("tabs wait only once for a closed page with many updates", () =>
   assertPasses("--bursts", 32010856));
 
