@@ -171,8 +171,9 @@ const struct verb cli_verbs[] = {
      "  --since TIME   all changes from then on; default 1h\n"
      "  --role NAME    only the leaders of this named role\n"
      "\n"
-     "TIME is like 14:02, \"yesterday 9:30\", 2027-01-31T14:02:07Z, or an age: "
-     "90m, 2d.\n"
+     "TIME is like 14:02, \"yesterday 9:30\", 2027-01-31T14:02:07Z, a Unix "
+     "timestamp,\n"
+     "or an age: 90m, -1h, \"2 days ago\".\n"
      "\n"
      "  baton why acme/alice --at 14:02\n"
      "  baton why acme --room board-7 --since 2d\n",

@@ -1,16 +1,18 @@
 #include "cli/cli_time.h"
 
+#include <ctype.h>
 #include <string.h>
 #include <strings.h>
 #include <time.h>
 
 #include "domain/period.h"
 #include "util/text/digits.h"
+#include "util/text/span.h"
 #include "util/text/value.h"
 
 #define DIGITS "0123456789"
-/* Far beyond the range of any option, and small enough to add up safely. */
-#define DURATION_PART_MAX_MS (1000000 * PERIOD_DAY_MS)
+/* Far beyond any history. */
+#define AGE_MAX_MS (1000000 * PERIOD_DAY_MS)
 
 /* Copies the text without the blanks and quotes around it. */
 static bool trim(const char *text, char out[VALUE_BYTES_MAX + 1])
@@ -42,43 +44,51 @@ static int take_number(const char **at, int digits_max)
     return number;
 }
 
-static bool read_age(const char *at, uint64_t *out_ms)
+/* Reads "90m", "-1h", "1 hour ago" or "an hour ago", in any case. */
+static bool read_age(const char *text, uint64_t *out_ms)
 {
-    static const struct {
-        const char *name;
-        uint64_t ms;
-    } units[] = {{"ms", 1},    {"s", 1000},           {"min", 60000},
-                 {"m", 60000}, {"h", PERIOD_HOUR_MS}, {"d", PERIOD_DAY_MS}};
-    *out_ms = 0;
-    do {
-        const struct bytes digits = {(const uint8_t *)at, strspn(at, DIGITS)};
-        at += digits.n;
-        uint64_t n = 0;
-        size_t i = 0;
-        while (i < countof(units) && !take_word(&at, units[i].name)) {
-            i++;
-        }
-        if (i == countof(units) ||
-            !decimal_read_bytes(digits, DURATION_PART_MAX_MS / units[i].ms,
-                                &n)) {
-            return false;
-        }
-        *out_ms += n * units[i].ms;
-    } while (*at != '\0' && !take_word(&at, "ago"));
-    return *at == '\0';
+    char span[VALUE_BYTES_MAX + 1];
+    size_t n = 0;
+    if (take_word(&text, "an ") || take_word(&text, "a ")) {
+        span[n++] = '1';
+    } else {
+        (void)take_word(&text, "-");
+    }
+    for (; *text != '\0'; text++) {
+        span[n++] = (char)(tolower)((unsigned char)*text);
+    }
+    span[n] = '\0';
+    const size_t ago_n = strlen("ago");
+    if (n > ago_n && strcmp(span + n - ago_n, "ago") == 0) {
+        span[n - ago_n] = '\0';
+    }
+    return span_read(span, AGE_MAX_MS, out_ms) && strcmp(span, "0") != 0;
+}
+
+/* Reads seconds or milliseconds since 1970. The lengths cover the years from
+ * 2001 on, so that no shorter number is mistaken for one. */
+static bool read_timestamp(const char *text, struct typed_time *out)
+{
+    text += text[0] == '@';
+    const struct bytes whole = {(const uint8_t *)text, strspn(text, DIGITS)};
+    const char *rest = text + whole.n;
+    const bool in_seconds = whole.n == 10;
+    uint64_t number = 0;
+    if (in_seconds && *rest == '.') {
+        rest += 1 + strspn(rest + 1, DIGITS);
+    }
+    if ((!in_seconds && whole.n != 13) || *rest != '\0' ||
+        !decimal_read_bytes(whole, UINT64_MAX, &number)) {
+        return false;
+    }
+    *out = (struct typed_time){in_seconds ? number * 1000 : number, 1000};
+    return number > 0;
 }
 
 bool cli_time_duration(const char *text, uint64_t max_ms, uint64_t *out_ms)
 {
     char plain[VALUE_BYTES_MAX + 1];
-    uint64_t ms = 0;
-    /* Only lower-case units, because "1M" could be meant as a month. */
-    if (!trim(text, plain) || plain[strspn(plain, DIGITS "dhimns")] != '\0' ||
-        !(decimal_read(plain, 0, &ms) || read_age(plain, &ms)) || ms > max_ms) {
-        return false;
-    }
-    *out_ms = ms;
-    return true;
+    return trim(text, plain) && span_read(plain, max_ms, out_ms);
 }
 
 static bool take_date(const char **at, struct tm *out)
@@ -161,6 +171,9 @@ bool cli_time_read(const char *text, uint64_t now_ms, struct typed_time *out)
     text = plain;
     if (strcasecmp(text, "now") == 0 || read_age(text, &age_ms)) {
         *out = (struct typed_time){now_ms - min_u64(age_ms, now_ms - 1), 1000};
+        return true;
+    }
+    if (read_timestamp(text, out)) {
         return true;
     }
     struct tm t = {0};

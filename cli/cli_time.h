@@ -5,8 +5,8 @@
 
 #include "util/base.h"
 
-/* Parses the duration of any option: 0, 500ms, 10s, 5m, 5min, 1h30m or 7d.
- * Ignores blanks and quotes around it. False: invalid, or above max_ms. */
+/* Parses an option's duration as span_read() does, but ignores blanks and
+ * quotes around it. */
 MUST_USE bool cli_time_duration(const char *text, uint64_t max_ms,
                                 uint64_t *out_ms);
 
@@ -16,12 +16,13 @@ struct typed_time {
     uint64_t length_ms;
 };
 
-/* Reads [DAY] CLOCK [ZONE], a DAY alone, or an age.
+/* Reads [DAY] CLOCK [ZONE], a DAY alone, an age, or a Unix timestamp.
  *
  *   DAY    2027-01-31, today, yesterday. Without it: the last such time
  *   CLOCK  14:02, 14:02:07, 14:02:07.250, 2:02pm, 2pm
  *   ZONE   Z, UTC, +01:00, -0500
- *   age    90s, 10m, 1h30m, 2d, each also with "ago" */
+ *   age    a duration, such as 90s, -1h or "2 hours ago"
+ *   Unix   1798761600 or @1798761600, or 13 digits for milliseconds */
 MUST_USE bool cli_time_read(const char *text, uint64_t now_ms,
                             struct typed_time *out);
 

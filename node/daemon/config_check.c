@@ -16,6 +16,7 @@
 #include "proto/codec.h"
 #include "util/text/address.h"
 #include "util/text/digits.h"
+#include "util/text/span.h"
 
 #define ADMIN_NAME          "/admin.sock"
 #define DAY_MS              86400000ull
@@ -441,12 +442,9 @@ static bool is_within(const char *path, const char *dir)
 
 static bool check_backups(const struct checking *k)
 {
-    static const struct decimal_unit units[] = {{"ms", 1},     {"s", 1000},
-                                                {"m", 60000},  {"h", 3600000},
-                                                {"d", DAY_MS}, {NULL, 0}};
     struct config *c = k->c;
     uint64_t ms = 0;
-    if (!decimal_read_with_unit(c->backup_every, units, 366 * DAY_MS, &ms) ||
+    if (!span_read(c->backup_every, 366 * DAY_MS, &ms) ||
         ms < BACKUP_EVERY_MIN_MS) {
         return complain(k, "backup-every",
                         "expected a time from 100ms to 366d, such as 30m or "

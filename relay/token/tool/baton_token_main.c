@@ -7,7 +7,7 @@
 #include "host/options.h"
 #include "host/version.h"
 #include "relay/token/tool/token_tool.h"
-#include "util/text/digits.h"
+#include "util/text/span.h"
 #include "util/text/value.h"
 
 /* Each verb has its name, usage line, allowed options, number of arguments,
@@ -108,13 +108,21 @@ static int help(const struct tool_verb *verb)
     return TOOL_DONE;
 }
 
+static bool read_seconds(const char *text, uint64_t *out_s)
+{
+    uint64_t ms = 0;
+    if (!span_read(text, TOOL_SPAN_S_MAX * 1000, &ms) || ms % 1000 != 0) {
+        return false;
+    }
+    *out_s = ms / 1000;
+    return true;
+}
+
 /* Stores the value of an option with one of the types above. Returns an exit
  * code. */
 static int take(struct tool_options *options, const struct option_row *o,
                 char *value)
 {
-    static const struct decimal_unit units[] = {
-        {"s", 1}, {"m", 60}, {"h", 3600}, {"d", 86400}, {NULL, 0}};
     const char *wrong = value_argument(value);
     if (wrong != NULL) {
         return tool_usage(options, "%s %s", o->name, wrong);
@@ -128,7 +136,7 @@ static int take(struct tool_options *options, const struct option_row *o,
                                 "--alg must be " TOKEN_ALGS_TEXT ", not \"%s\"",
                                 value);
     case TOOL_SECONDS:
-        return decimal_read_with_unit(value, units, TOOL_SPAN_S_MAX, o->out)
+        return read_seconds(value, o->out)
                    ? TOOL_DONE
                    : tool_usage(options,
                                 "%s must be a time such as 30s, 10m, 1h or 7d, "

@@ -25,7 +25,7 @@ static void durations(void **state)
         {"", false, 0},           {"10", false, 0},
         {"s", false, 0},          {"-1s", false, 0},
         {"+1s", false, 0},        {"1.5s", false, 0},
-        {"10 s", false, 0},       {"10sec", false, 0},
+        {"10 s", true, 10000},    {"10sec", true, 10000},
         {"25h", false, 0},        {"99999999999999999999s", false, 0},
         {"1d", true, 86400000},   {"86400000ms", true, 86400000},
         {"1h30m", true, 5400000}, {"5min", true, 300000},
