@@ -132,7 +132,7 @@ static void leader_json(const struct cli *c, const Pb__LeaderResult *l,
     json_put_flag(w, "handing_over", l->handing_over);
     if (value[0] != '\0') {
         json_key(w, "value");
-        json_raw(w, codec_text(value));
+        json_raw_printable(w, codec_text(value));
     }
     cli_json_end();
 }

@@ -323,6 +323,22 @@ void json_raw(struct json_writer *w, struct bytes value)
     put(w, (const char *)value.data, value.n);
 }
 
+/* JSON has such characters only in strings, where an escape means the same. */
+void json_raw_printable(struct json_writer *w, struct bytes value)
+{
+    separate(w);
+    while (value.n > 0) {
+        uint32_t point = 0;
+        const size_t n = max_u64(utf8_next(value, &point), 1);
+        if (point >= 0x7F && !utf8_is_printable(point)) {
+            put_escape(w, point);
+        } else {
+            put(w, (const char *)value.data, n);
+        }
+        value = (struct bytes){value.data + n, value.n - n};
+    }
+}
+
 /* Writes a field's name, which never needs escapes. */
 static void put_name(struct json_writer *w, const char *name)
 {

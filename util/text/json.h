@@ -65,6 +65,8 @@ void json_bool(struct json_writer *w, bool value);
 void json_nothing(struct json_writer *w);
 /* Copies a value that is JSON already. */
 void json_raw(struct json_writer *w, struct bytes value);
+/* The same for a terminal: escapes the unprintable characters beyond ASCII. */
+void json_raw_printable(struct json_writer *w, struct bytes value);
 
 /* These write a key, which must need no escapes, and its value. An id is a
  * decimal string. */

@@ -277,11 +277,14 @@ static void fields_and_raw_values(void **state)
     json_put_number(&w, "n", 7);
     json_key(&w, "raw");
     json_raw(&w, codec_text("[1.50, {}]"));
+    json_key(&w, "shown");
+    json_raw_printable(&w, codec_text("[\"\xC2\x9B\xE2\x80\xAE\xC3\xA9\\n\"]"));
     json_put_text(&w, "text", "\"");
     json_put_flag(&w, "flag", false);
     json_object_end(&w);
     assert_true(json_finish(&w) > 0);
     assert_string_equal(out, "{\"id\":\"7\",\"n\":7,\"raw\":[1.50, {}],"
+                             "\"shown\":[\"\\u009b\\u202e\xC3\xA9\\n\"],"
                              "\"text\":\"\\\"\",\"flag\":false}");
 }
 
