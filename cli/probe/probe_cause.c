@@ -14,7 +14,7 @@ static const char *of_dial(const struct probe_socket *s)
         (s->dialer != NULL && !net_dial_resolved(s->dialer, &resolved_ms))) {
         return "The host's name is wrong, or DNS doesn't answer for it.";
     }
-    return s->error[0] != '\0'
+    return s->error[0] != '\0' && !s->timed_out
                ? "Nothing listens at that port: the proxy or the relay is "
                  "down, or the URL has the wrong port."
                : "A firewall drops the packets, or the machine is down.";

@@ -191,7 +191,10 @@ static void check_socket(struct probe_device *d)
 static void turn(struct probe_state *p, uint64_t until_ms)
 {
     const uint64_t left_ms = until_ms - min_u64(host_now_ms(), until_ms);
-    probe_sockets_turn(&p->env, (uint32_t)min_u64(left_ms, 1000));
+    const bool writer_awaits = probe_socket_awaits_server(&p->writer.socket);
+    const bool reader_awaits = probe_socket_awaits_server(&p->reader.socket);
+    const uint64_t most_ms = writer_awaits || reader_awaits ? 1 : 1000;
+    probe_sockets_turn(&p->env, (uint32_t)min_u64(left_ms, most_ms));
 }
 
 static const char *cause_of_silence(const struct probe_device *d)

@@ -234,10 +234,21 @@ static void take_answer(struct probe_socket *s, struct bytes in)
 
 /* --- the connection ------------------------------------------------------- */
 
+static bool has_answered(const struct probe_socket *s)
+{
+    char why[TLS_WHY_BYTES];
+    nng_sockaddr remote;
+    return stream_refused(&s->stream, why) ||
+           nng_stream_get_addr(s->stream.nng, NNG_OPT_REMADDR, &remote) == 0;
+}
+
 static void take_input(struct probe_socket *s)
 {
     char why[TLS_WHY_BYTES];
     struct bytes in;
+    if (s->phase == PROBE_DIALING && has_answered(s)) {
+        s->phase = PROBE_SHAKING;
+    }
     if (s->phase == PROBE_SHAKING && !stream_is_shaking(&s->stream) &&
         !s->stream.broken) {
         send_upgrade(s);
@@ -282,14 +293,23 @@ static void take_dial(struct stream_env *env, struct net_dialer *d)
         .user = s};
     s->dialer = NULL;
     s->unresolved = error < 0;
+    s->timed_out = error == NNG_ETIMEDOUT;
     s->has_stream = error == 0 && stream_init(&s->stream, env, nng, &o);
     if (!s->has_stream) {
         fail(s, "can't reach %s: %s", s->peer.url->address,
              net_error(error != 0 ? error : NNG_ENOMEM));
         return;
     }
-    s->phase = PROBE_SHAKING;
     take_input(s);
+}
+
+bool probe_socket_awaits_server(struct probe_socket *s)
+{
+    if (s->phase != PROBE_DIALING || !s->has_stream || s->error[0] != '\0') {
+        return false;
+    }
+    take_input(s);
+    return true;
 }
 
 void probe_socket_dial(struct probe_socket *s, struct stream_env *env,

@@ -37,6 +37,7 @@ struct probe_socket {
     enum probe_phase phase;
     char error[512]; /* why it has failed; empty: it hasn't */
     bool unresolved; /* the host's name has no address */
+    bool timed_out;  /* the dial got no answer */
     uint64_t dialed_ms;
     uint64_t resolved_ms; /* 0: the URL has an address, or the dial goes on */
     char silent_host[NAMES_HOST_BYTES]; /* that the dial has passed over */
@@ -61,6 +62,9 @@ void probe_socket_dial(struct probe_socket *s, struct stream_env *env,
                        const struct probe_peer *peer);
 /* Waits for input on all sockets of `env`, and calls their on_message. */
 void probe_sockets_turn(struct stream_env *env, uint32_t timeout_ms);
+/* NNG may report a connection before the server has answered, and doesn't tell
+ * when it does. Returns true while that is so: call it again soon. */
+bool probe_socket_awaits_server(struct probe_socket *s);
 /* Does nothing unless the socket is open. */
 void probe_socket_send(struct probe_socket *s, struct bytes message);
 /* Sends the close frame. The answer sets `close_code`. */

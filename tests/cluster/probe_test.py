@@ -2,6 +2,7 @@
 import contextlib
 import os
 import signal
+import socket
 import urllib.request
 from typing import Any, Iterator, NamedTuple
 
@@ -133,6 +134,17 @@ def names_faults_of_proxies(site: Site) -> None:
         assert 'time-out for idle' in said['likely_cause'], said
 
 
+def names_a_firewall(site: Site) -> None:
+    """A port whose queue is full drops packets, as a firewall does."""
+    with socket.create_server(('127.0.0.1', 0), backlog=0) as full, \
+            socket.create_connection(full.getsockname()):
+        for scheme in ('ws', 'wss'):
+            said = site.probe('%s://%s:%d' % (scheme, *full.getsockname()),
+                              code=4, timeout='500ms')
+            assert said['failed'] == 'connect', said
+            assert 'firewall' in said['likely_cause'], said
+
+
 def works_behind_nginx(site: Site) -> None:
     proxy = Proxy(site.lab, [site.relay, site.relay])
     start_nginx(proxy)
@@ -183,6 +195,7 @@ def probes(lab: Lab) -> None:
     passes_and_leaves_nothing(site)
     checks_its_token(site)
     names_faults_of_proxies(site)
+    names_a_firewall(site)
     works_behind_nginx(site)
     serves_metrics(site)
 
