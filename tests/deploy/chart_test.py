@@ -311,6 +311,13 @@ def check_values(server):
                  'securityContext.fsGroup', 'relays.resources.limit'):
         assert name.split('.')[-1] in server.shell(
             template + name + '=1').stderr, name
+    for name in ('backups', 'backups.enabled', 'folders', 'nodes', 'relays'):
+        assert 'The key %s has no value' % name in server.shell(
+            template + name + '=null').stderr, name
+    for name in ('relays.settings.issuer', 'nodes.settings.backup-dir',
+                 'nodes.settings'):
+        assert server.must(template + name + '=null') == server.must(
+            template + 'admin=true'), name
     write(server.lab.folder + '/parent/Chart.yaml',
           'apiVersion: v2\nname: parent\nversion: 1.0.0\n')
     assert 'image: a/b:1' in server.must(

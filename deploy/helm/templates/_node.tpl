@@ -40,8 +40,8 @@ env:
   {{- if $nodes.dataKeySecret }}
   {{- $own = set $own "data-key-file" "/etc/baton-key/data.key" }}
   {{- end }}
-  {{- with mergeOverwrite $own $nodes.settings }}
-  {{- include "baton.variables" (list "BATON_" .) | trim | nindent 2 }}
+  {{- with include "baton.variables" (list "BATON_" $own $nodes.settings) | trim }}
+  {{- . | nindent 2 }}
   {{- end }}
   {{- include "baton.items" $nodes.extraEnv }}
 resources:

@@ -1,16 +1,40 @@
 {{/* `helm upgrade --reuse-values` ignores a newer values.yaml. So each value
 that release 0.4.0 lacks may be missing, and has its default in the templates. */}}
 
+{{/* Helm takes a key without a value for the removal of its default. That would
+silently turn off TLS, backups or the relays. */}}
+{{- define "baton.refuseEmptyKeys" }}
+{{- $keys := list "folders" "admin" "nodes" "nodes.replicas" "nodes.storage" "backups" "backups.enabled" "relays" "relays.replicas" }}
+{{- if (.Values.backups).enabled }}
+{{- $keys = concat $keys (list "backups.every" "backups.keep") }}
+{{- end }}
+{{- range $keys }}
+{{- $value := $.Values }}
+{{- range splitList "." . }}
+{{- $value = index $value . }}
+{{- end }}
+{{- if kindIs "invalid" $value }}
+{{- fail (printf "The key %s has no value. Give it one, or remove the key from your values to get the default." .) }}
+{{- end }}
+{{- end }}
+{{- end }}
+
 {{/* A node's host name. Takes (list ROOT POD-NUMBER). */}}
 {{- define "baton.host" -}}
 baton-{{ index . 1 }}.nodes.{{ (first .).Release.Namespace }}.svc
 {{- end }}
 
-{{/* Settings as variables. Takes (list PREFIX SETTINGS). toJson keeps large
-numbers out of scientific notation. */}}
+{{/* Settings as variables. Takes (list PREFIX OWN GIVEN). A given setting without
+a value counts as missing. toJson keeps large numbers out of scientific notation. */}}
 {{- define "baton.variables" }}
 {{- $prefix := first . }}
+{{- $settings := index . 1 }}
 {{- range $name, $value := last . }}
+{{- if not (kindIs "invalid" $value) }}
+{{- $_ := set $settings $name $value }}
+{{- end }}
+{{- end }}
+{{- range $name, $value := $settings }}
 - name: {{ $prefix }}{{ $name | upper | replace "-" "_" }}
   value: {{ kindIs "string" $value | ternary $value (toJson $value) | quote }}
 {{- end }}

@@ -1,3 +1,4 @@
+{{- include "baton.refuseEmptyKeys" . }}
 {{- $ingress := .Values.ingress | default dict }}
 {{- if $ingress.enabled }}
 {{- if not (and .Values.relays.replicas $ingress.hosts) }}

@@ -1,3 +1,4 @@
+{{- include "baton.refuseEmptyKeys" . }}
 {{- $monitor := .Values.serviceMonitor | default dict }}
 {{- $secret := $monitor.secret | default "baton-metrics" | quote }}
 {{- range $job := list "baton" "baton-relay" }}

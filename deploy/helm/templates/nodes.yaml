@@ -1,3 +1,4 @@
+{{- include "baton.refuseEmptyKeys" . }}
 {{- $nodes := .Values.nodes }}
 {{- $backups := .Values.backups }}
 {{- $folders := .Values.folders }}

@@ -1,3 +1,4 @@
+{{- include "baton.refuseEmptyKeys" . }}
 {{- $relays := .Values.relays }}
 {{- $folders := .Values.folders }}
 {{- if $relays.replicas }}
@@ -87,7 +88,7 @@ spec:
             {{- if $folders }}
             {{- $own = merge $own (dict "listen" ":7401" "mesh-listen" ":7501") }}
             {{- end }}
-            {{- include "baton.variables" (list "BATON_RELAY_" (mergeOverwrite $own $relays.settings)) | trim | nindent 12 }}
+            {{- include "baton.variables" (list "BATON_RELAY_" $own $relays.settings) | trim | nindent 12 }}
             {{- range $relays.extraEnv }}
             - {{ toJson . }}
             {{- end }}

@@ -1,3 +1,4 @@
+{{- include "baton.refuseEmptyKeys" . }}
 {{- $restore := .Values.restore | default dict }}
 {{- $nodes := .Values.nodes }}
 {{- if $restore.enabled }}
