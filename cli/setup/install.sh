@@ -2,7 +2,8 @@
 # Installs this folder for Baton's systemd unit. Run it as root.
 # If the machine has the folder already, it replaces only the certificates.
 #
-#   --update  also replaces a node's data keys, or a relay's token and endpoints
+#   --update  also replaces a node's data keys, or a relay's token, endpoints
+#             and certificate for browsers
 #   --start   also enables and starts the service
 set -eu
 cd "$(dirname "$0")"
@@ -45,12 +46,23 @@ install_wss() {
     fi
 }
 
+# cluster_of FILE: prints the cluster that a folder's settings name, if any.
+cluster_of() {
+    [ ! -e "$1" ] ||
+        sed -n '1s/^# .* of the cluster \(.*\)\. install.sh looks.*/\1/p' "$1"
+}
+
 install_all() {
     if [ $unit = batond ]; then
         [ ! -e /var/lib/baton/data.mdb ] || refuse \
             "/var/lib/baton has another node's data, so nothing was changed." \
             'If that node is given up, stop it, and move its data away.'
         install -g "$group" -m 660 /dev/null /etc/baton/joined
+    else
+        present=$(cluster_of /etc/baton/$settings)
+        [ "${present:-$(cluster_of $settings)}" = "$(cluster_of $settings)" ] || refuse \
+            "This machine has a relay of the cluster $present, so nothing was changed." \
+            "If that relay is given up, stop it, and move /etc/baton/$settings away."
     fi
     install_wss
     for file in $certificates $secrets; do
@@ -90,6 +102,36 @@ update_relay() {
     fi
 }
 
+# A relay that has no copy of this certificate doesn't read one either.
+update_wss() {
+    [ -e copy-wss.sh ] || return 0
+    copy=/etc/baton/relay-wss.pem
+    if ! $update || [ ! -e $copy ]; then
+        echo 'kept the certificate for browsers'
+        return
+    fi
+    before=$(cksum <$copy)
+    install_wss
+    if [ "$(cksum <$copy)" = "$before" ]; then
+        echo 'the certificate for browsers is unchanged'
+    else
+        echo 'replaced the certificate for browsers'
+    fi
+}
+
+update_certificates() {
+    replaced=
+    for file in $certificates; do
+        cmp -s "$file" "/etc/baton/$file" || replaced="$replaced $file"
+        put -f "$file" <"./$file"
+    done
+    if [ -n "$replaced" ]; then
+        echo "replaced the certificates, which need no restart:$replaced"
+    else
+        echo 'the certificates for the cluster are unchanged'
+    fi
+}
+
 start=false update=false
 for option; do
     case $option in
@@ -108,8 +150,8 @@ if grep -qsxF "$(head -n 1 $settings)" /etc/baton/$settings; then
     elif $update; then
         update_relay
     fi
-    for file in $certificates; do put -f "$file" <"./$file"; done
-    echo 'replaced the certificates, which need no restart'
+    update_certificates
+    update_wss
 else
     install_all
 fi

@@ -14,6 +14,7 @@
 #include "cli/cli_signals.h"
 #include "cli/setup/setup_tokens.h"
 #include "cli/setup/setup_trial.h"
+#include "host/system_clock.h"
 #include "store/snapshot/snapshot_file.h"
 #include "transport/tls/tls.h"
 
@@ -22,6 +23,9 @@
 #define RELAY_VERBS (VERB_READ | VERB_REGISTER | VERB_LEAD)
 /* Twice the longest list of members, for its decoded form. */
 #define MEMBERS_BYTES 32768
+#define DAY_MS        ((uint64_t)86400000)
+/* Even daily backups have a newer snapshot than this. */
+#define OLD_DAYS 2u
 
 struct folder_proof {
     struct site *site;
@@ -51,6 +55,31 @@ __attribute__((format(printf, 4, 5))) static void tell(struct folder_proof *p,
         cli_json_end();
     } else {
         (void)printf("%-7s %-9s %s\n", good ? "ok" : "FAILED", check, text);
+        (void)fflush(stdout);
+    }
+}
+
+/* An old snapshot does restore, so its age doesn't change the exit code. */
+static void warn_if_old(const struct folder_proof *p, uint64_t age_ms)
+{
+    char text[256];
+    if (age_ms < OLD_DAYS * DAY_MS) {
+        return;
+    }
+    (void)snprintf(
+        text, sizeof text,
+        "the snapshot is %llu days old, and a restore loses all "
+        "changes since. Check that backups are still saved and copied",
+        (unsigned long long)(age_ms / DAY_MS));
+    if (p->site->c->json) {
+        struct json_writer *w = cli_json_begin();
+        json_put_text(w, "check", "age");
+        json_put_flag(w, "ok", true);
+        json_put_flag(w, "warning", true);
+        json_put_text(w, "text", text);
+        cli_json_end();
+    } else {
+        (void)printf("%-7s %-9s %s\n", "WARNING", "age", text);
         (void)fflush(stdout);
     }
 }
@@ -146,7 +175,7 @@ static void open_snapshot(struct folder_proof *p)
     }
     const bool sound = snapshot_walk((struct snapshot_file){fd, &keys}, on_part,
                                      p, &p->snapshot, error);
-    const uint64_t now_ms = (uint64_t)time(NULL) * 1000;
+    const uint64_t now_ms = system_clock_ms(CLOCK_REALTIME);
     (void)close(fd);
     if (!sound && strstr(error, "data-key-file") != NULL) {
         tell(p, false, "snapshot",
@@ -161,9 +190,10 @@ static void open_snapshot(struct folder_proof *p)
              "%s is of the cluster %s: name that cluster's folder with --dir",
              p->file.text, cli_shown(s->cluster_name));
     } else {
+        const uint64_t age_ms = now_ms - min_u64(now_ms, s->saved_ms);
         tell(p, true, "snapshot", "%s, saved %s ago, opens with the key %s",
-             p->file.text, cli_span(now_ms - min_u64(now_ms, s->saved_ms)),
-             data_key_name(s->key, key));
+             p->file.text, cli_span(age_ms), data_key_name(s->key, key));
+        warn_if_old(p, age_ms);
     }
 }
 

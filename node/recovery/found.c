@@ -329,6 +329,7 @@ static void describe_source(struct founding *f)
                       "term, then last index, loses less (batond doctor). The "
                       "last entries "
                       "here take effect even if they were never acknowledged.");
+    report_jobs(&f->rebuild.replica);
 }
 
 static void describe_result(const struct founding *f)

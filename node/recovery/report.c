@@ -8,12 +8,14 @@
 #include <unistd.h>
 
 #include "host/system_clock.h"
+#include "session/shared/jobs.h"
 #include "session/shared/read.h"
 #include "util/text/utf8.h"
 
-#define WORD_COLUMNS 10
-#define TEXT_COLUMNS 100u
-#define NODES_BYTES  (RAFT_NODES_MAX * 12 + 1)
+#define WORD_COLUMNS   10
+#define TEXT_COLUMNS   100u
+#define JOBS_NAMED_MAX 50u
+#define NODES_BYTES    (RAFT_NODES_MAX * 12 + 1)
 
 void report_line(const char *word, const char *format, ...)
 {
@@ -116,6 +118,30 @@ void report_state(const struct replica *r)
     report_line("history", "%" PRIu64 " events, from revision %" PRIu64 " on%s",
                 r->events_n, r->events_from,
                 r->history_damaged ? "; stored ones are damaged" : "");
+}
+
+void report_jobs(const struct replica *r)
+{
+    uint64_t jobs_n = 0;
+    for (uint32_t at = 1; at <= registry_job_index_max(r->registry); at++) {
+        struct job_view job;
+        if (!registry_job_at(r->registry, at, 0, &job)) {
+            continue;
+        }
+        if (jobs_n == 0) {
+            report_line("jobs",
+                        "A key that has finished since then runs again when a "
+                        "program asks for it. That concerns any newer job, and "
+                        "these:");
+        }
+        if (jobs_n++ < JOBS_NAMED_MAX) {
+            report_line("", "%s/%s", job.namespace_name, job.job);
+        }
+    }
+    if (jobs_n > JOBS_NAMED_MAX) {
+        report_line("", "and %" PRIu64 " more, which baton jobs lists",
+                    jobs_n - JOBS_NAMED_MAX);
+    }
 }
 
 static const char *volatile crash_text;

@@ -17,6 +17,8 @@ const char *report_time(uint64_t wall_ms, char out[REPORT_TIME_BYTES]);
 void report_log(const struct store_look *look, const struct replica *r);
 /* The last change, the registry's content, and the history. */
 void report_state(const struct replica *r);
+/* The jobs whose later runs a cluster with this state would have forgotten. */
+void report_jobs(const struct replica *r);
 
 /* LMDB may crash on a damaged page. Until the call with NULL, a crash prints
  * `text`, which must stay valid, and exits with 1. */

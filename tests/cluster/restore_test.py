@@ -56,6 +56,7 @@ def one_command_on_each_node(lab):
     first, second, third = cluster
     client = Relay(cluster, ttl_ms=600000)
     client.open('acme/alice/laptop', 'one')
+    lab.plain(cluster, 'once', 'acme/report', '--key', 'first', '--', 'true')
     path = save(lab, cluster, 'dark')
     written = settings_of(first)
     for attempt in (1, 2):
@@ -69,6 +70,7 @@ def one_command_on_each_node(lab):
         with open(os.path.join(third.data, 'identity'), 'wb') as file:
             file.write(b'damaged')
         said = ends([begin(lab, node, path) for node in cluster], 0)
+        assert 'and these: acme/report' in said[0], said[0]
         generation, = {generation_in(text) for text in said}
         equal('the settings', settings_of(first),
               written + '\ngeneration = %d\n' % generation)

@@ -5,6 +5,7 @@ import os
 import shutil
 import subprocess
 
+from disk import preload
 from home_folder import baton, says, write
 from init_site import Site, machine_of
 from init_test import files_in, read
@@ -16,12 +17,12 @@ def save(site: Site, name: str) -> None:
              site.path('authority/data.key'))
 
 
-def verify(lab: Lab, *words: str, code: int = 0) -> str:
+def verify(lab: Lab, *words: str, code: int = 0, **env: str) -> str:
     """A live node's variable must not reach the temporary one."""
     scratch = lab.folder + '/scratch'
     os.makedirs(scratch, exist_ok=True)
     said = baton(lab, 'setup', 'verify', *words, code=code, TMPDIR=scratch,
-                 BATON_DATA=scratch + '/live')
+                 BATON_DATA=scratch + '/live', **env)
     equal('left behind', os.listdir(scratch), [])
     return said
 
@@ -101,7 +102,9 @@ def the_folder_opens_every_snapshot(lab: Lab) -> None:
     os.utime(os.path.join(lab.folder, old))
     write(lab, 'other-node1-000001-20300101T000000Z.snap', '')
     before = files_in(site.dir)
-    verify(lab, old)
+    assert 'WARNING' not in verify(lab, old)
+    says(verify(lab, old, LD_PRELOAD=preload(lab, 'clock_preload'),
+                CLOCK_WALL_S=str(90 * 86400 + 60)), 'is 90 days old')
     says(verify(lab, '.'), new, 'identity admin', 'identity relay')
     equal('the folder', files_in(site.dir), before)
     says(verify(lab, '.', '--dir', 'stale', code=4), 'wrong keys',
