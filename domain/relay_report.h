@@ -9,6 +9,9 @@
 /* A relay or a link counts as silent after it has missed three reports. */
 #define RELAY_SILENT_MS 7000u
 
+/* RelayCertificate.what, for the certificate that the relay shows to pages. */
+#define RELAY_SITE_CERTIFICATE "certificate for browsers"
+
 struct relay_name {
     char text[NAME_BYTES_MAX + 1];
 };

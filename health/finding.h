@@ -31,6 +31,7 @@ enum finding_kind {
     /* Relays. */
     FINDING_RELAY_REFUSED,
     FINDING_RELAYS_VANISHED, /* all of them */
+    FINDING_RELAYS_STOPPED,
     FINDING_RELAY_VANISHED,
     FINDING_RELAY_NO_KEYS,
     FINDING_RELAY_NO_NODE,
@@ -38,8 +39,24 @@ enum finding_kind {
     FINDING_RELAY_NOT_READY,
     FINDING_RELAY_SLOW,
     FINDING_RELAY_FULL,
+    FINDING_RELAY_ALL_TOKENS,
     FINDING_RELAY_NO_PAGES,
     FINDING_RELAY_OLD_KEYS,
+    /* The users' work. */
+    FINDING_JOB_OVERDUE,
+    /* Symptoms that last. */
+    FINDING_WRITES_SLOW,
+    FINDING_COMMANDS_SLOW,
+    FINDING_COMMANDS_TIME_OUT,
+    FINDING_TLS_REFUSED,
+    FINDING_STRANGER_REFUSED,
+    FINDING_ACCESS_REFUSED,
+    FINDING_ERASURE_PENDING,
+    FINDING_RELAY_TLS_REFUSED,
+    FINDING_RELAY_CALLS_FAIL,
+    FINDING_RELAY_TOKENS,
+    FINDING_RELAY_PAGES_SLOW,
+    FINDING_RELAY_MESSAGES_LOST,
     /* Risks. */
     FINDING_CHANGING,
     FINDING_FEW_VOTERS,
@@ -48,6 +65,9 @@ enum finding_kind {
     FINDING_CERTIFICATE,
     FINDING_RELAY_CERTIFICATE,
     FINDING_DISK_LOW,
+    FINDING_MEMORY,
+    FINDING_RELAY_MEMORY,
+    FINDING_RELAY_ALMOST_FULL,
     FINDING_BACKUP_FAILS,
     FINDING_CLOCK_OFFSET,
     FINDING_LIMIT,
@@ -72,6 +92,11 @@ enum finding_kind {
     FINDING_NOT_EXAMINED,
     /* The recent past. */
     FINDING_ELECTIONS,
+    FINDING_RESTARTS,
+    FINDING_STALLS,
+    FINDING_FLAPPING,
+    FINDING_RELAY_WEBHOOK_DROPS,
+    FINDING_RELAY_TOKEN_WITHOUT_KEY,
     FINDING_FALSE_CLAIM,
     /* Possibly intended. */
     FINDING_LOCK_COLLISION,
@@ -109,6 +134,7 @@ struct finding {
     uint32_t nodes_n;
     char relay[132];    /* its name, or "" */
     const char *action; /* static; NULL: that of its kind */
+    bool has_names;     /* of users or jobs, in `text` */
     char text[448];
 };
 

@@ -13,6 +13,19 @@ static const char fetch_keys[] =
     "Check keys-url and keys-url-ca, and that the relay's machine reaches that "
     "address. The relay retries by itself.";
 
+static const char check_disk[] =
+    "Move other writers off that disk, or raise the volume's IOPS; "
+    "iostat -x shows its load. If the node leads, run baton transfer 0.";
+static const char add_relay[] =
+    "Add a relay, or raise connections-max and the limit of open files.";
+static const char check_tokens[] =
+    "The relay's log has the reason, as token_refused. Check that its keys, "
+    "issuer and audience match those of your login service, and that its clock "
+    "is right.";
+static const char check_load[] =
+    "Look for a slow disk, processor or network with baton top. If the Raft "
+    "leader is the cause, run baton transfer 0.";
+
 static const struct finding_type types[FINDING_KINDS] = {
     [FINDING_TLS_ENDED] = {"certificate", "critical", EFFECT_ALARMS, renew},
     [FINDING_QUARANTINED] =
@@ -36,10 +49,7 @@ static const struct finding_type types[FINDING_KINDS] = {
          "Start batond on its machine; journalctl -u batond says why it "
          "ended. If the process exists, it is paused or has no network. If "
          "the machine is lost, see baton help member."},
-    [FINDING_DISK_SLOW] =
-        {"disk_slow", "warning", EFFECT_DEGRADES,
-         "Move other writers off that disk, or raise the volume's IOPS; "
-         "iostat -x shows its load. If the node leads, run baton transfer 0."},
+    [FINDING_DISK_SLOW] = {"disk_slow", "warning", EFFECT_DEGRADES, check_disk},
     [FINDING_CUT_OFF] =
         {"cut_off", "critical", EFFECT_DEGRADES,
          "Open the port in `peers` between the nodes, and give them the same "
@@ -72,6 +82,10 @@ static const struct finding_type types[FINDING_KINDS] = {
          "needed."},
     [FINDING_RELAYS_VANISHED] = {"relay_vanished", "critical", EFFECT_ALARMS,
                                  start_relay},
+    [FINDING_RELAYS_STOPPED] =
+        {"relays_stopped", "critical", EFFECT_ALARMS,
+         "Start baton-relay; journalctl -u baton-relay says why it ended. If "
+         "the cluster no longer needs relays, the finding ends after a day."},
     [FINDING_RELAY_VANISHED] = {"relay_vanished", "warning", EFFECT_DEGRADES,
                                 start_relay},
     [FINDING_RELAY_NO_KEYS] = {"relay_keys", "critical", EFFECT_ALARMS,
@@ -92,21 +106,66 @@ static const struct finding_type types[FINDING_KINDS] = {
     [FINDING_RELAY_SLOW] = {"relay_slow", "warning", EFFECT_DEGRADES,
                             "Check its machine's load and its network to the "
                             "nodes. If it is that far away, raise its ttl-ms."},
-    [FINDING_RELAY_FULL] =
-        {"relay_full", "warning", EFFECT_DEGRADES,
-         "Add a relay, or raise connections-max and the limit of open files."},
+    [FINDING_RELAY_FULL] = {"relay_full", "warning", EFFECT_DEGRADES,
+                            add_relay},
+    [FINDING_RELAY_ALL_TOKENS] = {"relay_tokens", "warning", EFFECT_DEGRADES,
+                                  check_tokens},
     [FINDING_RELAY_NO_PAGES] =
         {"relay_no_pages", "warning", EFFECT_RISK,
          "Check the proxy and the network in front of it, with baton probe. "
          "The finding ends when any page reaches it."},
     [FINDING_RELAY_OLD_KEYS] = {"relay_keys", "warning", EFFECT_RISK,
                                 fetch_keys},
+    [FINDING_JOB_OVERDUE] =
+        {"job_overdue", "warning", EFFECT_DEGRADES,
+         "Run baton jobs with its name to see its last runs and their errors, "
+         "and check that its program is running. See BatonJobOverdue in the "
+         "manual's runbook.md."},
+    [FINDING_WRITES_SLOW] = {"disk_slow", "warning", EFFECT_RISK, check_disk},
+    [FINDING_COMMANDS_SLOW] = {"commands_slow", "warning", EFFECT_RISK,
+                               check_load},
+    [FINDING_COMMANDS_TIME_OUT] = {"commands_time_out", "warning", EFFECT_RISK,
+                                   check_load},
+    [FINDING_TLS_REFUSED] = {"tls_refused", "warning", EFFECT_RISK,
+                             "Search its log for tls_refused, which has the "
+                             "address and the certificate. Renew that "
+                             "certificate, or add its authority to tls-ca."},
+    [FINDING_STRANGER_REFUSED] =
+        {"stranger_refused", "warning", EFFECT_RISK,
+         "Its log has the address. Stop that node, or correct its `cluster`, "
+         "`peers` and secret-file."},
+    [FINDING_ACCESS_REFUSED] =
+        {"access_refused", "warning", EFFECT_RISK,
+         "Its log has the identity. Give that program a current token, or the "
+         "role that it needs: see baton help auth."},
+    [FINDING_ERASURE_PENDING] =
+        {"erasure_pending", "warning", EFFECT_RISK,
+         "Check this node's disk and load. Answers already omit these names, "
+         "and the node continues by itself."},
+    [FINDING_RELAY_TLS_REFUSED] =
+        {"relay_tls_refused", "warning", EFFECT_RISK,
+         "Search its log for tls_refused. Renew that certificate, or add its "
+         "authority to cluster-tls-ca."},
+    [FINDING_RELAY_CALLS_FAIL] =
+        {"relay_calls_fail", "warning", EFFECT_RISK,
+         "Check its network to the nodes, and the nodes' load with baton top."},
+    [FINDING_RELAY_TOKENS] = {"relay_tokens", "warning", EFFECT_RISK,
+                              check_tokens},
+    [FINDING_RELAY_PAGES_SLOW] =
+        {"relay_pages_slow", "warning", EFFECT_RISK,
+         "Check its machine's load, and the proxy in front of it with baton "
+         "probe. Pages that block their main thread are slow, too."},
+    [FINDING_RELAY_MESSAGES_LOST] =
+        {"relay_messages_lost", "warning", EFFECT_RISK,
+         "Check the links between the relays, and whether a namespace is full: "
+         "see baton namespaces."},
     [FINDING_CHANGING] =
         {"changing", "critical", EFFECT_NO_SPARE,
          "Wait a moment. If it lasts, start the nodes that are down: the "
          "change needs them."},
     [FINDING_FEW_VOTERS] = {"few_voters", "critical", EFFECT_NO_SPARE,
-                            "Run three or five nodes: see baton help member."},
+                            "Run three or five nodes: see baton setup grow, or "
+                            "baton help member."},
     [FINDING_CLOCK_RATE] =
         {"clock_rate", "critical", EFFECT_ADVICE,
          "Run chrony or NTP on that machine, or check its virtual clock. "
@@ -121,6 +180,13 @@ static const struct finding_type types[FINDING_KINDS] = {
     [FINDING_DISK_LOW] =
         {"disk_low", "warning", EFFECT_RISK,
          "Grow the disk, or delete other files, but nothing in `data`."},
+    [FINDING_MEMORY] = {"memory", "warning", EFFECT_RISK,
+                        "Allow the node more memory, or lower the cluster's "
+                        "limits with baton limits set."},
+    [FINDING_RELAY_MEMORY] = {"relay_memory", "warning", EFFECT_RISK,
+                              "Allow the relay more memory, or add a relay."},
+    [FINDING_RELAY_ALMOST_FULL] = {"relay_full", "warning", EFFECT_RISK,
+                                   add_relay},
     [FINDING_BACKUP_FAILS] =
         {"backup_fails", "warning", EFFECT_RISK,
          "Check that its backup-dir exists, has room, and lets the node "
@@ -206,6 +272,22 @@ static const struct finding_type types[FINDING_KINDS] = {
         {"elections", "note", EFFECT_PAST,
          "Look for stalls of disks, processors or network, or raise "
          "election-ms on all nodes."},
+    [FINDING_RESTARTS] = {"restarts", "note", EFFECT_PAST,
+                          "Unless you restarted it yourself, journalctl -u "
+                          "batond says why it ended."},
+    [FINDING_STALLS] =
+        {"stalls", "note", EFFECT_PAST,
+         "Look for swapping, a CPU limit, or a paused virtual machine."},
+    [FINDING_FLAPPING] =
+        {"flapping", "note", EFFECT_PAST,
+         "Run baton why with that name to see how each term ended."},
+    [FINDING_RELAY_WEBHOOK_DROPS] = {"relay_webhook_drops", "note", EFFECT_PAST,
+                                     "Check that your backend answers the "
+                                     "webhook quickly, and with a 2xx status."},
+    [FINDING_RELAY_TOKEN_WITHOUT_KEY] =
+        {"relay_token_without_key", "note", EFFECT_PAST,
+         "The relay's log has the user. The token may be stolen: see "
+         "device-keys.md in the manual."},
     [FINDING_FALSE_CLAIM] =
         {"false_claim", "note", EFFECT_PAST,
          "baton top has the evidence. Check that your storage refuses old "

@@ -132,6 +132,7 @@ static void apply_rules(const struct cluster_status *cs, const struct health *h,
     }
     rules_compare(&e, f);
     rules_relays(cs, f);
+    rules_work(cs, f);
     rules_cluster(cs, h, f);
 }
 

@@ -150,6 +150,11 @@ void health_relays(const struct cluster_status *cs, struct relay_rows *out)
     for (uint32_t i = 0; i < n; i++) {
         out->wall_ms = max_u64(out->wall_ms, with[i]->checkup->wall_ms);
         out->incomplete |= with[i]->relays->incomplete != 0;
+        const uint64_t stopped_ms = with[i]->relays->stopped_ms;
+        if (stopped_ms != 0 &&
+            (out->stopped_ms == 0 || stopped_ms < out->stopped_ms)) {
+            out->stopped_ms = stopped_ms;
+        }
         add_list(cs, with[i], true, out);
     }
     for (uint32_t i = 0; i < n; i++) {

@@ -31,6 +31,7 @@ struct relay_rows {
     bool known;      /* a node has sent a list */
     bool incomplete; /* some relays didn't fit */
     uint64_t wall_ms;
+    uint64_t stopped_ms; /* since the last relay stopped; 0: none did */
 };
 
 void health_relays(const struct cluster_status *cs, struct relay_rows *out);

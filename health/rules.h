@@ -23,8 +23,22 @@ void rules_node(const struct status_node *n, struct findings *f);
 void rules_alarms(const struct cluster_status *cs, struct findings *f);
 /* Returns SETTING_UNKNOWN if the node doesn't tell, or has no such setting. */
 uint64_t rules_setting(const struct status_node *n, const char *name);
-/* True if it is time to renew. `what` is as in Checkup.first_end_of. */
-bool rules_ends_soon(const char *what, uint64_t left_ms);
+/* rules_certificates.c: a node's and a relay's certificates and authorities. */
+void rules_node_certificates(const struct status_node *n, struct findings *f);
+void rules_relay_certificates(const Pb__RelayReport *r, const char *relay,
+                              uint64_t wall_ms, struct findings *f);
+/* rules_symptoms.c: what nodes and relays report alike. */
+struct vitals {
+    uint32_t node;     /* 0: it is a relay */
+    const char *relay; /* NULL: it is a node */
+    Pb__Symptom *const *symptoms;
+    size_t symptoms_n;
+    uint64_t memory_bytes;
+    uint64_t memory_limit_bytes;
+};
+void rules_symptoms(const struct vitals *v, struct findings *f);
+/* rules_work.c: overdue jobs, and roles that keep losing their leader. */
+void rules_work(const struct cluster_status *cs, struct findings *f);
 /* rules_compare.c: differences between the nodes. */
 void rules_compare(const struct examined *e, struct findings *f);
 /* rules_relays.c: why a relay serves no pages, or serves them badly. */

@@ -1,5 +1,4 @@
-/* Rules about one node: its disk, certificates, backups, alarms and settings.
- */
+/* Rules about one node: its disk, backups, alarms and settings. */
 #include <linux/magic.h>
 #include <stdio.h>
 #include <string.h>
@@ -8,12 +7,9 @@
 #include "health/rules.h"
 #include "util/text/digits.h"
 #include "util/text/span.h"
+#include "util/text/utf8.h"
 
-#define DAY_MS           ((uint64_t)86400000)
-#define CERTIFICATE_DAYS 14u
-/* Many authorities issue a list for only a week. */
-#define REVOCATION_LIST_DAYS 2u
-#define FREE_BYTES_MIN       ((uint64_t)1 << 30)
+#define FREE_BYTES_MIN ((uint64_t)1 << 30)
 /* Ten times what a spinning disk needs. */
 #define SLOW_WRITE_MS 200u
 /* For intervals that are shorter than saving takes. */
@@ -72,52 +68,6 @@ static void examine_settings(const struct status_node *n, struct findings *f)
          rules_setting(n, "listen-http") == 1)) {
         findings_add(f, FINDING_HTTP_OPEN, n->id,
                      "Everybody who reaches the HTTP port can read its pages.");
-    }
-}
-
-bool rules_ends_soon(const char *what, uint64_t left_ms)
-{
-    return left_ms < DAY_MS * (health_same(what, "revocation list")
-                                   ? REVOCATION_LIST_DAYS
-                                   : CERTIFICATE_DAYS);
-}
-
-static void examine_certificates(const struct status_node *n,
-                                 struct findings *f)
-{
-    const Pb__Checkup *c = n->status->checkup;
-    const struct {
-        const char *what;
-        const char *where;
-        uint64_t ends_ms;
-        enum finding_kind ended;
-    } all[] = {
-        {c->first_end_of,
-         health_same(c->first_end_of, "authority")
-             ? "tls-ca or the certificate's chain"
-             : "tls-ca",
-         c->first_end_ms < c->certificate_ends_ms ? c->first_end_ms : 0,
-         FINDING_TLS_ENDED},
-        {"certificate", "tls-cert-key", c->certificate_ends_ms,
-         FINDING_TLS_ENDED},
-        {"certificate", "http-tls-cert-key", c->http_certificate_ends_ms,
-         FINDING_CERTIFICATE},
-    };
-    for (size_t i = 0; i < countof(all); i++) {
-        const uint64_t left_ms =
-            all[i].ends_ms - min_u64(all[i].ends_ms, c->wall_ms);
-        if (all[i].ends_ms == 0 || !rules_ends_soon(all[i].what, left_ms)) {
-            continue;
-        }
-        if (left_ms == 0) {
-            findings_add(f, all[i].ended, n->id,
-                         "The %s in %s has ended, so new connections fail.",
-                         all[i].what, all[i].where);
-        } else {
-            findings_add(f, FINDING_CERTIFICATE, n->id,
-                         "The %s in %s ends in %s. New connections fail then.",
-                         all[i].what, all[i].where, span_text(left_ms).text);
-        }
     }
 }
 
@@ -187,6 +137,21 @@ static void examine_backup(const struct status_node *n, struct findings *f)
     }
 }
 
+static void examine_vitals(const struct status_node *n, struct findings *f)
+{
+    const Pb__Checkup *c = n->status->checkup;
+    const struct vitals v = {.node = n->id,
+                             .symptoms = c->symptoms,
+                             .symptoms_n = c->n_symptoms,
+                             .memory_bytes = c->memory_bytes,
+                             .memory_limit_bytes = c->memory_limit_bytes};
+    rules_symptoms(&v, f);
+    for (size_t i = 0; i < c->n_restarting; i++) {
+        findings_add(f, FINDING_RESTARTS, c->restarting[i],
+                     "It has restarted more than three times in half an hour.");
+    }
+}
+
 void rules_node(const struct status_node *n, struct findings *f)
 {
     const Pb__StatusResult *s = n->status;
@@ -206,13 +171,33 @@ void rules_node(const struct status_node *n, struct findings *f)
     examine_settings(n, f);
     examine_disk(n, f);
     examine_backup(n, f);
-    examine_certificates(n, f);
+    rules_node_certificates(n, f);
+    examine_vitals(n, f);
 }
 
 /* --- alarms --------------------------------------------------------------- */
 
-static void add_alarm(struct findings *f, uint32_t node, const char *text,
-                      Pb__AlarmKind kind)
+struct alarm_seen {
+    const char *text;
+    Pb__AlarmKind kind;
+};
+
+/* Only a caller that may read all namespaces gets the fullest ones. */
+static void add_quota(const Pb__Overview *o, struct findings *f)
+{
+    char name[NAME_BYTES_MAX + 1] = "";
+    if (o != NULL && o->n_fullest > 0) {
+        utf8_show(codec_text(o->fullest[0]->namespace_), name, sizeof name);
+    }
+    findings_add(
+        f, FINDING_QUOTA, 0,
+        "A namespace uses over four fifths of its quota or share.%s%s%s",
+        name[0] != '\0' ? " The fullest is " : "", name,
+        name[0] != '\0' ? "." : "");
+}
+
+static void add_alarm(const struct cluster_status *cs, struct findings *f,
+                      uint32_t node, struct alarm_seen alarm)
 {
     /* Only facts that the alarms lack. */
     static const char *const actions[] = {
@@ -234,14 +219,13 @@ static void add_alarm(struct findings *f, uint32_t node, const char *text,
         [PB__ALARM_KIND__ALARM_QUARANTINED] = "Keep its data for a report.",
     };
     struct finding like = {.kind = FINDING_ALARM};
+    const Pb__AlarmKind kind = alarm.kind;
     if (kind == PB__ALARM_KIND__ALARM_QUOTA) {
-        findings_add(
-            f, FINDING_QUOTA, 0,
-            "A namespace uses over four fifths of its quota or share.");
+        add_quota(cs->overview, f);
         return;
     }
     like.action = (size_t)kind < countof(actions) ? actions[kind] : NULL;
-    (void)snprintf(like.text, sizeof like.text, "%s", text);
+    (void)snprintf(like.text, sizeof like.text, "%s", alarm.text);
     findings_put(f, &like, node);
 }
 
@@ -252,8 +236,9 @@ void rules_alarms(const struct cluster_status *cs, struct findings *f)
          n++) {
         for (size_t i = 0;
              n->status != NULL && !n->hidden && i < n->status->n_alarms; i++) {
-            add_alarm(f, n->id, n->status->alarms[i],
-                      alarm_kind_in_status(n->status, i));
+            add_alarm(cs, f, n->id,
+                      (struct alarm_seen){n->status->alarms[i],
+                                          alarm_kind_in_status(n->status, i)});
         }
     }
     if (o == NULL || cluster_status_find(cs, o->seen_by) != NULL) {
@@ -261,6 +246,8 @@ void rules_alarms(const struct cluster_status *cs, struct findings *f)
     }
     for (size_t i = 0; i < min_u64(o->n_leader_alarms, o->n_leader_alarm_kinds);
          i++) {
-        add_alarm(f, o->seen_by, o->leader_alarms[i], o->leader_alarm_kinds[i]);
+        add_alarm(
+            cs, f, o->seen_by,
+            (struct alarm_seen){o->leader_alarms[i], o->leader_alarm_kinds[i]});
     }
 }

@@ -10,6 +10,9 @@
 #define QUIET_OVER_MS 3600000u
 /* Fewer may be the devices of one user who has lost the network. */
 #define QUIET_CONNECTIONS_MIN 3u
+#define ALMOST_FULL_PERCENT   80u
+/* The restart of a single relay takes less. */
+#define STOPPED_MS 30000u
 
 /* One relay under examination. */
 struct relay_exam {
@@ -19,24 +22,6 @@ struct relay_exam {
     const char *name;
     struct findings *f;
 };
-
-static void examine_certificates(const struct relay_exam *e)
-{
-    for (size_t i = 0; i < e->report->n_certificates; i++) {
-        const Pb__RelayCertificate *c = e->report->certificates[i];
-        const uint64_t left_ms =
-            c->ends_ms - min_u64(c->ends_ms, e->rows->wall_ms);
-        if (left_ms == 0) {
-            findings_add_relay(e->f, FINDING_TLS_ENDED, e->name,
-                               "Its %s has ended, so new connections fail.",
-                               c->what);
-        } else if (rules_ends_soon(c->what, left_ms)) {
-            findings_add_relay(e->f, FINDING_RELAY_CERTIFICATE, e->name,
-                               "Its %s ends in %s. New connections fail then.",
-                               c->what, span_text(left_ms).text);
-        }
-    }
-}
 
 static void examine_service(const struct relay_exam *e)
 {
@@ -72,6 +57,12 @@ static void examine_service(const struct relay_exam *e)
         findings_add_relay(e->f, FINDING_RELAY_FULL, e->name,
                            "All its %u connections are in use.",
                            r->connections_max);
+    } else if (r->connections_max > 0 &&
+               (uint64_t)r->connections * 100 >
+                   (uint64_t)r->connections_max * ALMOST_FULL_PERCENT) {
+        findings_add_relay(e->f, FINDING_RELAY_ALMOST_FULL, e->name,
+                           "%u of its %u connections are in use.",
+                           r->connections, r->connections_max);
     }
 }
 
@@ -139,7 +130,14 @@ static void examine_pages(const struct relay_exam *e)
 
 static void examine_running(const struct relay_exam *e)
 {
-    examine_certificates(e);
+    const Pb__RelayReport *r = e->report;
+    const struct vitals v = {.relay = e->name,
+                             .symptoms = r->symptoms,
+                             .symptoms_n = r->n_symptoms,
+                             .memory_bytes = r->memory_bytes,
+                             .memory_limit_bytes = r->memory_limit_bytes};
+    rules_symptoms(&v, e->f);
+    rules_relay_certificates(r, e->name, e->rows->wall_ms, e->f);
     examine_service(e);
     for (size_t i = 0; i < e->report->n_broken_nodes; i++) {
         examine_node_link(e, e->report->broken_nodes[i]);
@@ -170,6 +168,12 @@ void rules_relays(const struct cluster_status *cs, struct findings *f)
     struct relay_rows rows;
     bool any_runs = false;
     health_relays(cs, &rows);
+    if (rows.n == 0 && rows.stopped_ms >= STOPPED_MS) {
+        findings_add(f, FINDING_RELAYS_STOPPED, 0,
+                     "The last relay was stopped %s ago, and none has started "
+                     "since. Browsers and the HTTP API aren't served.",
+                     span_text(rows.stopped_ms).text);
+    }
     for (uint32_t i = 0; i < rows.n; i++) {
         any_runs |= rows.all[i].state < RELAY_STATE_VANISHED;
     }

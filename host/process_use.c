@@ -118,6 +118,13 @@ static uint64_t descriptors_max(void)
     return getrlimit(RLIMIT_NOFILE, &limit) == 0 ? limit.rlim_cur : 0;
 }
 
+uint64_t process_use_memory(void)
+{
+    char status[TEXT_BYTES];
+    read_text("/proc/self/status", status);
+    return bytes_after(status, "\nRssAnon:");
+}
+
 void process_use_metrics(struct exposition *x)
 {
     char status[TEXT_BYTES];

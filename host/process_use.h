@@ -11,6 +11,8 @@
 void process_use_start(void);
 void process_use_metrics(struct exposition *x);
 
+/* Returns the memory in use that the system can't drop; 0: unknown. */
+uint64_t process_use_memory(void);
 /* Returns the memory of the machine, or a lower limit of this process's control
  * group, in bytes; 0: unknown. */
 uint64_t process_use_memory_limit(void);

@@ -42,6 +42,7 @@
 #include "node/overview/node_overdue.h"
 #include "node/overview/node_overview.h"
 #include "node/overview/node_relays.h"
+#include "node/overview/node_symptoms.h"
 #include "node/overview/peer_status.h"
 #include "node/reads/node_read.h"
 #include "node/reads/node_save.h"
@@ -177,6 +178,7 @@ struct node {
     struct recent_events recent;         /* recent_events.c */
     struct survey survey;                /* node_fullest.c */
     struct overdue_survey overdue;       /* node_overdue.c */
+    struct node_symptoms symptoms;       /* node_symptoms.c */
     struct known_relays known_relays;    /* node_relays.c */
     struct member_status member_status;  /* member_status.c */
     struct peer_statuses peer_statuses;  /* peer_status.c */

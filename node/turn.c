@@ -379,6 +379,7 @@ static void tick(struct node *n)
     node_founding_tick(n);
     node_fullest_tick(n);
     node_overdue_tick(n);
+    node_symptoms_tick(n);
     node_relays_tick(n);
     node_advice_tick(n);
     end_promise(n);

@@ -279,7 +279,9 @@ static void refuse_long_frame(struct conn *c)
 static void note_tls(struct conn *c, const char *why)
 {
     c->t->stats.refused_tls++;
-    if (c->kind == CONN_CLIENT) {
+    if (c->kind == CONN_CLIENT && strcmp(why, TLS_WHY_ANONYMOUS) == 0) {
+        c->t->stats.refused_anonymous++;
+    } else if (c->kind == CONN_CLIENT) {
         const uint64_t number = c->t->stats.client_refusals_n++;
         struct transport_refusal *r =
             &c->t->client_refusals[number % TRANSPORT_REFUSALS_N];

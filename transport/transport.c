@@ -499,10 +499,14 @@ void transport_stats(const struct transport *t, struct transport_stats *out)
 {
     *out = t->stats;
     out->client_refusals = t->client_refusals;
-    out->tls_ends_s = t->tls == NULL ? 0 : tls_ends_s(t->tls);
+    const struct tls_end own = tls_own_end(t->tls);
+    out->tls_ends_s = own.at_s;
+    out->tls_from_s = own.from_s;
     const struct tls_end end = tls_first_end(t->tls);
     out->tls_first_end_s = end.at_s;
+    out->tls_first_from_s = end.from_s;
     out->tls_first_end_of = end.what;
+    out->tls_first_is_other = end.is_other;
     for (size_t i = 0; i < TRANSPORT_PEERS_MAX; i++) {
         const struct conn *c = t->peers[i].out;
         out->peers_connected += c != NULL && c->state == CONN_OPEN;

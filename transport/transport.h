@@ -232,7 +232,10 @@ struct transport_stats {
     uint64_t refused_cluster;
     uint64_t refused_proof;
     uint64_t refused_tls; /* failed handshakes, on either side */
-    /* Those of clients. The latest are at their number modulo
+    /* Those of them in which a client had no certificate. A load balancer's
+     * health check does that, so they are no sign of a fault. */
+    uint64_t refused_anonymous;
+    /* The others of clients. The latest are at their number modulo
      * TRANSPORT_REFUSALS_N. */
     uint64_t client_refusals_n;
     const struct transport_refusal *client_refusals;
@@ -246,8 +249,12 @@ struct transport_stats {
     uint64_t queued_bytes;
     /* when our certificate expires, in seconds since 1970; 0: no TLS */
     uint64_t tls_ends_s;
-    uint64_t tls_first_end_s; /* as tls_first_end() has them */
+    uint64_t tls_from_s; /* when it began */
+    /* These four are as tls_first_end() has them. */
+    uint64_t tls_first_end_s;
+    uint64_t tls_first_from_s;
     const char *tls_first_end_of;
+    bool tls_first_is_other;
 };
 void transport_stats(const struct transport *t, struct transport_stats *out);
 

@@ -44,6 +44,12 @@ static int take_skipped(const struct cli *c, const struct cli_list *skip,
     return CLI_DONE;
 }
 
+/* Nobody runs a single node by accident, so doctor only mentions it. */
+static bool is_single_node(const struct cluster_status *cs)
+{
+    return cs->overview != NULL && cs->overview->n_members == 1;
+}
+
 static void print(const struct cli *c, const struct cluster_status *cs,
                   const struct findings *f)
 {
@@ -66,6 +72,10 @@ static void print(const struct cli *c, const struct cluster_status *cs,
                      "days without a session or\n"
                      "a write, unless the namespace's policy has another "
                      "shared_keep_ms.\n");
+    }
+    if (is_single_node(cs)) {
+        (void)printf("This cluster has one node, so each restart is an outage. "
+                     "baton setup grow adds nodes.\n");
     }
     relays_print(cs, stdout);
     findings_print(f, stdout);
@@ -97,6 +107,7 @@ int cli_doctor(struct cli *c)
     cluster_status_take_overview(
         c, (struct status_question){.timeout_ms = c->timeout_ms}, &cs);
     if (cs.best != NULL && cluster_status_refusal(&cs) == NULL) {
+        findings.skipped[FINDING_FEW_VOTERS] |= is_single_node(&cs);
         /* Reads could delay the report about a broken node. */
         if (health_examine(&cs, &findings).nodes_good) {
             collisions_examine(c, &findings);

@@ -3,6 +3,7 @@
 # critical: wake someone. warning: can wait for the morning.
 # The metrics baton_finding and baton_node_finding come from the rules of
 # `baton status`. Nodes have them from release 0.5.0 on.
+# The annotation `finding` names what `baton doctor` reports for that trouble.
 # Each alert has an entry in runbook.md. If you publish that page, replace the
 # beginning of each runbook_url.
 groups:
@@ -16,6 +17,7 @@ groups:
           severity: critical
         annotations:
           summary: 'No node of {{ $labels.baton_cluster }} answers Prometheus.'
+          finding: down
           runbook_url: file:///usr/share/doc/baton/docs/operate/runbook.md#batonclusterdown
 
       - alert: BatonNoLeader
@@ -26,6 +28,7 @@ groups:
           severity: critical
         annotations:
           summary: '{{ $labels.baton_cluster }} has no Raft leader, so it takes no writes.'
+          finding: no_leader
           runbook_url: file:///usr/share/doc/baton/docs/operate/runbook.md#batonnoleader
 
       - alert: BatonAlarm
@@ -35,6 +38,7 @@ groups:
           severity: critical
         annotations:
           summary: '{{ $labels.instance }} has an alarm; baton status shows it.'
+          finding: alarm
           runbook_url: file:///usr/share/doc/baton/docs/operate/runbook.md#batonalarm
 
       - alert: BatonQuarantined
@@ -44,11 +48,12 @@ groups:
           severity: critical
         annotations:
           summary: '{{ $labels.instance }} keeps out of the cluster, because its data is wrong.'
+          finding: quarantined
           runbook_url: file:///usr/share/doc/baton/docs/operate/runbook.md#batonquarantined
 
       - alert: BatonCriticalFinding
         expr: |
-          max by (baton_cluster, finding) (baton_finding{finding=~"relay_.*|certificate",level="critical"}) == 1
+          max by (baton_cluster, finding) (baton_finding{finding=~"relays?_.*|certificate",level="critical"}) == 1
         for: 1m
         labels:
           severity: critical
@@ -58,7 +63,7 @@ groups:
 
       - alert: BatonFinding
         expr: |
-          max by (baton_cluster, finding) (baton_finding{finding!~"no_leader|alarm|quarantined|disk_.*|backup_fails|certificate|limit|quota"}) == 1
+          max by (baton_cluster, finding) (baton_finding{finding!~"no_leader|alarm|quarantined|disk_.*|backup_fails|certificate|limit|quota|job_overdue|commands_.*|.*tls_refused|stranger_refused|access_refused|erasure_pending|.*memory|relay_(certificate|calls_fail|messages_lost|pages_slow)"}) == 1
         for: 5m
         labels:
           severity: warning
@@ -73,6 +78,7 @@ groups:
           severity: warning
         annotations:
           summary: '{{ $labels.baton_cluster }} had {{ $value | printf "%.0f" }} elections in an hour.'
+          finding: elections
           runbook_url: file:///usr/share/doc/baton/docs/operate/runbook.md#batonfrequentelections
 
       - alert: BatonCommandsSlow
@@ -83,6 +89,7 @@ groups:
           severity: warning
         annotations:
           summary: 'One in a hundred commands in {{ $labels.baton_cluster }} takes over {{ $value | humanizeDuration }}.'
+          finding: commands_slow
           runbook_url: file:///usr/share/doc/baton/docs/operate/runbook.md#batoncommandsslow
 
       - alert: BatonCommandsTimeOut
@@ -93,6 +100,7 @@ groups:
           severity: warning
         annotations:
           summary: 'Commands in {{ $labels.baton_cluster }} reach their deadline without a result.'
+          finding: commands_time_out
           runbook_url: file:///usr/share/doc/baton/docs/operate/runbook.md#batoncommandstimeout
 
       - alert: BatonLimitNear
@@ -108,6 +116,7 @@ groups:
           severity: warning
         annotations:
           summary: '{{ $labels.baton_cluster }} uses {{ $value | humanizePercentage }} of {{ $labels.limit }}.'
+          finding: limit
           runbook_url: file:///usr/share/doc/baton/docs/operate/runbook.md#batonlimitnear
 
       - alert: BatonQuotaNear
@@ -118,6 +127,7 @@ groups:
           severity: warning
         annotations:
           summary: '{{ $labels.baton_namespace }} in {{ $labels.baton_cluster }} uses {{ $value | humanizePercentage }} of its {{ $labels.quota }}.'
+          finding: quota
           runbook_url: file:///usr/share/doc/baton/docs/operate/runbook.md#batonquotanear
 
       - alert: BatonJobOverdue
@@ -128,6 +138,7 @@ groups:
           severity: warning
         annotations:
           summary: 'The job {{ $labels.baton_namespace }}/{{ $labels.baton_job }} in {{ $labels.baton_cluster }} is overdue by {{ $value | humanizeDuration }}.'
+          finding: job_overdue
           runbook_url: file:///usr/share/doc/baton/docs/operate/runbook.md#batonjoboverdue
 
       - alert: BatonFalseClaims
@@ -137,6 +148,7 @@ groups:
           severity: warning
         annotations:
           summary: 'A client of {{ $labels.baton_cluster }} acted as a leader without the baton.'
+          finding: false_claim
           runbook_url: file:///usr/share/doc/baton/docs/operate/runbook.md#batonfalseclaims
 
   - name: baton-nodes
@@ -149,6 +161,7 @@ groups:
           severity: warning
         annotations:
           summary: '{{ $labels.instance }} does not answer Prometheus.'
+          finding: down
           runbook_url: file:///usr/share/doc/baton/docs/operate/runbook.md#batonnodedown
 
       - alert: BatonNodeRestarts
@@ -158,6 +171,7 @@ groups:
           severity: warning
         annotations:
           summary: '{{ $labels.instance }} restarted {{ $value }} times in 30 minutes.'
+          finding: restarts
           runbook_url: file:///usr/share/doc/baton/docs/operate/runbook.md#batonnoderestarts
 
       - alert: BatonNodeCutOff
@@ -169,6 +183,7 @@ groups:
           severity: warning
         annotations:
           summary: '{{ $labels.instance }} knows no Raft leader, but other nodes do.'
+          finding: cut_off
           runbook_url: file:///usr/share/doc/baton/docs/operate/runbook.md#batonnodecutoff
 
       - alert: BatonPeerMissing
@@ -180,6 +195,7 @@ groups:
           severity: warning
         annotations:
           summary: '{{ $labels.instance }} does not reach all other members.'
+          finding: no_link
           runbook_url: file:///usr/share/doc/baton/docs/operate/runbook.md#batonpeermissing
 
       - alert: BatonFollowerLags
@@ -190,6 +206,7 @@ groups:
           severity: warning
         annotations:
           summary: 'Node {{ $labels.follower }} of {{ $labels.baton_cluster }} lacks {{ $value }} entries.'
+          finding: behind
           runbook_url: file:///usr/share/doc/baton/docs/operate/runbook.md#batonfollowerlags
 
       - alert: BatonApplyLags
@@ -200,6 +217,7 @@ groups:
           severity: warning
         annotations:
           summary: '{{ $labels.instance }} has not applied {{ $value }} committed entries.'
+          finding: behind
           runbook_url: file:///usr/share/doc/baton/docs/operate/runbook.md#batonapplylags
 
       - alert: BatonLoopStalls
@@ -209,6 +227,7 @@ groups:
           severity: warning
         annotations:
           summary: '{{ $labels.instance }} was paused {{ $value | printf "%.0f" }} times in 15 minutes.'
+          finding: stalls
           runbook_url: file:///usr/share/doc/baton/docs/operate/runbook.md#batonloopstalls
 
       - alert: BatonDiskHangs
@@ -219,6 +238,7 @@ groups:
           severity: critical
         annotations:
           summary: 'The disk of {{ $labels.instance }} does not answer.'
+          finding: disk_hangs
           runbook_url: file:///usr/share/doc/baton/docs/operate/runbook.md#batondiskhangs
 
       - alert: BatonDiskSlow
@@ -229,6 +249,7 @@ groups:
           severity: warning
         annotations:
           summary: 'One in a hundred writes of {{ $labels.instance }} takes over {{ $value | humanizeDuration }}.'
+          finding: disk_slow
           runbook_url: file:///usr/share/doc/baton/docs/operate/runbook.md#batondiskslow
 
       - alert: BatonDiskAlmostFull
@@ -239,6 +260,7 @@ groups:
           severity: critical
         annotations:
           summary: 'The disk of {{ $labels.instance }} is almost full.'
+          finding: disk_low
           runbook_url: file:///usr/share/doc/baton/docs/operate/runbook.md#batondiskalmostfull
 
       - alert: BatonDiskFillsUp
@@ -249,6 +271,7 @@ groups:
           severity: warning
         annotations:
           summary: 'The disk of {{ $labels.instance }} will be full within a day.'
+          finding: disk_low
           runbook_url: file:///usr/share/doc/baton/docs/operate/runbook.md#batondiskfillsup
 
       - alert: BatonMemoryHigh
@@ -259,6 +282,7 @@ groups:
           severity: warning
         annotations:
           summary: '{{ $labels.instance }} uses {{ $value | humanizePercentage }} of its memory.'
+          finding: memory
           runbook_url: file:///usr/share/doc/baton/docs/operate/runbook.md#batonmemoryhigh
 
       - alert: BatonErasurePending
@@ -269,6 +293,7 @@ groups:
           severity: warning
         annotations:
           summary: 'The stored events of {{ $labels.instance }} still name forgotten groups.'
+          finding: erasure_pending
           runbook_url: file:///usr/share/doc/baton/docs/operate/runbook.md#batonerasurepending
 
       - alert: BatonBackupOverdue
@@ -279,6 +304,7 @@ groups:
           severity: warning
         annotations:
           summary: '{{ $labels.instance }} has no recent backup.'
+          finding: backup_fails
           runbook_url: file:///usr/share/doc/baton/docs/operate/runbook.md#batonbackupoverdue
 
       - alert: BatonCertificateEnds
@@ -288,16 +314,18 @@ groups:
           severity: warning
         annotations:
           summary: 'A certificate, authority or revocation list of {{ $labels.instance }} ends soon, or has ended.'
+          finding: certificate
           runbook_url: file:///usr/share/doc/baton/docs/operate/runbook.md#batoncertificateends
 
       - alert: BatonTlsRefused
         expr: |
-          rate(baton_tls_refused_total[5m]) > 0
-        for: 10m
+          max without (finding, level) (baton_node_finding{finding="tls_refused"}) == 1
+        for: 1m
         labels:
           severity: warning
         annotations:
           summary: 'TLS handshakes keep failing at {{ $labels.instance }}.'
+          finding: tls_refused
           runbook_url: file:///usr/share/doc/baton/docs/operate/runbook.md#batontlsrefused
 
       - alert: BatonStrangerRefused
@@ -308,6 +336,7 @@ groups:
           severity: warning
         annotations:
           summary: '{{ $labels.instance }} keeps refusing a wrong secret, or another cluster.'
+          finding: stranger_refused
           runbook_url: file:///usr/share/doc/baton/docs/operate/runbook.md#batonstrangerrefused
 
       - alert: BatonAccessRefused
@@ -318,6 +347,7 @@ groups:
           severity: warning
         annotations:
           summary: '{{ $labels.instance }} keeps refusing a client for its identity or role.'
+          finding: access_refused
           runbook_url: file:///usr/share/doc/baton/docs/operate/runbook.md#batonaccessrefused
 
   - name: baton-relays
@@ -330,6 +360,7 @@ groups:
           severity: warning
         annotations:
           summary: 'The relay {{ $labels.instance }} does not answer Prometheus.'
+          finding: relay_vanished
           runbook_url: file:///usr/share/doc/baton/docs/operate/runbook.md#batonrelaydown
 
       - alert: BatonRelayStale
@@ -340,6 +371,7 @@ groups:
           severity: critical
         annotations:
           summary: 'The relay {{ $labels.instance }} reaches no majority of the cluster.'
+          finding: relay_not_ready
           runbook_url: file:///usr/share/doc/baton/docs/operate/runbook.md#batonrelaystale
 
       - alert: BatonRelayCallsFail
@@ -350,6 +382,7 @@ groups:
           severity: warning
         annotations:
           summary: '{{ $value | humanizePercentage }} of the requests of {{ $labels.instance }} to the cluster fail.'
+          finding: relay_calls_fail
           runbook_url: file:///usr/share/doc/baton/docs/operate/runbook.md#batonrelaycallsfail
 
       - alert: BatonRelayNoMail
@@ -360,6 +393,7 @@ groups:
           severity: warning
         annotations:
           summary: 'Messages between other relays and {{ $labels.instance }} do not arrive.'
+          finding: relay_no_link
           runbook_url: file:///usr/share/doc/baton/docs/operate/runbook.md#batonrelaynomail
 
       - alert: BatonRelayLosesMessages
@@ -370,6 +404,7 @@ groups:
           severity: warning
         annotations:
           summary: 'Devices at {{ $labels.instance }} keep missing messages.'
+          finding: relay_messages_lost
           runbook_url: file:///usr/share/doc/baton/docs/operate/runbook.md#batonrelaylosesmessages
 
       - alert: BatonRelayWebhookDrops
@@ -379,6 +414,7 @@ groups:
           severity: warning
         annotations:
           summary: '{{ $labels.instance }} gave up calls of the webhook.'
+          finding: relay_webhook_drops
           runbook_url: file:///usr/share/doc/baton/docs/operate/runbook.md#batonrelaywebhookdrops
 
       - alert: BatonRelayTokensRefused
@@ -389,6 +425,7 @@ groups:
           severity: warning
         annotations:
           summary: '{{ $labels.instance }} refuses the tokens of {{ $value | humanizePercentage }} of its connections.'
+          finding: relay_tokens
           runbook_url: file:///usr/share/doc/baton/docs/operate/runbook.md#batonrelaytokensrefused
 
       - alert: BatonRelayTokenWithoutKey
@@ -398,6 +435,7 @@ groups:
           severity: warning
         annotations:
           summary: '{{ $labels.instance }} refused a valid token that came without the key of its device.'
+          finding: relay_token_without_key
           runbook_url: file:///usr/share/doc/baton/docs/operate/runbook.md#batonrelaytokenwithoutkey
 
       - alert: BatonRelayKeysOld
@@ -408,6 +446,7 @@ groups:
           severity: warning
         annotations:
           summary: '{{ $labels.instance }} has had no keys from keys-url for {{ $value | humanizeDuration }}.'
+          finding: relay_keys
           runbook_url: file:///usr/share/doc/baton/docs/operate/runbook.md#batonrelaykeysold
 
       - alert: BatonRelayPagesSlow
@@ -418,6 +457,7 @@ groups:
           severity: warning
         annotations:
           summary: 'One in a hundred pings of {{ $labels.instance }} waits over {{ $value | humanizeDuration }}.'
+          finding: relay_pages_slow
           runbook_url: file:///usr/share/doc/baton/docs/operate/runbook.md#batonrelaypagesslow
 
       - alert: BatonRelayAlmostFull
@@ -428,6 +468,7 @@ groups:
           severity: warning
         annotations:
           summary: '{{ $labels.instance }} has {{ $value | humanizePercentage }} of the connections that it accepts.'
+          finding: relay_full
           runbook_url: file:///usr/share/doc/baton/docs/operate/runbook.md#batonrelayalmostfull
 
       - alert: BatonRelayMemoryHigh
@@ -438,16 +479,17 @@ groups:
           severity: warning
         annotations:
           summary: 'The relay {{ $labels.instance }} uses {{ $value | humanizePercentage }} of its memory.'
+          finding: relay_memory
           runbook_url: file:///usr/share/doc/baton/docs/operate/runbook.md#batonrelaymemoryhigh
 
       - alert: BatonRelayCertificateEnds
         expr: |
-          (baton_relay_certificate_ends_seconds > 0) - time() < 14 * 86400
-          or (baton_relay_cluster_certificate_ends_seconds > 0) - time() < 14 * 86400
+          max by (baton_cluster) (baton_finding{finding="relay_certificate"}) == 1
         labels:
           severity: warning
         annotations:
-          summary: 'A certificate of the relay {{ $labels.instance }} ends in {{ $value | humanizeDuration }}.'
+          summary: 'A certificate of a relay of {{ $labels.baton_cluster }} ends soon; baton status names it.'
+          finding: relay_certificate
           runbook_url: file:///usr/share/doc/baton/docs/operate/runbook.md#batonrelaycertificateends
 
       - alert: BatonRelayTlsRefused
@@ -458,6 +500,7 @@ groups:
           severity: warning
         annotations:
           summary: 'TLS handshakes of {{ $labels.instance }} with nodes or relays keep failing.'
+          finding: relay_tls_refused
           runbook_url: file:///usr/share/doc/baton/docs/operate/runbook.md#batonrelaytlsrefused
 
       - alert: BatonProbeFails

@@ -235,8 +235,12 @@ static void host_checkup(void *arg, Pb__Checkup *out)
     out->disk_size_bytes = disk.size_bytes;
     out->file_system = disk.file_system;
     out->space_ms = disk.age_ms;
-    out->http_certificate_ends_ms =
-        tls_public_ends_s(*http_guard_certificate(b->http.guard)) * 1000;
+    const struct tls_end http =
+        tls_public_end(*http_guard_certificate(b->http.guard));
+    out->http_certificate_begins_ms = http.from_s * 1000;
+    out->http_certificate_ends_ms = http.at_s * 1000;
+    out->memory_bytes = process_use_memory();
+    out->memory_limit_bytes = process_use_memory_limit();
     out->settings = b->pairs;
     out->n_settings = b->pairs_n;
 }

@@ -141,6 +141,7 @@ static void publish(struct node *n, const Pb__Command *command,
     holders_put(n->holders, n->applied, n->result.events, n->result.events_n);
     node_events_put(n, encoded);
     recent_events_put(n, batch, kinds);
+    node_symptoms_events(n, batch);
     struct watch_env env = node_watch_env(n);
     watches_publish(n->watches, &env, n->result.events, batch);
     if ((kinds & RECENT_RECORDS) == 0) {
@@ -149,6 +150,7 @@ static void publish(struct node *n, const Pb__Command *command,
     for (size_t i = 0; i < batch->n_events; i++) {
         if (erasures_is_record(batch->events[i])) {
             node_erase_group(n, batch->events[i]);
+            node_symptoms_forget_names(n);
         }
     }
 }
@@ -425,5 +427,6 @@ bool node_load_rows(struct node *n, const struct census *census)
     node_map_changed(n);
     watches_reset(n->watches);
     recent_events_reset(n);
+    node_symptoms_forget_names(n);
     return good;
 }

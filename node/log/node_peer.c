@@ -252,6 +252,7 @@ void node_peer_hello(struct node *n, const struct transport_input *input)
     if (c != NULL) {
         c->self = (struct peer_self){input->incarnation, input->boot,
                                      input->lineage, input->commands};
+        node_symptoms_hello(n, input->node, input->boot);
         c->outdated = false;
         c->removed = false;
         c->spoke = false;

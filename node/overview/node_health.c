@@ -36,7 +36,7 @@ void node_health_json(struct node *n, bool names, struct json_writer *w)
     struct health_report *r = examine(n, names);
     for (uint32_t i = 0; !names && i < r->findings.n; i++) {
         struct finding *one = &r->findings.all[i];
-        if (one->relay[0] != '\0') {
+        if (one->relay[0] != '\0' || one->has_names) {
             one->relay[0] = '\0';
             (void)snprintf(one->text, sizeof one->text,
                            "Access control is on, so the details need a token: "

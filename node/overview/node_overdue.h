@@ -1,4 +1,4 @@
-/* node_overdue.h - finds the periodic jobs that are overdue, for the metrics.
+/* node_overdue.h - finds the periodic jobs that are overdue.
  *
  * A survey passes over all groups with shared data, a part at each look. It
  * needs only the jobs' records, so it works without any caller, and after a

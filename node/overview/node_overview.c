@@ -65,7 +65,10 @@ void node_checkup(struct node *n, bool whole, struct arena *a,
     c->wall_ms = n->wall_ms;
     c->database_bytes = store.used_bytes;
     c->certificate_ends_ms = transport.tls_ends_s * 1000;
+    c->certificate_begins_ms = transport.tls_from_s * 1000;
     if (transport.tls_first_end_s != 0) {
+        c->first_begins_ms = transport.tls_first_from_s * 1000;
+        c->first_is_other = transport.tls_first_is_other;
         c->first_end_ms = transport.tls_first_end_s * 1000;
         c->first_end_of = (char *)(uintptr_t)transport.tls_first_end_of;
     }
@@ -75,6 +78,7 @@ void node_checkup(struct node *n, bool whole, struct arena *a,
     if (n->options.host_checkup != NULL) {
         n->options.host_checkup(n->options.host_metrics_arg, c);
     }
+    node_symptoms_fill(n, whole, a, c);
     c->n_settings = whole ? c->n_settings : 0;
     c->access_on = whole && node_access_is_on(n);
     out->relays = whole ? node_relays_list(n, a) : NULL;

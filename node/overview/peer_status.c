@@ -22,7 +22,7 @@ static Pb__StatusResult *own_status(struct node *n, struct arena *a)
     ASSERT(result != NULL);
     status_fill(n, a, result);
     node_checkup(n, true, a, result);
-    /* The rules that a node applies need neither users' names nor settings. */
+    /* The rules that a node applies need neither batons nor settings. */
     result->n_batons = 0;
     result->checkup->n_settings = 0;
     return result;

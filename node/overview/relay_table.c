@@ -228,7 +228,7 @@ void relay_table_expire(struct relay_table *t, uint64_t now_ms)
     }
     for (uint32_t at = t->n; at-- > 0;) {
         const struct relay_record *r = &t->all[at];
-        const uint64_t keep_ms = any_runs || r->stopped ? GONE_MS : ALL_GONE_MS;
+        const uint64_t keep_ms = any_runs ? GONE_MS : ALL_GONE_MS;
         if (!r->has_lease && now_ms >= r->heard_ms + keep_ms) {
             remove_at(t, at);
         }
@@ -324,6 +324,10 @@ Pb__RelayList *relay_table_list(struct relay_table *t, uint64_t now_ms,
     for (uint32_t i = 0; i < t->n; i++) {
         const struct relay_record *r = &t->all[i];
         if (r->stopped && (!r->has_lease || is_silent(r, now_ms))) {
+            const uint64_t ago_ms = max_u64(now_ms - r->heard_ms, 1);
+            list->stopped_ms = list->stopped_ms == 0
+                                   ? ago_ms
+                                   : min_u64(list->stopped_ms, ago_ms);
             continue;
         }
         bytes += r->report_n;

@@ -8,7 +8,8 @@
  * A vanished relay leaves the table when another one replaces it. Each relay
  * that started later replaces one: its namesake, or else any, because a new pod
  * has a new name. Without a replacement, it leaves after an hour. If no relay
- * is left, it stays for a day.
+ * is left, it stays for a day. So does a stopped relay, of which the list only
+ * tells when it stopped.
  *
  * Refusals have their own places, so a stranger can't displace a relay. Zeroed
  * memory is an empty table. */

@@ -343,11 +343,11 @@ static void put_certificates(struct exposition *x,
         {"certificate_ends_seconds",
          "When the certificate for browsers expires, in seconds since 1970; 0: "
          "none.",
-         from->edge == NULL ? 0 : edge_certificate_ends_s(from->edge)},
+         from->edge == NULL ? 0 : edge_certificate_end(from->edge).at_s},
         {"cluster_certificate_ends_seconds",
          "When the certificate for nodes and other relays expires, in seconds "
          "since 1970; 0: none.",
-         from->cluster_tls == NULL ? 0 : tls_ends_s(from->cluster_tls)},
+         tls_own_end(from->cluster_tls).at_s},
         {"cluster_tls_refused_total",
          "TLS handshakes with nodes and other relays that one side refused.",
          tls_refusals()},

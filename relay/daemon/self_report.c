@@ -6,8 +6,10 @@
 #include "client/system.h"
 #include "domain/relay_report.h"
 #include "host/log/log.h"
+#include "host/process_use.h"
 #include "relay/cluster/report_links.h"
 #include "relay/daemon/readiness.h"
+#include "relay/daemon/self_symptoms.h"
 #include "relay/edge/edge.h"
 #include "relay/token/token_source.h"
 #include "transport/tls/tls.h"
@@ -17,6 +19,7 @@
 #define TEXT_BYTES 256
 /* A relay that works has its lease and its keys by its first report. */
 #define FIRST_REPORT_MS 500
+#define CLOSES_OF_PROXY 10
 
 /* A report, and the memory of its fields. */
 struct report_draft {
@@ -24,6 +27,7 @@ struct report_draft {
     Pb__BrokenLink nodes[BROKEN_MAX], *node_list[BROKEN_MAX];
     Pb__BrokenLink peers[BROKEN_MAX], *peer_list[BROKEN_MAX];
     Pb__RelayCertificate certificates[2], *certificate_list[2];
+    struct symptom_list symptoms;
     char host[65];
     char refusal[BATON_MESSAGE_BYTES];
 };
@@ -35,15 +39,17 @@ static char *shown(const char *text)
 }
 
 static void add_certificate(struct report_draft *d, const char *what,
-                            uint64_t ends_s)
+                            struct tls_end end)
 {
-    if (ends_s == 0) {
+    if (end.at_s == 0) {
         return;
     }
     Pb__RelayCertificate *c = &d->certificates[d->report.n_certificates];
     pb__relay_certificate__init(c);
     c->what = shown(what);
-    c->ends_ms = ends_s * 1000;
+    c->ends_ms = end.at_s * 1000;
+    c->begins_ms = end.from_s * 1000;
+    c->is_other = end.is_other;
     d->certificate_list[d->report.n_certificates++] = c;
     d->report.certificates = d->certificate_list;
 }
@@ -59,10 +65,12 @@ static void describe_process(struct report_draft *d,
     r->connections_max = edge_connections_max(from->edge);
     r->keys = (uint32_t)token_source_count(from->source).keys;
     r->keys_error = shown(token_source_error(from->source));
-    add_certificate(d, "certificate for browsers",
-                    edge_certificate_ends_s(from->edge));
+    add_certificate(d, RELAY_SITE_CERTIFICATE,
+                    edge_certificate_end(from->edge));
     const struct tls_end end = tls_first_end(from->cluster_tls);
-    add_certificate(d, end.what, end.at_s);
+    add_certificate(d, end.what, end);
+    r->memory_bytes = process_use_memory();
+    r->memory_limit_bytes = process_use_memory_limit();
 }
 
 static void describe_backplane(struct report_draft *d, struct backplane *b)
@@ -85,7 +93,7 @@ static void describe_backplane(struct report_draft *d, struct backplane *b)
 }
 
 static void describe_uplink(struct report_draft *d, const struct uplink *up,
-                            struct report_target *t, uint64_t now_ms)
+                            const struct report_target *t)
 {
     Pb__RelayReport *r = &d->report;
     const struct hub_counts c = hub_count(up->hub);
@@ -97,13 +105,8 @@ static void describe_uplink(struct report_draft *d, const struct uplink *up,
     (void)client_forbidden(up->baton, d->refusal);
     d->refusal[TEXT_BYTES - 1] = '\0';
     r->refusal = d->refusal;
-    if (c.frames_in != t->frames_n || t->frames_ms == 0) {
-        t->frames_n = c.frames_in;
-        t->frames_ms = now_ms;
-        t->connections_n = r->connections;
-    }
-    r->quiet_ms = now_ms - t->frames_ms;
-    r->quiet_connections = t->connections_n;
+    r->n_symptoms = symptoms_list(&t->symptoms, &d->symptoms);
+    r->symptoms = d->symptoms.pointers;
     r->broken_nodes = d->node_list;
     r->n_broken_nodes = report_links_broken(t->links, d->nodes, BROKEN_MAX);
     for (size_t i = 0; i < r->n_broken_nodes; i++) {
@@ -114,20 +117,42 @@ static void describe_uplink(struct report_draft *d, const struct uplink *up,
     }
 }
 
+/* A page may leave with nothing but a WebSocket close frame. Many of those at
+ * once are rather from a proxy that stops. */
+static void note_pages(struct report_target *t, const struct uplink *up,
+                       const struct edge *edge, uint64_t now_ms)
+{
+    const struct hub_counts c = hub_count(up->hub);
+    const uint64_t closes_n = edge_count(edge).server.closed_by_peer;
+    const bool some_left =
+        closes_n > t->closes_n && closes_n - t->closes_n < CLOSES_OF_PROXY;
+    t->closes_n = closes_n;
+    if (c.frames_in != t->frames_n || some_left || t->frames_ms == 0) {
+        t->frames_n = c.frames_in;
+        t->frames_ms = now_ms;
+        t->connections_n = (uint32_t)c.connections;
+    }
+}
+
 static void send_report(struct self_report *s, const struct metrics_from *from,
                         uint32_t at, uint64_t now_ms)
 {
     const struct uplink *up = &from->uplinks->all[at];
+    struct report_target *t = &s->targets[at];
     struct report_draft d = {.report = PB__RELAY_REPORT__INIT};
     d.report.instance = s->instance;
     d.report.uptime_ms = now_ms - s->started_ms;
     d.report.stopping = s->stopping || up->retired;
+    note_pages(t, up, from->edge, now_ms);
+    d.report.quiet_ms = now_ms - t->frames_ms;
+    d.report.quiet_connections = t->connections_n;
+    self_symptoms_turn(&t->symptoms, from, up, now_ms);
     describe_process(&d, from);
-    describe_uplink(&d, up, &s->targets[at], now_ms);
+    describe_uplink(&d, up, t);
     const struct readiness_question q = {.uplinks = from->uplinks,
                                          .has_keys = d.report.keys > 0};
     d.report.not_ready = shown(readiness_obstacle(&q, up));
-    report_links_send(s->targets[at].links, &d.report, now_ms);
+    report_links_send(t->links, &d.report, now_ms);
 }
 
 static bool open_links(struct report_target *t, const struct relay_config *c,

@@ -4,6 +4,7 @@
 #ifndef RELAY_DAEMON_SELF_REPORT_H
 #define RELAY_DAEMON_SELF_REPORT_H
 
+#include "domain/symptoms.h"
 #include "relay/cluster/uplinks.h"
 #include "relay/daemon/metrics.h"
 
@@ -11,9 +12,11 @@
 struct report_target {
     struct report_links *links; /* NULL: not opened yet */
     bool has_failed;            /* to open them, and has logged that */
-    /* The hub's count of frames from pages; when it last rose, and the
-     * connections then. */
+    struct symptoms symptoms;
+    /* The counts of frames and of goodbyes from pages; when a page was last
+     * heard, and the connections then. */
     uint64_t frames_n;
+    uint64_t closes_n;
     uint64_t frames_ms;
     uint32_t connections_n;
 };

@@ -253,9 +253,9 @@ bool edge_reload_tls(struct edge *e, char *error, size_t error_bytes)
     return true;
 }
 
-uint64_t edge_certificate_ends_s(const struct edge *e)
+struct tls_end edge_certificate_end(const struct edge *e)
 {
-    return tls_public_ends_s(e->certificate);
+    return tls_public_end(e->certificate);
 }
 
 void edge_drain(struct edge *e)

@@ -132,8 +132,8 @@ uint64_t edge_stream_turn(struct edge *e, uint64_t now_ms);
 /* Reloads the certificate files for new connections. False: they are unusable
  * and the old ones stay; `error` has a sentence. */
 MUST_USE bool edge_reload_tls(struct edge *e, char *error, size_t error_bytes);
-/* When the certificate expires, in Unix seconds; 0: no TLS. */
-uint64_t edge_certificate_ends_s(const struct edge *e);
+/* Returns when the certificate expires; `at_s` is 0 without TLS. */
+struct tls_end edge_certificate_end(const struct edge *e);
 
 /* Waits at most timeout_ms for input, and handles it. Returns the time slice
  * that each other kind of work may use in this turn. Reading and writing the

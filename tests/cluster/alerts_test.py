@@ -93,6 +93,9 @@ CASES = [
     ('BatonCriticalFinding', found('certificate', metric='finding')),
     ('BatonCriticalFinding BatonFinding',
      found('relay_refused', metric='finding')),
+    ('BatonCriticalFinding BatonFinding',
+     found('relays_stopped', metric='finding')),
+    ('', found('job_overdue', 'warning', 'finding')),  # it has its own alert
     ('BatonFinding', found('data_keys_differ', 'warning', 'finding')),
     ('BatonFrequentElections', one_node(raft_elections_won_total=rising(1))),
     ('BatonCommandsSlow',
@@ -121,7 +124,8 @@ CASES = [
     ('BatonErasurePending', one_node(erasures_pending=1)),
     ('BatonBackupOverdue', found('backup_fails', 'warning')),
     ('BatonCertificateEnds', found('certificate', 'warning')),
-    ('BatonTlsRefused', one_node(tls_refused_total=rising(1))),
+    ('BatonTlsRefused', found('tls_refused', 'warning')),
+    ('', one_node(tls_refused_total=rising(1))),  # a load balancer's check
     ('BatonStrangerRefused', one_node(streams_refused_proof_total=rising(1))),
     ('BatonStrangerRefused', one_node(streams_refused_cluster_total=rising(1))),
     ('BatonAccessRefused', one_node(access_refused_total=rising(1))),
@@ -145,9 +149,9 @@ CASES = [
      slower('baton-relay', RELAY, 'echo_seconds', 2.048)),
     ('BatonRelayAlmostFull', one_relay(connections_max=80)),
     ('BatonRelayMemoryHigh', one_relay(process_anonymous_memory_bytes=81)),
-    ('BatonRelayCertificateEnds', one_relay(certificate_ends_seconds=13 * DAY)),
     ('BatonRelayCertificateEnds',
-     one_relay(cluster_certificate_ends_seconds=13 * DAY)),
+     found('relay_certificate', 'warning', 'finding')),
+    ('', one_relay(certificate_ends_seconds=6 * DAY)),  # a short-lived one
     ('BatonRelayTlsRefused', one_relay(cluster_tls_refused_total=rising(1))),
 ]
 WITHOUT_TARGETS = 'BatonNotScraped'
@@ -215,10 +219,26 @@ def alerts_and_runbook_agree(_lab):
         assert '\n- Then: ' in entries[name], name + ' lacks what to do'
 
 
+def each_alert_has_a_finding(_lab):
+    """Otherwise an alert wakes an operator, and `baton doctor` is green."""
+    with open(os.path.join(wire.ROOT, 'health/finding_types.c'),
+              encoding='utf-8') as file:
+        known = set(re.findall(r'\[FINDING_\w+\] =\s+\{"(\w+)"', file.read()))
+    without = [rule.split()[0]
+               for rule in shipped('alerts.yml').split('- alert: ')[1:]
+               if not known.intersection(re.findall(r' finding: (\w+)\n', rule))]
+    # The first two stand for any finding. The others are about the monitoring's
+    # own tools.
+    equal('alerts without a finding', without, [
+        'BatonCriticalFinding', 'BatonFinding', 'BatonProbeFails',
+        WITHOUT_TARGETS])
+
+
 def the_sample_is_valid(_lab):
     code, said = promtool('check', 'config', '--lint=all', '--lint-fatal',
                           os.path.join(MONITORING, 'prometheus.yml'))
     assert code == 0, said
 
 
-run([each_alert_fires, alerts_and_runbook_agree, the_sample_is_valid])
+run([each_alert_fires, alerts_and_runbook_agree, each_alert_has_a_finding,
+     the_sample_is_valid])

@@ -16,7 +16,8 @@ def openssl(*arguments):
 class Authority:
     """Issues certificates for 127.0.0.1, each with its key in one file."""
 
-    def __init__(self, folder, name):
+    def __init__(self, folder, name, age_h=0):
+        """The authority lasts for two days, of which `age_h` have passed."""
         self.folder = os.path.join(folder, name)
         os.mkdir(self.folder)
         self.certificate = os.path.join(self.folder, 'ca.pem')
@@ -25,10 +26,24 @@ class Authority:
                 self.key, '-out', self.certificate, '-days', '2', '-subj',
                 '/CN=' + name, '-addext',
                 'keyUsage=critical,keyCertSign,cRLSign')
+        if age_h:
+            self.backdate(age_h * 3600)
+
+    def backdate(self, age_s):
+        """Signs the authority's own certificate again, with earlier dates."""
+        base = os.path.join(self.folder, 'self')
+        openssl('x509', '-x509toreq', '-in', self.certificate, '-signkey',
+                self.key, '-out', base + '.csr')
+        with open(base + '.ext', 'w', encoding='utf-8') as file:
+            file.write('basicConstraints=critical,CA:TRUE\n'
+                       'keyUsage=critical,keyCertSign,cRLSign\n')
+        self.issue_until(base, time.time() - age_s + 2 * 86400, 2 * 86400)
+        os.replace(base + '.crt', self.certificate)
 
     def issue(self, name, lasts_s=None, address='127.0.0.1'):
         """Returns the path of a certificate with its key. `lasts_s`: it
-        expires so many seconds from now, or has expired if negative."""
+        expires so many seconds from now, or has expired if negative. Its
+        lifetime is then one day."""
         base = os.path.join(self.folder, name)
         openssl('req', '-newkey', 'rsa:2048', '-nodes', '-keyout',
                 base + '.key', '-out', base + '.csr', '-subj', '/CN=' + name)
@@ -48,7 +63,7 @@ class Authority:
                     both.write(file.read())
         return base + '.pem'
 
-    def issue_until(self, base, ends):
+    def issue_until(self, base, ends, lifetime_s=86400):
         """`openssl x509` only accepts days, but `openssl ca` accepts a
         date."""
         with open(base + '.txt', 'w', encoding='utf-8'):
@@ -62,5 +77,5 @@ class Authority:
                 self.certificate, '-keyfile', self.key, '-in', base + '.csr',
                 '-extfile', base + '.ext', '-out', base + '.crt',
                 '-startdate', time.strftime('%Y%m%d%H%M%SZ',
-                                            time.gmtime(ends - 86400)),
+                                            time.gmtime(ends - lifetime_s)),
                 '-enddate', time.strftime('%Y%m%d%H%M%SZ', time.gmtime(ends)))

@@ -152,9 +152,9 @@ def data_in_memory(lab):
 
 
 def certificates_and_rights(lab):
-    """The test's certificates last for two days."""
+    """Less than a quarter of the certificate's lifetime is left."""
     authority = Authority(lab.folder, 'authority')
-    both = authority.issue('node')
+    both = authority.issue('node', 5 * 3600)
     lab.flags = ['--tls-ca', authority.certificate, '--tls-cert-key', both]
     cluster = lab.cluster(
         size=1, tls_ca=authority.certificate, tls_cert_key=both,
@@ -180,8 +180,8 @@ def certificates_and_rights(lab):
 
 
 def authorities_and_revocation_lists(lab):
-    """The authority lasts for two days, and its certificate for 100."""
-    authority = Authority(lab.folder, 'authority')
+    """The authority ends in eight hours, and its certificate in 100 days."""
+    authority = Authority(lab.folder, 'authority', age_h=40)
     both = authority.issue('node')
     base = both[:-len('.pem')]
     openssl('x509', '-req', '-in', base + '.csr', '-CA', authority.certificate,
@@ -201,6 +201,46 @@ def authorities_and_revocation_lists(lab):
         until(words, lambda words=words: words in doctor(
             lab, cluster, {'certificate': [1]},
             (*OPEN, *MACHINE, 'few_voters')))
+
+
+def short_lives_and_unused_authorities(lab):
+    """One node with fresh certificates of two days has no finding."""
+    authority = Authority(lab.folder, 'authority')
+    both = authority.issue('node')
+    trusted = shutil.copy(authority.certificate, lab.folder)
+    lab.flags = ['--tls-ca', authority.certificate, '--tls-cert-key', both]
+    cluster = lab.cluster(size=1, tls_ca=trusted, tls_cert_key=both)
+    doctor(lab, cluster, {})
+    append(trusted, Authority(lab.folder, 'former', age_h=40).certificate)
+    assert 'from another authority' in doctor(lab, cluster, {'certificate': [1]})
+
+
+def overdue_and_flapping_work(lab):
+    cluster = lab.cluster(size=1)
+    lab.plain(cluster, 'once', 'acme/report', '--every', '1s', '--', 'true')
+    assert 'acme/report is overdue' in doctor(lab, cluster, {'job_overdue': []})
+    equal('the verdict', lab.baton(cluster, 'status', '--wait', '15s')['health'],
+          'degraded')
+    for _ in range(10):
+        lab.plain(cluster, 'elect', 'acme/steady', '--', 'true')
+        lab.plain(cluster, 'elect', 'acme/sync', '--', 'false', code=1)
+    texts = doctor(lab, cluster, {'job_overdue': [], 'flapping': []})
+    assert 'acme/sync has lost its leader 10 times' in texts, texts
+    assert 'steady' not in texts, texts
+    for name in ('acme/report', 'acme/sync'):
+        lab.baton(cluster, 'forget', name)
+    doctor(lab, cluster, {})
+
+
+def a_node_keeps_restarting(lab):
+    cluster = lab.cluster()
+    node = cluster.followers()[0]
+    for _ in range(4):
+        node.kill()
+        node.start()
+        lab.baton(cluster, 'status', '--wait', '30s')
+    until('the note', lambda: names(lab.baton(cluster, 'status')).get(
+        'restarts') == [node.id])
 
 
 def each_has_a_test_and_a_row(_lab):
@@ -227,4 +267,6 @@ def each_has_a_test_and_a_row(_lab):
 if __name__ == '__main__':
     run([fresh_from_init, unsafe_settings, members_and_limits, clocks_and_space,
          backups, data_in_memory, certificates_and_rights,
-         authorities_and_revocation_lists, each_has_a_test_and_a_row])
+         authorities_and_revocation_lists, short_lives_and_unused_authorities,
+         overdue_and_flapping_work, a_node_keeps_restarting,
+         each_has_a_test_and_a_row])

@@ -1,12 +1,16 @@
 """Nodes learn how the relays are. Each fault takes some seconds to show, so one
 cluster has them all at once."""
+import contextlib
 import json
 import os
 import signal
+import socket
+import ssl
 from typing import Any
 
+import ws
 from authority import Authority
-from gateway import Gateway
+from gateway import SECRET, Gateway
 from lab import Lab, equal, free_port, run, until
 
 
@@ -73,7 +77,7 @@ def start_stranger(site: Site) -> None:
 def each_fault_is_named(lab: Lab) -> None:
     site = Site(lab)
     start_stranger(site)
-    site.relay('good')
+    site.relay('good', cluster_tls_cert_key=site.authority.issue('old', 3600))
     site.relay('walled', advertise='127.0.0.1:%d' % free_port())
     site.relay('tenant', cluster_token_file=site.token('tenant'))
     # It works, so it isn't refused, although it may not report.
@@ -89,7 +93,7 @@ def each_fault_is_named(lab: Lab) -> None:
     dies.process.kill()
     lab.transfer(site.cluster, 0)
     others = {'relay_refused', 'relay_keys', 'relay_no_link',
-              'relay_certificate'}  # the tests' certificates last two days
+              'relay_certificate'}
     site.await_findings(others | {'relay_vanished'})
     until('the states', lambda: site.states() == {
         'good': 'ready', 'walled': 'ready', 'tenant': 'refused',
@@ -109,5 +113,37 @@ def each_fault_is_named(lab: Lab) -> None:
     equal('a tenant sees', site.baton('status').get('relays'), None)
 
 
+def check_tls_like_a_load_balancer(site: Site) -> None:
+    context = ssl.create_default_context(cafile=site.authority.certificate)
+    for node in site.cluster:
+        host, port = node.client.split(':')
+        with socket.create_connection((host, int(port)), 15) as plain, \
+                context.wrap_socket(plain, server_hostname=host) as secure, \
+                contextlib.suppress(OSError):
+            secure.recv(1)
+
+
+def unserved_users_change_the_verdict(lab: Lab) -> None:
+    site = Site(lab)
+    relay = site.relay('only')
+    token = ws.token(b'another ' + SECRET, 'ann')
+
+    def refuses_all() -> bool:
+        check_tls_like_a_load_balancer(site)
+        ws.Device(relay.address, token).socket.until_closed()
+        return site.verdict()['health'] != 'healthy'
+    until('the verdict changes', refuses_all, 120)
+    site.await_findings({'relay_tokens'})
+    relay.process.signal(signal.SIGTERM)
+    until('the relay is missed', lambda: [
+        one['name'] for one in site.baton('status')['findings']
+        if one['level'] == 'critical'] == ['relays_stopped'], 120)
+    # A rolling restart of the nodes still goes on.
+    equal('the verdict', site.baton('status', '--wait', '15s')['health'],
+          'needs_attention')
+    site.relay('next')
+    until('it is healthy', lambda: site.verdict()['health'] == 'healthy', 60)
+
+
 if __name__ == '__main__':
-    run([each_fault_is_named])
+    run([each_fault_is_named, unserved_users_change_the_verdict])

@@ -111,8 +111,9 @@ struct httpd_counts {
     uint32_t websockets; /* now, until their close is acknowledged */
     uint32_t writing;    /* now: answers that their clients haven't read */
     uint64_t refused_address;
-    uint64_t refused_large; /* heads */
-    uint64_t refused_tls;   /* handshakes, by either side */
+    uint64_t refused_large;  /* heads */
+    uint64_t refused_tls;    /* handshakes, by either side */
+    uint64_t closed_by_peer; /* WebSockets whose client sent a close frame */
     /* of WebSockets: messages in, and frames out */
     uint64_t bytes_in, bytes_out;
     uint64_t deflated, deflate_saved_bytes, inflated;

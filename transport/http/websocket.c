@@ -215,6 +215,7 @@ static void take_close(struct http_conn *c, struct bytes payload)
                   "the reason isn't UTF-8");
     } else {
         c->peer_closed = !c->lost;
+        c->d->counts.closed_by_peer += c->peer_closed;
         (void)end(c, code, "");
     }
 }

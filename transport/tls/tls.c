@@ -200,21 +200,24 @@ enum tls_change tls_news(struct tls_identity *t, char why[TLS_WHY_BYTES])
     return news;
 }
 
-uint64_t tls_ends_s(struct tls_identity *t)
+struct tls_end tls_own_end(struct tls_identity *t)
 {
+    if (t == NULL) {
+        return (struct tls_end){.what = ""};
+    }
     (void)pthread_mutex_lock(&t->lock);
-    const uint64_t ends_s = t->loaded.ends_s;
+    const struct tls_end end = t->loaded.own_end;
     (void)pthread_mutex_unlock(&t->lock);
-    return ends_s;
+    return end;
 }
 
 struct tls_end tls_first_end(struct tls_identity *t)
 {
     if (t == NULL) {
-        return (struct tls_end){0, ""};
+        return (struct tls_end){.what = ""};
     }
     (void)pthread_mutex_lock(&t->lock);
-    const struct tls_end end = t->loaded.first_end;
+    const struct tls_end end = tls_ends_next(&t->loaded.ends);
     (void)pthread_mutex_unlock(&t->lock);
     return end;
 }

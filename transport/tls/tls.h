@@ -78,19 +78,25 @@ enum tls_change tls_news(struct tls_identity *t, char why[TLS_WHY_BYTES]);
  * loop. Accepts NULL. */
 void tls_look(struct tls_identity *t);
 
-/* Returns when the certificate expires, in seconds since 1970. */
-uint64_t tls_ends_s(struct tls_identity *t);
-
 struct tls_end {
     uint64_t at_s; /* since 1970; 0: nothing ends */
     /* static: "certificate", "authority" or "revocation list"; else "" */
     const char *what;
+    uint64_t from_s; /* when a certificate began; 0: unknown */
+    /* Our own certificate doesn't need it, though other programs' may. */
+    bool is_other;
 };
+/* Returns the end of our own certificate. Accepts NULL. */
+struct tls_end tls_own_end(struct tls_identity *t);
 /* Returns the earliest end of the certificate, its chain, the authorities and
  * their revocation lists. Handshakes fail from then on. An authority or list
  * doesn't count if the file has a later one of the same name, or if it had
- * ended when the file was read. Accepts NULL. */
+ * ended when the file was read. One that `is_other` counts only until it ends.
+ * Accepts NULL. */
 struct tls_end tls_first_end(struct tls_identity *t);
+
+/* The reason of a refusal if the other side has sent no certificate. */
+#define TLS_WHY_ANONYMOUS "it has no certificate"
 
 /* A certificate for browsers and other HTTP clients. */
 struct tls_public;
@@ -103,8 +109,8 @@ MUST_USE struct tls_public *tls_public_open(const char *cert_file,
 void tls_public_close(struct tls_public *p);
 /* Returns why the certificate wasn't valid when it was read; NULL: it was. */
 const char *tls_public_fault(const struct tls_public *p);
-/* Returns when it expires, in seconds since 1970; 0 for NULL. */
-uint64_t tls_public_ends_s(const struct tls_public *p);
+/* Accepts NULL. */
+struct tls_end tls_public_end(const struct tls_public *p);
 
 /* OpenSSL's configuration can take all algorithms away. Returns a sentence
  * about that, or NULL: hashes and HMACs then fail only without memory. */

@@ -7,11 +7,17 @@
 
 #include "transport/tls/tls.h"
 
+/* The earliest ends of what our own certificate needs, and of the rest. */
+struct tls_ends {
+    struct tls_end needed;
+    struct tls_end other;
+};
+
 struct tls_loaded {
     SSL_CTX *server; /* NULL if the files are foreign */
     SSL_CTX *client;
-    uint64_t ends_s;
-    struct tls_end first_end;
+    struct tls_end own_end;
+    struct tls_ends ends;
     char skipped[TLS_WHY_BYTES]; /* an authority that can't be used, or "" */
     char own[160];
     /* "CN=node-2, valid until 2027-01-31" */
@@ -19,7 +25,7 @@ struct tls_loaded {
 
 struct tls_public {
     SSL_CTX *context;
-    uint64_t ends_s;
+    struct tls_end end;
     char fault[TLS_WHY_BYTES]; /* "": it is valid */
 };
 
@@ -47,8 +53,11 @@ void tls_start(void);
 /* --- tls_ends.c */
 /* Returns seconds since 1970; 0 for NULL or a malformed time. */
 uint64_t tls_seconds_of(const ASN1_TIME *time);
-/* See tls_first_end(). Call it before other threads use the context. */
-struct tls_end tls_find_first_end(SSL_CTX *context);
+struct tls_end tls_end_of(const X509 *x, const char *what);
+/* Call it before other threads use the context. */
+struct tls_ends tls_find_ends(SSL_CTX *context);
+/* See tls_first_end(). */
+struct tls_end tls_ends_next(const struct tls_ends *ends);
 
 /* --- tls_words.c */
 /* "2027-01-31 10:00 UTC" */

@@ -407,7 +407,7 @@ struct tls_public *tls_public_open(const char *cert_file, const char *key_file,
     (void)SSL_CTX_set_num_tickets(p->context, 1);
     SSL_CTX_set_alpn_select_cb(p->context, choose_http, NULL);
     const X509 *own = SSL_CTX_get0_certificate(p->context);
-    p->ends_s = tls_seconds_of(X509_get0_notAfter(own));
+    p->end = tls_end_of(own, "certificate");
     if (X509_cmp_current_time(X509_get0_notBefore(own)) >= 0 ||
         X509_cmp_current_time(X509_get0_notAfter(own)) <= 0) {
         char from[32];
@@ -446,9 +446,9 @@ const char *tls_public_fault(const struct tls_public *p)
     return p->fault[0] != 0 ? p->fault : NULL;
 }
 
-uint64_t tls_public_ends_s(const struct tls_public *p)
+struct tls_end tls_public_end(const struct tls_public *p)
 {
-    return p == NULL ? 0 : p->ends_s;
+    return p == NULL ? (struct tls_end){.what = ""} : p->end;
 }
 
 bool tls_load(const struct tls_files *files, struct tls_loaded *out,
@@ -456,7 +456,8 @@ bool tls_load(const struct tls_files *files, struct tls_loaded *out,
 {
     struct tls_loaded l = {
         .server = files->foreign ? NULL : context_of(TLS_server_method(), why),
-        .client = context_of(TLS_client_method(), why)};
+        .client = context_of(TLS_client_method(), why),
+        .own_end = {.what = ""}};
     *out_wrong = files->ca;
     if (l.client == NULL || (l.server == NULL && !files->foreign) ||
         (l.server != NULL &&
@@ -469,10 +470,10 @@ bool tls_load(const struct tls_files *files, struct tls_loaded *out,
     prefer_cheap_cipher(l.client);
     X509 *own = SSL_CTX_get0_certificate(l.client);
     if (own != NULL) {
-        l.ends_s = tls_seconds_of(X509_get0_notAfter(own));
+        l.own_end = tls_end_of(own, "certificate");
         tls_describe(own, l.own, sizeof l.own);
     }
-    l.first_end = tls_find_first_end(l.client);
+    l.ends = tls_find_ends(l.client);
     *out = l;
     return true;
 }

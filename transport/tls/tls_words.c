@@ -59,7 +59,7 @@ void tls_explain_error(const SSL *ssl, unsigned long error,
         (void)snprintf(why, TLS_WHY_BYTES,
                        "it refuses our certificate: %s (ours: %s)", text, ours);
     } else if (reason == SSL_R_PEER_DID_NOT_RETURN_A_CERTIFICATE) {
-        (void)snprintf(why, TLS_WHY_BYTES, "it has no certificate");
+        (void)snprintf(why, TLS_WHY_BYTES, TLS_WHY_ANONYMOUS);
     } else if (reason == SSL_R_WRONG_VERSION_NUMBER ||
                reason == SSL_R_HTTP_REQUEST) {
         (void)snprintf(why, TLS_WHY_BYTES, "it doesn't speak TLS");

@@ -7,6 +7,8 @@
 
 #include <cmocka.h>
 
+#include "domain/relay_report.h"
+#include "domain/symptoms.h"
 #include "health/health.h"
 #include "tests/unit/assert_stub.h"
 
@@ -151,6 +153,162 @@ static void the_earliest_end_counts(void **state)
     assert_non_null(strstr(found.all[0].text, "revocation list"));
 }
 
+static void a_short_life_has_a_short_warning(void **state)
+{
+    Pb__Checkup *c = &nodes[2].checkup;
+    (void)state;
+    for (uint64_t left_h = 144; left_h > 0; left_h--) {
+        c->certificate_ends_ms = NOW_MS + left_h * DAY_MS / 24;
+        c->certificate_begins_ms = c->certificate_ends_ms - 6 * DAY_MS;
+        expect(0, left_h < 36 ? "HEALTHY; certificate on node 2" : "HEALTHY");
+    }
+}
+
+static void an_unneeded_authority_is_never_critical(void **state)
+{
+    Pb__Checkup *c = &nodes[2].checkup;
+    (void)state;
+    c->certificate_ends_ms = NOW_MS + 300 * DAY_MS;
+    c->first_end_ms = NOW_MS + DAY_MS;
+    c->first_end_of = "authority";
+    c->first_is_other = true;
+    expect(0, "HEALTHY; certificate on node 2");
+    c->first_end_ms = NOW_MS;
+    expect(0, "HEALTHY");
+}
+
+/* Node 1 lists one relay, "west". Returns its report. */
+static Pb__RelayReport *add_relay(void)
+{
+    static Pb__RelayReport report;
+    static Pb__RelayStatus status = PB__RELAY_STATUS__INIT;
+    static Pb__RelayStatus *all[] = {&status};
+    static Pb__RelayList list = PB__RELAY_LIST__INIT;
+    pb__relay_report__init(&report);
+    report.instance = 1;
+    report.name = "west";
+    status.report = &report;
+    list.relays = all;
+    list.n_relays = 1;
+    nodes[1].status.relays = &list;
+    return &report;
+}
+
+static void a_site_certificate_has_its_own_advice(void **state)
+{
+    Pb__RelayCertificate site = PB__RELAY_CERTIFICATE__INIT;
+    Pb__RelayCertificate *all[] = {&site};
+    Pb__RelayReport *r = add_relay();
+    (void)state;
+    site.what = RELAY_SITE_CERTIFICATE;
+    site.begins_ms = NOW_MS - 80 * DAY_MS;
+    site.ends_ms = NOW_MS + 10 * DAY_MS;
+    r->certificates = all;
+    r->n_certificates = 1;
+    expect(0, "HEALTHY; relay_certificate on relay west");
+    assert_non_null(strstr(finding_action(&found.all[0]), "certbot"));
+    site.ends_ms = NOW_MS;
+    expect(0, "NEEDS ATTENTION; certificate on relay west");
+    assert_non_null(strstr(finding_action(&found.all[0]), "certbot"));
+}
+
+/* Half of all cases are bad during the first `bad_n` samples. */
+static void sample(Pb__SymptomKind kind, uint32_t bad_n, uint32_t samples_n,
+                   Pb__RelayReport *relay)
+{
+    static struct symptoms symptoms;
+    static struct symptom_list list;
+    /* The totals wrap. */
+    struct symptom_totals totals = {0};
+    totals.bad[kind] = totals.all[kind] = UINT32_MAX - 50;
+    symptoms = (struct symptoms){0};
+    for (uint32_t i = 0; i <= samples_n; i++) {
+        symptoms_sample(&symptoms, &totals, (uint64_t)i * SYMPTOM_SAMPLE_MS);
+        totals.bad[kind] += i < bad_n ? 10 : 0;
+        totals.all[kind] += kind == SYMPTOM(ALL_TOKENS_REFUSED) ? 10 : 20;
+    }
+    const size_t n = symptoms_list(&symptoms, &list);
+    nodes[2].checkup.symptoms = list.pointers;
+    nodes[2].checkup.n_symptoms = relay == NULL ? n : 0;
+    if (relay != NULL) {
+        relay->symptoms = list.pointers;
+        relay->n_symptoms = n;
+    }
+}
+
+static void symptoms_count_while_they_last(void **state)
+{
+    static const struct {
+        Pb__SymptomKind kind;
+        bool is_note; /* a single burst is enough */
+        const char *expected;
+    } rows[] = {
+        {SYMPTOM(COMMANDS_SLOW), false, "HEALTHY; commands_slow on node 2"},
+        {SYMPTOM(COMMANDS_TIME_OUT), false,
+         "HEALTHY; commands_time_out on node 2"},
+        {SYMPTOM(WRITES_SLOW), false, "HEALTHY; disk_slow on node 2"},
+        {SYMPTOM(STALLS), true, "HEALTHY; stalls on node 2"},
+        {SYMPTOM(ERASURE_PENDING), false, "HEALTHY; erasure_pending on node 2"},
+        {SYMPTOM(TLS_REFUSED), false, "HEALTHY; tls_refused on node 2"},
+        {SYMPTOM(STRANGER_REFUSED), false,
+         "HEALTHY; stranger_refused on node 2"},
+        {SYMPTOM(ACCESS_REFUSED), false, "HEALTHY; access_refused on node 2"},
+        {SYMPTOM(TLS_REFUSED), false,
+         "HEALTHY; relay_tls_refused on relay west"},
+        {SYMPTOM(CALLS_FAIL), false, "HEALTHY; relay_calls_fail on relay west"},
+        {SYMPTOM(MESSAGES_LOST), false,
+         "HEALTHY; relay_messages_lost on relay west"},
+        {SYMPTOM(WEBHOOK_DROPS), true,
+         "HEALTHY; relay_webhook_drops on relay west"},
+        {SYMPTOM(ALL_TOKENS_REFUSED), false,
+         "DEGRADED; relay_tokens on relay west"},
+        {SYMPTOM(TOKENS_REFUSED), false, "HEALTHY; relay_tokens on relay west"},
+        {SYMPTOM(TOKEN_WITHOUT_KEY), true,
+         "HEALTHY; relay_token_without_key on relay west"},
+        {SYMPTOM(PAGES_SLOW), false, "HEALTHY; relay_pages_slow on relay west"},
+    };
+    const uint32_t quarter_n = 15 * 60000 / SYMPTOM_SAMPLE_MS;
+    (void)state;
+    for (size_t i = 0; i < countof(rows); i++) {
+        Pb__RelayReport *relay = add_relay();
+        relay = strstr(rows[i].expected, "west") != NULL ? relay : NULL;
+        sample(rows[i].kind, quarter_n, quarter_n, relay);
+        assert_true(expect(0, rows[i].expected).nodes_good);
+        sample(rows[i].kind, quarter_n, 2 * quarter_n, relay);
+        expect(0, "HEALTHY");
+        for (uint32_t n = 1; !rows[i].is_note && n <= quarter_n; n++) {
+            sample(rows[i].kind, 1, n, relay);
+            expect(0, "HEALTHY");
+        }
+    }
+}
+
+static void nearly_full_is_a_risk(void **state)
+{
+    Pb__RelayReport *r = add_relay();
+    (void)state;
+    r->connections_max = 100;
+    r->memory_limit_bytes = nodes[3].checkup.memory_limit_bytes = 100;
+    r->memory_bytes = nodes[3].checkup.memory_bytes = r->connections = 80;
+    expect(0, "HEALTHY");
+    r->memory_bytes = nodes[3].checkup.memory_bytes = r->connections = 81;
+    expect(0, "HEALTHY; memory on node 3; relay_memory on relay west; "
+              "relay_full on relay west");
+}
+
+static void stopped_relays_are_missed_after_a_restarts_time(void **state)
+{
+    Pb__RelayList list = PB__RELAY_LIST__INIT;
+    (void)state;
+    nodes[2].status.relays = &list;
+    list.stopped_ms = 29000;
+    expect(0, "HEALTHY");
+    list.stopped_ms = 30000;
+    assert_true(expect(0, "NEEDS ATTENTION; relays_stopped").nodes_good);
+    (void)add_relay();
+    expect(0, "HEALTHY");
+}
+
 static void data_keys_are_compared(void **state)
 {
     (void)state;
@@ -201,6 +359,14 @@ int main(void)
         cmocka_unit_test_setup(a_slow_disk_holds_up_no_restart, healthy),
         cmocka_unit_test_setup(both_ends_of_a_cut_agree, healthy),
         cmocka_unit_test_setup(the_earliest_end_counts, healthy),
+        cmocka_unit_test_setup(a_short_life_has_a_short_warning, healthy),
+        cmocka_unit_test_setup(an_unneeded_authority_is_never_critical,
+                               healthy),
+        cmocka_unit_test_setup(a_site_certificate_has_its_own_advice, healthy),
+        cmocka_unit_test_setup(symptoms_count_while_they_last, healthy),
+        cmocka_unit_test_setup(nearly_full_is_a_risk, healthy),
+        cmocka_unit_test_setup(stopped_relays_are_missed_after_a_restarts_time,
+                               healthy),
         cmocka_unit_test_setup(data_keys_are_compared, healthy),
         cmocka_unit_test_setup(the_past_is_noted_for_a_while, healthy),
         cmocka_unit_test(a_full_list_keeps_the_causes),
