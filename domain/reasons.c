@@ -4,15 +4,15 @@
 
 static const struct {
     char name[16];
-    char text[72];
+    char text[80];
 } end_reasons[] = {
     [END_REASON(CLOSED)] = {"closed", "it was closed"},
     [END_REASON(DISCONNECTED)] =
         {"disconnected",
          "its connection broke without a goodbye (a crash, or a lost network)"},
-    [END_REASON(
-        SILENT)] = {"silent",
-                    "it stopped answering (a hang, sleep, or a dead network)"},
+    [END_REASON(SILENT)] =
+        {"silent",
+         "it stopped answering (a crash, a hang, sleep, or a dead network)"},
     [END_REASON(FROZEN)] = {"frozen", "the browser froze the page"},
     [END_REASON(TOKEN_REVOKED)] = {"token_revoked", "its token was revoked"},
     [END_REASON(
@@ -40,7 +40,7 @@ static const struct {
          "its lease expired (a crash, a hang, or no way to the cluster)"},
     [END_REASON(MOVED)] = {"moved", "its namespace moved to another cluster"},
     [END_REASON(FINISHED)] = {"finished", "its command finished"},
-    [END_REASON(FAILED)] = {"failed", "its command failed"},
+    [END_REASON(FAILED)] = {"failed", "its work failed"},
     [END_REASON(RESIGNED)] = {"resigned", "it resigned"},
     [END_REASON(HANDOFF)] = {"handoff", "it was asked to hand over"},
     [END_REASON(OUTRANKED)] = {"outranked", "a better candidate took over"},
@@ -48,6 +48,9 @@ static const struct {
     [END_REASON(DEMOTED)] = {"demoted", "it was demoted"},
     [END_REASON(IDLE)] = {"idle", "it had no work that needs a leader"},
     [END_REASON(CRASHED)] = {"crashed", "it crashed, or was killed"},
+    [END_REASON(RESTORED)] =
+        {"restored",
+         "the cluster was restored; the term may have ended long before"},
 };
 
 const char *end_reason_name(Pb__EndReason reason)

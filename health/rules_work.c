@@ -42,13 +42,17 @@ static void examine_flapping(const Pb__FlappingRole *r, struct findings *f)
 {
     struct finding like = {.kind = FINDING_FLAPPING, .has_names = true};
     const bool is_role = r->role[0] != '\0';
-    (void)snprintf(like.text, sizeof like.text,
-                   "%s%s%s%s/%s has lost its leader %u times in %s. The last "
-                   "time, %s.",
-                   is_role ? "The role " : "", shown(r->role).text,
-                   is_role ? " of " : "", shown(r->namespace_).text,
-                   shown(r->group).text, r->ends, span_text(r->span_ms).text,
-                   end_reason_text(r->end_reason));
+    const int n = snprintf(like.text, sizeof like.text, "%s%s%s%s/%s",
+                           is_role ? "The role " : "", shown(r->role).text,
+                           is_role ? " of " : "", shown(r->namespace_).text,
+                           shown(r->group).text);
+    (void)snprintf(
+        like.text + n, sizeof like.text - (size_t)n,
+        r->end_reason == END_REASON(NONE)
+            ? " has no working leader: its work has paused after "
+              "failures %u times in %s%s."
+            : " has lost its leader %u times in %s. The last time, %s.",
+        r->ends, span_text(r->span_ms).text, end_reason_text(r->end_reason));
     findings_put(f, &like, 0);
 }
 

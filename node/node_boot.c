@@ -350,7 +350,8 @@ static bool boot_all(struct node *n, const struct store_boot *found)
     node_passed_on_init(n, &n->me);
     n->promise_ms = found->promise_ms;
     node_events_reset(n, found->events_from, found->events_last);
-    node_erase_init(n, found->erasures);
+    node_erase_init(n, found);
+    node_timeline_init(n, &found->timeline);
     n->tail.last = found->last.index;
     n->clock_base_cluster_ms = max_u64(found->checkpoint_time_ms, 1);
     n->clock_base_ms = n->now_ms;

@@ -51,6 +51,9 @@
 #include "node/status/node_advice.h"
 #include "node/status/node_alarms.h"
 #include "node/status/node_status.h"
+#include "node/timeline/node_outage.h"
+#include "node/timeline/node_timeline.h"
+#include "node/timeline/timeline_copy.h"
 #include "node/turn.h"
 #include "proto/frame.h"
 #include "session/deadlines.h"
@@ -72,6 +75,8 @@ enum read_tag {
     TAG_AGE,
     TAG_ERASE,
     TAG_SAVE,
+    TAG_MARK,
+    TAG_TIMELINE,
 };
 #define TAG(kind, id) (((uint64_t)(kind) << 56) | (uint64_t)(id))
 #define TAG_KIND(tag) ((enum read_tag)((tag) >> 56))
@@ -146,42 +151,45 @@ struct node {
     struct counters counters; /* each file counts what it does */
 
     /* Parts. Only the named file uses their fields. */
-    struct turn turn;                    /* turn.c */
-    struct log_tail tail;                /* node_boot.c */
-    struct addresses addresses;          /* node_address.c */
-    struct checkpoints checkpoints;      /* node_checkpoint.c */
-    struct kept_events kept;             /* node_checkpoint.c */
-    struct erasing erasing;              /* node_erase.c */
-    struct snapshots snapshots;          /* node_catchup.c */
-    struct batches batches;              /* node_raft.c */
-    struct held_messages held;           /* node_raft.c */
-    struct installing install;           /* node_install.c */
-    struct pending_commands pending;     /* node_pending.c */
-    struct queues queues;                /* node_queue.c */
-    struct meters meters;                /* node_meters.c */
-    struct reads reads;                  /* node_read.c */
-    struct bookmarks bookmarks;          /* node_sessions.c */
-    struct past_reads past;              /* node_past.c */
-    struct why_reads why;                /* node_why.c */
-    struct passed_on_requests passed_on; /* node_pass_on.c */
-    struct saving saving;                /* node_save.c */
-    struct gate gate;                    /* node_access.c */
-    struct duties duties;                /* node_duty.c */
-    struct member_changes changes;       /* node_member.c */
-    struct lag lag;                      /* node_lag.c */
-    struct preference preference;        /* node_prefer.c */
-    struct backups backups;              /* node_backup.c */
-    struct capacities capacities;        /* node_capacity.c */
-    struct advice advice;                /* node_advice.c */
-    struct alarms alarms;                /* node_alarms.c */
-    struct trend trend;                  /* node_trend.c */
-    struct recent_events recent;         /* recent_events.c */
-    struct survey survey;                /* node_fullest.c */
-    struct overdue_survey overdue;       /* node_overdue.c */
-    struct node_symptoms symptoms;       /* node_symptoms.c */
-    struct known_relays known_relays;    /* node_relays.c */
-    struct member_status member_status;  /* member_status.c */
-    struct peer_statuses peer_statuses;  /* peer_status.c */
+    struct turn turn;                       /* turn.c */
+    struct log_tail tail;                   /* node_boot.c */
+    struct addresses addresses;             /* node_address.c */
+    struct checkpoints checkpoints;         /* node_checkpoint.c */
+    struct kept_events kept;                /* node_checkpoint.c */
+    struct erasing erasing;                 /* node_erase.c */
+    struct snapshots snapshots;             /* node_catchup.c */
+    struct batches batches;                 /* node_raft.c */
+    struct held_messages held;              /* node_raft.c */
+    struct installing install;              /* node_install.c */
+    struct pending_commands pending;        /* node_pending.c */
+    struct queues queues;                   /* node_queue.c */
+    struct meters meters;                   /* node_meters.c */
+    struct reads reads;                     /* node_read.c */
+    struct bookmarks bookmarks;             /* node_sessions.c */
+    struct past_reads past;                 /* node_past.c */
+    struct why_reads why;                   /* node_why.c */
+    struct node_timeline timeline;          /* node_timeline.c */
+    struct timeline_copies timeline_copies; /* timeline_copy.c */
+    struct outage_watch outage;             /* node_outage.c */
+    struct passed_on_requests passed_on;    /* node_pass_on.c */
+    struct saving saving;                   /* node_save.c */
+    struct gate gate;                       /* node_access.c */
+    struct duties duties;                   /* node_duty.c */
+    struct member_changes changes;          /* node_member.c */
+    struct lag lag;                         /* node_lag.c */
+    struct preference preference;           /* node_prefer.c */
+    struct backups backups;                 /* node_backup.c */
+    struct capacities capacities;           /* node_capacity.c */
+    struct advice advice;                   /* node_advice.c */
+    struct alarms alarms;                   /* node_alarms.c */
+    struct trend trend;                     /* node_trend.c */
+    struct recent_events recent;            /* recent_events.c */
+    struct survey survey;                   /* node_fullest.c */
+    struct overdue_survey overdue;          /* node_overdue.c */
+    struct node_symptoms symptoms;          /* node_symptoms.c */
+    struct known_relays known_relays;       /* node_relays.c */
+    struct member_status member_status;     /* member_status.c */
+    struct peer_statuses peer_statuses;     /* peer_status.c */
 };
 
 /* PeerFrame types besides the core's. */
@@ -191,5 +199,6 @@ struct node {
 /* 22 is a pulse of the transport (transport/hello.c). */
 #define PEER_PASSED_ON 23
 #define PEER_STATUS    24
+#define PEER_TIMELINE  25
 
 #endif

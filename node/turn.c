@@ -308,6 +308,12 @@ static void store_read_back(struct node *n, const struct store_event *event)
     case TAG_SAVE:
         node_save_rows(n, event);
         break;
+    case TAG_MARK:
+        node_timeline_read_mark(n, event);
+        break;
+    case TAG_TIMELINE:
+        timeline_copy_read(n, event);
+        break;
     }
 }
 
@@ -384,12 +390,15 @@ static void tick(struct node *n)
     node_advice_tick(n);
     end_promise(n);
     node_duties(n);
+    node_outage_tick(n);
     node_members_tick(n);
     node_prefer_tick(n);
     node_backup_tick(n);
     node_pending_tick(n);
     node_reads_tick(n);
     node_snapshot_tick(n);
+    node_timeline_tick(n);
+    timeline_copy_tick(n);
     node_lag_tick(n);
     node_trend_tick(n);
     peer_status_tick(n);
@@ -472,6 +481,7 @@ void node_stop(struct node *n)
         return;
     }
     struct raft_in in = node_raft_in(n);
+    node_outage_stop(n);
     n->stopping = true;
     n->turn.stop_ms = n->now_ms;
     node_log(n, 2, "stopping leader=%d", raft_role_now(n->raft) == RAFT_LEADER);

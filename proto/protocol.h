@@ -94,6 +94,8 @@
 /* When sessions of several devices end in one entry, a group that keeps its
  * holder always gets the best backup. */
 #define COMMAND_VERSION_SWEPT_BACKUP 12
+/* UpdateSession.failing. */
+#define COMMAND_VERSION_FAILING 12
 /* An upgraded node in the simulator: a new version number with the same
  * commands. */
 #define COMMAND_VERSION_NEXT (COMMAND_VERSION + 1)

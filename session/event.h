@@ -64,6 +64,7 @@ enum event_kind {
     EVENT_PARTITION_GRANTED = 31,
     EVENT_PARTITION_CHANGED = 32,
     EVENT_ROLE_CHANGED = 33, /* see named_roles.h */
+    EVENT_WORK_FAILED = 34,
     EVENT_NAMESPACE_FORGOTTEN = 115,
 };
 

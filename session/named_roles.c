@@ -143,6 +143,16 @@ void named_roles_joined(struct apply *a, pool_index session)
     }
 }
 
+void named_roles_work_failed(struct apply *a, pool_index session)
+{
+    const struct device *d = device_at(a->r, session_at(a->r, session)->device);
+    if (contends_for_role(a->r, session) && d->scope.holder == session) {
+        struct event *e = emit_role(a, session);
+        e->kind = EVENT_WORK_FAILED;
+        e->of_role = true;
+    }
+}
+
 void named_roles_claim_rejected(struct apply *a, struct scope_ref ref,
                                 const struct event *claim)
 {

@@ -23,5 +23,7 @@ void named_roles_joined(struct apply *a, pool_index session);
  * the role's parent, with readable names. */
 void named_roles_claim_rejected(struct apply *a, struct scope_ref ref,
                                 const struct event *claim);
+/* Copies the WORK_FAILED that was just emitted, if the session holds a role. */
+void named_roles_work_failed(struct apply *a, pool_index session);
 
 #endif

@@ -321,6 +321,12 @@ bool op_sets_long_right(const Pb__Command *c)
            c->update_session->set_long_right;
 }
 
+bool op_sets_failing(const Pb__Command *c)
+{
+    return c->version >= COMMAND_VERSION_FAILING &&
+           c->update_session->set_failing;
+}
+
 static enum baton_status check_update_session(const Pb__Command *command,
                                               uint32_t *out_reason,
                                               int64_t *out_detail)

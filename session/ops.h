@@ -68,5 +68,6 @@ bool op_opens_worker(const Pb__Command *c);
 bool op_sets_weight(const Pb__Command *c);
 /* For an UpdateSession. */
 bool op_sets_long_right(const Pb__Command *c);
+bool op_sets_failing(const Pb__Command *c);
 
 #endif

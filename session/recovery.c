@@ -7,18 +7,9 @@
 #include "session/partition/partitions.h"
 #include "session/table/extras.h"
 
-/* Each step counts as an entry, because a scope grants only once in one. */
-static void next_step(struct apply *a)
+static bool is_live(const struct lease *l)
 {
-    a->index++;
-    a->r->applied = a->index;
-    a->out->events_n = 0;
-    a->out->vacated_n = 0;
-}
-
-static bool is_lease(const struct lease *l)
-{
-    return l->id != 0 && (l->object.flags & FLAG_DELETED) == 0;
+    return l->id != 0 && (l->object.flags & (FLAG_DELETED | FLAG_ENDED)) == 0;
 }
 
 static bool is_session(const struct session *s)
@@ -65,15 +56,28 @@ static void end_holder_grace(struct apply *a, pool_index s)
     election_session_changed(a, s);
 }
 
-static void each_session(struct apply *a,
-                         void (*step)(struct apply *, pool_index))
+enum recovery_phase {
+    EXPIRES_LEASES,
+    DETACHES_SESSIONS,
+    VACATES_SCOPES,
+    PHASES_N
+};
+
+/* Moves on to the next object that needs a step. False: none is left. */
+static bool find_next(struct registry *r, struct registry_recovery *state)
 {
-    for (pool_index s = 1; s <= a->r->pools[OBJECT_SESSION].high; s++) {
-        if (is_session(session_at(a->r, s))) {
-            next_step(a);
-            step(a, s);
+    while (state->phase < PHASES_N) {
+        const bool of_leases = state->phase == EXPIRES_LEASES;
+        const pool_index at = ++state->at;
+        if (at > r->pools[of_leases ? OBJECT_LEASE : OBJECT_SESSION].high) {
+            state->phase++;
+            state->at = 0;
+        } else if (of_leases ? is_live(lease_at(r, at))
+                             : is_session(session_at(r, at))) {
+            return true;
         }
     }
+    return false;
 }
 
 uint64_t registry_recovery_span(const struct registry *r)
@@ -89,26 +93,8 @@ uint32_t registry_node_at(const struct registry *r, uint32_t i)
                : 0;
 }
 
-void registry_recover(struct registry *r, struct registry_jump jump,
-                      struct registry_out *scratch)
+static void finish(struct registry *r, struct registry_jump jump)
 {
-    ASSERT(jump.index > r->applied + registry_recovery_span(r));
-    struct apply a = {.r = r,
-                      .index = jump.index - registry_recovery_span(r),
-                      .time_ms = r->time_ms,
-                      .version = COMMAND_VERSION,
-                      .outdates_states = true,
-                      .out = scratch};
-    for (pool_index s = 1; s <= r->pools[OBJECT_LEASE].high; s++) {
-        struct lease *l = lease_at(r, s);
-        if (is_lease(l) && (l->object.flags & FLAG_ENDED) == 0) {
-            next_step(&a);
-            expire(&a, l);
-        }
-    }
-    each_session(&a, detach);
-    each_session(&a, end_holder_grace);
-    ASSERT(a.index <= jump.index);
     ASSERT(r->leases_live == 0);
     ASSERT(r->detached_n == r->sessions_live);
     ASSERT(r->batons_n == 0);
@@ -119,4 +105,44 @@ void registry_recover(struct registry *r, struct registry_jump jump,
     wall_settle(r, r->wall.undated_offset_ms);
     wall_set(r, jump.wall_ms);
     r->cluster_dirty = true;
+}
+
+bool registry_recover_step(struct registry *r, struct registry_recovery *state,
+                           struct registry_out *out)
+{
+    if (state->index == 0) {
+        ASSERT(state->jump.index > r->applied + registry_recovery_span(r));
+        state->index = state->jump.index - registry_recovery_span(r);
+    }
+    if (!find_next(r, state)) {
+        finish(r, state->jump);
+        return false;
+    }
+    /* Each step counts as an entry, because a scope grants only once in one. */
+    r->applied = ++state->index;
+    ASSERT(state->index <= state->jump.index);
+    out->events_n = 0;
+    out->vacated_n = 0;
+    struct apply a = {.r = r,
+                      .index = state->index,
+                      .time_ms = r->time_ms,
+                      .version = COMMAND_VERSION,
+                      .outdates_states = true,
+                      .out = out};
+    if (state->phase == EXPIRES_LEASES) {
+        expire(&a, lease_at(r, state->at));
+    } else if (state->phase == DETACHES_SESSIONS) {
+        detach(&a, state->at);
+    } else {
+        end_holder_grace(&a, state->at);
+    }
+    return true;
+}
+
+void registry_recover(struct registry *r, struct registry_jump jump,
+                      struct registry_out *scratch)
+{
+    struct registry_recovery state = {.jump = jump};
+    while (registry_recover_step(r, &state, scratch)) {
+    }
 }

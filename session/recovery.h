@@ -25,4 +25,16 @@ uint32_t registry_node_at(const struct registry *r, uint32_t i);
 void registry_recover(struct registry *r, struct registry_jump jump,
                       struct registry_out *scratch);
 
+/* The same in steps, for a caller that wants their events. Zero it, and set
+ * `jump`. */
+struct registry_recovery {
+    struct registry_jump jump;
+    uint64_t index; /* of the last step */
+    uint32_t phase;
+    uint32_t at;
+};
+/* Makes one step, whose events are in `out`. False: the recovery is done. */
+bool registry_recover_step(struct registry *r, struct registry_recovery *state,
+                           struct registry_out *out);
+
 #endif

@@ -442,7 +442,7 @@ bool registry_update_is_noop(const struct registry *r,
 {
     const Pb__UpdateSession *c = command->update_session;
     if (command->op_case != PB__COMMAND__OP_UPDATE_SESSION || c == NULL ||
-        op_sets_long_right(command)) {
+        op_sets_long_right(command) || op_sets_failing(command)) {
         return false;
     }
     pool_index s = find_session(r, c->session);
@@ -491,6 +491,9 @@ void session_update(struct apply *a, const Pb__Command *command)
     if (op_sets_long_right(command)) {
         former_set_long_right(a, s, c->long_right_ms);
         a->out->reply.epoch = SESSION_HAS_LONG_RIGHT;
+    }
+    if (op_sets_failing(command)) {
+        outcome_set_failing(a, s, c->failing);
     }
     if (!update_changes(r, session, &caps, command)) {
         return;
@@ -664,7 +667,7 @@ void session_attach(struct apply *a, const Pb__Command *command)
     }
     uint64_t old_id = lease_at(r, old)->id;
     session->attachment++;
-    session->object.flags &= (uint16_t)~FLAG_HOLDER_GRACE_OVER;
+    session->object.flags &= (uint16_t)~(FLAG_HOLDER_GRACE_OVER | FLAG_FAILING);
     if (c->reopens && a->version >= COMMAND_VERSION_REOPEN) {
         session->object.flags |= FLAG_REOPENED;
     }

@@ -94,7 +94,10 @@ void store_put_checkpoint(struct store *s, const struct store_checkpoint *c)
     op.kind |= c->compact ? STORE_KIND_COMPACT : 0;
     op.kind |= c->layered ? STORE_KIND_LAYERED : 0;
     add_checkpoint(s, op, c);
-    s->direct = s->direct || (s->compact && c->lasts);
+    /* The first compact checkpoint goes to the journal, unlike the timeline's
+     * operations before it. */
+    s->direct =
+        s->direct || (s->compact ? c->lasts : c->compact && s->put_timeline);
     s->compact = s->compact || c->compact;
 }
 
@@ -131,6 +134,30 @@ void store_trim_log(struct store *s, raft_index first)
 void store_trim_events(struct store *s, raft_index first)
 {
     add(s, derived(s, STORE_OP_TRIM_EVENTS, first), nothing, nothing);
+}
+
+static void add_timeline(struct store *s, enum store_op_type type,
+                         struct bytes key, struct bytes data)
+{
+    s->put_timeline = true;
+    add(s, (struct store_op){.type = type, .kind = STORE_KIND_DERIVED}, key,
+        data);
+}
+
+void store_put_timeline(struct store *s, uint64_t key, struct bytes value)
+{
+    uint8_t packed[STORE_KEY_BYTES];
+    store_pack_u64(packed, key);
+    add_timeline(s, STORE_OP_TIMELINE, (struct bytes){packed, sizeof packed},
+                 value);
+}
+
+void store_put_extent(struct store *s, const struct timeline_extent *extent)
+{
+    uint8_t encoded[STORE_EXTENT_BYTES];
+    store_extent_encode(extent, encoded);
+    add_timeline(s, STORE_OP_EXTENT, nothing,
+                 (struct bytes){encoded, sizeof encoded});
 }
 
 void store_incoming_begin(struct store *s, const struct store_checkpoint *c)
@@ -255,6 +282,14 @@ void store_read_events(struct store *s, uint64_t tag, raft_index from,
     struct store_read *read = new_read(s, STORE_READ_EVENTS, tag, bytes_max);
     read->from = from;
     read->to = to;
+    ask(s, read);
+}
+
+void store_read_timeline(struct store *s, uint64_t tag,
+                         const struct timeline_range *range, uint64_t bytes_max)
+{
+    struct store_read *read = new_read(s, STORE_READ_TIMELINE, tag, bytes_max);
+    read->range = *range;
     ask(s, read);
 }
 

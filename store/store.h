@@ -1,5 +1,5 @@
-/* store.h - a node's persistent data: log, hard state, rows and events, in a
- * journal and one LMDB environment.
+/* store.h - a node's persistent data: log, hard state, rows, events and
+ * timeline, in a journal and one LMDB environment.
  *
  *    store_put_*()    adds operations to the open batch, in memory
  *    store_commit()   closes the batch and queues it for the journal; the
@@ -26,6 +26,7 @@
 
 #include "domain/lineage.h"
 #include "raft/types.h"
+#include "store/timeline_keys.h"
 
 /* Longest key of a row that LMDB accepts. A key is never empty. */
 #define STORE_ROW_KEY_BYTES_MAX 511
@@ -110,6 +111,7 @@ struct store_boot {
     raft_index events_last; /* revision of the newest event; 0: none stored */
     /* of store_put_erasures(); valid until store_next() */
     struct bytes erasures;
+    struct timeline_extent timeline;
 };
 
 /* One log entry as stored. `chain` hashes the chain before it, term, kind, time
@@ -206,6 +208,13 @@ void store_put_erasures(struct store *s, struct bytes note);
  * parts between other work. */
 void store_trim_log(struct store *s, raft_index first);
 void store_trim_events(struct store *s, raft_index first);
+/* Adds or replaces a record of the timeline. An empty value deletes it. These
+ * two operations skip the journal in every format, so a crash loses those of
+ * the last batches, from some batch on. It loses none from before a `compact`
+ * checkpoint or an install that it keeps. */
+void store_put_timeline(struct store *s, uint64_t key, struct bytes value);
+/* Replaces the extent, and deletes the records before its `from`. */
+void store_put_extent(struct store *s, const struct timeline_extent *extent);
 
 /* Receive a snapshot into the inactive table of rows, which survives a restart.
  * begin: empties the table, unless it holds rows of the same checkpoint;
@@ -244,6 +253,10 @@ void store_read_log(struct store *s, uint64_t tag, raft_index from,
  * bytes_max. */
 void store_read_events(struct store *s, uint64_t tag, raft_index from,
                        raft_index to, uint64_t bytes_max);
+/* Reads records of the timeline, at least one, up to bytes_max. */
+void store_read_timeline(struct store *s, uint64_t tag,
+                         const struct timeline_range *range,
+                         uint64_t bytes_max);
 /* Reads rows after key `after` (empty: from the start) of the checkpoint at
  * `index`, up to bytes_max. `gone` unless it is the last or the pinned one. */
 void store_read_rows(struct store *s, uint64_t tag, raft_index index,
@@ -253,10 +266,10 @@ void store_read_rows(struct store *s, uint64_t tag, raft_index index,
 void store_read_incoming(struct store *s, uint64_t tag);
 
 struct store_record {
-    raft_index index;         /* log, events */
+    raft_index index;         /* log, events; timeline: the key */
     struct store_entry entry; /* log */
     struct bytes key;         /* rows */
-    struct bytes value;       /* rows, events */
+    struct bytes value;       /* rows, events, timeline */
 };
 
 enum store_event_type {
@@ -279,7 +292,8 @@ struct store_event {
     uint64_t tag;     /* READ */
     const struct store_record *records;
     uint32_t records_n;
-    /* READ: nothing follows the last record; of events: nothing up to `to` */
+    /* READ: nothing follows the last record; of events and of the timeline:
+     * nothing that was asked for */
     bool end;
     bool gone; /* READ: the requested data was trimmed or replaced */
     /* READ of the log: chain hash of the entry before the first */
@@ -307,6 +321,7 @@ struct store_stats {
     uint64_t used_bytes;
     uint64_t log_bytes; /* of the tables' pages, as of the last transaction */
     uint64_t events_bytes;
+    uint64_t timeline_bytes;
     /* counts of < 100, 200, 400, ... us; the last one has all others */
     uint64_t commit_us_buckets[16];
 };

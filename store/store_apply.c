@@ -333,6 +333,10 @@ static int apply(struct store_txn *t, const struct store_op *op,
         return store_meta_put(t->s, t->txn, "erasures", data);
     case STORE_OP_PIN:
         return store_layers_pin(t, op->index != 0);
+    case STORE_OP_TIMELINE:
+        return store_changes_add(&t->timeline_changes, &row);
+    case STORE_OP_EXTENT:
+        return store_extent_put(t, data);
     }
     ASSERT(false);
 }
@@ -354,7 +358,8 @@ static int apply_all(struct store_txn *t, struct bytes batches)
         }
         at += batch->bytes;
     }
-    return flush(t);
+    const int rc = store_timeline_flush(t);
+    return rc != 0 ? rc : flush(t);
 }
 
 int store_apply_batches(struct store_txn *t, struct bytes batches)
@@ -372,6 +377,8 @@ int store_apply_batches(struct store_txn *t, struct bytes batches)
     store_bundle_fini(&t->events);
     store_bundle_fini(&t->rows);
     store_changes_fini(&t->changes);
+    store_bundle_fini(&t->timeline);
+    store_changes_fini(&t->timeline_changes);
     return rc;
 }
 

@@ -434,6 +434,7 @@ static bool load(struct opening *o, struct store_boot *out)
     rc = find_waste(o);
     if (rc == 0) {
         find_events(o, out);
+        rc = store_extent_get(s, o->txn, &out->timeline);
     }
     return rc == 0 || say_rc(o, "reading the database", rc);
 }

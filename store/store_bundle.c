@@ -566,3 +566,48 @@ int store_bundle_cut(struct store_bundle *b, struct store_table table,
     remove_bytes(b, at, b->records_n - at);
     return store_bundle_flush(b);
 }
+
+/* Deletes whole bundles of the range, up to one that also has other records.
+ * `out_key` gets a key of the range in that one; empty: there is none. */
+static int drop_whole(struct store_table table, struct bytes from,
+                      struct bytes to, struct store_key *out_key)
+{
+    struct store_cursor c;
+    struct table_item item;
+    int rc = store_cursor_open(&c, table);
+    out_key->n = 0;
+    while (rc == 0 && out_key->n == 0 &&
+           (rc = item_get(&c, MDB_SET_RANGE, from, &item)) == 0 &&
+           item.first.n > 0 && store_key_compare(item.first, to) < 0) {
+        if (store_key_compare(item.first, from) < 0) {
+            store_key_set(out_key, from);
+        } else if (store_key_compare(item.key, to) >= 0) {
+            store_key_set(out_key, item.first);
+        } else {
+            rc = mdb_cursor_del(c.items, 0);
+        }
+    }
+    store_cursor_close(&c);
+    return rc;
+}
+
+int store_bundle_drop(struct store_bundle *b, struct store_table table,
+                      struct bytes from, struct bytes to)
+{
+    int rc = store_bundle_flush(b);
+    /* Only the bundles at the range's two ends can have other records. */
+    for (int end = 0; rc == 0 && end < 2; end++) {
+        struct store_key key;
+        size_t at = 0;
+        rc = drop_whole(table, from, to, &key);
+        if (rc != 0 || key.n == 0) {
+            break;
+        }
+        rc = place(b, table, bytes_of(&key), NO_RECORD, &at);
+        if (rc == 0) {
+            remove_bytes(b, at, find(&b->records, b->records_n, to) - at);
+            rc = store_bundle_flush(b);
+        }
+    }
+    return rc;
+}

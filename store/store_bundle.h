@@ -117,6 +117,10 @@ MUST_USE int store_bundle_delete(struct store_bundle *b,
 /* Deletes the records from `key` on in the bundle that has it, and flushes. */
 MUST_USE int store_bundle_cut(struct store_bundle *b, struct store_table table,
                               struct bytes key);
+/* Deletes the records from `from` on that are below `to`, and flushes. The
+ * table has only bundles. */
+MUST_USE int store_bundle_drop(struct store_bundle *b, struct store_table table,
+                               struct bytes from, struct bytes to);
 /* Writes the changes, and closes the bundle. Call it before anything else uses
  * the table. */
 MUST_USE int store_bundle_flush(struct store_bundle *b);

@@ -31,6 +31,7 @@ enum store_letter {
     STORE_LETTER_JOURNAL = 'j',
     STORE_LETTER_LOG = 'l',
     STORE_LETTER_META = 'm',
+    STORE_LETTER_TIMELINE = 't',
     STORE_LETTER_LAYERS = 'y',
 };
 

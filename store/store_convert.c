@@ -22,7 +22,7 @@
 #include <unistd.h>
 #include <xxhash.h>
 
-#define TABLES_N 6
+#define TABLES_N 7
 /* LMDB holds a transaction's pages in memory. */
 #define COMMIT_BYTES ((uint64_t)4 << 20)
 #define MAP_BYTES    ((size_t)16 << 20)
@@ -43,6 +43,7 @@ static void end_bundles(struct store_txn *t)
 {
     store_bundle_fini(&t->log);
     store_bundle_fini(&t->events);
+    store_bundle_fini(&t->timeline);
     store_bundle_fini(&t->rows);
 }
 
@@ -51,6 +52,7 @@ static int commit(struct store_txn *t)
     int rc = 0;
     if ((rc = store_bundle_flush(&t->log)) != 0 ||
         (rc = store_bundle_flush(&t->events)) != 0 ||
+        (rc = store_bundle_flush(&t->timeline)) != 0 ||
         (rc = store_bundle_flush(&t->rows)) != 0) {
         return rc;
     }
@@ -117,6 +119,25 @@ static int copy_events(struct copying *c, struct store_cursor *cursor)
         }
         if (rc == 0 && c->to != NULL) {
             rc = store_event_put(c->to, event.index, event.value);
+        }
+    }
+    return rc;
+}
+
+static int copy_timeline(struct copying *c, struct store_cursor *cursor)
+{
+    struct store_record record = {.index = 0};
+    uint8_t packed[STORE_KEY_BYTES];
+    const struct bytes key = {packed, sizeof packed};
+    int rc = 0;
+    while (rc == 0) {
+        rc = store_timeline_get(cursor, MDB_NEXT, &record);
+        if (rc == 0) {
+            store_pack_u64(packed, record.index);
+            rc = pass(c, key, record.value);
+        }
+        if (rc == 0 && c->to != NULL) {
+            rc = store_timeline_change(c->to, key, record.value);
         }
     }
     return rc;
@@ -224,6 +245,7 @@ static int walk(struct store *from, struct store_txn *to, uint64_t *out_hash)
     rc = rc != 0 ? rc : copy_meta(&c);
     rc = rc != 0 ? rc : copy_table(&c, db->log, copy_log);
     rc = rc != 0 ? rc : copy_table(&c, db->events, copy_events);
+    rc = rc != 0 ? rc : copy_table(&c, db->timeline, copy_timeline);
     rc = rc != 0 ? rc : copy_rows(&c);
     rc = rc != 0 ? rc
                  : copy_table(&c, db->rows[c.state.active ^ 1U], copy_incoming);

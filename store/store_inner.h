@@ -135,6 +135,7 @@ struct store_tables {
     MDB_dbi rows[2];
     MDB_dbi layers;
     MDB_dbi events;
+    MDB_dbi timeline;
 };
 
 /* One write transaction. */
@@ -147,6 +148,9 @@ struct store_txn {
     struct store_bundle events;
     struct store_bundle rows;
     struct store_changes changes; /* for a new layer */
+    /* In every format: */
+    struct store_bundle timeline;
+    struct store_changes timeline_changes; /* that it doesn't have yet */
     struct store_state state;
 };
 
@@ -155,6 +159,7 @@ enum store_read_type {
     STORE_READ_EVENTS,
     STORE_READ_ROWS,
     STORE_READ_INCOMING,
+    STORE_READ_TIMELINE,
 };
 
 /* A read, from the call until the store_next() after the one that returned it.
@@ -166,6 +171,7 @@ struct store_read {
     uint64_t after; /* batch that must be stored first */
     raft_index from;
     raft_index to;
+    struct timeline_range range;
     uint64_t bytes_max;
     uint8_t key[STORE_ROW_KEY_BYTES_MAX];
     size_t key_n;
@@ -242,6 +248,7 @@ struct store {
     uint64_t read_after; /* the batch that the latest read waits for */
     bool direct;         /* the open batch is */
     bool compact;        /* see struct store_checkpoint */
+    bool put_timeline;   /* since the start */
     uint8_t *boot_config;
     uint8_t *boot_erasures;
     struct store_walk boot_walk;
@@ -429,6 +436,23 @@ int store_merge_begin(struct store_txn *t);
 int store_merge_step(struct store_txn *t);
 /* Deletes up to keys_max keys of merged layers. */
 int store_layers_tidy(struct store_txn *t, uint32_t keys_max);
+
+/* --- store_timeline.c */
+#define STORE_EXTENT_BYTES 40
+/* Changes a record in t->timeline. An empty value deletes it. */
+int store_timeline_change(struct store_txn *t, struct bytes key,
+                          struct bytes value);
+/* Carries out t->timeline_changes, and writes the open bundle. */
+int store_timeline_flush(struct store_txn *t);
+/* Moves the cursor to a record. SET_RANGE starts at the key in out->index. */
+int store_timeline_get(struct store_cursor *cursor, MDB_cursor_op op,
+                       struct store_record *out);
+void store_extent_encode(const struct timeline_extent *e,
+                         uint8_t out[STORE_EXTENT_BYTES]);
+int store_extent_put(struct store_txn *t, struct bytes encoded);
+/* Gets zeros if none was ever stored. */
+int store_extent_get(struct store *s, MDB_txn *txn,
+                     struct timeline_extent *out);
 
 /* --- store_read.c: fills in the answer; the writer calls it between
  * transactions. */

@@ -52,23 +52,36 @@ int store_changes_add(struct store_changes *c,
     return 0;
 }
 
+void store_changes_sort(struct store_changes *c)
+{
+    if (c->n == 0) {
+        return;
+    }
+    size_t kept_n = 1;
+    qsort(c->all, c->n, sizeof *c->all, compare);
+    for (size_t i = 1; i < c->n; i++) {
+        if (store_key_compare(c->all[kept_n - 1].key, c->all[i].key) != 0) {
+            c->all[kept_n++] = c->all[i];
+        }
+    }
+    c->n = kept_n;
+}
+
 int store_changes_write(struct store_changes *c, struct store_bundle *b,
                         struct store_table table, uint64_t number)
 {
     uint8_t buffer[STORE_ROW_KEY_BYTES_MAX];
     int rc = 0;
     ASSERT(c->n > 0);
-    qsort(c->all, c->n, sizeof *c->all, compare);
+    store_changes_sort(c);
     for (size_t i = 0; rc == 0 && i < c->n; i++) {
         const struct store_change *change = &c->all[i];
         const uint8_t kind = (uint8_t)change->kind;
-        if (i == 0 || store_key_compare(change[-1].key, change->key) != 0) {
-            rc = store_bundle_put(
-                b, table,
-                &(struct store_put){key_in_layer(number, change->key, buffer),
-                                    {&kind, sizeof kind},
-                                    change->value});
-        }
+        rc = store_bundle_put(
+            b, table,
+            &(struct store_put){key_in_layer(number, change->key, buffer),
+                                {&kind, sizeof kind},
+                                change->value});
     }
     return rc != 0 ? rc : store_bundle_flush(b);
 }

@@ -50,6 +50,8 @@ struct store_changes {
 
 MUST_USE int store_changes_add(struct store_changes *c,
                                const struct store_change *change);
+/* Sorts the changes by key, and keeps only the newest one of each key. */
+void store_changes_sort(struct store_changes *c);
 /* Sorts the changes, and appends them as the layer with that number. */
 MUST_USE int store_changes_write(struct store_changes *c,
                                  struct store_bundle *b,

@@ -119,6 +119,9 @@ static int get(struct store_look *look, enum store_look_table table,
         record->index = record->entry.index;
         rc = store_log_get(&walk->cursor, op, &s->gather, &record->entry);
         break;
+    case STORE_LOOK_TIMELINE:
+        rc = store_timeline_get(&walk->cursor, op, record);
+        break;
     }
     return rc;
 }
@@ -126,10 +129,10 @@ static int get(struct store_look *look, enum store_look_table table,
 bool store_look_walk(struct store_look *look, enum store_look_table table,
                      store_look_visit *visit, void *arg)
 {
-    static const char *const names[] = {"rows", "history", "log"};
+    static const char *const names[] = {"rows", "history", "log", "timeline"};
     struct store *s = look->store;
-    const MDB_dbi dbs[] = {s->db.rows[s->state.active], s->db.events,
-                           s->db.log};
+    const MDB_dbi dbs[] = {s->db.rows[s->state.active], s->db.events, s->db.log,
+                           s->db.timeline};
     struct store_walk *walk = &s->boot_walk;
     const struct store_table in = store_table_of(s, walk->txn, dbs[table]);
     struct store_record record = {0};

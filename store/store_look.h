@@ -14,8 +14,8 @@
 
 struct store_look {
     struct store *store;
-    struct store_boot
-        boot; /* only the fields of key, log, checkpoint, events */
+    /* only the fields of key, log, checkpoint, events and timeline */
+    struct store_boot boot;
     uint64_t format;
     /* After a failure. Not `damaged`: the machine, a missing key or this
      * version is the obstacle. */
@@ -27,6 +27,7 @@ enum store_look_table {
     STORE_LOOK_ROWS,   /* of the checkpoint */
     STORE_LOOK_EVENTS, /* all that are kept */
     STORE_LOOK_LOG,    /* after the checkpoint */
+    STORE_LOOK_TIMELINE,
 };
 
 /* The record is valid during the call. False ends the walk. */

@@ -150,6 +150,40 @@ static int read_events(struct store *s, struct store_cursor *cursor,
     }
 }
 
+static int read_timeline(struct store *s, struct store_cursor *cursor,
+                         struct store_read *read)
+{
+    const struct timeline_range *range = &read->range;
+    struct store_record found = {.index =
+                                     timeline_range_seek(range, range->next)};
+    MDB_cursor_op op = MDB_SET_RANGE;
+    while (found.index != UINT64_MAX) {
+        const int rc = store_timeline_get(cursor, op, &found);
+        if (rc == MDB_NOTFOUND) {
+            break;
+        }
+        if (rc != 0) {
+            (void)snprintf(s->what, sizeof(s->what), "the timeline");
+            return rc;
+        }
+        const uint64_t wanted = timeline_range_seek(range, found.index);
+        op = wanted == found.index ? MDB_NEXT : MDB_SET_RANGE;
+        if (wanted != found.index) {
+            found.index = wanted;
+            continue;
+        }
+        const enum read_room room = make_space(read, found.value.n);
+        if (room != ROOM_YES) {
+            return room == ROOM_NO ? 0 : ENOMEM;
+        }
+        struct store_record *record = add(read);
+        record->index = found.index;
+        record->value = keep(read, found.value);
+    }
+    read->end = true;
+    return 0;
+}
+
 /* Reads the incoming checkpoint. Its configuration is copied, since it outlives
  * the transaction. */
 static int read_checkpoint(struct store *s, MDB_txn *txn,
@@ -288,6 +322,9 @@ int store_read_serve(struct store *s, MDB_txn *txn, struct store_read *read)
     case STORE_READ_EVENTS:
         return read_table(s, store_table_of(s, txn, s->db.events), read_events,
                           read);
+    case STORE_READ_TIMELINE:
+        return read_table(s, store_table_of(s, txn, s->db.timeline),
+                          read_timeline, read);
     case STORE_READ_ROWS:
         return read_rows(s, txn, read);
     case STORE_READ_INCOMING:

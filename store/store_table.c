@@ -23,8 +23,10 @@ int store_tables_open(struct store *s, MDB_txn *txn, bool fresh)
         (rc = mdb_dbi_open(txn, "events", flags, &s->db.events)) != 0) {
         return rc == MDB_NOTFOUND ? STORE_DAMAGED : rc;
     }
-    /* It stays empty before format 4, and older versions ignore it. */
-    return mdb_dbi_open(txn, "layers", MDB_CREATE, &s->db.layers);
+    /* These stay empty as long as an older version may open the database. */
+    rc = mdb_dbi_open(txn, "layers", MDB_CREATE, &s->db.layers);
+    return rc != 0 ? rc
+                   : mdb_dbi_open(txn, "timeline", MDB_CREATE, &s->db.timeline);
 }
 
 static enum store_letter letter_of(const struct store_tables *db, MDB_dbi table)
@@ -35,8 +37,8 @@ static enum store_letter letter_of(const struct store_tables *db, MDB_dbi table)
     if (table == db->log || table == db->events) {
         return table == db->log ? STORE_LETTER_LOG : STORE_LETTER_EVENTS;
     }
-    ASSERT(table == db->layers);
-    return STORE_LETTER_LAYERS;
+    ASSERT(table == db->layers || table == db->timeline);
+    return table == db->layers ? STORE_LETTER_LAYERS : STORE_LETTER_TIMELINE;
 }
 
 struct store_table store_table_of(const struct store *s, MDB_txn *txn,

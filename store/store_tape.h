@@ -34,7 +34,10 @@ enum store_op_type {
     STORE_OP_PROMISE,
     STORE_OP_REPLACE_EVENT,
     STORE_OP_ERASURES,
-    STORE_OP_PIN, /* always derived */
+    /* These are always derived. */
+    STORE_OP_PIN,
+    STORE_OP_TIMELINE,
+    STORE_OP_EXTENT,
 };
 
 /* Flags in `kind`, above an entry's. The journal has no derived operation. */

@@ -222,9 +222,11 @@ static void measure_tables(const struct store_txn *t)
     struct store *s = t->s;
     const uint64_t log_bytes = table_bytes(t, s->db.log);
     const uint64_t events_bytes = table_bytes(t, s->db.events);
+    const uint64_t timeline_bytes = table_bytes(t, s->db.timeline);
     (void)pthread_mutex_lock(s->lock);
     s->stats.log_bytes = log_bytes;
     s->stats.events_bytes = events_bytes;
+    s->stats.timeline_bytes = timeline_bytes;
     (void)pthread_mutex_unlock(s->lock);
 }
 

@@ -105,6 +105,7 @@ static int read_history(struct why_question *q)
     op.namespace_ = q->scope.namespace_name;
     op.group = q->scope.group;
     op.seen = q->head;
+    op.timeline = true;
     why_search_begin(&q->search, q->head);
     while (rc == CLI_DONE && why_search_next(&q->search, &range)) {
         op.from = range.from;
@@ -122,14 +123,16 @@ static bool is_same_day(uint64_t x_ms, uint64_t y_ms)
                   cli_time_local(y_ms, TIME_DAY).text) == 0;
 }
 
+static struct time_text time_near(uint64_t wall_ms, uint64_t asked_ms)
+{
+    return cli_time_local(wall_ms, is_same_day(wall_ms, asked_ms) ? TIME_CLOCK
+                                                                  : TIME_FULL);
+}
+
 static void print_edge(const char *word, uint64_t wall_ms, uint64_t asked_ms,
                        const char *why)
 {
-    (void)printf("    %s %s: %s\n", word,
-                 cli_time_local(wall_ms, is_same_day(wall_ms, asked_ms)
-                                             ? TIME_CLOCK
-                                             : TIME_FULL)
-                     .text,
+    (void)printf("    %s %s: %s\n", word, time_near(wall_ms, asked_ms).text,
                  why);
 }
 
@@ -147,7 +150,7 @@ static void print_term(const struct why_question *q,
     }
     if (term->to_ms != UINT64_MAX) {
         print_edge("until", term->to_ms, asked_ms,
-                   term->end != NULL ? sentence_why_ended(term->end)
+                   term->end != NULL ? sentence_why_ended(term->end).text
                                      : "at the latest; its end was erased");
     }
 }
@@ -155,6 +158,24 @@ static void print_term(const struct why_question *q,
 static struct why_range moment_of(const struct why_question *q)
 {
     return q->at.from != 0 ? q->at : (struct why_range){UINT64_MAX, UINT64_MAX};
+}
+
+static void print_outages(const struct why_question *q)
+{
+    for (size_t i = 0; i < q->search.facts.n; i++) {
+        const struct fact *f = &q->search.facts.all[i];
+        if (!story_is_outage_in(f, moment_of(q))) {
+            continue;
+        }
+        (void)printf(
+            f->restored ? "  The history from %s until the restore at %s is "
+                          "lost.\n  These were the leaders before:\n"
+                        : "  The cluster had an outage between %s and %s.\n"
+                          "  Leaders kept their terms in it, but stopped their "
+                          "work when their leases ran out:\n",
+            time_near(f->outage_from_ms, q->at.from).text,
+            time_near(f->wall_ms, q->at.from).text);
+    }
 }
 
 static void print_leaders(const struct why_question *q,
@@ -172,6 +193,7 @@ static void print_leaders(const struct why_question *q,
         }
         (void)printf("\n");
     }
+    print_outages(q);
     size_t n = 0;
     for (size_t level = 0; level < countof(order); level++) {
         for (size_t i = 0; i < story->spans_n; i++) {

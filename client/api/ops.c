@@ -182,10 +182,10 @@ enum baton_status baton_session_replace(struct baton *b,
     return ops_open(b, call, o, (struct ops_opening){.replace = true}, out);
 }
 
-enum baton_status
-baton_session_update(struct baton *b, const struct baton_call *call,
-                     uint64_t session,
-                     const struct baton_session_changes *changes)
+enum baton_status ops_update(struct baton *b, const struct baton_call *call,
+                             uint64_t session,
+                             const struct baton_session_changes *changes,
+                             const bool *failing)
 {
     struct capability_list list;
     if (!fill_capabilities(&list, changes->capabilities,
@@ -198,7 +198,17 @@ baton_session_update(struct baton *b, const struct baton_call *call,
     op.capabilities = list.pointers;
     op.set_observer = changes->set_observer;
     op.observer = changes->observer;
+    op.set_failing = failing != NULL;
+    op.failing = failing != NULL && *failing;
     return ops_command(b, call, &op.base, NULL);
+}
+
+enum baton_status
+baton_session_update(struct baton *b, const struct baton_call *call,
+                     uint64_t session,
+                     const struct baton_session_changes *changes)
+{
+    return ops_update(b, call, session, changes, NULL);
 }
 
 enum baton_status baton_session_features(struct baton *b,

@@ -153,6 +153,12 @@ struct ops_opening {
 enum baton_status ops_open(struct baton *b, const struct baton_call *call,
                            const struct baton_session_options *o,
                            struct ops_opening more, struct baton_reply *out);
+/* baton_session_update(), which also sets UpdateSession.failing unless
+ * `failing` is NULL. */
+enum baton_status ops_update(struct baton *b, const struct baton_call *call,
+                             uint64_t session,
+                             const struct baton_session_changes *changes,
+                             const bool *failing);
 /* baton_watch() for some groups of a namespace (watches.h), or with NULL for
  * all that `w` names. Its state has BATON_WATCH_ROLE, too. */
 struct watch_groups;

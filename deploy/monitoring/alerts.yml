@@ -287,7 +287,7 @@ groups:
 
       - alert: BatonErasurePending
         expr: |
-          baton_erasures_pending > 0
+          baton_erasures_pending > 0 unless increase(baton_erasure_passes_total[2m]) > 0
         for: 10m
         labels:
           severity: warning

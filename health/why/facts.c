@@ -126,6 +126,7 @@ static bool kind_of(const Pb__Event *e, enum fact_kind *out)
         {PB__EVENT_KIND__FORMER_STOPPED, FACT_FORMER_STOPPED},
         {PB__EVENT_KIND__HANDOFF_FAILED, FACT_HANDOFF_FAILED},
         {PB__EVENT_KIND__DEMOTED, FACT_DEMOTED},
+        {PB__EVENT_KIND__WORK_FAILED, FACT_WORK_FAILED},
         {PB__EVENT_KIND__GROUP_FORGOTTEN, FACT_FORGOTTEN},
         {PB__EVENT_KIND__NAMESPACE_FORGOTTEN, FACT_FORGOTTEN},
     };
@@ -194,6 +195,33 @@ void facts_add_event(struct facts *list, const Pb__Event *e)
     f->rtt_ms = kind == FACT_DEMOTED ? demoting_rtt_ms(e) : 0;
     set(&f->text, "%s", kind == FACT_DEMOTED ? e->text : e->via);
     set(&f->actor, "%s", e->actor);
+}
+
+bool facts_reduce(const Pb__Event *e, Pb__Event *out)
+{
+    enum fact_kind kind;
+    if (!kind_of(e, &kind)) {
+        return false;
+    }
+    *out = *e;
+    out->revision = out->time_ms = out->wall_ms = out->deadline_ms = 0;
+    out->lease = out->previous_lease = out->backup_lease = out->backup = 0;
+    out->attachment = out->state_bytes = out->weight = 0;
+    out->score = 0;
+    out->n_capabilities = kind == FACT_DEMOTED ? e->n_capabilities : 0;
+    out->n_features = 0;
+    out->vacated.len = 0;
+    out->device_key = no_text;
+    return true;
+}
+
+void facts_add_outage(struct facts *list, const Pb__Outage *outage)
+{
+    struct fact *f = add(list, FACT_OUTAGE);
+    f->revision = outage->revision;
+    f->wall_ms = outage->to_ms;
+    f->outage_from_ms = min_u64(outage->from_ms, outage->to_ms);
+    f->restored = outage->restored;
 }
 
 /* --- the present ---------------------------------------------------------- */
@@ -291,7 +319,7 @@ void facts_keep_ends(struct facts *list, uint64_t revision)
         const uint64_t began =
             f->kind == FACT_CLOSED ? f->session : f->previous_epoch;
         if (f->revision == 0 || f->kind == FACT_FORGOTTEN ||
-            (began != 0 && began < revision)) {
+            f->kind == FACT_OUTAGE || (began != 0 && began < revision)) {
             list->all[kept_n++] = *f;
         } else {
             drop(f);

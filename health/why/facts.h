@@ -19,7 +19,9 @@ enum fact_kind {
     FACT_FORMER_STOPPED,
     FACT_HANDOFF_FAILED,
     FACT_DEMOTED,
+    FACT_WORK_FAILED,
     FACT_FORGOTTEN,
+    FACT_OUTAGE, /* of the whole cluster; it ended at `wall_ms` */
     /* These are from the present, and have the revision 0. */
     FACT_IS_OPEN,
     FACT_LEADS,
@@ -40,6 +42,7 @@ struct fact {
     uint64_t serial; /* orders the facts of one revision */
     uint64_t revision;
     uint64_t wall_ms;
+    uint64_t outage_from_ms;
     uint64_t session;
     uint64_t epoch;
     /* Both are 0 unless the fact ends that term. */
@@ -56,6 +59,8 @@ struct fact {
     Pb__Transport transport;
     bool observer;
     bool waits;
+    bool restored;       /* as in Outage */
+    bool follows_outage; /* which may have caused this end */
     /* A device's role: its browser elects, and only announces the holder. */
     bool announced;
     /* The texts are printable, and never NULL. */
@@ -74,15 +79,20 @@ struct facts {
     const char *role;
 };
 
+/* Copies the fields that a story or an erasure needs, except the revision and
+ * the times. False: no story tells such an event. */
+MUST_USE bool facts_reduce(const Pb__Event *e, Pb__Event *out);
+
 /* These three skip whatever a story doesn't tell, such as writes. */
 void facts_add_event(struct facts *list, const Pb__Event *e);
 void facts_add_sessions(struct facts *list, const Pb__SessionsResult *page);
 void facts_add_runs(struct facts *list, const Pb__JobsResult *jobs);
+void facts_add_outage(struct facts *list, const Pb__Outage *outage);
 
 /* Keeps the first n. */
 void facts_truncate(struct facts *list, size_t n);
-/* Keeps the present, and the ends of the sessions and terms that began before
- * `revision`. */
+/* Keeps the present, the outages, and the ends of the sessions and terms that
+ * began before `revision`. */
 void facts_keep_ends(struct facts *list, uint64_t revision);
 void facts_sort(struct facts *list);
 /* Returns the place of a sorted list's first fact from `revision` on. */

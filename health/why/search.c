@@ -114,6 +114,11 @@ void why_search_take(struct why_search *s, const Pb__EventsResult *page)
             }
         }
     }
+    for (size_t i = 0; s->extent == WHY_SEARCHING && i < page->n_outages; i++) {
+        if (page->outages[i]->from_ms <= s->until_ms) {
+            facts_add_outage(&s->facts, page->outages[i]);
+        }
+    }
     s->horizon = max_u64(s->horizon, page->horizon);
     if (s->extent != WHY_SEARCHING) {
         plan_lookup(s, s->lookup);

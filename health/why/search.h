@@ -4,8 +4,8 @@
  *      |---------x------x------[=====|=====|=====|=====|===|==|=|
  *            look-ups          <---- chunks, the newest first ----
  *
- * The history has no index by group or time, so the search goes back from the
- * present, and its cost grows with the age of the question. Any session or term
+ * Neither the history nor the timeline has an index by time, so the search goes
+ * back from the present in growing steps. Any session or term
  * of that time has either ended since, or is in the present. Its id or epoch is
  * the revision at which it began, so one look-up finds an older beginning. The
  * story thus knows a holder even if its grant is compacted.

@@ -4,6 +4,8 @@
 #include <stdio.h>
 #include <string.h>
 
+#include "util/text/span.h"
+
 #define UNRECORDED "an older release recorded no reason"
 
 __attribute__((format(printf, 2, 3))) static void say(struct why_sentence *s,
@@ -61,7 +63,7 @@ struct why_sentence sentence_why_won(const struct fact *grant)
     return s;
 }
 
-const char *sentence_why_ended(const struct fact *end)
+static const char *why_ended(const struct fact *end)
 {
     /* A role has a session of its own, which a tab also closes to withdraw. */
     if (end->level == FACT_OF_ROLE && end->end_reason == END_REASON(CLOSED)) {
@@ -79,6 +81,36 @@ const char *sentence_why_ended(const struct fact *end)
         return "its lease had ended";
     }
     return UNRECORDED;
+}
+
+struct why_sentence sentence_why_ended(const struct fact *end)
+{
+    struct why_sentence s = {""};
+    say(&s, "%s%s", why_ended(end),
+        end->follows_outage ? ", perhaps because of the cluster's outage" : "");
+    return s;
+}
+
+struct why_sentence sentence_of_outage(const struct fact *f)
+{
+    struct why_sentence s = {""};
+    say(&s, "%s",
+        f->restored ? "The history ends here, because the cluster was later "
+                      "restored to "
+                      "this state. What happened until the restore is unknown."
+                    : "The cluster was last known to work. In the outage that "
+                      "followed, leaders stopped their work when their leases "
+                      "ran out.");
+    return s;
+}
+
+static void say_resumed(struct why_sentence *s, const struct fact *f)
+{
+    const struct span_text length = span_text(f->wall_ms - f->outage_from_ms);
+    say(s,
+        f->restored ? "The cluster was restored to its state of %s earlier."
+                    : "The cluster worked again after an outage of up to %s.",
+        length.text);
 }
 
 static void say_origin(struct why_sentence *s, const struct fact *f)
@@ -140,13 +172,13 @@ struct why_sentence sentence_of_fact(const struct fact *f, const char *who)
         say_origin(&s, f);
         break;
     case FACT_DETACHED:
-        say(&s, " was cut off: %s.", sentence_why_ended(f));
+        say(&s, " was cut off: %s.", sentence_why_ended(f).text);
         break;
     case FACT_CLOSED:
         say(&s, " %s: %s.",
             f->cause == PB__CAUSE__CAUSE_GRACE ? "didn't return in time"
                                                : "left",
-            sentence_why_ended(f));
+            sentence_why_ended(f).text);
         if (f->states_lost != 0) {
             say(&s, " The cluster couldn't keep the state of %u partition%s.",
                 f->states_lost, f->states_lost == 1 ? "" : "s");
@@ -172,8 +204,15 @@ struct why_sentence sentence_of_fact(const struct fact *f, const char *who)
         }
         say(&s, ".");
         break;
+    case FACT_WORK_FAILED:
+        say(&s, " reported that its work%s%s keeps failing, and paused it.",
+            f->baton[0] != '\0' ? " for " : "", f->baton);
+        break;
     case FACT_FORGOTTEN:
         say(&s, "Everything before this was erased (baton forget).");
+        break;
+    case FACT_OUTAGE:
+        say_resumed(&s, f);
         break;
     case FACT_RUN:
         say(&s, "%s", f->text);
@@ -197,7 +236,7 @@ struct why_sentence sentence_of_loss(const struct fact *f, const char *who,
     struct why_sentence s = {""};
     say(&s, "%s%s stopped leading %s", follows ? "So " : "", who, f->baton);
     if (!follows) {
-        say(&s, ": %s", sentence_why_ended(f));
+        say(&s, ": %s", sentence_why_ended(f).text);
     }
     if (f->cause == PB__CAUSE__CAUSE_LAPSED) {
         say(&s, ", and it didn't yield in time");

@@ -16,8 +16,11 @@ struct why_sentence sentence_of_fact(const struct fact *f, const char *who);
 struct why_sentence sentence_of_loss(const struct fact *f, const char *who,
                                      bool follows);
 
+/* Tells the beginning of a FACT_OUTAGE, and sentence_of_fact() its end. */
+struct why_sentence sentence_of_outage(const struct fact *f);
+
 /* Clauses: "it was the only candidate", "its token was revoked". */
 struct why_sentence sentence_why_won(const struct fact *grant);
-const char *sentence_why_ended(const struct fact *end);
+struct why_sentence sentence_why_ended(const struct fact *end);
 
 #endif

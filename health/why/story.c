@@ -9,6 +9,8 @@
 
 /* A goodbye follows its attach after one round trip and one commit. */
 #define GOODBYE_MS 2000
+/* A session that an outage has cost its lease ends within this time. */
+#define AFTER_OUTAGE_MS 60000
 
 /* The state while a story is made. */
 struct narrator {
@@ -342,6 +344,29 @@ static void keep_relevant_spans(const struct narrator *n)
     s->spans_n = kept_n;
 }
 
+/* Outages alone make no story: the name may be misspelled. */
+static void tell_outages(const struct narrator *n)
+{
+    for (size_t i = 0; n->story->spans_n > 0 && i < n->facts->n; i++) {
+        const struct fact *f = &n->facts->all[i];
+        if (f->kind == FACT_OUTAGE) {
+            struct story_line line = {
+                .wall_ms = f->outage_from_ms, .fact = f, .who = ""};
+            add_line(n, line, sentence_of_outage(f).text);
+            line.wall_ms = f->wall_ms;
+            add_line(n, line, sentence_of_fact(f, "").text);
+        }
+    }
+}
+
+static int rank_of(const struct story_line *line)
+{
+    if (line->fact->kind != FACT_OUTAGE) {
+        return 0;
+    }
+    return line->wall_ms == line->fact->wall_ms ? -1 : 1;
+}
+
 static int compare_lines(const void *left, const void *right)
 {
     const struct story_line *x = left;
@@ -349,7 +374,9 @@ static int compare_lines(const void *left, const void *right)
     if (x->wall_ms != y->wall_ms) {
         return x->wall_ms < y->wall_ms ? -1 : 1;
     }
-    return (x->place > y->place) - (x->place < y->place);
+    /* An outage begins after all else of its time, and ends before. */
+    const int order = rank_of(x) - rank_of(y);
+    return order != 0 ? order : (x->place > y->place) - (x->place < y->place);
 }
 
 /* A tab that contends only for named roles observes the built-in ones. The
@@ -365,11 +392,29 @@ static void hide_observers_beside_roles(struct facts *facts)
     }
 }
 
+/* The cluster sees only that a session has stopped answering. */
+static void blame_outages(struct facts *facts)
+{
+    uint64_t until_ms = 0;
+    for (size_t i = 0; i < facts->n; i++) {
+        struct fact *f = &facts->all[i];
+        if (f->kind == FACT_OUTAGE && !f->restored) {
+            until_ms = f->wall_ms + AFTER_OUTAGE_MS;
+        }
+        f->follows_outage = f->wall_ms < until_ms &&
+                            (f->end_reason == END_REASON(SILENT) ||
+                             f->end_reason == END_REASON(DISCONNECTED) ||
+                             f->end_reason == END_REASON(RELAY_LOST) ||
+                             f->end_reason == END_REASON(LEASE_EXPIRED));
+    }
+}
+
 void story_init(struct story *story, struct why_search *search)
 {
     ASSERT(search->extent != WHY_SEARCHING);
     facts_sort(&search->facts);
     hide_observers_beside_roles(&search->facts);
+    blame_outages(&search->facts);
     /* A fact can end one term and begin another. */
     const size_t most = 2 * search->facts.n + 1;
     *story = (struct story){
@@ -383,6 +428,7 @@ void story_init(struct story *story, struct why_search *search)
     struct narrator n = {.story = story, .facts = &search->facts};
     take_facts(&n);
     keep_relevant_spans(&n);
+    tell_outages(&n);
     qsort(story->lines, story->lines_n, sizeof *story->lines, compare_lines);
     map_fini(&n.names);
     map_fini(&n.sessions);

@@ -48,6 +48,12 @@ static inline bool story_span_overlaps(const struct story_span *span,
            (span->begin == NULL || span->begin->wall_ms <= ms.to);
 }
 
+static inline bool story_is_outage_in(const struct fact *f, struct why_range ms)
+{
+    return f->kind == FACT_OUTAGE && f->wall_ms >= ms.from &&
+           f->outage_from_ms <= ms.to;
+}
+
 /* --- story_json.c --------------------------------------------------------- */
 /* An upper bound for story_json(). */
 size_t story_json_bytes(const struct story *story);

@@ -72,7 +72,11 @@ size_t story_json_bytes(const struct story *story)
         texts_n += strlen(span->who) + strlen(span->about->baton) +
                    (span->begin != NULL ? strlen(span->begin->text) : 0);
     }
-    return 2 * texts_n + OBJECT_BYTES * (story->lines_n + story->spans_n + 1);
+    size_t objects_n = story->lines_n + story->spans_n + 1;
+    for (size_t i = 0; i < story->search->facts.n; i++) {
+        objects_n += story->search->facts.all[i].kind == FACT_OUTAGE;
+    }
+    return 2 * texts_n + OBJECT_BYTES * objects_n;
 }
 
 void story_json_terms(struct json_writer *w, const struct story *story,
@@ -83,6 +87,23 @@ void story_json_terms(struct json_writer *w, const struct story *story,
         if (story->spans[i].epoch != 0 &&
             story_span_overlaps(&story->spans[i], ms)) {
             put_span(w, &story->spans[i]);
+        }
+    }
+    json_array_end(w);
+}
+
+static void put_outages(struct json_writer *w, const struct story *story)
+{
+    const struct why_range ms = {story->from_ms, story->search->until_ms};
+    json_array_begin(w);
+    for (size_t i = 0; i < story->search->facts.n; i++) {
+        const struct fact *f = &story->search->facts.all[i];
+        if (story_is_outage_in(f, ms)) {
+            json_object_begin(w);
+            json_put_number(w, "from_ms", f->outage_from_ms);
+            json_put_number(w, "to_ms", f->wall_ms);
+            json_put_flag(w, "restored", f->restored);
+            json_object_end(w);
         }
     }
     json_array_end(w);
@@ -107,6 +128,8 @@ void story_json(struct json_writer *w, const struct story *story)
     json_array_end(w);
     json_key(w, "terms");
     story_json_terms(w, story, (struct why_range){0, UINT64_MAX});
+    json_key(w, "outages");
+    put_outages(w, story);
     json_key(w, "changes");
     json_array_begin(w);
     for (size_t i = 0; i < story->lines_n; i++) {

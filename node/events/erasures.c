@@ -14,8 +14,7 @@
 
 /* --- names ---------------------------------------------------------------- */
 
-/* Names that look the same have the same hash and digest. */
-static uint64_t hash_of(const char *namespace_name, const char *group)
+uint64_t erasures_hash(const char *namespace_name, const char *group)
 {
     uint8_t buffers[2][NAME_BYTES_MAX + 1];
     const struct bytes first =
@@ -25,6 +24,7 @@ static uint64_t hash_of(const char *namespace_name, const char *group)
                                 XXH3_64bits(first.data, first.n));
 }
 
+/* Names that look the same have the same digest, too. */
 static struct short_digest digest_of(const char *namespace_name,
                                      const char *group)
 {
@@ -57,12 +57,12 @@ bool erasures_is_record_of(const Pb__Event *event, const char *namespace_name,
 }
 
 /* Returns how many keys the record has, in their order. */
-static uint32_t keys_of(const Pb__Event *record, struct erasure out[2])
+static uint32_t keys_of(const Pb__Event *record, uint64_t revision,
+                        struct erasure out[2])
 {
     const char *name = record->namespace_;
     const struct short_digest own = digest_of(name, record->group);
-    const uint64_t hash = hash_of(name, record->group);
-    const uint64_t revision = record->revision;
+    const uint64_t hash = erasures_hash(name, record->group);
     ASSERT(revision <= INT64_MAX);
     const bool parent_first = record->parent != 0 && record->parent < hash;
     out[parent_first] = (struct erasure){
@@ -124,14 +124,33 @@ static void add_key(struct erasures *list, const struct erasure *erasure)
     list->groups_n += !erasure->of_parent;
 }
 
+struct bytes erasures_encode(const Pb__Event *record, uint64_t revision,
+                             struct erasure buffer[2])
+{
+    return (struct bytes){(const uint8_t *)buffer,
+                          keys_of(record, revision, buffer) * sizeof *buffer};
+}
+
+void erasures_add_encoded(struct erasures *list, struct bytes encoded)
+{
+    struct erasure keys[2];
+    const size_t n = encoded.n / sizeof *keys;
+    ASSERT(!erasures_is_full(list));
+    if (n == 0 || n > countof(keys)) {
+        return;
+    }
+    memcpy(keys, encoded.data, n * sizeof *keys);
+    add_key(list, &keys[0]);
+    /* The list has space for one of each kind. */
+    if (n == 2 && keys[0].of_parent != keys[1].of_parent) {
+        add_key(list, &keys[1]);
+    }
+}
+
 void erasures_add(struct erasures *list, const Pb__Event *event)
 {
     struct erasure keys[2];
-    const uint32_t n = keys_of(event, keys);
-    ASSERT(!erasures_is_full(list));
-    for (uint32_t i = 0; i < n; i++) {
-        add_key(list, &keys[i]);
-    }
+    erasures_add_encoded(list, erasures_encode(event, event->revision, keys));
 }
 
 static void count_groups(struct erasures *list)
@@ -296,7 +315,7 @@ static bool has_twin(struct span list, const Pb__Event *event,
 static bool has_names(struct span list, const Pb__Event *event,
                       const char *group)
 {
-    const uint64_t key = hash_of(event->namespace_, group);
+    const uint64_t key = erasures_hash(event->namespace_, group);
     const struct erasure *e = NULL;
     while ((e = next_of(list, key, e)) != NULL) {
         const struct short_digest own = digest_of(event->namespace_, group);
@@ -371,7 +390,8 @@ static bool is_listed(struct span list, const Pb__Event *event)
 bool erasures_covers(const Pb__Event *record, const Pb__Event *event)
 {
     struct erasure keys[2];
-    return is_listed((struct span){keys, keys_of(record, keys), 0}, event);
+    return is_listed(
+        (struct span){keys, keys_of(record, record->revision, keys), 0}, event);
 }
 
 bool erasures_apply(const struct erasures *list, Pb__EventBatch *batch)

@@ -38,6 +38,9 @@ struct erasures {
     struct erasure all[2 * ERASURES_MAX];
 };
 
+/* A hash of the names that is the same for all their spellings. */
+uint64_t erasures_hash(const char *namespace_name, const char *group);
+
 /* True for an event that erases earlier ones: a record. */
 bool erasures_is_record(const Pb__Event *event);
 /* True if the record erases that earlier event. */
@@ -47,6 +50,12 @@ bool erasures_is_full(const struct erasures *list);
 /* Adds the group of a record, or raises its revision. The list isn't
  * full. */
 void erasures_add(struct erasures *list, const Pb__Event *event);
+/* Writes what a record erases, for a node that will see it without its names.
+ */
+struct bytes erasures_encode(const Pb__Event *record, uint64_t revision,
+                             struct erasure buffer[2]);
+/* Like erasures_add(), for such bytes. It ignores malformed ones. */
+void erasures_add_encoded(struct erasures *list, struct bytes encoded);
 /* Removes those up to this revision. */
 void erasures_remove(struct erasures *list, uint64_t revision);
 /* Returns the lowest revision; UINT64_MAX: the list is empty. */

@@ -105,6 +105,7 @@ void node_why_request(struct node *n, const struct read *read,
     *w = (struct why_read){
         .next = {.used = true,
                  .for_why = true,
+                 .wish = HISTORY_STORY,
                  .conn = read->conn,
                  .id = ++n->why.serial,
                  .deadline_ms = read->deadline_ms,
@@ -133,7 +134,8 @@ void node_why_page(struct node *n, const struct history_read *h,
         if (status == BATON_OK) {
             why_search_take(&w->search, page);
         } else if (status == BATON_COMPACTED) {
-            why_search_compacted(&w->search, node_events_from(n));
+            why_search_compacted(&w->search,
+                                 node_history_from(n, HISTORY_STORY));
         } else {
             finish(n, &n->why.all[i]);
             return;

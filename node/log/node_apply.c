@@ -140,6 +140,7 @@ static void publish(struct node *n, const Pb__Command *command,
     history_put(n->history, n->applied, encoded, watches_lag(n->watches));
     holders_put(n->holders, n->applied, n->result.events, n->result.events_n);
     node_events_put(n, encoded);
+    node_timeline_put(n, command, batch);
     recent_events_put(n, batch, kinds);
     node_symptoms_events(n, batch);
     struct watch_env env = node_watch_env(n);
@@ -166,6 +167,7 @@ static void apply_command(struct node *n, const struct store_entry *entry,
     if (command != NULL && command->op_case == PB__COMMAND__OP_NODE_SEEN) {
         node_peer_seen(n, command->node_seen);
     }
+    node_outage_entry(n, entry->term);
     registry_apply(n->registry, &e, &n->result);
     n->applied = entry->index;
     n->counters.entries_applied++;
@@ -428,5 +430,8 @@ bool node_load_rows(struct node *n, const struct census *census)
     watches_reset(n->watches);
     recent_events_reset(n);
     node_symptoms_forget_names(n);
+    if (good) {
+        node_timeline_loaded(n);
+    }
     return good;
 }

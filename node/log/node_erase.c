@@ -10,9 +10,15 @@
 #define REST_TIMES  4u
 #define REST_MAX_MS 60000u
 
-void node_erase_init(struct node *n, struct bytes note)
+void node_erase_init(struct node *n, const struct store_boot *found)
 {
-    n->erasing.checked = erasures_load(&n->erasing.list, note);
+    n->erasing.checked = erasures_load(&n->erasing.list, found->erasures);
+    n->erasing.finished = found->checkpoint.index;
+}
+
+raft_index node_erase_finished(const struct node *n)
+{
+    return n->erasing.finished;
 }
 
 const struct erasures *node_erasures(const struct node *n)
@@ -51,14 +57,17 @@ void node_erase_proposed(struct node *n, raft_index index)
 }
 
 /* A node that is far behind the others drops its oldest history instead, as it
- * would for a snapshot. Clients then read that from another node. */
+ * would for a snapshot. Clients then read that from another node, and the node
+ * copies its timeline again. */
 static void make_space(struct node *n)
 {
     const raft_index oldest =
         min_u64(erasures_oldest(&n->erasing.list), n->applied);
     node_events_trim(n, oldest + 1);
     history_trim(n->history, oldest + 1);
+    node_timeline_drop(n, oldest);
     erasures_remove(&n->erasing.list, oldest);
+    n->erasing.finished = max_u64(n->erasing.finished, oldest);
 }
 
 void node_erase_group(struct node *n, const Pb__Event *event)
@@ -81,6 +90,27 @@ static void put_note(struct node *n)
     store_put_erasures(n->store, erasures_note(&n->erasing.list,
                                                n->erasing.checked, n->frame));
     node_batch_urgent(n);
+}
+
+bool node_erase_missed(struct node *n, struct bytes encoded)
+{
+    struct erasing *e = &n->erasing;
+    if (!node_erase_has_space(n) || erasures_is_full(&e->list)) {
+        return false;
+    }
+    erasures_add_encoded(&e->list, encoded);
+    e->missed = true;
+    e->repeats = e->in_timeline;
+    return true;
+}
+
+void node_erase_save_missed(struct node *n)
+{
+    if (n->erasing.missed) {
+        n->erasing.missed = false;
+        n->erasing.checked = true;
+        put_note(n);
+    }
 }
 
 void node_erase_save(struct node *n)
@@ -127,7 +157,14 @@ void node_erase_step(struct node *n)
     }
     e->from = max_u64(e->from, node_events_from(n));
     e->reading = true;
-    store_read_events(n->store, TAG(TAG_ERASE, 0), e->from, e->to, STEP_BYTES);
+    if (e->in_timeline) {
+        const struct timeline_range rest = {
+            .next = e->key, .last_partition = TIMELINE_MARKS - 1, .to = e->to};
+        store_read_timeline(n->store, TAG(TAG_ERASE, 0), &rest, STEP_BYTES);
+    } else {
+        store_read_events(n->store, TAG(TAG_ERASE, 0), e->from, e->to,
+                          STEP_BYTES);
+    }
 }
 
 /* Returns true if the stored batch had names to erase. */
@@ -150,6 +187,23 @@ static bool erase_batch(struct node *n, const struct store_record *record)
     return changed;
 }
 
+/* The same for a record of the timeline. */
+static bool erase_record(struct node *n, const struct store_record *stored)
+{
+    arena_reset(&n->answer);
+    Pb__TimelineRecord *record = timeline_decode(stored->value, &n->answer);
+    ASSERT(record != NULL);
+    /* The record may have been trimmed since it was read. */
+    if (timeline_revision(stored->index) < node_timeline_extent(n)->from ||
+        !timeline_erase(&n->erasing.list, stored->index, record)) {
+        return false;
+    }
+    const struct timeline_writer w = node_timeline_writer(n, NULL);
+    (void)timeline_put(&w, stored->index, record);
+    node_batch_changed(n);
+    return true;
+}
+
 static void end_pass(struct node *n)
 {
     struct erasing *e = &n->erasing;
@@ -162,6 +216,9 @@ static void end_pass(struct node *n)
     node_log(n, 2, "history_erased groups=%u revision=%llu ms=%llu",
              before_n - e->list.groups_n, (unsigned long long)e->to,
              (unsigned long long)took_ms);
+    n->counters.erasure_passes++;
+    e->finished = max_u64(e->finished, e->to);
+    e->in_timeline = false;
     e->to = 0;
     e->rest_ms = n->now_ms + min_u64(REST_TIMES * took_ms, REST_MAX_MS);
 }
@@ -174,12 +231,25 @@ void node_erase_read(struct node *n, const struct store_event *event)
     e->reading = false;
     e->step_ms = n->now_ms + STEP_MS;
     for (uint32_t i = 0; i < event->records_n; i++) {
-        changed = erase_batch(n, &event->records[i]) || changed;
-        turn_charge(n, WORK_BYTE, event->records[i].value.n);
-        e->from = event->records[i].index + 1;
+        const struct store_record *record = &event->records[i];
+        if (e->in_timeline) {
+            changed = erase_record(n, record) || changed;
+            e->key = record->index + 1;
+        } else {
+            changed = erase_batch(n, record) || changed;
+            e->from = record->index + 1;
+        }
+        turn_charge(n, WORK_BYTE, record->value.n);
     }
-    /* One more read moves the last changes from the journal to the table. */
-    if (event->end && !changed) {
+    /* One more read moves the last changes to the tables. */
+    if (!event->end || changed) {
+        return;
+    }
+    if (e->in_timeline ? e->repeats : node_timeline_extent(n)->from != 0) {
+        e->in_timeline = true;
+        e->repeats = false;
+        e->key = 0;
+    } else {
         end_pass(n);
     }
 }

@@ -157,6 +157,7 @@ void node_install_chunk(struct node *n, raft_id from,
     }
     take_rows(n, chunk);
     if (n->install.receiving && chunk->last) {
+        node_timeline_skip(n, n->install.checkpoint.pos.index);
         store_incoming_install(n->store, &n->install.checkpoint);
         n->install.last = true;
         raft_snapshot_installing(n->raft);

@@ -651,6 +651,8 @@ void node_peer_frame(struct node *n, raft_id from, struct bytes body)
                                             : "unknown protocol version");
     } else if (frame->type == PEER_STATUS) {
         peer_status_heard(n, from, frame->status);
+    } else if (frame->type == PEER_TIMELINE) {
+        timeline_copy_heard(n, from, frame->timeline);
     } else {
         receive_frame(n, from, frame);
     }

@@ -23,10 +23,15 @@ static bool is_failure(Pb__EndReason reason)
 }
 
 /* A role also has a group of its own, whose events have a parent. */
+static bool is_of_slot(const Pb__Event *e)
+{
+    return e->contender == NULL && e->parent != 0;
+}
+
 static bool is_about_baton(const Pb__Event *e)
 {
     return e->contender != NULL ? e->kind == PB__EVENT_KIND__ROLE_CHANGED
-                                : e->group_scope && e->parent == 0 &&
+                                : e->group_scope && !is_of_slot(e) &&
                                       (e->kind == PB__EVENT_KIND__GRANTED ||
                                        e->kind == PB__EVENT_KIND__VACATED);
 }
@@ -54,13 +59,15 @@ static struct flapping_baton *place_of(struct flapping *f, uint64_t baton)
 
 void flapping_put(struct flapping *f, const Pb__Event *e)
 {
-    if (e->end_reason == END_REASON(NONE) || !is_failure(e->end_reason) ||
-        !is_about_baton(e)) {
+    const bool is_report =
+        e->kind == PB__EVENT_KIND__WORK_FAILED && !is_of_slot(e);
+    if (!is_report && (e->end_reason == END_REASON(NONE) ||
+                       !is_failure(e->end_reason) || !is_about_baton(e))) {
         return;
     }
     const char *role = e->contender != NULL ? e->contender->pool : "";
-    const uint64_t baton =
-        order_name(order_name(order_name(0, e->namespace_), e->group), role);
+    const uint64_t baton = order_name(
+        order_name(order_name(is_report, e->namespace_), e->group), role);
     struct flapping_count *c = &f->counts[baton % countof(f->counts)];
     if (is_over(c, e->wall_ms)) {
         *c = (struct flapping_count){.baton = baton, .first_ms = e->wall_ms};

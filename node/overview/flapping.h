@@ -1,5 +1,5 @@
 /* flapping.h - finds the leaders and named roles whose terms keep ending in a
- * failure.
+ * failure, or whose leader keeps reporting that its work fails.
  *
  * A small table counts such ends by a hash of the baton's names. Only the few
  * batons that reach the limit keep their names, and any erasure drops those.
@@ -26,7 +26,7 @@ struct flapping_count {
 
 struct flapping_baton {
     struct flapping_count count; /* all 0: the place is free */
-    Pb__EndReason end_reason;
+    Pb__EndReason end_reason;    /* END_NONE: it counts reports */
     char namespace_name[NAME_BYTES_MAX + 1];
     char group[NAME_BYTES_MAX + 1];
     char role[NAME_BYTES_MAX + 1]; /* empty: the group's leader */
@@ -37,7 +37,7 @@ struct flapping {
     struct flapping_baton named[FLAPPING_NAMED_MAX];
 };
 
-/* Takes any event, and ignores all but the failed ends of terms. */
+/* Takes any event, and ignores all but those ends and reports. */
 void flapping_put(struct flapping *f, const Pb__Event *e);
 void flapping_forget_names(struct flapping *f);
 /* Fills `out->flapping`, which points into `f` and the arena. */

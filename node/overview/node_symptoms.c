@@ -39,7 +39,11 @@ void node_symptoms_tick(struct node *n)
     struct transport_stats net;
     transport_stats(n->transport, &net);
     count_slow(n, &t);
-    s->erasures_n += node_erasures(n)->groups_n;
+    /* A steady trickle of forgotten groups is fine while passes finish. */
+    if (s->erasure_passes_n == n->counters.erasure_passes) {
+        s->erasures_n += node_erasures(n)->groups_n;
+    }
+    s->erasure_passes_n = n->counters.erasure_passes;
     t.bad[SYMPTOM(ERASURE_PENDING)] = s->erasures_n;
     t.bad[SYMPTOM(COMMANDS_TIME_OUT)] = (uint32_t)n->counters.unknown;
     t.bad[SYMPTOM(STALLS)] = (uint32_t)n->counters.stalls;
@@ -129,6 +133,7 @@ void node_symptoms_fill(struct node *n, bool names, struct arena *a,
     ASSERT(list != NULL);
     out->n_symptoms = symptoms_list(&n->symptoms.counters, list);
     out->symptoms = list->pointers;
+    out->timeline_gap_ms = node_timeline_gap_ms(n);
     fill_restarting(n, a, out);
     fill_overdue(n, names, a, out);
     if (names) {

@@ -24,7 +24,8 @@ struct peer_starts {
 
 struct node_symptoms {
     struct symptoms counters;
-    uint32_t erasures_n; /* the sum of the pending ones of all samples */
+    uint32_t erasures_n;       /* the sum of the pending ones of all samples */
+    uint64_t erasure_passes_n; /* at the last sample */
     struct peer_starts starts[2 * RAFT_NODES_MAX];
     struct flapping flapping;
 };

@@ -77,10 +77,7 @@ void node_save_request(struct node *n, uint64_t conn,
                                   .received_ms = n->now_ms};
         node_read_request(n, &read, NULL);
     } else if (get->events != NULL) {
-        Pb__ClientRequest as_events = *request;
-        as_events.op_case = PB__CLIENT_REQUEST__OP_GET_EVENTS;
-        as_events.get_events = get->events;
-        node_history_request(n, conn, &as_events);
+        node_history_request(n, conn, request);
     } else {
         const struct refusal result = read_page(n, conn, request);
         if (result.status != BATON_OK) {

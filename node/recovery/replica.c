@@ -6,12 +6,11 @@
 #include "node/clients/node_actions.h"
 #include "node/events/events.h"
 #include "node/memory/reserve.h"
-#include "proto/frame.h"
+#include "node/recovery/replica_timeline.h"
 #include "store/snapshot/snapshot_file.h"
 
-#define ARENA_BYTES   ((size_t)32 << 20)
-#define ENCODED_BYTES ((size_t)FRAME_PEER_BYTES_MAX)
-#define MORE_MEMORY   "allow more (ulimit -v and -d, vm.overcommit_memory)"
+#define ARENA_BYTES ((size_t)32 << 20)
+#define MORE_MEMORY "allow more (ulimit -v and -d, vm.overcommit_memory)"
 #define NEWER                                                                  \
     "is of a newer kind than this program knows: use the version of batond "   \
     "that the cluster ran"
@@ -87,7 +86,8 @@ static bool take_batch(struct replica *r, Pb__EventBatch *batch)
     r->events_n += batch->n_events;
     if (r->seed != NULL) {
         (void)erasures_apply(&r->erasures, batch);
-        const size_t n = codec_encode(&batch->base, r->encoded, ENCODED_BYTES);
+        const size_t n =
+            codec_encode(&batch->base, r->encoded, REPLICA_ENCODED_BYTES);
         ASSERT(n > 0);
         seed_events(r->seed, batch->revision, (struct bytes){r->encoded, n});
     }
@@ -100,6 +100,7 @@ static void note_forgotten(struct replica *r, const Pb__Event *event)
     if (erasures_is_full(&r->erasures)) {
         const raft_index oldest = erasures_oldest(&r->erasures);
         r->events_from = max_u64(r->events_from, oldest + 1);
+        replica_timeline_trim(r, oldest + 1);
         erasures_remove(&r->erasures, oldest);
     }
     erasures_add(&r->erasures, event);
@@ -121,6 +122,7 @@ static bool take_result(struct replica *r, const struct registry_entry *entry)
             note_forgotten(r, batch->events[i]);
         }
     }
+    replica_timeline_events(r, entry->command, batch);
     return take_batch(r, batch);
 }
 
@@ -209,11 +211,37 @@ static bool load_history(struct replica *r, struct store_look *look)
     return true;
 }
 
+static bool on_timeline(void *arg, const struct store_record *record)
+{
+    struct replica *r = arg;
+    return (replica_timeline_stored(r, record) ||
+            fail(r, true, "the timeline can't be decoded")) &&
+           goes_on(r);
+}
+
+/* Nor does it depend on the timeline. */
+static bool load_timeline(struct replica *r, struct store_look *look)
+{
+    if (r->timeline_damaged ||
+        walk(r, look, STORE_LOOK_TIMELINE, on_timeline)) {
+        return true;
+    }
+    if (r->seed != NULL || !r->damaged) {
+        return false;
+    }
+    r->timeline_damaged = true;
+    r->timeline = (struct timeline_extent){.from = 0};
+    return true;
+}
+
 static bool load_directory(struct replica *r, struct store_look *look)
 {
     const struct store_boot *boot = &look->boot;
     if (r->seed == NULL) {
         r->events_from = boot->events_from;
+        r->timeline = (struct timeline_extent){
+            .from = timeline_known_from(&boot->timeline),
+            .from_ms = timeline_known_ms(&boot->timeline)};
         erasures_load(&r->erasures, boot->erasures);
     }
     if (!walk(r, look, STORE_LOOK_ROWS, on_row_hash)) {
@@ -230,7 +258,7 @@ static bool load_directory(struct replica *r, struct store_look *look)
                         boot->checkpoint_config_index)) &&
            walk(r, look, STORE_LOOK_ROWS, on_row) &&
            end_rows(r, boot->checkpoint.index) && load_history(r, look) &&
-           walk(r, look, STORE_LOOK_LOG, on_entry);
+           load_timeline(r, look) && walk(r, look, STORE_LOOK_LOG, on_entry);
 }
 
 /* --- a snapshot's file ---------------------------------------------------- */
@@ -245,6 +273,11 @@ static bool on_part(void *arg, const Pb__SnapshotPart *part)
     for (size_t i = 0; good && i < part->n_batches; i++) {
         good = take_batch(arg, part->batches[i]);
     }
+    if (good && part->timeline != NULL) {
+        good = (replica_timeline_page(arg, part->timeline) ||
+                fail(arg, true, "the snapshot's timeline can't be decoded")) &&
+               goes_on(arg);
+    }
     return good;
 }
 
@@ -257,6 +290,8 @@ static bool load_file(struct replica *r, const struct replica_source *from)
         return error[0] != '\0' && fail(r, true, "the snapshot %s", error);
     }
     r->events_from = summary.events_from;
+    r->timeline = (struct timeline_extent){.from = summary.timeline_from,
+                                           .from_ms = summary.timeline_from_ms};
     return end_rows(r, from->file_revision);
 }
 
@@ -273,7 +308,8 @@ static bool begin(struct replica *r)
                                                      : 100;
          r->memory == NULL && percent > 0; percent /= 2) {
         r->capacity_percent = limits.capacity_percent = percent;
-        r->memory_bytes = ARENA_BYTES + ENCODED_BYTES + registry_bytes(&limits);
+        r->memory_bytes =
+            ARENA_BYTES + REPLICA_ENCODED_BYTES + registry_bytes(&limits);
         r->memory = reserve_take(r->memory_bytes);
     }
     if (r->memory == NULL) {
@@ -283,7 +319,7 @@ static bool begin(struct replica *r)
     }
     arena_init(&r->arena, r->memory, ARENA_BYTES);
     r->encoded = (uint8_t *)r->memory + ARENA_BYTES;
-    r->registry = registry_init(r->encoded + ENCODED_BYTES, &limits);
+    r->registry = registry_init(r->encoded + REPLICA_ENCODED_BYTES, &limits);
     r->rows_hash = 0;
     r->events_n = 0;
     return true;
@@ -309,7 +345,11 @@ bool replica_load(struct replica *r, const struct replica_source *from,
 void replica_recover(struct replica *r, struct registry_jump jump)
 {
     ASSERT(r->seed != NULL);
-    registry_recover(r->registry, jump, &r->result);
+    struct registry_recovery recovery = {.jump = jump};
+    replica_timeline_restored(r, jump);
+    while (registry_recover_step(r->registry, &recovery, &r->result)) {
+        replica_timeline_step(r, &recovery);
+    }
     registry_check(r->registry);
     write_changed_rows(r);
 }

@@ -3,7 +3,7 @@
  *
  *   rows --> registry <-- the log after the checkpoint
  *    |          | changed rows, events
- *    '-------> seed <-- stored events, without forgotten names
+ *    '-------> seed <-- stored events and timeline, without forgotten names
  *
  * Load it without a seed first: that checks everything, and finds the forgotten
  * groups. A second load copies. Rows are copied as bytes, whatever their kind.
@@ -14,8 +14,11 @@
 
 #include "node/events/erasures.h"
 #include "node/recovery/seed.h"
+#include "proto/frame.h"
 #include "session/recovery.h"
 #include "store/store_look.h"
+
+#define REPLICA_ENCODED_BYTES ((size_t)FRAME_PEER_BYTES_MAX)
 
 /* With neither of the two, the replica stays empty. */
 struct replica_source {
@@ -35,7 +38,9 @@ struct replica {
     struct raft_config config; /* a directory's newest; else no voters */
     raft_index events_from;    /* no event is missing from this revision on */
     uint64_t events_n;
-    bool history_damaged; /* so it begins after the checkpoint */
+    bool history_damaged;            /* so it begins after the checkpoint */
+    struct timeline_extent timeline; /* without a gap */
+    bool timeline_damaged;           /* so it begins with the recovery */
     /* After a failure. Not `damaged`: the machine or this version is the
      * obstacle. */
     bool damaged;
@@ -54,7 +59,8 @@ struct replica {
 /* `r` is zeroed before the first load. `seed` may be NULL. */
 MUST_USE bool replica_load(struct replica *r, const struct replica_source *from,
                            struct seed *seed);
-/* After a load with a seed: registry_recover(), and writes the changed rows. */
+/* After a load with a seed: registry_recover(), and writes the changed rows.
+ * The timeline gets the end of each term. */
 void replica_recover(struct replica *r, struct registry_jump jump);
 void replica_fini(struct replica *r);
 

@@ -117,7 +117,9 @@ void report_state(const struct replica *r)
                 counts.batons, shared.keys, shared.messages);
     report_line("history", "%" PRIu64 " events, from revision %" PRIu64 " on%s",
                 r->events_n, r->events_from,
-                r->history_damaged ? "; stored ones are damaged" : "");
+                r->history_damaged    ? "; stored ones are damaged"
+                : r->timeline_damaged ? "; the timeline is damaged"
+                                      : "");
 }
 
 void report_jobs(const struct replica *r)

@@ -125,6 +125,11 @@ void seed_events(struct seed *s, raft_index revision, struct bytes batch)
     }
 }
 
+struct store *seed_store(struct seed *s)
+{
+    return has_space(s) ? s->store : NULL;
+}
+
 bool seed_close(struct seed *s, const struct registry *registry)
 {
     if (registry != NULL && has_space(s)) {

@@ -1,5 +1,6 @@
 /* seed.h - writes the data directory of a new cluster's founder: a
- * checkpoint at the generation's floor, the history, and no log.
+ * checkpoint at the generation's floor, the history and its timeline, and no
+ * log.
  *
  * The directory is incomplete until seed_close() has returned true. Calls wait
  * for the disk, and do nothing after a failure. */
@@ -41,6 +42,8 @@ MUST_USE bool seed_open(struct seed *s, const struct seed_options *options);
 /* An empty value deletes the row. */
 void seed_row(struct seed *s, struct bytes key, struct bytes value);
 void seed_events(struct seed *s, raft_index revision, struct bytes batch);
+/* Returns the store, for some records of the timeline. NULL: it has failed. */
+struct store *seed_store(struct seed *s);
 /* Completes the checkpoint with the registry whose rows were written. NULL:
  * only closes the store. */
 MUST_USE bool seed_close(struct seed *s, const struct registry *registry);

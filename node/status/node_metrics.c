@@ -95,6 +95,9 @@ static void put_shared(struct node *n, struct exposition *x)
          "Forgotten groups whose names this node's stored events may still "
          "have.",
          node_erasures(n)->groups_n},
+        {"erasure_passes_total",
+         "Passes that have erased such names from the stored events.",
+         n->counters.erasure_passes},
     };
     exposition_put_all(x, metrics, countof(metrics));
 }

@@ -31,6 +31,7 @@ struct counters {
     uint64_t checkpoints;
     uint64_t snapshots_sent;
     uint64_t snapshots_installed;
+    uint64_t erasure_passes;
     uint64_t undecodable;
     uint64_t turns;
     uint64_t stalls; /* times our loop was stopped */

@@ -244,7 +244,8 @@ static enum baton_status update_session(struct baton *b,
         .set_observer = request->set_observer,
         .observer = request->observer,
     };
-    return baton_session_update(b, call, request->session, &changes);
+    return ops_update(b, call, request->session, &changes,
+                      request->set_failing ? &request->failing : NULL);
 }
 
 static enum baton_status set_long_right(struct baton *b,

@@ -128,6 +128,8 @@ static void fill_session_call(struct hub *h, struct pending_call *c,
         break;
     case HUB_UPDATE:
         out->set_observer = (t->capabilities.changed & HUB_OBSERVER) != 0;
+        out->set_failing = (t->capabilities.changed & HUB_FAILING) != 0;
+        out->failing = t->capabilities.failing;
         fill_capabilities(h, c, t->capabilities.changed, out);
         break;
     case HUB_LONG_RIGHT:

@@ -61,6 +61,8 @@ struct hub_call {
     Pb__Transport transport;  /* for HUB_OPEN and HUB_ATTACH */
     uint32_t long_right_ms;   /* likewise, and for HUB_LONG_RIGHT */
     Pb__EndReason end_reason; /* for HUB_CLOSE */
+    bool set_failing;         /* for HUB_UPDATE, as in UpdateSession */
+    bool failing;
     /* These three go into the AttachSession fields of the same names. */
     uint32_t attachment;
     bool reopens;

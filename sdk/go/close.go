@@ -34,7 +34,7 @@ func (s *session) closeAll(requests []machine.Request) (stateRefusal error) {
 			if stateRefusal = s.closeAlone(s.bodyOf(request)); stateRefusal != nil {
 				_ = s.closeAlone(fields{"op": "close", "session": request.Session})
 			}
-		case s.hasPartitions || s.closeWithOthers(request) != nil:
+		case s.hasPartitions || request.EndReason != "" || s.closeWithOthers(request) != nil:
 			_ = s.closeAlone(s.bodyOf(request))
 		}
 	}
@@ -70,10 +70,11 @@ func (s *session) closeAlone(body fields) error {
 		return nil
 	}
 	// Relays refuse "begun" before 0.5.0, and the others before 0.6.0.
-	if (body["begun"] != nil || body["epoch"] != nil || body["finished"] != nil) && asError(err).hasCode(400) {
-		delete(body, "begun")
-		delete(body, "epoch")
-		delete(body, "finished")
+	fieldsN := len(body)
+	for _, newer := range []string{"begun", "epoch", "finished", "end_reason"} {
+		delete(body, newer)
+	}
+	if len(body) < fieldsN && asError(err).hasCode(400) {
 		return s.closeAlone(body)
 	}
 	s.client.report(err)

@@ -143,6 +143,7 @@ func (s *session) bodyOf(r machine.Request) fields {
 	body := fields{"op": r.Op}.with(fields{
 		"session": r.Session, "seen": r.Seen, "partition": r.Partition, "weight": r.Weight, "epoch": r.Epoch,
 		"wait_ms": r.Wait.Milliseconds(), "stopped": r.Stopped, "finished": r.Finished, "detach": r.Detach,
+		"end_reason": r.EndReason,
 	})
 	if r.Sessions != nil {
 		body["sessions"] = r.Sessions

@@ -48,6 +48,7 @@ type Term struct {
 	hadState atomic.Bool // it began with a state or has saved one
 	// The work ran to completion, so a later run must not inherit its state.
 	finished atomic.Bool
+	failed   atomic.Bool // it returned an error or panicked while the term lasted
 
 	runLimit       atomic.Pointer[overrunError] // nil without MaxRun
 	isWorking      atomic.Bool                  // from the start of the work to its return, or to the release
@@ -65,7 +66,7 @@ func (s *session) newTerm(ctx context.Context, b machine.Begin) *Term {
 
 // result returns what the work leaves for the successor.
 func (t *Term) result() machine.Result {
-	r := machine.Result{HadState: t.hadState.Load(), Finished: t.finished.Load()}
+	r := machine.Result{HadState: t.hadState.Load(), Finished: t.finished.Load(), Failed: t.failed.Load()}
 	if state := t.State(); len(state) > 0 {
 		r.State = stateWithKey(state, t.runKey)
 	}

@@ -57,12 +57,14 @@ func (t *Term) run(work Work, maxRun time.Duration) (reason, err error) {
 	t.isWorking.Store(true)
 	defer t.isWorking.Store(false)
 	defer t.end(ErrClosed)
+	hasSucceeded := false
+	defer func() { t.failed.Store(!hasSucceeded && t.ended() == nil) }()
 	if maxRun == 0 {
 		err = work(termContext{t.ctx, t}, t)
 	} else {
 		err = t.runLimited(work, maxRun)
 	}
-	reason = t.ended()
+	reason, hasSucceeded = t.ended(), err == nil
 	t.finished.Store(reason == nil && err == nil)
 	return reason, t.explain(err)
 }

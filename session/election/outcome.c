@@ -2,6 +2,7 @@
 
 #include "domain/reasons.h"
 #include "session/emit.h"
+#include "session/named_roles.h"
 #include "session/partition/partitions.h"
 
 /* --- ends ----------------------------------------------------------------- */
@@ -42,6 +43,20 @@ void outcome_emit_end(struct apply *a, enum event_kind kind, pool_index session,
     }
 }
 
+void outcome_set_failing(struct apply *a, pool_index session, bool failing)
+{
+    struct session *s = session_at(a->r, session);
+    if (failing == ((s->object.flags & FLAG_FAILING) != 0)) {
+        return;
+    }
+    s->object.flags ^= FLAG_FAILING;
+    dirty_mark(a->r, OBJECT_SESSION, session);
+    if (failing) {
+        (void)emit_session(a, EVENT_WORK_FAILED, session);
+        named_roles_work_failed(a, session);
+    }
+}
+
 /* A tab loses the group's baton for the reason for which it has lost its
  * device's, earlier in this entry. */
 static Pb__EndReason delegate_end(const struct apply *a, pool_index session)
@@ -62,6 +77,9 @@ static Pb__EndReason term_end(const struct apply *a, pool_index session,
     const struct session *s = session_at(a->r, session);
     if ((s->object.flags & (FLAG_DELETED | FLAG_HOLDER_GRACE_OVER)) != 0) {
         return session_end(a, s, g->cause);
+    }
+    if ((s->object.flags & FLAG_FAILING) != 0 && g->reason != GRANT_DEMOTION) {
+        return END_REASON(FAILED);
     }
     if ((s->object.flags & FLAG_OBSERVER) != 0) {
         return END_REASON(IDLE);

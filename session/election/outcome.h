@@ -16,5 +16,7 @@ void outcome_emit_end(struct apply *a, enum event_kind kind, pool_index session,
  * it has ended a term. */
 struct outcome outcome_of_grant(const struct apply *a, struct scope_ref ref,
                                 const struct grant *g, bool was_held);
+/* Takes a session's own report that its work keeps failing, or no longer. */
+void outcome_set_failing(struct apply *a, pool_index session, bool failing);
 
 #endif

@@ -257,6 +257,7 @@ static void load_session_fields(struct registry *r, pool_index s,
     session->object.flags |= row->reopened ? FLAG_REOPENED : 0;
     session->object.flags |= row->in_order ? FLAG_IN_ORDER : 0;
     session->object.flags |= row->relayed ? FLAG_RELAYED : 0;
+    session->object.flags |= row->failing ? FLAG_FAILING : 0;
     if ((row->detached_ms | row->cooldown_until_ms | row->demoted_until_ms |
          row->slow_since_ms | row->stop_ms | row->long_right_ms |
          row->partitions) != 0) {

@@ -53,6 +53,8 @@ struct object {
 #define FLAG_IN_ORDER 4096u
 /* session: its lease is a relay's (OpenSession.transport) */
 #define FLAG_RELAYED 8192u
+/* session: UpdateSession.failing */
+#define FLAG_FAILING 16384u
 
 enum scope_phase {
     PHASE_IDLE = 0,     /* vacant or held */

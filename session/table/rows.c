@@ -283,6 +283,7 @@ static struct bytes encode_session(const struct registry *r, pool_index s,
     row.reopened = (session->object.flags & FLAG_REOPENED) != 0;
     row.in_order = (session->object.flags & FLAG_IN_ORDER) != 0;
     row.relayed = (session->object.flags & FLAG_RELAYED) != 0;
+    row.failing = (session->object.flags & FLAG_FAILING) != 0;
     row.opened_ms = session->opened_ms;
     row.score = session->score;
     row.policy_version = session->policy_version;

@@ -107,6 +107,21 @@ uint32_t sim_items_find(const struct sim_items *items, struct bytes key)
     return low;
 }
 
+uint32_t sim_items_from(const struct sim_items *items, uint64_t index)
+{
+    uint32_t low = 0;
+    uint32_t high = items->n;
+    while (low < high) {
+        const uint32_t middle = low + (high - low) / 2;
+        if (items->at[middle].index < index) {
+            low = middle + 1;
+        } else {
+            high = middle;
+        }
+    }
+    return low;
+}
+
 static void put_row(struct sim_items *rows, struct bytes key,
                     struct bytes value)
 {
@@ -152,6 +167,7 @@ void sim_disk_free(struct sim_disk *d)
     sim_items_clear(&d->incoming_rows);
     sim_items_clear(&d->pinned_rows);
     sim_items_clear(&d->events);
+    sim_items_clear(&d->timeline);
     sim_drop(&d->erasures);
     sim_drop(&d->checkpoint.config);
     sim_drop(&d->incoming_checkpoint.config);
@@ -173,6 +189,7 @@ struct sim_disk *sim_disk_copy(const struct sim_disk *d)
     copy_items(&copy->incoming_rows, &d->incoming_rows);
     copy_items(&copy->pinned_rows, &d->pinned_rows);
     copy_items(&copy->events, &d->events);
+    copy_items(&copy->timeline, &d->timeline);
     copy->erasures = sim_copy(d->erasures);
     copy->checkpoint.config = sim_copy(d->checkpoint.config);
     copy->incoming_checkpoint.config = sim_copy(d->incoming_checkpoint.config);
@@ -335,6 +352,37 @@ static void apply_trim_events(struct sim_disk *d, raft_index first)
         n++;
     }
     remove_items(&d->events, 0, n);
+}
+
+static void apply_timeline(struct sim_disk *d, const struct sim_item *item)
+{
+    const uint32_t at = sim_items_from(&d->timeline, item->index);
+    if (at < d->timeline.n && d->timeline.at[at].index == item->index) {
+        d->timeline_bytes -= d->timeline.at[at].value.n;
+        remove_items(&d->timeline, at, 1);
+    }
+    d->timeline_bytes += item->value.n;
+    if (item->value.n > 0) {
+        *insert_item(&d->timeline, at) = (struct sim_item){
+            .index = item->index, .value = sim_copy(item->value)};
+    }
+}
+
+static void apply_extent(struct sim_disk *d, struct bytes extent)
+{
+    uint32_t kept_n = 0;
+    ASSERT(extent.n == sizeof d->extent);
+    memcpy(&d->extent, extent.data, extent.n);
+    for (uint32_t i = 0; i < d->timeline.n; i++) {
+        struct sim_item *item = &d->timeline.at[i];
+        if (timeline_revision(item->index) < d->extent.from) {
+            d->timeline_bytes -= item->value.n;
+            drop_item(item);
+        } else {
+            d->timeline.at[kept_n++] = *item;
+        }
+    }
+    d->timeline.n = kept_n;
 }
 
 static void set_checkpoint(struct store_checkpoint *to,
@@ -531,6 +579,12 @@ void sim_disk_apply(struct sim_disk *d, const struct disk_op *op)
         break;
     case SIM_PIN:
         apply_pin(d, item->index != 0);
+        break;
+    case SIM_TIMELINE:
+        apply_timeline(d, item);
+        break;
+    case SIM_EXTENT:
+        apply_extent(d, item->value);
         break;
     }
 }

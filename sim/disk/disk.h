@@ -46,7 +46,10 @@ struct sim_disk {
     struct sim_items pinned_rows; /* a plain copy, instead of layers */
     struct sim_items events;
     raft_index events_base;
-    struct bytes erasures; /* owned */
+    struct bytes erasures;     /* owned */
+    struct sim_items timeline; /* sorted by `index`, which is the key */
+    struct timeline_extent extent;
+    uint64_t timeline_bytes;
 };
 
 enum sim_op_type {
@@ -66,6 +69,8 @@ enum sim_op_type {
     SIM_REPLACE_EVENT,
     SIM_ERASURES,
     SIM_PIN,
+    SIM_TIMELINE,
+    SIM_EXTENT, /* the value is the struct */
 };
 
 struct disk_op {
@@ -86,6 +91,9 @@ struct sim_item *sim_items_add(struct sim_items *items);
 void sim_items_clear(struct sim_items *items);
 /* Returns the index of the first item whose key isn't less than `key`. */
 uint32_t sim_items_find(const struct sim_items *items, struct bytes key);
+
+/* The same for items that are sorted by `index`. */
+uint32_t sim_items_from(const struct sim_items *items, uint64_t index);
 
 struct raft_pos sim_disk_tail(const struct sim_disk *d, uint64_t *out_chain);
 /* Returns the rows of the checkpoint at `index`; NULL: they are gone. */

@@ -18,10 +18,12 @@ bool store_look_walk(struct store_look *look, enum store_look_table table,
                      store_look_visit *visit, void *arg)
 {
     const bool log = table == STORE_LOOK_LOG;
-    const struct sim_items *items = log ? &looked->log
-                                    : table == STORE_LOOK_ROWS
-                                        ? &looked->rows
-                                        : &looked->events;
+    const struct sim_items *const tables[] = {
+        [STORE_LOOK_ROWS] = &looked->rows,
+        [STORE_LOOK_EVENTS] = &looked->events,
+        [STORE_LOOK_LOG] = &looked->log,
+        [STORE_LOOK_TIMELINE] = &looked->timeline};
+    const struct sim_items *items = tables[table];
     look->error[0] = '\0';
     for (uint32_t i = 0; i < items->n; i++) {
         const struct sim_item *item = &items->at[i];

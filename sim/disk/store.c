@@ -194,6 +194,17 @@ void store_trim_events(struct store *s, raft_index first)
     add(s, SIM_TRIM_EVENTS, none, none)->item.index = first;
 }
 
+void store_put_timeline(struct store *s, uint64_t key, struct bytes value)
+{
+    add(s, SIM_TIMELINE, none, value)->item.index = key;
+}
+
+void store_put_extent(struct store *s, const struct timeline_extent *extent)
+{
+    (void)add(s, SIM_EXTENT, none,
+              (struct bytes){(const uint8_t *)extent, sizeof *extent});
+}
+
 void store_incoming_begin(struct store *s, const struct store_checkpoint *c)
 {
     add_checkpoint(s, SIM_INCOMING_BEGIN, c);
@@ -290,7 +301,8 @@ static void add_read(struct store *s, const struct store_read *want)
     r->key = sim_copy(want->key);
     if (s->read_bytes_max > 0) {
         /* a few rows, but thousands of events */
-        const uint64_t times = r->type == SIM_READ_EVENTS ? 64 : 1;
+        const uint64_t times =
+            r->type == SIM_READ_EVENTS || r->type == SIM_READ_TIMELINE ? 64 : 1;
         r->bytes_max = min_u64(r->bytes_max, times * s->read_bytes_max);
     }
     r->after = s->open->n > 0 ? s->open->number : s->open->number - 1;
@@ -321,6 +333,15 @@ void store_read_events(struct store *s, uint64_t tag, raft_index from,
                                      .tag = tag,
                                      .from = from,
                                      .to = to,
+                                     .bytes_max = bytes_max});
+}
+
+void store_read_timeline(struct store *s, uint64_t tag,
+                         const struct timeline_range *range, uint64_t bytes_max)
+{
+    add_read(s, &(struct store_read){.type = SIM_READ_TIMELINE,
+                                     .tag = tag,
+                                     .range = *range,
                                      .bytes_max = bytes_max});
 }
 
@@ -451,6 +472,7 @@ void store_stats(const struct store *s, struct store_stats *out)
         .commits = s->commits,
         .batches_waiting = waiting(s),
         .queue_bytes = s->queue_bytes,
+        .timeline_bytes = s->disk->timeline_bytes,
     };
 }
 
@@ -497,6 +519,7 @@ struct store *sim_store_open(struct sim_disk *d, uint64_t promise_ms,
         .checkpoint_config_index = d->checkpoint.config_index,
         .layered = d->layered,
         .erasures = d->erasures,
+        .timeline = d->extent,
     };
     out->events_from = max_u64(d->events_base, 1);
     if (d->events.n > 0) {

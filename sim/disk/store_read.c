@@ -94,6 +94,25 @@ static void serve_events(const struct sim_disk *d, const struct store_read *r,
     n->event.end = all || d->events.at[at].index > r->to;
 }
 
+static void serve_timeline(const struct sim_disk *d, const struct store_read *r,
+                           struct store_news *n)
+{
+    uint64_t spent = 0;
+    for (uint32_t at = sim_items_from(&d->timeline, r->range.next);
+         at < d->timeline.n; at++) {
+        const struct sim_item *item = &d->timeline.at[at];
+        if (timeline_range_seek(&r->range, item->index) != item->index) {
+            continue;
+        }
+        spent += item->value.n + 32;
+        if (n->event.records_n > 0 && spent > r->bytes_max) {
+            return;
+        }
+        add_record(n, item, false);
+    }
+    n->event.end = true;
+}
+
 static void serve_rows(const struct sim_disk *d, const struct store_read *r,
                        struct store_news *n)
 {
@@ -139,6 +158,9 @@ void read_answer(const struct sim_disk *d, const struct store_read *r,
         break;
     case SIM_READ_EVENTS:
         serve_events(d, r, n);
+        break;
+    case SIM_READ_TIMELINE:
+        serve_timeline(d, r, n);
         break;
     case SIM_READ_ROWS:
         serve_rows(d, r, n);

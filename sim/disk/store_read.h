@@ -10,6 +10,7 @@ enum read_type {
     SIM_READ_EVENTS,
     SIM_READ_ROWS,
     SIM_READ_INCOMING,
+    SIM_READ_TIMELINE,
 };
 
 struct store_read {
@@ -17,6 +18,7 @@ struct store_read {
     uint64_t tag;
     raft_index from;
     raft_index to;
+    struct timeline_range range;
     struct bytes key; /* owned */
     uint64_t bytes_max;
     uint64_t after; /* a batch that must be stored first */

@@ -63,6 +63,9 @@ static size_t say_op(char *out, size_t bytes, size_t at,
         return say(out, bytes, at, "incoming", op->checkpoint.pos.index);
     case SIM_INCOMING_INSTALL:
         return say(out, bytes, at, "install", op->checkpoint.pos.index);
+    case SIM_TIMELINE:
+    case SIM_EXTENT:
+        break; /* they follow from the events */
     case SIM_APPEND:
     case SIM_PUT_ROW:
     case SIM_DELETE_ROW:

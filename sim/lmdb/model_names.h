@@ -34,6 +34,8 @@
 #define store_put_erasures       model_put_erasures
 #define store_trim_log           model_trim_log
 #define store_trim_events        model_trim_events
+#define store_put_timeline       model_put_timeline
+#define store_put_extent         model_put_extent
 #define store_incoming_begin     model_incoming_begin
 #define store_incoming_row       model_incoming_row
 #define store_incoming_install   model_incoming_install
@@ -45,6 +47,7 @@
 #define store_read_waits         model_read_waits
 #define store_read_log           model_read_log
 #define store_read_events        model_read_events
+#define store_read_timeline      model_read_timeline
 #define store_read_rows          model_read_rows
 #define store_read_incoming      model_read_incoming
 #define store_next               model_next

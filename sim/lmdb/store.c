@@ -1,6 +1,7 @@
 /* Runs the product's real store in the simulator; see wrap.h. A model store
  * gets the same data, and the oracles read the model's disk. Each start
- * compares both completely. */
+ * compares both completely. Only the timeline is left out, because a start
+ * doesn't show how much of it a crash has taken. */
 #include "sim/disk/store.h"
 
 #include <stdlib.h>
@@ -688,3 +689,7 @@ BOUNDED(read_rows,
         (struct store * s, uint64_t tag, raft_index index, struct bytes after,
          uint64_t bytes_max),
         (s, tag, index, after, bytes_max))
+BOUNDED(read_timeline,
+        (struct store * s, uint64_t tag, const struct timeline_range *range,
+         uint64_t bytes_max),
+        (s, tag, range, bytes_max))

@@ -18,9 +18,9 @@ struct snapshot_source {
 MUST_USE bool snapshot_fetch_rows(struct snapshot_writer *w,
                                   struct snapshot_source from,
                                   const Pb__SnapshotChunk *first);
-/* Writes the history up to `revision`, and the last part. Call it after the
- * rows: a node has then applied each Forget that they reflect, and so leaves
- * out the forgotten names. */
+/* Writes the history and the timeline up to `revision`, and the last part. Call
+ * it after the rows: a node has then applied each Forget that they reflect, and
+ * so leaves out the forgotten names. */
 MUST_USE bool snapshot_fetch_events(struct snapshot_writer *w,
                                     struct snapshot_source from,
                                     uint64_t revision);

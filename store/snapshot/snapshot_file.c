@@ -372,17 +372,21 @@ static bool take_events(struct snapshot_reader *r, const Pb__SnapshotPart *part)
     r->stage = IN_EVENTS;
     if (part->end != NULL) {
         r->summary.events_from = part->end->events_from;
+        r->summary.timeline_from = part->end->timeline_from;
+        r->summary.timeline_from_ms = part->end->timeline_from_ms;
         r->stage = AFTER_END;
     }
     return part->end == NULL ||
-           part->end->events_from - 1 <= r->summary.revision ||
+           (part->end->events_from - 1 <= r->summary.revision &&
+            part->end->timeline_from <= r->summary.revision) ||
            damaged(r, "its history begins after its end");
 }
 
 static bool take_part(struct snapshot_reader *r, const Pb__SnapshotPart *part)
 {
     const int fields_n = (part->head != NULL) + (part->n_rows > 0) +
-                         (part->n_batches > 0) + (part->end != NULL);
+                         (part->n_batches > 0) + (part->timeline != NULL) +
+                         (part->end != NULL);
     if (fields_n != 1 || (part->head != NULL) != (r->stage == BEFORE_HEAD) ||
         (part->n_rows > 0 && r->stage != IN_ROWS)) {
         return damaged(r, "a part is out of place");

@@ -1,7 +1,7 @@
 /* snapshot_file.h - writes and reads the file of `baton snapshot save`.
  *
  *     "baton-snapshot 1\n"
- *     frames of SnapshotPart:  head, rows ..., batches ..., end
+ *     frames of SnapshotPart:  head, rows ..., batches ..., timeline ..., end
  *     the SHA-256 of all that
  *
  * With a key, the first line is "baton-snapshot 2\n". The label of
@@ -57,6 +57,8 @@ struct snapshot_summary {
     uint64_t rows_n;
     uint64_t events_n;
     uint64_t events_from;
+    uint64_t timeline_from; /* these two are as in SnapshotEnd */
+    uint64_t timeline_from_ms;
     uint64_t bytes;
     uint64_t key; /* its id, or DATA_KEY_NONE */
     char sha256[2 * SNAPSHOT_DIGEST_BYTES + 1];

@@ -78,12 +78,13 @@ def one_machine_serves_wss(lab: Lab) -> None:
     leading_tab(site).close()
     site.succeed(site.desk, 'cp -r node1 stale; baton setup rekey', 0)
     site.install(machine, 'sh cluster/node1/install.sh --update', 1)
-    said = site.succeed(machine, 'sh cluster/relay1/install.sh --update', 1)
+    said = site.install(machine, 'sh cluster/relay1/install.sh --update', 1)
     assert 'replaced' not in said and 'browsers is unchanged' in said, said
     before = read(machine.etc + '/relay.token')
     site.succeed(machine, 'baton init --dir second --nodes 127.0.0.1 '
                  '--relays 127.0.0.1', 1)
-    refused = site.shell(machine, 'sh second/relay1/install.sh', 1)
+    site.copy('second/relay1', machine)
+    refused = site.shell(machine, 'sh relay1/install.sh', 1)
     assert refused.returncode == 1 and 'has a relay' in refused.stdout, refused
     equal('the token', read(machine.etc + '/relay.token'), before)
     refused = site.shell(machine, 'sh stale/install.sh --update', 1)

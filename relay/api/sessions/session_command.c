@@ -111,7 +111,9 @@ static enum baton_status send_close(const struct session_op *op,
     command.session = op->key.id;
     command.detach = r->sessions.detach;
     command.finished = r->sessions.finished;
-    command.end_reason = END_REASON(CLOSED);
+    command.end_reason = r->sessions.end_reason != END_REASON(NONE)
+                             ? r->sessions.end_reason
+                             : END_REASON(CLOSED);
     if (!command.detach) {
         command.state = codec_binary(r->data);
     }

@@ -449,6 +449,14 @@ static bool read_begun(const struct request_fields *in,
                in, "begun: expected an object with epochs by partition number");
 }
 
+static bool read_end_reason(const struct request_fields *in,
+                            struct session_request *s)
+{
+    s->end_reason =
+        end_reason_find(json_string_value(in->values[F_END_REASON]));
+    return field_in_enum(in, F_END_REASON);
+}
+
 /* Reads the fields that only a worker with partitions may have. Its answer can
  * list thousands of partitions, so a list of `sessions` must not name a
  * worker. */
@@ -461,7 +469,7 @@ static bool read_worker_fields(const struct request_fields *in,
         is_worker |= (s->named[i].key.traits & TRAIT_WORKER) != 0;
     }
     if (!field_flag(in, F_DETACH, &s->detach) ||
-        !field_flag(in, F_FINISHED, &s->finished) ||
+        !field_flag(in, F_FINISHED, &s->finished) || !read_end_reason(in, s) ||
         !read_u32(in, F_PARTITION, &s->partition)) {
         return false;
     }

@@ -11,6 +11,7 @@
 
 #include "client/baton.h"
 #include "domain/feature.h"
+#include "domain/reasons.h"
 #include "proto/protocol.h"
 #include "relay/api/schema.h"
 
@@ -114,6 +115,7 @@ struct session_request {
     bool detach;   /* the close keeps a worker's partitions for its restart */
     bool stopped;  /* the save is the last one of a partition's work */
     bool finished; /* the work ran to completion, and wasn't interrupted */
+    Pb__EndReason end_reason; /* of a close; END_NONE: the caller gave none */
     /* For each of BATON_PARTITIONS_MAX partitions, the last epoch under which a
      * closing worker has worked, or 0. NULL: the request doesn't say. */
     uint64_t *begun;

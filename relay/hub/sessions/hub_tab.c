@@ -213,6 +213,15 @@ static void set_observer(struct tab *t, bool observer)
     }
 }
 
+static void set_failing(struct tab *t, bool failing)
+{
+    if (failing != t->capabilities.failing) {
+        t->capabilities.failing = failing;
+        t->capabilities.known |= HUB_FAILING;
+        t->capabilities.changed |= HUB_FAILING;
+    }
+}
+
 /* Puts the tab on a connection. The TabOpen counts as a sign of life. On a new
  * connection `since` becomes 0, which causes an ATTACH. */
 static void join_conn(struct hub *h, struct browser_conn *c, struct tab *t,
@@ -421,6 +430,7 @@ static void take_settings(struct tab *t, const Pb__TabOpen *open)
 {
     hub_capabilities_set(t, open->capabilities, open->n_capabilities);
     set_observer(t, open->observer || open->idle);
+    set_failing(t, open->failing);
     hub_idle_set(t, open->idle_device, open->idle_group);
     hub_features_set(t, open->features, open->n_features);
     t->liveness.late_timers = open->late;
@@ -501,6 +511,9 @@ const char *hub_tab_update(struct hub *h, struct tab *t,
     }
     if (update->set_idle) {
         hub_idle_set(t, update->idle_device, update->idle_group);
+    }
+    if (update->set_failing) {
+        set_failing(t, update->failing);
     }
     if (update->set_observer) {
         set_observer(t, update->observer);

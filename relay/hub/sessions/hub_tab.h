@@ -26,6 +26,7 @@ struct hub_device;
  * `observer` and `idle_now`. */
 #define HUB_OBSERVER (1u << HUB_CAPABILITIES)
 #define HUB_IDLE     (HUB_OBSERVER << 1)
+#define HUB_FAILING  (HUB_OBSERVER << 2)
 /* The attachment number that the cluster gives a new session. */
 #define HUB_FIRST_ATTACHMENT 1
 
@@ -105,10 +106,11 @@ struct tab_capabilities {
     char *features;
     int32_t values[HUB_CAPABILITIES]; /* by key - 1 */
     /* A mask of all that the hub has a value for. A capability's bit is 1 <<
-     * (key - 1); the other bits are HUB_OBSERVER and HUB_IDLE. */
+     * (key - 1); the other bits are HUB_OBSERVER, HUB_IDLE and HUB_FAILING. */
     uint16_t known;
     uint16_t changed; /* the bits of `known` that are still to be sent */
     bool features_changed;
+    bool failing;              /* its work pauses after failures */
     bool observer;             /* the cluster must not choose the tab */
     bool idle_now[HUB_LEVELS]; /* the tab has no work for that scope */
     /* The tab has been idle, and the cluster hasn't confirmed that yet. The

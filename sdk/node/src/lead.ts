@@ -42,6 +42,7 @@ export function runTerm<T>(relays: Relays, claim: Claim, work: Work<T>) {
     try {
       value = await work(term);
     } catch (error) {
+      term.noteFailure();
       throw unwrapped(error, term);
     } finally {
       await candidate.release();

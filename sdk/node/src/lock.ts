@@ -65,6 +65,7 @@ function withinLimit<T>(held: Held, work: Work<T>): Promise<T> {
       });
     }
     complete(term, work).then(resolve, (error) => {
+      term.noteFailure();
       if (isAbandoned && !isEndOf(term, error)) {
         relays.reportFailure(`the work of ${describeScope(claim)}`, error);
       }

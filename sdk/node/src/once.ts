@@ -343,6 +343,7 @@ export class Once<T> extends Driver<RunEvent, RunAction> {
       }
       return this.#judgeReturn();
     } catch (error) {
+      term.noteFailure();
       this.#thrown = unwrapped(error, term);
       if (!term.hasOverrun) {
         return "threw";

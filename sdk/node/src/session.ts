@@ -175,14 +175,15 @@ export class Session {
 
 /**
  * Returns the request without its newer fields, if it has any. Relays refuse
- * `begun` before 0.5.0, and `finished` and a close's `epoch` before 0.6.0.
+ * `begun` before 0.5.0, and before 0.6.0 `finished`, `endReason` and a close's
+ * `epoch`.
  */
 export function forOlderRelay(request: Request): Request | undefined {
-  const { begun, finished, ...older } = request;
+  const { begun, finished, endReason, ...older } = request;
   if (older.op == "close" && older.epoch) {
     return { ...older, epoch: undefined };
   }
-  return begun || finished ? older : undefined;
+  return begun || finished || endReason ? older : undefined;
 }
 
 /** The HTTP API has a lock's name in the field `user`, which the caller has never seen. */

@@ -32,6 +32,7 @@ export class HeldTerm implements Term {
   #until: number;
   #hadState: boolean;
   #isFinished = false;
+  #hasFailed = false;
   /** The work has taken the signal, or a call has shown it the term's end. */
   #isWatched = false;
   /** Only the run of a job has one. */
@@ -125,7 +126,8 @@ export class HeldTerm implements Term {
     const isBytes = isBinary(stored) && !isBlob(stored);
     const isEmpty = isBytes && !(stored as ArrayBuffer).byteLength;
     const state = isEmpty ? undefined : stored;
-    return { state, hadState: this.#hadState, finished: this.#isFinished };
+    const [finished, failed] = [this.#isFinished, this.#hasFailed];
+    return { state, hadState: this.#hadState, finished, failed };
   }
 
   get #storedState(): unknown {
@@ -174,6 +176,11 @@ export class HeldTerm implements Term {
   /** Work that returns after its term has ended may have stopped early. */
   noteSuccess(): void {
     this.#isFinished = this.leftMs() > 0;
+  }
+
+  /** Work that throws after its term has ended may only pass that on. */
+  noteFailure(): void {
+    this.#hasFailed = this.leftMs() > 0;
   }
 
   /** An earlier right holds even if a later answer gives less. */

@@ -21,7 +21,8 @@ EXPECTED = b'"session'
 # By default, a hand-off waits this long for work that is stopping.
 STOP_TIMEOUT = 300
 # Older relays refuse these fields, and the requests also work without them.
-NEWER_FIELDS = {'close': ('begun', 'epoch', 'finished'), 'save': ('finished',)}
+NEWER_FIELDS = {'close': ('begun', 'epoch', 'finished', 'end_reason'),
+                'save': ('finished',)}
 
 
 def process_name() -> str:

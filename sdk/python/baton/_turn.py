@@ -101,7 +101,9 @@ class Turn(Generic[T]):
         if self.mark:
             self.mark.remove()
             self.mark = None
-            self.term._finished = not failure and self.term._left() > 0
+            has_lasted = self.term._left() > 0
+            self.term._finished = has_lasted and not failure
+            self.term._failed = has_lasted and isinstance(error, Exception)
             self.term._end('closed')
         return failure
 

@@ -159,6 +159,11 @@ export class Lead {
     return [...this.#jobs].some((job) => !job.rests);
   }
 
+  /** All its functions rest after failures. */
+  get isFailing(): boolean {
+    return this.#jobs.size > 0 && !this.hasWork;
+  }
+
   get holds(): boolean {
     return !!(this.held || this.#gave);
   }

@@ -11,7 +11,13 @@ const LOW_PERCENT = 20;
 type Whole = Required<
   Pick<
     TabOpen,
-    "capabilities" | "idle" | "late" | "idle_device" | "idle_group" | "features"
+    | "capabilities"
+    | "idle"
+    | "late"
+    | "idle_device"
+    | "idle_group"
+    | "features"
+    | "failing"
   >
 >;
 interface ReportOwner extends Pick<
@@ -19,6 +25,7 @@ interface ReportOwner extends Pick<
   "hasWork" | "holds" | "hasLateTimers" | "ask"
 > {
   reportIdle(): boolean[];
+  readonly isFailing: boolean;
 }
 
 export class Report {
@@ -71,6 +78,7 @@ export class Report {
       set_late: false,
       set_idle: false,
       set_features: false,
+      set_failing: false,
     });
     return (this.#reported = {
       capabilities: readCapabilities({ ...this.#set, priority }),
@@ -79,6 +87,7 @@ export class Report {
       idle_device,
       idle_group,
       features: this.#features,
+      failing: this.#owner.isFailing,
     });
   }
 
@@ -113,6 +122,7 @@ export class Report {
         now.idle_device != before.idle_device ||
         now.idle_group != before.idle_group,
       set_features: now.features != before.features,
+      set_failing: now.failing != before.failing,
     };
     if (capabilities.length || Object.values(sets).includes(true)) {
       this.#activity = undefined;

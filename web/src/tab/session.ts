@@ -687,6 +687,10 @@ export abstract class Session implements Owner {
     return !this.linkOptions.slot && !!(this.features & FEATURE_IDLE_SCOPES);
   }
 
+  get isFailing(): boolean {
+    return this.leads.some((lead) => lead.isFailing);
+  }
+
   /** For the report: whether the tab is idle, by scope. */
   reportIdle(): boolean[] {
     return this.leads.map(

@@ -191,6 +191,7 @@ export interface TabOpen {
   is_role?: boolean;
   per_device?: boolean;
   failover_ms?: number;
+  failing?: boolean;
 }
 
 export interface TabUpdate {
@@ -209,6 +210,8 @@ export interface TabUpdate {
   features?: string[];
   state?: Uint8Array;
   activity_seen?: boolean;
+  set_failing?: boolean;
+  failing?: boolean;
 }
 
 export interface TabLeave {

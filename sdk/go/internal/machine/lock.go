@@ -281,15 +281,21 @@ func (m *Lock) lose(reason Outcome, why string) {
 
 func (m *Lock) handOver(r Result) []Request {
 	session, epoch := m.roles[0].Session, m.roles[0].Epoch
+	closing := Request{Op: "close", Session: session}
+	if r.Failed {
+		closing.EndReason = "failed"
+	} else if m.outcome == Expired {
+		closing.EndReason = "lease_expired"
+	}
 	switch {
 	case m.hasMoved:
 		return unusedCloses([]Role{{Session: session}})
 	case r.State != nil:
-		return []Request{{Op: "close", Session: session, Epoch: epoch, State: r.State, Finished: r.Finished}}
+		closing.Epoch, closing.State, closing.Finished = epoch, r.State, r.Finished
 	case r.mustErase():
-		return []Request{{Op: "save", Session: session, Epoch: epoch}, {Op: "close", Session: session}}
+		return []Request{{Op: "save", Session: session, Epoch: epoch}, closing}
 	}
-	return []Request{{Op: "close", Session: session}}
+	return []Request{closing}
 }
 
 // Requests

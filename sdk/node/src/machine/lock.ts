@@ -355,8 +355,10 @@ export class LockMachine {
 
   #handOver(result: Result): Request[] {
     const { session, epoch } = this.#roles[0];
-    const { state, finished } = result;
-    const close = { op: "close", session };
+    const { state, finished, failed } = result;
+    const lapse = this.#outcome == "expired" ? "lease_expired" : undefined;
+    const endReason = failed ? "failed" : lapse;
+    const close = { op: "close", session, endReason };
     if (this.#hasMoved) {
       return unusedCloses([{ session }]);
     }

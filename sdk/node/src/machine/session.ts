@@ -33,6 +33,8 @@ export interface Result {
   hadState?: boolean;
   /** The work succeeded while its term lasted. */
   finished?: boolean;
+  /** It threw an error while its term lasted. */
+  failed?: boolean;
 }
 
 export type EndReason = "handoff" | "lost" | "expired" | "stopped";

@@ -262,9 +262,11 @@ class LockMachine(Machine):
 
     def _hand_over(self, result: Result) -> list[Request]:
         session, epoch = self._roles[0]['session'], self._roles[0]['epoch']
-        close = {'op': 'close', 'session': session}
         if self._has_moved:
             return _unused_closes([{'session': session}])
+        close = {'op': 'close', 'session': session}
+        if result.failed or self._outcome == 'expired':
+            close['end_reason'] = 'failed' if result.failed else 'lease_expired'
         if result.state is not None:
             return [dict(close, epoch=epoch, state=result.state,
                          finished=result.finished or None)]

@@ -1,0 +1,88 @@
+#include "node/timeline/node_outage.h"
+
+#include <stdio.h>
+
+#include "node/node_state.h"
+#include "util/text/span.h"
+
+/* An ordinary election is shorter, and no lease ends that soon. */
+#define OUTAGE_MS 2000u
+
+void node_outage_entry(struct node *n, raft_term term)
+{
+    if (term != n->outage.term) {
+        n->outage.term = term;
+        n->outage.former_wall_ms = registry_wall_ms(n->registry);
+    }
+}
+
+/* Without leases, an outage concerns no story. And since such a cluster writes
+ * no entries, it couldn't tell when the outage began. */
+static bool is_wanted(const struct node *n)
+{
+    struct registry_counts counts;
+    registry_counts(n->registry, &counts);
+    return counts.leases > 0 &&
+           registry_command_version(n->registry) >= COMMAND_VERSION_TIMELINE;
+}
+
+static bool propose(struct node *n, Pb__Command *command)
+{
+    raft_index index = 0;
+    command->version = node_command_version(n);
+    command->proposer_term = raft_term_now(n->raft);
+    return node_propose_command(n, command, &index) == BATON_OK;
+}
+
+static bool record(struct node *n, uint64_t from_wall_ms)
+{
+    char text[TEXT_BYTES_MAX];
+    Pb__RecordAction action = PB__RECORD_ACTION__INIT;
+    Pb__Command command = PB__COMMAND__INIT;
+    (void)snprintf(text, sizeof text, "resumed after an outage of up to %s",
+                   span_text(n->wall_ms - from_wall_ms).text);
+    action.text = text;
+    action.outage_from_ms = from_wall_ms;
+    command.op_case = PB__COMMAND__OP_RECORD_ACTION;
+    command.record_action = &action;
+    return propose(n, &command);
+}
+
+void node_outage_tick(struct node *n)
+{
+    struct outage_watch *o = &n->outage;
+    const uint64_t contact_ms = raft_last_contact_ms(n->raft);
+    if (raft_role_now(n->raft) != RAFT_LEADER) {
+        o->worked_ms = raft_contacted(n->raft) ? contact_ms : 0;
+        return;
+    }
+    if (!node_leads(n) || contact_ms == o->worked_ms) {
+        return;
+    }
+    const uint64_t from_wall_ms =
+        o->worked_ms == 0
+            ? o->former_wall_ms
+            : n->wall_ms - min_u64(n->now_ms - o->worked_ms, n->wall_ms);
+    const bool was_down =
+        from_wall_ms != 0 &&
+        from_wall_ms + OUTAGE_MS + 2 * n->options.heartbeat_ms <
+            n->wall_ms - min_u64(n->now_ms - contact_ms, n->wall_ms);
+    /* If the log has no space, the next turn tries again. */
+    if (!was_down || !is_wanted(n) || record(n, from_wall_ms)) {
+        o->worked_ms = contact_ms;
+    }
+}
+
+/* A single node's next start learns from this entry when the outage began. In a
+ * larger cluster, the hand-over writes an entry. */
+void node_outage_stop(struct node *n)
+{
+    Pb__Touched none = PB__TOUCHED__INIT;
+    Pb__Command command = PB__COMMAND__INIT;
+    command.op_case = PB__COMMAND__OP_TOUCHED;
+    command.touched = &none;
+    if (node_leads(n) && raft_config_now(n->raft)->voters.n == 1 &&
+        is_wanted(n)) {
+        (void)propose(n, &command);
+    }
+}

@@ -1,0 +1,27 @@
+/* node_outage.h - notices that the cluster works again after an outage, and
+ * records that in the log, for `baton why`.
+ *
+ * Nobody can write while the cluster is down, so the next Raft leader does it
+ * afterwards. That node knows when it last heard a leader or a quorum. After a
+ * restart, it knows only the time of the last entry, which may be some seconds
+ * before the outage began. So the record says how long it lasted at most.
+ *
+ * Owner of `struct outage_watch`. */
+#ifndef NODE_TIMELINE_NODE_OUTAGE_H
+#define NODE_TIMELINE_NODE_OUTAGE_H
+
+#include "node/node.h"
+
+struct outage_watch {
+    uint64_t worked_ms; /* when the cluster last worked; 0: before our start */
+    raft_term term;     /* of the last applied entry */
+    uint64_t former_wall_ms; /* of the last entry before that term */
+};
+
+/* Call it before an entry is applied. */
+void node_outage_entry(struct node *n, raft_term term);
+void node_outage_tick(struct node *n);
+/* Call it when the node is told to stop. */
+void node_outage_stop(struct node *n);
+
+#endif
