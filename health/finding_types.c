@@ -278,6 +278,10 @@ static const struct finding_type types[FINDING_KINDS] = {
     [FINDING_STALLS] =
         {"stalls", "note", EFFECT_PAST,
          "Look for swapping, a CPU limit, or a paused virtual machine."},
+    [FINDING_TIMELINE_GAP] =
+        {"timeline_gap", "note", EFFECT_PAST,
+         "It copies that part from the other members by itself. Until then, "
+         "keep at least one member that has it."},
     [FINDING_FLAPPING] =
         {"flapping", "note", EFFECT_PAST,
          "Run baton why with that name to see how each term ended."},

@@ -10,6 +10,8 @@
 #include "util/text/utf8.h"
 
 #define FREE_BYTES_MIN ((uint64_t)1 << 30)
+/* Most gaps of the timeline are filled sooner. */
+#define GAP_MS 3000u
 /* Ten times what a spinning disk needs. */
 #define SLOW_WRITE_MS 200u
 /* For intervals that are shorter than saving takes. */
@@ -146,6 +148,13 @@ static void examine_vitals(const struct status_node *n, struct findings *f)
                              .memory_bytes = c->memory_bytes,
                              .memory_limit_bytes = c->memory_limit_bytes};
     rules_symptoms(&v, f);
+    if (c->timeline_gap_ms >= GAP_MS) {
+        findings_add(
+            f, FINDING_TIMELINE_GAP, n->id,
+            "It caught up by a snapshot %s ago, and still lacks a part "
+            "of the history for baton why.",
+            span_text(c->timeline_gap_ms).text);
+    }
     for (size_t i = 0; i < c->n_restarting; i++) {
         findings_add(f, FINDING_RESTARTS, c->restarting[i],
                      "It has restarted more than three times in half an hour.");

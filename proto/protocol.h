@@ -23,6 +23,8 @@
 
 /* The only device of a slot's group (client/names/slot_names.h). */
 #define SLOT_DEVICE "slot"
+/* The name of a slot's own group is this and a hash. */
+#define SLOT_GROUP_PREFIX "#slot-"
 
 /* Highest number of a node. */
 #define NODE_MAX 1000000u

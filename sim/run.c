@@ -501,6 +501,7 @@ static bool settle(struct sim_world *w, struct drawn *d,
     oracle_leases_end(w);
     oracle_logs_end(w, amid_change);
     shared_oracle_end(w->shared);
+    oracle_timelines_end(w, true);
     return chaos_roll_back(d->chaos) && go_on(w, 10 * SIM_S) &&
            oracle_rolled_back(w);
 }
@@ -534,6 +535,7 @@ static bool phases(struct sim_world *w, struct drawn *d,
     tenants_calm(w->tenants);
     changes_stop(d->changes);
     d->relays.in.on = false;
+    oracle_timelines_end(w, false);
     if (told == NULL ? !w->options.safety_only : told->settles) {
         if (!settle(w, d, told)) {
             return false;

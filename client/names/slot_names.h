@@ -7,7 +7,6 @@
 #include "proto/protocol.h"
 #include "util/base.h"
 
-#define SLOT_GROUP_PREFIX "#slot-"
 #define SLOT_POOL_DEFAULT "slots"
 /* A relay takes 128 bytes, with the number: "/255". */
 #define SLOT_POOL_BYTES_MAX (NAME_BYTES_MAX - 4)

@@ -170,7 +170,8 @@ void node_history_request(struct node *n, uint64_t conn,
     if (snapshot != NULL && snapshot->timeline) {
         h.wish = HISTORY_PAGE;
         h.page_next = snapshot->timeline_next;
-    } else if (get->timeline && get->group[0] != '\0') {
+    } else if (get->timeline && get->group[0] != '\0' &&
+               timeline_has_group(get->group)) {
         h.wish = HISTORY_STORY;
     }
     struct asked asked;

@@ -105,7 +105,6 @@ void node_why_request(struct node *n, const struct read *read,
     *w = (struct why_read){
         .next = {.used = true,
                  .for_why = true,
-                 .wish = HISTORY_STORY,
                  .conn = read->conn,
                  .id = ++n->why.serial,
                  .deadline_ms = read->deadline_ms,
@@ -118,6 +117,8 @@ void node_why_request(struct node *n, const struct read *read,
     n->why.all[i] = w;
     spelling_copy(asked.keys[ASKED_NAMESPACE], w->next.namespace_name);
     spelling_copy(asked.keys[ASKED_GROUP], w->next.group);
+    w->next.wish =
+        timeline_has_group(w->next.group) ? HISTORY_STORY : HISTORY_EVENTS;
     add_present(n, &asked, &w->search);
     why_search_begin(&w->search, n->applied);
     advance(n, &n->why.all[i]);
@@ -134,8 +135,7 @@ void node_why_page(struct node *n, const struct history_read *h,
         if (status == BATON_OK) {
             why_search_take(&w->search, page);
         } else if (status == BATON_COMPACTED) {
-            why_search_compacted(&w->search,
-                                 node_history_from(n, HISTORY_STORY));
+            why_search_compacted(&w->search, node_history_from(n, h->wish));
         } else {
             finish(n, &n->why.all[i]);
             return;

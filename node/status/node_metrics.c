@@ -206,6 +206,8 @@ static void put_store(struct node *n, enum metrics_names names,
         {"store_queue_bytes", "Bytes not yet on disk.", s.queue_bytes},
         {"store_map_bytes", "Size of the database's map.", s.map_bytes},
         {"store_used_bytes", "Bytes of the map in use.", s.used_bytes},
+        {"store_timeline_bytes", "Those of them that baton why's timeline has.",
+         s.timeline_bytes},
     };
     const struct metric wait = {"store_oldest_wait_seconds",
                                 "Age of the oldest batch not yet on disk.",

@@ -48,28 +48,51 @@ static bool record(struct node *n, uint64_t from_wall_ms)
     return propose(n, &command);
 }
 
+static uint64_t outage_ms(const struct node *n)
+{
+    return OUTAGE_MS + 2 * n->options.heartbeat_ms;
+}
+
+/* A leader without a quorum steps down after an election timeout. So a longer
+ * run of its messages proves that the cluster works. */
+static void follow(struct node *n, uint64_t contact_ms)
+{
+    struct outage_watch *o = &n->outage;
+    if (o->heard_ms != 0 && contact_ms > o->heard_ms + outage_ms(n)) {
+        o->heard_since_ms = contact_ms;
+    }
+    o->heard_ms = contact_ms;
+    if (o->heard_since_ms == 0 ||
+        contact_ms > o->heard_since_ms + n->options.election_ms) {
+        o->worked_ms = contact_ms;
+    }
+}
+
+static uint64_t wall_at(const struct node *n, uint64_t past_ms)
+{
+    return n->wall_ms - min_u64(n->now_ms - past_ms, n->wall_ms);
+}
+
 void node_outage_tick(struct node *n)
 {
     struct outage_watch *o = &n->outage;
     const uint64_t contact_ms = raft_last_contact_ms(n->raft);
-    if (raft_role_now(n->raft) != RAFT_LEADER) {
-        o->worked_ms = raft_contacted(n->raft) ? contact_ms : 0;
-        return;
+    if (raft_role_now(n->raft) != RAFT_LEADER && raft_contacted(n->raft)) {
+        follow(n, contact_ms);
     }
     if (!node_leads(n) || contact_ms == o->worked_ms) {
         return;
     }
-    const uint64_t from_wall_ms =
-        o->worked_ms == 0
-            ? o->former_wall_ms
-            : n->wall_ms - min_u64(n->now_ms - o->worked_ms, n->wall_ms);
-    const bool was_down =
-        from_wall_ms != 0 &&
-        from_wall_ms + OUTAGE_MS + 2 * n->options.heartbeat_ms <
-            n->wall_ms - min_u64(n->now_ms - contact_ms, n->wall_ms);
+    uint64_t from_wall_ms = o->worked_ms == 0 ? 0 : wall_at(n, o->worked_ms);
+    if (o->worked_ms == 0 || o->worked_ms < o->heard_ms) {
+        from_wall_ms = max_u64(from_wall_ms, o->former_wall_ms);
+    }
+    const bool was_down = from_wall_ms != 0 &&
+                          from_wall_ms + outage_ms(n) < wall_at(n, contact_ms);
     /* If the log has no space, the next turn tries again. */
     if (!was_down || !is_wanted(n) || record(n, from_wall_ms)) {
-        o->worked_ms = contact_ms;
+        o->worked_ms = o->heard_ms = contact_ms;
+        o->heard_since_ms = 0;
     }
 }
 

@@ -14,7 +14,11 @@
 
 struct outage_watch {
     uint64_t worked_ms; /* when the cluster last worked; 0: before our start */
-    raft_term term;     /* of the last applied entry */
+    /* As a follower: the last contact with a leader, and the first since a long
+     * gap. After a pause, we may only be reading its old messages. */
+    uint64_t heard_ms;
+    uint64_t heard_since_ms;
+    raft_term term;          /* of the last applied entry */
     uint64_t former_wall_ms; /* of the last entry before that term */
 };
 

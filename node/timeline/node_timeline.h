@@ -17,7 +17,7 @@
 #include "node/timeline/timeline.h"
 
 /* The timeline may take so much of the disk for each entry of events-keep. */
-#define TIMELINE_BYTES_AN_ENTRY 512u
+#define TIMELINE_BYTES_AN_ENTRY 1024u
 
 struct timeline_mark {
     raft_index revision; /* 0: there is none */

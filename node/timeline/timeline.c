@@ -5,6 +5,11 @@
 /* For an event that every partition gets. */
 #define ALL_PARTITIONS UINT32_MAX
 
+bool timeline_has_group(const char *group)
+{
+    return strncmp(group, SLOT_GROUP_PREFIX, strlen(SLOT_GROUP_PREFIX)) != 0;
+}
+
 uint32_t timeline_partition_of(const char *namespace_name, const char *group)
 {
     return (uint32_t)(erasures_hash(namespace_name, group) % TIMELINE_MARKS);
@@ -37,13 +42,14 @@ static struct story_events choose(const Pb__EventBatch *batch, struct arena *a)
 {
     const size_t most = batch->n_events;
     struct story_events c = {.revision = batch->revision,
-                       .events = arena_alloc(a, most * sizeof *c.events),
-                       .partitions = arena_alloc(a, most * sizeof(uint32_t)),
-                       .list = arena_alloc(a, most * sizeof(void *))};
+                             .events = arena_alloc(a, most * sizeof *c.events),
+                             .partitions =
+                                 arena_alloc(a, most * sizeof(uint32_t)),
+                             .list = arena_alloc(a, most * sizeof(void *))};
     ASSERT(c.events != NULL && c.partitions != NULL && c.list != NULL);
     for (size_t i = 0; i < most; i++) {
         const Pb__Event *e = batch->events[i];
-        if (!facts_reduce(e, &c.events[c.n])) {
+        if (!timeline_has_group(e->group) || !facts_reduce(e, &c.events[c.n])) {
             continue;
         }
         c.partitions[c.n++] =

@@ -28,6 +28,9 @@
  * none can skip an entry or a Forget behind its back. */
 #define COMMAND_VERSION_TIMELINE 12
 
+/* False for the group of a slot. Its parent's story tells who held a role, and
+ * the contenders' own events would triple the timeline. */
+bool timeline_has_group(const char *group);
 /* The names may have any spelling. */
 uint32_t timeline_partition_of(const char *namespace_name, const char *group);
 

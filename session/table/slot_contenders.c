@@ -8,8 +8,7 @@
 #include "session/table/find.h"
 #include "util/text/utf8.h"
 
-#define GROUP_PREFIX "#slot-"
-#define HASH_DIGITS  32u
+#define HASH_DIGITS 32u
 
 /* --- messages ------------------------------------------------------------- */
 
@@ -72,8 +71,8 @@ bool slot_contender_group(const Pb__Contender *m, const char *parent,
         digest_group_text(check_bytes(m->device), name, of_device + 1);
         name = (struct bytes){(const uint8_t *)of_device, 1 + HASH_DIGITS};
     }
-    memcpy(group, GROUP_PREFIX, sizeof GROUP_PREFIX);
-    char *const hash = group + sizeof GROUP_PREFIX - 1;
+    memcpy(group, SLOT_GROUP_PREFIX, sizeof SLOT_GROUP_PREFIX);
+    char *const hash = group + sizeof SLOT_GROUP_PREFIX - 1;
     digest_group_text(check_bytes(parent), name, hash);
     hash[HASH_DIGITS] = '\0';
     return true;

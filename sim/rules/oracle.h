@@ -188,6 +188,10 @@ void oracle_end(struct sim_world *w);
  * `last`, a missing one fails the run. */
 bool oracle_watches_advance(struct sim_world *w, uint64_t late_us, bool last);
 
+/* --- timeline_oracle.c ---------------------------------------------------- */
+/* `settled`: nothing has been broken for a while. */
+void oracle_timelines_end(struct sim_world *w, bool settled);
+
 /* --- lease_oracle.c: leases of ended clients ------------------------------ */
 
 /* A node accepted a renewal of the lease. */

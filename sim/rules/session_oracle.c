@@ -39,6 +39,7 @@ void session_oracle_free(struct session_oracle *o)
     model_oracle_free(o->model);
     free(o->sessions);
     free(o->told);
+    sim_items_clear(&o->batches);
     free(o->unknown);
     free(o->leases);
     map_fini(&o->numbers);
@@ -437,6 +438,9 @@ void oracle_events(struct sim_node *n, raft_index revision, struct bytes batch)
         return;
     }
     o->revision = revision;
+    *sim_items_add(&o->batches) =
+        (struct sim_item){.index = revision, .value = sim_copy(batch)};
+    o->batches_bytes += batch.n;
     for (size_t i = 0; i < b->n_events; i++) {
         on_event(o, b->events[i]);
     }

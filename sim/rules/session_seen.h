@@ -14,6 +14,7 @@
 #define SIM_RULES_SESSION_SEEN_H
 
 #include "proto/codec.h"
+#include "sim/disk/disk.h"
 #include "sim/rules/facts.h"
 #include "sim/rules/oracle.h"
 
@@ -144,6 +145,8 @@ struct session_oracle {
     struct told *told;
     uint32_t told_n;
     uint32_t told_capacity;
+    struct sim_items batches; /* all events, by revision */
+    uint64_t batches_bytes;
     uint64_t revision;  /* of the last events */
     uint64_t answered;  /* highest revision in a linearizable answer */
     uint64_t ok_us;     /* time of the last linearizable answer */

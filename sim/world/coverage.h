@@ -63,6 +63,7 @@
     X(transfers)                                                               \
     X(truncations)                                                             \
     X(snapshots_installed)                                                     \
+    X(timelines_copied)                                                        \
     X(checkpoints)                                                             \
     X(commits)                                                                 \
     X(ops_ok)                                                                  \

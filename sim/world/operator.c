@@ -215,6 +215,17 @@ static void authenticate(struct sim_operator *o, struct task *t)
     }
 }
 
+/* The manual says to add only nodes that have the cluster's newest version. An
+ * upgrade may have begun while the task was waiting. */
+static bool is_outdated(const struct sim_world *w, raft_id node)
+{
+    bool any_is_newer = false;
+    for (raft_id id = 1; id <= w->nodes_n; id++) {
+        any_is_newer |= w->nodes[id].upgraded;
+    }
+    return any_is_newer && !w->nodes[node].upgraded;
+}
+
 static void ask_change(struct sim_operator *o, struct task *t)
 {
     Pb__ClientRequest request = PB__CLIENT_REQUEST__INIT;
@@ -222,6 +233,10 @@ static void ask_change(struct sim_operator *o, struct task *t)
     Pb__Member member = PB__MEMBER__INIT;
     Pb__Member *members = &member;
     char addresses[3][SIM_ADDRESS_BYTES];
+    if (t->verb == SIM_ADD && is_outdated(o->world, t->node)) {
+        done(o, t);
+        return;
+    }
     sim_address(t->node, SIM_PEER_PORT, addresses[0]);
     sim_address(t->node, SIM_CLIENT_PORT, addresses[1]);
     sim_address(t->node, SIM_HTTP_PORT, addresses[2]);

@@ -107,6 +107,23 @@ await ends("frozen", cat, "sync", async () =>
   ),
 );
 
+// A function that keeps throwing loses its term to a rival, if there is one.
+const [eve, rival] = [await open("eve"), await open("eve", "phone")];
+eve.on("error", () => {});
+await Promise.all(
+  ["user", "sync", "alone"].map(async (name) => {
+    let calls = 0;
+    eve.lead(name, () => {
+      calls++;
+      throw new Error("a bug");
+    });
+    await until(() => calls > (name == "alone" ? 3 : 0));
+    if (name != "alone") {
+      await new Promise((begun) => rival.lead(name, begun));
+    }
+  }),
+);
+
 const local = await connect();
 await ends("resigned", local, "one", () => local.resign("one"));
 await ends("closed", local, "two", () => local.close());

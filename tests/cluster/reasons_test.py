@@ -27,7 +27,7 @@ def pages_and_backends_learn_why(lab: Lab) -> None:
     stream = Stream(relay.address, '?types=leader,presence,role')
     stream.until('synced')
     tokens = {user: ws.token(SECRET, user, baton_rooms=ANY)
-              for user in (*WORDS, 'ann', 'bob', 'cat', 'dan')}
+              for user in (*WORDS, 'ann', 'bob', 'cat', 'dan', 'eve')}
     tokens['backend'] = ws.token(
         SECRET, baton_scope='baton:backend baton:handoff baton:demote '
         'baton:forget')
@@ -47,6 +47,12 @@ def pages_and_backends_learn_why(lab: Lab) -> None:
     find(stream, 'leader', room='hall', end_reason='removed')
     find(stream, 'role', user='cat', end_reason='frozen')
     find(stream, 'role', room='attic', end_reason='frozen')
+    for level in ('group', 'role'):
+        until('the failure of a ' + level, lambda level=level: any(
+            (term['level'], term.get('end_reason')) == (level, 'failed')
+            for term in lab.baton(cluster, 'why', 'acme/eve')['terms']))
+    told = lab.plain(cluster, 'why', 'acme/eve')[0]
+    assert 'its work for the role alone keeps failing' in told, told
     pages.signal(signal.SIGUSR2)
     code = pages.ended()
     equal(pages.said(), code, 0)

@@ -133,7 +133,7 @@ def successors_roles_and_jobs(lab: Lab) -> None:
          'its relay was stopped. It may have gone on offline.')
     says(lab.plain(cluster, 'why', 'jobs/report')[0],
          'connected by libbaton (baton once)', 'began to lead jobs/report',
-         'The run may began', 'The run may failed', 'its command failed')
+         'The run may began', 'The run may failed', 'its work failed')
 
     story = lab.baton(cluster, 'why', 'acme/alice')
     for node in cluster:

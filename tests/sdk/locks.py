@@ -71,6 +71,21 @@ def a_silent_relay(crew: Crew, language: str, group: str) -> None:
         group + '-free', wait_ms=0).leads(EXPIRY_S)
 
 
+def why_learns_of_a_failure(crew: Crew, language: str, group: str) -> None:
+    worker = crew.hire(language)
+    holder = worker.lead(group)
+    holder.leads()
+    equal('its end', holder.end().ends(), None)
+    assert worker.once(group, key='a', fails=True).ends(), 'it has succeeded'
+
+    def reasons() -> list[str]:
+        terms = crew.lab.baton(crew.cluster, 'why', 'acme/' + group)['terms']
+        return [term.get('end_reason') for term in terms
+                if term['level'] == 'group']
+    until('both terms have ended', lambda: None not in reasons())
+    equal('the reasons', reasons(), ['closed', 'failed'])
+
+
 def an_older_relay(crew: Crew, language: str, group: str) -> None:
     """The library drops the fields that it has added, but none of the app's."""
     worker = crew.hire(language, crew.proxy.url + '/older')

@@ -309,6 +309,15 @@ static void stopped_relays_are_missed_after_a_restarts_time(void **state)
     expect(0, "HEALTHY");
 }
 
+static void a_long_copy_of_the_timeline_is_noted(void **state)
+{
+    (void)state;
+    nodes[2].checkup.timeline_gap_ms = 2999;
+    expect(0, "HEALTHY");
+    nodes[2].checkup.timeline_gap_ms = 3000;
+    expect(0, "HEALTHY; timeline_gap on node 2");
+}
+
 static void data_keys_are_compared(void **state)
 {
     (void)state;
@@ -367,6 +376,7 @@ int main(void)
         cmocka_unit_test_setup(nearly_full_is_a_risk, healthy),
         cmocka_unit_test_setup(stopped_relays_are_missed_after_a_restarts_time,
                                healthy),
+        cmocka_unit_test_setup(a_long_copy_of_the_timeline_is_noted, healthy),
         cmocka_unit_test_setup(data_keys_are_compared, healthy),
         cmocka_unit_test_setup(the_past_is_noted_for_a_while, healthy),
         cmocka_unit_test(a_full_list_keeps_the_causes),

@@ -1,0 +1,175 @@
+"""`baton why` remembers through writes, reboots, new nodes and restores, and
+tells when the cluster itself was down."""
+import json
+import os
+import shutil
+import signal
+import time
+
+from lab import Relay, equal, path_of, run, until
+from members import add, newcomer
+from offline import generation_in, recover, restore, says
+
+# The history has 500 entries, and a node that misses 100 needs a snapshot.
+FORGETFUL = {'events_keep': 500, 'checkpoint_entries': 32,
+             'log_keep_entries': 32}
+
+
+def fail_over(relay, user):
+    laptop = relay.open('acme/%s/laptop' % user, 'app').id
+    phone = relay.open('acme/%s/phone' % user, 'app').id
+    relay.command('close_session', {'session': laptop,
+                                    'end_reason': 'END_CRASHED'})
+    relay.command('close_session', {'session': phone,
+                                    'end_reason': 'END_CLOSED'})
+
+
+def write(relay, count):
+    for _ in range(count):
+        answer = relay.command('put_key', {'group': path_of('acme/writer'),
+                                           'key': 'k', 'value': b'1'})
+        equal('a write', answer.status, 'OK')
+
+
+def story_at(node, user):
+    code, _, body = node.get('/v1/why/acme/' + user)
+    return json.loads(body) if code == 200 else {'changes': [], 'terms': []}
+
+
+def ends_in(story):
+    return [(term['who'], term.get('end_reason')) for term in story['terms']
+            if term['level'] == 'group']
+
+
+def remembers(node, *users):
+    """Waits until the node itself has copied their failovers."""
+    for user in users:
+        until('node %d remembers %s' % (node.id, user),
+              lambda user=user: ends_in(story_at(node, user)) == [
+                  ('laptop/app', 'crashed'), ('phone/app', 'closed')])
+
+
+def reboot(cluster, node, meanwhile):
+    node.kill()
+    meanwhile()
+    node.start().status()
+    cluster.level()
+    assert node.metrics()['baton_snapshots_installed_total'] > 0
+
+
+def a_story_outlasts_writes_and_every_node(lab):
+    lab.alarms_expected = ('another data directory',)
+    cluster = lab.cluster(**FORGETFUL)
+    relay = Relay(cluster, ttl_ms=600000)
+    users = ['alice']
+    fail_over(relay, 'alice')
+    for node in cluster:
+        users.append('missed-by-%d' % node.id)
+        reboot(cluster, node,
+               lambda: (fail_over(relay, users[-1]), write(relay, 200)))
+    says(lab.baton(cluster, 'events', 'acme/alice', '--from', 1,
+                   code=4)['error'], 'COMPACTED')
+    for node in cluster:
+        remembers(node, *users)
+    for node in cluster:
+        node.kill()
+        shutil.rmtree(node.data)
+        node.start(join=1).status()
+        lab.baton(cluster, 'member', 'replace', node.id)
+        remembers(node, 'alice')
+    old = list(cluster)
+    fourth = newcomer(lab, cluster, 4).start()
+    fourth.status()
+    add(lab, cluster, fourth, old)
+    remembers(fourth, *users)
+    story = lab.baton(cluster, 'why', 'acme/alice', nodes=[fourth])
+    equal('compacted', story['compacted'], False)
+
+
+def a_node_erases_what_was_forgotten_while_it_was_away(lab):
+    cluster = lab.cluster(**FORGETFUL)
+    relay = Relay(cluster, ttl_ms=600000)
+    for user in ('alice', 'bob'):
+        fail_over(relay, user)
+    away = cluster.followers()[0]
+    write(relay, 100)
+    remembers(away, 'alice', 'bob')
+    reboot(cluster, away, lambda: (lab.baton(cluster, 'forget', 'acme/bob'),
+                                   write(relay, 200)))
+    assert 'laptop' not in json.dumps(story_at(away, 'bob'))
+    remembers(away, 'alice')
+    until('it has erased', lambda: 'history_erased' in away.said())
+    equal('what is left', [one['text'] for one in story_at(away, 'bob')['changes']],
+          ['Everything before this was erased (baton forget).'])
+
+
+def a_restore_keeps_the_story_and_says_so(lab):
+    for comes_back in (restore, recover):
+        cluster = lab.cluster(size=1, **FORGETFUL)
+        node, = cluster
+        relay = Relay(cluster, ttl_ms=600000)
+        for user in ('alice', 'bob'):
+            fail_over(relay, user)
+        relay.open('acme/carol/laptop', 'app')
+        write(relay, 600)
+        lab.baton(cluster, 'forget', 'acme/bob')
+        path = os.path.join(lab.folder, comes_back.__name__ + '.snap')
+        lab.baton(cluster, 'snapshot', 'save', path)
+        node.kill()
+        if comes_back is restore:
+            shutil.rmtree(node.data)
+        source = [path] if comes_back is restore else []
+        said = comes_back(node, *source, '--yes')
+        node.start(generation=generation_in(said))
+        cluster.leader()
+        remembers(node, 'alice')
+        assert 'laptop' not in json.dumps(story_at(node, 'bob'))
+        story = lab.baton(cluster, 'why', 'acme/carol')
+        equal('the term', ends_in(story), [('laptop/app', 'restored')])
+        equal('outages', [one['restored'] for one in story['outages']], [True])
+        says(lab.plain(cluster, 'why', 'acme/carol')[0], 'The history ends here',
+             'The cluster was restored')
+
+
+def outages_are_told_with_their_times(lab):
+    def now_ms():
+        return int(time.time() * 1000)
+
+    def stop(nodes):
+        for node in nodes:
+            node.signal(signal.SIGTERM)
+            node.process.ended()
+        return lambda: [node.start() for node in nodes]
+
+    def pause(nodes):
+        for node in nodes:
+            node.signal(signal.SIGSTOP)
+        return lambda: [node.signal(signal.SIGCONT) for node in nodes]
+
+    for size, fault in ((1, stop), (1, pause), (3, stop), (3, pause)):
+        cluster = lab.cluster(size=size)
+        Relay(cluster, ttl_ms=600000).open('acme/alice/laptop', 'app')
+        cluster.level()
+        equal('outages', lab.baton(cluster, 'why', 'acme/alice')['outages'], [])
+        end_fault = fault(cluster.followers() or list(cluster))
+        began_ms = now_ms()
+        until('the outage has lasted', lambda at=began_ms: now_ms() > at + 3000)
+        ended_ms = now_ms()
+        end_fault()
+        outage = until('the outage is told', lambda at=cluster: lab.baton(
+            at, 'why', 'acme/alice')['outages'])[0]
+        # A leader notices the loss of its followers only after a timeout.
+        assert outage['from_ms'] <= began_ms + 1000 < ended_ms <= outage['to_ms']
+        says(lab.plain(cluster, 'why', 'acme/alice', '--at', began_ms + 2000)[0],
+             'was last known to work', 'worked again', 'had an outage between',
+             'laptop/app led acme/alice')
+        lab.baton(cluster, 'why', 'acme/nobody', code=2)
+        for node in cluster:
+            node.kill()
+
+
+if __name__ == '__main__':
+    run([a_story_outlasts_writes_and_every_node,
+         a_node_erases_what_was_forgotten_while_it_was_away,
+         a_restore_keeps_the_story_and_says_so,
+         outages_are_told_with_their_times])
