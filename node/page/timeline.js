@@ -71,6 +71,17 @@ function bar(span, lane, axis) {
   );
 }
 
+/** Shades the time in which the cluster was down, or whose history is lost. */
+function shade({ from_ms, to_ms, restored }, percent) {
+  const [from, to] = [percent(from_ms), percent(to_ms)];
+  const what = restored ? "Lost by a restore" : "An outage";
+  return svg(
+    "rect",
+    { class: "outage", x: `${from}%`, width: `${to - from}%`, height: "100%" },
+    svg("title", {}, `${what} from ${clock(from_ms)} until ${clock(to_ms)}`),
+  );
+}
+
 /** The axis begins shortly before the first change, so that it has detail. */
 function chart(story, pixels) {
   const firstMs = story.changes[0]?.wall_ms ?? story.from_ms;
@@ -95,6 +106,7 @@ function chart(story, pixels) {
           "svg",
           { height: ROW_PX * lane.rows.length + 10 },
           lane.spans.map((span) => bar(span, lane, { percent, pixels })),
+          story.outages.map((outage) => shade(outage, percent)),
         ),
       ]),
       h(
@@ -111,6 +123,7 @@ function chart(story, pixels) {
       h("span.of-group", "leads the group"),
       h("span.of-role", "has a role"),
       h("span.of-fault", "unplanned end"),
+      story.outages.length > 0 && h("span.of-outage", "cluster outage"),
       lanes.length > LANES_MAX &&
         `Not drawn: ${plural(lanes.length - LANES_MAX, "more tab")}`,
     ),
