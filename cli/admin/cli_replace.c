@@ -268,6 +268,21 @@ static int step_stranger(struct replacing *r, const Pb__MemberState *old)
     return change(r, &op);
 }
 
+/* The next replacement may take the last node that has the history. But the
+ * copy mustn't make a replacement fail, so it gets only the time to spare. */
+static bool awaits_timeline(const struct replacing *r)
+{
+    const Pb__Checkup *c = r->fresh->status->checkup;
+    return c != NULL && c->copies_timeline &&
+           client_now_ms() + r->c->timeout_ms < r->start_ms + r->order->wait_ms;
+}
+
+static int wait_for_timeline(struct replacing *r)
+{
+    return wait_for(r, "node %u copies the history for baton why",
+                    r->fresh->id);
+}
+
 static int step_learner(struct replacing *r, const Pb__MemberState *old,
                         const Pb__MemberState *learner)
 {
@@ -290,6 +305,11 @@ static int step_learner(struct replacing *r, const Pb__MemberState *old,
     }
     if (r->order->goal == REPLACE_ADD_LEARNER) {
         return CLI_DONE;
+    }
+    /* In place of a lost node, its vote is more urgent. */
+    if (old != NULL && old != learner && health_is_up(&r->cs, old) &&
+        awaits_timeline(r)) {
+        return wait_for_timeline(r);
     }
     /* The others would notice a removed leader only after a timeout. */
     if (old != NULL && old->node == r->cs.leader &&
@@ -320,6 +340,9 @@ static int step_voter(struct replacing *r, const Pb__MemberState *old,
         (health_is_empty(r->fresh) || !health_is_up(&r->cs, voter))) {
         const int rc = check_fresh(r);
         return rc == CLI_DONE ? remove_lost(r, old) : rc;
+    }
+    if (awaits_timeline(r)) {
+        return wait_for_timeline(r);
     }
     if (r->began || old == NULL) {
         tell(r, "replaced", r->order->node, "");

@@ -134,6 +134,7 @@ void node_symptoms_fill(struct node *n, bool names, struct arena *a,
     out->n_symptoms = symptoms_list(&n->symptoms.counters, list);
     out->symptoms = list->pointers;
     out->timeline_gap_ms = node_timeline_gap_ms(n);
+    out->copies_timeline = timeline_copy_goes_on(n);
     fill_restarting(n, a, out);
     fill_overdue(n, names, a, out);
     if (names) {

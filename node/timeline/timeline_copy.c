@@ -5,6 +5,8 @@
 
 #define PATIENCE_MS 5000u
 #define PAUSE_MS    200u
+/* Enough to wait in vain for a few members. */
+#define STUCK_MS (4 * PATIENCE_MS)
 /* A member that is down may have the rest, and a reboot takes less. */
 #define GIVE_UP_MS 3600000u
 
@@ -146,6 +148,14 @@ void timeline_copy_restart(struct node *n)
                                .complete_from = e->gap_from,
                                .peer = n->options.id,
                                .progress_ms = n->now_ms};
+}
+
+bool timeline_copy_goes_on(struct node *n)
+{
+    const struct timeline_copy *c = &n->timeline_copies.own;
+    return node_timeline_extent(n)->gap_from != 0 &&
+           (!is_current(n) || (next_member(n, 0, true) != 0 &&
+                               n->now_ms < c->progress_ms + STUCK_MS));
 }
 
 void timeline_copy_tick(struct node *n)

@@ -47,6 +47,8 @@ struct timeline_copies {
 };
 
 void timeline_copy_tick(struct node *n);
+/* True while there is a gap, unless no member that is up can help. */
+bool timeline_copy_goes_on(struct node *n);
 /* Begins again, because the pages so far were deleted. */
 void timeline_copy_restart(struct node *n);
 /* `m` may be NULL. */

@@ -76,7 +76,7 @@ def a_story_outlasts_writes_and_every_node(lab):
         shutil.rmtree(node.data)
         node.start(join=1).status()
         lab.baton(cluster, 'member', 'replace', node.id)
-        remembers(node, 'alice')
+        assert 'timeline_copied' in node.said().split(' started ')[-1]
     old = list(cluster)
     fourth = newcomer(lab, cluster, 4).start()
     fourth.status()
@@ -84,6 +84,21 @@ def a_story_outlasts_writes_and_every_node(lab):
     remembers(fourth, *users)
     story = lab.baton(cluster, 'why', 'acme/alice', nodes=[fourth])
     equal('compacted', story['compacted'], False)
+
+
+def a_replacement_waits_for_the_copy(lab):
+    """The only node's history is large, and the node is removed at once."""
+    cluster = lab.cluster(size=1, checkpoint_entries=1024, log_keep_entries=32)
+    old, = cluster
+    fail_over(Relay(cluster), 'alice')
+    lab.plain(cluster, 'bench', 'churn', '--total', 50000, timeout='30s')
+    new = newcomer(lab, cluster, 2).start()
+    new.status()
+    lab.baton(cluster, 'member', 'replace', 1, '--client', new.client,
+              nodes=[old])
+    old.kill()
+    assert 'timeline_copied from=1 ' in new.said(), new.said()
+    remembers(new, 'alice')
 
 
 def a_node_erases_what_was_forgotten_while_it_was_away(lab):
@@ -170,6 +185,7 @@ def outages_are_told_with_their_times(lab):
 
 if __name__ == '__main__':
     run([a_story_outlasts_writes_and_every_node,
+         a_replacement_waits_for_the_copy,
          a_node_erases_what_was_forgotten_while_it_was_away,
          a_restore_keeps_the_story_and_says_so,
          outages_are_told_with_their_times])
