@@ -363,7 +363,8 @@ export class LockMachine {
       return unusedCloses([{ session }]);
     }
     if (state != undefined) {
-      return [{ ...close, epoch, state, finished: finished || undefined }];
+      const handed = { epoch, state, finished: finished || undefined };
+      return [{ op: "close", session, ...handed, endReason }];
     }
     return mustErase(result)
       ? [{ op: "save", session, epoch }, close]
