@@ -54,7 +54,8 @@ static bool take_memory(struct node *n)
            n->command != NULL && reserve_arena(&n->input, ARENA_INPUT_BYTES) &&
            reserve_arena(&n->apply, ARENA_APPLY_BYTES) &&
            reserve_arena(&n->answer, ARENA_ANSWER_BYTES) &&
-           node_pending_init(n) && node_reads_init(n) && node_duties_init(n);
+           node_pending_init(n) && node_reads_init(n) && node_duties_init(n) &&
+           node_timeline_init(n);
 }
 
 static void say_no_memory(const struct node *n, char *error, size_t error_bytes)
@@ -351,7 +352,7 @@ static bool boot_all(struct node *n, const struct store_boot *found)
     n->promise_ms = found->promise_ms;
     node_events_reset(n, found->events_from, found->events_last);
     node_erase_init(n, found);
-    node_timeline_init(n, &found->timeline);
+    node_timeline_start(n, &found->timeline);
     n->tail.last = found->last.index;
     n->clock_base_cluster_ms = max_u64(found->checkpoint_time_ms, 1);
     n->clock_base_ms = n->now_ms;
@@ -521,6 +522,7 @@ void node_close(struct node *n)
     reserve_release(n->command, FRAME_CLIENT_BYTES_MAX);
     node_reads_fini(n);
     node_why_fini(n);
+    node_timeline_fini(n);
     node_pending_fini(n);
     node_queue_fini(n);
     node_meters_fini(n);

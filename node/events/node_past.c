@@ -234,7 +234,7 @@ static void events_from_disk(struct node *n, struct history_read *h)
             const uint64_t tag = TAG(TAG_HISTORY, (h->serial << 8) | i);
             if (h->from_timeline) {
                 const struct timeline_range range = range_of(h);
-                store_read_timeline(n->store, tag, &range, bytes_max);
+                node_timeline_read(n, tag, &range, bytes_max);
             } else {
                 store_read_events(n->store, tag, h->from, h->to, bytes_max);
             }

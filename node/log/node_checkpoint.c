@@ -202,6 +202,7 @@ void node_checkpoint(struct node *n, const struct store_entry *entry)
     k->tail_bytes = 0;
     const struct store_checkpoint c = describe(n, entry, config);
     node_erase_save(n);
+    node_timeline_flush(n);
     put_checkpoint(n, c);
     n->counters.checkpoints++;
     remember_hash(n, c.pos.index, c.hash);

@@ -160,7 +160,7 @@ void node_erase_step(struct node *n)
     if (e->in_timeline) {
         const struct timeline_range rest = {
             .next = e->key, .last_partition = TIMELINE_MARKS - 1, .to = e->to};
-        store_read_timeline(n->store, TAG(TAG_ERASE, 0), &rest, STEP_BYTES);
+        node_timeline_read(n, TAG(TAG_ERASE, 0), &rest, STEP_BYTES);
     } else {
         store_read_events(n->store, TAG(TAG_ERASE, 0), e->from, e->to,
                           STEP_BYTES);
@@ -198,7 +198,7 @@ static bool erase_record(struct node *n, const struct store_record *stored)
         !timeline_erase(&n->erasing.list, stored->index, record)) {
         return false;
     }
-    const struct timeline_writer w = node_timeline_writer(n, NULL);
+    const struct timeline_writer w = node_timeline_writer(n);
     (void)timeline_put(&w, stored->index, record);
     node_batch_changed(n);
     return true;

@@ -10,7 +10,18 @@
 /* The divisor of a database whose size is limited. */
 #define DATABASE_SHARE 8u
 
-void node_timeline_init(struct node *n, const struct timeline_extent *stored)
+bool node_timeline_init(struct node *n)
+{
+    n->timeline.backlog = reserve_take(sizeof *n->timeline.backlog);
+    return n->timeline.backlog != NULL;
+}
+
+void node_timeline_fini(struct node *n)
+{
+    reserve_release(n->timeline.backlog, sizeof *n->timeline.backlog);
+}
+
+void node_timeline_start(struct node *n, const struct timeline_extent *stored)
 {
     n->timeline.extent = *stored;
     n->timeline.gap_since_ms = n->now_ms;
@@ -21,12 +32,26 @@ const struct timeline_extent *node_timeline_extent(const struct node *n)
     return &n->timeline.extent;
 }
 
-struct timeline_writer node_timeline_writer(struct node *n, struct arena *a)
+struct timeline_writer node_timeline_writer(struct node *n)
 {
     return (struct timeline_writer){.store = n->store,
-                                    .arena = a,
                                     .buffer = n->frame,
                                     .buffer_bytes = FRAME_SCRATCH_BYTES};
+}
+
+void node_timeline_flush(struct node *n)
+{
+    if (n->timeline.backlog->n > 0) {
+        timeline_flush(n->timeline.backlog, n->store);
+        node_batch_changed(n);
+    }
+}
+
+void node_timeline_read(struct node *n, uint64_t tag,
+                        const struct timeline_range *range, uint64_t bytes_max)
+{
+    node_timeline_flush(n);
+    store_read_timeline(n->store, tag, range, bytes_max);
 }
 
 /* Stores the extent, which deletes the records before its beginning. */
@@ -45,6 +70,7 @@ static void set_extent(struct node *n, struct timeline_extent e)
     const bool reads =
         t->oldest_state == OLDEST_READING || t->oldest_state == OLDEST_OUTDATED;
     t->oldest_state = reads ? OLDEST_OUTDATED : OLDEST_UNKNOWN;
+    node_timeline_flush(n);
     store_put_extent(n->store, &e);
     node_batch_changed(n);
 }
@@ -111,7 +137,9 @@ void node_timeline_put(struct node *n, const Pb__Command *command,
     if (n->applied < t->extent.from) {
         return; /* replayed after a restart, but trimmed before */
     }
-    const struct timeline_writer w = node_timeline_writer(n, &n->apply);
+    struct timeline_writer w = node_timeline_writer(n);
+    w.arena = &n->apply;
+    w.backlog = t->backlog;
     const uint64_t bytes = timeline_put_events(&w, command, batch);
     if (bytes > 0) {
         note_added(n, bytes);
@@ -140,10 +168,11 @@ static void mark_if_due(struct node *n)
         return;
     }
     t->unmarked_bytes = 0;
+    node_timeline_flush(n); /* so that the store's size counts them */
     if (t->newest.revision <= t->extent.from) {
         return;
     }
-    const struct timeline_writer w = node_timeline_writer(n, NULL);
+    const struct timeline_writer w = node_timeline_writer(n);
     Pb__TimelineRecord mark = PB__TIMELINE_RECORD__INIT;
     mark.time_ms = max_u64(t->newest.time_ms, 1);
     mark.wall_ms = t->newest.wall_ms;
@@ -166,7 +195,7 @@ static void ask_oldest(struct node *n)
                                          .from = from,
                                          .to = TIMELINE_REVISION_MAX};
     n->timeline.oldest_state = OLDEST_READING;
-    store_read_timeline(n->store, TAG(TAG_MARK, 0), &marks, 1);
+    node_timeline_read(n, TAG(TAG_MARK, 0), &marks, 1);
 }
 
 /* The read of the oldest mark follows each trim, so the store's size is up to
@@ -241,6 +270,7 @@ void node_timeline_drop(struct node *n, raft_index revision)
     e.gap_from = e.from;
     e.gap_ms = revision > e.gap_to ? 0 : e.gap_ms;
     e.gap_to = max_u64(e.gap_to, revision);
+    node_timeline_flush(n);
     store_put_extent(n->store, &(struct timeline_extent){.from = e.gap_to + 1});
     set_extent(n, e);
     n->timeline.has_only_copies = true;

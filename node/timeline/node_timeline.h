@@ -46,14 +46,27 @@ struct node_timeline {
     } oldest_state;
     struct timeline_mark oldest;
     uint64_t look_ms; /* when the limits are checked again */
+
+    /* Records since the last checkpoint. After a crash, replaying the log
+     * makes them again. */
+    struct timeline_backlog *backlog;
 };
 
-void node_timeline_init(struct node *n, const struct timeline_extent *stored);
+/* False: no memory. */
+MUST_USE bool node_timeline_init(struct node *n);
+void node_timeline_fini(struct node *n);
+/* Takes the extent that the store held at the start. */
+void node_timeline_start(struct node *n, const struct timeline_extent *stored);
 /* Call it after the registry was loaded from a checkpoint. */
 void node_timeline_loaded(struct node *n);
 const struct timeline_extent *node_timeline_extent(const struct node *n);
-/* Writes through n->frame, and borrows from that arena. */
-struct timeline_writer node_timeline_writer(struct node *n, struct arena *a);
+/* For single records. It writes through n->frame. */
+struct timeline_writer node_timeline_writer(struct node *n);
+/* store_read_timeline(), with the records of all applied entries. */
+void node_timeline_read(struct node *n, uint64_t tag,
+                        const struct timeline_range *range, uint64_t bytes_max);
+/* Call it before a checkpoint. */
+void node_timeline_flush(struct node *n);
 
 /* Takes the events of the entry that was just applied. Uses n->frame. */
 void node_timeline_put(struct node *n, const Pb__Command *command,

@@ -17,6 +17,40 @@ uint32_t timeline_partition_of(const char *namespace_name, const char *group)
 
 /* --- writing -------------------------------------------------------------- */
 
+/* In a backlog, it comes before each record's value. */
+struct backlog_head {
+    uint64_t key;
+    uint64_t n;
+};
+
+void timeline_flush(struct timeline_backlog *b, struct store *store)
+{
+    struct backlog_head head;
+    for (size_t at = 0; at < b->n; at += sizeof head + head.n) {
+        memcpy(&head, b->bytes + at, sizeof head);
+        store_put_timeline(store, head.key,
+                           (struct bytes){b->bytes + at + sizeof head, head.n});
+    }
+    b->n = 0;
+}
+
+static void put_value(const struct timeline_writer *w, uint64_t key,
+                      struct bytes value)
+{
+    struct timeline_backlog *b = w->backlog;
+    const struct backlog_head head = {key, value.n};
+    if (b == NULL || sizeof head + value.n > sizeof b->bytes - b->n) {
+        if (b != NULL) {
+            timeline_flush(b, w->store);
+        }
+        store_put_timeline(w->store, key, value);
+        return;
+    }
+    memcpy(b->bytes + b->n, &head, sizeof head);
+    memcpy(b->bytes + b->n + sizeof head, value.data, value.n);
+    b->n += sizeof head + value.n;
+}
+
 uint64_t timeline_put(const struct timeline_writer *w, uint64_t key,
                       const Pb__TimelineRecord *record)
 {
@@ -25,7 +59,7 @@ uint64_t timeline_put(const struct timeline_writer *w, uint64_t key,
         n = codec_encode(&record->base, w->buffer, w->buffer_bytes);
         ASSERT(n > 0);
     }
-    store_put_timeline(w->store, key, (struct bytes){w->buffer, n});
+    put_value(w, key, (struct bytes){w->buffer, n});
     return n;
 }
 

@@ -34,10 +34,21 @@ bool timeline_has_group(const char *group);
 /* The names may have any spelling. */
 uint32_t timeline_partition_of(const char *namespace_name, const char *group);
 
+/* Records on their way to the store. It rewrites a page of each partition in
+ * every transaction that has new records, so they go there in large groups.
+ * Zeroed memory is empty, and takes no pages until it is used. */
+struct timeline_backlog {
+    size_t n;
+    uint8_t bytes[2u << 20];
+};
+
+void timeline_flush(struct timeline_backlog *b, struct store *store);
+
 struct timeline_writer {
     struct store *store;
-    const struct erasures *erasures; /* are applied first; may be NULL */
-    struct arena *arena;             /* is left as it was */
+    struct timeline_backlog *backlog; /* NULL: records go straight to it */
+    const struct erasures *erasures;  /* are applied first; may be NULL */
+    struct arena *arena;              /* is left as it was */
     uint8_t *buffer;
     size_t buffer_bytes; /* enough for the largest batch of events */
 };

@@ -62,8 +62,8 @@ static void take_question(struct node *n, raft_id peer,
     for (size_t i = 0; i < countof(n->timeline_copies.questions); i++) {
         if (all[i].peer == 0) {
             all[i] = q;
-            store_read_timeline(n->store, TAG(TAG_TIMELINE, i), &range,
-                                TIMELINE_PAGE_BYTES);
+            node_timeline_read(n, TAG(TAG_TIMELINE, i), &range,
+                               TIMELINE_PAGE_BYTES);
             return;
         }
     }
@@ -187,7 +187,7 @@ void timeline_copy_tick(struct node *n)
 static bool take_page(struct node *n, const Pb__TimelinePage *page)
 {
     struct timeline_copy *c = &n->timeline_copies.own;
-    const struct timeline_writer w = node_timeline_writer(n, NULL);
+    const struct timeline_writer w = node_timeline_writer(n);
     const raft_index from = node_timeline_extent(n)->from;
     arena_reset(&n->answer);
     turn_charge(n, WORK_REPLAYED, page->records_bytes);

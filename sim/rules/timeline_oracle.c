@@ -130,11 +130,8 @@ static raft_index find_unerased(const struct timeline_check *c,
 static void check_disk(const struct timeline_check *c, const struct sim_node *n)
 {
     const struct sim_disk *d = n->disk;
-    const raft_index last =
-        d->events.n > 0 ? d->events.at[d->events.n - 1].index : 0;
-    const raft_index missing =
-        find_missing(c, d, timeline_known_from(&d->extent),
-                     max_u64(last, d->checkpoint.pos.index));
+    const raft_index missing = find_missing(
+        c, d, timeline_known_from(&d->extent), d->checkpoint.pos.index);
     if (missing != 0) {
         sim_world_fail(
             c->world, SIM_UNSAFE, "S66",

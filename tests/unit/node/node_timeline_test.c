@@ -37,6 +37,8 @@ static uint64_t open_sessions(uint32_t n)
 
 static bool has(uint64_t session)
 {
+    node_timeline_flush(lab_node(&turns.lab, 1)->real);
+    lab_run(&turns.lab, 100);
     const uint64_t key =
         timeline_key(timeline_partition_of("ns", "g"), session);
     const struct sim_items *all = &disk()->timeline;
