@@ -71,6 +71,9 @@ export class Report {
     // Without a function in lead(), `idle` excludes the tab. The low priority
     // is for relays that don't know `idle`.
     const priority = able && hasWork ? (this.#set.priority ?? 0) : LAST_RESORT;
+    // A grant that crosses our report must not revoke it: each would cause the
+    // next, because the cluster grants a baton whenever it has a contender.
+    const contends = hasWork || (holds && !this.#reported.idle);
     // The new session gets this report, so drop older changes that waited.
     Object.assign(this.#asked, {
       capabilities: [],
@@ -82,7 +85,7 @@ export class Report {
     });
     return (this.#reported = {
       capabilities: readCapabilities({ ...this.#set, priority }),
-      idle: !tab || !(hasWork || holds),
+      idle: !tab || !contends,
       late: hasLateTimers,
       idle_device,
       idle_group,

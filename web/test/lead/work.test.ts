@@ -224,3 +224,21 @@ test("a single feature needs no list", async () => {
   await openTab({ features: "print" as never });
   assert.deepEqual(relay.line.last("hello")!.tabs[0].features, ["print"]);
 });
+
+test("a grant that crosses an idle report doesn't make the tab contend again", async () => {
+  const tab = await openTab();
+  const { off } = lead(tab, "user");
+  await settle();
+  off();
+  await settle();
+  for (let epoch = 7; epoch < 12; epoch++) {
+    await grant(1, epoch, true);
+    await tab.update({ priority: epoch });
+    await say({
+      revoke: { tab: 1, level: 1, epoch, deadline_ms: 0, reason: "" },
+    });
+  }
+  const reports = relay.line.got.filter((one) => one.update?.set_observer);
+  const observes = reports.map(({ update }) => update!.observer);
+  assert.deepEqual(observes, [false, true]);
+});
