@@ -139,6 +139,8 @@ func (e *Elector) serve(ctx context.Context, term *Term, value Payload) (err err
 	}
 	if err == nil {
 		<-ctx.Done()
+	} else {
+		term.noteFailure()
 	}
 	reason := term.end(ErrClosed)
 	if e.options.OnLost != nil {

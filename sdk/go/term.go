@@ -48,7 +48,7 @@ type Term struct {
 	hadState atomic.Bool // it began with a state or has saved one
 	// The work ran to completion, so a later run must not inherit its state.
 	finished atomic.Bool
-	failed   atomic.Bool // it returned an error or panicked while the term lasted
+	failed   atomic.Bool // the work failed or ran too long while the term lasted
 
 	runLimit       atomic.Pointer[overrunError] // nil without MaxRun
 	isWorking      atomic.Bool                  // from the start of the work to its return, or to the release
@@ -62,6 +62,14 @@ func (s *session) newTerm(ctx context.Context, b machine.Begin) *Term {
 	t.hadState.Store(b.HadState || len(b.State) > 0)
 	t.extend(b.Until)
 	return t
+}
+
+// noteFailure ignores work that fails after its term has ended, because it may
+// only pass that on.
+func (t *Term) noteFailure() {
+	if t.ended() == nil {
+		t.failed.Store(true)
+	}
 }
 
 // result returns what the work leaves for the successor.
@@ -233,6 +241,9 @@ func (t *Term) endFor(reason error, why string) error {
 	t.ending.Do(func() {
 		if t.reason = t.ctx.Err(); t.reason == nil {
 			t.reason, t.why = reason, why
+			if why == "max_run" {
+				t.failed.Store(true)
+			}
 		}
 		t.cancel()
 	})

@@ -58,7 +58,11 @@ func (t *Term) run(work Work, maxRun time.Duration) (reason, err error) {
 	defer t.isWorking.Store(false)
 	defer t.end(ErrClosed)
 	hasSucceeded := false
-	defer func() { t.failed.Store(!hasSucceeded && t.ended() == nil) }()
+	defer func() {
+		if !hasSucceeded {
+			t.noteFailure()
+		}
+	}()
 	if maxRun == 0 {
 		err = work(termContext{t.ctx, t}, t)
 	} else {

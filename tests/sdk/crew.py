@@ -2,14 +2,16 @@
 judged at the end."""
 import hashlib
 import itertools
+import json
 import os
+import subprocess
 import threading
 import time
 
 import ws
 from authority import Authority
 from gateway import SECRET, Gateway
-from lab import PATIENCE, equal
+from lab import PATIENCE, clean_environment, equal
 from proxy import Proxy
 from users import rights
 from users.records import History
@@ -24,7 +26,8 @@ SHORT_MS = 4000
 EXPIRY_S = 60
 # These fields of an order are about the work, and no options of the library.
 OF_THE_WORK = ('state', 'date', 'hold_ms', 'stop_ms', 'returns', 'fails',
-               'failures', 'safe', 'block_ms', 'quits', 'nested', 'handle')
+               'failures', 'safe', 'block_ms', 'quits', 'nested', 'handle',
+               'exits')
 
 
 def token(user='server', **claims):
@@ -272,6 +275,19 @@ class Crew:
         digest = hashlib.sha256(b'%s/slots/%d' % (group.encode(), slot))
         return len(self.lab.sessions(
             self.cluster, 'acme/#slot-' + digest.hexdigest()[:32]))
+
+    def end_reasons(self, group, n):
+        """Waits until `baton why` tells the ends of the first n terms."""
+        def reasons():
+            told = subprocess.run(
+                self.lab.command(self.cluster, ['why', 'acme/' + group]),
+                capture_output=True, env=clean_environment(), timeout=EXPIRY_S,
+                check=False).stdout
+            found = [term.get('end_reason')
+                     for term in json.loads(told or '{}').get('terms', [])
+                     if term['level'] == 'group'][:n]
+            return len(found) == n and None not in found and found
+        return until('%d terms of %s end' % (n, group), reasons, EXPIRY_S)
 
     def joined(self, group, n):
         until('%s has %d sessions' % (group, n),

@@ -76,14 +76,18 @@ def why_learns_of_a_failure(crew: Crew, language: str, group: str) -> None:
     holder = worker.lead(group)
     holder.leads()
     equal('its end', holder.end().ends(), None)
-    assert worker.once(group, key='a', fails=True).ends(), 'it has succeeded'
+    assert worker.once(group, key='a', hold_ms=1, attempts=1,
+                       fails=True).ends(), 'it has succeeded'
+    equal('the reasons', crew.end_reasons(group, 2), ['closed', 'failed'])
 
-    def reasons() -> list[str]:
-        terms = crew.lab.baton(crew.cluster, 'why', 'acme/' + group)['terms']
-        return [term.get('end_reason') for term in terms
-                if term['level'] == 'group']
-    until('both terms have ended', lambda: None not in reasons())
-    equal('the reasons', reasons(), ['closed', 'failed'])
+    elector = worker.elect(group + '-elector', hold_ms=1, fails=True)
+    equal('an elector', crew.end_reasons(group + '-elector', 1), ['failed'])
+    elector.end().ends()
+    worker.lead(group + '-slow', safe=True, quits=True, max_run_ms=500)
+    equal('a long run', crew.end_reasons(group + '-slow', 1), ['failed'])
+    if language != 'go':  # os.Exit() runs no code of the library
+        worker.lead(group + '-exit', block_ms=1, exits=1)
+        equal('an exit', crew.end_reasons(group + '-exit', 1), ['failed'])
 
 
 def an_older_relay(crew: Crew, language: str, group: str) -> None:

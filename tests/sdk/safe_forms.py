@@ -169,6 +169,7 @@ def work_that_hangs(crew: Crew, language: str, group: str) -> None:
     crew.hire(language).lead(group + '-lock', LONG_MS, **options).leads()
     crew.hire(language).once(group, LONG_MS, key='a', **options).leads()
     other.lead(group + '-lock').leads(EXPIRY_S)
+    equal('the reason', crew.end_reasons(group + '-lock', 1), ['failed'])
     second = other.once(group, key='a', hold_ms=1)
     part(second.leads(EXPIRY_S), attempt=2)
     equal('its end', second.ends(), None)

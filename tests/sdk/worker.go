@@ -160,6 +160,9 @@ func (o order) run(ctx context.Context, run *baton.Run) error {
 			}
 			return nil
 		case <-held:
+			if o.Fails && o.Do == "elect" {
+				return errWork
+			}
 			return nil
 		case <-time.After(ms(o.Options.TTLMs / 40)):
 		}

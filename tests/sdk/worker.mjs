@@ -57,6 +57,9 @@ async function work(order, term) {
     const cell = new Int32Array(new SharedArrayBuffer(4));
     Atomics.wait(cell, 0, 0, order.block_ms);
     note("right_ends", n, names);
+    if (order.exits) {
+      process.exit(order.exits);
+    }
     if (order.fails) {
       throw new Error("the work fails");
     }

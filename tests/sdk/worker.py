@@ -245,6 +245,8 @@ def blocks(order, term):
     """Work that neither yields nor looks at its term."""
     with Work(order, term, threading.Event()):
         time.sleep(order['block_ms'] / 1000)
+    if order.get('exits'):
+        sys.exit(order['exits'])
     assert not order.get('fails'), 'the work fails'
 
 

@@ -46,6 +46,7 @@ ms.
     handle    acquires and releases the lock in two calls
     nested    the work calls `lock` again, and passes its error on
     block_ms  the work blocks its thread that long, and ignores its term
+    exits     after that, it exits with this status (not in Go)
     quits     the work returns without an error when its term ends
 
     option                          of

@@ -308,7 +308,10 @@ export class Candidate
     return Boolean(this.term && !this.#isReleased && !this.record?.hasReturned);
   }
 
-  exit(): LastRequests {
+  exit(hasFailed: boolean): LastRequests {
+    if (hasFailed && this.isWorking) {
+      this.term!.noteFailure();
+    }
     this.term?.end(new TermEnded("stopped"));
     this.#kept?.drop();
     const last = this.machine.lastRequests(this.term?.result);

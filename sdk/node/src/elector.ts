@@ -113,6 +113,7 @@ export class BackgroundElector implements Elector {
       } catch (error) {
         if (!isEndOf(term, error)) {
           errors.push(error);
+          term.noteFailure();
           term.end(new TermEnded("closed"));
         }
       }

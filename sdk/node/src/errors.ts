@@ -85,7 +85,7 @@ export const unreachable = (last: unknown): BatonError =>
         `Baton can't be reached: ${messageOf(last)}`,
       );
 
-const MAX_RUN = "max_run";
+export const MAX_RUN = "max_run";
 
 /** The end of a term at its maximum run time. */
 export const overrun = () => new TermEnded("expired", MAX_RUN);

@@ -34,7 +34,7 @@ export interface Exiting {
   /** True while the app's work runs. */
   readonly isWorking: boolean;
   /** Ends the terms. */
-  exit(): LastRequests;
+  exit(hasFailed: boolean): LastRequests;
 }
 
 /** The thread's program. As text, it survives bundlers and coverage tools. */
@@ -182,11 +182,13 @@ function closeAll(code: number): void {
   const isLast =
     process.listeners("exit").at(-1) == closeAll &&
     process.emit == Object.getPrototypeOf(process).emit;
+  // By convention, a higher status names the signal that has stopped the process.
+  const hasFailed = code > 0 && code < 128;
   const problems = new Set<string>();
   const all: Errand[] = [];
   for (const session of sessions) {
     try {
-      const last = session.exit();
+      const last = session.exit(hasFailed);
       if (last.requests.length) {
         all.push(forThread(last, session.isWorking));
       }

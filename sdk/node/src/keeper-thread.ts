@@ -79,10 +79,15 @@ async function giveUp(group, { session, limit }) {
   group.locks.delete(session);
   // The console of a thread needs the blocked loop.
   require("node:fs").write(2, "baton: " + limit.message + "\n", () => {});
-  const close = { path: "/v1/sessions", body: JSON.stringify({ op: "close", session }) };
+  const close = {
+    path: "/v1/sessions",
+    body: JSON.stringify({ op: "close", session, end_reason: "failed" }),
+    olderBody: JSON.stringify({ op: "close", session }),
+  };
   const end = now() + group.ttlMs;
-  for (const { path, body } of [...limit.requests, close]) {
-    while ((await post(group, path, body)).mayRetry && now() < end) {
+  for (let { path, body, olderBody = body } of [...limit.requests, close]) {
+    for (let answer; (answer = await post(group, path, body)).mayRetry && now() < end; ) {
+      body = answer.isInvalid ? olderBody : body;
       await new Promise((resolve) => setTimeout(resolve, 250));
     }
   }
@@ -96,6 +101,7 @@ async function post(group, path, body) {
   const usualMs = Math.min(group.ttlMs / 10 + 500, 2000);
   const signal = AbortSignal.timeout(Math.ceil(Math.min(usualMs * 2 ** group.timeouts, 10000)));
   const headers = { Authorization: "Bearer " + group.token, "Content-Type": "application/json" };
+  let isInvalid = false;
   try {
     const agent = (group.agents[scheme] ??= new http.Agent({ ...group.agentOptions, keepAlive: true }));
     const sent = now();
@@ -104,6 +110,7 @@ async function post(group, path, body) {
       http.request(url + path, options, resolve).on("error", reject).end(body);
     });
     const answer = await require("node:stream/consumers").json(response);
+    isInvalid = response.statusCode == 400;
     if (![200, 409, 410].includes(response.statusCode)) throw new Error(answer.message);
     if (now() - sent < usualMs) group.timeouts = 0;
     return { ...answer };
@@ -112,7 +119,7 @@ async function post(group, path, body) {
     if (group.urls[0] == url) group.urls.push(group.urls.shift());
     // A load balancer chooses another relay only for a new connection.
     Object.values(group.agents[scheme]?.freeSockets ?? {}).flat().forEach((socket) => socket.destroy());
-    return { mayRetry: true, message: url + ": " + (signal.aborted ? "timeout" : error.message) };
+    return { mayRetry: true, isInvalid, message: url + ": " + (signal.aborted ? "timeout" : error.message) };
   }
 }
 `;

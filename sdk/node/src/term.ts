@@ -1,5 +1,5 @@
 import { now } from "./clock.js";
-import { overrun, passes, TermEnded } from "./errors.js";
+import { MAX_RUN, overrun, passes, TermEnded } from "./errors.js";
 import type { Grant, Request, Result } from "./machine/session.js";
 import type { Session } from "./session.js";
 import type { Abortable, Run, Term } from "./types.js";
@@ -126,7 +126,9 @@ export class HeldTerm implements Term {
     const isBytes = isBinary(stored) && !isBlob(stored);
     const isEmpty = isBytes && !(stored as ArrayBuffer).byteLength;
     const state = isEmpty ? undefined : stored;
-    const [finished, failed] = [this.#isFinished, this.#hasFailed];
+    const { reason } = this.#controller.signal;
+    const failed = this.#hasFailed || reason?.why == MAX_RUN;
+    const finished = this.#isFinished;
     return { state, hadState: this.#hadState, finished, failed };
   }
 
@@ -180,7 +182,7 @@ export class HeldTerm implements Term {
 
   /** Work that throws after its term has ended may only pass that on. */
   noteFailure(): void {
-    this.#hasFailed = this.leftMs() > 0;
+    this.#hasFailed ||= this.leftMs() > 0;
   }
 
   /** An earlier right holds even if a later answer gives less. */

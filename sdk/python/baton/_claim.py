@@ -128,6 +128,7 @@ class ClaimDriver(Driver[M], abc.ABC):
         term._end('expired', 'max_run')
         if term._error().reason == 'closed':
             return  # the work has just returned
+        term._failed = True
         self._overrun = TermEnded('expired', 'max_run')
         failure = f'exceeded its maximum run time of {self.claim.max_run:g} s'
         self.release(failure)

@@ -187,7 +187,11 @@ class Elector(_Elector[Term]):
             term.sleep()
         except TermEnded:
             if term.right():  # it is that of another term
+                term._note_failure()
                 raise
+        except Exception:
+            term._note_failure()
+            raise
         finally:
             term._end('closed')
             if os.getpid() == owner:
@@ -267,8 +271,12 @@ class AsyncElector(_Elector[AsyncTerm]):
             if ending.done():
                 term._end('stopped')
             elif term.right():
+                term._note_failure()
                 raise RuntimeError('on_elected was interrupted while its term '
                                    'lasted') from error
+        except Exception:
+            term._note_failure()
+            raise
         finally:
             self._turn.spare_block()
             term._end('closed')

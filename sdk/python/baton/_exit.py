@@ -61,6 +61,13 @@ def is_success(error: BaseException | None) -> bool:
             and not _exiting and not _comes_from_signal(error))
 
 
+def is_failure(error: BaseException | None) -> bool:
+    """True for an error, and for the work's own sys.exit() with one."""
+    return isinstance(error, Exception) or (
+        isinstance(error, SystemExit) and error.code not in (None, 0)
+        and not _exiting and not _comes_from_signal(error))
+
+
 def follows_interruption(error: BaseException) -> bool:
     """True if the error was raised while handling Ctrl-C, a cancellation, a
     signal handler's exception or a failing exit. Ordinary exceptions don't

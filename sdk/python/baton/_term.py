@@ -56,7 +56,7 @@ class AsyncTerm:
         self._end_seen = False  # the work may have stopped early
         # The work ran to completion, so a later run must not inherit its state.
         self._finished = False
-        self._failed = False  # it raised an error while the term lasted
+        self._failed = False  # it failed while the term lasted
         self._reasons: list[Reason] = []  # if threads race, the first counts
         self._whys: dict[Reason, str] = {}  # as a relay explains them
         self._ended = Latch()
@@ -126,6 +126,10 @@ class AsyncTerm:
         state = self._stored()
         return Result(None if _is_empty(state) else state, self._had_state,
                       self._finished, self._failed)
+
+    def _note_failure(self) -> None:
+        """Work that raises after its term has ended may only pass that on."""
+        self._failed = self._failed or self._left() > 0
 
     def _error(self) -> TermEnded:
         reason = self._reasons[0]

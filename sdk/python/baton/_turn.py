@@ -101,9 +101,9 @@ class Turn(Generic[T]):
         if self.mark:
             self.mark.remove()
             self.mark = None
-            has_lasted = self.term._left() > 0
-            self.term._finished = has_lasted and not failure
-            self.term._failed = has_lasted and isinstance(error, Exception)
+            self.term._finished = not failure and self.term._left() > 0
+            if _exit.is_failure(error):
+                self.term._note_failure()
             self.term._end('closed')
         return failure
 

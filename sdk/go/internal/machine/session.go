@@ -46,7 +46,7 @@ type Result struct {
 	State    []byte // nil if the work left no state, or an empty state
 	HadState bool   // the term inherited or saved a state, which the cluster may still have
 	Finished bool   // the work succeeded while its term lasted
-	Failed   bool   // it returned an error or panicked while its term lasted
+	Failed   bool   // it returned an error, panicked or ran too long while its term lasted
 }
 
 // mustErase reports whether an empty save is due, because a yield or close

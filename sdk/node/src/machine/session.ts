@@ -33,7 +33,7 @@ export interface Result {
   hadState?: boolean;
   /** The work succeeded while its term lasted. */
   finished?: boolean;
-  /** It threw an error while its term lasted. */
+  /** It threw, exited with an error or ran too long while its term lasted. */
   failed?: boolean;
 }
 

@@ -19,7 +19,7 @@ class Result(NamedTuple):
     state: Any = None
     had_state: bool = False  # the term began with a state, or saved one
     finished: bool = False  # the work succeeded while its term lasted
-    failed: bool = False  # it raised an error while its term lasted
+    failed: bool = False  # it failed or ran too long while its term lasted
 
     @property
     def must_erase(self) -> bool:
