@@ -502,6 +502,7 @@ static bool settle(struct sim_world *w, struct drawn *d,
     oracle_logs_end(w, amid_change);
     shared_oracle_end(w->shared);
     oracle_timelines_end(w, true);
+    oracle_outages_end(w);
     return chaos_roll_back(d->chaos) && go_on(w, 10 * SIM_S) &&
            oracle_rolled_back(w);
 }

@@ -136,6 +136,7 @@ static void take(struct sim_node *n, Pb__Event *const *events, size_t events_n)
             e.command != NULL &&
             e.command->op_case == PB__COMMAND__OP_SWEEP_LEASE;
     }
+    oracle_outage_entry(n->world, e.command, p->at_us);
     const struct model_entry of_relays =
         relay_world_take_entry(n->world->relays, &e);
     tenants_relay_entry(n->world->tenants, &of_relays);

@@ -3,6 +3,7 @@
 #include <stdio.h>
 #include <string.h>
 
+#include "sim/relay/ending_oracle.h"
 #include "sim/relay/relay.h"
 #include "sim/relay/relay_world.h"
 
@@ -42,6 +43,11 @@ struct page_oracle *page_oracle_of(const struct sim_page *p)
     return p->process.world->relays->oracle;
 }
 
+static struct ending_oracle *endings_of(const struct sim_page *p)
+{
+    return p->process.world->relays->endings;
+}
+
 static struct sim_random *random_of(const struct sim_page *p)
 {
     return &p->process.client->random;
@@ -77,6 +83,7 @@ bool page_must_repeat(const struct sim_page *p, const Pb__RelayFrame *f,
 static void say(void *arg, const Pb__TabFrame *frame)
 {
     struct sim_page *p = arg;
+    ending_oracle_frame(endings_of(p), p, frame);
     if (relay_is_room(p->user)) {
         page_room_say(p, frame);
     } else {
@@ -133,6 +140,9 @@ static void greet(struct sim_page *p)
 
 static void hang_up(struct sim_page *p)
 {
+    if (p->browser.connected && p->stream->open[1]) {
+        ending_oracle_hung_up(endings_of(p), p);
+    }
     process_close(&p->process, &p->stream);
     browser_hang_up(&p->browser);
     p->online = false;
@@ -208,6 +218,7 @@ static void begin(struct sim_page *p, uint32_t user)
         .say = say,
         .arg = p};
     sim_host_text(host, p->browser.device, sizeof p->browser.device);
+    ending_oracle_page_begins(endings_of(p), p);
     browser_calm(&p->browser, 1);
     map_fini(&p->mail.heard);
     p->state = (struct page_state){0};
@@ -413,6 +424,7 @@ static void act(struct sim_page *p)
         browser_calm(&p->browser, 1);
     } else if (which < 2) {
         browser_act(&p->browser);
+        ending_oracle_tabs(endings_of(p), p);
     } else if (which < 5) {
         page_view_act(p);
     } else if (which < 10) {

@@ -101,6 +101,7 @@ static void accept_page(struct sim_relay *r, struct sim_stream *stream)
         process_close(&r->process, &stream);
         return;
     }
+    hub_note_transport(r->hub, conn, PB__TRANSPORT__TRANSPORT_WEBSOCKET);
     struct relay_socket *s = r->sockets;
     while (s->stream != NULL) {
         s++;

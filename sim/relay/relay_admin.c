@@ -28,11 +28,6 @@ struct relay_admin_scope {
     struct baton_scope scope;
 };
 
-static enum relay_admin_verb verb_of(int64_t order)
-{
-    return (enum relay_admin_verb)(order >> 8);
-}
-
 static uint32_t whom_of(int64_t order)
 {
     return (uint32_t)(order & 255);
@@ -47,19 +42,20 @@ void relay_admin_order_text(int64_t order, char *out, size_t out_bytes)
 {
     const uint32_t whom = whom_of(order);
     struct user_name name = relay_user_name(whom);
-    if (verb_of(order) >= ADMIN_ADMIT) {
+    if (relay_admin_verb_of(order) >= ADMIN_ADMIT) {
         (void)snprintf(out, out_bytes, "operator %s u%u %s",
-                       relay_admin_words[verb_of(order)], seat_of(order).user,
+                       relay_admin_words[relay_admin_verb_of(order)],
+                       seat_of(order).user,
                        relay_user_name(seat_of(order).room).word);
         return;
     }
     if (whom >= RELAY_GROUPS_MAX) {
         sim_host_text(whom, name.word, sizeof name.word);
     }
-    const bool named = verb_of(order) != ADMIN_FILL;
+    const bool named = relay_admin_verb_of(order) != ADMIN_FILL;
     (void)snprintf(out, out_bytes, "operator %s%s%s",
-                   relay_admin_words[verb_of(order)], named ? " " : "",
-                   named ? name.word : "");
+                   relay_admin_words[relay_admin_verb_of(order)],
+                   named ? " " : "", named ? name.word : "");
 }
 
 /* Returns the first partition that the worker leads, or else the last one. */
@@ -115,8 +111,9 @@ static void name_scope(const struct sim_process *p, int64_t order,
         const uint32_t scope = whom >= SIM_HOST_OF_WORKER(0)
                                    ? partition_at(p->world, whom)
                                    : library_scope_at(p->world, whom);
-        name_worker_scope(verb_of(order) == ADMIN_FORGET ? WORKER_BATON : scope,
-                          out);
+        name_worker_scope(
+            relay_admin_verb_of(order) == ADMIN_FORGET ? WORKER_BATON : scope,
+            out);
         return;
     }
     const struct sim_page *page =
@@ -172,8 +169,8 @@ void relay_admin_order(struct sim_process *p, int64_t order)
     const struct baton_call call = {.tag = TAG_DONE};
     const struct baton_call first = {.tag = (uint64_t)order + 1};
     struct relay_admin_scope s;
-    name_scope(p, verb_of(order) < ADMIN_ADMIT ? order : 0, &s);
-    switch (verb_of(order)) {
+    name_scope(p, relay_admin_verb_of(order) < ADMIN_ADMIT ? order : 0, &s);
+    switch (relay_admin_verb_of(order)) {
     case ADMIN_DEMOTE:
         (void)baton_demote(b, &call, &s.scope, "by the operator", NULL);
         break;

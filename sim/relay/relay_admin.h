@@ -23,6 +23,10 @@ extern const char *const relay_admin_words[ADMIN_VERBS_N];
  * host for its device, a worker's for a partition that it has, or a server's
  * for a scope that its libraries have. */
 #define ADMIN_ORDER(verb, whom) ((int64_t)(verb) << 8 | (int64_t)(whom))
+static inline enum relay_admin_verb relay_admin_verb_of(int64_t order)
+{
+    return (enum relay_admin_verb)(order >> 8);
+}
 /* The `whom` of ADMIN_ADMIT and ADMIN_REMOVE. */
 #define ADMIN_SEAT(user, room) ((user) << 4 | (room))
 

@@ -7,6 +7,7 @@
 #include "domain/room.h"
 #include "relay/cluster/discovery.h"
 #include "sim/library/feed_oracle.h"
+#include "sim/relay/ending_oracle.h"
 #include "sim/relay/page.h"
 #include "sim/relay/page_oracle.h"
 #include "sim/relay/relay.h"
@@ -91,6 +92,7 @@ struct relay_world *relay_world_new(struct sim_world *w)
     r->lock = lock_oracle_new(w);
     r->once = once_oracle_new(w);
     r->feeds = feed_oracle_new(w);
+    r->endings = ending_oracle_new(w);
     r->arena_memory = malloc(PROCESS_ARENA_BYTES);
     ASSERT(r->arena_memory != NULL);
     arena_init(&r->arena, r->arena_memory, PROCESS_ARENA_BYTES);
@@ -120,6 +122,7 @@ void relay_world_free(struct relay_world *r)
     named_role_oracle_fini(&r->named_roles);
     once_oracle_free(r->once);
     feed_oracle_free(r->feeds);
+    ending_oracle_free(r->endings);
     map_fini(&r->leases);
     free(r->events);
     free(r->arena_memory);
@@ -191,6 +194,7 @@ static void note_event(struct relay_world *r, const Pb__Event *e)
 {
     room_oracle_event(r->rooms, e);
     feed_oracle_committed(r->feeds, e);
+    ending_oracle_event(r->endings, e);
     handover_oracle_committed(r->handovers, e);
     for (uint32_t user = 0; user < RELAY_GROUPS_MAX; user++) {
         if (e->kind == PB__EVENT_KIND__GRANTED && e->group_scope &&

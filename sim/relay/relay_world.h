@@ -40,6 +40,7 @@ enum relay_space relay_space_named(const char *name);
  * pages and workers do. */
 uint32_t relay_commands_min(const struct sim_options *o);
 
+struct ending_oracle;
 struct feed_oracle;
 struct handover_oracle;
 struct lock_oracle;
@@ -60,6 +61,7 @@ struct relay_world {
     struct named_role_oracle named_roles;
     struct once_oracle *once;
     struct feed_oracle *feeds;
+    struct ending_oracle *endings;
     struct map leases; /* of these processes */
     /* This part's events in the last batch, until its entry is taken. */
     Pb__Event **events;

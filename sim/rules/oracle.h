@@ -192,6 +192,16 @@ bool oracle_watches_advance(struct sim_world *w, uint64_t late_us, bool last);
 /* `settled`: nothing has been broken for a while. */
 void oracle_timelines_end(struct sim_world *w, bool settled);
 
+/* --- outage_oracle.c ------------------------------------------------------ */
+
+/* The node is the Raft leader, and has just had a turn. */
+void oracle_outage_leads(const struct sim_node *n);
+/* An entry is committed. `c` may be NULL. */
+void oracle_outage_entry(struct sim_world *w, const Pb__Command *c,
+                         uint64_t proposed_us);
+/* Call it when nothing has been broken for a while. */
+void oracle_outages_end(struct sim_world *w);
+
 /* --- lease_oracle.c: leases of ended clients ------------------------------ */
 
 /* A node accepted a renewal of the lease. */

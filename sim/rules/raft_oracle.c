@@ -589,6 +589,7 @@ void oracle_turn(struct sim_node *n)
         raft_seen_leader(n, seen, term);
         check_peers(n, seen, term);
         oracle_leader_works(n, seen->led_us);
+        oracle_outage_leads(n);
         raft_seen_leads_now(n, seen);
     }
     check_commit(n, seen);

@@ -9,6 +9,8 @@
  *   watch_oracle.c     reports of watches: S15, L8
  *   belief_oracle.c    clients' beliefs, and a resource that checks epochs:
  *                      S3, S4, S10, L8
+ *   timeline_oracle.c  what each node keeps for `baton why`: S66, L13
+ *   outage_oracle.c    the outages that it tells: S67
  */
 #ifndef SIM_RULES_SESSION_SEEN_H
 #define SIM_RULES_SESSION_SEEN_H
@@ -126,6 +128,15 @@ struct watch_scopes {
 struct model;
 struct model_oracle;
 
+struct outages_seen {
+    uint64_t led_us;       /* the last turn of a Raft leader */
+    bool wanted;           /* by its state then, an outage needs a record */
+    uint64_t committed_us; /* the last commit */
+    uint64_t paused_us;    /* the end of the last pause between commits */
+    uint64_t recorded_us;  /* when the last record was proposed */
+    struct sim_gap unrecorded;
+};
+
 struct session_oracle {
     struct sim_world *world;
     struct model_oracle *model;
@@ -139,6 +150,7 @@ struct session_oracle {
     uint32_t leases_n;
     uint32_t leases_capacity;
     struct served served;
+    struct outages_seen outages;
     uint64_t graces[SIM_SPACES_MAX]; /* revision of the last change */
     /* since when they apply, in the time of `served` */
     uint64_t graces_us[SIM_SPACES_MAX];

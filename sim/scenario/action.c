@@ -1,5 +1,6 @@
 #include "sim/scenario/action.h"
 
+#include "sim/relay/ending_oracle.h"
 #include "sim/relay/relay_world.h"
 #include "sim/rules/oracle.h"
 #include "sim/world/client.h"
@@ -471,6 +472,9 @@ void sim_act(struct sim_world *w, const struct sim_action *x)
     record(w, x);
     say(w, x);
     w->whole_us = breaks(x) ? UINT64_MAX : w->whole_us;
+    if (w->relays != NULL && (breaks(x) || x->verb == SIM_OPERATE)) {
+        ending_oracle_action(w->relays->endings, x);
+    }
     switch (x->verb) {
     case SIM_CRASH:
     case SIM_POWER:

@@ -64,6 +64,8 @@
     X(truncations)                                                             \
     X(snapshots_installed)                                                     \
     X(timelines_copied)                                                        \
+    X(outages_recorded)                                                        \
+    X(endings_judged)                                                          \
     X(checkpoints)                                                             \
     X(commits)                                                                 \
     X(ops_ok)                                                                  \
