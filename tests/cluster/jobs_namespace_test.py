@@ -154,8 +154,9 @@ def doctor_needs_no_history(lab: Lab) -> None:
     site.server('migrate', capabilities={'kind': 'server'})
 
     def trimmed() -> bool:
-        for n in range(16):
-            site.post('state', 'acme', op='set', user='bob', key='n', value=n)
+        for _ in range(32):
+            site.post('sessions', 'acme', op='close',
+                      session=site.server('bob')['session'])
         story = lab.baton(site.cluster, 'why', 'acme/web')
         return story['compacted'] and 'WebSocket' not in str(story)
     until('the history is trimmed', trimmed)

@@ -56,7 +56,7 @@ struct fill_types fill_types_all(void)
         &pb__item_row__descriptor,       &pb__mark_row__descriptor,
         &pb__event_batch__descriptor,    &pb__role_row__descriptor,
         &pb__identity_row__descriptor,   &pb__snapshot_part__descriptor,
-        &pb__job_record__descriptor,
+        &pb__job_record__descriptor,     &pb__timeline_record__descriptor,
     };
     struct fill_types all = {.n = 0};
     for (size_t i = 0; i < countof(roots); i++) {
