@@ -51,6 +51,8 @@ static const struct {
     [END_REASON(RESTORED)] =
         {"restored",
          "the cluster was restored; the term may have ended long before"},
+    [END_REASON(FORCED)] = {"forced",
+                            "an operator or another program ended its term"},
 };
 
 const char *end_reason_name(Pb__EndReason reason)

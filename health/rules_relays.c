@@ -170,7 +170,7 @@ void rules_relays(const struct cluster_status *cs, struct findings *f)
     health_relays(cs, &rows);
     if (rows.n == 0 && rows.stopped_ms >= STOPPED_MS) {
         findings_add(f, FINDING_RELAYS_STOPPED, 0,
-                     "The last relay was stopped %s ago, and none has started "
+                     "The last relay stopped %s ago, and none has started "
                      "since. Browsers and the HTTP API aren't served.",
                      span_text(rows.stopped_ms).text);
     }

@@ -96,8 +96,10 @@
 /* When sessions of several devices end in one entry, a group that keeps its
  * holder always gets the best backup. */
 #define COMMAND_VERSION_SWEPT_BACKUP 12
-/* UpdateSession.failing. */
+/* UpdateSession.failing and Resign.failing. */
 #define COMMAND_VERSION_FAILING 12
+/* Touched.relay_runs. */
+#define COMMAND_VERSION_RELAY_RAN 12
 /* An upgraded node in the simulator: a new version number with the same
  * commands. */
 #define COMMAND_VERSION_NEXT (COMMAND_VERSION + 1)

@@ -259,6 +259,9 @@ void lease_touch(struct apply *a, const Pb__Command *command)
         apply_refuse(a, BATON_INVALID, REASON_LEASE_DELTAS, TOUCHED_MAX);
         return;
     }
+    if (a->version >= COMMAND_VERSION_RELAY_RAN && c->relay_runs) {
+        a->r->relay_ran_ms = a->time_ms;
+    }
     id = 0;
     for (size_t i = 0; i < c->n_lease_deltas; i++) {
         id += c->lease_deltas[i];

@@ -338,6 +338,11 @@ uint32_t registry_command_version(const struct registry *r)
     return r->commands > 0 ? r->commands : 1;
 }
 
+uint64_t registry_relay_ran_ms(const struct registry *r)
+{
+    return r->relay_ran_ms;
+}
+
 uint64_t registry_wall_ms(const struct registry *r)
 {
     return r->wall.known ? r->time_ms + (uint64_t)r->wall.offset_ms : 0;

@@ -269,6 +269,8 @@ uint32_t registry_command_version(const struct registry *r);
 /* Wall-clock time of registry_time_ms(), for display; 0 before the first
  * term. */
 uint64_t registry_wall_ms(const struct registry *r);
+/* The cluster time at which a relay was last known to run; 0: none ever ran. */
+uint64_t registry_relay_ran_ms(const struct registry *r);
 /* Returns the sizes of the pools after `capacity_percent`. */
 struct registry_limits
 registry_pool_sizes(const struct registry_limits *limits);

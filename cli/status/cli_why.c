@@ -256,6 +256,25 @@ static void print_json(const struct why_question *q, const struct story *story)
     free(text);
 }
 
+/* Without a session, the story tells no restore, but one may hide a session. */
+static void name_lost_history(const struct why_question *q,
+                              const struct story *story, char *out,
+                              size_t out_bytes)
+{
+    const struct why_range asked = {story->from_ms, q->search.until_ms};
+    for (size_t i = 0; i < q->search.facts.n; i++) {
+        const struct fact *f = &q->search.facts.all[i];
+        if (story_is_outage_in(f, asked) && f->restored) {
+            (void)snprintf(
+                out, out_bytes,
+                "The history from %s until the restore at %s is lost, so a "
+                "session of that time is unknown.",
+                cli_time_local(f->outage_from_ms, TIME_FULL).text,
+                cli_time_local(f->wall_ms, TIME_FULL).text);
+        }
+    }
+}
+
 static int print_story(const struct why_question *q, const struct story *story)
 {
     char gap[200] = "";
@@ -274,14 +293,18 @@ static int print_story(const struct why_question *q, const struct story *story)
         return cli_fail(q->c, compacted ? BATON_COMPACTED : BATON_LIMIT, gap);
     }
     if (story->lines_n == 0 && story->spans_n == 0) {
-        char text[800];
+        char text[1100];
+        char lost[256] = "";
+        name_lost_history(q, story, lost, sizeof lost);
         (void)snprintf(
             text, sizeof text,
-            "%s had no session %s %s: check the name, or try --since 7d%s%s",
+            "%s had no session %s %s: check the name, or try --since "
+            "7d%s%s%s%s",
             cli_scope_text(&q->scope), q->at.from != 0 ? "around" : "since",
             q->at.from != 0 ? cli_time_local(q->at.from, TIME_FULL).text
                             : from.text,
-            gap[0] != '\0' ? ". " : "", gap);
+            gap[0] != '\0' || lost[0] != '\0' ? ". " : "", gap,
+            gap[0] != '\0' && lost[0] != '\0' ? " " : "", lost);
         return cli_fail(q->c, BATON_NOT_FOUND, text);
     }
     if (q->c->json) {

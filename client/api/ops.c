@@ -319,19 +319,27 @@ enum baton_status baton_stopped(struct baton *b, const struct baton_call *call,
     return ops_command(b, call, &op.base, NULL);
 }
 
-enum baton_status baton_resign(struct baton *b, const struct baton_call *call,
-                               const struct baton_handover *h,
-                               struct baton_reply *out)
+enum baton_status ops_resign(struct baton *b, const struct baton_call *call,
+                             const struct baton_handover *h, bool failing,
+                             struct baton_reply *out)
 {
     if (h->state_n > BATON_STATE_BYTES_MAX) {
         return refuse_state(out);
     }
     Pb__Path path = path_of(&h->scope);
     Pb__Resign op = PB__RESIGN__INIT;
+    op.failing = failing;
     op.scope = &path;
     op.epoch = h->epoch;
     op.state = codec_binary((struct bytes){h->state, h->state_n});
     return ops_command(b, call, &op.base, out);
+}
+
+enum baton_status baton_resign(struct baton *b, const struct baton_call *call,
+                               const struct baton_handover *h,
+                               struct baton_reply *out)
+{
+    return ops_resign(b, call, h, false, out);
 }
 
 enum baton_status baton_handoff(struct baton *b, const struct baton_call *call,

@@ -159,6 +159,10 @@ enum baton_status ops_update(struct baton *b, const struct baton_call *call,
                              uint64_t session,
                              const struct baton_session_changes *changes,
                              const bool *failing);
+/* baton_resign(), which also sets Resign.failing. */
+enum baton_status ops_resign(struct baton *b, const struct baton_call *call,
+                             const struct baton_handover *h, bool failing,
+                             struct baton_reply *out);
 /* baton_watch() for some groups of a namespace (watches.h), or with NULL for
  * all that `w` names. Its state has BATON_WATCH_ROLE, too. */
 struct watch_groups;

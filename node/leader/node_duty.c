@@ -364,6 +364,7 @@ static void touch_some(struct node *n, const uint32_t *slots, uint32_t count)
     Pb__Command command = own_command(n, PB__COMMAND__OP_TOUCHED);
     touched.lease_deltas = ids;
     touched.n_lease_deltas = ids_n;
+    touched.relay_runs = node_relays_any_runs(n);
     command.touched = &touched;
     if (node_propose_command(n, &command, &index) != BATON_OK) {
         /* they will send heartbeats before that */

@@ -10,6 +10,8 @@
 /* A pass takes four minutes for a million groups. Only older relays need it. */
 #define LOOK_MS      500u
 #define LOOK_SLOTS_N 2048u
+/* After a start of the node, relays have this long to report again. */
+#define RETURN_MS 30000u
 
 void node_relays_fini(struct node *n)
 {
@@ -146,9 +148,29 @@ void node_relays_tick(struct node *n)
     relay_table_expire(&k->table, n->now_ms);
 }
 
+bool node_relays_any_runs(const struct node *n)
+{
+    return relay_table_any_runs(&n->known_relays.table, n->now_ms);
+}
+
+/* A restart empties the table, but the registry remembers that a relay ran.
+ * Returns for how long none has; 0: unknown. */
+static uint64_t missed_ms(struct node *n)
+{
+    const uint64_t ran_ms = registry_relay_ran_ms(n->registry);
+    const uint64_t ms = max_u64(node_cluster_ms(n), ran_ms) - ran_ms;
+    const bool is_settled = n->now_ms >= n->started_ms + RETURN_MS;
+    return ran_ms != 0 && is_settled && ms < RELAYS_MISSED_MS ? ms : 0;
+}
+
 Pb__RelayList *node_relays_list(struct node *n, struct arena *a)
 {
     read_leases(n);
     turn_charge(n, WORK_ROW, n->known_relays.table.n);
-    return relay_table_list(&n->known_relays.table, n->now_ms, a);
+    Pb__RelayList *list =
+        relay_table_list(&n->known_relays.table, n->now_ms, a);
+    if (n->known_relays.table.n == 0) {
+        list->stopped_ms = missed_ms(n);
+    }
+    return list;
 }

@@ -25,6 +25,7 @@ void node_relays_report(struct node *n, uint64_t conn,
                         const Pb__ClientRequest *request);
 /* A client has closed its lease. */
 void node_relays_lease_closed(struct node *n, uint64_t lease);
+bool node_relays_any_runs(const struct node *n);
 /* The list is valid until the next input. */
 Pb__RelayList *node_relays_list(struct node *n, struct arena *a);
 

@@ -7,8 +7,7 @@
 #include "domain/relay_report.h"
 #include "util/text/utf8.h"
 
-#define GONE_MS     3600000u
-#define ALL_GONE_MS (24 * GONE_MS)
+#define GONE_MS 3600000u
 /* A relay without reports died up to a lease's TTL before the node noticed. */
 #define UNREPORTED_MS 60000u
 /* Longer than a command of `baton` tries with a wrong certificate. */
@@ -228,7 +227,7 @@ void relay_table_expire(struct relay_table *t, uint64_t now_ms)
     }
     for (uint32_t at = t->n; at-- > 0;) {
         const struct relay_record *r = &t->all[at];
-        const uint64_t keep_ms = any_runs ? GONE_MS : ALL_GONE_MS;
+        const uint64_t keep_ms = any_runs ? GONE_MS : RELAYS_MISSED_MS;
         if (!r->has_lease && now_ms >= r->heard_ms + keep_ms) {
             remove_at(t, at);
         }
@@ -277,6 +276,15 @@ void relay_table_refuse(struct relay_table *t, const Pb__RefusedRelay *refused,
 }
 
 /* --- results -------------------------------------------------------------- */
+
+bool relay_table_any_runs(const struct relay_table *t, uint64_t now_ms)
+{
+    bool runs = false;
+    for (uint32_t i = 0; i < t->n; i++) {
+        runs |= !t->all[i].stopped && !is_silent(&t->all[i], now_ms);
+    }
+    return runs;
+}
 
 /* NULL: the arena is full. */
 static Pb__RelayStatus *status_of(const struct relay_record *r, uint64_t now_ms,

@@ -18,6 +18,8 @@
 
 #include "proto/codec.h"
 
+/* A cluster misses its last relay for this long. */
+#define RELAYS_MISSED_MS       86400000u
 #define RELAYS_MAX             512u
 #define RELAY_REPORT_BYTES_MAX 4096u
 #define RELAY_REFUSALS_MAX     8u
@@ -66,6 +68,8 @@ void relay_table_refuse(struct relay_table *t, const Pb__RefusedRelay *refused,
 /* Removes the relays that were replaced, or have been gone for long. */
 void relay_table_expire(struct relay_table *t, uint64_t now_ms);
 
+/* True if a relay is heard, and hasn't said that it stops. */
+bool relay_table_any_runs(const struct relay_table *t, uint64_t now_ms);
 /* The list is valid until the table or the arena changes. */
 Pb__RelayList *relay_table_list(struct relay_table *t, uint64_t now_ms,
                                 struct arena *a);

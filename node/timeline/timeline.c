@@ -1,5 +1,6 @@
 #include "node/timeline/timeline.h"
 
+#include "domain/reasons.h"
 #include "health/why/facts.h"
 
 /* For an event that every partition gets. */
@@ -72,7 +73,32 @@ struct story_events {
     Pb__Event **list; /* has space for all */
 };
 
-static struct story_events choose(const Pb__EventBatch *batch, struct arena *a)
+/* Returns the partition of the event at c->n. It's mostly that of the event
+ * before, which saves normalizing the names again. */
+static uint32_t partition_of_last(const struct story_events *c)
+{
+    const Pb__Event *e = &c->events[c->n];
+    if (e->kind == PB__EVENT_KIND__NAMESPACE_FORGOTTEN) {
+        return ALL_PARTITIONS;
+    }
+    if (c->n > 0 && c->partitions[c->n - 1] != ALL_PARTITIONS &&
+        strcmp(e[-1].group, e->group) == 0 &&
+        strcmp(e[-1].namespace_, e->namespace_) == 0) {
+        return c->partitions[c->n - 1];
+    }
+    return timeline_partition_of(e->namespace_, e->group);
+}
+
+/* Programs get `resigned` for such an end, as they always did. */
+static bool is_forced(const Pb__Command *command, const Pb__Event *e)
+{
+    return e->end_reason == END_REASON(RESIGNED) && command != NULL &&
+           command->op_case == PB__COMMAND__OP_RESIGN &&
+           e->previous_lease != 0 && e->previous_lease != command->lease;
+}
+
+static struct story_events choose(const Pb__Command *command,
+                                  const Pb__EventBatch *batch, struct arena *a)
 {
     const size_t most = batch->n_events;
     struct story_events c = {.revision = batch->revision,
@@ -86,10 +112,11 @@ static struct story_events choose(const Pb__EventBatch *batch, struct arena *a)
         if (!timeline_has_group(e->group) || !facts_reduce(e, &c.events[c.n])) {
             continue;
         }
-        c.partitions[c.n++] =
-            e->kind == PB__EVENT_KIND__NAMESPACE_FORGOTTEN
-                ? ALL_PARTITIONS
-                : timeline_partition_of(e->namespace_, e->group);
+        if (is_forced(command, e)) {
+            c.events[c.n].end_reason = END_REASON(FORCED);
+        }
+        c.partitions[c.n] = partition_of_last(&c);
+        c.n++;
     }
     return c;
 }
@@ -120,11 +147,12 @@ static uint64_t put_partition(const struct timeline_writer *w,
 }
 
 static uint64_t put_chosen(const struct timeline_writer *w,
+                           const Pb__Command *command,
                            const Pb__EventBatch *batch)
 {
     const size_t mark = w->arena->used;
     const uint64_t wall_ms = batch->events[0]->wall_ms;
-    const struct story_events c = choose(batch, w->arena);
+    const struct story_events c = choose(command, batch, w->arena);
     uint64_t done[TIMELINE_MARKS / 64] = {0};
     uint64_t bytes = 0;
     for (size_t i = 0; i < c.n; i++) {
@@ -160,7 +188,7 @@ uint64_t timeline_put_events(const struct timeline_writer *w,
 {
     if (command == NULL || command->op_case != PB__COMMAND__OP_RECORD_ACTION ||
         command->record_action->outage_from_ms == 0) {
-        return put_chosen(w, batch);
+        return put_chosen(w, command, batch);
     }
     Pb__Outage outage = PB__OUTAGE__INIT;
     outage.revision = batch->revision;

@@ -325,7 +325,7 @@ static enum baton_status start_call(struct baton *b,
     case HUB_YIELD:
         return baton_yield(b, &call, &handover, NULL);
     case HUB_RESIGN:
-        return baton_resign(b, &call, &handover, NULL);
+        return ops_resign(b, &call, &handover, request->failing, NULL);
     case HUB_STOPPED:
         return baton_stopped(b, &call, &handover);
     case HUB_HANDOFF:

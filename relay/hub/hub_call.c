@@ -85,6 +85,7 @@ struct pending_call hub_lead_call(const struct tab *t, enum hub_call_type type,
         .device = level == PB__LEVEL__LEVEL_GROUP ? NULL : t->device->name,
         .session = t->state.session,
         .epoch = t->lead[level - 1].epoch, /* levels count from 1 */
+        .failing = t->capabilities.failing,
     };
 }
 

@@ -127,6 +127,7 @@ struct pending_call {
     uint16_t long_right_ms;
     /* In a HUB_ANSWER, true if the tab accepts the offer to lead. */
     bool accept;
+    bool failing; /* for HUB_RESIGN: the tab's work pauses after failures */
     /* The value of AttachSession.reopens that a HUB_ATTACH has sent. */
     bool reopens;
     /* True if the call reports idle scopes or a tab's features, which an older

@@ -47,6 +47,7 @@ static void fill_call(struct hub *h, const struct pending_call *c,
         .watch = c->watch,
         .group_number = c->group_number,
         .accept = c->accept,
+        .failing = c->failing,
         .state = c->state,
         .correlation = c->correlation.known ? c->correlation.id : NULL,
     };

@@ -62,7 +62,7 @@ struct hub_call {
     uint32_t long_right_ms;   /* likewise, and for HUB_LONG_RIGHT */
     Pb__EndReason end_reason; /* for HUB_CLOSE */
     bool set_failing;         /* for HUB_UPDATE, as in UpdateSession */
-    bool failing;
+    bool failing;             /* also for HUB_RESIGN */
     /* These three go into the AttachSession fields of the same names. */
     uint32_t attachment;
     bool reopens;

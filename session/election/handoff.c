@@ -4,6 +4,7 @@
 
 #include "session/apply.h"
 #include "session/election/former.h"
+#include "session/election/outcome.h"
 #include "session/election/settle.h"
 #include "session/emit.h"
 #include "session/handover/handover.h"
@@ -447,6 +448,9 @@ void election_resign(struct apply *a, const Pb__Command *command)
     const struct scope_ref device = {ref.group, session_at(r, session)->device};
     if (session_at(r, session)->lease == a->lease) {
         give_up(a, ref); /* otherwise an operator takes the baton away */
+    }
+    if (a->version >= COMMAND_VERSION_FAILING && c->failing) {
+        outcome_set_failing(a, session, true);
     }
     progress_replace(a, ref, (struct bytes){c->state.data, c->state.len});
     cooldown_start(a, session);

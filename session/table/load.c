@@ -88,6 +88,7 @@ static bool load_cluster(struct registry *r, const Pb__ClusterRow *row,
     capacity_load(r, row->room);
     r->shared.namespace_forgotten = row->namespace_forgotten;
     r->access_on = row->access_on;
+    r->relay_ran_ms = row->relay_ran_ms;
     r->access_rules = row->access_rules;
     for (size_t i = 0; i < row->n_nodes; i++) {
         r->nodes[r->nodes_n++] = (struct seen_node){

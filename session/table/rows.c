@@ -151,6 +151,7 @@ static struct bytes encode_cluster(const struct registry *r,
     row.marks_horizon = r->shared.dedups_horizon;
     row.namespace_forgotten = r->shared.namespace_forgotten;
     row.keeps_state = r->shared.keeps_state;
+    row.relay_ran_ms = r->relay_ran_ms;
     row.access_on = r->access_on;
     row.access_rules = r->access_rules;
     struct capacity_message capacity;

@@ -100,6 +100,7 @@ struct registry {
     uint64_t leases_max;
     uint64_t namespaces_max;
     struct capacity members_capacity;
+    uint64_t relay_ran_ms; /* see registry_relay_ran_ms() */
     uint64_t access_rules; /* see session/access/access.h */
     bool access_on;
 

@@ -2,6 +2,7 @@
  * reads their disks, so it also sees what crashes and snapshots have left. */
 #include <string.h>
 
+#include "domain/reasons.h"
 #include "node/timeline/node_timeline.h"
 #include "raft/config.h"
 #include "sim/rules/session_seen.h"
@@ -63,6 +64,13 @@ static Pb__EventBatch batch_at(const struct timeline_check *c,
     return timeline_batch(item->index, record);
 }
 
+/* Returns the reason that the log has for an event of the timeline. */
+static Pb__EndReason reason_of(const Pb__Event *kept)
+{
+    return kept->end_reason == END_REASON(FORCED) ? END_REASON(RESIGNED)
+                                                  : kept->end_reason;
+}
+
 static bool has_event(const struct timeline_check *c, const struct sim_disk *d,
                       const Pb__Event *e)
 {
@@ -78,7 +86,7 @@ static bool has_event(const struct timeline_check *c, const struct sim_disk *d,
         if (k->kind == e->kind && k->session == e->session &&
             k->epoch == e->epoch && k->wall_ms == e->wall_ms &&
             k->previous_session == e->previous_session &&
-            k->end_reason == e->end_reason && k->win_reason == e->win_reason &&
+            reason_of(k) == e->end_reason && k->win_reason == e->win_reason &&
             strcmp(k->group, e->group) == 0 && strcmp(k->tab, e->tab) == 0) {
             return true;
         }

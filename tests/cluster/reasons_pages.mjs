@@ -111,14 +111,15 @@ await ends("frozen", cat, "sync", async () =>
 const [eve, rival] = [await open("eve"), await open("eve", "phone")];
 eve.on("error", () => {});
 await Promise.all(
-  ["user", "sync", "alone"].map(async (name) => {
+  ["user", "sync", "alone", ..."abcdefghijkl"].map(async (name) => {
+    const hasRival = name == "user" || name == "sync";
     let calls = 0;
     eve.lead(name, () => {
       calls++;
       throw new Error("a bug");
     });
-    await until(() => calls > (name == "alone" ? 3 : 0));
-    if (name != "alone") {
+    await until(() => calls > (hasRival ? 0 : 3));
+    if (hasRival) {
       await new Promise((begun) => rival.lead(name, begun));
     }
   }),

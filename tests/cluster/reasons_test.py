@@ -51,6 +51,8 @@ def pages_and_backends_learn_why(lab: Lab) -> None:
         until('the failure of a ' + level, lambda level=level: any(
             (term['level'], term.get('end_reason')) == (level, 'failed')
             for term in lab.baton(cluster, 'why', 'acme/eve')['terms']))
+    terms = lab.baton(cluster, 'why', 'acme/eve')['terms']
+    assert 'resigned' not in [term.get('end_reason') for term in terms], terms
     told = lab.plain(cluster, 'why', 'acme/eve')[0]
     assert 'its work for the role alone keeps failing' in told, told
     pages.signal(signal.SIGUSR2)

@@ -135,9 +135,15 @@ def unserved_users_change_the_verdict(lab: Lab) -> None:
     until('the verdict changes', refuses_all, 120)
     site.await_findings({'relay_tokens'})
     relay.process.signal(signal.SIGTERM)
-    until('the relay is missed', lambda: [
-        one['name'] for one in site.baton('status')['findings']
-        if one['level'] == 'critical'] == ['relays_stopped'], 120)
+
+    def is_missed() -> bool:
+        return [one['name'] for one in site.baton('status')['findings']
+                if one['level'] == 'critical'] == ['relays_stopped']
+    until('the relay is missed', is_missed, 120)
+    for node in site.cluster:
+        node.kill()
+    site.cluster.start()
+    until('it is still missed after a restart', is_missed, 120)
     # A rolling restart of the nodes still goes on.
     equal('the verdict', site.baton('status', '--wait', '15s')['health'],
           'needs_attention')

@@ -144,6 +144,8 @@ def a_restore_keeps_the_story_and_says_so(lab):
         equal('outages', [one['restored'] for one in story['outages']], [True])
         says(lab.plain(cluster, 'why', 'acme/carol')[0], 'The history ends here',
              'The cluster was restored')
+        says(lab.plain(cluster, 'why', 'acme/nobody', code=2)[1],
+             'until the restore', 'a session of that time is unknown')
 
 
 def outages_are_told_with_their_times(lab):

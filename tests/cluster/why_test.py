@@ -123,7 +123,7 @@ def successors_roles_and_jobs(lab: Lab) -> None:
          'a/app left: it read too slowly', 'So a/app stopped leading',
          'd/app, the backup, began to lead acme/alice: its score was higher',
          'mostly for its battery.', 'b/app, the backup,', 'it was the oldest',
-         'b/app stopped leading acme/alice: it resigned.',
+         'b/app stopped leading acme/alice: an operator or another program',
          'c/app left: its relay was stopped.', 'No candidate was left.',
          'began to lead the role sync',
          'stopped leading the role sync: its command finished.')
