@@ -173,7 +173,7 @@ void hub_group_free(struct hub *h, struct hub_group *g)
     g->ns->idle_ms = h->now_ms;
     heap_drop(&h->timers, &g->timer);
     group_release(h->cache, g->cached);
-    free(g->senders.kept);
+    hub_copies_forget_group(g);
     free(g);
 }
 
