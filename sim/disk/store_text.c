@@ -65,13 +65,12 @@ static size_t say_op(char *out, size_t bytes, size_t at,
         return say(out, bytes, at, "install", op->checkpoint.pos.index);
     case SIM_TIMELINE:
     case SIM_EXTENT:
-        break; /* they follow from the events */
     case SIM_APPEND:
     case SIM_PUT_ROW:
     case SIM_DELETE_ROW:
     case SIM_EVENT:
     case SIM_INCOMING_ROW:
-        break; /* only counted */
+        break; /* only counted, or they follow from the events */
     }
     return at;
 }

@@ -212,14 +212,16 @@ def short_lives_and_unused_authorities(lab):
     cluster = lab.cluster(size=1, tls_ca=trusted, tls_cert_key=both)
     doctor(lab, cluster, {})
     append(trusted, Authority(lab.folder, 'former', age_h=40).certificate)
-    assert 'from another authority' in doctor(lab, cluster, {'certificate': [1]})
+    said = doctor(lab, cluster, {'certificate': [1]})
+    assert 'from another authority' in said
 
 
 def overdue_and_flapping_work(lab):
     cluster = lab.cluster(size=1)
     lab.plain(cluster, 'once', 'acme/report', '--every', '1s', '--', 'true')
     assert 'acme/report is overdue' in doctor(lab, cluster, {'job_overdue': []})
-    equal('the verdict', lab.baton(cluster, 'status', '--wait', '15s')['health'],
+    equal('the verdict',
+          lab.baton(cluster, 'status', '--wait', '15s')['health'],
           'degraded')
     for _ in range(10):
         lab.plain(cluster, 'elect', 'acme/steady', '--', 'true')

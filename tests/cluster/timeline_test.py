@@ -114,7 +114,8 @@ def a_node_erases_what_was_forgotten_while_it_was_away(lab):
     assert 'laptop' not in json.dumps(story_at(away, 'bob'))
     remembers(away, 'alice')
     until('it has erased', lambda: 'history_erased' in away.said())
-    equal('what is left', [one['text'] for one in story_at(away, 'bob')['changes']],
+    equal('what is left',
+          [one['text'] for one in story_at(away, 'bob')['changes']],
           ['Everything before this was erased (baton forget).'])
 
 
@@ -142,8 +143,8 @@ def a_restore_keeps_the_story_and_says_so(lab):
         story = lab.baton(cluster, 'why', 'acme/carol')
         equal('the term', ends_in(story), [('laptop/app', 'restored')])
         equal('outages', [one['restored'] for one in story['outages']], [True])
-        says(lab.plain(cluster, 'why', 'acme/carol')[0], 'The history ends here',
-             'The cluster was restored')
+        says(lab.plain(cluster, 'why', 'acme/carol')[0],
+             'The history ends here', 'The cluster was restored')
         says(lab.plain(cluster, 'why', 'acme/nobody', code=2)[1],
              'until the restore', 'a session of that time is unknown')
 
@@ -176,8 +177,10 @@ def outages_are_told_with_their_times(lab):
         outage = until('the outage is told', lambda at=cluster: lab.baton(
             at, 'why', 'acme/alice')['outages'])[0]
         # A leader notices the loss of its followers only after a timeout.
-        assert outage['from_ms'] <= began_ms + 1000 < ended_ms <= outage['to_ms']
-        says(lab.plain(cluster, 'why', 'acme/alice', '--at', began_ms + 2000)[0],
+        assert outage['from_ms'] <= began_ms + 1000 < ended_ms
+        assert ended_ms <= outage['to_ms']
+        during_ms = began_ms + 2000
+        says(lab.plain(cluster, 'why', 'acme/alice', '--at', during_ms)[0],
              'was last known to work', 'worked again', 'had an outage between',
              'laptop/app led acme/alice')
         lab.baton(cluster, 'why', 'acme/nobody', code=2)
