@@ -173,7 +173,8 @@ void hub_group_free(struct hub *h, struct hub_group *g)
     g->ns->idle_ms = h->now_ms;
     heap_drop(&h->timers, &g->timer);
     group_release(h->cache, g->cached);
-    hub_copies_forget_group(g);
+    free(g->senders.kept);
+    free(g->senders.writers);
     free(g);
 }
 
