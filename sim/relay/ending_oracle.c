@@ -22,17 +22,19 @@ enum truth {
     FROZE = 1 << 7,
     RESIGNED = 1 << 8,
     /* of the whole run */
-    NODES_FAILED = 1 << 9, /* or they have refused a client */
+    NODES_FAILED = 1 << 9,
     TOLD_TO_DEMOTE = 1 << 10,
     TOLD_TO_HAND_OFF = 1 << 11,
     TOLD_TO_RESIGN = 1 << 12,
     TOLD_TO_FORGET = 1 << 13,
     TOLD_TO_REMOVE = 1 << 14,
+    NODES_REFUSED = 1 << 15, /* for a quota, a permission or overload */
 };
 
 /* The causes of a process, when that is the session's relay. */
 #define OF_RELAY(causes) ((uint32_t)(causes) << 16)
 #define UNREACHABLE      (KILLED | PAUSED | CUT_OFF)
+#define NO_RENEWALS      (NODES_FAILED | NODES_REFUSED)
 
 /* A tab is named by its page's life and its place. */
 #define TAB_KEY(life, place) ((uint64_t)(life) * BROWSER_TABS + (place))
@@ -162,8 +164,9 @@ static uint32_t causes_of(Pb__EndReason reason, bool of_page)
         [END_REASON(SILENT)] = FROZE | PAUSED | CUT_OFF,
         [END_REASON(SLOW)] = PAUSED | CUT_OFF,
         [END_REASON(RELAY_STOPPED)] = OF_RELAY(STOPPED),
-        [END_REASON(RELAY_LOST)] = OF_RELAY(UNREACHABLE) | NODES_FAILED,
-        [END_REASON(LEASE_EXPIRED)] = UNREACHABLE | NODES_FAILED,
+        [END_REASON(RELAY_LOST)] = OF_RELAY(UNREACHABLE) | NO_RENEWALS,
+        [END_REASON(LEASE_EXPIRED)] = UNREACHABLE | STOPPED | NO_RENEWALS,
+        [END_REASON(RATE_LIMITED)] = NODES_REFUSED,
         [END_REASON(REMOVED)] = TOLD_TO_REMOVE,
         [END_REASON(FORGOTTEN)] = TOLD_TO_FORGET,
         [END_REASON(DEMOTED)] = TOLD_TO_DEMOTE | PAUSED | CUT_OFF,
@@ -190,7 +193,7 @@ static uint32_t truth_of(const struct ending_oracle *o, uint64_t session,
     uint64_t lease = 0;
     uint64_t relay = 0;
     uint32_t truth = o->of_run | o->of_hosts[host];
-    truth |= o->world->refused_us != 0 ? NODES_FAILED : 0;
+    truth |= o->world->refused_us != 0 ? NODES_REFUSED : 0;
     if (facts_get(&o->session_tabs, session, &tab)) {
         truth |= o->of_tabs[tab];
     }

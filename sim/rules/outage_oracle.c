@@ -13,6 +13,12 @@ static uint64_t certain_us(const struct sim_world *w)
 /* A record needs at least this long a time without commits. */
 #define PAUSE_US SIM_S
 
+/* A node that has restarted can only compare its wall clock with the log's. */
+static bool clocks_agree(const struct sim_world *w)
+{
+    return w->coverage.wall_jumps == 0;
+}
+
 static bool records_outages(const struct sim_node *n)
 {
     struct registry_counts counts;
@@ -49,8 +55,7 @@ void oracle_outage_entry(struct sim_world *w, const Pb__Command *c,
     }
     w->coverage.outages_recorded++;
     o->unrecorded.us = 0;
-    /* A new leader compares its wall clock with that of the log. */
-    if (o->paused_us <= o->recorded_us && w->coverage.wall_jumps == 0) {
+    if (o->paused_us <= o->recorded_us && clocks_agree(w)) {
         sim_world_fail(w, SIM_UNSAFE, "S67",
                        "the log says \"%s\", but commits haven't paused since "
                        "the last such record",
@@ -62,7 +67,7 @@ void oracle_outage_entry(struct sim_world *w, const Pb__Command *c,
 void oracle_outages_end(struct sim_world *w)
 {
     const struct sim_gap gap = w->sessions->outages.unrecorded;
-    if (gap.us != 0) {
+    if (gap.us != 0 && clocks_agree(w)) {
         sim_world_fail(w, SIM_UNSAFE, "S67",
                        "no node led for %llu ms after %llu ms, but the log "
                        "tells of no outage",
