@@ -12,7 +12,7 @@ const LETTER_PX = 7;
 const BAR_MIN_PX = 3;
 // These ends need no operator's attention.
 const PLANNED =
-  /^(closed|frozen|finished|resigned|handoff|outranked|rotation|idle)$/;
+  /^(closed|frozen|finished|resigned|forced|handoff|outranked|rotation|idle)$/;
 
 const isFault = ({ end_reason }) => !!end_reason && !PLANNED.test(end_reason);
 
