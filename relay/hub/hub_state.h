@@ -272,6 +272,9 @@ struct hub {
     uint64_t short_last_ms;
     /* A stale or slow hub sends its next GoAway no earlier than this. */
     uint64_t elsewhere_ms;
+    /* After a stall of the relay itself, echoes may wait in the sockets. No
+     * client counts as silent before this time. */
+    uint64_t caught_up_ms;
 
     /* The id of the relay's lease, which is also its address for mail; 0:
      * none. */

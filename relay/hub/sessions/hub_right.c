@@ -355,7 +355,7 @@ void hub_conn_schedule(struct hub *h, struct browser_conn *c)
     c->next_ping_ms = min_u64(c->next_ping_ms, next_ms);
     uint64_t at_ms = min_u64(c->next_ping_ms, c->token_until_ms);
     for (const struct tab *t = c->tabs; t != NULL; t = t->conn_next) {
-        at_ms = min_u64(at_ms, hub_silent_at(h, t));
+        at_ms = min_u64(at_ms, max_u64(hub_silent_at(h, t), h->caught_up_ms));
     }
     heap_put(&h->timers, (struct heap_item){at_ms, HUB_TIMER_CONN, &c->timer});
 }

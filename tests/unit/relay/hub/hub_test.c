@@ -88,6 +88,23 @@ static void a_silent_tab_loses_its_session(void **state)
     say_expect(k, "");
 }
 
+/* The echo waits in the socket while the relay's process is paused. */
+static void a_relays_own_pause_is_no_silence(void **state)
+{
+    struct kit *k = *state;
+    (void)kit_hello(k, &laptop);
+    kit_wait(k, 2000);
+    for (uint64_t pause_ms = 2500; pause_ms < 60000; pause_ms *= 2) {
+        kit_answer_pings(k, false);
+        kit_wait(k, 1500);
+        k->now_ms += pause_ms;
+        kit_answer_pings(k, true);
+        kit_wait(k, 2000);
+        assert_false(say_has(k, "EXPIRED"));
+        assert_false(say_has(k, "no tab has answered"));
+    }
+}
+
 /* The time that the relay announced for the end of a silent tab's session, and
  * the time when the session ended. */
 struct silence {
@@ -697,6 +714,7 @@ int main(void)
         FLOW(a_device_by_two_spellings),
         FLOW(a_hidden_character_is_named),
         FLOW(a_silent_tab_loses_its_session),
+        FLOW(a_relays_own_pause_is_no_silence),
         FLOW(a_silent_session_ends_by_the_announced_time),
         FLOW(a_new_tab_keeps_a_silent_connection_open),
         FLOW(late_timers),
