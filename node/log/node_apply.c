@@ -167,7 +167,8 @@ static void apply_command(struct node *n, const struct store_entry *entry,
     if (command != NULL && command->op_case == PB__COMMAND__OP_NODE_SEEN) {
         node_peer_seen(n, command->node_seen);
     }
-    node_outage_entry(n, entry->term);
+    node_outage_entry(
+        n, (struct raft_pos){.index = entry->index, .term = entry->term});
     registry_apply(n->registry, &e, &n->result);
     n->applied = entry->index;
     n->counters.entries_applied++;

@@ -8,12 +8,18 @@
 /* An ordinary election is shorter, and no lease ends that soon. */
 #define OUTAGE_MS 2000u
 
-void node_outage_entry(struct node *n, raft_term term)
+/* A leader without a quorum leaves entries that only a later leader commits.
+ * They don't show that the cluster worked. But a node that has just started
+ * can't know which entries were committed, so it trusts all earlier terms. */
+void node_outage_entry(struct node *n, struct raft_pos entry)
 {
-    if (term != n->outage.term) {
-        n->outage.term = term;
-        n->outage.former_wall_ms = registry_wall_ms(n->registry);
+    struct outage_watch *o = &n->outage;
+    if (!o->doubts_last) {
+        o->former_wall_ms = registry_wall_ms(n->registry);
     }
+    o->doubts_last = raft_role_now(n->raft) == RAFT_LEADER &&
+                     (o->worked_ms == 0 ? entry.term == raft_term_now(n->raft)
+                                        : entry.index > o->known_commit);
 }
 
 /* Without leases, an outage concerns no story. And since such a cluster writes
@@ -77,6 +83,9 @@ void node_outage_tick(struct node *n)
 {
     struct outage_watch *o = &n->outage;
     const uint64_t contact_ms = raft_last_contact_ms(n->raft);
+    if (raft_role_now(n->raft) != RAFT_LEADER) {
+        o->known_commit = raft_commit(n->raft);
+    }
     if (raft_role_now(n->raft) != RAFT_LEADER && raft_contacted(n->raft)) {
         follow(n, contact_ms);
     }

@@ -18,12 +18,14 @@ struct outage_watch {
      * gap. After a pause, we may only be reading its old messages. */
     uint64_t heard_ms;
     uint64_t heard_since_ms;
-    raft_term term;          /* of the last applied entry */
-    uint64_t former_wall_ms; /* of the last entry before that term */
+    raft_index known_commit; /* when we last weren't the Raft leader */
+    /* The time of the last entry which shows that the cluster worked. */
+    uint64_t former_wall_ms;
+    bool doubts_last; /* the last applied entry doesn't show that */
 };
 
 /* Call it before an entry is applied. */
-void node_outage_entry(struct node *n, raft_term term);
+void node_outage_entry(struct node *n, struct raft_pos entry);
 void node_outage_tick(struct node *n);
 /* Call it when the node is told to stop. */
 void node_outage_stop(struct node *n);
