@@ -16,23 +16,24 @@ enum truth {
     PAUSED = 1 << 2,
     CUT_OFF = 1 << 3, /* one of its links was cut, reset or slow */
     HUNG_UP = 1 << 4,
+    CHANGED_USER = 1 << 5,
     /* of a tab */
-    SAID_GOODBYE = 1 << 5,
-    SAID_FROZEN = 1 << 6,
-    FROZE = 1 << 7,
-    RESIGNED = 1 << 8,
+    SAID_GOODBYE = 1 << 6,
+    SAID_FROZEN = 1 << 7,
+    FROZE = 1 << 8,
+    RESIGNED = 1 << 9,
     /* of the whole run */
-    NODES_FAILED = 1 << 9,
-    TOLD_TO_DEMOTE = 1 << 10,
-    TOLD_TO_HAND_OFF = 1 << 11,
-    TOLD_TO_RESIGN = 1 << 12,
-    TOLD_TO_FORGET = 1 << 13,
-    TOLD_TO_REMOVE = 1 << 14,
-    NODES_REFUSED = 1 << 15, /* for a quota, a permission or overload */
+    NODES_FAILED = 1 << 10,
+    TOLD_TO_DEMOTE = 1 << 11,
+    TOLD_TO_HAND_OFF = 1 << 12,
+    TOLD_TO_RESIGN = 1 << 13,
+    TOLD_TO_FORGET = 1 << 14,
+    TOLD_TO_REMOVE = 1 << 15,
+    NODES_REFUSED = 1 << 16, /* for a quota, a permission or overload */
 };
 
 /* The causes of a process, when that is the session's relay. */
-#define OF_RELAY(causes) ((uint32_t)(causes) << 16)
+#define OF_RELAY(causes) ((uint32_t)(causes) << 24)
 #define UNREACHABLE      (KILLED | PAUSED | CUT_OFF)
 #define NO_RENEWALS      (NODES_FAILED | NODES_REFUSED)
 
@@ -100,6 +101,8 @@ void ending_oracle_action(struct ending_oracle *o, const struct sim_action *x)
     const enum sim_verb v = x->verb;
     if (v == SIM_OPERATE) {
         o->of_run |= truth_of_order(x->v);
+    } else if (v == SIM_LOGIN) {
+        o->of_hosts[x->a] |= CHANGED_USER;
     } else if (v == SIM_CUT || v == SIM_CLOG || v == SIM_NARROW ||
                v == SIM_RESET) {
         note_link(o, x->a, x->b);
@@ -165,8 +168,9 @@ static uint32_t causes_of(Pb__EndReason reason, bool of_page)
         [END_REASON(SLOW)] = PAUSED | CUT_OFF,
         [END_REASON(RELAY_STOPPED)] = OF_RELAY(STOPPED),
         [END_REASON(RELAY_LOST)] = OF_RELAY(UNREACHABLE) | NO_RENEWALS,
-        [END_REASON(LEASE_EXPIRED)] = UNREACHABLE | STOPPED | NO_RENEWALS,
+        [END_REASON(LEASE_EXPIRED)] = UNREACHABLE | NO_RENEWALS,
         [END_REASON(RATE_LIMITED)] = NODES_REFUSED,
+        [END_REASON(REFUSED)] = NODES_REFUSED | CHANGED_USER,
         [END_REASON(REMOVED)] = TOLD_TO_REMOVE,
         [END_REASON(FORGOTTEN)] = TOLD_TO_FORGET,
         [END_REASON(DEMOTED)] = TOLD_TO_DEMOTE | PAUSED | CUT_OFF,

@@ -17,7 +17,7 @@ struct ending_oracle;
 struct ending_oracle *ending_oracle_new(struct sim_world *w);
 void ending_oracle_free(struct ending_oracle *o);
 
-/* Takes each action that breaks something, and each order of the operator. */
+/* Takes each fault, each login and each order of the operator. */
 void ending_oracle_action(struct ending_oracle *o, const struct sim_action *x);
 /* The page has started, or has changed its user. */
 void ending_oracle_page_begins(struct ending_oracle *o,

@@ -7,6 +7,7 @@
 
 #include "client/loop.h"
 #include "client/system.h"
+#include "sim/relay/ending_oracle.h"
 #include "sim/relay/relay_world.h"
 #include "sim/tenants/tenants.h"
 #include "sim/world/link.h"
@@ -196,8 +197,11 @@ static void end(struct sim_process *p)
 static void start(struct sim_process *p)
 {
     struct sim_client *c = p->client;
-    if (c->leaves) {
-        end(p); /* its supervisor lost patience */
+    if (c->leaves && c->up) {
+        /* Its supervisor has lost patience. */
+        const struct sim_action kill = {.verb = SIM_CRASH, .a = c->host};
+        ending_oracle_action(p->world->relays->endings, &kill);
+        end(p);
     }
     if (c->up) {
         return;

@@ -472,7 +472,8 @@ void sim_act(struct sim_world *w, const struct sim_action *x)
     record(w, x);
     say(w, x);
     w->whole_us = breaks(x) ? UINT64_MAX : w->whole_us;
-    if (w->relays != NULL && (breaks(x) || x->verb == SIM_OPERATE)) {
+    if (w->relays != NULL &&
+        (breaks(x) || x->verb == SIM_OPERATE || x->verb == SIM_LOGIN)) {
         ending_oracle_action(w->relays->endings, x);
     }
     switch (x->verb) {
