@@ -467,15 +467,20 @@ static bool breaks(const struct sim_action *x)
     }
 }
 
-void sim_act(struct sim_world *w, const struct sim_action *x)
+static void tell_oracles(struct sim_world *w, const struct sim_action *x)
 {
-    record(w, x);
-    say(w, x);
     w->whole_us = breaks(x) ? UINT64_MAX : w->whole_us;
     if (w->relays != NULL &&
         (breaks(x) || x->verb == SIM_OPERATE || x->verb == SIM_LOGIN)) {
         ending_oracle_action(w->relays->endings, x);
     }
+}
+
+void sim_act(struct sim_world *w, const struct sim_action *x)
+{
+    record(w, x);
+    say(w, x);
+    tell_oracles(w, x);
     switch (x->verb) {
     case SIM_CRASH:
     case SIM_POWER:
