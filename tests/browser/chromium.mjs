@@ -209,10 +209,8 @@ export class Chromium {
   }
 
   send(method, params = {}, sessionId = undefined) {
-    return this.#calls.make((id) =>
-      this.#pipe.write(
-        `${JSON.stringify({ id, method, params, sessionId })}\0`,
-      ),
+    return this.#calls.make({ method, params, sessionId }, (json) =>
+      this.#pipe.write(`${json}\0`),
     );
   }
 

@@ -68,26 +68,43 @@ export class Page {
   }
 }
 
+/* The commands of all browsers that wait for an answer. */
+const pending = new Set();
+
+/** Describes the commands that have had no answer for more than `ms`. */
+export function unanswered(ms) {
+  return [...pending]
+    .filter(({ sent }) => Date.now() - sent > ms)
+    .map(({ command }) => JSON.stringify(command).slice(0, 500));
+}
+
 /** Matches answers to numbered commands. */
 export class Calls {
   #next = 1;
   #waiting = new Map();
   #ended = false;
 
-  /** @param {(id: number) => void} write sends the command */
-  make(write) {
+  /**
+   * @param {object} command
+   * @param {(json: string) => void} write sends the command with its `id`
+   */
+  make(command, write) {
     return new Promise((resolve, reject) => {
       if (this.#ended) {
         throw new Error("the browser has ended");
       }
-      this.#waiting.set(this.#next, { resolve, reject });
-      write(this.#next++);
+      const id = this.#next++;
+      const call = { command, sent: Date.now(), resolve, reject };
+      this.#waiting.set(id, call);
+      pending.add(call);
+      write(JSON.stringify({ id, ...command }));
     });
   }
 
   answer(id, result, error) {
     const waiting = this.#waiting.get(id);
     this.#waiting.delete(id);
+    pending.delete(waiting);
     if (error) {
       waiting?.reject(new Error(error));
     } else {

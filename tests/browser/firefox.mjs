@@ -206,8 +206,8 @@ export class Firefox {
   }
 
   #call(method, params) {
-    return this.#calls.make((id) =>
-      this.#socket.send(JSON.stringify({ id, method, params })),
+    return this.#calls.make({ method, params }, (json) =>
+      this.#socket.send(json),
     );
   }
 

@@ -19,6 +19,7 @@ import { mkdirSync, readdirSync, writeFileSync } from "node:fs";
 import { parseArgs } from "node:util";
 
 import { BROWSERS } from "./browsers.mjs";
+import { unanswered } from "./driver.mjs";
 import { eventually, Lab, quantile } from "./lab.mjs";
 import { Stage } from "./stage.mjs";
 import { writeTable } from "./table.mjs";
@@ -37,6 +38,8 @@ const { values: options, positionals: wanted } = parseArgs({
 options.full ||= options.docs;
 
 const SERVERS_MS = 60000;
+/* Several times as long as the slowest scenario takes on a busy machine. */
+const SCENARIO_MS = options.full ? 60 * 60000 : 10 * 60000;
 
 const folder = new URL("scenarios/", import.meta.url);
 const scenarios = [];
@@ -89,20 +92,32 @@ function summary({ name, title, bound }, { samples = [], more = [] }) {
   };
 }
 
+/** Rejects if `work` hangs, and names what the browsers haven't answered. */
+function inTime(work) {
+  let timer;
+  const late = new Promise((_, fail) => {
+    timer = setTimeout(() => {
+      const commands = unanswered(SCENARIO_MS / 2).join(", ") || "none";
+      const text = `no end within ${SCENARIO_MS} ms; unanswered: ${commands}`;
+      fail(new Error(text));
+    }, SCENARIO_MS);
+  });
+  return Promise.race([work, late]).finally(() => clearTimeout(timer));
+}
+
 async function runOne(lab, engine, scenario) {
   const stage = new Stage(lab, scenario.name, engine);
+  const note = (error) => stage.violations.push(error.stack);
   let made = {};
-  try {
+  const play = async () => {
     // The previous scenario may have killed some.
     await eventually("all servers are up", () => lab.allUp(), SERVERS_MS);
     made = await scenario.run(stage, { full: options.full });
     const overlaps = await stage.overlaps();
     stage.expect(overlaps === 0, `${overlaps} writes by two leaders at once`);
-  } catch (error) {
-    stage.violations.push(error.stack);
-  } finally {
-    await stage.close();
-  }
+  };
+  await inTime(play()).catch(note);
+  await inTime(stage.close()).catch(note);
   const all = summary(scenario, made);
   all.violations.push(...stage.violations);
   return all;

@@ -132,8 +132,8 @@ export class WebKit {
 
   async send(method, params = {}) {
     const input = await this.#input;
-    return this.#calls.make((id) =>
-      input.write(`${JSON.stringify({ id, method, params })}\n`),
+    return this.#calls.make({ method, params }, (json) =>
+      input.write(`${json}\n`),
     );
   }
 
