@@ -1,5 +1,6 @@
 // A test for each of the manual's snippets for pages, by the names of find.mjs.
 // around.js has the variables that the code here can use.
+import { BOB_JOINS, REFERENCE_CASES } from "./reference-cases.mjs";
 
 /**
  * @typedef {object} Case
@@ -9,8 +10,12 @@
  * @property {string} holds must then become true, with its variables
  */
 
-/** The snippets that need more than a page, and the files that run them. */
+/**
+ * The snippets that need more than a page, and the files that run them. A key
+ * without a heading means that the file runs every snippet of that document.
+ */
 export const ELSEWHERE = {
+  "docs/build/tutorial.md": "tests/apps/tutorial.mjs",
   "docs/build/tokens.md: An app with both users and jobs":
     "tests/cluster/sdk_testing_test.py",
   "docs/build/web.md: Your first leading tab": "tests/apps/frameworks.mjs",
@@ -18,7 +23,7 @@ export const ELSEWHERE = {
     "tests/apps/frameworks.mjs",
   "docs/build/ring.md: Ring and answer":
     "tests/browser/scenarios/17d-ring-manual.mjs",
-  "docs/build/encryption.md: The page":
+  "docs/build/encryption.md: Encrypt in the browser":
     "tests/browser/scenarios/17e-encryption-manual.mjs",
   "docs/build/frameworks.md: Vue": "tests/apps/frameworks.mjs",
   "docs/build/frameworks.md: Vue (2)": "tests/apps/frameworks.mjs",
@@ -27,7 +32,8 @@ export const ELSEWHERE = {
     "tests/apps/first-login.mjs",
   "docs/build/first-login.md: Keep a guest's state at the first login (2)":
     "tests/apps/first-login.mjs",
-  "docs/build/extensions.md: A browser extension": "tests/apps/extension.mjs",
+  "docs/build/extensions.md: Elect the service worker":
+    "tests/apps/extension.mjs",
   "docs/build/token-refresh.md: Refresh the token in one tab":
     "tests/apps/token-refresh.mjs",
   "docs/build/rxdb.md: Replicate RxDB in one tab": "tests/apps/rxdb.mjs",
@@ -40,22 +46,22 @@ export const ELSEWHERE = {
     "examples/chat/test.mjs",
 };
 
-const BOB_JOINS = `globalThis.bob = await listen(await (await device("bob", "bob")).join("board-7"));`;
 export const SECOND_TAB = `globalThis.second = await connect();
   second.on("message", ({ data }) => (globalThis.heard = data));`;
 const PHONE_TYPES = `phone.devices.some(({ activity }) => activity == "typing")`;
 
 /** @type {Record<string, Case>} */
 export const CASES = {
+  ...REFERENCE_CASES,
   "README.md: Elect a leader tab": {
     before: SECOND_TAB,
     holds: `!calls.sync[0].signal.aborted && heard.open == 42 &&
       second.state("prefs").get("theme") == "dark"`,
   },
-  "web/README.md: @baton/client": {
+  "web/README.md: Elect a tab in one browser": {
     holds: `calls.sync[0].right() > 0`,
   },
-  "web/README.md: @baton/client (2)": {
+  "web/README.md: Elect a tab across devices": {
     before: `const { fetch } = globalThis;
       globalThis.fetch = (...all) => all[0] == "/sync" ? sync(all[1]) : fetch(...all);`,
     holds: `calls.sync[0].headers["X-Fence"] > 0`,
@@ -68,7 +74,7 @@ export const CASES = {
     holds: `bob.heard.some(({ moved }) => moved == 3) && bob.heard.some(({ x }) => x == 10) &&
       bob.state("aura").get("colour") == "red"`,
   },
-  "docs/build/rooms.md: Rights": {
+  "docs/build/rooms.md: Permissions": {
     after: `await backend("remove", { room: "board-7", user: "alice" });`,
     holds: `calls.alert[0].length > 0`,
   },
@@ -84,7 +90,7 @@ export const CASES = {
       await phone.late(() => theirs.set("theme", "light"), () => prefs.set("theme", "dark"));`,
     holds: `/theme to light. Keep dark/.test(calls.confirm) && theirs.get("theme") == "dark"`,
   },
-  "docs/build/web.md: Leading": {
+  "docs/build/web.md: Using several roles": {
     before: `globalThis.search = (text) => [text];`,
     holds: `calls.sync[0].epoch >= 1 && rows[0] == "unread"`,
   },
@@ -93,7 +99,7 @@ export const CASES = {
     holds: `calls.log.includes("New mail") && calls.log.includes("phone says hi") &&
       phone.heard[0].open == 42 && phone.heard[1] == "ring"`,
   },
-  "docs/build/ring.md: Messages (2)": {
+  "docs/build/ring.md: Requests and replies": {
     before: `phone.respond((data) => data + " back");
       await new Promise((leads) => phone.lead("ring", leads));`,
     after: `const mine = await phone.request({ device: baton.device, tab: baton.tab }, "hi");`,
@@ -103,7 +109,7 @@ export const CASES = {
     after: `phone.lead("user", () => {});`,
     holds: `calls.log.includes("online") && /user phone\\S+ false/.test(calls.log) && ${PHONE_TYPES}`,
   },
-  "docs/build/web.md: Signing out": {
+  "docs/build/web.md: Logout": {
     holds: `dropped === false && baton.debug.snapshot().status.state == "closed"`,
   },
   "docs/build/frameworks.md: React": {
@@ -113,73 +119,11 @@ export const CASES = {
       document.querySelector("button").click();`,
     holds: `calls.sync && text() == "dark (leading)" && second.state("prefs").get("theme") == "dark"`,
   },
+  "docs/build/tokens.md: Add a token endpoint": {
+    after: `await baton.send("all", "signed in");`,
+    holds: `phone.heard[0] == "signed in"`,
+  },
   "docs/operate/relays.md: Start a relay": {
     holds: `/this tab leads, under epoch [1-9]/.test(calls.log)`,
-  },
-  "docs/reference/device-keys.md: Trusted devices": {
-    after: `await baton.send("all", "proven");`,
-    holds: `phone.heard[0] == "proven"`,
-  },
-  "docs/reference/encryption.md: Encryption from end to end": {
-    after: `const tablet = await device("tablet", "alice", { encrypt: key });
-      const { value } = await backend("state", { op: "get", user: "alice", key: "notes/door" });`,
-    holds: `tablet.state("notes").get("door") == "4711" && value != "4711"`,
-  },
-  "docs/reference/encryption.md: Keys": {
-    before: `globalThis.boardKey = new Uint8Array(32).fill(7);`,
-    after: `await room.state("notes").set("door", "4711");
-      const theirs = await phone.join("board-7", { encrypt: boardKey });`,
-    holds: `theirs.state("notes").get("door") == "4711"`,
-  },
-  "docs/reference/encryption.md: Changing the key": {
-    before: `const [old, next] = [1, 2].map((n) => new Uint8Array(32).fill(n));
-      await (await device("old", "alice", { encrypt: old })).state("notes").set("door", 1);
-      globalThis.baton = await device("next", "alice", { encrypt: [next, old] });`,
-    holds: `written.join() == "door" && left.length == 0`,
-  },
-  "docs/reference/room-api.md: React": {
-    before: `${BOB_JOINS}
-      await bob.state("aura").set("colour", "red");
-      globalThis.Canvas = ({ members, leads, colour }) => [members.length, leads, colour].join();`,
-    render: `<Board baton={baton} name="board-7" />`,
-    after: `await until(() => text() == "2,true,red");
-      await bob.send("all", "hi");`,
-    holds: `calls.save && calls.toast[0] == "bob: hi"`,
-  },
-  "docs/reference/state-api.md: Conflicts": {
-    before: `globalThis.baton = await device("laptop");`,
-    after: `await tags.ready;
-      await baton.late(() => tags.set("all", ["a"]), () => phone.state("tags").set("all", ["b"]));`,
-    holds: `phone.state("tags").get("all").join() == "a,b"`,
-  },
-  "docs/reference/web-api.md: Leading": {
-    before: `globalThis.loadCache = async () => "cache";`,
-    holds: `calls.sync[0] == "cache"`,
-  },
-  "docs/reference/web-api.md: Leading (2)": {
-    holds: `Number.isInteger(calls.sync[0].slot)`,
-  },
-  "docs/reference/web-api.md: Only the newest": {
-    holds: `phone.heard[0].y == 20`,
-  },
-  "docs/reference/web-api.md: Claims": {
-    after: `globalThis.wins = await phone.claim("mail:42");`,
-    holds: `wins === false`,
-  },
-  "docs/reference/web-api.md: Networks": {
-    before: `globalThis.previews = {};`,
-    holds: `typeof previews.enabled == "boolean"`,
-  },
-  "docs/reference/web-api.md: React": {
-    render: `<Devices baton={baton} />`,
-    after: `await until(() => text().includes("phone is "));
-      await phone.send("all", "hi");`,
-    holds: `calls.toast[0] == "phone: hi"`,
-  },
-  "docs/reference/web-api.md: Looking inside": {
-    after: `phone.lead("ring", () => {});
-      baton.lead("database", () => {}, { per: "device" });
-      panel.shadowRoot.querySelector("summary").click();`,
-    holds: `/database · per device♛ this tablocal epoch.*ringphone.*Devices.*phone/.test(panel.shadowRoot.textContent)`,
   },
 };

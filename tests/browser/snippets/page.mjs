@@ -22,14 +22,30 @@ const rendering = (element) => `
   }
   createRoot(document.querySelector("main")).render(<Root />);`;
 
+const requireTool = createRequire(path.resolve("web/package.json"));
+
+/** Compiles a Vue component, and mounts it with the client as its prop. */
+function mountingVue(component) {
+  const { parse, compileScript } = requireTool("vue/compiler-sfc");
+  const { content } = compileScript(parse(component).descriptor, {
+    id: "snippet",
+    inlineTemplate: true,
+    genDefaultAs: "Component",
+  });
+  return `${content}
+    import { createApp } from "vue";
+    createApp(Component, { baton: globalThis.baton }).mount("main");`;
+}
+
 /** @type {(contents: string) => Promise<string>} */
-async function withReact(contents) {
-  const { build } = createRequire(path.resolve("web/package.json"))("esbuild");
+async function withFramework(contents) {
+  const { build } = requireTool("esbuild");
   const { outputFiles } = await build({
     stdin: { contents, loader: "jsx", resolveDir: "web" },
     alias: {
       "@baton/client/react": path.resolve("web/src/react.ts"),
       "@baton/client/local/react": path.resolve("web/src/local-react.ts"),
+      "@baton/client/vue": path.resolve("web/src/vue.ts"),
     },
     define: { "process.env.NODE_ENV": '"production"' },
     jsx: "automatic",
@@ -50,14 +66,16 @@ async function withReact(contents) {
 export async function pageOf(snippet, test, { origin, namespace, token }) {
   const { before = "", after = "", render, holds } = test;
   const needsClient = !render && !/\bconnect\(/.test(snippet);
-  const code = `${snippet.replace("wss://relay.example", origin).replace("THE TOKEN", token)}
+  const isVue = snippet.includes("<script setup>");
+  const script = isVue ? mountingVue(snippet) : snippet;
+  const code = `${script.replace("wss://relay.example", origin).replace("THE TOKEN", token)}
     ${render ? rendering(render) : ""}
     globalThis.step = "after";
     ${after}
     globalThis.step = "holds";
     await until(() => ${holds});
     globalThis.outcome ??= "ok";`;
-  const textContent = render ? await withReact(code) : code;
+  const textContent = render || isVue ? await withFramework(code) : code;
   return `<!doctype html><meta charset="utf-8"><main></main>
     <script type="importmap">${JSON.stringify({ imports: IMPORTS })}</script>
     <script>

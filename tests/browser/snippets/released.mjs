@@ -19,7 +19,7 @@ const NOTIFIES = `calls.notify && phone.heard.some(({ open }) => open == 42) &&
  * @type {[RegExp, import("./cases.mjs").Case][]}
  */
 const TESTS = [
-  [/X-Fence/, CASES["web/README.md: @baton/client (2)"]],
+  [/X-Fence/, CASES["web/README.md: Elect a tab across devices"]],
   [
     /connect\(\).*"prefs"/s,
     {
