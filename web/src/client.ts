@@ -46,13 +46,20 @@ const hostsReleased = hostReleasedTabs();
 const ownFile = (): string =>
   /client\.js/.test(import.meta.url) ? import.meta.url : "";
 
-/** Without a URL: connects this tab to the browser's other tabs only. */
+/**
+ * Creates a client that coordinates the tabs of this browser, without any
+ * server. To include the user's other devices, pass a relay URL and a token.
+ */
 export function connect<Data = unknown, Activity = string>(
   options?: LocalOptions,
 ): Promise<Baton<Data, Activity>>;
 /**
- * Resolves when a relay has welcomed this tab, or after 5 s; the library keeps
- * trying by itself. Rejects if a relay refuses for good, or `signal` aborts.
+ * Creates a client that coordinates all of the user's tabs and devices through
+ * a relay. Pass the relay's URL, or a list of URLs, and a `token`.
+ *
+ * Resolves when a relay has accepted this tab, or after 5 seconds at the
+ * latest. An unreachable relay isn't an error, because the library keeps
+ * reconnecting. Rejects if the relay refuses the client, or if `signal` aborts.
  */
 export function connect<Data = unknown, Activity = string>(
   url: string | string[],

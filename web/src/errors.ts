@@ -1,7 +1,10 @@
 /* The errors of rejected calls. */
 import { INVALID, STATUS_NAMES } from "./wire/wire.js";
 
-/** A newer relay may add others, so any text fits the type. */
+/**
+ * The kinds of BatonError. Any string fits this type, because a newer relay may
+ * add more kinds.
+ */
 type ErrorStatus =
   | "BUSY"
   | "CONFLICT"
@@ -20,11 +23,16 @@ type ErrorStatus =
   | "UNSUPPORTED"
   | (string & {});
 
-/** The error of a rejected call. */
+/**
+ * The error with which Baton's calls fail. `message` explains the problem to a
+ * developer, and `status` is a fixed string that your code can test.
+ */
 export class BatonError extends Error {
+  /** The kind of error, such as "NOT_FOUND" or "STALE_EPOCH". */
   status: ErrorStatus;
   /**
-   * The code with which the relay closed the connection; from connect() or join().
+   * The WebSocket close code with which the relay refused connect() or join().
+   * For example, 4101 means that the relay rejected the token.
    */
   declare code?: number;
 

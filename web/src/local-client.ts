@@ -9,7 +9,10 @@ import { INVALID } from "./wire/wire.js";
 export { BatonError } from "./errors.js";
 export type * from "./types.js";
 
-/** Connects this tab to the browser's other tabs. */
+/**
+ * Creates a client that coordinates the tabs of this browser, without any
+ * server. To use a relay, import connect() from "@baton/client" instead.
+ */
 export function connect<Data = unknown, Activity = string>(
   options?: LocalOptions,
 ): Promise<Baton<Data, Activity>>;

@@ -17,9 +17,11 @@ export {
 } from "./react/hooks.js";
 
 /**
- * Connects to the browser's other tabs while the component is mounted.
- * Components with the same `scope`, `device` and `tab` share a client; other
- * options count once.
+ * Provides a client that coordinates the tabs of this browser, without any
+ * server, while the component is mounted.
+ *
+ * Components that pass the same `scope`, `device` and `tab` share one client.
+ * The other options are read only when that client is created.
  */
 export function useBaton<Data = unknown, Activity = string>(
   ...options: [] | [LocalOptions]

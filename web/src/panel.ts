@@ -105,6 +105,12 @@ function fact(name: string, value: string): Node {
 /* A server may import this file, too. */
 const Base = globalThis.HTMLElement ?? Object;
 
+/**
+ * The `<baton-panel>` element, a debug panel that shows the leaders, the user's
+ * devices and the connection status. Assign your client to its `baton`
+ * property. The `corner` attribute pins the panel to a corner of the window,
+ * and the `open` attribute expands it.
+ */
 export class BatonPanel extends Base {
   #baton?: Baton;
   readonly #fold = document.createElement("details");
@@ -130,7 +136,7 @@ export class BatonPanel extends Base {
     root.append(this.#fold);
   }
 
-  /** The result of connect(). */
+  /** The client that the panel shows, as returned by connect(). */
   get baton(): Baton | undefined {
     return this.#baton;
   }

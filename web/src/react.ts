@@ -16,16 +16,21 @@ export {
   type SetShared,
 } from "./react/hooks.js";
 
-/** A client for this browser only, like connect() without a URL. */
+/**
+ * Provides a client that coordinates the tabs of this browser, without any
+ * server, while the component is mounted.
+ */
 export function useBaton<Data = unknown, Activity = string>(
   ...options: [] | [Options]
 ): Connection<Data, Activity>;
 /**
- * Connects while the component is mounted; not with an empty URL, nor while a given
- * `encrypt` is undefined. Components with the same URL, `scope`, `device`,
- * `tab`, `encrypt` and user share a client, and a change of these makes a new
- * one. The newest `token` is used, also after a refused one; other options
- * count once.
+ * Provides a client that is connected to a relay while the component is
+ * mounted. The hook doesn't connect while `url` is empty, or while you pass
+ * `encrypt: undefined`.
+ *
+ * Components share one client if they have the same URL, `scope`, `device`,
+ * `tab`, `encrypt` and user. Changing any of these creates a new client. The
+ * client always uses the latest `token`, but reads the other options only once.
  */
 export function useBaton<Data = unknown, Activity = string>(
   url: Url,

@@ -3,27 +3,41 @@
 import { onAbort } from "./messages/calls.js";
 import type { Baton, Device, Leader, Status } from "./types.js";
 
-/** A value that changes. Svelte takes it as a readable store. */
+/**
+ * An observable value. Svelte accepts it as a readable store, and useStore()
+ * turns it into a Vue ref.
+ */
 export interface Store<T> {
   /**
-   * Calls `listener` before it returns, and after each change. Returns a
-   * function that ends this.
+   * Calls `listener` immediately with the current value, and again after every
+   * change. Returns a function that unsubscribes.
    */
   subscribe(listener: (value: T) => void): () => void;
 }
 
-/** A room has other types of leaders and of those who are present. */
+/**
+ * The leaders, shared state, presence and status of a client or a room, as
+ * observable values for UI frameworks.
+ */
 export interface Stores<Holder = Leader, Present = Device> {
   /**
-   * The role's leader; `holder` is empty if there's none. Default: the user's
-   * or room's own leader. A subscription doesn't make this tab a candidate.
+   * Returns a store with the current leader of a role. `holder` is empty while
+   * the role has no leader. Subscribing doesn't make this tab a candidate.
+   *
+   * Without a name, the store follows the built-in "user" role, or a room's
+   * default leader.
    */
   leader(name?: string): Store<Holder>;
-  /** All values of state(name). */
+  /** Returns a store with all values of the shared state map called `name`. */
   state<T extends object = Record<string, unknown>>(
     name: string,
   ): Store<Partial<T>>;
+  /** A store with the user's devices, or with the room's members. */
   readonly presence: Store<Present[]>;
+  /**
+   * A store with the connection status. Its `state` becomes "closed" after
+   * close().
+   */
   readonly status: Store<Status>;
 }
 

@@ -29,20 +29,33 @@ import type {
 let localClient: Promise<Baton> | undefined;
 
 /**
- * Makes this tab a candidate, and is true while it leads. Without a client or
- * room, this browser's tabs elect by themselves. On a server, it stays false.
+ * Elects one of this browser's tabs for the role called `name`, without any
+ * server, and calls `run` each time this tab becomes the leader. Returns a ref
+ * that is true while the tab leads. The tab is a candidate until the component
+ * unmounts. During server-side rendering, the ref stays false.
  */
 export function useLeader<State = unknown>(
   name: MaybeRef<string>,
   run?: (term: RoleTerm<State>) => unknown,
   options?: MaybeRef<RoleOptions>,
 ): Readonly<Ref<boolean>>;
+/**
+ * Makes this tab a candidate for the role called `name` of a client or a room,
+ * and calls `run` each time this tab becomes the leader. Returns a ref that is
+ * true while the tab leads. The tab is a candidate until the component
+ * unmounts. During server-side rendering, the ref stays false.
+ */
 export function useLeader<State = unknown>(
   source: MaybeRef<Pick<Baton, "lead"> | Pick<Room, "lead"> | undefined>,
   name: MaybeRef<string>,
   run?: (term: RoleTerm<State>) => unknown,
   options?: MaybeRef<RoleOptions & LeadOptions>,
 ): Readonly<Ref<boolean>>;
+/**
+ * Makes this tab a candidate for a room's default leader, and calls `run` each
+ * time this tab becomes the leader. Returns a ref that is true while the tab
+ * leads. The tab is a candidate until the component unmounts.
+ */
 export function useLeader<State = unknown>(
   room: MaybeRef<Pick<Room, "lead" | "leave"> | undefined>,
   run?: (term: Term<State> & Responder) => unknown,
@@ -75,10 +88,18 @@ export function useLeader(...given: unknown[]): Readonly<Ref<boolean>> {
   return leads;
 }
 
-/** The value of one of `baton.stores`; undefined while there's no store. */
+/**
+ * Turns one of the stores in `baton.stores` or `room.stores` into a read-only
+ * ref. You can also pass a ref or a getter that returns a store.
+ */
 export function useStore<T>(
   store: MaybeRefOrGetter<Store<T>>,
 ): Readonly<Ref<T>>;
+/**
+ * Turns one of the stores in `baton.stores` or `room.stores` into a read-only
+ * ref. The result is undefined while the ref or getter that you pass returns no
+ * store.
+ */
 export function useStore<T>(
   store: MaybeRefOrGetter<Store<T> | undefined>,
 ): Readonly<Ref<T | undefined>>;

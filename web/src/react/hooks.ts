@@ -43,19 +43,29 @@ import type {
   WriteOptions,
 } from "../types.js";
 
+/** The result of useBaton(). */
 export interface Connection<Data = unknown, Activity = string> {
-  /** undefined until connect() has resolved. */
+  /**
+   * The client. It is undefined until connect() has resolved, and during
+   * server-side rendering.
+   */
   baton?: Baton<Data, Activity>;
+  /** The client's current connection status. */
   status?: Status;
-  /** Why connect() has failed. */
+  /** The error with which connect() rejected, if it failed. */
   error?: BatonError;
 }
 
+/** The result of useRoom(). */
 export interface RoomConnection<Data = unknown, Activity = string> {
-  /** undefined until join() has resolved. */
+  /**
+   * The room. It is undefined until join() has resolved, and during server-side
+   * rendering.
+   */
   room?: Room<Data, Activity>;
+  /** The room's current connection status. */
   status?: Status;
-  /** Why join() has failed. */
+  /** The error with which join() rejected, if it failed. */
   error?: BatonError;
 }
 
@@ -71,6 +81,10 @@ function useLatest<T>(value: T): { current: T } {
   return latest;
 }
 
+/**
+ * A relay URL or a list of relay URLs. With null or undefined, useBaton()
+ * doesn't connect.
+ */
 export type Url = string | string[] | null | undefined;
 
 /** @internal useBaton(), with the connect() of its entry. */
@@ -140,9 +154,11 @@ function useClient(
 }
 
 /**
- * Is in the room while the component is mounted; not without a name, nor while
- * a given `encrypt` is undefined. A change of the keys joins again. The other
- * hooks take the room in place of `baton`.
+ * Joins a room while the component is mounted. Pass the returned `room` to the
+ * other hooks in place of the client.
+ *
+ * The hook doesn't join while `name` is empty, or while you pass
+ * `encrypt: undefined`. It joins again when the encryption keys change.
  */
 export function useRoom<Data = unknown, Activity = string>(
   baton: Pick<Baton, "join"> | undefined,
@@ -178,9 +194,10 @@ type Run<State = unknown> = (term: Term<State> & Responder) => unknown;
 type RoleRun<State> = (term: RoleTerm<State>) => unknown;
 
 /**
- * Makes this tab a candidate while the component is mounted, and returns true
- * while it leads. Each term calls the newest `run`. Other values in `options`
- * end the term.
+ * Makes this tab a candidate for the built-in role "user" or "device" while the
+ * component is mounted, and returns true while the tab leads. Each time the tab
+ * becomes the leader, the hook calls `run` from the latest render. Changing the
+ * values in `options` ends the current term.
  */
 export function useLeader<State = unknown>(
   baton: Pick<Baton, "lead"> | undefined,
@@ -188,18 +205,34 @@ export function useLeader<State = unknown>(
   run?: Run<State>,
   options?: LeadOptions,
 ): boolean;
+/**
+ * Makes this tab a candidate for the role called `name` while the component is
+ * mounted, and returns true while the tab leads. Each time the tab becomes the
+ * leader, the hook calls `run` from the latest render. Changing the name or the
+ * values in `options` ends the current term.
+ */
 export function useLeader<State = unknown>(
   source: Pick<Baton, "lead"> | Pick<Room, "lead"> | undefined,
   name: string,
   run?: RoleRun<State>,
   options?: RoleOptions,
 ): boolean;
-/** With the client of useBaton(): this browser's tabs elect by themselves. */
+/**
+ * Elects one of this browser's tabs for the role called `name`, without any
+ * server, and returns true while this tab leads. The tab is a candidate while
+ * the component is mounted. Each time the tab becomes the leader, the hook
+ * calls `run` from the latest render.
+ */
 export function useLeader<State = unknown>(
   name: string,
   run?: RoleRun<State>,
   options?: RoleOptions,
 ): boolean;
+/**
+ * Makes this tab a candidate for a room's default leader while the component is
+ * mounted, and returns true while the tab leads. Each time the tab becomes the
+ * leader, the hook calls `run` from the latest render.
+ */
 export function useLeader<State = unknown>(
   room: Pick<Room, "lead" | "leave"> | undefined,
   run?: Run<State>,
@@ -231,10 +264,17 @@ export function useLeader(...given: unknown[]): boolean {
 
 const NOBODY: never[] = [];
 
-/** Returns the user's devices, or a room's members; none until they are known. */
+/**
+ * Returns the user's devices, and re-renders when they change. The list is
+ * empty until the client has received it.
+ */
 export function usePresence<Data = unknown, Activity = string>(
   baton: Baton<Data, Activity> | undefined,
 ): Device<Activity>[];
+/**
+ * Returns the room's members, and re-renders when they change. The list is
+ * empty until the room has received it.
+ */
 export function usePresence<Data = unknown, Activity = string>(
   room: Room<Data, Activity> | undefined,
 ): Member<Activity>[];
@@ -253,14 +293,20 @@ export function usePresence(source: Baton | Room | undefined): unknown[] {
 }
 
 /**
- * Calls the newest `listener` for each message while the component is mounted,
- * and the newest `onGap` when messages may have been missed.
+ * Calls `listener` for each message that arrives while the component is
+ * mounted, and calls `onGap` if the tab may have missed messages. Neither
+ * function needs to be memoized.
  */
 export function useMessages<Data = unknown, Activity = string>(
   baton: Baton<Data, Activity> | Baton | undefined,
   listener: (message: Message<Data>) => void,
   onGap?: () => void,
 ): void;
+/**
+ * Calls `listener` for each message that arrives in the room while the
+ * component is mounted, and calls `onGap` if the tab may have missed messages.
+ * Neither function needs to be memoized.
+ */
 export function useMessages<Data = unknown, Activity = string>(
   room: Room<Data, Activity> | Room | undefined,
   listener: (message: RoomMessage<Data>) => void,
@@ -286,7 +332,10 @@ export function useMessages(
   );
 }
 
-/** A function as `value` is an update(); undefined deletes the key. */
+/**
+ * The setter that useSharedState() returns. Pass a new value, a function that
+ * updates the old value atomically, or undefined to delete the key.
+ */
 export type SetShared<V> = (
   value: V | undefined | ((old: V) => V | undefined),
   options?: WriteOptions,
@@ -311,8 +360,10 @@ async function nextSource(
 const NO_MAP: StateStatus = { source: "none", pending: 0 };
 
 /**
- * Like useState(), for one key of state(name) of a client or room. `fallback` is the value
- * while the key is absent; it isn't written.
+ * Works like useState(), but keeps the value under `key` in the shared state
+ * map called `name`, which belongs to a client or a room. Returns the value, a
+ * setter and the sync status. While the key doesn't exist, the value is
+ * `fallback`, which isn't written to the map.
  */
 export function useSharedState<V>(
   source: Pick<Baton, "state"> | undefined,
@@ -320,6 +371,12 @@ export function useSharedState<V>(
   key: string,
   fallback: V,
 ): [V, SetShared<V>, StateStatus];
+/**
+ * Works like useState(), but keeps the value under `key` in the shared state
+ * map called `name`, which belongs to a client or a room. Returns the value, a
+ * setter and the sync status. While the key doesn't exist, the value is
+ * undefined.
+ */
 export function useSharedState<V = unknown>(
   source: Pick<Baton, "state"> | undefined,
   name: string,

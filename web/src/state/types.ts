@@ -1,13 +1,19 @@
 /* The API of baton.state(). docs/build/state.md explains it. */
 import type { AnyTerm } from "../types.js";
 
+/** A key of the shared state map whose values have the types in `T`. */
 export type StateKey<T> = keyof T & string;
 
+/** The options of state(). */
 export interface StateOptions<T> {
   /**
-   * Settles a write whose key another device has changed meanwhile. `base` is
-   * the value that this device had seen. Returns the value to write; undefined
-   * deletes the key. Without it, the later write wins.
+   * Resolves a conflict when another device has changed a key that this device
+   * is writing. `base` is the value that this device last saw, `mine` is the
+   * value that it wants to write, and `theirs` is the current value. Return the
+   * value to store, or undefined to delete the key.
+   *
+   * The function may run several times for one write. Without a merge function,
+   * the last write wins.
    */
   merge?(
     base: T[StateKey<T>] | undefined,
@@ -17,104 +23,170 @@ export interface StateOptions<T> {
   ): T[StateKey<T>] | undefined;
 }
 
+/** The options of a write to shared state. */
 export interface WriteOptions {
-  /** The key expires so many ms after this call. Default: never. */
+  /**
+   * The key expires this many milliseconds after the call. By default, it never
+   * expires.
+   */
   ttl?: number;
-  /** Writes as the holder of a role or slot; refused if the term is over. */
+  /**
+   * The term that lead() passed to your function. The call fails with
+   * STALE_EPOCH if this tab is no longer the leader.
+   */
   term?: AnyTerm;
-  /** With the term of "user": from now on, the key takes only such writes. */
+  /**
+   * Protects the key until it is deleted, so that only the leader of the
+   * built-in "user" role can write it. Requires a `term` of that role.
+   */
   leaderOnly?: boolean;
 }
 
-/** One version of a key, as the cluster has it. */
+/** One version of a key, as returned by history(). */
 export interface Version<V = unknown> {
-  /** undefined: the key was deleted, or has expired. */
+  /** The value, or undefined if the key was deleted or has expired. */
   value: V | undefined;
+  /** Identifies this version. Pass it to restore() to bring the value back. */
   revision: number;
-  /** A device's name, or another writer's label. */
+  /**
+   * The name of the device that wrote this version, or the label of a writer
+   * that isn't a browser.
+   */
   writer: string;
-  /** In a room: the writer's verified user; empty if no member wrote it. */
+  /**
+   * In a room, the user who wrote this version, as verified by the relay. It is
+   * empty if the writer wasn't a member.
+   */
   user?: string;
-  /** When it was written, and when it expires (0: never); as Date.now(). */
+  /** When this version was written, in milliseconds since 1970. */
   time: number;
+  /** When this version expires, in milliseconds since 1970, or 0 for never. */
   expires: number;
+  /** True if only the leader may overwrite this version. */
   leaderOnly: boolean;
-  /** With `encrypt`: it didn't decrypt, so `value` is undefined. */
+  /** Set if this version couldn't be decrypted. `value` is then undefined. */
   unreadable?: true;
 }
 
+/** The options of reencrypt(). */
 export interface ReencryptOptions extends Pick<WriteOptions, "term"> {
   /**
-   * Also encrypts values that are plaintext, such as those from before the
-   * option `encrypt`. Nothing proves who wrote them.
+   * Also encrypts values that are stored as plaintext. Use this only once, when
+   * you turn encryption on, because nothing proves who wrote those values.
    */
   plaintext?: boolean;
 }
 
+/** The result of reencrypt(). */
 export interface Reencrypted<T = Record<string, unknown>> {
+  /** The keys whose values were encrypted again. */
   written: StateKey<T>[];
-  /** Their values can't be read, need a `term`, or have just been changed. */
+  /**
+   * The keys whose values weren't converted. Such a value can't be decrypted,
+   * needs the leader's `term`, or was changed at the same moment.
+   */
   left: StateKey<T>[];
 }
 
-/** This device's write has lost against one that didn't know it. */
+/**
+ * Reports that another writer overwrote this device's write without having seen
+ * it.
+ */
 export interface Conflict<T = Record<string, unknown>> {
-  /** As in baton.state(name). */
+  /** The name of the map, as passed to state(). */
   name: string;
+  /** The key whose value was overwritten. */
   key: StateKey<T>;
+  /** The value that this device wrote. */
   mine: T[StateKey<T>] | undefined;
-  /** The key's value now. */
+  /** The key's current value. */
   theirs: T[StateKey<T>] | undefined;
-  /** The writer of `theirs`. */
+  /** The device or other writer that wrote the current value. */
   writer: string;
-  /** In a room: that writer's verified user; empty if it's no member. */
+  /**
+   * In a room, the user who wrote the current value, as verified by the relay.
+   * It is empty if the writer wasn't a member.
+   */
   user?: string;
   /**
-   * False: the key has changed so often since that the cluster can't tell
-   * whether the next writer had seen `mine`.
+   * False if the key has changed so often that the library can't tell whether
+   * the next writer had seen this device's value.
    */
   certain: boolean;
 }
 
+/** The sync status of a shared state map. */
 export interface StateStatus {
   /**
-   * "live": the map follows the cluster. "cache": it's complete, but may be
-   * old. "none": there's no map yet, only this device's writes.
-   * "locked": the time of the option `offlineFor` is over.
+   * Where the map's data comes from:
+   *
+   * - "live": the map is in sync with the cluster.
+   * - "cache": the map is a complete copy, but may be out of date.
+   * - "none": nothing has loaded yet, apart from this device's own writes.
+   * - "locked": the device has been offline for longer than `offlineFor`.
    */
   source: "none" | "cache" | "live" | "locked";
-  /** This device's writes that the cluster hasn't confirmed yet. */
+  /**
+   * The number of this device's writes that the cluster hasn't confirmed yet.
+   * Use it to show a "Saving..." indicator.
+   */
   pending: number;
 }
 
+/** The events of a shared state map. */
 export interface StateEvents<T> {
-  /** Without a listener here or at the client, it goes to the console. */
+  /**
+   * Another writer has overwritten this device's write without having seen it.
+   * If neither the map nor the client has a listener, conflicts go to the
+   * console.
+   */
   conflict: Conflict<T>;
+  /** The source of the data or the number of unconfirmed writes has changed. */
   status: StateStatus;
 }
 
 /**
- * A small map of JSON values that all devices of the user share. A write shows
- * at once in all tabs of this device. Its promise resolves when the cluster has
- * it, so not while offline; if it rejects, the write is rolled back.
+ * A small map of JSON values that is kept in sync across a user's devices, or
+ * across a room's members.
+ *
+ * Writes are optimistic: with a relay, they appear immediately in all tabs of
+ * this device. A write's promise resolves when the cluster has stored it, so
+ * the promise stays pending while offline. If the promise rejects, the write is
+ * rolled back.
  */
 export interface SharedState<T extends object = Record<string, unknown>> {
   /**
-   * Resolves when the cluster's map has arrived; offline, when the stored one
-   * is read. Until then, reads may find nothing.
+   * Resolves when the map has loaded from the cluster, or from the browser's
+   * storage if the device is offline. Until then, the map may look empty.
    */
   readonly ready: Promise<void>;
+  /**
+   * Returns the value of a key from the local copy of the map, or undefined if
+   * the key doesn't exist.
+   */
   get<K extends StateKey<T>>(key: K): T[K] | undefined;
+  /** Returns all keys and values from the local copy of the map. */
   all(): Partial<T>;
+  /**
+   * Stores a JSON value under a key. Resolves when the cluster has stored the
+   * write, so the promise stays pending while offline. If the promise rejects,
+   * the write is rolled back.
+   */
   set<K extends StateKey<T>>(
     key: K,
     value: T[K],
     options?: WriteOptions,
   ): Promise<void>;
+  /**
+   * Removes a key. Resolves when the cluster has stored the deletion, so the
+   * promise stays pending while offline.
+   */
   delete(key: StateKey<T>, options?: WriteOptions): Promise<void>;
   /**
-   * Writes change(value) only if the key still has that value, else calls
-   * `change` again. undefined deletes the key. Resolves with the written value.
+   * Changes a value atomically, and resolves with the value that was written.
+   * If another device changes the key first, `change` is called again with the
+   * newer value, so it must have no side effects. It can't be async. Return
+   * undefined to delete the key.
    */
   update<K extends StateKey<T>, V extends T[K] | undefined>(
     key: K,
@@ -122,38 +194,52 @@ export interface SharedState<T extends object = Record<string, unknown>> {
     options?: WriteOptions,
   ): Promise<V>;
   /**
-   * Calls `listener` when the map is known, and after each change, with the
-   * changed keys. Returns a function that ends this.
+   * Calls `listener` with all values and the changed keys, once the map has
+   * loaded and after every change. Returns a function that removes the
+   * listener.
    */
   subscribe(
     listener: (values: Partial<T>, changed: StateKey<T>[]) => void,
   ): () => void;
-  /** The same for one key. */
+  /**
+   * Calls `listener` with the value of one key, once the map has loaded and
+   * whenever that value changes. Returns a function that removes the listener.
+   */
   subscribe<K extends StateKey<T>>(
     key: K,
     listener: (value: T[K] | undefined) => void,
   ): () => void;
-  /** "status" first reports the current one. */
+  /**
+   * Adds a listener for the map's "status" or "conflict" event, and returns a
+   * function that removes it. A "status" listener is first called with the
+   * current status.
+   */
   on<K extends keyof StateEvents<T>>(
     name: K,
     listener: (event: StateEvents<T>[K]) => void,
   ): () => void;
-  /** The key's last versions, newest first. Waits for a connection. */
+  /**
+   * Returns the recent versions of a key, newest first. Waits for a connection.
+   */
   history<K extends StateKey<T>>(key: K): Promise<Version<T[K]>[]>;
-  /** Writes the value of that version again. */
+  /**
+   * Writes the value of an earlier version again. Get the `revision` from
+   * history(). Rejects with NOT_FOUND if that version is no longer kept.
+   */
   restore(
     key: StateKey<T>,
     revision: number,
     options?: WriteOptions,
   ): Promise<void>;
   /**
-   * With `encrypt`: writes the values of the other keys again, with the first
-   * one. Waits for a connection.
+   * Rewrites every value that isn't yet encrypted with the first key in the
+   * `encrypt` option. Call it when you rotate keys. Waits for a connection.
    */
   reencrypt(options?: ReencryptOptions): Promise<Reencrypted<T>>;
   /**
-   * Resolves when the writes so far would outlive this page, also offline.
-   * False: they wouldn't, because there's no storage.
+   * Resolves with true once all writes so far would survive closing this tab,
+   * without waiting for the network. Resolves with false if a write exists only
+   * in memory, for example because the browser's storage is unavailable.
    */
   saved(): Promise<boolean>;
 }
