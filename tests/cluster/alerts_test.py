@@ -216,7 +216,8 @@ def alerts_and_runbook_agree(_lab):
         assert '/doc/baton/docs/operate/runbook.md#%s\n' % name.lower() in rule, rule
         equal(name + ' is critical', '**Critical.**' in entries[name],
               'severity: critical' in rule)
-        assert '\n- Then: ' in entries[name], name + ' lacks what to do'
+        for part in ('Diagnose', 'Fix'):
+            assert '\n- **%s:** ' % part in entries[name], (name, part)
 
 
 def each_alert_has_a_finding(_lab):

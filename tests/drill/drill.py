@@ -86,7 +86,7 @@ def start_by_init(site: Site, heading: str, commands_n: int) -> None:
 def start_by_hand(site: Site, without: str = '') -> None:
     """Starts the last release. `without`: a setting of the sample to leave
     out."""
-    site.follow(OWN + 'Make an authority')
+    site.follow(OWN + 'Create a CA')
     for number, machine in site.everyone().items():
         site.variables.update(
             SUBJECT='%s/CN=%s' % ('/OU=baton-node' if machine.node else '',
@@ -99,7 +99,7 @@ def start_by_hand(site: Site, without: str = '') -> None:
     for number in site.machines:
         site.follow(OWN + 'Secret', number, 1)
     settings = re.sub(r'(?m)^%s = .*\n' % without, '', manual.blocks(
-        NODES + 'The first start', 'ini')[0])
+        NODES + 'Bootstrap a cluster by hand', 'ini')[0])
     for number, machine in site.machines.items():
         with open(machine.config, 'w', encoding='utf-8') as file:
             file.write(machine.local(settings).replace('id = 1',
@@ -113,7 +113,7 @@ def start_by_hand(site: Site, without: str = '') -> None:
 # --- one machine and its safe folder -----------------------------------------
 
 def leading_tab(site: Site, number: int = 1) -> Tab:
-    command, = manual.procedures(PRODUCTION + 'The first tab')[0]
+    command, = manual.procedures(PRODUCTION + 'Test the installation')[0]
     token = site.shell(site.desk, command.text, 0).stdout.strip()
     return Tab(until('the relay admits a tab',
                      lambda: connect(site.machines[number], token), 60))
@@ -153,9 +153,9 @@ def change_the_data_key(site: Site) -> None:
     old = try_a_restore(site)
     key = site.cluster.leader().status().self.data_key
     with a_tab_keeps_leading(site):
-        site.follow(DISKS + 'Change the key', block=0)
+        site.follow(DISKS + 'Rotate the key', block=0)
         for number in site.machines:
-            site.follow(DISKS + 'Change the key', number, 1)
+            site.follow(DISKS + 'Rotate the key', number, 1)
     assert all(node.status().self.data_key != key for node in site.cluster)
     site.run(manual.Command('', 'baton setup verify ' + old))
     try_a_restore(site)
@@ -163,7 +163,7 @@ def change_the_data_key(site: Site) -> None:
 
 def change_the_tokens(site: Site) -> None:
     with a_tab_keeps_leading(site):
-        site.follow_for(SECURITY + "The admin's and the relays' tokens",
+        site.follow_for(SECURITY + 'Rotate the admin and relay tokens',
                         relays=[1])
         try_a_restore(site)
 
@@ -268,7 +268,7 @@ def replace_authority(site):
     """The later steps restart every connection, so they show that all programs
     have the new files."""
     old = shutil.copytree(os.path.dirname(site.ca), site.desk.root + '/old')
-    for command in manual.procedures(TLS + 'Replace the authority')[0]:
+    for command in manual.procedures(TLS + 'Replace the CA')[0]:
         site.run(command)
         copy_certificates(site)
     refused = site.shell(
@@ -279,7 +279,7 @@ def replace_authority(site):
 def add_a_program(site):
     site.follow(TLS + 'Issue a certificate')
     site.follow(SECURITY + 'Set up roles')
-    site.follow(SECURITY + 'Replace a token')
+    site.follow(SECURITY + 'Rotate a token')
     site.run(manual.Command('', 'baton --context cluster/client-worker '
                             '--token-file worker.token elect jobs/x -- true'))
 
