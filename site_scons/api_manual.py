@@ -30,7 +30,7 @@ def values(field: Schema) -> str:
     if 'enum' in field:
         return either(map(code, field['enum']))
     if 'maxItems' in field:
-        return 'a list of up to {:,}'.format(field['maxItems'])
+        return 'a list of up to {:,} items'.format(field['maxItems'])
     if 'enum' in field.get('items', {}):
         return 'a list of ' + values(field['items'])
     return str(field.get('x-values') or field.get('contentEncoding')
@@ -53,7 +53,7 @@ def field_rows(api: Api, names: list[str]) -> Rows:
                 row = name, values(field), meaning(field, name in op.required)
                 takers.setdefault(row, []).append(code(op.word))
     order = [row[0] for row in takers]
-    rows = [['field', 'of', 'value', 'meaning']] + [
+    rows = [['Request field', 'Operations', 'Value', 'Description']] + [
         [code(name), 'all' if len(ops) == len(names) else ', '.join(ops), *rest]
         for (name, *rest), ops in sorted(
             takers.items(), key=lambda item: order.index(item[0][0]))]
@@ -61,14 +61,14 @@ def field_rows(api: Api, names: list[str]) -> Rows:
 
 
 def route_rows(api: Api) -> Rows:
-    rows = [['route', 'does', 'the token needs']]
+    rows = [['Route', 'Description', 'Required permissions']]
     for path, methods in api.whole['paths'].items():
         for method, route in methods.items():
             name = code(f'{method.upper()} {path}')
             page = route.get('x-manual')
             needs = ', '.join(map(code, api.permissions(route)))
             rows.append([f'[{name}]({page})' if page else name,
-                         route['summary'], needs or 'no token'])
+                         route['summary'], needs or 'None'])
     return rows
 
 
@@ -76,7 +76,7 @@ def table(api: Api, mark: str) -> str:
     if mark == 'routes':
         rows = route_rows(api)
     elif mark == 'capabilities':
-        rows = [['capability', 'value']] + [
+        rows = [['Capability', 'Value']] + [
             [code(name), values(one)] for name, one in api.capabilities.items()]
     else:
         rows = field_rows(api, mark.split())
