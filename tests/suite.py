@@ -370,6 +370,10 @@ def browser_tests(variant: str, options: Namespace) -> list[Test]:
                needs=['site', 'modules web', *CHROMIUM]),
         with_servers('browser/recipes', 'dev recipes', variant,
                      needs=['modules tests/apps', *CHROMIUM], **heavy, **PACKS),
+        with_servers('browser/tutorial', 'tests/apps/tutorial.mjs', variant,
+                     needs=['modules tests/apps', 'modules examples/chat',
+                            'modules sdk/node', 'proxies', 'packages curl',
+                            *CHROMIUM], **heavy, **PACKS),
         with_servers('example/apps', 'dev example --test' + full + chosen,
                      variant, needs=['example_modules', 'postgres', *CHROMIUM],
                      aliases=[app.title for app in apps], **heavy, **PACKS)]

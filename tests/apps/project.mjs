@@ -35,7 +35,7 @@ function pack() {
   return path.join(web, npm(web, "pack", "--ignore-scripts"));
 }
 
-const tarball = process.env.BATON_TARBALL ?? pack();
+export const tarball = process.env.BATON_TARBALL ?? pack();
 
 /** The page's snippets whose first line names a file, by that name. */
 export const filesOf = (page) =>
