@@ -11,24 +11,28 @@ import (
 // A relay may work this long on an operator's verb before it answers.
 const operatorWait = 30 * time.Second
 
-// Scope is a user's group or a room, or with Device one device of it.
+// Scope identifies an election. User is the name of a user, lock or election. Set
+// Room instead for a room, and add Device for the election on one device.
 type Scope struct{ User, Device, Room string }
 
 // Apps write a Scope without field names, so it can't get more fields. Instead,
 // Device holds a kind and its two parameters, parted by a byte that no name has.
 const scopeMark = "\x00"
 
-// PartitionScope names a partition for Leader, Verify and Demote. Its Device is opaque.
+// PartitionScope identifies a partition, for Leader, Verify and Demote. Don't
+// interpret the Device field of the result.
 func PartitionScope(group string, partition int) Scope {
 	return Scope{User: group, Device: fmt.Sprint("partition", scopeMark, partition, scopeMark)}
 }
 
-// SlotScope does the same for a slot. The default pool is "".
+// SlotScope identifies a slot of a pool, for Leader, Verify and Demote. Pass ""
+// for the default pool.
 func SlotScope(group, pool string, slot int) Scope {
 	return Scope{User: group, Device: fmt.Sprint("slot", scopeMark, slot, scopeMark, pool)}
 }
 
-// RoleScope names a role of a user, room or device, also for Handoff.
+// RoleScope identifies the election that browser tabs join with lead(role),
+// within a user, room or device.
 func RoleScope(of Scope, role string) Scope {
 	of.Device = "role" + scopeMark + of.Device + scopeMark + role
 	return of
@@ -47,7 +51,7 @@ func (s Scope) fields() fields {
 	return body.with(fields{"device": s.Device})
 }
 
-// Tab is a page or a worker.
+// Tab is a browser tab or a server-side worker.
 type Tab struct {
 	Device  string `json:"device"`
 	Tab     string `json:"tab"`
@@ -55,7 +59,8 @@ type Tab struct {
 	User    string `json:"user"` // only in a room
 }
 
-// Leader describes a scope. Without a holder, Epoch is 0.
+// Leader describes an election: Holder is the leader, and Backup is the next
+// candidate. If there is no leader, Holder is nil and Epoch is 0.
 type Leader struct {
 	User        string `json:"user"`
 	Room        string `json:"room"`
@@ -64,14 +69,16 @@ type Leader struct {
 	Epoch       uint64 `json:"epoch"`
 	SinceMs     int64  `json:"since_ms"`
 	HandingOver bool   `json:"handing_over"`
-	// Hint lists the group's named roles, if a call without a role finds no holder.
+	// Hint lists the group's named roles, if you didn't specify a role and there
+	// is no leader.
 	Hint string `json:"hint,omitempty"`
-	// Only stale answers have these.
+	// AgeMs and AgeUnknown are set only for stale reads.
 	AgeMs      int64 `json:"age_ms"`
 	AgeUnknown bool  `json:"age_unknown"`
 }
 
-// Consistency chooses how an answer is read.
+// Consistency determines how fresh a read must be. A Stale read may be outdated,
+// but works even when the cluster has lost its majority.
 type Consistency string
 
 const (
@@ -79,7 +86,8 @@ const (
 	Stale        Consistency = "stale" // needs no majority
 )
 
-// Leader returns who leads a scope. Concurrent calls about users share requests.
+// Leader returns the current leader of an election. Concurrent calls about users
+// are batched automatically.
 func (c *Client) Leader(ctx context.Context, s Scope, how Consistency) (Leader, error) {
 	var answer Leader
 	err := c.read(ctx, &read{
@@ -93,14 +101,14 @@ func (c *Client) Leader(ctx context.Context, s Scope, how Consistency) (Leader, 
 	return answer, err
 }
 
-// Leaders returns the leaders of up to 1,000 users, in their order.
+// Leaders returns the leaders of up to 1,000 users, in the same order.
 func (c *Client) Leaders(ctx context.Context, users []string, how Consistency) ([]Leader, error) {
 	body := fields{"users": append([]string{}, users...)}.with(fields{"consistency": string(how)})
 	answer, err := ask[struct{ Leaders []Leader }](ctx, c, "/v1/leader", body, 0)
 	return answer.Leaders, err
 }
 
-// Verify reports whether the scope is led under this epoch now.
+// Verify reports whether epoch is the fencing token of the current leader.
 func (c *Client) Verify(ctx context.Context, s Scope, epoch uint64) (bool, error) {
 	body := s.fields()
 	body["epoch"] = epoch
@@ -116,7 +124,7 @@ func (c *Client) Verify(ctx context.Context, s Scope, epoch uint64) (bool, error
 	return answer.Valid, err
 }
 
-// Device is one of a group's devices that are online.
+// Device is an online device of a user or room.
 type Device struct {
 	User         string         `json:"user"` // only in a room
 	Device       string         `json:"device"`
@@ -130,7 +138,7 @@ type Device struct {
 	Features     []string       `json:"features"`
 }
 
-// HeldRole is a named role with its holder.
+// HeldRole is a named role and its current leader.
 type HeldRole struct {
 	Role   string `json:"role"`
 	Scope  string `json:"scope"` // group or device
@@ -140,14 +148,15 @@ type HeldRole struct {
 	Epoch  uint64 `json:"epoch"`
 }
 
-// Presence is Stale while no majority answers.
+// Presence lists online devices, and the roles that they lead. Stale is true if
+// the cluster has lost its majority, so the lists may be outdated.
 type Presence struct {
 	Devices []Device   `json:"devices"`
 	Stale   bool       `json:"stale"`
 	Roles   []HeldRole `json:"roles"`
 }
 
-// Presence returns who is online.
+// Presence returns the user's online devices, and the roles that they lead.
 func (c *Client) Presence(ctx context.Context, user string) (Presence, error) {
 	return c.presence(ctx, fields{"user": user})
 }
@@ -156,25 +165,30 @@ func (c *Client) presence(ctx context.Context, group fields) (Presence, error) {
 	return ask[Presence](ctx, c, "/v1/presence", group, 5*time.Second)
 }
 
-// Message addresses all of a user's devices, unless it says more.
+// Message is a message or request to browser tabs. By default, a message goes to
+// all of the user's devices.
 type Message struct {
 	User, Device, Tab string
-	// Room addresses all of its members, or with User only that one.
+	// Room sends to all members of a room, or to one member if User is also set.
 	Room string
-	// To is "leader" or "backup". The cluster doesn't keep such a message.
+	// To sends to only the "leader" or the "backup" (the next candidate). Such a
+	// message isn't retained for offline devices.
 	To string
-	// Role addresses the holder of the group's role, or of Device's, likewise.
+	// Role sends to only the leader of this role. Add Device for a role that is
+	// elected per device. Such a message isn't retained either.
 	Role string
-	// Data is sent as JSON, or a []byte as it is.
+	// Data is encoded as JSON, except for a []byte, which is sent unchanged.
 	Data          any
 	Kind, Urgency string
 	Order
 }
 
-// Order makes a write take effect once. The zero value draws an ID.
+// Order makes retries safe: Baton applies writes with the same ID only once. If
+// ID is empty, the client generates a random ID.
 type Order struct {
 	ID string
-	// These keep a writer's order also behind a proxy that delays requests.
+	// Writer and Sequence preserve the order of your writes, even if a proxy
+	// delays a request.
 	Writer   string
 	Sequence uint64
 }
@@ -191,7 +205,7 @@ func (m Message) fields() fields {
 	return body.with(fields{"tab": m.Tab, "to": m.To, "role": m.Role, "kind": m.Kind, "urgency": m.Urgency})
 }
 
-// Sent confirms a message. Correlation is its id in pages.
+// Sent confirms a message. Correlation is the ID that browser tabs see on it.
 type Sent struct {
 	ID          string `json:"id"`
 	Correlation string `json:"correlation"`
@@ -199,12 +213,14 @@ type Sent struct {
 	Repeated    bool   `json:"repeated"`
 }
 
-// Send sends a message to pages.
+// Send sends a message to browser tabs.
 func (c *Client) Send(ctx context.Context, m Message) (Sent, error) {
 	return ask[Sent](ctx, c, "/v1/send", m.fields(), 0)
 }
 
-// Request waits up to wait for the answer of a page: by default, the leader.
+// Request sends a request to one browser tab, and waits up to wait for the result
+// of its respond handler. Set Role to ask the leader of a named role. By default,
+// the request goes to the leader of lead("user").
 func (c *Client) Request(ctx context.Context, m Message, wait time.Duration) (Payload, error) {
 	if m.To == "" && m.Device == "" {
 		m.To = "leader"
@@ -221,11 +237,13 @@ func (c *Client) Request(ctx context.Context, m Message, wait time.Duration) (Pa
 // Move describes a hand-off or a demotion.
 type Move struct {
 	Scope
-	// Epoch names the holder that loses its baton. Default: the current one.
+	// Epoch restricts the call to the leader with this epoch. Default: the
+	// current leader.
 	Epoch uint64
-	// To is the successor's session in a hand-off. Default: the backup.
+	// To is the session that should lead after a hand-off. Default: the next
+	// candidate.
 	To uint64
-	// Reason goes into the history of a demotion, which needs one.
+	// Reason is required for a demotion, and is recorded in the history.
 	Reason string
 }
 
@@ -245,23 +263,25 @@ func (c *Client) move(ctx context.Context, path string, m Move) (uint64, error) 
 	return answer.Epoch, err
 }
 
-// Handoff asks the holder to hand over, and returns the new epoch.
+// Handoff asks the leader to hand over gracefully, and returns the new leader's
+// epoch.
 func (c *Client) Handoff(ctx context.Context, m Move) (uint64, error) {
 	return c.move(ctx, "/v1/handoff", m)
 }
 
-// Demote takes the baton away without asking, and returns the new epoch.
+// Demote replaces the leader without waiting for its cooperation, and returns the
+// new leader's epoch.
 func (c *Client) Demote(ctx context.Context, m Move) (uint64, error) {
 	return c.move(ctx, "/v1/demote", m)
 }
 
-// Forget erases a user.
+// Forget erases a user's data.
 func (c *Client) Forget(ctx context.Context, user string) error {
 	return c.newRoute().call(ctx, "/v1/forget", fields{"user": user}, operatorWait, c.options.Timeout, &struct{}{})
 }
 
-// Revoke refuses the tokens that a user or device has got so far. A ttl of 0
-// stands for 30 days.
+// Revoke revokes all tokens issued so far to a user or device. The revocation
+// lasts for ttl, or for 30 days if ttl is 0.
 func (c *Client) Revoke(ctx context.Context, s Scope, ttl time.Duration) error {
 	body := s.fields().with(fields{"ttl_ms": ttl.Milliseconds()})
 	return c.newRoute().call(ctx, "/v1/revoke", body, 2*time.Second, c.options.Timeout, &struct{}{})
@@ -282,7 +302,7 @@ type Version struct {
 	Expired    bool    `json:"expired"`
 }
 
-// UnmarshalJSON reads a version as relays write it.
+// UnmarshalJSON decodes a version from a relay's response.
 func (v *Version) UnmarshalJSON(text []byte) error {
 	type plain Version
 	wire := struct {
@@ -295,12 +315,14 @@ func (v *Version) UnmarshalJSON(text []byte) error {
 	return err
 }
 
-// GetState returns a key's version, whose Revision is 0 if the key is absent.
+// GetState reads a key of the shared state. The Revision is 0 if the key doesn't
+// exist.
 func (c *Client) GetState(ctx context.Context, user, key string) (Version, error) {
 	return ask[Version](ctx, c, statePath, fields{"op": "get", "user": user, "key": key}, 0)
 }
 
-// ListState returns the keys that begin with prefix, newest first.
+// ListState returns the keys that begin with prefix, with their values, most
+// recently written first.
 func (c *Client) ListState(ctx context.Context, user, prefix string) ([]Version, error) {
 	return c.list(ctx, fields{"user": user}, prefix)
 }
@@ -311,7 +333,7 @@ func (c *Client) list(ctx context.Context, group fields, prefix string) ([]Versi
 	return answer.Keys, err
 }
 
-// StateVersions returns the kept versions of a key, newest first.
+// StateVersions returns the recent versions of a key, newest first.
 func (c *Client) StateVersions(ctx context.Context, user, key string) ([]Version, error) {
 	return c.versions(ctx, fields{"op": "versions", "user": user, "key": key})
 }
@@ -321,19 +343,24 @@ func (c *Client) versions(ctx context.Context, body fields) ([]Version, error) {
 	return answer.Versions, err
 }
 
-// WriteOptions are the conditions of a write. The zero value has none.
+// WriteOptions are options for SetState and DeleteState. The zero value writes
+// unconditionally.
 type WriteOptions struct {
-	// IfRevision must be the key's revision, or 0 for an absent key.
+	// IfRevision writes only if the key has this revision (compare-and-set).
+	// Point it at 0 for a key that must not exist.
 	IfRevision *uint64
-	// Epoch must be that of the user's leader, or of the holder of Role, Partition or Slot.
+	// Epoch, unless 0, writes only if it is the current leader's epoch. Add Role,
+	// Partition or Slot if the epoch belongs to such an election.
 	Epoch           uint64
 	Partition, Slot *int
 	Pool, Role      string
-	// Term replaces these five by those of a term in the same group.
+	// Term writes only if this term is still current. It overrides the five
+	// fields above, and must belong to the same group as the key.
 	Term *Term
-	// TTL lets the key expire.
+	// TTL deletes the key after this time.
 	TTL time.Duration
-	// LeaderOnly lets the key take only writes with the current epoch.
+	// LeaderOnly makes the key accept only writes with the current leader's epoch
+	// from now on.
 	LeaderOnly bool
 	Order
 }
@@ -354,12 +381,14 @@ func (c *Client) write(ctx context.Context, body fields, o WriteOptions) (uint64
 	return answer.Revision, err
 }
 
-// SetState writes a value as JSON, or a []byte as it is, and returns its revision.
+// SetState writes a key of the shared state, and returns its new revision. The
+// value is encoded as JSON, except for a []byte, which is stored unchanged.
 func (c *Client) SetState(ctx context.Context, user, key string, value any, o WriteOptions) (uint64, error) {
 	return c.write(ctx, fields{"op": "set", "user": user, "key": key}.carrying("value", value), o)
 }
 
-// DeleteState returns the revision of the deletion, or 0 if the key was absent.
+// DeleteState deletes a key. It returns the revision of the deletion, or 0 if the
+// key didn't exist.
 func (c *Client) DeleteState(ctx context.Context, user, key string, o WriteOptions) (uint64, error) {
 	return c.write(ctx, fields{"op": "delete", "user": user, "key": key}, o)
 }

@@ -1,8 +1,9 @@
-// Package baton lets a server run a job once, take a lock, lead, watch changes,
-// and reach its users' pages, through the HTTP API of Baton's relays.
+// Package baton coordinates the replicas of your app. It can run a job once, take
+// a distributed lock, elect a leader, share partitions among workers, and send
+// messages to your users' browser tabs.
 //
-// A Client is safe for concurrent use. It repeats a failed request at the next
-// relay, and gives each write an id, so that the write takes effect once.
+// A Client is safe for concurrent use. It retries a failed request at the next
+// relay, and gives each write an ID so that a retry never applies it twice.
 package baton
 
 import (
@@ -24,24 +25,26 @@ const reconnectEvery = time.Second
 
 // Options configure a Client.
 type Options struct {
-	// Relays are tried in this order. Default: $BATON_RELAYS, with commas.
+	// Relays are URLs, tried in order. Default: the comma-separated list in
+	// $BATON_RELAYS.
 	Relays []string
-	// Token has the permission baton:backend. Default: $BATON_BACKEND_TOKEN.
+	// Token needs the baton:backend permission. Default: $BATON_BACKEND_TOKEN.
 	Token string
-	// TokenFunc replaces Token. It is called for each request, and for each call
-	// that shares one, in a goroutine of its own.
+	// TokenFunc returns a token, and is used instead of Token. It is called in a
+	// separate goroutine for every request, so it should cache its result.
 	TokenFunc func(context.Context) (string, error)
-	// Timeout is the time after which a call begins no retry. Default: 10 s.
+	// Timeout is how long a call keeps retrying. Default: 10 s.
 	Timeout time.Duration
-	// HTTPClient must have no Timeout, because some requests wait.
+	// HTTPClient is your own client, for example with your own CA. It must not
+	// have a Timeout, because some requests are long polls.
 	HTTPClient *http.Client
-	// OnError gets the errors that the client handles by itself, and its warnings.
-	// Default: the standard logger, which gets each warning,
-	// but at most one other error in 10 s.
+	// OnError receives warnings, and errors that the client handles by itself. By
+	// default, the standard logger gets every warning, and at most one other
+	// error every 10 s.
 	OnError func(error)
 }
 
-// Client talks to the relays of one namespace.
+// Client is a client for one Baton namespace.
 type Client struct {
 	options  Options
 	relay    atomic.Int32 // where new requests begin
@@ -63,7 +66,7 @@ type Client struct {
 	hasSucceeded atomic.Bool  // so the URLs and the token were right
 }
 
-// New returns a client. It connects at its first call.
+// New creates a client, which connects when you make the first call.
 func New(o Options) (*Client, error) {
 	if len(o.Relays) == 0 {
 		o.Relays = strings.Split(os.Getenv("BATON_RELAYS"), ",")
@@ -96,7 +99,8 @@ func New(o Options) (*Client, error) {
 	return c, nil
 }
 
-// Close closes the idle connections. Contexts end the calls.
+// Close closes the idle connections. To stop running calls, cancel their
+// contexts.
 func (c *Client) Close() { c.options.HTTPClient.CloseIdleConnections() }
 
 // prefetch looks up all relays, because a holder that must change relays has no

@@ -9,23 +9,25 @@ import (
 	"time"
 )
 
-// ElectorOptions describe an Elector. Its callbacks run one at a time.
+// ElectorOptions configure an Elector. The callbacks never run concurrently.
 type ElectorOptions struct {
-	// LeadOptions must have no Wait or MaxRun.
+	// LeadOptions must not set Wait or MaxRun.
 	LeadOptions
-	// Value is published at the start of each term, as by Term.Publish. If that
-	// fails, the elector leads anyway, reports the error and keeps trying.
+	// Value is JSON to publish while this process leads, such as its URL. If
+	// publishing fails, the elector still leads, reports the error and retries.
 	Value any
-	// OnElected may work until its context ends. If it returns nil sooner, the
-	// term goes on. An error ends the term, and goes to Options.OnError.
+	// OnElected is called when this process becomes the leader. It can return nil
+	// immediately, or keep working until its context ends. If it returns an
+	// error, the elector gives up leadership and passes the error to
+	// Options.OnError.
 	OnElected Work
-	// OnLost is called when the term has ended and OnElected has returned. The
-	// hand-over waits for it.
+	// OnLost is called when leadership has ended and OnElected has returned. A
+	// hand-off waits for it.
 	OnLost func(reason error)
 }
 
-// An Elector contends for a group's baton in the background, term after term.
-// It is safe for concurrent use.
+// An Elector takes part in a leader election in the background, and rejoins it
+// after losing leadership. It is safe for concurrent use.
 type Elector struct {
 	client  *Client
 	group   string
@@ -37,13 +39,14 @@ type Elector struct {
 	stopped chan struct{}
 }
 
-// Elector returns an elector that hasn't started.
+// Elector creates an elector. Call its Start method to join the election.
 func (c *Client) Elector(group string, o ElectorOptions) *Elector {
 	return &Elector{client: c, group: group, options: o}
 }
 
-// Start returns at once. The elector contends until ctx ends or Stop is called.
-// It reports each error to Options.OnError, and retries after up to 30 s.
+// Start joins the election and returns immediately. The elector runs until ctx
+// ends or you call Stop. It reports errors to Options.OnError, and retries with a
+// backoff of up to 30 s.
 func (e *Elector) Start(ctx context.Context) error {
 	if e.options.Wait != 0 || e.options.MaxRun != 0 {
 		return errors.New("baton: an elector takes no Wait or MaxRun")
@@ -72,9 +75,9 @@ func (e *Elector) Start(ctx context.Context) error {
 	return nil
 }
 
-// Stop ends the term or the wait, and returns when the baton is handed over. Call
-// it before the process exits. It waits for the callbacks, so those must cancel
-// the context of Start instead.
+// Stop leaves the election, and returns when leadership has been handed over.
+// Call it before the process exits. Stop waits for the callbacks, so a callback
+// must not call it. Cancel the context that you passed to Start instead.
 func (e *Elector) Stop() {
 	e.mu.Lock()
 	cancel, stopped := e.cancel, e.stopped
@@ -85,7 +88,8 @@ func (e *Elector) Stop() {
 	}
 }
 
-// Term returns the term that lasts now, or nil. It reads the clock.
+// Term returns the current term, or nil if this process isn't the leader. It
+// checks the lease against the clock, so it is accurate even after a long pause.
 func (e *Elector) Term() *Term {
 	if term := e.term.Load(); term != nil && term.Check() == nil {
 		return term
@@ -93,7 +97,7 @@ func (e *Elector) Term() *Term {
 	return nil
 }
 
-// IsLeader reports whether a term lasts now.
+// IsLeader reports whether this process is the leader.
 func (e *Elector) IsLeader() bool { return e.Term() != nil }
 
 func (e *Elector) contend(ctx context.Context, value Payload) {

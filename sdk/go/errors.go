@@ -6,17 +6,18 @@ import (
 	"time"
 )
 
-// A limited wait for a baton ends with an error that matches one of these.
+// When a wait for a lock or for leadership reaches its limit, the error matches
+// one of these values.
 var (
-	// ErrHeld says that a relay has just found another holder.
+	// ErrHeld means that another process holds the lock.
 	ErrHeld = errors.New("baton: another worker holds the baton")
-	// ErrUnavailable matches each *Error with the status UNAVAILABLE.
+	// ErrUnavailable matches any *Error with the status UNAVAILABLE.
 	ErrUnavailable = errors.New("baton: no relay or no majority answers")
 )
 
-// Error is a relay's refusal, or the lack of an answer.
+// Error means that Baton rejected a request, or that no relay answered.
 type Error struct {
-	// Status is a word such as CONFLICT. After UNKNOWN, the call may have
+	// Status is a word such as CONFLICT. UNKNOWN means that the call may have
 	// taken effect.
 	Status  string `json:"error"`
 	Message string `json:"message"`

@@ -7,31 +7,37 @@ import (
 	"time"
 )
 
-// LeadOptions describe a candidate. The zero value suits most workers.
+// LeadOptions configure a lock or an election candidate. The zero value suits
+// most workers.
 type LeadOptions struct {
-	// TTL is the longest pause that a term survives: 1 to 240 s. A dead holder
-	// is replaced after up to 1.4 times as long. Default: 8 s.
+	// TTL is the longest pause that this process can survive without losing its
+	// lease, from 1 to 240 s. Failover after a crash takes up to 1.4 times as
+	// long. Default: 8 s.
 	TTL time.Duration
-	// Device names the worker. Default: the host's name and the process id.
-	// Equal waiters lead in order, but a named device's own waiters come first.
+	// Device is this worker's name. Default: the host name and process ID.
+	// Waiters that pass the same Device are served consecutively, ahead of other
+	// waiters.
 	Device string
-	// Priority, from -100 to 100, and Features count towards its score.
+	// Priority, from -100 to 100, and Features contribute to the score by which
+	// Baton ranks candidates.
 	Priority int
 	Features []string
-	// Role contends for that role instead of the group's baton, also with pages.
+	// Role competes with the browser tabs that call lead(role).
 	Role string
-	// Slots lets this many workers lead at once, each in a slot of Pool.
+	// Slots allows up to this many holders at once, like a semaphore. Each holder
+	// gets a slot in the pool named by Pool.
 	Slots int
 	Pool  string
-	// Wait limits the wait for the baton, but not the work. Zero sets no limit,
-	// and a negative one is like TryLead.
+	// Wait is how long to wait for the lock or for leadership. It never
+	// interrupts the work. Zero means no limit. With a negative value, the call
+	// doesn't wait for another holder.
 	Wait time.Duration
-	// StopTimeout is how long a hand-off waits for the work to return: up to a
-	// day. Default: 5 min.
+	// StopTimeout is how long a hand-off waits for the work to return after
+	// cancelling its context. At most one day. Default: 5 min.
 	StopTimeout time.Duration
-	// MaxRun limits the time under the lock. At the limit, the term ends, the lock
-	// passes on, and the call returns an error that matches ErrExpired, even if
-	// the work still runs. So the work gets its own goroutine. Default: no limit.
+	// MaxRun is the maximum run time. After this time, the lock passes on and the
+	// call returns an error that matches ErrExpired, even if the work hangs. To
+	// allow this, the work runs in its own goroutine. Default: no limit.
 	MaxRun time.Duration
 
 	inRoom bool // the group is a room
@@ -44,15 +50,16 @@ func (o LeadOptions) check() error {
 	return checkTimes(o.TTL, o.StopTimeout)
 }
 
-// Lead waits until this worker leads the group, and calls work for one term.
-// The context of work ends before another worker can lead, or with ctx. When
-// work returns, the successor leads at once, and gets the term's state.
+// Lead waits to become the leader, and calls work for one term. The work's
+// context is cancelled when the term or ctx ends. When work returns, the next
+// leader starts immediately and receives the term's state.
 //
-// Lead returns the error of work. If that is only the end of its context, Lead
-// returns the reason instead, which matches ErrTermEnded unless ctx has ended.
-// At the end of Wait, the error matches ErrHeld or ErrUnavailable.
+// Lead returns the error from work. If that is the error of the work's context,
+// Lead returns the reason instead, which matches ErrTermEnded unless ctx has
+// ended. If Wait runs out, the error matches ErrHeld or ErrUnavailable.
 //
-// For a critical section, use Lock, which fails if the work outlives its term.
+// This is a lower-level call. Prefer an Elector, or Lock, which fails if the lock
+// was lost during the work.
 func (c *Client) Lead(ctx context.Context, group string, o LeadOptions, work Work) error {
 	c.warnOfReentry(ctx, group, o, "Lock")
 	l, err := c.win(ctx, ctx, group, o)
@@ -68,7 +75,8 @@ func (c *Client) Lead(ctx context.Context, group string, o LeadOptions, work Wor
 	return err
 }
 
-// TryLead is Lead that returns ErrHeld instead of waiting for another holder.
+// TryLead is like Lead, but returns ErrHeld instead of waiting for another
+// leader.
 func (c *Client) TryLead(ctx context.Context, group string, o LeadOptions, work Work) error {
 	if o.Wait > 0 {
 		return errors.New("baton: TryLead takes no Wait")

@@ -7,13 +7,15 @@ import (
 )
 
 // Lock waits for a distributed lock, calls work, and releases the lock, even
-// after a panic. It contends with Lead, and differs from it in these ways:
+// after a panic. It returns the error from work. If Wait runs out, the error
+// matches ErrHeld or ErrUnavailable.
 //
-//   - If the lock was lost during the work, the error matches ErrTermEnded even
-//     though work returned nil. A hand-off that waited for the work is no loss.
-//   - If ctx comes from work that still holds this lock, Lock fails with the
-//     status INVALID instead of waiting for itself.
-//   - A state that the cluster refuses causes a warning, because the work is done.
+// If the lock was lost during the work, the error matches ErrTermEnded, even if
+// work returned nil. A hand-off that waited for the work doesn't count as a loss.
+// If the cluster rejects the final state, Lock only reports a warning.
+//
+// Locks aren't reentrant. If ctx derives from work that still holds this lock,
+// Lock fails with the status INVALID instead of deadlocking.
 func (c *Client) Lock(ctx context.Context, name string, o LeadOptions, work Work) error {
 	if err := c.checkReentry(ctx, name, o); err != nil {
 		return err
@@ -28,7 +30,8 @@ func (c *Client) Lock(ctx context.Context, name string, o LeadOptions, work Work
 	return withLoss(err, l.loss())
 }
 
-// TryLock is Lock that returns ErrHeld instead of waiting for another holder.
+// TryLock is like Lock, but returns ErrHeld instead of waiting for another
+// holder.
 func (c *Client) TryLock(ctx context.Context, name string, o LeadOptions, work Work) error {
 	if o.Wait > 0 {
 		return errors.New("baton: TryLock takes no Wait")
@@ -47,7 +50,7 @@ func withLoss(err, loss error) error {
 	return alsoError{err, loss}
 }
 
-// Lock is a lock that Acquire has taken. It is safe for concurrent use.
+// Lock is a held lock, returned by Acquire. It is safe for concurrent use.
 type Lock struct {
 	*Term
 	contender    *contender
@@ -57,9 +60,10 @@ type Lock struct {
 	err          error
 }
 
-// Acquire is Client.Lock for code that releases the lock itself. ctx limits only
-// the wait: the lock lasts until Release, its loss or MaxRun. With a negative
-// Wait, Acquire only tries.
+// Acquire takes the same lock as Client.Lock, but lets you release it yourself.
+// ctx limits only the wait. The lock is held until you call Release, the lock is
+// lost, or MaxRun is exceeded. With a negative Wait, Acquire doesn't wait for
+// another holder.
 func (c *Client) Acquire(ctx context.Context, name string, o LeadOptions) (*Lock, error) {
 	if err := c.checkReentry(ctx, name, o); err != nil {
 		return nil, err
@@ -79,12 +83,13 @@ func (c *Client) Acquire(ctx context.Context, name string, o LeadOptions) (*Lock
 	return &Lock{Term: l.term, contender: l, stopLimit: stopLimit, removeHolder: removeHolder}, nil
 }
 
-// Context returns the context for the work under this lock. It ends before another
-// worker can take the lock, and has the values of the context of Acquire.
+// Context returns the context for your work under this lock. It is cancelled when
+// the work must stop, and carries the values of the context passed to Acquire.
 func (l *Lock) Context() context.Context { return termContext{l.ctx, l.Term} }
 
-// Release passes the lock on. Its error matches ErrTermEnded if the lock was lost
-// earlier. Further calls return the same error, so you can also defer one.
+// Release releases the lock. The error matches ErrTermEnded if the lock was lost
+// earlier. Further calls return the same result, so it is safe to also defer
+// Release.
 func (l *Lock) Release() error {
 	l.releasing.Do(func() {
 		l.stopLimit()

@@ -5,8 +5,8 @@ import (
 	"encoding/json"
 )
 
-// Observation is a group's leader, with the value that it has published in this
-// term, or nil.
+// Observation is the current leader and its published Value. Value is nil if the
+// leader hasn't published anything.
 type Observation struct {
 	Leader
 	Value Payload `json:"-"`
@@ -20,20 +20,21 @@ type leaderWithValue struct {
 
 func (l leaderWithValue) observation() Observation { return Observation{l.Leader, Payload(l.Value)} }
 
-// LeaderValue returns who leads a group, and what that leader has published.
+// LeaderValue returns the current leader, with the value that it has published.
 func (c *Client) LeaderValue(ctx context.Context, group string) (Observation, error) {
 	answer, err := ask[leaderWithValue](ctx, c, "/v1/leader", fields{"user": group, "value": true}, 0)
 	return answer.observation(), err
 }
 
-// Observe calls handle at once, and whenever the group's leader or its value has
-// changed. Of several quick changes, it may report only the last. Observe returns
-// when ctx ends, handle returns an error, or a relay refuses the request.
+// Observe calls handle with the current leader and its published value, and again
+// whenever either changes. It may skip changes that follow each other quickly.
+// Observe runs until ctx ends, handle returns an error, or a relay rejects the
+// request.
 func (c *Client) Observe(ctx context.Context, group string, handle func(Observation) error) error {
 	return c.ObserveScope(ctx, Scope{User: group}, handle)
 }
 
-// ObserveScope is Observe for any scope, such as a role.
+// ObserveScope is like Observe, but accepts any Scope, such as a named role.
 func (c *Client) ObserveScope(ctx context.Context, s Scope, handle func(Observation) error) error {
 	body := s.fields().with(fields{"value": true})
 	a := attempt{least: patience, deadline: never, expects: `"seen"`}

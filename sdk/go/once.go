@@ -15,7 +15,7 @@ const (
 	defaultBackoff = 5 * time.Second
 )
 
-// ErrNoAttempts says that all attempts at a job's key have failed before.
+// ErrNoAttempts means that all attempts for a job's key have been used.
 var ErrNoAttempts = errors.New("baton: no attempt is left")
 
 // The same rule as in baton once. A commit hash such as 012345d is no period.
@@ -25,28 +25,31 @@ var (
 	hashLike = regexp.MustCompile(`^[[:xdigit:]]{7,}$`)
 )
 
-// OnceOptions need Key, Every or both.
+// OnceOptions configure a job. Set Key, Every or both.
 type OnceOptions struct {
-	// Key names what must happen once, such as a Date or a migration's version.
-	// RunOnce refuses a Key that looks like a period, such as "1d" or "daily".
+	// Key identifies the run, such as a Date or a schema version, and must be the
+	// same on all replicas. RunOnce rejects a Key that looks like a period, such
+	// as "1d" or "daily".
 	Key string
-	// Every is the job's period, by which it can be overdue. Without a Key, the
-	// current period is the key.
+	// Every is the job's period. Without a Key, the job runs once per period.
+	// With a Key, Every only determines when the job is overdue.
 	Every time.Duration
-	// Location is the time zone of periods above an hour. Default: time.Local.
+	// Location is the time zone for periods longer than an hour. Use your
+	// scheduler's time zone. Default: time.Local.
 	Location *time.Location
-	// Attempts limits the runs of a key, by all replicas together. Default: 3.
+	// Attempts is the maximum number of attempts per key, across all replicas.
+	// Default: 3.
 	Attempts int
-	// Skip returns if this key runs elsewhere, instead of waiting to take over.
+	// Skip returns immediately if another replica is running this key.
 	Skip bool
-	// SkipBusy returns if any key of the job runs, so that ticks don't pile up
-	// behind a slow run.
+	// SkipBusy returns immediately if any key of the job is running, so that
+	// scheduled calls don't pile up behind a slow run.
 	SkipBusy bool
-	// Backoff is the first pause between a failed attempt and the next one, by any
-	// replica. It doubles up to a minute, and doesn't count against Wait. A
-	// negative value means no pause. Default: 5 s.
+	// Backoff is the delay after the first failed attempt. It doubles with each
+	// attempt, up to a minute, and doesn't count against Wait. A negative value
+	// disables it. Default: 5 s.
 	Backoff time.Duration
-	// These are as in LeadOptions. At MaxRun, the attempt has failed.
+	// These fields work as in LeadOptions. Exceeding MaxRun fails the attempt.
 	Wait, TTL, StopTimeout, MaxRun time.Duration
 	Device                         string
 }
@@ -91,8 +94,8 @@ func (o OnceOptions) beginning(at time.Time) fields {
 // Date returns the key for the day of t in its location, such as "2027-01-31".
 func Date(t time.Time) string { return t.Format("2006-01-02") }
 
-// Run is one attempt at a key, under a term of the job's lock. Its state comes
-// only from earlier attempts at the same key.
+// Run is one attempt at a job's key. Its state comes only from earlier attempts
+// at the same key.
 type Run struct {
 	*Term
 	Key string
@@ -100,26 +103,28 @@ type Run struct {
 	Attempt int
 }
 
-// OnceResult tells what became of a key.
+// OnceResult is the outcome of Once.
 type OnceResult struct {
 	// Ran is true if this call has run the work, with or without success.
 	Ran bool `json:"ran"`
-	// Status is "finished"; "running" with Skip or SkipBusy; "failed" with
-	// ErrNoAttempts; or empty with any other error.
+	// Status is "finished" on success, "running" if the call skipped a run in
+	// progress, "failed" with ErrNoAttempts, and empty with any other error.
 	Status string `json:"status"`
 	Key    string `json:"key"`
 }
 
-// RunOnce calls work unless a replica has finished the key. Runs of one job never
-// overlap. It returns nil if the key is finished, here or elsewhere, or skipped.
+// RunOnce calls work on one replica for each key or period. The other replicas
+// wait, and one of them takes over if work fails or its process crashes. Runs of
+// one job never overlap. RunOnce returns nil if the key has finished on any
+// replica, or was skipped.
 //
 // The attempt fails if work returns an error or panics. It also fails if work may
-// have returned early: because ctx has ended, or because the context of work has
-// ended and work may have noticed. A waiting or later call makes the next attempt.
+// have returned early, because ctx ended or because work was told to stop. A
+// waiting or later call makes the next attempt.
 //
-// RunOnce returns the error of work as Lead does, or one that matches
-// ErrNoAttempts, ErrHeld or ErrUnavailable. If it can't record a finished run, it
-// fails with the status UNKNOWN.
+// RunOnce returns the error from work, as Lead does, or an error that matches
+// ErrNoAttempts, ErrHeld or ErrUnavailable. If work succeeded but Baton couldn't
+// record that, RunOnce fails with the status UNKNOWN.
 func (c *Client) RunOnce(ctx context.Context, job string, o OnceOptions, work func(context.Context, *Run) error) error {
 	if periodLike.MatchString(o.Key) && !hashLike.MatchString(o.Key) {
 		return fmt.Errorf("baton: the Key %q looks like a period, but would run only once; set Every instead, or give the key a prefix", o.Key)
@@ -129,9 +134,9 @@ func (c *Client) RunOnce(ctx context.Context, job string, o OnceOptions, work fu
 	return err
 }
 
-// Once is RunOnce that trusts the work: if work returns nil, the key is finished
-// for good, even if its context had ended. Once only warns about that, so work
-// that stops early must return an error.
+// Once is a lenient form of RunOnce. It records the key as finished whenever work
+// returns nil, and only warns if the work's context had ended. Work that stops
+// early must therefore return an error.
 func (c *Client) Once(ctx context.Context, job string, o OnceOptions, work func(context.Context, *Run) error) (OnceResult, error) {
 	return c.once(&runner{ctx: ctx, job: job, options: o, work: work})
 }
@@ -151,7 +156,7 @@ func (c *Client) once(r *runner) (OnceResult, error) {
 	return r.conclude(r.drive(machine.Start{}))
 }
 
-// Job has a job's last runs, newest first.
+// Job is a job with its recent runs, newest first.
 type Job struct {
 	Name    string   `json:"job"`
 	EveryMs int64    `json:"every_ms"`
@@ -171,7 +176,7 @@ type JobRun struct {
 	Error   string `json:"error,omitempty"`
 }
 
-// Jobs returns the job with this name, or with "" all jobs of the namespace.
+// Jobs returns the named job, or all jobs in the namespace if name is empty.
 func (c *Client) Jobs(ctx context.Context, name string) ([]Job, error) {
 	answer, err := ask[struct{ Jobs []Job }](ctx, c, jobsPath, fields{"op": "list"}.with(fields{"job": name}), 0)
 	return answer.Jobs, err

@@ -11,37 +11,42 @@ import (
 	"baton.example/baton.git/sdk/go/internal/machine"
 )
 
-// PartitionOptions describe a worker. The zero value suits most.
+// PartitionOptions configure a worker. The zero value suits most workers.
 type PartitionOptions struct {
-	// TTL is the longest pause that the terms survive: 1 to 240 s. Default: 8 s.
+	// TTL is the longest pause that this process can survive without losing its
+	// lease, from 1 to 240 s. Default: 8 s.
 	TTL time.Duration
-	// Weight, up to 1,000, sets the worker's share. Default: 1.
+	// Weight is this worker's share of the partitions relative to other workers,
+	// up to 1,000. Default: 1.
 	Weight int
-	// Name is unique in the group. A worker that returns under it after a
-	// crash gets the same partitions, unless the others have them by then.
+	// Name is a stable worker name, unique in the group. A worker that restarts
+	// under the same name gets its partitions back, unless they have already
+	// moved.
 	Name string
-	// Keep lets the partitions wait for a restart under Name also after a
-	// stop, instead of handing them over.
+	// Keep reserves the partitions for a restart after a graceful shutdown,
+	// instead of handing them over. It requires Name.
 	Keep bool
-	// Retry runs work that has failed again, after a pause of up to 30 s, instead
-	// of stopping the worker. Options.OnError and "baton partitions" tell of it.
+	// Retry calls failed work again, with a backoff of up to 30 s, instead of
+	// stopping the worker. The error goes to Options.OnError, and appears in
+	// "baton partitions".
 	Retry bool
-	// Repartition waits until the workers with another number of partitions have
-	// stopped, instead of failing.
+	// Repartition waits for workers with a different number of partitions to
+	// stop, instead of failing.
 	Repartition bool
-	// StopTimeout is how long a move waits for the work to return: up to a day.
-	// Default: 5 min.
+	// StopTimeout is how long a partition that has to move waits for its work to
+	// return. At most one day. Default: 5 min.
 	StopTimeout time.Duration
 }
 
-// LeadPartitions shares n partitions with the group's other workers. It calls
-// work in a goroutine for each one that this worker gets. That context ends
-// before another worker can have the partition, which moves when work returns.
+// LeadPartitions shares n partitions among the group's workers, and calls work in
+// a goroutine for each partition that this worker owns. When a partition has to
+// move, LeadPartitions cancels that goroutine's context and waits for work to
+// return.
 //
 // When ctx ends, LeadPartitions stops all work, hands the partitions over with
-// their states, and returns nil. If work fails while its term lasts, it does
-// the same and returns that error, except with Retry. If work returns nil, its
-// partition rests.
+// their states, and returns nil. If work fails during its term, LeadPartitions
+// shuts down in the same way and returns that error, unless Retry is set. If work
+// returns nil early, the worker keeps that partition but leaves it idle.
 func (c *Client) LeadPartitions(ctx context.Context, group string, n int, o PartitionOptions, work Work) error {
 	if o.Keep && o.Name == "" {
 		return errors.New("baton: Keep needs a Name")

@@ -8,10 +8,10 @@ import (
 	"unicode/utf8"
 )
 
-// Payload is an app's value as Baton has it: JSON, or any bytes.
+// Payload is a value from your application, as JSON or arbitrary bytes.
 type Payload []byte
 
-// Decode reads the payload as JSON. An empty one leaves v unchanged.
+// Decode parses the payload as JSON into v. An empty payload leaves v unchanged.
 func (p Payload) Decode(v any) error {
 	if len(p) == 0 {
 		return nil

@@ -5,19 +5,20 @@ import (
 	"time"
 )
 
-// Room has the calls for a room that the Client has for a user's name. The
-// others name the room in their Scope or Message.
+// Room is a handle for a room that several users share. For calls that Room
+// lacks, set the Room field of a Scope or Message.
 type Room struct {
 	client *Client
 	name   string
 }
 
-// Room returns the room with this name. It needs no request.
+// Room returns a handle for the named room, without contacting Baton.
 func (c *Client) Room(name string) Room { return Room{c, name} }
 
-// MemberOptions are those of an admission or a removal.
+// MemberOptions are options for Admit and Remove.
 type MemberOptions struct {
-	// TTL ends it, so that the user's token decides again.
+	// TTL expires the admission or removal after this time. The user's token then
+	// determines access again.
 	TTL time.Duration
 	Order
 }
@@ -28,18 +29,19 @@ func (r Room) change(ctx context.Context, path string, body fields, o MemberOpti
 	return err
 }
 
-// Admit lets a user join the room, or replaces the user's rights there: "read",
-// and any of "write", "send" and "lead".
+// Admit allows a user to join the room, or replaces the user's permissions there.
+// rights must include "read", and can include "write", "send" and "lead".
 func (r Room) Admit(ctx context.Context, user string, rights []string, o MemberOptions) error {
 	return r.change(ctx, "/v1/admit", fields{"user": user, "rights": rights}, o)
 }
 
-// Remove puts a user out of the room until the next Admit, whatever the token says.
+// Remove removes a user from the room until the next Admit, even if the user's
+// token grants access.
 func (r Room) Remove(ctx context.Context, user string, o MemberOptions) error {
 	return r.change(ctx, "/v1/remove", fields{"user": user}, o)
 }
 
-// Presence returns the members' devices that are in the room.
+// Presence returns the devices that are currently in the room.
 func (r Room) Presence(ctx context.Context) (Presence, error) {
 	return r.client.presence(ctx, fields{"room": r.name})
 }
@@ -62,7 +64,7 @@ func (r Room) Elector(o ElectorOptions) *Elector {
 	return r.client.Elector(r.name, o)
 }
 
-// Forget erases the room.
+// Forget erases the room's data.
 func (r Room) Forget(ctx context.Context) error {
 	_, err := ask[struct{}](ctx, r.client, "/v1/forget", fields{"room": r.name}, operatorWait)
 	return err

@@ -34,7 +34,7 @@ func mac(secret string, text []byte) []byte {
 	return h.Sum(nil)
 }
 
-// SecretKey takes the content of the relays' secret-file, and reads it as they do.
+// SecretKey creates a key from the content of the relays' secret-file.
 func SecretKey(secret string) (*Key, error) {
 	const least = 32
 	if secret = readSecret(secret); len(secret) < least {
@@ -46,8 +46,8 @@ func SecretKey(secret string) (*Key, error) {
 	return &Key{alg: "HS256", sign: func(text []byte) ([]byte, error) { return mac(secret, text), nil }}, nil
 }
 
-// ParseKeys takes a file of "baton-token new-key", and returns its last key.
-// That must be for ES256, ES384, ES512 or EdDSA.
+// ParseKeys parses a key file from "baton-token new-key", and returns its last
+// key. That key must use ES256, ES384, ES512 or EdDSA.
 func ParseKeys(file []byte) (*Key, error) {
 	type webKey struct{ Alg, Kid, D string }
 	var set struct{ Keys []webKey }
@@ -88,15 +88,15 @@ func signerOf(curve elliptic.Curve, hash crypto.Hash, d []byte) func([]byte) ([]
 // Claims are a token's content. Only User is required.
 type Claims struct {
 	User, Namespace, Device string
-	// Permissions default to all that a page can have.
+	// Permissions default to all browser permissions.
 	Permissions []string
 	// TTL defaults to ten minutes.
 	TTL time.Duration
-	// More has further claims, such as iss and aud.
+	// More contains extra claims, such as iss and aud.
 	More map[string]any
 }
 
-// SignToken returns a JSON Web Token for a page or a backend.
+// SignToken creates a JSON Web Token for a browser or backend.
 func (k *Key) SignToken(c Claims) (string, error) {
 	if c.TTL == 0 {
 		c.TTL = 10 * time.Minute
@@ -120,9 +120,9 @@ func (k *Key) SignToken(c Claims) (string, error) {
 	return text + "." + base64URL.EncodeToString(signature), err
 }
 
-// CheckWebhook reports whether a relay has signed this body within five
-// minutes. It takes the header Baton-Signature, and the text of the relays'
-// webhook-secret-file.
+// CheckWebhook reports whether a relay signed this request within the last five
+// minutes. Pass the content of the relays' webhook-secret-file, the
+// Baton-Signature header, and the raw request body.
 func CheckWebhook(secret, header string, body []byte) bool {
 	said, _ := url.ParseQuery(strings.ReplaceAll(header, ",", "&"))
 	at, err := strconv.ParseInt(said.Get("t"), 10, 64)

@@ -12,7 +12,8 @@ import (
 	"baton.example/baton.git/sdk/go/internal/machine"
 )
 
-// ErrTermEnded matches each of the reasons below, by errors.Is.
+// ErrTermEnded matches ErrHandoff, ErrLost, ErrExpired and ErrClosed with
+// errors.Is.
 var ErrTermEnded = errors.New("baton: the term has ended")
 
 // The reasons for which a term ends.
@@ -23,9 +24,11 @@ var (
 	ErrClosed  = fmt.Errorf("%w: the work has returned", ErrTermEnded)
 )
 
-// Term is one time as the leader. It is safe for concurrent use.
+// Term is one uninterrupted period in which this process holds a lock, runs a
+// job, leads an election or owns a partition. It is safe for concurrent use.
 type Term struct {
-	// Epoch rises with each leader. Let your storage refuse lower ones.
+	// Epoch is the fencing token, which increases with each term. Send it with
+	// your writes, so that your database can reject a former leader.
 	Epoch uint64
 	// Slot counts from 0, and is 0 without LeadOptions.Slots.
 	Slot int
@@ -81,7 +84,7 @@ func (t *Term) result() machine.Result {
 	return r
 }
 
-// Check returns nil while the term lasts, and then the reason of its end.
+// Check returns nil during the term, and afterwards the reason why it ended.
 func (t *Term) Check() error {
 	reason := t.ended()
 	if reason != nil {
@@ -101,8 +104,8 @@ func (t *Term) ended() error {
 	return t.end(ErrExpired)
 }
 
-// Why returns "" while the term lasts, and then the word that baton why has for
-// its end, such as "demoted" or "outranked".
+// Why returns "" during the term. Afterwards, it returns the specific cause that
+// "baton why" shows, such as "demoted" or "outranked".
 func (t *Term) Why() string {
 	switch reason := t.Check(); {
 	case reason == nil:
@@ -120,7 +123,8 @@ func (t *Term) Why() string {
 	}
 }
 
-// Right returns for how long no other worker can lead, or 0 after the end.
+// Right returns the remaining lease time, or 0 if the term has ended. No other
+// worker can lead during that time.
 func (t *Term) Right() time.Duration {
 	if left := t.left(); t.Check() == nil {
 		return left
@@ -128,12 +132,13 @@ func (t *Term) Right() time.Duration {
 	return 0
 }
 
-// State returns what the successor will get. At first that is what the
-// predecessor left or saved, or nil.
+// State returns the value that the next leader will receive. Initially, this is
+// the value that the previous leader left or saved, or nil.
 func (t *Term) State() Payload { return *t.state.Load() }
 
-// SetState replaces it by bytes, by another value as JSON, or by nothing for
-// nil. Baton gets it when the work returns, so a crash loses it.
+// SetState sets the value to pass to the next leader. Bytes are passed unchanged,
+// nil clears the state, and any other value is encoded as JSON. Baton receives
+// the state only when the work returns, so a crash loses it.
 func (t *Term) SetState(value any) error {
 	state, err := newPayload(value)
 	if err == nil {
@@ -142,9 +147,9 @@ func (t *Term) SetState(value any) error {
 	return err
 }
 
-// Save is SetState that outlasts a crash: later terms begin with this state, until
-// one of them leaves another. Saving nil erases it. Save works while this worker
-// has the baton, also during a hand-off, and then fails with STALE_EPOCH.
+// Save is like SetState, but stores the state in the cluster so that it survives
+// a crash. Saving nil erases it. You can still save during a hand-off. Once
+// leadership has passed on, Save fails with the status STALE_EPOCH.
 func (t *Term) Save(ctx context.Context, value any) error {
 	state, err := newPayload(value)
 	if err != nil {
@@ -161,8 +166,8 @@ func (t *Term) Save(ctx context.Context, value any) error {
 	return err
 }
 
-// Publish shows up to 4 KiB of JSON to LeaderValue and Observe, until the term
-// ends. Bytes must be JSON already, and nil removes the value.
+// Publish publishes up to 4 KiB of JSON for LeaderValue and Observe, until the
+// term ends. A byte slice must already contain JSON, and nil removes the value.
 func (t *Term) Publish(ctx context.Context, value any) error {
 	text, err := newPayload(value)
 	if err != nil {
@@ -177,7 +182,7 @@ func (t *Term) publishRequest(value Payload) fields {
 	return body
 }
 
-// Verify asks the cluster whether this term's epoch is the current one.
+// Verify asks the cluster whether this term is still current.
 func (t *Term) Verify(ctx context.Context) (bool, error) {
 	return t.session.client.Verify(ctx, t.scope(), t.Epoch)
 }

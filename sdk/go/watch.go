@@ -13,8 +13,9 @@ import (
 // patience on top covers.
 const streamSilence = 5 * time.Second
 
-// Event is a change. Its Type tells which fields it has: leader, role, presence,
-// state, false_claim, message, forgotten, reset or synced. Ignore other types.
+// Event is an event from Watch. Type determines which fields are set, and is
+// leader, role, presence, state, false_claim, message, forgotten, reset or
+// synced. Ignore other types, because newer relays may add more.
 type Event struct {
 	Type         string `json:"type"`
 	Revision     uint64 `json:"revision"`
@@ -36,27 +37,32 @@ type Event struct {
 	MessageID    string `json:"message_id"`
 	DeviceKey    string `json:"device_key"`
 	Reason       string `json:"reason"`
-	// EndReason says why the previous term ended, or why a tab is away or offline.
-	// WinReason says why the new holder won. Both are words of baton why, or empty.
+	// EndReason says why the previous term ended, or why a tab is away or
+	// offline. WinReason says why the new leader won. Both use the same words as
+	// "baton why", and may be empty.
 	EndReason string `json:"end_reason"`
 	WinReason string `json:"win_reason"`
-	// Partition is its number if Device names a partition, and else nil.
+	// Partition is the partition number if the event is about a partition, and
+	// nil otherwise.
 	Partition *int `json:"partition"`
-	// ID lets another watch go on after this event.
+	// ID identifies the event. Pass it as WatchOptions.After to resume a watch.
 	ID string `json:"id"`
 }
 
-// WatchOptions narrow a watch. The zero value reports the whole namespace.
+// WatchOptions filter a watch. The zero value reports the whole namespace.
 type WatchOptions struct {
 	Users, Rooms, Types []string
-	// After is the ID of the last event of a watch with the same options.
+	// After resumes after the event with this ID, which must come from a watch
+	// with the same filters.
 	After string
 }
 
-// Watch calls handle for each event, in order, and resumes at another relay
-// without a gap. The event "reset" voids all earlier ones; the present leaders
-// and tabs follow, and then "synced". Watch returns when ctx ends, handle
-// returns an error, or the relay refuses the options or a fixed token.
+// Watch calls handle for each event in order, and reconnects without losing any.
+// After a "reset" event, discard what you have learned so far. The stream then
+// describes the current leaders and tabs, followed by a "synced" event.
+//
+// Watch runs until ctx ends, handle returns an error, or a relay rejects the
+// options or a fixed token.
 func (c *Client) Watch(ctx context.Context, o WatchOptions, handle func(Event) error) error {
 	query := url.Values{"user": o.Users, "room": o.Rooms}
 	if len(o.Types) > 0 {

@@ -9,7 +9,8 @@ import (
 	"time"
 )
 
-// Work runs for one term. Its context ends before another worker can lead.
+// Work is your function, which is called once per term. Its context is cancelled
+// when the work must stop.
 type Work = func(context.Context, *Term) error
 
 // errNoReturn stands for the error of work that has left by another way.

@@ -1,4 +1,4 @@
-// Package batontest starts a real Baton for an app's tests.
+// Package batontest starts a temporary Baton server for your tests.
 package batontest
 
 import (
@@ -25,13 +25,13 @@ type Options struct {
 
 // Server is a running "baton dev" with free ports and a temporary folder.
 type Server struct {
-	// URL is the first relay, for a page's connect().
+	// URL is the first relay's URL. Pass it to connect() in the browser.
 	URL string
-	// Secret is the text of the relays' secret-file.
+	// Secret is the content of the relays' secret-file.
 	Secret string
 	// Env sets BATON_RELAYS, BATON_BACKEND_TOKEN, BATON_ENDPOINTS and BATON_JOBS_TOKEN, for your app.
 	Env []string
-	// Client is a backend's client for the namespace acme.
+	// Client is a backend client for the namespace acme.
 	Client *baton.Client
 	// Jobs is a client for jobs and locks, in the namespace jobs.
 	Jobs *baton.Client
@@ -75,8 +75,8 @@ func awaitReady(output io.Reader) (r ready, err error) {
 	return r, fmt.Errorf("%s", said)
 }
 
-// Start returns when the server is ready, or fails the test. The server and its
-// data are gone when the test ends, or else this process.
+// Start starts a server and waits until it is ready, or fails the test. The
+// server stops and its data is deleted when the test ends or this process exits.
 func Start(t testing.TB, o Options) *Server {
 	t.Helper()
 	must := func(err error) {
@@ -123,7 +123,7 @@ func Start(t testing.TB, o Options) *Server {
 	return s
 }
 
-// Token returns a page's token, by default in the namespace acme.
+// Token returns a browser token, by default for the namespace acme.
 func (s *Server) Token(c baton.Claims) string {
 	s.t.Helper()
 	if c.Namespace == "" {

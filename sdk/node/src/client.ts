@@ -27,8 +27,8 @@ const WAIT_MS: Record<string, number | undefined> = {
 };
 
 /**
- * Talks to the relays of one namespace. It repeats a failed request at the next
- * relay, and gives each write an id, so that the write takes effect once. An
+ * A client for one Baton namespace. It retries a failed request at the next
+ * relay, and gives each write an ID so that a retry never applies it twice. An
  * idle client doesn't keep the process alive.
  */
 export class Baton {
@@ -41,9 +41,12 @@ export class Baton {
   }
 
   /**
-   * Waits until this worker leads the group, and calls `work` for one term.
-   * When that settles, the successor leads at once, and gets `term.state`.
-   * Returns or throws what `work` does. After `waitMs`, it throws a `HeldError`.
+   * Waits to become the leader, calls `work` for one term, and returns its
+   * result. When `work` finishes, the next leader starts immediately and
+   * receives `term.state`. Throws `HeldError` if another process still leads
+   * after `waitMs`.
+   *
+   * This is a lower-level call. Prefer `lock` or `elector`.
    */
   async lead<T, State = unknown>(
     group: Group,
@@ -55,9 +58,13 @@ export class Baton {
   }
 
   /**
-   * Runs `work` under a distributed lock, and returns or throws what it does.
-   * It contends with `lead`, but keeps the lock while `work` blocks the event
-   * loop, throws `TermEnded` if the lock was lost, and refuses a nested call.
+   * Waits for a distributed lock, calls `work`, releases the lock, and returns
+   * the result of `work`. The lock is kept even while `work` blocks the event
+   * loop.
+   *
+   * Throws `HeldError` if the lock is still held after `waitMs`, and
+   * `TermEnded` if the lock was lost during `work`. Locks aren't reentrant, so
+   * a nested call fails with the status `INVALID`.
    */
   lock<T, State = unknown>(
     name: Group,
@@ -84,10 +91,12 @@ export class Baton {
   }
 
   /**
-   * Runs `work` on one of the replicas that call this with the same key or in
-   * the same period. The others wait, and one takes over if it throws or dies.
-   * Throws what `work` does, `TermEnded` if it returned after it was told to
-   * stop, and a `BatonError` with `FAILED` if no attempt is left.
+   * Runs `work` on one replica for each key or period. The other replicas wait,
+   * and one of them takes over if `work` throws or its process crashes.
+   *
+   * Throws the error from `work`, or `TermEnded` if `work` returned after it
+   * was told to stop. Throws a `BatonError` with the status `FAILED` if all
+   * attempts have been used.
    */
   once<T, State = unknown>(
     job: string,
@@ -95,8 +104,10 @@ export class Baton {
     work: (run: t.Run<State>) => T | Promise<T>,
   ): Promise<t.OnceResult<T>>;
   /**
-   * Prefer the form with the work last. Here, any return of `work` finishes the
-   * key, and a key without attempts only has the status `failed`.
+   * A lenient form of `once`. It records the key as finished whenever `work`
+   * returns, even after an interruption, and returns the status `failed`
+   * instead of throwing when no attempts are left. Prefer the form that takes
+   * `work` last.
    */
   once<T, State = unknown>(
     job: string,
@@ -119,12 +130,15 @@ export class Baton {
     }).run();
   }
 
-  /** Returns the last runs of all jobs, or of one. */
+  /** Returns all jobs, or only the named job, each with its recent runs. */
   jobs(job?: string, options?: t.Abortable) {
     return this.#ask<t.Job[]>("jobs", { ...options, op: "list", job }, "jobs");
   }
 
-  /** Returns an elector, which contends in the background once you start it. */
+  /**
+   * Creates an elector, which takes part in a leader election in the background
+   * after you call `start()`.
+   */
   elector<State = unknown>(
     group: Group,
     options: t.ElectorOptions<State> = {},
@@ -138,13 +152,15 @@ export class Baton {
   }
 
   /**
-   * Shares `count` partitions with the group's other workers, and calls `work`
-   * for each one that this worker gets. The partition moves when that settles.
+   * Shares `count` partitions among the group's workers, and calls `work` for
+   * each partition that this worker owns. A partition that has to move waits
+   * for its `work` to finish.
    *
-   * When `signal` aborts, it stops all work, hands the partitions over with their
-   * states, and returns. If `work` throws while its term lasts, it does the same
-   * and throws that error, unless `retry` is set. If `work` just returns, its
-   * partition rests.
+   * When `signal` aborts, the call stops all work, hands the partitions over
+   * with their states, and returns. If `work` throws during its term, the call
+   * shuts down in the same way and rethrows the error, unless `retry` is set.
+   * If `work` returns early, the worker keeps that partition but leaves it
+   * idle.
    */
   async leadPartitions<State = unknown>(
     group: string,
@@ -158,14 +174,18 @@ export class Baton {
     }
   }
 
+  /**
+   * Returns the current leader, its epoch and the next candidate. If there is
+   * no leader, `holder` is null and `epoch` is 0.
+   */
   leader<Value = unknown>(group: Group, options?: t.LeaderOptions) {
     const request = { ...options, ...fieldOf(group) };
     return this.#reads.leader(request) as Promise<t.Leader<Value>>;
   }
 
   /**
-   * Yields the leader with its published value: now, and after each change. A
-   * slow reader gets only the latest one.
+   * Yields the current leader with its published value, and yields again
+   * whenever either changes. A slow reader gets only the latest change.
    */
   observe<Value = unknown>(
     group: Group,
@@ -177,12 +197,12 @@ export class Baton {
     });
   }
 
-  /** Takes up to 1,000 users, and keeps their order. */
+  /** Returns the leaders of up to 1,000 users, in the same order. */
   leaders(users: readonly string[], options?: t.ReadOptions & t.RoleOptions) {
     return this.#ask<t.Leader[]>("leader", { ...options, users }, "leaders");
   }
 
-  /** True if the scope is led under this epoch now. */
+  /** Checks whether `epoch` is the fencing token of the current leader. */
   verify(
     group: Group,
     epoch: number,
@@ -191,19 +211,24 @@ export class Baton {
     return this.#reads.verify({ ...options, ...fieldOf(group), epoch });
   }
 
+  /** Returns the group's online devices, and the roles that they lead. */
   presence(group: Group, options?: t.Abortable) {
     return this.#ask<t.Presence>("presence", { ...options, ...fieldOf(group) });
   }
 
   /**
-   * Yields changes in order, and resumes at another relay without a gap. `reset`
-   * voids all earlier events; the present leaders and tabs follow, then `synced`.
+   * Yields the namespace's events in order, and reconnects without losing any.
+   * After a `reset` event, discard what you have learned so far. The stream
+   * then describes the current leaders and tabs, followed by a `synced` event.
    */
   watch(options: t.WatchOptions = {}): AsyncGenerator<t.WatchEvent, void> {
     return watch(new Route(this.#relays, options.signal), options);
   }
 
-  /** Sends JSON or bytes: by default, to all of the group's devices. */
+  /**
+   * Sends JSON or bytes to browser tabs. By default, the message goes to all of
+   * the group's devices.
+   */
   send(group: Group, data: unknown, options?: t.SendOptions) {
     return this.#ask<t.Sent>("send", {
       ...withId(options),
@@ -212,7 +237,11 @@ export class Baton {
     });
   }
 
-  /** Returns a page's answer: by default, the leader's. */
+  /**
+   * Sends a request to one browser tab, and returns the result of its `respond`
+   * handler. Pass `role` to ask the leader of a named role. By default, the
+   * request goes to the leader of `lead("user")`.
+   */
   request<T>(group: Group, data: unknown, options?: t.RequestOptions) {
     const to = options?.to ?? (options?.device ? undefined : "leader");
     const waitMs = options?.waitMs ?? 10_000;
@@ -220,26 +249,31 @@ export class Baton {
     return this.#ask<T>("send", fields, "data");
   }
 
-  /** Returns undefined for an absent key. */
+  /**
+   * Reads a key of the shared state. Returns `undefined` if the key doesn't
+   * exist.
+   */
   async getState<T>(group: Group, key: string, options?: t.Abortable) {
     const fields = { ...options, op: "get", ...fieldOf(group), key };
     const version = await this.#ask<t.Version<T>>("state", fields);
     return version.revision ? version : undefined;
   }
 
-  /** Returns the group's keys, newest first. */
+  /**
+   * Returns the group's keys with their values, most recently written first.
+   */
   listState(group: Group, options?: t.Abortable & { prefix?: string }) {
     const fields = { ...options, op: "list", ...fieldOf(group) };
     return this.#ask<t.Version[]>("state", fields, "keys");
   }
 
-  /** Returns the kept versions of a key, newest first. */
+  /** Returns the recent versions of a key, newest first. */
   stateVersions(group: Group, key: string, options?: t.Abortable) {
     const fields = { ...options, op: "versions", ...fieldOf(group), key };
     return this.#ask<t.Version[]>("state", fields, "versions");
   }
 
-  /** Writes JSON or bytes, and returns the revision. */
+  /** Writes JSON or bytes to the shared state, and returns the new revision. */
   async setState(
     group: Group,
     key: string,
@@ -256,7 +290,10 @@ export class Baton {
     return this.#ask<number>("state", fields, "revision");
   }
 
-  /** Returns the revision of the deletion, or 0 if the key was absent. */
+  /**
+   * Deletes a key. Returns the revision of the deletion, or 0 if the key didn't
+   * exist.
+   */
   async deleteState(group: Group, key: string, options?: t.DeleteOptions) {
     const fields = {
       ...withId(fenced(group, options)),
@@ -267,12 +304,18 @@ export class Baton {
     return this.#ask<number>("state", fields, "revision");
   }
 
-  /** Asks the holder to hand over, to a session or the backup. Returns the new epoch. */
+  /**
+   * Asks the leader to hand over gracefully, to the session `to` or else to the
+   * next candidate. Returns the new leader's epoch.
+   */
   handoff(group: Group, options?: t.MoveOptions & { to?: number }) {
     return this.#move("handoff", group, { ...options });
   }
 
-  /** Takes the baton away without asking. Returns the new epoch. */
+  /**
+   * Replaces the leader without waiting for its cooperation. Returns the new
+   * leader's epoch.
+   */
   demote(
     group: Group,
     reason: string,
@@ -281,12 +324,14 @@ export class Baton {
     return this.#move("demote", group, { ...options, reason });
   }
 
-  /** Erases a user or a room. */
+  /** Erases a user's or room's data. */
   async forget(group: Group, options?: t.Abortable) {
     await this.#ask("forget", { ...options, ...fieldOf(group) });
   }
 
-  /** Lets a user join the room, or replaces the user's rights there. */
+  /**
+   * Allows a user to join the room, or replaces the user's permissions there.
+   */
   async admit(
     room: Room,
     user: string,
@@ -301,12 +346,18 @@ export class Baton {
     });
   }
 
-  /** Puts a user out of the room until the next `admit`, whatever the token says. */
+  /**
+   * Removes a user from the room until the next `admit`, even if the user's
+   * token grants access.
+   */
   async remove(room: Room, user: string, options?: t.MemberOptions) {
     await this.#ask("remove", { ...withId(options), room: room.name, user });
   }
 
-  /** Refuses the tokens that a user or device has got so far: by default, for 30 days. */
+  /**
+   * Revokes all tokens issued so far to a user or device. The revocation lasts
+   * 30 days by default.
+   */
   async revoke(user: string, options?: t.ScopeOptions & { ttlMs?: number }) {
     await this.#ask("revoke", { ...options, user });
   }

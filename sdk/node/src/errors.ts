@@ -1,11 +1,14 @@
 import { inspect } from "node:util";
 
-/** A relay's refusal, or the lack of an answer. */
+/** Baton rejected a request, or no relay answered. */
 export class BatonError extends Error {
   override name = "BatonError";
 
   constructor(
-    /** A word such as `CONFLICT`. After `UNKNOWN`, the call may have taken effect. */
+    /**
+     * A status such as `CONFLICT`. `UNKNOWN` means that the call may have taken
+     * effect.
+     */
     readonly status: string,
     message: string,
     /** The HTTP status, or 0 if no relay answered. */
@@ -17,7 +20,7 @@ export class BatonError extends Error {
   }
 }
 
-/** The wait has reached its limit, and a relay has just said that another holds the baton. */
+/** Another process still held the lock when the wait limit was reached. */
 export class HeldError extends BatonError {
   override name = "HeldError";
 
@@ -107,13 +110,19 @@ const USUAL_WHY = {
   closed: "closed",
 };
 
-/** The reason of a term's signal. */
+/**
+ * The term has ended, so the work must stop. This is also the abort reason of
+ * `term.signal`.
+ */
 export class TermEnded extends Error {
   override name = "TermEnded";
 
   constructor(
     readonly reason: keyof typeof REASONS,
-    /** In the words of `baton why`, such as `demoted` or `outranked`. */
+    /**
+     * A more specific cause, as shown by `baton why`, such as `demoted` or
+     * `outranked`.
+     */
     readonly why: string = USUAL_WHY[reason],
   ) {
     super(

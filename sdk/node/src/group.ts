@@ -1,11 +1,14 @@
 import type { Fields } from "./wire.js";
 
-/** Stands for a room where a method takes a user's name. */
+/**
+ * A room that several users share. Pass it to a method in place of a user's
+ * name.
+ */
 export class Room {
   constructor(readonly name: string) {}
 }
 
-/** A user's name, or a room. */
+/** The name of a user, lock or election, or a room. */
 export type Group = string | Room;
 
 export const fieldOf = (group: Group): { user?: string; room?: string } =>

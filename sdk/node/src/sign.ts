@@ -2,18 +2,21 @@ import * as crypto from "node:crypto";
 
 import { readSecret, type Secret, signingSecret, unquoted } from "./secret.js";
 
-/** The text or bytes of the relays' `secret-file`, or a parsed file of `baton-token new-key`. */
+/**
+ * The content of the relays' `secret-file`, or the parsed JSON of a key file
+ * from `baton-token new-key`.
+ */
 export type SigningKey = Secret | { keys: crypto.JsonWebKey[] };
 
 export interface Claims {
   user: string;
   namespace?: string;
   device?: string;
-  /** Default: all that a page can have. */
+  /** Default: all browser permissions. */
   permissions?: readonly string[];
   /** Default: ten minutes. */
   ttlMs?: number;
-  /** Further claims, such as `iss` and `aud`. */
+  /** Extra claims, such as `iss` and `aud`. */
   more?: Record<string, unknown>;
 }
 
@@ -53,7 +56,10 @@ function lastKeyOf(key: SigningKey): crypto.JsonWebKey {
   return { alg: "HS256", k: secret.toString("base64url") };
 }
 
-/** Returns a JSON Web Token for a page or a backend. The file's last key signs. */
+/**
+ * Creates a JSON Web Token for a browser or backend. If `key` contains several
+ * keys, the last key is used.
+ */
 export function signToken(key: SigningKey, claims: Claims): string {
   const { user: sub, namespace: ns, device: dev, ttlMs = 600_000 } = claims;
   const jwk = lastKeyOf(key);
@@ -66,8 +72,9 @@ export function signToken(key: SigningKey, claims: Claims): string {
 }
 
 /**
- * True if a relay has signed this raw body within five minutes. Takes the text
- * of the relays' `webhook-secret-file`, and the header `Baton-Signature`.
+ * Returns true if a relay signed this request within the last five minutes.
+ * Pass the content of the relays' `webhook-secret-file`, the `Baton-Signature`
+ * header, and the raw request body.
  */
 export function checkWebhook(
   secret: Secret,

@@ -9,19 +9,22 @@ import { Baton } from "./client.js";
 import { type Claims, signToken } from "./sign.js";
 
 export interface Server {
-  /** The first relay, for a page's `connect()`. */
+  /** The URL of the first relay. Pass it to `connect()` in the browser. */
   readonly url: string;
-  /** The text of the relays' `secret-file`. */
+  /** The content of the relays' `secret-file`. */
   readonly secret: string;
-  /** `BATON_RELAYS`, `BATON_BACKEND_TOKEN`, `BATON_JOBS_TOKEN` and `BATON_ENDPOINTS`, for your app. */
+  /**
+   * Environment variables for your app: `BATON_RELAYS`, `BATON_BACKEND_TOKEN`,
+   * `BATON_JOBS_TOKEN` and `BATON_ENDPOINTS`.
+   */
   readonly env: Record<string, string>;
-  /** Returns a page's token, by default in the namespace `acme`. */
+  /** Returns a browser token, by default for the namespace `acme`. */
   token(user: string, claims?: Omit<Claims, "user">): string;
-  /** Returns a backend's client for that namespace. */
+  /** Returns a backend client for the namespace `acme`. */
   client(): Baton;
   /** Returns a client for jobs and locks, in the namespace `jobs`. */
   jobs(): Baton;
-  /** Resolves when the processes and their data are gone. */
+  /** Stops the server and deletes its data. */
   stop(): Promise<void>;
 }
 
@@ -72,8 +75,9 @@ function serverOf(ready: Ready, stop: () => Promise<void>): Server {
 }
 
 /**
- * Starts `baton dev` with free ports and a temporary folder, and resolves when it
- * is ready. It ends with this process at the latest, and doesn't keep that alive.
+ * Starts `baton dev` on free ports with temporary data, and resolves when it is
+ * ready. The server doesn't keep this process alive, and stops when this
+ * process exits.
  */
 export async function startServer(
   options: { nodes?: 1 | 3 } = {},

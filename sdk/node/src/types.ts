@@ -3,18 +3,25 @@ import type { Agent } from "node:http";
 import type { TermEnded } from "./errors.js";
 
 export interface Options {
-  /** Tried in this order. Default: `BATON_RELAYS`, with commas. */
+  /**
+   * Relay URLs, tried in order. Default: the comma-separated list in
+   * `BATON_RELAYS`.
+   */
   relays?: string | readonly string[];
   /**
-   * Has the permission `baton:backend`. A function is called for each request.
-   * Default: `BATON_BACKEND_TOKEN`.
+   * A token with the `baton:backend` permission, or a function that returns
+   * such a token. The function is called for every request, so it should cache
+   * its result. Default: `BATON_BACKEND_TOKEN`.
    */
   token?: string | (() => string | Promise<string>);
-  /** A call begins no retry after this time. Default: 10,000. */
+  /** How long a call keeps retrying. Default: 10,000. */
   timeoutMs?: number;
-  /** For your own authority or proxy. It should keep connections alive. */
+  /** An agent for your own CA or a proxy. It should enable keep-alive. */
   agent?: Agent;
-  /** Gets warnings, and errors that the client handles. Default: the console. */
+  /**
+   * Receives warnings, and errors that the client handles by itself. Default:
+   * they are logged to the console.
+   */
   onError?: (error: unknown) => void;
 }
 
@@ -24,97 +31,139 @@ export interface Abortable {
 
 interface WorkOptions extends Abortable {
   /**
-   * The longest pause that a term survives: 1,000 to 240,000. A dead holder is
-   * replaced after up to 1.4 times as long. Default: 8,000.
+   * The longest pause that this process can survive without losing its lease,
+   * from 1,000 to 240,000. Failover after a crash takes up to 1.4 times as
+   * long. Default: 8,000.
    */
   ttlMs?: number;
   /**
-   * For how long a successor waits for work that was asked to stop: up to a day.
-   * Default: 300,000.
+   * How long a hand-off waits for your work to return after asking it to stop.
+   * At most one day. Default: 300,000.
    */
   stopTimeoutMs?: number;
 }
 
 export interface LeadOptions extends WorkOptions {
-  /** Limits the wait for the baton, but not the work. 0 only tries. */
+  /**
+   * How long to wait for the lock or for leadership. With 0, the call doesn't
+   * wait for another holder. This never interrupts the work. Default: no limit.
+   */
   waitMs?: number;
-  /** Names the worker. Default: the host's name and the process id. */
+  /** This worker's name. Default: the host name and process ID. */
   device?: string;
-  /** -100 to 100. Like `features`, it counts towards the worker's score. */
+  /**
+   * From -100 to 100. Baton ranks candidates by a score, which `priority` and
+   * `features` contribute to.
+   */
   priority?: number;
   features?: readonly string[];
-  /** Contends for this role, also with pages. A room needs one. */
+  /**
+   * Competes with the browser tabs that call `lead(role)`. Required in a room.
+   */
   role?: string;
-  /** Lets this many workers lead at once, each in a slot of `pool`. */
+  /**
+   * Allows up to this many holders at once, like a semaphore. Each holder gets
+   * a slot in the pool named by `pool`.
+   */
   slots?: number;
   pool?: string;
 }
 
 export interface LockOptions extends LeadOptions {
   /**
-   * After this time, the lock passes on and the call throws, even if the work
-   * hangs. Default: no limit.
+   * The maximum run time. After this time, the lock passes on and the call
+   * throws, even if the work hangs. Default: no limit.
    */
   maxRunMs?: number;
 }
 
 /** A lock that you release yourself, or with `await using`. */
 export interface Lock<State = unknown> extends Term<State> {
-  /** Throws `TermEnded` if the lock was lost meanwhile. A second call does nothing. */
+  /**
+   * Releases the lock. Throws `TermEnded` if the lock was lost while you held
+   * it. A second call does nothing.
+   */
   release(): Promise<void>;
   [Symbol.asyncDispose](): Promise<void>;
 }
 
 export interface PartitionOptions extends WorkOptions {
-  /** Sets the worker's share: up to 1,000. Default: 1. */
+  /**
+   * This worker's share of the partitions relative to other workers, up to
+   * 1,000. Default: 1.
+   */
   weight?: number;
   /**
-   * Unique in the group. A worker that returns under it after a crash gets the
-   * same partitions, unless the others have them by then.
+   * A stable worker name, unique in the group. A worker that restarts under the
+   * same name gets its partitions back, unless they have already moved.
    */
   name?: string;
-  /** The partitions wait for a restart under `name` also after a stop. */
+  /**
+   * On a graceful shutdown, reserves the partitions for a restart instead of
+   * handing them over. Requires `name`.
+   */
   keep?: boolean;
-  /** Work that throws runs again after a pause, instead of stopping the worker. */
+  /**
+   * If the work throws, calls it again with backoff instead of stopping the
+   * worker.
+   */
   retry?: boolean;
-  /** If the others have another count, the worker waits for their end instead of failing. */
+  /**
+   * If other workers use a different number of partitions, waits for them to
+   * stop instead of failing.
+   */
   repartition?: boolean;
 }
 
-/** Needs `key`, a period or both. */
+/** Options for `once`. Specify `key`, a period, or both. */
 export interface OnceOptions
   extends WorkOptions, Pick<LockOptions, "device" | "waitMs" | "maxRunMs"> {
-  /** Names the run alike on all replicas, such as "2027-01-31". */
+  /**
+   * Identifies the run, such as "2027-01-31". It must be the same on all
+   * replicas.
+   */
   key?: string | number;
-  /** The job's period, such as "5m" or "1d". Without `key`, it runs once in each. */
+  /**
+   * The job's period, such as "5m" or "1d". Without `key`, the job runs once
+   * per period.
+   */
   every?: string;
-  /** The period as a number. */
+  /** The period in milliseconds, as an alternative to `every`. */
   everyMs?: number;
-  /** Your scheduler's time zone, such as "Europe/Berlin". Default: the local one. */
+  /**
+   * The time zone in which periods begin, such as "Europe/Berlin". Use your
+   * scheduler's time zone. Default: local time.
+   */
   timeZone?: string;
-  /** A fixed time zone instead: its time minus UTC. */
+  /** A fixed offset (local time minus UTC), as an alternative to `timeZone`. */
   utcOffsetMs?: number;
-  /** How often a key may begin, on all replicas together. Default: 3. */
+  /**
+   * The maximum number of attempts per key, across all replicas. Default: 3.
+   */
   attempts?: number;
   /** Returns instead of waiting while another replica runs this key. */
   skip?: boolean;
   /** Returns instead of waiting while any key of this job runs. */
   skipBusy?: boolean;
   /**
-   * The pause after a key's first failed attempt, on all replicas. It doubles up
-   * to a minute, and 0 turns it off. Default: 5,000.
+   * The delay after the first failed attempt at a key. It doubles with each
+   * attempt, up to a minute. 0 disables it. Default: 5,000.
    */
   backoffMs?: number;
 }
 
-/** The term in which a job runs. */
+/** One attempt at a job. */
 export interface Run<State = unknown> extends Term<State> {
   readonly key: string;
-  /** Counts from 1. */
+  /** The number of this attempt, counted from 1. */
   readonly attempt: number;
 }
 
-/** `ran` tells whether this call ran the work. `failed`: no attempt is left. */
+/**
+ * `ran` is true if this call ran the work. The status `running` means that the
+ * call skipped a run in progress elsewhere, and `failed` means that all
+ * attempts have been used.
+ */
 export type OnceResult<T> = { key: string } & (
   | { ran: true; status: "finished"; value: T }
   | { ran: false; status: "finished" | "running" | "failed"; value?: undefined }
@@ -140,64 +189,116 @@ export interface ElectorOptions<State = unknown> extends Omit<
   LeadOptions,
   "waitMs"
 > {
-  /** Published before `onElected`. If that fails, the elector leads and retries. */
+  /**
+   * JSON to publish while this process leads, such as its URL. It is published
+   * before `onElected` is called. If publishing fails, the elector still leads,
+   * and keeps retrying.
+   */
   value?: unknown;
-  /** May return at once, or work until the term ends. If it throws, the term ends. */
+  /**
+   * Called when this process becomes the leader. It can return immediately, or
+   * keep working until the term ends. If it throws, the elector gives up
+   * leadership.
+   */
   onElected?: Work<State>;
-  /** Called as soon as the term ends. The successor waits for both callbacks. */
+  /**
+   * Called as soon as leadership ends. A hand-off waits for both `onElected`
+   * and `onLost` to finish.
+   */
   onLost?: (reason: TermEnded["reason"], term: Term<State>) => unknown;
 }
 
-/** Contends in the background, and again after each term or error. */
+/**
+ * Takes part in a leader election in the background, and rejoins it after
+ * losing leadership or after an error.
+ */
 export interface Elector<State = unknown> {
-  /** Reads the clock, so it is also right after a pause. */
+  /**
+   * True while this process is the leader. It checks the lease against the
+   * clock, so it is accurate even after a long pause.
+   */
   readonly isLeader: boolean;
-  /** Only while it leads. */
+  /** The current term, or `undefined` if this process isn't the leader. */
   readonly term: Term<State> | undefined;
-  /** Does nothing if it has started. It keeps the process alive until `stop`. */
+  /**
+   * Joins the election, and keeps the process alive until `stop`. Does nothing
+   * if the elector is already running.
+   */
   start(): this;
-  /** Resolves after the hand-over. That needs the callbacks' end, so they must not await it. */
+  /**
+   * Leaves the election, and resolves when leadership has been handed over.
+   * Don't await it inside a callback, because it waits for the callbacks.
+   */
   stop(): Promise<void>;
 }
 
-/** One time as the leader. */
+/**
+ * One uninterrupted period in which this process holds a lock, runs a job,
+ * leads an election or owns a partition.
+ */
 export interface Term<State = unknown> {
-  /** Rises with each leader. Let your storage refuse lower ones. */
+  /**
+   * The fencing token, which increases with each term. Send it with your
+   * writes, so that your database can reject a former leader.
+   */
   readonly epoch: number;
-  /** Counts from 0, and is 0 without `slots`. */
+  /** The slot number, counted from 0. Always 0 without the `slots` option. */
   readonly slot: number;
-  /** Counts from 0, and is 0 outside of `leadPartitions`. */
+  /**
+   * The partition number, counted from 0. Always 0 outside `leadPartitions`.
+   */
   readonly partition: number;
-  /** Aborts before another worker can lead. */
+  /** Aborts when the term ends. Stop your work when that happens. */
   readonly signal: AbortSignal;
-  /** From the predecessor. The successor gets it when your work returns. */
+  /**
+   * The value left by the previous leader. The next leader receives the value
+   * that this has when your work returns. Use `save` to survive a crash.
+   */
   state: State | undefined;
   /** Throws the signal's reason once the term has ended. */
   check(): void;
-  /** For how many ms no other worker can lead, or 0 after the end. */
+  /**
+   * Returns the remaining lease time in milliseconds, or 0 if the term has
+   * ended. No other worker can lead during that time.
+   */
   right(): number;
-  /** Sets `state` and stores it, so that it survives a crash. `undefined` erases it. */
+  /**
+   * Sets `state` and stores it in the cluster, so that it survives a crash.
+   * `undefined` erases it.
+   */
   save(state: State | undefined, options?: Abortable): Promise<void>;
-  /** Shows up to 4 KiB of JSON to `leader` and `observe`, until the term ends. */
+  /**
+   * Publishes up to 4 KiB of JSON for `leader` and `observe`, until the term
+   * ends.
+   */
   publish(value: unknown, options?: Abortable): Promise<void>;
-  /** Asks the cluster whether this epoch still leads. */
+  /** Asks the cluster whether this term is still current. */
   verify(options?: Abortable): Promise<boolean>;
 }
 
-/** Runs for one term. */
+/** Your function, which is called once per term. */
 export type Work<State = unknown, T = unknown> = (term: Term<State>) => T;
 
-/** Chooses one device's baton instead of the user's. */
+/**
+ * `device` selects one device, or the election among its tabs, instead of the
+ * whole user.
+ */
 export interface ScopeOptions extends Abortable {
   device?: string;
 }
 
-/** Chooses a named role of the user or room, or with `device` of that device. */
+/**
+ * `role` selects the election that browser tabs join with `lead(role)`. Add
+ * `device` for a role that is elected per device.
+ */
 export interface RoleOptions {
   role?: string;
 }
 
-/** Chooses a role, a partition, or a slot of a pool, instead of the group's baton. */
+/**
+ * Selects a named role, a partition or a pool slot instead of the group's main
+ * election.
+ */
 export interface PartOptions extends RoleOptions {
   partition?: number;
   slot?: number;
@@ -205,12 +306,15 @@ export interface PartOptions extends RoleOptions {
 }
 
 export interface LeaderOptions extends ScopeOptions, PartOptions, ReadOptions {
-  /** Also reads what the holder has published. */
+  /** Also returns the value that the leader has published. */
   value?: boolean;
 }
 
 export interface ReadOptions extends Abortable {
-  /** A stale answer needs no majority. */
+  /**
+   * A stale read may be outdated, but works even when the cluster has lost its
+   * majority. Default: linearizable.
+   */
   consistency?: "linearizable" | "stale";
 }
 
@@ -220,7 +324,7 @@ export interface Tab {
   session: number;
 }
 
-/** A device in a room has its user. */
+/** In a room, `user` identifies the member who owns the device. */
 interface Member {
   user?: string;
 }
@@ -228,21 +332,24 @@ interface Member {
 export type Right = "read" | "write" | "send" | "lead";
 
 export interface Leader<Value = unknown> {
-  /** One of these two names the group. */
+  /** Either `user` or `room` is set. */
   user?: string;
   room?: string;
   role?: string;
   holder: (Tab & Member) | null;
   backup: (Tab & Member) | null;
-  /** 0 without a holder. */
+  /** The leader's fencing token, or 0 if there is no leader. */
   epoch: number;
   sinceMs: number;
   handingOver: boolean;
-  /** Lists the named roles, if a call without `role` finds no holder. */
+  /**
+   * Lists the group's named roles, if you omitted `role` and there is no
+   * leader.
+   */
   hint?: string;
-  /** What the holder has published in this term, if you asked for it. */
+  /** The value that the leader has published, if you requested it. */
   value?: Value;
-  /** Only stale answers have these. */
+  /** `ageMs` and `ageUnknown` are set only for stale reads. */
   ageMs?: number;
   ageUnknown?: boolean;
 }
@@ -250,7 +357,7 @@ export interface Leader<Value = unknown> {
 export interface Device extends Member {
   device: string;
   presence: "active" | "away" | "frozen";
-  /** Its leader; empty if it has none. */
+  /** The device's leading tab, or an empty string if no tab leads. */
   tab: string;
   epoch: number;
   tabs: number;
@@ -270,26 +377,35 @@ export interface HeldRole extends Member {
 
 export interface Presence {
   devices: Device[];
-  /** Older relays don't list them. */
+  /** The named roles that have a leader. Older relays omit this field. */
   roles?: HeldRole[];
-  /** True while no majority answers. */
+  /** True if the cluster has lost its majority, so this may be outdated. */
   stale: boolean;
 }
 
-/** Makes a write take effect once. By default, the client draws an `id`. */
+/**
+ * Makes retries safe: Baton applies writes with the same `id` only once. By
+ * default, the client generates a random `id`.
+ */
 export interface Order extends Abortable {
   id?: string;
-  /** These keep a writer's order also behind a proxy that delays requests. */
+  /**
+   * `writer` and `sequence` preserve the order of your writes, even if a proxy
+   * delays a request.
+   */
   writer?: string;
   sequence?: number;
 }
 
 export interface SendOptions extends Order, RoleOptions {
-  /** In a room: only this user's devices. */
+  /** In a room, sends to only this member's devices. */
   user?: string;
   device?: string;
   tab?: string;
-  /** The cluster doesn't keep such a message. */
+  /**
+   * Sends to only the leader or the next candidate. Such a message isn't
+   * retained for offline devices.
+   */
   to?: "leader" | "backup";
   kind?: string;
   urgency?: "urgent" | "normal" | "bulk";
@@ -299,30 +415,42 @@ export type RequestOptions = Omit<
   SendOptions,
   "user" | "writer" | "sequence"
 > & {
-  /** For the page's answer. Default: 10,000. */
+  /** How long to wait for the tab's reply. Default: 10,000. */
   waitMs?: number;
 };
 
 export interface Sent {
   id: string;
-  /** The message's `id` in pages. */
+  /** The `id` that browser tabs see on this message. */
   correlation: string;
   revision: number;
   repeated: boolean;
 }
 
 export interface DeleteOptions extends Order, PartOptions {
-  /** Must be the key's revision, or 0 for an absent key. */
+  /**
+   * Writes only if the key has this revision (compare-and-set). Use 0 for a key
+   * that must not exist.
+   */
   ifRevision?: number;
-  /** Must be that of the user's leader, or of the role, partition or slot. */
+  /**
+   * Writes only if this is the current leader's epoch. Add `role`, `partition`
+   * or `slot` if the epoch belongs to such an election.
+   */
   epoch?: number;
-  /** Stands for its epoch and scope. With `undefined`, the write fails. */
+  /**
+   * Writes only if this term is still current. An explicit `undefined` fails
+   * with `STALE_EPOCH`, so a follower can safely pass `elector.term`.
+   */
   term?: Term;
 }
 
 export interface SetOptions extends DeleteOptions {
   ttlMs?: number;
-  /** From now on, the key takes only writes with the current epoch. */
+  /**
+   * From now on, accepts only writes to this key that carry the current
+   * leader's epoch.
+   */
   leaderOnly?: boolean;
 }
 
@@ -340,12 +468,15 @@ export interface Version<Value = unknown> {
 }
 
 export interface MemberOptions extends Order {
-  /** After this time, the user's token decides again. */
+  /**
+   * Expires the admission or removal after this time. The user's token then
+   * determines access again.
+   */
   ttlMs?: number;
 }
 
 export interface MoveOptions extends ScopeOptions, RoleOptions {
-  /** Names the holder that loses its baton. Default: the current one. */
+  /** Affects only the leader with this epoch. Default: the current leader. */
   epoch?: number;
 }
 
@@ -355,16 +486,19 @@ export interface WatchOptions extends Abortable {
   types?: readonly (
     "leader" | "presence" | "state" | "false_claim" | "message" | "role"
   )[];
-  /** The `id` of the last event of a watch with the same options. */
+  /**
+   * Resumes after the event with this `id`, which must come from a watch with
+   * the same filters.
+   */
   after?: string;
 }
 
 interface OfGroup {
   revision: number;
-  /** One of these two names the group. */
+  /** Either `user` or `room` is set. */
   user?: string;
   room?: string;
-  /** In a room: the user of `device`. */
+  /** In a room, the member who owns `device`. */
   member?: string;
 }
 
@@ -376,15 +510,21 @@ interface OfScope extends OfGroup {
 }
 
 interface KeptBy {
-  /** A device, or without a tab the `sub` of a backend's token. */
+  /**
+   * The sending device. If `tab` is null, this is the `sub` claim of the
+   * backend token that sent the message.
+   */
   sender: string | null;
   tab: string | null;
   session: number;
-  /** The thumbprint of the key that the device has proven. */
+  /** The thumbprint of the device's verified key. */
   deviceKey?: string;
 }
 
-/** The reasons are words of `baton why`. A picture's events may lack them. */
+/**
+ * The reasons use the same words as `baton why`. They may be missing from the
+ * initial events that describe the current state.
+ */
 interface OfHolder extends OfScope {
   session: number;
   /** Why the previous term ended. */
@@ -393,7 +533,10 @@ interface OfHolder extends OfScope {
   winReason?: string;
 }
 
-/** Later relays may send further types. */
+/**
+ * An event from `watch`. Ignore unknown types, because newer relays may add
+ * more.
+ */
 export type Change =
   | (OfHolder & { type: "leader"; partition?: number })
   | (OfHolder & { type: "role"; role: string })

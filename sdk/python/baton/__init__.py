@@ -1,4 +1,4 @@
-"""Lead, ask who leads, watch changes and reach pages, through Baton's relays.
+"""Run a job once, take distributed locks and elect leaders with Baton.
 
     @baton.once('nightly-report', every='1d')    # on one of the replicas
     def report():

@@ -66,14 +66,17 @@ def _event_of(block: bytes, last_id: str) -> tuple[Any, str]:
 
 
 class AsyncClient:
-    """Talks to the relays of one namespace. It repeats a failed request at the
-    next relay, and gives each write an id, so that it takes effect once.
+    """An asyncio client for one Baton namespace. It retries a failed request at
+    the next relay, and gives each write an ID so that a retry never applies it
+    twice.
 
-    `relays` are tried in their order; the default is BATON_RELAYS, with commas.
-    `token` has the permission baton:backend, and may be a function that is
-    called for each request; the default is BATON_BACKEND_TOKEN. A call begins
-    no retry after `timeout`. A duration is a number of seconds, a timedelta, or
-    text such as '500ms', '30s', '1h30m' or '1d'."""
+    `relays` are URLs, tried in order. The default is the comma-separated list
+    in BATON_RELAYS. `token` needs the baton:backend permission, and defaults to
+    BATON_BACKEND_TOKEN. It can be a function, which is called for every
+    request. `timeout` is how long a call keeps retrying.
+
+    Every duration can be a number of seconds, a timedelta, or a string such as
+    '500ms', '30s', '1h30m' or '1d'."""
 
     def __init__(self, relays: str | Sequence[str] | None = None,
                  token: Token | None = None, *, timeout: Duration = 10,
@@ -98,16 +101,16 @@ class AsyncClient:
              features: Sequence[str] | None = None, slots: int | None = None,
              pool: str | None = None, stop_timeout: Duration | None = None,
              role: str | None = None) -> AsyncLock:
-        """A distributed lock: a context manager that also has acquire() and
-        release(). It contends with lead(), which explains the other keywords.
+        """Returns a distributed lock. Use it as a context manager, or call
+        acquire() and release().
 
         A background thread renews the lock, so the work may block an event
-        loop. Releasing it raises TermEnded if it was lost during the work. A
-        thread or task that already holds it gets a BatonError with the status
-        INVALID.
+        loop. Releasing the lock raises TermEnded if it was lost during the
+        work. Locks aren't reentrant: a thread or task that already holds the
+        lock gets a BatonError with the status INVALID.
 
-        After `max_run`, the term ends and the lock passes on, even if the work
-        never returns."""
+        After `max_run`, the lock passes on, even if the work hangs. See lead()
+        for the other arguments."""
         options = SessionOptions(
             name, ttl, stop_timeout, device=device, priority=priority,
             features=features, slots=slots, pool=pool, role=role)
@@ -121,23 +124,27 @@ class AsyncClient:
              timeout: Duration | None = None,
              stop_timeout: Duration | None = None,
              role: str | None = None) -> TaskTurn[AsyncTerm]:
-        """A context manager that waits until this worker leads, and runs its
-        block for one term. When the block ends, the successor leads at once,
-        and gets term.state. With asyncio, the term's end cancels the block,
-        which then raises TermEnded.
+        """Returns a context manager that waits to become the leader, and runs
+        its block for one term. When the block ends, the next leader starts
+        immediately and receives term.state. With asyncio, the end of the term
+        cancels the block, which then raises TermEnded. This is a lower-level
+        call, so prefer lock() or elector().
 
-        `ttl` is the longest pause that a term survives, from 1 to 240. A dead
-        holder is replaced after up to 1.4 times as long. `device` names the
-        worker; `priority` and `features` count towards its score. `slots` lets
-        that many workers of `pool` lead at once. A hand-off waits up to
-        `stop_timeout` for the block's end: by default, five minutes.
+        `timeout` limits the wait, but never interrupts the work. With 0, the
+        call doesn't wait for another holder. At the limit, it raises HeldError
+        if another process leads, or a BatonError with the status UNAVAILABLE if
+        Baton is unreachable. Both are also TimeoutErrors.
 
-        With `role`, it contends for that role instead of the group's baton,
-        also with pages. A room needs one.
+        `ttl` is the longest pause that this process can survive without losing
+        its lease, from 1 to 240 seconds. Failover after a crash takes up to 1.4
+        times as long. `stop_timeout` is how long a hand-off waits for the block
+        to end, five minutes by default.
 
-        `timeout` limits only the wait, and 0 tries. Then it raises HeldError if
-        another has the baton, or else a BatonError with the status UNAVAILABLE.
-        Both are TimeoutErrors."""
+        `device` is this worker's name. `priority` and `features` contribute to
+        the score by which Baton ranks candidates. `slots` allows that many
+        workers in `pool` to lead at once, like a semaphore. `role` competes
+        with the browser tabs that call lead(role), and is required in a
+        room."""
         options = SessionOptions(
             group, ttl, stop_timeout, device=device, priority=priority,
             features=features, slots=slots, pool=pool, role=role)
@@ -154,25 +161,28 @@ class AsyncClient:
              device: str | None = None,
              stop_timeout: Duration | None = None) -> Once:
         """A decorator that runs a function on one replica for each `key`. A
-        call returns the function's value, or None if it ran elsewhere. The
-        function may be `async`, and gets the Run if it has a parameter `run`.
-        `key` may be a function of the call's arguments.
+        call returns the function's result, or None if the function ran
+        elsewhere. The function may be `async`. If it has a parameter named
+        `run`, it receives the Run. `key` can be a function of the call's
+        arguments.
 
-        Without `key`, the key is the present period of the length `every`: in
-        `time_zone`, at `utc_offset`, or else in local time. With `key`, `every`
-        only says when the job is overdue.
+        Without `key`, the job runs once per period of length `every`. Periods
+        begin in `time_zone`, at `utc_offset`, or by default in local time. If
+        you also pass `key`, `every` only determines when the job is overdue.
 
-        If the work raises, exceeds `max_run`, or its process dies, a waiting or
-        later caller gets the next of the `attempts`. A failed attempt is
-        followed by a pause of `backoff`, which doubles up to a minute. With no
-        attempt left, a call raises a BatonError with the status FAILED.
+        If the function raises an exception, exceeds `max_run` or crashes, a
+        waiting or later call makes the next attempt. The delay after a failed
+        attempt starts at `backoff`, and doubles up to a minute. When all
+        `attempts` have been used, a call raises a BatonError with the status
+        FAILED.
 
-        With `skip`, a call doesn't wait while this key runs elsewhere. With
-        `skip_busy`, it doesn't wait while any key of the job runs. lead()
-        explains the other keywords.
+        With `skip`, a call returns immediately if this key is running
+        elsewhere. With `skip_busy`, it returns immediately if any key of the
+        job is running. See lead() for the other arguments.
 
-        It also is a context manager, whose block runs on every replica and must
-        work only `if run:`. That form only logs the lack of attempts."""
+        The result also works as a context manager. That block runs on every
+        replica, so it must test `if run:` before doing the work. It logs an
+        error instead of raising one when no attempts are left."""
         if time_zone is not None and utc_offset is not None:
             raise ValueError('expected time_zone or utc_offset, not both')
         backoff_ms = milliseconds_of('backoff', backoff)
@@ -190,7 +200,8 @@ class AsyncClient:
                     key)
 
     async def jobs(self, job: str | None = None) -> list[Job]:
-        """Returns all jobs or one, each with its last runs, newest first."""
+        """Returns all jobs, or only the named job, each with its recent runs,
+        newest first."""
         return list((await self._ask('jobs', op='list', job=job))['jobs'])
 
     def elector(self, group: Group, *, value: Any = None,
@@ -202,9 +213,9 @@ class AsyncClient:
                 slots: int | None = None, pool: str | None = None,
                 stop_timeout: Duration | None = None,
                 role: str | None = None) -> AsyncElector:
-        """Returns an elector that contends in a task. The callbacks may be
-        `async`, and the term's end cancels `on_elected`. Client.elector()
-        explains the rest."""
+        """Creates an elector, which takes part in a leader election in a
+        background task. The callbacks may be `async`, and `on_elected` is
+        cancelled when the term ends. See Client.elector() for details."""
         return AsyncElector(self.lead(
             group, ttl=ttl, device=device, priority=priority, features=features,
             slots=slots, pool=pool, role=role, stop_timeout=stop_timeout).claim,
@@ -216,9 +227,9 @@ class AsyncClient:
             ttl: Duration = 8, weight: int = 1, name: str | None = None,
             keep: bool = False, retry: bool = False, repartition: bool = False,
             stop_timeout: Duration | None = None) -> None:
-        """Runs `work` in a task for each partition that this worker gets, and
-        cancels that when its term ends. Cancel this call to stop the worker.
-        Client.lead_partitions() explains the rest."""
+        """Runs `work` in a task for each partition that this worker owns, and
+        cancels the task when the partition's term ends. To stop the worker,
+        cancel this call. See Client.lead_partitions() for details."""
         failure = await Worker(
             self._relays, AsyncTerm,
             lambda term: asyncio.create_task(work(term)), group, count, ttl=ttl,
@@ -230,9 +241,11 @@ class AsyncClient:
     async def watch(self, *, users: Sequence[str] = (),
                     rooms: Sequence[str] = (), types: Sequence[str] = (),
                     after: str = '') -> AsyncGenerator[Event, None]:
-        """Yields changes in order, and resumes at another relay without a gap.
-        `reset` voids all earlier events; the present leaders and tabs follow,
-        then `synced`. `after` is the last `id` of an equal watch."""
+        """Yields the namespace's events in order, and reconnects without losing
+        any. After a `reset` event, discard what you have learned so far. The
+        stream then describes the current leaders and tabs, followed by a
+        `synced` event. To resume an earlier watch with the same filters, pass
+        the `id` of its last event as `after`."""
         if any(isinstance(one, str) for one in (users, rooms, types)):
             raise TypeError('expected lists as users, rooms and types')
         path = '/v1/watch?' + urlencode(
@@ -257,8 +270,9 @@ class AsyncClient:
 
     async def observe(self, user: Group, *,
                       role: str | None = None) -> AsyncGenerator[Leader, None]:
-        """Yields the leader with its `value`: at once, and whenever the holder,
-        the epoch or the value has changed. A slow reader gets the newest."""
+        """Yields the current leader with its published `value`, and yields
+        again whenever either changes. A slow reader gets only the latest
+        change."""
         route, seen = Route(self._relays), None
         while True:
             wait, sent = OBSERVE if seen else 0, now()
@@ -282,9 +296,10 @@ class AsyncClient:
                      slot: int | None = None,
                      pool: str | None = None,
                      role: str | None = None) -> Leader:
-        """Without a holder, the epoch is 0. With `value`, the answer has the
-        value that the holder has published, if any. Concurrent calls about
-        users share requests."""
+        """Returns the current leader, its epoch and the next candidate. If
+        there is no leader, `holder` is None and `epoch` is 0. With `value`, the
+        result includes any value that the leader has published. Concurrent
+        calls about users are batched automatically."""
         asked: Fields = {'value': True} if value else {}
         return cast(Leader, await self._read(
             'leader', lambda listed: listed, **named(user), **asked,
@@ -294,7 +309,7 @@ class AsyncClient:
     async def leaders(self, users: Sequence[str], *,
                       consistency: Consistency | None = None,
                       role: str | None = None) -> list[Leader]:
-        """Takes up to 1,000 users, and keeps their order."""
+        """Returns the leaders of up to 1,000 users, in the same order."""
         answer = await self._ask('leader', users=users, role=role,
                                  consistency=consistency)
         return list(answer['leaders'])
@@ -303,7 +318,7 @@ class AsyncClient:
                      device: str | None = None, partition: int | None = None,
                      slot: int | None = None, pool: str | None = None,
                      role: str | None = None) -> bool:
-        """True if the scope is led under this epoch now."""
+        """Checks whether `epoch` is the current leader's fencing token."""
         # Only /v1/verify records a false claim, so a list can only confirm.
         def confirm(listed: Fields) -> Fields | None:
             leads = listed['holder'] and listed['epoch'] == epoch
@@ -315,7 +330,7 @@ class AsyncClient:
         return bool(answer['valid'])
 
     async def presence(self, user: Group) -> Presence:
-        """Returns the devices that are online, and the held roles."""
+        """Returns the online devices, and the roles that they lead."""
         return cast(Presence, await self._ask('presence', PRESENCE,
                                               **named(user)))
 
@@ -326,8 +341,9 @@ class AsyncClient:
                    id: str | None = None, writer: str | None = None,
                    sequence: int | None = None,
                    role: str | None = None) -> Sent:
-        """Sends JSON or bytes: by default, to all of the group's devices.
-        In a room, `member` chooses those of one user."""
+        """Sends JSON or bytes to browser tabs. By default, the message goes to
+        all devices of the user or room. In a room, `member` restricts it to one
+        user."""
         whom: Fields = {'user': member, **named(user)}
         return cast(Sent, await self._ask(
             'send', **whom, data=data, device=device, tab=tab, to=to, kind=kind,
@@ -339,7 +355,9 @@ class AsyncClient:
                       to: Literal['leader', 'backup'] | None = None,
                       kind: str | None = None, id: str | None = None,
                       role: str | None = None) -> Any:
-        """Returns a page's answer: by default, the leader's."""
+        """Sends a request to one browser tab, and returns the result of its
+        `respond` handler. Pass `role` to ask the leader of a named role. By
+        default, the request goes to the leader of lead("user")."""
         wait = seconds_of('wait', wait)
         answer = await self._ask(
             'send', wait, **named(user), data=data, device=device, tab=tab,
@@ -348,18 +366,20 @@ class AsyncClient:
         return answer.get('data')
 
     async def get_state(self, user: Group, key: str) -> Version | None:
-        """Returns None for an absent key."""
+        """Reads a key of the shared state. Returns None if the key doesn't
+        exist."""
         answer = await self._ask('state', op='get', **named(user), key=key)
         return cast(Version, answer) if answer['revision'] else None
 
     async def list_state(self, user: Group, prefix: str = '') -> list[Version]:
-        """Returns the group's keys, newest first."""
+        """Returns the keys that begin with `prefix`, with their values, most
+        recently written first."""
         answer = await self._ask('state', op='list', **named(user),
                                  prefix=prefix or None)
         return list(answer['keys'])
 
     async def state_versions(self, user: Group, key: str) -> list[Version]:
-        """Returns the kept versions of a key, newest first."""
+        """Returns the recent versions of a key, newest first."""
         answer = await self._ask('state', op='versions', **named(user),
                                  key=key)
         return list(answer['versions'])
@@ -375,8 +395,9 @@ class AsyncClient:
                         slot: int | None = None,
                         pool: str | None = None,
                         role: str | None = None) -> int:
-        """Writes JSON or bytes, and returns the revision. With `term`, it
-        writes only while that term's epoch leads."""
+        """Writes JSON or bytes to the shared state, and returns the new
+        revision. With `term`, the write succeeds only if that term is still
+        current."""
         fence = _fenced(user, term, epoch=epoch, partition=partition, slot=slot,
                         pool=pool, role=role)
         answer = await self._ask(
@@ -396,7 +417,8 @@ class AsyncClient:
                            slot: int | None = None,
                            pool: str | None = None,
                            role: str | None = None) -> int:
-        """Returns the revision of the deletion, or 0 if the key was absent."""
+        """Deletes a key. Returns the revision of the deletion, or 0 if the key
+        didn't exist."""
         fence = _fenced(user, term, epoch=epoch, partition=partition, slot=slot,
                         pool=pool, role=role)
         answer = await self._ask(
@@ -407,8 +429,8 @@ class AsyncClient:
     async def handoff(self, user: Group, *, device: str | None = None,
                       epoch: int | None = None, to: int | None = None,
                       role: str | None = None) -> int:
-        """Asks the holder to hand over, to a session or the backup. Returns
-        the new epoch."""
+        """Asks the leader to hand over gracefully, to the session `to` or else
+        to the next candidate. Returns the new leader's epoch."""
         scope = dict(device=device, role=role)
         return await self._move('handoff', user, scope, epoch, to=to)
 
@@ -417,20 +439,22 @@ class AsyncClient:
                      epoch: int | None = None, partition: int | None = None,
                      slot: int | None = None, pool: str | None = None,
                      role: str | None = None) -> int:
-        """Takes the baton away without asking. Returns the new epoch."""
+        """Replaces the leader without waiting for its cooperation. Returns the
+        new leader's epoch."""
         scope = dict(device=device, partition=partition, slot=slot, pool=pool,
                      role=role)
         return await self._move('demote', user, scope, epoch, reason=reason)
 
     async def forget(self, user: Group) -> None:
-        """Erases a user or a room."""
+        """Erases a user's or room's data."""
         await self._ask('forget', OPERATOR, **named(user))
 
     async def admit(self, room: Room, user: str, rights: Sequence[Right], *,
                     ttl: Duration | None = None, id: str | None = None,
                     writer: str | None = None,
                     sequence: int | None = None) -> None:
-        """Lets a user join the room, or replaces the user's rights there."""
+        """Allows a user to join the room, or replaces the user's permissions
+        there."""
         await self._ask('admit', room=room.name, user=user, rights=rights,
                         ttl_ms=milliseconds_of('ttl', ttl), id=id or _new_id(),
                         writer=writer, sequence=sequence)
@@ -439,16 +463,16 @@ class AsyncClient:
                      ttl: Duration | None = None,
                      id: str | None = None, writer: str | None = None,
                      sequence: int | None = None) -> None:
-        """Puts a user out of the room until the next admit(), whatever the
-        token says."""
+        """Removes a user from the room until the next admit(), even if the
+        user's token grants access."""
         await self._ask('remove', room=room.name, user=user,
                         ttl_ms=milliseconds_of('ttl', ttl), id=id or _new_id(),
                         writer=writer, sequence=sequence)
 
     async def revoke(self, user: str, *, device: str | None = None,
                      ttl: Duration | None = None) -> None:
-        """Refuses the tokens that a user or device has got so far: by default,
-        for 30 days."""
+        """Revokes all tokens issued so far to a user or device. The revocation
+        lasts 30 days by default."""
         await self._ask('revoke', REVOKE, user=user, device=device,
                         ttl_ms=milliseconds_of('ttl', ttl))
 

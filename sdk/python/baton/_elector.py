@@ -57,12 +57,13 @@ class _Elector(Generic[T]):
 
     @property
     def is_leader(self) -> bool:
-        """Reads the clock, so it is false before another process can lead."""
+        """True while this process is the leader. It checks the lease against
+        the clock, so it is accurate even after a long pause."""
         return self.term is not None
 
     @property
     def term(self) -> T | None:
-        """The present term, or None."""
+        """The current term, or None if this process isn't the leader."""
         if self._inherited:
             self._inherited = False
             LOG.warning('baton: the elector of %s was started before a fork, '
@@ -117,7 +118,8 @@ class _Elector(Generic[T]):
 
 
 class Elector(_Elector[Term]):
-    """Comes from Client.elector(). `with` starts and stops it."""
+    """Takes part in a leader election in a background thread. Create it with
+    Client.elector(). A `with` block starts and stops it."""
 
     def __enter__(self) -> Elector:
         return self.start()
@@ -126,7 +128,8 @@ class Elector(_Elector[Term]):
         self.stop()
 
     def start(self) -> Elector:
-        """Begins to contend, unless it does so already. Returns at once."""
+        """Joins the election and returns immediately. Does nothing if the
+        elector is already running."""
         if not self._started:
             self._started, self._inherited = True, False
             self._stopped = Latch()
@@ -139,8 +142,8 @@ class Elector(_Elector[Term]):
         return self
 
     def stop(self) -> None:
-        """Ends the term or the wait. Returns after the callbacks and the
-        hand-over, unless a callback itself calls it."""
+        """Leaves the election. Waits until the callbacks have finished and
+        leadership has been handed over, unless called from a callback."""
         if not self._started:
             return
         self._stopped.set()
@@ -206,7 +209,8 @@ async def _call(callback: Callable[[Any], object] | None, given: Any) -> None:
 
 
 class AsyncElector(_Elector[AsyncTerm]):
-    """Comes from AsyncClient.elector(). `async with` starts and stops it."""
+    """Takes part in a leader election in a background task. Create it with
+    AsyncClient.elector(). An `async with` block starts and stops it."""
 
     async def __aenter__(self) -> AsyncElector:
         return self.start()
@@ -215,7 +219,8 @@ class AsyncElector(_Elector[AsyncTerm]):
         await self.stop()
 
     def start(self) -> AsyncElector:
-        """Begins to contend in the running loop, unless it does so already."""
+        """Joins the election, using the running event loop. Does nothing if the
+        elector is already running."""
         if not self._started or self._task.done():
             loop = asyncio.get_running_loop()
             self._started, self._inherited = True, False
@@ -225,8 +230,8 @@ class AsyncElector(_Elector[AsyncTerm]):
         return self
 
     async def stop(self) -> None:
-        """Ends the term or the wait. Returns after the callbacks and the
-        hand-over, unless a callback itself calls it."""
+        """Leaves the election. Waits until the callbacks have finished and
+        leadership has been handed over, unless called from a callback."""
         if not self._started or self._task.done():
             return
         self._stopped.set()

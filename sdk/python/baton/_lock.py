@@ -40,25 +40,28 @@ class _Handle:
 
 
 class AsyncLock(_Handle):
-    """Comes from AsyncClient.lock(). Use it with `async with`, or call
-    acquire() and release(). Tasks can share it and use it again."""
+    """A distributed lock, created by AsyncClient.lock(). Use it with `async
+    with`, or call acquire() and release(). It is reusable, and tasks can share
+    it."""
 
     async def acquire(self) -> AsyncTerm:
-        """Waits for the lock. The term's end cancels no task, so long work
-        should call term.check()."""
+        """Waits for the lock. Unlike `async with`, this doesn't cancel your
+        task if the lock is lost, so call term.check() during long work."""
         turn = BackgroundTaskTurn(self._claim, AsyncTerm)
         term = await turn.enter()
         self._task_turns.append(turn)
         return term
 
     async def release(self) -> None:
-        """Raises TermEnded if the lock was lost since acquire()."""
+        """Releases the lock. Raises TermEnded if it was lost since
+        acquire()."""
         await _take_turn(self._task_turns).exit(None)
 
 
 class Lock(_Handle):
-    """Comes from Client.lock(). Use it with `with` or `async with`, or call
-    acquire() and release(). Threads can share it and use it again."""
+    """A distributed lock, created by Client.lock(). Use it with `with` or
+    `async with`, or call acquire() and release(). It is reusable, and threads
+    can share it."""
 
     def __init__(self, claim: Claim, waiting: set[Call[Any]]) -> None:
         super().__init__(claim)
@@ -80,6 +83,6 @@ class Lock(_Handle):
         return term
 
     def release(self) -> None:
-        """Raises TermEnded if the lock was lost since acquire(). Any thread may
-        call it."""
+        """Releases the lock, from any thread. Raises TermEnded if the lock was
+        lost since acquire()."""
         _take_turn(self._turns).exit(None)

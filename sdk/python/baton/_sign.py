@@ -57,11 +57,11 @@ def sign_token(secret: str | bytes, user: str, *, namespace: str | None = None,
                device: str | None = None,
                permissions: Sequence[str] | None = None, ttl: Duration = 600,
                more: Mapping[str, Any] | None = None) -> str:
-    """Returns a JSON Web Token for a page or a backend.
+    """Creates a JSON Web Token for a browser or backend.
 
-    `secret` is the text of the relays' secret-file; the standard library has no
-    other keys. `permissions` default to all that a page can have. `more` has
-    further claims, such as iss and aud."""
+    `secret` is the content of the relays' secret-file. To sign with a private
+    key instead, use PyJWT. By default, the token has all browser `permissions`.
+    `more` adds claims such as iss and aud."""
     key = _unquoted(_bare(secret))
     if len(key) < 32 or key.startswith(b'{'):
         raise ValueError('expected a secret of at least 32 bytes')
@@ -76,8 +76,9 @@ def sign_token(secret: str | bytes, user: str, *, namespace: str | None = None,
 
 
 def check_webhook(secret: str | bytes, header: str | None, body: bytes) -> bool:
-    """True if a relay has signed this raw body within five minutes. Takes the
-    text of the relays' webhook-secret-file, and the header Baton-Signature."""
+    """Returns True if a relay signed this request within the last five minutes.
+    Pass the content of the relays' webhook-secret-file, the Baton-Signature
+    header, and the raw request body."""
     said = fields_of((header or '').split(','), '=')
     key, at, given = _bare(secret), said.get('t', ''), said.get('v1', '')
     if not (_unquoted(key) and re.fullmatch('[0-9]{1,12}', at)

@@ -36,12 +36,15 @@ class Link(NamedTuple):
 
 
 class AsyncTerm:
-    """One time as the leader. Any thread may look at it.
+    """One uninterrupted period in which this process holds a lock, runs a job,
+    leads an election or owns a partition. Any thread may inspect it.
 
-    `epoch` rises with each leader; let your storage refuse lower ones. `slot`
-    and `partition` count from 0, and are 0 if they don't apply. `state` comes
-    from the predecessor, or is None. The successor gets it when the work
-    ends."""
+    `epoch` is the fencing token, which increases with each term. Send it with
+    your writes, so that your database can reject a former leader.
+
+    `state` is the value left by the previous leader, or None. The next leader
+    receives the value that it has when your work ends. `slot` and `partition`
+    count from 0, and are 0 if they don't apply."""
 
     _linked: Link | None = None
     _block_loop: asyncio.AbstractEventLoop | None = None  # of `async with`
@@ -62,8 +65,8 @@ class AsyncTerm:
         self._ended = Latch()
 
     def right(self) -> float:
-        """Returns for how many seconds no other worker can lead, or 0 after
-        the end."""
+        """Returns the remaining lease time in seconds, or 0 if the term has
+        ended. No other worker can lead during that time."""
         left = self._left()
         if not left:
             self._end_seen = True
@@ -82,9 +85,9 @@ class AsyncTerm:
             raise self._error()
 
     async def save(self, state: Any) -> None:
-        """Sets `state`, and stores it in the cluster, so that a successor
-        begins from there also after a crash. None erases it. It also works
-        while the work winds up, until the baton has moved."""
+        """Sets `state` and stores it in the cluster, so that it survives a
+        crash. None erases it. You can still save after being told to stop,
+        until leadership has passed on."""
         former, self.state = self.state, state
         self._had_state |= state is not None
         try:
@@ -97,13 +100,14 @@ class AsyncTerm:
             raise
 
     async def publish(self, value: Any) -> None:
-        """Shows followers up to 4 KiB of JSON, such as the leader's URL, until
-        the term ends. None removes it."""
+        """Publishes up to 4 KiB of JSON, such as the leader's URL, for leader()
+        and observe(). The value disappears when the term ends, or when you
+        publish None."""
         self._has_published = True
         await self._write('publish', value=value)
 
     async def verify(self) -> bool:
-        """Asks the cluster whether this epoch leads now."""
+        """Asks the cluster whether this term is still current."""
         return bool(self.epoch and (await self._link.call(
             '/v1/verify', **self._link.scope, epoch=self.epoch))['valid'])
 
@@ -152,11 +156,11 @@ class AsyncTerm:
 
 
 class Term(AsyncTerm):
-    """One time as the leader, for threads."""
+    """The blocking version of AsyncTerm, for use in threads."""
 
     def sleep(self, seconds: Duration | None = None) -> None:
         """Sleeps, but raises TermEnded as soon as the term ends. Without
-        `seconds`, it only waits for that."""
+        `seconds`, it sleeps until then."""
         self._ended.wait(seconds_of('seconds', seconds))
         self.check()
 
@@ -171,11 +175,12 @@ class Term(AsyncTerm):
 
 
 class AsyncRun(AsyncTerm):
-    """The term of one attempt at a job's `key`. `attempt` counts from 1.
+    """One attempt at a job's `key`. `attempt` counts from 1.
 
-    It is false if this caller must not run the job, and `status` tells why:
-    the key is `finished`, is `running` elsewhere, or has `failed` in all its
-    attempts. After the block of a true run, `status` is its own outcome."""
+    In a `with once(...)` block, the run is falsy if this caller must not do the
+    work. `status` then gives the reason: the key is `finished`, is `running`
+    elsewhere, or has `failed` in all its attempts. If this caller did the work,
+    `status` holds the outcome after the block."""
 
     key = ''
     attempt = 0
@@ -211,4 +216,4 @@ class AsyncRun(AsyncTerm):
 
 
 class Run(Term, AsyncRun):
-    """The same for threads."""
+    """The blocking version of AsyncRun, for use in threads."""

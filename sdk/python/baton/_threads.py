@@ -55,8 +55,9 @@ def _iterating(
 
 
 class Client:
-    """Has the options and methods of AsyncClient. Any thread may use it, and
-    so may a forked child. A function as `token` runs in a thread of its own."""
+    """A blocking client for one Baton namespace, with the same arguments and
+    methods as AsyncClient. It is thread-safe, and remains usable after a fork.
+    A token function runs in a separate thread."""
 
     def __init__(self, relays: str | Sequence[str] | None = None,
                  token: str | Callable[[], str] | None = None, *,
@@ -74,8 +75,9 @@ class Client:
         self.close()
 
     def close(self) -> None:
-        """Closes the idle connections. Calls that wait in other threads raise
-        concurrent.futures.CancelledError; terms and electors go on."""
+        """Closes the idle connections. Calls that are waiting in other threads
+        raise concurrent.futures.CancelledError. Current terms and electors keep
+        running."""
         for call in self._waiting.copy():
             call.cancel()
         self._close_idle()
@@ -89,14 +91,18 @@ class Client:
                 slots: int | None = None, pool: str | None = None,
                 stop_timeout: Duration | None = None,
                 role: str | None = None) -> Elector:
-        """Returns an elector, which contends in a thread from its start() to
-        its stop() or the process's exit. Each term begins by publishing
-        `value`. If that fails, the elector leads anyway and keeps trying.
+        """Creates an elector, which takes part in a leader election in a
+        background thread, from start() until stop() or the process exits.
 
-        `on_elected` may work until the term ends, or return at once; the term
-        goes on then. If it raises, the elector hands over, and contends again
-        after a pause. `on_lost` follows at the term's end, and the hand-over
-        waits for both. lead() explains the other keywords."""
+        `on_elected` is called when this process becomes the leader. It can
+        return immediately, or keep working until the term ends. If it raises an
+        exception, the elector gives up leadership and rejoins after a backoff.
+        `on_lost` is called when leadership has ended. A hand-off waits for both
+        callbacks.
+
+        `value` is JSON to publish while this process leads, such as its URL. If
+        publishing fails, the elector still leads, and keeps retrying. See
+        lead() for the other arguments."""
         if any(map(inspect.iscoroutinefunction, (on_elected, on_lost))):
             raise TypeError('an async callback needs AsyncClient.elector()')
         return Elector(self._client.lead(
@@ -110,18 +116,21 @@ class Client:
                         keep: bool = False, retry: bool = False,
                         repartition: bool = False,
                         stop_timeout: Duration | None = None) -> None:
-        """Shares `count` partitions with the group's other workers, by their
-        weights. Runs `work` in a thread for each one that this worker gets.
-        The partition moves when `work` has ended; if that returns earlier, the
-        partition rests.
+        """Shares `count` partitions among the group's workers, in proportion to
+        their `weight`. Runs `work` in a thread for each partition that this
+        worker owns. A partition that has to move waits for its `work` to end.
+        If `work` returns early, the worker keeps that partition but leaves it
+        idle.
 
-        Ctrl-C, SystemExit, close() or an error of `work` stops all work, hands
-        the partitions over with their states, and is raised. With `keep`, they
-        wait for a restart under `name` instead.
+        On Ctrl-C, SystemExit, close() or an exception in `work`, the call stops
+        all work, hands the partitions over with their states, and raises that
+        exception. With `keep`, the partitions instead wait for a worker to
+        restart under the same `name`.
 
-        With `retry`, an error of `work` is logged, and only that partition
-        pauses and runs again. With `repartition`, the worker waits while the
-        others have another `count`. lead() explains the other keywords."""
+        With `retry`, an exception in `work` is logged, and only that partition
+        is restarted, with backoff. With `repartition`, the worker waits instead
+        of failing while other workers use a different `count`. See lead() for
+        the other arguments."""
         def begin(term: Term) -> asyncio.Future[object]:
             return asyncio.get_running_loop().run_in_executor(None, work, term)
 

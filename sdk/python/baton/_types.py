@@ -13,7 +13,8 @@ Status = Literal['running', 'finished', 'failed']
 
 @dataclasses.dataclass(frozen=True)
 class Room:
-    """Stands for a room where a method takes a user's name."""
+    """A room that several users share. Pass it to a method in place of a user's
+    name."""
     name: str
 
 
@@ -26,11 +27,11 @@ def named(group: Group) -> Fields:
 
 @dataclasses.dataclass(eq=False)
 class BatonError(Exception):
-    """A relay's refusal, or the lack of an answer.
+    """Baton rejected a request, or no relay answered.
 
-    `status` is a word such as CONFLICT; after UNKNOWN, the call may have taken
-    effect. `code` is the HTTP status, or 0 if no relay answered. `revision` is
-    the key's current one after a CONFLICT."""
+    `status` is a word such as CONFLICT. UNKNOWN means that the call may have
+    taken effect. `code` is the HTTP status, or 0 if no relay answered. After a
+    CONFLICT, `revision` is the key's current revision."""
     status: str
     message: str
     code: int = 0
@@ -48,8 +49,7 @@ class _WaitError(BatonError, TimeoutError):
 
 
 class HeldError(_WaitError):
-    """The wait is over, and a relay has just said that another has the
-    baton."""
+    """Another process still held the lock when the timeout was reached."""
 
 
 class Unreachable(_WaitError):
@@ -64,8 +64,11 @@ def describe(error: BaseException) -> str:
 
 @dataclasses.dataclass(eq=False)
 class TermEnded(Exception):
-    """The work must stop. `why` is the word of `baton why`, such as `demoted`
-    or `outranked`, or `max_run` after the maximum run time."""
+    """The term has ended, so the work must stop.
+
+    `why` is a more specific cause than `reason`, as shown by `baton why`, such
+    as `demoted` or `outranked`. It is `max_run` if the work exceeded its
+    maximum run time."""
     reason: Reason
     why: str = dataclasses.field(default='', repr=False)
 
@@ -178,7 +181,8 @@ class Job(TypedDict):
 
 
 class Event(TypedDict, total=False):
-    """Its `type` tells which fields it has. Ignore unknown types."""
+    """An event from watch(). `type` determines which fields are present. Ignore
+    unknown types, because newer relays may add more."""
     id: str
     type: str
     revision: int

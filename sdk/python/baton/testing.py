@@ -1,4 +1,4 @@
-"""A real Baton for an app's tests. docs/reference/dev.md has the rules."""
+"""Starts a temporary Baton server for your tests. See docs/build/testing.md."""
 from __future__ import annotations
 
 import json
@@ -23,12 +23,14 @@ def _find_program() -> str:
 
 
 class Server:
-    """Starts `baton dev` with free ports and a temporary folder, and waits for
-    it. It ends with `stop`, with a `with` block, or with this process.
+    """Starts `baton dev` on free ports with temporary data, and waits until it
+    is ready. The server runs until you call stop(), leave the `with` block, or
+    exit the process.
 
-    `url` is the first relay, for a page's connect(). `secret` is the text of
-    the relays' secret-file. `env` has BATON_RELAYS, BATON_BACKEND_TOKEN,
-    BATON_JOBS_TOKEN and BATON_ENDPOINTS, for your app."""
+    `url` is the first relay's URL, which you pass to connect() in the browser.
+    `secret` is the content of the relays' secret-file. `env` contains
+    environment variables for your app: BATON_RELAYS, BATON_BACKEND_TOKEN,
+    BATON_JOBS_TOKEN and BATON_ENDPOINTS."""
 
     def __init__(self, *, nodes: int = 1) -> None:
         program = os.environ.get('BATON_CLI') or _find_program()
@@ -72,13 +74,13 @@ class Server:
         self.stop()
 
     def token(self, user: str, **claims: Any) -> str:
-        """Returns a page's token, by default in the namespace acme. Takes the
-        keywords of sign_token."""
+        """Returns a browser token, by default for the namespace acme. Accepts
+        the keyword arguments of sign_token()."""
         claims.setdefault('namespace', self._namespace)
         return sign_token(self.secret, user, **claims)
 
     def client(self) -> Client:
-        """Returns a backend's client for that namespace."""
+        """Returns a backend client for the namespace acme."""
         return Client(self.env['BATON_RELAYS'], self.env['BATON_BACKEND_TOKEN'])
 
     def jobs(self) -> Client:
@@ -86,7 +88,7 @@ class Server:
         return Client(self.env['BATON_RELAYS'], self.env['BATON_JOBS_TOKEN'])
 
     def stop(self) -> None:
-        """Returns when the processes and their data are gone."""
+        """Stops the server and deletes its data."""
         # Closing its input wouldn't do if a fork of this process has that, too.
         self._process.terminate()
         self._process.wait()

@@ -8,7 +8,10 @@ import { CLOSE, EVENT, type ToPage, type ToServer } from "./talk.js";
 export { BatonError } from "@baton/client";
 export type * from "@baton/client";
 
-/** The server makes the tokens, and each page has its own socket. */
+/**
+ * The options of @baton/client, except those for tokens and transports. Your
+ * server signs the tokens, and each tab uses its own socket.
+ */
 export type SocketOptions = Omit<
   Options,
   "token" | "deviceKey" | "webSocket" | "transports" | "worker"
@@ -134,8 +137,8 @@ class Tunnel implements WebSocketLike {
 }
 
 /**
- * Like connect() of @baton/client, as the user that the server knows for this
- * socket. The client outlives the socket's reconnects.
+ * Returns a Baton client that uses this Socket.IO connection. Your server
+ * determines the user. The client keeps working when the socket reconnects.
  */
 export function connect<Data = unknown, Activity = string>(
   socket: Socket,

@@ -83,7 +83,10 @@ function addressOf(of?: string | Address): Address {
   return address;
 }
 
-/** Lets the sockets of a server, or of one namespace, take part in elections. */
+/**
+ * Lets the sockets of a Socket.IO server or namespace take part in Baton's
+ * leader elections. Call it on every server instance.
+ */
 export function attach<S extends object, To>(
   io: Io<S, To>,
   options: Options<S>,

@@ -1,15 +1,20 @@
 /* The server's API. `S` is the app's type of socket, and `To` what its io.to()
  * returns, so that typed events stay typed. */
 
-/** As in a page's lead(). */
+/**
+ * The built-in elections, which tabs join with lead("device") or lead("user").
+ */
 export type Scope = "device" | "user";
 
-/** A named role of the user. */
+/** The election that a user's tabs join with lead(role). */
 export interface Role {
   role: string;
 }
 
-/** The holder of the user's baton or role, or with `device` of that device's. */
+/**
+ * Selects the leader of a named role, or of lead("user") if `role` is omitted.
+ * Add `device` for an election among the tabs of one device.
+ */
 export interface Address extends Partial<Role> {
   device?: string;
 }
@@ -23,21 +28,34 @@ export interface Io<S, To> {
 }
 
 export interface Options<S> {
-  /** Such as "ws://relay:7401". With several, sockets spread and fail over. */
+  /**
+   * A relay URL, such as "ws://relay:7401". With a list, sockets are spread
+   * over the relays and fail over between them.
+   */
   relay: string | string[];
-  /** Names the socket's user by your login. Without one, it can't take part. */
+  /**
+   * Returns the socket's logged-in user. A socket without a user can't take
+   * part in elections.
+   */
   user(socket: S): User | Promise<User>;
-  /** The text of the relays' `secret-file`, for signing tokens. */
+  /** The content of the relays' `secret-file`, used to sign tokens. */
   secret?: string;
-  /** With `secret`: Baton's namespace, unless the relays have a `namespace`. */
+  /**
+   * The Baton namespace for tokens signed with `secret`. You can omit it if the
+   * relays have the `namespace` setting.
+   */
   namespace?: string;
-  /** Instead of `secret`: makes a user's token. It never reaches the page. */
+  /**
+   * Returns a user's token, as an alternative to `secret`. The token never
+   * reaches the browser.
+   */
   token?(user: string, socket: S): string | Promise<string>;
-  /** The page's IP address. Default: `socket.handshake.address`. */
+  /** Returns the browser's IP address. Default: `socket.handshake.address`. */
   address?(socket: S): string | undefined;
   /**
-   * A relay wasn't reached, or one of your functions threw; the page retries.
-   * Default: the console gets at most one error in ten seconds.
+   * Called when a relay is unreachable or one of your functions throws. The
+   * browser retries by itself. By default, the console shows at most one error
+   * every ten seconds.
    */
   onError?(error: unknown): void;
 }
@@ -45,18 +63,23 @@ export interface Options<S> {
 export interface Term {
   readonly epoch: number;
   readonly device: string;
-  /** How many ms the socket still led for certain when you asked. */
+  /** The remaining lease time in milliseconds, at the time of the call. */
   readonly right: number;
 }
 
 export interface Baton<S, To> {
-  /** The term of one of this instance's sockets, if it leads now. */
+  /**
+   * Returns the socket's term if it is the leader, and `undefined` otherwise.
+   * The socket must be connected to this server instance.
+   */
   leads(socket: S, scope?: Scope | Role): Term | undefined;
-  /** Like io.to(): the user's leader, or a device's or role's, at any instance. */
+  /**
+   * Like io.to(), but addresses the user's leading tab, on any server instance.
+   */
   toLeader(user: string | number, of?: string | Address): To;
   /**
-   * For socket.use(). Passes these events only if their first argument is the
-   * epoch under which the socket leads now.
+   * Creates a middleware for socket.use(). It accepts these events only if the
+   * socket is the leader, and the event's first argument is its current epoch.
    */
   fence(
     socket: S,
