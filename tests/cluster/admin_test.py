@@ -1,11 +1,13 @@
 """`baton admin`, `baton policy list`, and logs as JSON."""
 import json
 import os
+import re
 import signal
 import subprocess
 
 from gateway import Gateway
 from lab import BIN, Lab, Relay, clean_environment, equal, run, until
+from manual_blocks import blocks
 
 
 def admin(place, *arguments, code=0, variable=None):
@@ -122,6 +124,40 @@ def each_failure_says_what_to_do(lab):
     assert 'is the node running?' in admin(node.data, 'status', code=3)
 
 
+def the_guide_shows_real_output(lab: Lab) -> None:
+    """Runs docs/operate/admin-socket.md. Only the numbers in a status may
+    differ from the page."""
+    healthy, outage, metrics, levels = blocks('docs/operate/admin-socket.md',
+                                              'console')
+    cluster = lab.cluster(election_ms=1000)
+    cluster.level()
+    node, followers = cluster.leader(), cluster.followers()
+    env = clean_environment({'PATH': BIN + os.pathsep + os.environ['PATH']})
+
+    def shapes(command: str, lines: list[str]) -> list[list[str]]:
+        if ' status ' in command:
+            lines = [re.sub(r'\d[\d.]*( (ms|s)\b)?', 'N', one) for one in lines]
+        return [one.split() for one in lines if one != '...']
+
+    def matches(block: str) -> bool:
+        for step in block.split('$ ')[1:]:
+            command, *shown = step.splitlines()
+            out = subprocess.run(
+                ['bash', '-c', command.replace('.baton/n1', node.data)],
+                env=env, stdin=subprocess.DEVNULL, capture_output=True,
+                text=True, timeout=60, check=True).stdout
+            remaining = iter(shapes(command, out.splitlines()))
+            if not all(line in remaining for line in shapes(command, shown)):
+                return False
+        return True
+
+    for block in (healthy, metrics, levels):
+        until(block, lambda: matches(block))
+    for follower in followers:
+        follower.kill()
+    until(outage, lambda: matches(outage))
+
+
 def policies_are_listed(lab):
     cluster = lab.cluster()
     equal('none', lab.plain(cluster, 'policy', 'list')[0],
@@ -198,5 +234,6 @@ def logs_are_json_from_the_first_line(lab):
 
 run([a_node_answers_without_a_majority, the_log_level_changes_until_a_restart,
      every_report_is_clean_on_a_healthy_cluster, the_status_reports_a_lost_peer,
-     each_failure_says_what_to_do, policies_are_listed,
-     a_long_list_has_each_policy_once, logs_are_json_from_the_first_line])
+     each_failure_says_what_to_do, the_guide_shows_real_output,
+     policies_are_listed, a_long_list_has_each_policy_once,
+     logs_are_json_from_the_first_line])

@@ -12,8 +12,10 @@ import sys
 ROOT = os.path.dirname(os.path.dirname(os.path.dirname(
     os.path.abspath(__file__))))
 sys.path.insert(0, os.path.join(ROOT, 'tests'))
+sys.path.append(os.path.join(ROOT, 'tests', 'cluster'))
 
 from cases import must, run_in_folders  # noqa: E402
+from manual_blocks import blocks  # noqa: E402
 
 PROGRAM = os.path.join(ROOT, 'build', 'bin', 'baton-sim')
 # It keeps the nodes' data in a temporary folder while it runs.
@@ -308,6 +310,42 @@ def tutorial(folder):
     must(code == 4 and said in text, said)
 
 
+def partition_guide(folder: str) -> None:
+    """The commands of docs/start/simulator.md print the lines that the page
+    shows. Figures may differ, because each change of the product moves them."""
+    page = 'docs/start/simulator.md'
+    story, = blocks(page, 'text')
+    with open(os.path.join(folder, 'partition.scn'), 'w',
+              encoding='utf-8') as file:
+        file.write(story)
+
+    def shape(line: str) -> str:
+        """Keeps the figures that the page draws conclusions from."""
+        return re.sub(r'(\d+ failed|overlapped for \d+|line \d+)|[\d.]*\d',
+                      lambda found: found.group(1) or 'N', line.strip())
+
+    path = os.path.dirname(PROGRAM) + os.pathsep + os.environ['PATH']
+    for step in ''.join(blocks(page, 'console')).split('$ ')[1:]:
+        command, *shown = step.splitlines()
+        out = subprocess.run(
+            ['bash', '-c', command], cwd=folder, capture_output=True, text=True,
+            env=dict(os.environ, PATH=path), timeout=120, check=False).stdout
+        remaining = map(shape, out.splitlines())
+        for line in shown:
+            must(line == '...' or shape(line) in remaining,
+                 '%s: %r is missing from %s' % (command, line, out))
+    must(os.path.getsize(os.path.join(folder, 'partition.html')), 'no drawing')
+
+    with open(os.path.join(ROOT, page), encoding='utf-8') as file:
+        table = file.read().split('## Try other faults')[1]
+    faults = re.findall(r'^\| `(.*?)` \|', table, re.M)
+    must(faults, 'the page lists no other faults')
+    cluster = story.split('\nat ')[0]
+    for fault in faults:
+        text = '%sat 10s %s\n' % (cluster, fault.replace('\\', ''))
+        equal(fault, sim('run', scenario(folder, text), folder=folder)[0], 0)
+
+
 def names_stay(folder):
     """A name from `as` keeps its node, even if another node leads later."""
     code, out, _ = sim('run', scenario(folder, CALM + (
@@ -463,7 +501,8 @@ if __name__ == '__main__':
     sys.exit(run_in_folders(mistakes, wrong_use, worst_seed_counts,
                             steps_without_effect, verdicts,
                             time_without_answers, elected_again, again,
-                            tutorial, names_stay, other_faults_stay, load_off,
+                            tutorial, partition_guide, names_stay,
+                            other_faults_stay, load_off,
                             named_faults_with_real_store,
                             progress_and_time_limit, new_seeds, last_seeds,
                             sigterm, kill_leaves_no_files))
