@@ -255,7 +255,7 @@ void raft_applied(struct raft *r, raft_index applied);
 
 /* Our stream to a peer was opened, and messages may have been lost; or it
  * broke. If it led to the leader, that has probably died: we then wait for it
- * only while its quorum lease may last (ADR 29). */
+ * only while its quorum lease may last (docs/internals/design/consensus.md). */
 void raft_peer_up(struct raft *r, const struct raft_in *in, raft_id node,
                   struct raft_out *out);
 void raft_peer_down(struct raft *r, raft_id node);

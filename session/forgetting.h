@@ -1,4 +1,4 @@
-/* forgetting.h - erases a namespace (docs/internals/adr/0047-forgetting.md).
+/* forgetting.h - erases a namespace (docs/internals/design/shared-data.md).
  *
  *   ForgetNamespace --> SweepNamespace: groups with sessions --> groups with
  *   data --> its users' reservations --> policy, quota, NAMESPACE_FORGOTTEN

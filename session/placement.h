@@ -6,8 +6,9 @@
  *
  * A cluster serves a namespace if both maps give it to that cluster. `baton
  * clusters set` gives all clusters the next map before any makes it the current
- * one, so two never serve the same namespace (docs/internals/adr/0048). The
- * relays' own namespaces belong to every cluster.
+ * one, so two never serve the same namespace
+ * (docs/internals/design/operations.md). The relays' own namespaces belong to
+ * every cluster.
  *
  * A map is text in the form of client/names/cluster_map.h, with one entry for
  * each cluster. Entries count from 1. Number 0 is the default cluster: it has

@@ -429,17 +429,18 @@ def rule_stories(_sources):
 
 def rule_recipes(sources: list[Source]) -> Iterator[tuple[str, int, str]]:
     """The sources that the architecture and the recipes name exist, and the
-    architecture lists every decision."""
+    architecture lists every design page."""
     paths = ['/' + source.path for source in sources] + ['/' + RECIPE_EXAMPLE]
     for page in (Source(MAP_PAGE), Source('CONTRIBUTING.md')):
         for number, line in enumerate(page.lines, 1):
             for name in re.findall(r'`([\w/]+\.(?:[ch]|py|proto|md))`', line):
                 if not any(path.endswith('/' + name) for path in paths):
                     yield page.path, number, 'names no file: ' + name
-    index = Source(MAP_PAGE).raw.decode().partition('## Decisions')[2]
+    index = Source(MAP_PAGE).raw.decode().partition('## Design pages')[2]
     for path in paths:
-        if '/adr/' in path and os.path.basename(path) not in index:
-            yield MAP_PAGE, 1, 'lacks the decision ' + path[1:]
+        link = path.removeprefix('/docs/internals/')
+        if link.startswith('design/') and '(%s)' % link not in index:
+            yield MAP_PAGE, 1, 'lacks the design page ' + path[1:]
 
 
 def rule_locks(sources: list[Source]) -> Iterator[tuple[str, int, str]]:

@@ -1,5 +1,5 @@
 /* members.h - reaches the members that aren't among the configured endpoints
- * (docs/internals/adr/0071-learned-members.md).
+ * (docs/internals/design/consensus.md).
  *
  *    a node --MemberList--> member_cache.h --an endpoint fails--> dial the rest
  *    requests may go there <-- its Hello has a member's incarnation <--'

@@ -1,6 +1,7 @@
 /* The main() of one file that has all programs but batond, so that a
- * release has their libraries only once (ADR 54). site_scons/portable.py
- * renames each program's main(), and links them with this. */
+ * release has their libraries only once (docs/internals/design/operations.md).
+ * site_scons/portable.py renames each program's main(), and links them with
+ * this. */
 #include <errno.h>
 #include <limits.h>
 #include <string.h>

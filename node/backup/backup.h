@@ -1,5 +1,5 @@
 /* backup.h - a thread that saves snapshots in backup-dir
- * (docs/internals/adr/0057-backups-and-regions.md).
+ * (docs/internals/design/operations.md).
  *
  *   wait until due --> backup_ask: pages from our own admin socket --> a part
  *   --> read it back --> backup_folder: give it its name, delete older files

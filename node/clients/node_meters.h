@@ -5,7 +5,7 @@
  * A meter has two token buckets, for the writes and the refusals of one second.
  * A new leader begins with full ones. A refusal is BUSY, because the leader
  * can't know whether an earlier attempt of the command has taken effect, or
- * still will. Only the client knows that (docs/internals/adr/0046-quotas.md).
+ * still will. Only the client knows that (docs/internals/design/storage.md).
  * Some commands pass even an empty bucket: see session/exempt.h.
  *
  * Owner of `struct meters`. There are twice as many meters as namespaces, and

@@ -1,6 +1,6 @@
 /* A follower passes on requests of clients that don't reach the leader, and
  * returns the leader's answers. It also asks the leader for its HTTP requests
- * (docs/internals/adr/0020-passed-on-requests.md). */
+ * (docs/internals/design/consensus.md). */
 #include <stdlib.h>
 #include <string.h>
 #include <xxhash.h>

@@ -1,5 +1,5 @@
 /* node_pass_on.h - requests of clients that don't reach the leader, and a
- * follower's own for HTTP (docs/internals/adr/0020-passed-on-requests.md).
+ * follower's own for HTTP (docs/internals/design/consensus.md).
  *
  * Owner of `struct passed_on_requests`.
  *

@@ -4,7 +4,7 @@
  *   one page for each request, read by the store's thread
  *
  * Like a snapshot for a peer, a save pins the store's rows
- * (docs/internals/adr/0004-pinned-checkpoint.md). It ends with its last page,
+ * (docs/internals/design/storage.md). It ends with its last page,
  * with its connection, or after 10 s without a request. A node serves one at a
  * time.
  *

@@ -1,5 +1,5 @@
 /* Sends the writes and kept messages of the HTTP API to the cluster, so that a
- * late one can't undo a newer one (docs/internals/adr/0034-write-order.md).
+ * late one can't undo a newer one (docs/internals/design/shared-data.md).
  *
  * The danger: an HTTP caller times out at this relay, and writes a newer value
  * through another relay. Then the old write arrives. So each write carries a

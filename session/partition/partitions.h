@@ -1,5 +1,5 @@
 /* partitions.h - divides N partitions among the workers of a group, by weight
- * (docs/internals/adr/0042-partitions.md).
+ * (docs/internals/design/elections.md).
  *
  * Each partition of a queue or table needs one owner at a time. Independent
  * elections would give all of them to the best worker. So a partition is a

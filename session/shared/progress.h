@@ -1,5 +1,5 @@
 /* progress.h - the progress that a holder saves for its successors
- * (docs/internals/adr/0060-slow-work.md).
+ * (docs/internals/design/elections.md).
  *
  * A hand-off's state ends with its scope, and a crash leaves none. Saved
  * progress outlasts both, because it is a hidden key of shared data:

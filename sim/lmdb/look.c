@@ -135,7 +135,7 @@ static bool look_at(const struct sim_disk *d, struct promised *out)
 }
 
 /* The seal isn't synced. Without it, nothing tells a damaged last record from
- * one that the power loss has torn (docs/internals/adr/0021-journal.md). */
+ * one that the power loss has torn (docs/internals/design/storage.md). */
 static bool may_pass_as_torn(const struct look_acknowledged *a,
                              const struct damage *d)
 {

@@ -212,7 +212,7 @@ void oracle_commits(struct sim_world *w, raft_term term)
 }
 
 /* Returns the time without a majority, in which cluster time doesn't advance
- * (docs/internals/adr/0009-cluster-clock.md). */
+ * (docs/internals/design/consensus.md). */
 static uint64_t stood_still_us(struct sim_world *w)
 {
     const struct sim_node *leader = sim_world_leader(w);

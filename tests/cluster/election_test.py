@@ -47,7 +47,8 @@ def kill_leader_under_load(lab):
 
 
 def killed_leader_is_missed_early(lab):
-    """The followers notice that the streams have closed (ADR 29)."""
+    """The followers notice that the streams have closed
+    (docs/internals/design/consensus.md)."""
     cluster = lab.cluster(election_ms=3000, heartbeat_ms=50)
     old = cluster.leader()
     cluster.level()

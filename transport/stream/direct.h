@@ -1,6 +1,6 @@
 /* direct.h - an outgoing TCP connection that needs no NNG.
  * It is for a child of fork(): there NNG has lost its threads, aborts, and
- * can't be started again (docs/internals/adr/0028-own-readiness.md).
+ * can't be started again (docs/internals/design/dependencies.md).
  *
  * A thread of net_dial() connects. Then the connection belongs to a stream,
  * whose loop reads and writes it. Errors have NNG's numbers. */

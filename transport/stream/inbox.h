@@ -14,7 +14,7 @@
  * inbox_want() changes that for one post.
  *
  * The loop watches sockets itself, because data that passes through NNG's
- * threads wakes two of them first (docs/internals/adr/0028-own-readiness.md).
+ * threads wakes two of them first (docs/internals/design/dependencies.md).
  */
 #ifndef TRANSPORT_STREAM_INBOX_H
 #define TRANSPORT_STREAM_INBOX_H

@@ -22,7 +22,7 @@
  * the cluster's events, wakes waiting renewals, and closes silent sessions.
  *
  * Relays know nothing of each other. Four rules keep the rights of two callers
- * from overlapping (docs/internals/adr/0038-long-rights.md):
+ * from overlapping (docs/internals/design/elections.md):
  *
  * 1. A session is on the lease of the relay that renewed it last. The cluster
  *    refuses a close from any other relay.

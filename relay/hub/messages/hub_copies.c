@@ -15,7 +15,7 @@
  * A connection takes the first copy if it has all kept messages up to `after`,
  * and each later copy if it has taken the previous one. It also takes copies
  * for other devices, without a frame, because they are links of that chain. See
- * docs/internals/adr/0035-early-copies.md. */
+ * docs/internals/design/shared-data.md. */
 #include <stdlib.h>
 
 #include "relay/hub/hub_inner.h"

@@ -1,6 +1,6 @@
 /* hub_subscription.h - lets the HTTP API see a group and reach its tabs for the
  * app's backend, which has no session there. hub_messages.h tells the story;
- * see also docs/internals/adr/0037-backend-subscriptions.md.
+ * see also docs/internals/design/relay.md.
  *
  *   open --> the group is known --> send or gather --> awaited_n is 0 --> close
  *

@@ -1,6 +1,6 @@
 /* hub_upcall.h - backend calls ("upcalls"): the tabs' messages and requests for
  * the app's backend. hub_messages.h has the other ways of a message; see also
- * docs/internals/adr/0041-upcalls.md.
+ * docs/internals/design/relay.md.
  *
  *   TabSend --> waits --hub_next_upcall()--> runs --hub_upcall_end()--> answer
  *                 '--> refused: it waited too long, or its epoch has ended

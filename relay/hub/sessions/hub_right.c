@@ -380,8 +380,10 @@ void hub_tab_shorten_parking(struct hub *h, struct tab *t)
 /* --- confirming that a tab has stopped ------------------------------------ */
 
 /* The cluster can take a baton away while its tab still has a right. The
- * successor then waits until the hub confirms that the tab has stopped (ADR
- * 33). The hub pings right after the Revoke. A client handles frames in order,
+ * successor then waits until the hub confirms that the tab has stopped
+ * (docs/internals/design/elections.md).
+ *
+ * The hub pings right after the Revoke. A client handles frames in order,
  * so the echo of that ping proves the stop. Without an echo, the hub waits
  * until the right has run out. */
 

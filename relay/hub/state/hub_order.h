@@ -1,6 +1,6 @@
 /* hub_order.h - keeps a delayed write or kept message from undoing a later one.
  * hub_shared.h tells a write's story; see also WriteOrder in command.proto, and
- * docs/internals/adr/0034-write-order.md.
+ * docs/internals/design/shared-data.md.
  *
  * A client may give up on this relay and write through another relay while its
  * old write is still under way here. So each write carries `since`: a revision
@@ -23,7 +23,7 @@
  * A connection's writes may also overtake each other, because libbaton retries
  * each call alone. So writes that are in flight together form a *pipeline*, in
  * which each names the previous one. The cluster answers OUT_OF_ORDER unless
- * that one came just before (docs/internals/adr/0065-pipelines.md).
+ * that one came just before (docs/internals/design/shared-data.md).
  *
  * A *job* is one entry of a connection's write queue (hub_writes.c). */
 #ifndef RELAY_HUB_STATE_HUB_ORDER_H

@@ -1,6 +1,7 @@
 /* A table with a row for each tab, kept in the names of Web Locks. A tab writes
  * only its own row, and query() reads all rows at one instant. The channel only
- * tells tabs when to read. ADR 63 has the argument why terms can't overlap.
+ * tells tabs when to read. docs/internals/design/browser.md has the argument
+ * why terms can't overlap.
  *
  *    NAME life ID                    exclusive; others wait for it to notice a crash
  *    NAME row ID VERSION I N TEXT    shared; part I of the N parts of a row's JSON

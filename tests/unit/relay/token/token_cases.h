@@ -5,7 +5,7 @@
  * token_kit_jwks().
  *
  * These are the results of Debian 12's libraries
- * (docs/internals/adr/0016-tokens.md). The test chose the key by `kid`, and
+ * (docs/internals/design/dependencies.md). The test chose the key by `kid`, and
  * checked time, audience and issuer afterwards.
  *
  *   accepted              good (8)   forged (68)   signed, of odd form (41)
