@@ -76,13 +76,21 @@ struct cli {
 struct verb {
     const char *name;
     const char *form;    /* arguments after the name */
-    const char *summary; /* one line */
+    const char *summary; /* one line, without a period */
     const char *help;    /* options, output, examples */
     int (*run)(struct cli *c);
 };
 
+/* A heading of `baton help`, and the verbs under it. */
+struct verb_group {
+    const char *title;
+    const char *names[8]; /* unused places are NULL */
+};
+
 /* cli_help.c: all verbs; the last name is NULL. */
 extern const struct verb cli_verbs[];
+/* Each verb is in exactly one group. The last title is NULL. */
+extern const struct verb_group cli_verb_groups[];
 const struct verb *cli_find_verb(const char *name);
 int cli_help(const char *verb);
 
@@ -131,11 +139,6 @@ int cli_context(struct cli *c);
 int cli_init(struct cli *c);
 int cli_cert(struct cli *c);
 int cli_setup(struct cli *c);
-/* cli/setup/setup_help.c */
-extern const char cli_init_help[];
-extern const char cli_cert_help[];
-extern const char cli_setup_help[];
-extern const char cli_context_help[];
 
 /* --- arguments (cli_args.c) ----------------------------------------------- */
 #define CLI_POSITIONAL_MAX 8

@@ -423,60 +423,160 @@ static int judge(const struct arguments *a)
 
 /* --- main ----------------------------------------------------------------- */
 
+static const char run_help[] =
+    "A scenario describes a cluster, its clients, and the faults that happen.\n"
+    "SCENARIO is a file, or a name from `baton-sim list`.\n"
+    "\n"
+    "Options:\n"
+    "  --seed N      Run only this seed. The same seed always produces the\n"
+    "                same run.\n"
+    "  --seeds A..B  Run every seed from A to B.\n"
+    "  --jobs J      Number of seeds to run in parallel. Default: 1\n"
+    "  --log         Print each action and the nodes' logs.\n"
+    "  --requests    Like --log, but also print each request.\n"
+    "  --json        Print the results as JSON.\n"
+    "\n"
+    "Example:\n"
+    "  baton-sim run chain-3-cloudflare --seed 1 --log\n";
+
+static const char swarm_help[] =
+    "Each seed generates a different test. Pass --seeds or --seconds to say\n"
+    "when to stop. To investigate a seed that fails, use `baton-sim replay`.\n"
+    "\n"
+    "Options:\n"
+    "  --seeds A..B  Run every seed from A to B.\n"
+    "  --seconds N   Stop after N seconds.\n"
+    "  --jobs J      Number of seeds to run in parallel. Default: 1\n"
+    "  --covered     Fail if any of the situations that the simulator tracks\n"
+    "                for coverage never occurred.\n"
+    "  --json        Print the results as JSON.\n"
+    "\n"
+    "Example:\n"
+    "  baton-sim swarm --seconds 60 --jobs 2\n";
+
+static const char sweep_help[] =
+    "Slows down a network link or a disk, with latencies from 0 to 10\n"
+    "seconds. NAME selects one sweep or a group of sweeps. Without NAME, all\n"
+    "sweeps run.\n"
+    "\n"
+    "Options:\n"
+    "  --seed N    Shift the latencies that are tested.\n"
+    "  --at MS     Test only this latency, in milliseconds.\n"
+    "  --quick     Test only every fourth latency.\n"
+    "  --log       Print each action and the nodes' logs.\n"
+    "  --requests  Like --log, but also print each request.\n"
+    "  --json      Print the results as JSON.\n"
+    "\n"
+    "Example:\n"
+    "  baton-sim sweep browser/role\n";
+
+static const char replay_help[] =
+    "Use this to investigate a failure that `baton-sim swarm` reported.\n"
+    "\n"
+    "Options:\n"
+    "  --log       Print each action and the nodes' logs.\n"
+    "  --requests  Like --log, but also print each request.\n"
+    "  --json      Print the results as JSON.\n"
+    "\n"
+    "Example:\n"
+    "  baton-sim replay 1 --log\n";
+
+static const char shrink_help[] =
+    "Removes steps, clients, nodes and time for as long as the run still\n"
+    "fails in the same way, and writes the result as a scenario file. Pass a\n"
+    "seed from `baton-sim swarm`, or a scenario.\n"
+    "\n"
+    "Options:\n"
+    "  --seed N     Seed with which the scenario fails.\n"
+    "  -o FILE      File to write.\n"
+    "  --seconds N  Time limit for the search. Default: 60\n"
+    "\n"
+    "Example:\n"
+    "  baton-sim shrink ./our-outage.scn --seed 2\n";
+
+static const char draw_help[] =
+    "Pass a seed from `baton-sim swarm`, or a scenario.\n"
+    "\n"
+    "Options:\n"
+    "  -o FILE   File to write.\n"
+    "  --seed N  Seed with which to run the scenario.\n"
+    "\n"
+    "Example:\n"
+    "  baton-sim draw chain-3-cloudflare -o run.html\n";
+
+static const char list_help[] =
+    "Prints the name and a description of each scenario. Pass a name to\n"
+    "`baton-sim run`.\n";
+
+static const char judge_help[] =
+    "FILE contains calls that were recorded from the clients of a real\n"
+    "cluster. The history is linearizable if a single server, handling one\n"
+    "call at a time, could have given the same answers.\n";
+
+/* What `baton-sim help` prints after the list of verbs. */
+static const char overview[] =
+    "The simulator runs Baton's server code with a simulated network, disks\n"
+    "and clocks, and checks every invariant in every run. A seed determines\n"
+    "all random choices, so you can replay any failure exactly. Run\n"
+    "`baton-sim help VERB` for a command's options.\n"
+    "\n"
+    "Exit codes, from most to least severe:\n"
+    "  1  A safety rule was violated.\n"
+    "  5  The same seed produced two different runs.\n"
+    "  2  A liveness rule or one of the scenario's expectations was violated.\n"
+    "  3  Too little happened to prove anything, or a history was too long to\n"
+    "     check.\n"
+    "  4  The arguments are invalid.\n"
+    "  0  All checks passed.\n"
+    "\n"
+    "If you run several seeds, the most severe result determines the exit\n"
+    "code.\n";
+
 struct sim_command {
     const char *name;
     const char *options; /* for arguments_read() */
     int (*run)(const struct arguments *a);
     const char *usage;
-    const char *about;
+    const char *about; /* one line, without a period */
+    const char *help;
 };
 
 static const struct sim_command verbs[] = {
     {"run", "WHAT --seed --seeds --jobs --json --log --requests ", run,
      "run SCENARIO [--seed N | --seeds A..B] [--jobs J] [--log] [--json]",
-     "runs a scenario: a file, or a name from list"},
+     "Run a scenario, such as a network partition", run_help},
     {"swarm", "--seeds --seconds --jobs --json --covered ", swarm,
      "swarm [--seeds A..B] [--seconds N] [--jobs J] [--covered] [--json]",
-     "runs many seeds, each with a random cluster, load and faults"},
+     "Search for bugs with random clusters, workloads and faults", swarm_help},
     {"sweep", "WHAT --seed --at --quick --json --log --requests ", sweep,
      "sweep [NAME] [--seed N] [--at MS | --quick] [--log] [--json]",
-     "measures the completed work at latencies from 0 to 10 s"},
+     "Measure how much work leaders complete as latency grows", sweep_help},
     {"replay", "WHAT --json --log --requests ", replay,
-     "replay SEED [--log] [--json]", "runs one seed of a swarm again"},
+     "replay SEED [--log] [--json]", "Repeat one seed of a swarm exactly",
+     replay_help},
     {"shrink", "WHAT -o --seconds --seed ", shrink,
      "shrink SEED|SCENARIO [--seed N] [-o FILE] [--seconds N]",
-     "writes the smallest scenario that fails in the same way"},
+     "Reduce a failing run to a minimal scenario", shrink_help},
     {"draw", "WHAT -o --seed ", draw, "draw SEED|SCENARIO -o FILE [--seed N]",
-     "runs it, and draws the run as an HTML page"},
-    {"list", "", list, "list", "lists the included scenarios"},
+     "Draw the timeline of a run as an HTML page", draw_help},
+    {"list", "", list, "list", "List the included scenarios", list_help},
     {"judge", "WHAT ", judge, "judge FILE",
-     "checks whether recorded calls of real clients are linearizable"},
+     "Check a recorded history of real calls for linearizability", judge_help},
 };
 
 static void print_usage(FILE *out)
 {
+    (void)fprintf(out, "baton-sim - test Baton under simulated network, disk "
+                       "and crash faults\n\n");
     for (size_t i = 0; i < countof(verbs); i++) {
         (void)fprintf(out, "%s baton-sim %s\n", i == 0 ? "usage:" : "      ",
                       verbs[i].usage);
     }
-    (void)fprintf(out, "\n");
+    (void)fprintf(out, "\nCommands:\n");
     for (size_t i = 0; i < countof(verbs); i++) {
         (void)fprintf(out, "  %-7s %s\n", verbs[i].name, verbs[i].about);
     }
-    (void)fprintf(out,
-                  "\n"
-                  "Each run checks every invariant. --log prints the actions "
-                  "and the nodes' notes,\n"
-                  "--requests also each request. With --covered, a swarm fails "
-                  "if a listed situation\n"
-                  "never occurred.\n"
-                  "Exit: 0 pass; 1 a safety rule was broken; 5 a seed gave two "
-                  "different runs; 2 a\n"
-                  "liveness rule or an expectation was broken; 3 too little "
-                  "happened, or a history\n"
-                  "was too long to check; 4 wrong usage. For many seeds, the "
-                  "worst code counts, in\n"
-                  "this order.\n");
+    (void)fprintf(out, "\n%s", overview);
 }
 
 static bool asks_for_help(const char *word)
@@ -487,7 +587,8 @@ static bool asks_for_help(const char *word)
 
 static int help(const struct sim_command *v)
 {
-    (void)printf("usage: baton-sim %s\n\n%s\n", v->usage, v->about);
+    (void)printf("usage: baton-sim %s\n\n%s.\n\n%s", v->usage, v->about,
+                 v->help);
     return EXIT_PASS;
 }
 

@@ -5,6 +5,7 @@ The help must have this shape:
 
     NAME - summary                    optional
     usage: NAME [--flag VALUE] ...    further lines are indented
+    Heading:                          optional, directly above indented lines
       verb    summary                 `NAME verb --help` has the same shape
       --flag  description             deeper lines continue a row
       NAME verb ...                   an example
@@ -26,8 +27,9 @@ ABOUT_A_FILE = re.compile(
 
 @dataclasses.dataclass
 class Block:
-    """A paragraph, an example that keeps its lines, or a row of a list."""
-    kind: str  # 'prose', 'verbatim' or 'row'
+    """A paragraph, a heading, an example that keeps its lines, or a row of a
+    list."""
+    kind: str  # 'prose', 'heading', 'verbatim' or 'row'
     text: str
     term: str = ''
 
@@ -74,6 +76,8 @@ def blocks_of(lines: list[str]) -> list[Block]:
         kind = 'verbatim' if line.startswith(' ') else 'prose'
         if not line:
             last = None
+        elif last is None and re.fullmatch(r'[A-Z][^.]*:', line):
+            blocks.append(Block('heading', line))
         elif last and last.kind == 'row' and line.startswith('   '):
             last.text += ' ' + line.strip()
         elif last and last.kind == kind and (row is None or '  ' in last.text[2:]):
@@ -115,7 +119,8 @@ def flags_of(usage: list[str], blocks: list[Block]) -> dict[str, Flag]:
             flag.about = flag.about or (about if text[0] == '-' else '')
             flag.takes_file |= bool(FILE.fullmatch(value.split('|')[0])
                                     or ABOUT_A_FILE.search(flag.about))
-            listed = re.match(r'((?:\w+, )*\w+ or \w+)(\.|$)', flag.about)
+            # "Format of the log: text or json." lists the choices.
+            listed = re.match(r'[^.:]*: ((?:\w+, )*\w+ or \w+)\.', flag.about)
             if listed:
                 flag.choices = re.split(r', | or ', listed[1])
             flag.takes_value |= bool(value or flag.takes_file or listed
@@ -128,9 +133,6 @@ def actions_of(verb: Help, command: str) -> dict[str, str]:
     for block in verb.blocks:
         about.update({word: block.text for word in block.term.replace(
             ',', '').split() if re.fullmatch(WORD, word)})
-        # A row may end with its opposite: "adds one; remove NAME".
-        about.update({word: '' for word in re.findall(
-            r'; (%s) [A-Z]+$' % WORD, block.text) if block.term})
     if any(form.startswith(command + ' ACTION') for form in verb.usage):
         return about
     actions = {}
@@ -160,7 +162,8 @@ def verb_of(program: Help, name: str, text: str) -> Help:
              if (form + ' ').startswith(command + ' ')]
     listed = [block.text for block in program.blocks if block.term == name]
     verb = Help(name, (listed + [summary])[0], usage, blocks_of(lines))
-    verb.blocks = [block for block in verb.blocks if block.text != verb.summary]
+    verb.blocks = [block for block in verb.blocks
+                   if block.text != verb.summary + '.']
     verb.flags = flags_of(usage, verb.blocks)
     verb.actions = actions_of(verb, command)
     return verb
@@ -172,11 +175,6 @@ def read(path: str, name: str) -> Help:
     if not text:
         raise OSError('%s --help fails' % path)
     summary, usage, lines = split(name, text)
-    # The name of a verb may fill its column.
-    lines = [re.sub(r'^(  %s) (?=\S)' % WORD, r'\1  ', line)
-             if re.match(r'  (?!baton)%s ' % WORD, line)
-             and ask(path, line.split()[0]) not in ('', text) else line
-             for line in lines]
     program = Help(name, summary, usage, blocks_of(lines))
     words = [form.split()[1] for form in usage if ' ' in form]
     words += [block.term for block in program.blocks]
@@ -190,13 +188,13 @@ def read(path: str, name: str) -> Help:
     names = [verb.name for verb in program.verbs]
     for verb in program.verbs:
         if verb.name == 'help':
-            verb.summary = 'explains a verb'
+            verb.summary = "Show a command's options and examples"
             verb.usage = [name + ' help [VERB]']
             verb.actions = {other.name: other.summary
                             for other in program.verbs if other is not verb}
     program.flags = flags_of(
         [form for form in usage if not set(form.split()[1:2]) & set(names)],
         program.blocks)
-    program.flags['--help'] = Flag('prints the help')
-    program.flags['--version'] = Flag('prints the version and the build')
+    program.flags['--help'] = Flag('Show the help')
+    program.flags['--version'] = Flag('Show the version and the build')
     return program

@@ -5,13 +5,10 @@ from help_text import Block, Help
 from version import VERSION
 
 SERVERS = ('batond', 'baton-relay')
-# For the programs whose help begins with its usage.
-SUMMARIES = {'baton-token': 'makes and checks the tokens that relays accept',
-             'baton-sim': 'simulates a Baton cluster, with faults'}
 # The packages' files. Each server's are named after it.
-SERVER_FILES = (('/etc/baton/%s.conf', 'the settings of the service'),
+SERVER_FILES = (('/etc/baton/%s.conf', 'Settings for the service.'),
                 ('/lib/systemd/system/%s.service',
-                 'the service; change it with systemctl edit'))
+                 'The systemd unit. To change it, use systemctl edit.'))
 
 
 def section(name: str) -> int:
@@ -41,10 +38,10 @@ def body(blocks: list[Block]) -> list[str]:
     for block in blocks:
         if block.kind == 'row':
             lines += row(block.term, block.text)
+        elif block.kind == 'heading':
+            lines += ['.PP', r'\fI%s\fR' % escaped(block.text)]
         elif block.kind == 'prose':
-            # A line such as "SIGHUP: ..." stays a line.
-            lines += ['.PP', re.sub(r'\n(?=[A-Z, ]+: )', '\n.br\n',
-                                    escaped(block.text))]
+            lines += ['.PP', escaped(block.text)]
         else:
             lines += ['.PP', '.EX', escaped(block.text), '.EE']
     return lines
@@ -66,11 +63,11 @@ def page(program: Help, date: str, programs: list[str]) -> str:
              # groff 1.23 returns to these two settings at each paragraph.
              '.nr HY 0', '.ds AD l',
              '.nh', '.ad l', '.SH NAME',
-             r'%s \- %s' % (name, escaped(program.summary or SUMMARIES[name])),
+             r'%s \- %s' % (name, escaped(program.summary)),
              '.SH SYNOPSIS', *usage(program.usage), '.nh', '.ad l',
              '.SH DESCRIPTION', *body(program.blocks)]
     if program.verbs:
-        lines.append('.SH VERBS')
+        lines.append('.SH COMMANDS')
     for verb in program.verbs:
         lines += ['.SS ' + escaped(verb.name), *usage(verb.usage), '.nh',
                   '.ad l']
@@ -85,5 +82,5 @@ def page(program: Help, date: str, programs: list[str]) -> str:
     lines += ['.SH SEE ALSO',
               ',\n'.join(r'\fB%s\fR(%d)' % (escaped(other), section(other))
                          for other in sorted(programs) if other != name),
-              '.PP', r'The manual begins with \fIshare/doc/baton/README.md\fR.']
+              '.PP', r'The manual starts at \fIshare/doc/baton/README.md\fR.']
     return '\n'.join(lines) + '\n'

@@ -244,7 +244,7 @@ static int policy_list(struct cli *c, bool stale)
 /* Prints the table of docs/reference/policy.md. */
 static int policy_fields(void)
 {
-    (void)printf("| field | default | range | meaning |\n"
+    (void)printf("| Field | Default | Range | Description |\n"
                  "| --- | --- | --- | --- |\n");
     for (unsigned i = 0; i < pb__policy__descriptor.n_fields; i++) {
         const struct policy_field *f =

@@ -12,6 +12,10 @@
 #include "host/settings/dry_run.h"
 #include "util/text/digits.h"
 
+/* The layout of --help: its width, and the room for a flag. */
+#define HELP_COLUMNS 80
+#define HELP_INDENT  25
+
 /* --- one value ------------------------------------------------------------ */
 
 static bool refuse(const struct settings_reading *r, const struct setting *s,
@@ -320,33 +324,62 @@ char *settings_pair(const struct setting *s, const void *values)
     return pair;
 }
 
+/* Prints the words of `text` from `column` on, in the column of descriptions.
+ * Returns the column after the last word. */
+static int print_words(const char *text, int column)
+{
+    for (const char *at = text; *at != 0; at += strspn(at, " ")) {
+        const int n = (int)strcspn(at, " ");
+        if (column + 1 + n > HELP_COLUMNS) {
+            (void)printf("\n%*s", HELP_INDENT, "");
+            column = HELP_INDENT;
+        }
+        column += printf(" %.*s", n, at);
+        at += n;
+    }
+    return column;
+}
+
+static void print_setting(const struct setting *one)
+{
+    char flag[64];
+    (void)snprintf(flag, sizeof flag, "  --%s%s ", one->name,
+                   one->kind == SETTING_PATH ? " PATH" : "");
+    int column = printf("%-*s", HELP_INDENT, flag);
+    column = print_words(one->help, column);
+    if (one->value[0] != 0) {
+        (void)print_words(one->value, print_words("Default:", column));
+    }
+    (void)printf("\n");
+}
+
 static void print_help(const struct settings *s)
 {
     (void)printf(
         "%s - %s\n\n"
         "usage: %s [--check] [--config FILE] [--NAME VALUE ...]\n"
         "       %s --help | --version | --settings\n\n"
-        "Each setting is a flag (--name value), an environment variable\n"
-        "(%sNAME) or a line in the file (name = value). Flags win over the\n"
-        "environment, which wins over the file.\n\n"
-        "With --check, it only judges the settings and their files, and exits\n"
-        "with 0 or 2. It changes nothing, so it can run beside a server.\n\n",
+        "You can give each setting as a flag (--name value), as an\n"
+        "environment variable (%sNAME), or as a line in the --config file\n"
+        "(name = value). Flags override environment variables, which override\n"
+        "the file.\n"
+        "\n"
+        "With --check, the program only validates the settings and the files\n"
+        "that they name. It exits with 0 if they are valid, or 2 if not. This\n"
+        "is safe while the server is running. --settings prints all settings\n"
+        "as a Markdown table.\n"
+        "\n"
+        "Settings:\n",
         s->program, s->about, s->program, s->program, s->prefix);
     for (size_t i = 0; i < s->table_n; i++) {
-        const struct setting *one = &s->table[i];
-        char flag[64];
-        (void)snprintf(flag, sizeof flag, "%s%s", one->name,
-                       one->kind == SETTING_PATH ? " PATH" : "");
-        (void)printf("  --%-28s %s%s%s%s\n", flag, one->help,
-                     one->value[0] == 0 ? "" : " Default: ", one->value,
-                     one->value[0] == 0 ? "" : ".");
+        print_setting(&s->table[i]);
     }
-    (void)printf("\n%s\n", s->ending);
+    (void)printf("\n%s", s->ending);
 }
 
 static void print_table(const struct settings *s)
 {
-    (void)printf("| setting | default | range | meaning |\n"
+    (void)printf("| Setting | Default | Range | Description |\n"
                  "| --- | --- | --- | --- |\n");
     for (size_t i = 0; i < s->table_n; i++) {
         const struct setting *one = &s->table[i];

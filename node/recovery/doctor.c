@@ -26,15 +26,27 @@ enum doctor_exit {
 
 #define FREE_BYTES_MIN ((uint64_t)64 << 20)
 
-#define HELP                                                                   \
-    "usage: batond doctor DIR [--cluster NAME] [--data-key-file FILE]\n\n"     \
-    "Checks the data directory of a stopped node, and changes nothing. With "  \
-    "--cluster,\nit also compares the name, and shows the generation. An "     \
-    "encrypted directory needs\nits key (default: $BATON_DATA_KEY_FILE).\n\n"  \
-    "exit codes: 0 sound; 1 damaged, or a start would fail; 2 wrong usage; 3 " \
-    "no node's\ndata; 4 not checked (in use, unreadable, no key, or of a "     \
-    "newer "                                                                   \
-    "version)\n"
+static const char help[] =
+    "usage: batond doctor DIR [--cluster NAME] [--data-key-file FILE]\n"
+    "\n"
+    "Checks the data directory of a stopped node for corruption. It doesn't\n"
+    "change anything. To check a running cluster, use `baton doctor`.\n"
+    "\n"
+    "Options:\n"
+    "  --cluster NAME        Verify that the data belongs to this cluster,\n"
+    "                        and show its generation (which increases with\n"
+    "                        each recovery).\n"
+    "  --data-key-file FILE  Keys for an encrypted data directory.\n"
+    "                        Default: $BATON_DATA_KEY_FILE\n"
+    "\n"
+    "Exit codes:\n"
+    "  0  The data is intact.\n"
+    "  1  The data is damaged, or the node would fail to start.\n"
+    "  2  The arguments are invalid.\n"
+    "  3  The directory doesn't contain a node's data.\n"
+    "  4  The data couldn't be checked. It is in use, unreadable, encrypted\n"
+    "     with a missing key, or from a newer release.\n";
+
 #define REPLACE                                                                \
     "If a majority of the other nodes runs, replace this node (nodes.md)"      \
     ". If not, recover from another node, or restore a snapshot "              \
@@ -333,7 +345,7 @@ int recovery_doctor(const struct settings_source *source)
     for (int i = 1; i < source->argc; i++) {
         const char *arg = source->argv[i];
         if (strcmp(arg, "--help") == 0 || strcmp(arg, "-h") == 0) {
-            (void)fputs(HELP, stdout);
+            (void)fputs(help, stdout);
             return 0;
         }
         if ((value = value_of(source, &i, "--cluster")) != NULL) {
@@ -346,7 +358,7 @@ int recovery_doctor(const struct settings_source *source)
         }
     }
     if (!usable || d.dir == NULL) {
-        (void)fputs(HELP, stderr);
+        (void)fputs(help, stderr);
         return RECOVERY_USAGE;
     }
     const int code = read_keys(&d, key_file) ? check(&d) : DOCTOR_UNCHECKED;

@@ -170,7 +170,7 @@ def command_line(lab: Lab) -> None:
     authority = Authority(lab.folder, 'authority')
     groups = [{'tls-ca': authority.certificate,
                'tls-cert-key': authority.issue('operator')}]
-    names = listed(r'--([a-z-]+)(?=(?:, --[a-z-]+)*  (?:PEM )?file)', program)
+    names = listed(r'--([a-z-]+) FILE', program)
     files = wrong_files(lab)
 
     def command(name: str, path: str) -> list[str]:

@@ -10,25 +10,101 @@
 #include "util/text/span.h"
 #include "util/text/value.h"
 
+static const char new_key_help[] =
+    "Writes a new key to FILE, in JWKS format. Only you can read the file.\n"
+    "\n"
+    "Options:\n"
+    "  -o FILE     File to write.\n"
+    "  --alg ALG   Signing algorithm: ES256, ES384, ES512, EdDSA, RS256,\n"
+    "              RS384, RS512, PS256, PS384, PS512, HS256, HS384 or HS512.\n"
+    "              The HS algorithms use a shared secret, so any relay that\n"
+    "              can verify tokens could also sign them.\n"
+    "  --kid NAME  Key ID. Default: the date plus a few characters\n"
+    "  --add       Append the key to the existing keys in FILE.\n"
+    "\n"
+    "To rotate a key without rejecting valid tokens, add a new key and give\n"
+    "all relays the updated public keys. Then sign with the new key, and\n"
+    "remove the old key when its last token has expired.\n";
+
+static const char public_help[] =
+    "Prints the public keys of the JWKS in FILE. Relays can verify tokens\n"
+    "with these keys, but can't sign them. Shared secrets (HS256 to HS512)\n"
+    "have no public key, so they are omitted.\n"
+    "\n"
+    "Options:\n"
+    "  -o FILE  Write to this file instead of standard output.\n";
+
+static const char sign_help[] =
+    "Prints a signed JSON Web Token (JWT) that a relay accepts.\n"
+    "\n"
+    "Options:\n"
+    "  --keys FILE         Sign with the last key in this JWKS file.\n"
+    "  --kid NAME          Sign with the key that has this ID instead.\n"
+    "  --secret-file FILE  Sign with a shared secret (HS256) instead of\n"
+    "                      --keys.\n"
+    "  --alg ALG           Algorithm, such as HS512, for a secret or for a\n"
+    "                      key that doesn't specify one.\n"
+    "  --config FILE       Take the issuer, the audience and the claim names\n"
+    "                      from a relay's settings file.\n"
+    "  --ns NAMESPACE      The app or tenant that the user belongs to.\n"
+    "  --user USER         The user that the token identifies.\n"
+    "  --ttl TIME          Lifetime of the token, with the unit s, m, h or d.\n"
+    "                      Default: 1h\n"
+    "  --aud AUDIENCE      Value of the `aud` claim.\n"
+    "  --iss ISSUER        Value of the `iss` claim.\n"
+    "  --backend           Create a token for your own servers. It can use\n"
+    "                      the HTTP API for all users of the namespace.\n"
+    "\n"
+    "Options that control what the token can do:\n"
+    "  --scope WORDS        Permissions, from \"session lead send presence\n"
+    "                       claim read\". Default: all of them. With\n"
+    "                       --backend, extra permissions from \"baton:handoff\n"
+    "                       baton:demote baton:forget\".\n"
+    "  --rooms ROOMS        Rooms that the user may join, such as\n"
+    "                       \"acme-*=read send,board-7\". A room's rights\n"
+    "                       come from \"read write send lead\", and default\n"
+    "                       to all four. You can also pass the `baton_rooms`\n"
+    "                       claim as JSON.\n"
+    "  --device DEVICE      Allow only this device.\n"
+    "  --origin ORIGIN,...  Allow only web pages from these origins.\n"
+    "  --jkt THUMBPRINT     Allow only the browser that holds this device\n"
+    "                       key. Pass the `jkt` value that the browser\n"
+    "                       library gave your app.\n";
+
+static const char check_help[] =
+    "Applies the same checks as a relay. If TOKEN is -, the token is read\n"
+    "from standard input.\n"
+    "\n"
+    "The easiest way to match your relay is --config FILE, which reads the\n"
+    "relay's settings file and the BATON_RELAY_* environment variables. The\n"
+    "other options correspond to the relay's settings (see\n"
+    "`baton-relay --help`), and override both. --ns is the namespace for\n"
+    "tokens that don't name one.\n";
+
+/* What --help prints after the list of verbs. */
+static const char overview[] =
+    "Run `baton-token VERB --help` for a command's options.\n"
+    "\n"
+    "Examples:\n"
+    "  baton-token new-key -o keys.json\n"
+    "  baton-token public keys.json -o public.json\n"
+    "  baton-token sign --keys keys.json --ns acme --user alice\n"
+    "  baton-token check --keys public.json TOKEN\n"
+    "\n"
+    "Exit codes:\n"
+    "  0  Success.\n"
+    "  1  The arguments are invalid.\n"
+    "  2  The token was rejected.\n"
+    "  4  A file can't be used.\n";
+
 /* Each verb has its name, usage line, allowed options, number of arguments,
  * function, summary and help. */
 static const struct tool_verb verbs[] = {
     {"new-key", "[--alg ES256] [--kid NAME] [--add] -o FILE",
      "--alg --kid --add --out -o --help -h ", 0, tool_new_key,
-     "makes a key that signs tokens",
-     "Writes the key to FILE, a JWKS that only you can read.\n\n"
-     "  --alg   ES256, ES384, ES512, EdDSA, RS256, RS384, RS512, PS256, PS384, "
-     "PS512, HS256, HS384\n"
-     "          or HS512. With HS, each relay could make tokens, too\n"
-     "  --kid   the key's name; default: the date and a few characters\n"
-     "  --add   adds the key after those in FILE\n\n"
-     "To replace a key without refused tokens: add a new one, give all relays "
-     "the new public file,\n"
-     "sign with the new key, and remove the old one when its last token has "
-     "expired.\n"},
+     "Generate a key for signing tokens", new_key_help},
     {"public", "FILE [-o FILE]", "--out -o --help -h ", 1, tool_public,
-     "prints the public keys of a file, for relays",
-     "Leaves out secrets (HS256 to HS512), which have no public half.\n"},
+     "Extract the public keys that relays need", public_help},
     {"sign",
      "--keys FILE [--ns NAMESPACE] --user USER [--device DEVICE] [--ttl 1h]\n"
      "         [--scope WORDS] [--aud AUDIENCE] [--iss ISSUER] [--kid NAME]\n"
@@ -38,28 +114,7 @@ static const struct tool_verb verbs[] = {
      "--keys --secret-file --kid --ns --user --device --ttl --scope --aud "
      "--iss "
      "--origin --rooms --jkt --backend --alg --config --help -h ",
-     0, tool_sign, "prints a token",
-     "Signs with the last key in FILE, or with --kid.\n\n"
-     "  --secret-file FILE  signs with a secret (HS256), in place of --keys\n"
-     "  --alg               such as HS512, for a secret or a key that names "
-     "none\n"
-     "  --config FILE       a relay's settings: writes its issuer, audience "
-     "and names of claims\n"
-     "  --ttl               a number with s, m, h or d\n"
-     "  --device            the only device that may use the token\n"
-     "  --jkt               the only device key that may use the token: the "
-     "`jkt` that the page got\n"
-     "  --scope             some of \"session lead send presence claim read\"; "
-     "default: all\n"
-     "  --rooms             such as \"acme-*=read send,board-7\". RIGHTS: some "
-     "of \"read write send\n"
-     "                      lead\"; default: all. Or the claim baton_rooms as "
-     "JSON\n"
-     "  --origin            the only pages that may use the token\n"
-     "  --backend           for your servers: the HTTP API, for all users of "
-     "the namespace.\n"
-     "                      --scope then adds some of \"baton:handoff "
-     "baton:demote baton:forget\"\n"},
+     0, tool_sign, "Create a token for a user or a backend", sign_help},
     {"check",
      "--config FILE TOKEN\n"
      "       baton-token check --keys FILE|--keys-url URL|--secret-file FILE\n"
@@ -71,12 +126,8 @@ static const struct tool_verb verbs[] = {
      "--config --keys --secret-file --keys-url --keys-url-ca --ns --aud --iss "
      "--leeway --user-claim --namespace-claim --scope-claim --origin "
      "--ignore-scope --help -h ",
-     1, tool_check, "checks a token as a relay does, and gives the reason",
-     "--config FILE reads the relay's settings file, and BATON_RELAY_* in the "
-     "environment. The other\n"
-     "options are the relay's flags, and win over both. --ns is for tokens "
-     "without a namespace. If\n"
-     "TOKEN is -, the token comes from standard input.\n"},
+     1, tool_check, "Verify a token, and explain why a relay would reject it",
+     check_help},
 };
 
 /* This program's own types of options, which take() parses. Paths have the
@@ -90,21 +141,18 @@ enum {
 static int help(const struct tool_verb *verb)
 {
     if (verb != NULL) {
-        (void)printf("usage: baton-token %s %s\n\n%s", verb->name, verb->form,
-                     verb->help);
+        (void)printf("usage: baton-token %s %s\n\n%s.\n\n%s", verb->name,
+                     verb->form, verb->summary, verb->help);
         return TOOL_DONE;
     }
-    (void)printf("usage: baton-token VERB ...\n\n");
+    (void)printf(
+        "baton-token - create and verify the tokens that relays accept\n\n"
+        "usage: baton-token VERB ...\n\n"
+        "Commands:\n");
     for (size_t i = 0; i < countof(verbs); i++) {
         (void)printf("  %-9s %s\n", verbs[i].name, verbs[i].summary);
     }
-    (void)printf("\nbaton-token VERB --help explains a verb.\n\n"
-                 "  baton-token new-key -o keys.json\n"
-                 "  baton-token public keys.json -o public.json\n"
-                 "  baton-token sign --keys keys.json --ns acme --user alice\n"
-                 "  baton-token check --keys public.json TOKEN\n\n"
-                 "Exit codes: 0 done, 1 wrong usage, 2 the token is refused, 4 "
-                 "a file can't be used.\n");
+    (void)printf("\n%s", overview);
     return TOOL_DONE;
 }
 

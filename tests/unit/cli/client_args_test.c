@@ -476,6 +476,34 @@ static void every_verb_has_help(void **state)
     assert_null(cli_find_verb("nothing"));
 }
 
+static int groups_with(const char *name)
+{
+    int n = 0;
+    for (const struct verb_group *g = cli_verb_groups; g->title != NULL; g++) {
+        for (size_t i = 0; i < countof(g->names) && g->names[i] != NULL; i++) {
+            n += strcmp(g->names[i], name) == 0;
+        }
+    }
+    return n;
+}
+
+/* `baton help` lists only the verbs that are in a group. */
+static void every_verb_is_in_one_group(void **state)
+{
+    (void)state;
+    for (const struct verb *v = cli_verbs; v->name != NULL; v++) {
+        if (groups_with(v->name) != 1) {
+            fail_msg("%s is in %d groups", v->name, groups_with(v->name));
+        }
+    }
+    for (const struct verb_group *g = cli_verb_groups; g->title != NULL; g++) {
+        assert_non_null(g->names[0]);
+        for (size_t i = 0; i < countof(g->names) && g->names[i] != NULL; i++) {
+            assert_non_null(cli_find_verb(g->names[i]));
+        }
+    }
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -489,6 +517,7 @@ int main(void)
         cmocka_unit_test(endpoints_are_named),
         cmocka_unit_test(exit_codes),
         cmocka_unit_test(every_verb_has_help),
+        cmocka_unit_test(every_verb_is_in_one_group),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
