@@ -61,7 +61,7 @@ for typed in "${(@)words[2,CURRENT-1]}"; do
         _files
         return
     elif [[ -n $verb ]]; then
-        [[ " ${(j: :)actions%%:*} " != *" $typed "* ]] || action=$typed
+        [[ " ${(j: :)${(@)actions%%:*}} " != *" $typed "* ]] || action=$typed
         continue
     fi
     case $typed in
