@@ -33,13 +33,15 @@ def row(term: str, text: str) -> list[str]:
     return ['.TP', r'\fB%s\fR' % escaped(term), escaped(text)]
 
 
-def body(blocks: list[Block]) -> list[str]:
+def body(blocks: list[Block], in_subsection: bool) -> list[str]:
     lines = []
     for block in blocks:
         if block.kind == 'row':
             lines += row(block.term, block.text)
-        elif block.kind == 'heading':
+        elif block.kind == 'heading' and in_subsection:
             lines += ['.PP', r'\fI%s\fR' % escaped(block.text)]
+        elif block.kind == 'heading':
+            lines += ['.SS ' + escaped(block.text.rstrip(':'))]
         elif block.kind == 'prose':
             lines += ['.PP', escaped(block.text)]
         else:
@@ -65,7 +67,7 @@ def page(program: Help, date: str, programs: list[str]) -> str:
              '.nh', '.ad l', '.SH NAME',
              r'%s \- %s' % (name, escaped(program.summary)),
              '.SH SYNOPSIS', *usage(program.usage), '.nh', '.ad l',
-             '.SH DESCRIPTION', *body(program.blocks)]
+             '.SH DESCRIPTION', *body(program.blocks, in_subsection=False)]
     if program.verbs:
         lines.append('.SH COMMANDS')
     for verb in program.verbs:
@@ -74,7 +76,7 @@ def page(program: Help, date: str, programs: list[str]) -> str:
         if verb.summary:
             lines += ['.PP', escaped(verb.summary[0].upper()
                                      + verb.summary[1:].rstrip('.') + '.')]
-        lines += body(verb.blocks)
+        lines += body(verb.blocks, in_subsection=True)
     if name in SERVERS:
         lines.append('.SH FILES')
         for path, about in SERVER_FILES:
