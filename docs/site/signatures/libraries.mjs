@@ -10,7 +10,7 @@ import { readTypeScript } from "./typescript.mjs";
 export const LIBRARIES = {
   "web/src/types.ts": {
     url: "api/browser.html",
-    title: "Signatures for pages",
+    title: "Browser API types",
     about: "[`@baton/client`](../../docs/reference/web-api.md)",
     language: "ts",
     first: ["connect", "Options", "Baton", "Term", "SharedState", "Room"],
