@@ -55,13 +55,17 @@ export class DeadTabs {
   }
 
   /** The host gets a tab's lock when the tab is closed or has crashed. */
-  watch(tab: HostTab, lock: string, signal: AbortSignal): void {
+  watch(tab: HostTab, lock: string, over: AbortSignal): void {
     tab.lock = lock;
     if (!lock) {
       tab.port.postMessage({ unlock: true });
       return;
     }
     this.#known.add(lock);
+    const waiting = new AbortController();
+    const { signal } = waiting;
+    const unwatch = (tab.unwatch = () => waiting.abort());
+    over.addEventListener("abort", unwatch);
     let waits = 0;
     const watched = navigator.locks
       .request(lock, { signal }, async () => {
@@ -82,7 +86,8 @@ export class DeadTabs {
           this.#host.leave(tab, tab.deposit ?? { crashed });
         }
       })
-      .catch(() => undefined);
+      .catch(() => undefined)
+      .finally(() => over.removeEventListener("abort", unwatch));
     tab.watched = watched;
     navigator.locks
       .request(closingLockOf(lock), () => watched)

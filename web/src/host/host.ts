@@ -187,6 +187,9 @@ export class Host implements ConnectionOwner {
     if (lock != undefined && lock != tab.lock) {
       this.#deadTabs.watch(tab, lock, this.#over.signal);
     }
+    if (message.freezes) {
+      tab.unwatch?.();
+    }
     if (open) {
       this.#open(tab, message);
     }

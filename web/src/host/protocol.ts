@@ -148,6 +148,8 @@ export interface ToHost {
    * of a closed tab at any moment, also during `pagehide`.
    */
   deposit?: TabLeave;
+  /** The page is about to freeze. Its goodbyes follow, so its lock isn't needed. */
+  freezes?: boolean;
   /** Sent when there's a session, for a host that may not know them. */
   wills?: Will[];
   /** A message of the tab's contender with this number. */
@@ -269,6 +271,8 @@ export interface HostTab {
   page?: HostTab;
   /** Settles when `lock` is free, and the host has acted on that. */
   watched?: Promise<unknown>;
+  /** Stops waiting for `lock`. */
+  unwatch?: () => void;
   /** Its contenders, by their numbers. */
   contenders: Record<number, HostTab>;
   deposit?: TabLeave;

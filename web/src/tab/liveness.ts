@@ -66,6 +66,18 @@ export class Liveness {
     }
   }
 
+  /**
+   * Asks the host not to wait for the lock, before the goodbyes keep it busy.
+   * Chromium freezes a SharedWorker with its last page, even amid a task, and the
+   * whole process crashes if the worker is then granted a lock. WebKit may drop
+   * a cached page's goodbyes, so there the host still needs the lock.
+   */
+  announceFreezing(): void {
+    if (this.lock && !isWebKit()) {
+      this.#owner.post({ freezes: true });
+    }
+  }
+
   release(): void {
     this.#name = this.lock = "";
     this.#release?.();

@@ -340,6 +340,9 @@ export abstract class Session implements Owner {
     if (!this.#hasHost) {
       return;
     }
+    if (frozen) {
+      this.#liveness.announceFreezing();
+    }
     this.#postRequests();
     const how = frozen ? "frozen" : "closed";
     // A contender leaves with its page, which the relay may have removed from a room.

@@ -78,6 +78,33 @@ test("it doesn't for the back-forward cache, or for close()", async () => {
   assert.deepEqual(posts, []);
 });
 
+test("the host stops waiting for a cached page's lock before that page's goodbye", async () => {
+  const waits: AbortSignal[] = [];
+  const request = (name: string, how: LockOptions | (() => unknown)) => {
+    if (typeof how == "function") {
+      return Promise.resolve().then(how);
+    }
+    if (how.signal && name.startsWith("baton-tab/")) {
+      waits.push(how.signal);
+    }
+    return new Promise(() => {});
+  };
+  Object.assign(navigator, { locks: { request, query: settle } });
+  const { term } = await lead();
+  const waiting = () => waits.filter(({ aborted }) => !aborted).length;
+  assert.equal(waiting(), 1);
+  let atTheEnd;
+  // This runs once the host has the messages that were posted before it.
+  term.signal.onabort = () => setImmediate(() => (atTheEnd = waiting()));
+  fire("pagehide", { persisted: true });
+  await settle();
+  assert.equal(atTheEnd, 0);
+  assert.equal(
+    stateOf({ leave: relay.line.last("leave") }),
+    '{"user":"half done"}',
+  );
+});
+
 /** A host with a tab whose locks and messages the test moves. */
 async function hostWithTab() {
   const tab = { ring: () => {}, end: () => {} };
