@@ -123,6 +123,7 @@ class ChromiumPage extends Page {
   }
 
   close() {
+    this.browser.tabs.delete(this.target);
     return this.browser.send("Target.closeTarget", { targetId: this.target });
   }
 
@@ -159,6 +160,8 @@ export class Chromium {
   };
   static lacks = { coarseClocks: "Chromium has no setting for coarse clocks" };
 
+  /** The targets that open() has made, until they are closed. */
+  tabs = new Set();
   #processes;
   #pipe;
   #calls = new Calls();
@@ -203,8 +206,15 @@ export class Chromium {
     const parts = (this.#rest + text).split("\0");
     this.#rest = parts.pop();
     for (const part of parts) {
-      const { id, result, error } = JSON.parse(part);
+      const { id, result, error, method, sessionId } = JSON.parse(part);
       this.#calls.answer(id, result, error?.message);
+      if (method == "Inspector.targetCrashed") {
+        // Chromium never answers these.
+        this.#calls.fail(
+          "the page has crashed",
+          (command) => command.sessionId == sessionId,
+        );
+      }
     }
   }
 
@@ -225,6 +235,9 @@ export class Chromium {
    *   `context`: a profile from newContext()
    */
   async open(url, { context, width, height } = {}) {
+    if (this.tabs.size == 0) {
+      await this.#sharedWorkersEnded();
+    }
     const { targetId } = await this.send("Target.createTarget", {
       url: this.#awake ? "about:blank" : url,
       browserContextId: context ?? (await this.#usual),
@@ -232,6 +245,7 @@ export class Chromium {
       height,
       newWindow: width ? true : undefined,
     });
+    this.tabs.add(targetId);
     const page = await this.#attach(targetId);
     if (this.#awake) {
       await page.send("Emulation.setFocusEmulationEnabled", { enabled: true });
@@ -239,6 +253,19 @@ export class Chromium {
       await page.until("location.host && performance.timing.loadEventEnd");
     }
     return page;
+  }
+
+  /**
+   * Chromium may crash a busy SharedWorker's process as the last tabs close (see
+   * docs/reference/browsers.md). A new tab must not be placed in that process.
+   */
+  #sharedWorkersEnded() {
+    return eventually("the closed tabs' workers have ended", async () => {
+      const { targetInfos } = await this.send("Target.getTargets");
+      return !targetInfos.some(
+        ({ type, url }) => type == "shared_worker" && url.startsWith("http"),
+      );
+    });
   }
 
   async #attach(targetId) {

@@ -112,11 +112,18 @@ export class Calls {
     }
   }
 
+  /** Rejects the waiting commands for which `concerns` is true. */
+  fail(error, concerns) {
+    for (const [id, { command }] of this.#waiting) {
+      if (concerns(command)) {
+        this.answer(id, undefined, error);
+      }
+    }
+  }
+
   end() {
     this.#ended = true;
-    for (const id of this.#waiting.keys()) {
-      this.answer(id, undefined, "the browser has ended");
-    }
+    this.fail("the browser has ended", () => true);
   }
 }
 
